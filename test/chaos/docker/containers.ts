@@ -1,4 +1,4 @@
-import { chownSync, cpSync, existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { chownSync, cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { DockerComposeEnvironment, Wait } from 'testcontainers';
@@ -19,6 +19,7 @@ const DEPLOY = fileURLToPath(new URL('../../../deploy/', import.meta.url));
 const UID = 3306;
 const DATA_MIB = 1536;
 const STORE_MIB = 384;
+const KEPT_OF_REMOVED = ['log', 'store'];
 const LOG_CHARS_SHOWN = 1500;
 const UP_MS_MAX = 240_000;
 const GONE_MS_MAX = 60_000;
@@ -102,7 +103,7 @@ export class Containers implements AsyncDisposable {
 
   disk(node: number, which: 'data' | 'store'): SmallDisk {
     const disk = this.#disks.get(`${which}${node}`);
-    if (disk === undefined) throw new NotNow(`node ${node} joined later: it has no small ${which} disk`);
+    if (disk === undefined) throw new Error(`there is no node ${node}`);
     return disk;
   }
 
@@ -113,7 +114,7 @@ export class Containers implements AsyncDisposable {
   /** `offsetMs` from the true time, at once. */
   setClock(node: number, offsetMs: number): void {
     const clock = this.#clocks.get(node);
-    if (clock === undefined) throw new NotNow(`node ${node} joined later: its clock cannot be moved`);
+    if (clock === undefined) throw new Error(`there is no node ${node}`);
     clock.set(offsetMs);
   }
 
@@ -209,10 +210,13 @@ export class Containers implements AsyncDisposable {
     const init = ['init', `--hosts=${hosts}`, '--out=/setup', '--settings=/settings.toml'];
     await shell([...run, '--rm', '--network', 'none', ...files, this.#image, ...init]);
     this.#added.push(node);
-    const data = ownFolder(join(this.dir, `data-${node}`));
+    const { volumes, env } = this.#equip(node);
     const place = ['--name', this.nameOf(node), '--network', `${this.project}_phxsql`, '--ip', this.ipOf(node)];
-    const volumes = ['-v', `${join(this.dir, 'keys', `node-${node}`)}:/etc/phxsql:ro`, '-v', `${data}:/var/lib/phxsql`];
-    await shell([...run, '--detach', '--restart', 'unless-stopped', ...place, ...volumes, this.#image, 'node']);
+    const given = [
+      ...volumes.map((volume) => `--volume=${volume}`),
+      ...Object.entries(env).map(([name, value]) => `--env=${name}=${value}`),
+    ];
+    await shell([...run, '--detach', '--restart', 'unless-stopped', ...place, ...given, this.#image, 'node']);
     this.nodes = [...this.nodes, node];
     try {
       await this.#join(node);
@@ -251,6 +255,10 @@ export class Containers implements AsyncDisposable {
     });
     this.nodes = this.nodes.filter((each) => each !== node);
     await shell(['docker', 'rm', '--force', this.nameOf(node)]);
+    // Its disks are memory, and a long run has many newcomers.
+    const data = this.disk(node, 'data').path;
+    for (const name of readdirSync(data))
+      if (!KEPT_OF_REMOVED.includes(name)) rmSync(join(data, name), { recursive: true, force: true });
   }
 
   /** What each container said, with what its processes logged into files. */
@@ -299,13 +307,7 @@ export class Containers implements AsyncDisposable {
     const keyVolumes: string[] = [`${keys}:/setup`, `${join(this.dir, 'settings.toml')}:/settings.toml:ro`];
     for (const node of this.nodes) {
       keyVolumes.push(`${ownFolder(join(keys, `node-${node}`))}:/setup/node-${node}`);
-      const data = join(this.dir, `data-${node}`);
-      this.#disks.set(`data${node}`, SmallDisk.mount(data, DATA_MIB));
-      this.#disks.set(`store${node}`, SmallDisk.mount(join(data, 'store'), STORE_MIB));
-      ownFolder(data);
-      ownFolder(join(data, 'store'));
-      this.#clocks.set(node, new WallClock(join(this.dir, `clock-${node}`)));
-      services.push(this.#service(node, data));
+      services.push(this.#service(node));
     }
     const hosts = this.nodes.map((node) => this.ipOf(node)).join(',');
     const setup = [
@@ -317,26 +319,33 @@ export class Containers implements AsyncDisposable {
     writeFileSync(join(this.dir, 'chaos.yaml'), [`services:`, ...setup, ...services, ...network, ''].join('\n'));
   }
 
-  #service(node: number, data: string): string {
-    const clock = WallClock.env('/wall-clock/library.so', '/wall-clock/of-this-node');
-    const volumes = [
-      `${join(this.dir, 'keys', `node-${node}`)}:/etc/phxsql:ro`,
-      `${data}:/var/lib/phxsql`,
-      `${join(data, 'store')}:/var/lib/phxsql/store`,
-      ...(this.#clockLibrary === null
-        ? []
-        : [
-            `${this.#clockLibrary}:/wall-clock/library.so:ro`,
-            `${join(this.dir, `clock-${node}`)}:/wall-clock/of-this-node:ro`,
-          ]),
-    ];
+  #service(node: number): string {
+    const { volumes, env } = this.#equip(node);
     return [
       `  node${node}:`,
       '    ports: !reset []',
       `    networks: { phxsql: { ipv4_address: "${this.ipOf(node)}" } }`,
       `    volumes: ${JSON.stringify(volumes)}`,
-      ...(this.canMoveClocks ? [`    environment: ${JSON.stringify(clock)}`] : []),
+      `    environment: ${JSON.stringify(env)}`,
     ].join('\n');
+  }
+
+  /** Makes the disks and the clock of a node, a founder or a newcomer; answers with what its container needs to have them. */
+  #equip(node: number): Readonly<{ volumes: readonly string[]; env: Readonly<Record<string, string>> }> {
+    const data = join(this.dir, `data-${node}`);
+    const store = join(data, 'store');
+    const clock = join(this.dir, `clock-${node}`);
+    this.#disks.set(`data${node}`, SmallDisk.mount(data, DATA_MIB));
+    this.#disks.set(`store${node}`, SmallDisk.mount(store, STORE_MIB));
+    this.#clocks.set(node, new WallClock(clock));
+    const volumes = [
+      `${join(this.dir, 'keys', `node-${node}`)}:/etc/phxsql:ro`,
+      `${ownFolder(data)}:/var/lib/phxsql`,
+      `${ownFolder(store)}:/var/lib/phxsql/store`,
+    ];
+    if (this.#clockLibrary === null) return { volumes, env: {} };
+    volumes.push(`${this.#clockLibrary}:/wall-clock/library.so:ro`, `${clock}:/wall-clock/of-this-node:ro`);
+    return { volumes, env: WallClock.env('/wall-clock/library.so', '/wall-clock/of-this-node') };
   }
 }
 
