@@ -4,11 +4,13 @@ import { Findings, type Verdict } from './verdict.ts';
 
 /**
  * What one connection sees (Terry et al. 1994). Keys hold counters that only grow; each key has one writer at a time: `write` [key, n]
- * (n larger than any before), `read` [key, n] (0: no row yet). A process is a connection.
+ * (n larger than any before), `read` [key, n, 'master' | 'slave'] (0: no row yet; who answered). A process is a connection.
  *
  * - monotonic reads: what a connection has read it does not read an older version of; on every port;
  * - read your writes: nor of what it has written; on the third and read-write ports;
  * - a version that nobody wrote is never read.
+ *
+ * A third port that sends everything to the master keeps all that without trying: it is not checked then.
  */
 export class SessionChecker implements Checker {
   readonly #workload: string;
@@ -21,13 +23,14 @@ export class SessionChecker implements Checker {
   readonly #failed = new Map<number, Set<number>>();
   readonly #reads = new Map<number, Map<number, string>>();
   #judged = 0;
+  readonly #third = { reads: 0, bySlaves: 0 };
 
   constructor(workload: string) {
     this.#workload = workload;
   }
 
   add(operation: Operation): void {
-    const { f, outcome, process, port, completed } = operation;
+    const { f, outcome, process, port, completed, output } = operation;
     this.#tally.add(outcome);
     const [key, n] = keyAndVersion(operation);
     if (f === 'write') {
@@ -37,6 +40,10 @@ export class SessionChecker implements Checker {
     }
     if (outcome !== 'ok') return;
     this.#judged += 1;
+    if (portKind(port) === 'third') {
+      this.#third.reads += 1;
+      if (Array.isArray(output) && output[2] === 'slave') this.#third.bySlaves += 1;
+    }
     const session = this.#session(process, key);
     const by = (): string => `process ${process} through ${port} read version ${n} of key ${key} at ${at(completed)}`;
     if (n < session.read) this.#findings.add('non-monotonic-read', () => `${by()}, after ${session.read}`);
@@ -58,12 +65,16 @@ export class SessionChecker implements Checker {
         else this.#findings.add('phantom-read', () => `${by}, which nobody wrote`);
       }
     }
-    return this.#findings.verdict({
-      workload: this.#workload,
-      checks: 'sessions: monotonic reads on every port, read your writes on read-write and third ports',
-      operations: this.#tally.counts,
-      notes: { sessions: this.#sessions.size, reads: this.#judged },
-    });
+    const { reads, bySlaves } = this.#third;
+    return this.#findings.verdict(
+      {
+        workload: this.#workload,
+        checks: 'sessions: monotonic reads on every port, read your writes on read-write and third ports',
+        operations: this.#tally.counts,
+        notes: { sessions: this.#sessions.size, reads: this.#judged, thirdPortReads: reads, ofThemBySlaves: bySlaves },
+      },
+      reads > 0 && bySlaves === 0 ? ['no read through a third port was answered by a slave'] : [],
+    );
   }
 
   #session(process: number, key: number): { read: number; wrote: number } {

@@ -1,6 +1,9 @@
 import type { PortKind } from '../run/target.ts';
 import { type Asked, Client, type Stage, type Workload } from './workload.ts';
 
+/** Who asks for a variable is sent to the master by a third port; with the hint this is a read like any other. */
+const READ = '/*phxsql:slave*/ SELECT MAX(n) AS n, @@GLOBAL.super_read_only AS slave FROM sessions WHERE k = ?';
+
 /**
  * Counters, one per writer, read over and over on connections that stay: through read-only ports by others, through read-write
  * ports, and third ports where there are some, by the writer itself.
@@ -58,8 +61,8 @@ export class SessionWorkload implements Workload {
       f: 'read',
       value: [key, null],
       work: async (link) => {
-        const rows = await link.query<{ n: number }[]>('SELECT n FROM sessions WHERE k = ?', [key], 'none');
-        return [key, rows[0]?.n ?? 0];
+        const [row] = await link.query<{ n: number | null; slave: number }[]>(READ, [key], 'none');
+        return [key, row?.n ?? 0, Number(row?.slave) === 1 ? 'slave' : 'master'];
       },
     };
   }

@@ -146,6 +146,13 @@ describe('sessions', () => {
   ])('%s', (_, history, expected) => {
     expect(violations(judge(new SessionChecker('test'), history))).toEqual(expected);
   });
+
+  it.each([
+    ['master', null],
+    ['slave', true],
+  ])('a third port whose reads a %s answered: valid is %s', (server, valid) => {
+    expect(judge(new SessionChecker('test'), [write(1), read(1, { output: [1, 1, server] })]).valid).toBe(valid);
+  });
 });
 
 describe('tables', () => {
