@@ -202,7 +202,11 @@ function listen(server: Server, address: string, security: Security): Promise<vo
 
 function shutDown(server: Server): Promise<void> {
   return new Promise((resolve) => {
-    const force = setTimeout(() => server.forceShutdown(), CLOSE_MS);
+    const force = setTimeout(() => {
+      server.forceShutdown();
+      // That ends no handshake, and without channelz no session either: tryShutdown may wait for a client for ever.
+      resolve();
+    }, CLOSE_MS);
     server.tryShutdown(() => {
       clearTimeout(force);
       resolve();

@@ -15,6 +15,7 @@ import { needsMonitor } from './monitor/hooks.ts';
 import type { NodeNews, ToMonitor } from './monitor/news.ts';
 import { MysqldChild } from './mysqld-child.ts';
 import { allPids, writePids } from './pids-file.ts';
+import { STOP_MS } from './stop-times.ts';
 
 /**
  * Parent of all processes of a node. It does nothing but start, restart, stop and pass messages on, so that it neither
@@ -52,17 +53,11 @@ export interface ProxyFeed extends AsyncDisposable {
   answer(question: unknown): Promise<Readonly<Record<string, unknown>> | null>;
 }
 
-/** How long each may take to end by itself. The agent's covers closing sessions, giving the epoch back and mysqld's own shutdown. */
-export const AGENT_STOP_MS = 20_000;
-export const PROXY_STOP_MS = 3000;
-export const BINLOGSVR_STOP_MS = 5000;
 /**
  * The monitor loads while mysqld starts, not beside what has to start that; no later than this, so that a node without a majority says
  * how it is.
  */
 export const MONITOR_LATEST_MS = 5000;
-/** Longer than what the operator's hooks have (monitor/hook-runner.ts). */
-export const MONITOR_STOP_MS = 8000;
 
 /** What is to happen beside the usual when a component is up, or says something. */
 type Hears = Readonly<{ up?: (child: Child) => unknown; message?: (message: unknown, child: Child) => unknown }>;
@@ -182,12 +177,12 @@ export class Supervisor {
   async #stopInOrder(): Promise<void> {
     const { log } = this.#options;
     log.info('stopping');
-    await this.#agent?.stop(AGENT_STOP_MS);
+    await this.#agent?.stop(STOP_MS.agent);
     if (this.#mysqld.pid !== null) log.warn('mysqld outlived the agent: killed', { child: this.#mysqld.pid });
     await this.#mysqld.kill();
-    await Promise.all(this.#proxies.map((proxy) => proxy.stop(PROXY_STOP_MS)));
+    await Promise.all(this.#proxies.map((proxy) => proxy.stop(STOP_MS.proxy)));
     await this.#feed?.[Symbol.asyncDispose]();
-    await Promise.all([this.#binlogsvr.stop(BINLOGSVR_STOP_MS), this.#monitor.stop(MONITOR_STOP_MS)]);
+    await Promise.all([this.#binlogsvr.stop(STOP_MS.binlogsvr), this.#monitor.stop(STOP_MS.monitor)]);
     log.info('stopped');
   }
 

@@ -14,6 +14,7 @@ import { createLogger } from '../logger.ts';
 import { agentSamples } from '../metrics/of-agent.ts';
 import { eventSamples } from '../metrics/of-journal.ts';
 import { readMysqlInstall } from '../node-dir.ts';
+import { STOP_MS } from '../stop-times.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 
 /** The owner of the node's mysqld, which the supervisor runs for it. */
@@ -71,5 +72,5 @@ export async function runAgent(): Promise<void> {
       }),
     },
   });
-  onStop(() => agent.shutdown());
+  onStop(STOP_MS.agent, log, () => agent.shutdown());
 }

@@ -28,6 +28,7 @@ import { binlogsvrSamples } from '../metrics/of-binlogsvr.ts';
 import { eventSamples } from '../metrics/of-journal.ts';
 import { readMysqlInstall } from '../node-dir.ts';
 import { readReplicaPassword, replicaPasswordFileOf } from '../replica-password.ts';
+import { STOP_MS } from '../stop-times.ts';
 import { AppendGate } from './append-gate.ts';
 import { appendStoreOf } from './append-store.ts';
 import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './component.ts';
@@ -180,7 +181,7 @@ export async function runBinlogsvr(): Promise<void> {
         clock,
         log,
       });
-  onStop(async () => {
+  onStop(STOP_MS.binlogsvr, log, async () => {
     await sync.close();
     await dump?.close();
     await binlogsvr.close();

@@ -6,12 +6,19 @@ import { heedLevel, isLevelMessage } from '../log-level.ts';
 import { isMeasureQuestion, type MeasureAnswer, type Sample } from '../metrics/measures.ts';
 import { ProcessMeasures } from '../metrics/of-process.ts';
 
-/** What every component does with its supervisor: ends with it, answers it, and stops in order when told. */
-export function onStop(close: () => Promise<void>): void {
+/**
+ * Stops in order when told, and after `timeoutMs` in any case: of a signal that somebody else sent the supervisor knows nothing, and a process
+ * that hangs half closed still answers it that it lives.
+ */
+export function onStop(timeoutMs: number, log: Pick<Logger, 'warn'>, close: () => Promise<void>): void {
   let closing = false;
   const stop = (): void => {
     if (closing) return;
     closing = true;
+    setTimeout(() => {
+      log.warn('does not stop: ends at once', { afterMs: timeoutMs });
+      process.exit(1);
+    }, timeoutMs);
     void close().then(() => process.exit(0));
   };
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, stop);

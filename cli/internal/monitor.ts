@@ -14,6 +14,7 @@ import type { ToMonitor } from '../monitor/news.ts';
 import { answer, routesOf } from '../monitor/routes.ts';
 import { parseSecret, readSecret } from '../secret-file.ts';
 import { StatusCollector } from '../status-collector.ts';
+import { STOP_MS } from '../stop-times.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 
 const SWITCHOVER_MS = 10_000;
@@ -81,7 +82,7 @@ export async function runMonitor(): Promise<void> {
   };
   const server = http.enabled ? await serve() : null;
   monitor.start();
-  onStop(async () => {
+  onStop(STOP_MS.monitor, log, async () => {
     await monitor.close();
     await server?.close();
     await collector.close();

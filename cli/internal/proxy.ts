@@ -8,6 +8,7 @@ import type { NodeConfig } from '../config.ts';
 import { givenConfig, LiveConfig } from '../live-config.ts';
 import { createLogger } from '../logger.ts';
 import { proxySamples } from '../metrics/of-proxy.ts';
+import { STOP_MS } from '../stop-times.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 
 /** One proxy worker; the supervisor's feed tells it where the master is. */
@@ -32,7 +33,7 @@ export async function runProxy(): Promise<void> {
     log,
   });
   running = worker;
-  onStop(() => worker.close());
+  onStop(STOP_MS.proxy, log, () => worker.close());
   // Views that came meanwhile have waited for this listener.
   process.on('message', (message: ToProxy) => {
     if (message.kind === 'view') worker.setView(message.view);

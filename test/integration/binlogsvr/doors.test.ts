@@ -15,6 +15,7 @@ import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { MemberChange } from '../../../proto/binlogsvr-types.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 import { eventually } from '../../support/wait.ts';
+import { withTimeout } from '../../support/writers.ts';
 
 /** Every door of a binlogsvr's port, tried without its key. */
 const CLUSTER = 'doors';
@@ -118,6 +119,18 @@ test('who shows no certificate, or one that says nothing, gets no answer; the ri
   expect(await answer(speaksForNobody)).toMatch(/PEER_REFUSED .*no node of this cluster/);
   const ofAnother = await by(nodeRequest('another', 2, '127.0.0.1'));
   expect(await answer({ ...ofAnother, tls: { ...ofAnother.tls!, cluster: CLUSTER } })).toMatch(/PEER_REFUSED/);
+});
+
+test('who stands in the door does not keep it from closing', async () => {
+  const svr = await start(1, await asNode(1));
+  const silent = connect(nodes[0]!.rpc, '127.0.0.1').on('error', () => {});
+  try {
+    // Who comes later is answered: the silent one has been accepted by then.
+    expect(await answer(await asAdmin())).toBe('node 1');
+    await withTimeout(svr.close(), 10_000);
+  } finally {
+    silent.destroy();
+  }
 });
 
 test('another authority, an expired certificate, one not valid yet: refused in the handshake', async () => {
