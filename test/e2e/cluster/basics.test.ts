@@ -175,6 +175,22 @@ describe('a running cluster', () => {
     expect(new Set(await cluster.checksums('one')).size).toBe(1);
   });
 
+  test('what an administrator logs as a statement is executed by the slaves, with the mysqld they have', async () => {
+    const { nodes, master } = await cluster.converged();
+    const admin = await cluster.admin(master!);
+    try {
+      await admin.query("SET SESSION sql_log_bin = ON, binlog_format = 'STATEMENT'");
+      await admin.query("INSERT INTO one.ef (v) VALUES ('as a statement')");
+    } finally {
+      admin.destroy();
+    }
+    const after = await cluster.converged();
+    expect(after.nodes.map(({ pids }) => pids.mysqld)).toEqual(nodes.map(({ pids }) => pids.mysqld));
+    for (const { id } of nodes) {
+      expect(await cluster.adminQuery(id, "SELECT id FROM one.ef WHERE v = 'as a statement'")).toHaveLength(1);
+    }
+  });
+
   test('REPAIR TABLE on a slave leaves it electable (docs/SCHEDULES.md 14)', async () => {
     const status = await cluster.converged();
     const slave = status.nodes.find((node) => node.id !== status.master)!;
