@@ -20,6 +20,11 @@ const UID = 3306;
 const DATA_MIB = 1536;
 const STORE_MIB = 384;
 const KEPT_OF_REMOVED = ['log', 'store'];
+/**
+ * Four times a founder's: a newcomer has to execute within minutes what they did in the whole run, and has no cores of its own here. With an
+ * equal share of two busy ones the coordinator of its appliers ran for 0.7 s and waited for 23.
+ */
+const NEWCOMER_CPU_SHARES = 4096;
 const LOG_CHARS_SHOWN = 1500;
 const UP_MS_MAX = 240_000;
 const GONE_MS_MAX = 60_000;
@@ -213,6 +218,7 @@ export class Containers implements AsyncDisposable {
     const { volumes, env } = this.#equip(node);
     const place = ['--name', this.nameOf(node), '--network', `${this.project}_phxsql`, '--ip', this.ipOf(node)];
     const given = [
+      `--cpu-shares=${NEWCOMER_CPU_SHARES}`,
       ...volumes.map((volume) => `--volume=${volume}`),
       ...Object.entries(env).map(([name, value]) => `--env=${name}=${value}`),
     ];
