@@ -6,7 +6,7 @@ import { differsInProgress, differsUrgently } from './view.ts';
  * Mere progress of the log is told at most this often: it changes with every append, every node's supervisor listens to every node, and
  * a view costs both ends more than an append does. Whoever waits for progress in a change of master gets it with the change, or asks.
  */
-export const PROGRESS_MS = 250;
+export const PROGRESS_MS = 100;
 /** A subscriber hears at least this often. */
 const HEARTBEAT_MS = 500;
 /** Streams of views at once. */
