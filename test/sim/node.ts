@@ -213,6 +213,7 @@ export class SimNode {
     const { store, report } = await this.disk.open(process);
     const peers = new SimPeers(network, process, this.id, nodes);
     this.#peers = peers;
+    watchProposals(peers, log, life, (error) => kernel.fail(error));
     const opening = NodeServices.open(
       {
         self: this.id,
@@ -270,6 +271,19 @@ export class SimNode {
     this.#server = null;
     this.#peers = null;
   }
+}
+
+function watchProposals(peers: SimPeers, log: LogChecker, life: string, failed: (error: unknown) => void): void {
+  const send = peers.send.bind(peers);
+  peers.send = (to, message) => {
+    send(to, message);
+    if (message.kind !== 'accept') return;
+    try {
+      for (const { instance, value } of message.entries) log.proposed(life, message.ballot, instance, value);
+    } catch (error) {
+      failed(error);
+    }
+  };
 }
 
 /** Whoever relies on a barrier relies on this. */

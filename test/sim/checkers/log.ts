@@ -20,6 +20,8 @@ const STATE_EVERY = 8;
  */
 export class LogChecker {
   readonly #slots = new Map<number, Slot>();
+  /** By instance and ballot. */
+  readonly #proposed = new Map<string, Uint8Array>();
   readonly #states = new Map<number, string>();
   readonly #appliedBy = new Map<string, number>();
   readonly #transactions: LoggedTransaction[] = [];
@@ -69,6 +71,17 @@ export class LogChecker {
   /** `life`: names node and incarnation. `from`: what its store held at its start. */
   starts(life: string, from: number): void {
     this.#appliedBy.set(life, from);
+  }
+
+  /** A ballot has one value for an instance (Lamport, The Part-Time Parliament, B1): who forgot that it used one breaks that long before two are chosen. */
+  proposed(life: string, ballot: number, instance: number, value: Uint8Array): void {
+    const key = `${instance} ${ballot}`;
+    const before = this.#proposed.get(key) ?? value;
+    this.#proposed.set(key, before);
+    check(
+      before === value || Buffer.compare(before, value) === 0,
+      () => `${life} proposed a second value for instance ${instance} at ballot ${ballot}`,
+    );
   }
 
   applied(life: string, { instance, value, accepted, transactions }: Applied, state: ReplicatedState): void {
