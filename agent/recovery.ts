@@ -308,6 +308,7 @@ export async function attach({ admin, options, watch }: AgentContext): Promise<v
         { host: options.dumpHost ?? '127.0.0.1', port: options.self.dump },
         options.security,
         logsReplicated,
+        channel,
       ),
       ATTACH_MS_MAX,
     )

@@ -1,18 +1,28 @@
 import { INTERNAL_ACCOUNTS, internalPassword } from '../base/accounts.ts';
 import { ruleHolds } from '../base/rules.ts';
 import type { Security } from '../base/topology.ts';
+import type { Channel } from './mysqld-admin.ts';
 import { sqlText } from './sql-text.ts';
+
+/**
+ * Without it an applier writes its position into a table with each transaction, which nobody reads here (docs/PERFORMANCE.md). It comes only
+ * with a check that refuses what was logged as a statement (manual, CHANGE REPLICATION SOURCE TO; since 8.0.27).
+ */
+const GTID_ONLY = ' /*!80027 , REQUIRE_ROW_FORMAT = 1, GTID_ONLY = 1 */';
 
 /**
  * Statements that make mysqld a replica of its local binlogsvr. What it had before is thrown away each time: GTIDs say
  * where it is, and replicate_same_server_id makes kept positions a trap (docs/SCHEDULES.md 2). Retries for ever, each
  * second (docs/SCHEDULES.md 20). The source is on this host, so TLS would guard nothing.
+ * `before`: the channel this one replaces. Whatever is in the log has to be executed: after one that an error stopped, nothing is checked.
  */
 export function attachStatements(
   source: Readonly<{ host: string; port: number }>,
   security: Security,
   logsReplicated = false,
+  before: Pick<Channel, 'receiver' | 'error'> | null = null,
 ): readonly string[] {
+  const stopped = before !== null && before.error !== '' && before.receiver !== 'CONNECTING';
   const options = [
     `SOURCE_HOST = ${sqlText(source.host)}`,
     `SOURCE_PORT = ${source.port}`,
@@ -31,7 +41,7 @@ export function attachStatements(
     // A replica's commits need no redo flush: the log re-sends what an OS crash takes back (docs/SCHEDULES.md 9.18).
     // Not so what its own binlog holds: that counts as executed.
     `SET GLOBAL innodb_flush_log_at_trx_commit = ${logsReplicated && ruleHolds('logged-is-flushed') ? 1 : 2}`,
-    `CHANGE REPLICATION SOURCE TO ${options.join(', ')}`,
+    `CHANGE REPLICATION SOURCE TO ${options.join(', ')}${stopped ? '' : GTID_ONLY}`,
     // Said here the password is in mysqld's memory only: mysql.slave_master_info, where CHANGE would put it, is there for clients to read.
     `START REPLICA USER = ${user} PASSWORD = ${password}`,
   ];

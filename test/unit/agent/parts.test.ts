@@ -374,6 +374,17 @@ describe('statements', () => {
     expect(internalPassword('s', 'replica').length, 'CHANGE REPLICATION SOURCE takes 32').toBeLessThanOrEqual(32);
   });
 
+  test.each([
+    [null, true],
+    [{ receiver: 'OFF', error: '' }, true],
+    [{ receiver: 'CONNECTING', error: 'receiver error 2003' }, true],
+    [{ receiver: 'OFF', error: 'receiver error 13122' }, false],
+    [{ receiver: 'ON', error: 'applier error 13121' }, false],
+  ] as const)('after the channel %j the next one takes rows only: %s', (before, rowsOnly) => {
+    const statements = attachStatements({ host: 'h', port: 1 }, { clusterSecret: 's', tls: null }, false, before);
+    expect(statements.join().includes('REQUIRE_ROW_FORMAT')).toBe(rowsOnly);
+  });
+
   test('errors of the server and of the connection', () => {
     expect(sqlErrno(Object.assign(new Error('x'), { errno: 1193, sqlState: 'HY000' }))).toBe(1193);
     expect(sqlErrno(Object.assign(new Error('x'), { errno: -111, code: 'ECONNREFUSED' }))).toBeNull();
