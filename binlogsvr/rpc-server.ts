@@ -32,7 +32,7 @@ import type { Replica } from './replica.ts';
 import { TailComparison } from './tail-compare.ts';
 import { SUBSCRIBERS_MAX, type ViewFeed } from './view-feed.ts';
 
-/** For calls whose client named no deadline. */
+/** However long its client would wait. Not of a switchover, whose successor may need minutes to catch up or to restart. */
 const CALL_MS_MAX = 30_000;
 /** Of the time a caller waits; the rest is for the way back. */
 const ANSWERED_BY = 0.95;
@@ -160,8 +160,8 @@ export function registerRpc(
       return {};
     }),
     finalizeUpgrade: unary('administrators', (_: object, ms) => services.finalizeUpgrade(ms)),
-    switchover: unary('administrators', ({ to, timeoutMs }: { to: number; timeoutMs: number }, ms) =>
-      services.switchover(to, Math.min(timeoutMs, ms)),
+    switchover: unary('administrators', ({ to, timeoutMs }: { to: number; timeoutMs: number }) =>
+      services.switchover(to, timeoutMs),
     ),
     changeMember: unary('administrators', (change: MemberChange, ms) => services.changeMember(change, ms)),
   });

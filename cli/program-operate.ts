@@ -20,6 +20,7 @@ export function addSwitchoverCommand(program: Command): void {
       'after',
       `
 Nothing is closed before the next master is close behind; if a step fails the old one goes on as master.
+The master carries it out: Ctrl-C ends the waiting, not the switchover.
 Exit status: 0 done, 1 refused or undone (the master is the same), 3 nobody can tell yet (phxsql status will).
 
 Examples:

@@ -1,0 +1,19 @@
+import { promisify } from 'node:util';
+import { Server, ServerCredentials } from '@grpc/grpc-js';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import type { NodeServices } from '../../../binlogsvr/node-services.ts';
+import { registerRpc } from '../../../binlogsvr/rpc-server.ts';
+import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
+
+const SECURITY = { clusterSecret: 'a secret of the cluster', tls: null };
+
+test.each([10_000, 600_000])('a switchover has the %i ms that it was given', async (timeoutMs) => {
+  const switchover = vi.fn(async () => ({ accepted: true }));
+  const server = new Server();
+  onTestFinished(() => server.forceShutdown());
+  registerRpc(server, { switchover } as unknown as NodeServices, SECURITY, 1, null);
+  const port = await promisify(server.bindAsync.bind(server))('127.0.0.1:0', ServerCredentials.createInsecure());
+  await using client = createBinlogsvrClient(`127.0.0.1:${port}`, SECURITY);
+  await client.switchover(2, timeoutMs);
+  expect(switchover).toHaveBeenCalledWith(2, timeoutMs);
+});
