@@ -52,7 +52,7 @@ const PURE: readonly Readonly<{ part: RegExp; folders: readonly string[]; packag
   {
     part: /^binlogsvr\/(state-machine|state-types|membership)\.ts$/,
     folders: ['base', 'mysql', 'binlogsvr'],
-    packages: ['node:zlib', 'zod'],
+    packages: ['@node-rs/crc32', 'zod'],
   },
 ];
 

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { DEFAULT_LEASE, type NodeAddress } from '../../base/topology.ts';
+import { BINLOGSVR_RUNTIME } from '../../cli/runtime.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { rpcNodes } from '../../test/support/rpc-nodes.ts';
 import { eventually } from '../../test/support/wait.ts';
@@ -53,8 +54,11 @@ export class LogCluster implements AsyncDisposable {
       dataDir: join(this.#dir, String(node)),
       security: SECURITY,
     };
-    const env = { ...process.env, UV_THREADPOOL_SIZE: '16' };
-    const child = fork(new URL('./node.ts', import.meta.url), [JSON.stringify(setup)], { env });
+    const { flags, env } = BINLOGSVR_RUNTIME;
+    const child = fork(new URL('./node.ts', import.meta.url), [JSON.stringify(setup)], {
+      execArgv: [...flags, ...process.execArgv],
+      env: { ...process.env, ...env },
+    });
     this.#running.set(node, child);
     await answerOf(child);
   }

@@ -23,6 +23,7 @@ import { endAllOf } from '../manager.ts';
 import { mysqlFileOfNode, readMysqlInstall } from '../node-dir.ts';
 import { readLivePids } from '../pids-file.ts';
 import { ReloadedFile } from '../reloaded-file.ts';
+import { BINLOGSVR_RUNTIME, SMALL_RUNTIME } from '../runtime.ts';
 import { onStopSignals } from '../signals.ts';
 import { type ProxyFeed, Supervisor } from '../supervisor.ts';
 
@@ -57,7 +58,7 @@ export async function runNode(file: string): Promise<void> {
   const supervisor = new Supervisor({
     nodeDir: config.dataDir,
     config,
-    binlogsvr: componentOf('binlogsvr', config, { UV_THREADPOOL_SIZE: '16' }),
+    binlogsvr: componentOf('binlogsvr', config, BINLOGSVR_RUNTIME),
     agent: witness ? null : componentOf('agent', config),
     proxies: Array.from({ length: config.proxy.workers }, () => componentOf('proxy', config)),
     monitor: componentOf('monitor', config),
@@ -81,23 +82,10 @@ export async function runNode(file: string): Promise<void> {
   process.exit(0);
 }
 
-/**
- * Half of V8's space for young objects, in MiB. By itself V8 lets it grow to 64 on a machine with much memory, and keeps the pages: an
- * idle agent with 30 MiB of objects had 250 MiB of them. What binlogsvr reads and writes under load is young, too.
- */
-const YOUNG_MIB: Readonly<Record<string, number>> & Readonly<{ other: number }> = { binlogsvr: 16, other: 4 };
-
-function componentOf(name: string, config: NodeConfig, env: Readonly<Record<string, string>> = {}): Command {
+function componentOf(name: string, config: NodeConfig, { flags, env } = SMALL_RUNTIME): Command {
   return {
     file: process.execPath,
-    args: [
-      `--max-semi-space-size=${YOUNG_MIB[name] ?? YOUNG_MIB.other}`,
-      ENTRY,
-      'internal',
-      name,
-      '--config',
-      config.file,
-    ],
+    args: [...flags, ENTRY, 'internal', name, '--config', config.file],
     env: { ...process.env, ...env },
   };
 }
