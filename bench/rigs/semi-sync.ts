@@ -20,24 +20,28 @@ export const semiSync: Rig = {
   up: () => trio([]),
 };
 
-/** The same with the replicas relaxed as far as their users go. */
+/** The same with the replicas relaxed as far as their users go, and with the appliers that ours have. */
 export const semiSyncTuned: Rig = {
   name: 'semi-sync-tuned',
   title: 'semi-sync trio, tuned',
   mayLose:
     'the same; and a replica that lost its power is to be rebuilt by hand: its binlog and its tables are not on disk in step',
-  up: () => trio(['sync_binlog=0', 'innodb_flush_log_at_trx_commit=2']),
+  up: () =>
+    trio(
+      ['sync_binlog=0', 'innodb_flush_log_at_trx_commit=2', 'replica_parallel_workers=16'],
+      ', REQUIRE_ROW_FORMAT=1, GTID_ONLY=1',
+    ),
 };
 
-/** `relaxed`: further settings of the replicas. */
-async function trio(relaxed: readonly string[]): Promise<RunningRig> {
+/** `relaxed`: further settings of the replicas; `channel`: further options of their channels. */
+async function trio(relaxed: readonly string[], channel = ''): Promise<RunningRig> {
   const source = await PeerMysqld.start(1, SOURCE);
   const replicas = await Promise.all([2, 3].map((id) => PeerMysqld.start(id, [...REPLICA, ...relaxed])));
   await source.query("CREATE USER repl@'%' IDENTIFIED BY 'repl'", "GRANT REPLICATION SLAVE ON *.* TO repl@'%'");
   for (const replica of replicas) {
     await replica.query(
       `CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT=${source.port}, SOURCE_USER='repl',
-        SOURCE_PASSWORD='repl', SOURCE_AUTO_POSITION=1, GET_SOURCE_PUBLIC_KEY=1`,
+        SOURCE_PASSWORD='repl', SOURCE_AUTO_POSITION=1, GET_SOURCE_PUBLIC_KEY=1${channel}`,
       'START REPLICA',
     );
   }
