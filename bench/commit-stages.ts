@@ -1,11 +1,13 @@
 /**
  * Where the time of one commit goes: `node bench/commit-stages.ts [--clients 16] [--seconds 20]`. A cluster of three nodes on this
- * machine, each client inserting a row at a time through the master's read-write port. The stages are the histograms the nodes keep anyway
- * (/metrics), so p50 and p99 are as fine as their buckets, and quantiles of stages do not add up; means do.
+ * machine, each client inserting a row at a time through the master's read-write port. Our stages are the histograms the nodes keep anyway
+ * (/metrics), so their quantiles are as fine as the buckets; mysqld's are its own (mysqld-stages.ts). Quantiles do not add up; means do.
  */
 import { parseArgs } from 'node:util';
+import { positive } from './flags.ts';
 import { between, histogramIn, quantile } from './histogram-text.ts';
 import { commitNow, loadAverage } from './machine.ts';
+import { recordedStages, recordStages } from './mysqld-stages.ts';
 import { startOurs } from './rigs/ours.ts';
 import { DATABASE } from './rigs/rig.ts';
 
@@ -14,13 +16,13 @@ const { values: flags } = parseArgs({
 });
 /** Until connections, caches and compiled code are there. */
 const WARM_UP_MS = 3000;
+const QUANTILES = [0.1, 0.5, 0.9, 0.99];
+const [count, seconds] = [positive('clients', flags.clients), positive('seconds', flags.seconds)];
 
 const rig = await startOurs();
 const { cluster, endpoint } = rig;
 try {
-  const clients = await Promise.all(
-    Array.from({ length: Number(flags.clients) }, () => cluster.connect(endpoint, DATABASE, endpoint)),
-  );
+  const clients = await Promise.all(Array.from({ length: count }, () => cluster.connect(endpoint, DATABASE, endpoint)));
   await clients[0]?.query('CREATE TABLE stages (id BIGINT AUTO_INCREMENT PRIMARY KEY, text VARCHAR(200))');
   const insertFor = async (ms: number): Promise<number[]> => {
     const took: number[] = [];
@@ -34,28 +36,29 @@ try {
         }
       }),
     );
-    return took.sort((a, b) => a - b);
+    return took;
   };
   await insertFor(WARM_UP_MS);
   const { nodes, master } = await cluster.status();
+  const admin = await cluster.admin(master!);
+  await recordStages(admin);
   const metrics = (): Promise<readonly string[]> =>
     Promise.all(nodes.map(async ({ http }) => (await fetch(`http://${http.host}:${http.port}/metrics`)).text()));
   const load = loadAverage();
   const before = await metrics();
-  const took = await insertFor(Number(flags.seconds) * 1000);
+  const took = await insertFor(seconds * 1000);
+  const groups = await recordedStages(admin);
   const after = await metrics();
-  for (const client of clients) client.destroy();
+  for (const client of [admin, ...clients]) client.destroy();
 
-  const mean = took.reduce((sum, each) => sum + each, 0) / took.length;
-  const exact = (q: number): number => took[Math.floor(took.length * q)] ?? Number.NaN;
   console.log(`${commitNow()}, ${flags.clients} clients, ${took.length} commits, load average before ${load}`);
-  console.log(row('', 'mean ms', 'p50', 'p99'));
-  console.log(row('a commit, as its client sees it', ...[mean, exact(0.5), exact(0.99)].map(shown)));
+  console.log(row('', 'mean ms', ...QUANTILES.map((q) => `p${q * 100}`)));
+  const mean = sampled('a commit, as its client sees it', took);
   const stage = (what: string, name: string, node: number | null): number => {
     const at = nodes.findIndex(({ id }) => id === node);
     const counted = between(histogramIn(before[at] ?? '', name), histogramIn(after[at] ?? '', name));
     const ms = (counted.sum / counted.count) * 1000;
-    console.log(row(what, ...[ms, quantile(counted, 0.5) * 1000, quantile(counted, 0.99) * 1000].map(shown)));
+    console.log(row(what, ...[ms, ...QUANTILES.map((q) => quantile(counted, q) * 1000)].map(shown)));
     return ms;
   };
   const shipped = stage('  binlog written, synced and sent to sync', 'phxsql_sync_ship_duration_seconds', master);
@@ -65,11 +68,29 @@ try {
     const where = id === master ? 'the master' : `node ${id}`;
     stage(`      a synced write of the store of ${where}`, 'phxsql_store_write_duration_seconds', id);
   }
-  console.log(row('  the rest: statement, ack, engine commit, proxy', shown(mean - shipped - acked), '', ''));
+  console.log(row('  the rest: statement, ack, engine commit, proxy', shown(mean - shipped - acked)));
+  console.log(`within mysqld, the last ${groups.length} groups of commits`);
+  for (const [what, name] of [
+    ['flush: redo log and binlog on disk', 'flush'],
+    ['dump, sync, chosen, until the ack is there', 'ack'],
+    ['engine commit', 'engine'],
+  ] as const) {
+    const times = groups.map((group) => group[name]);
+    sampled(`  ${what}`, times);
+  }
 } finally {
   await rig.down();
 }
 process.exit(0);
+
+/** Prints the row of these times; their mean. */
+function sampled(what: string, times: readonly number[]): number {
+  const sorted = times.toSorted((a, b) => a - b);
+  const mean = sorted.reduce((sum, each) => sum + each, 0) / sorted.length;
+  const quantiles = QUANTILES.map((q) => sorted[Math.floor(sorted.length * q)] ?? Number.NaN);
+  console.log(row(what, ...[mean, ...quantiles].map(shown)));
+  return mean;
+}
 
 function shown(ms: number): string {
   return ms.toFixed(1);

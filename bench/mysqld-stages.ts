@@ -1,0 +1,30 @@
+/**
+ * A commit as the master's mysqld sees it (manual, "Performance Schema Stage Event Tables"). Of each group of commits one session goes
+ * through these stages for all; the newest 10,000 stages are kept, which are some hundred statements.
+ *
+ *   waiting for handler commit ──► Waiting for semi-sync ACK ──► waiting for handler commit
+ *   flush                          ack                           engine
+ */
+import type { Connection, RowDataPacket } from 'mysql2/promise';
+
+const STAGES_SQL = `SELECT * FROM (
+    SELECT EVENT_NAME AS name, LAG(TIMER_WAIT) OVER w / 1e9 AS flush, TIMER_WAIT / 1e9 AS ack, LEAD(TIMER_WAIT) OVER w / 1e9 AS engine
+    FROM performance_schema.events_stages_history_long WINDOW w AS (PARTITION BY THREAD_ID ORDER BY EVENT_ID)
+  ) stages WHERE name LIKE '%semi-sync ACK%' AND flush IS NOT NULL AND engine IS NOT NULL`;
+
+/** Milliseconds. `flush`: prepared, redo log and binlog written and synced, with the wait for the group before. */
+export type GroupStages = Readonly<{ flush: number; ack: number; engine: number }>;
+
+export async function recordStages(admin: Connection): Promise<void> {
+  await admin.query(
+    "UPDATE performance_schema.setup_instruments SET ENABLED = 'YES', TIMED = 'YES' WHERE NAME LIKE 'stage/%'",
+  );
+  await admin.query("UPDATE performance_schema.setup_consumers SET ENABLED = 'YES' WHERE NAME LIKE 'events_stages%'");
+}
+
+/** @throws Error if there are none */
+export async function recordedStages(admin: Connection): Promise<readonly GroupStages[]> {
+  const [rows] = await admin.query<(RowDataPacket & GroupStages)[]>(STAGES_SQL);
+  if (rows.length === 0) throw new Error('mysqld has recorded no commit that waited for its ack');
+  return rows;
+}
