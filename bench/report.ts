@@ -5,16 +5,17 @@ import { FAULTS } from './failover.ts';
 import { median, type Results, type Summary, summarise } from './matrix.ts';
 import { RIGS } from './rigs/all.ts';
 import type { Workload } from './sysbench.ts';
-import { judge, masterPssMiB, OURS, PSS_MIB_MAX, TARGETS } from './targets.ts';
+import { judge, limitsOf, masterPssMiB, OURS, PSS_MIB_MAX, TARGETS } from './targets.ts';
 
 /** What everything else is a ratio of. */
 const BASE = 'semi-sync';
 
-/** Markdown: the targets, who may lose what, throughput with ratios, latency, lag, write gaps, CPU, memory. */
+/** Markdown: the targets and their limits, who may lose what, throughput with ratios, latency, lag, write gaps, CPU, memory. */
 export function report(results: Results): string {
   return [
     machineText(results),
     targetTable(results),
+    limitTable(results),
     lossTable(results),
     throughputTable(results),
     sustainedTable(results),
@@ -73,6 +74,24 @@ function targetTable(results: Results): string {
   });
   const memory = ["PSS of the master's node without mysqld, MiB", `< ${PSS_MIB_MAX}`, round(pss)];
   return table(['target', 'wanted', 'measured', ''], [...rows, [...memory, verdict(pss < PSS_MIB_MAX)]]);
+}
+
+function limitTable(results: Results): string {
+  const rows = TARGETS.flatMap((target) => {
+    const limits = limitsOf(results, target);
+    if (limits === null) return [];
+    const { wanted, measured, mysqldsAlone, single } = limits;
+    const what = `${target.workload.replace('oltp_', '')} ${target.threads} over ${titleOf(target.peer)}`;
+    return [[what, ...[wanted, measured, mysqldsAlone].map(round), single === null ? '' : round(single)]];
+  });
+  const heading = [
+    'missed; transactions/s',
+    'wanted',
+    'measured',
+    'if only our three mysqlds took CPU time (computed)',
+    'a single server',
+  ];
+  return rows.length === 0 ? '' : table(heading, rows);
 }
 
 function gapTable({ passes }: Results): string {

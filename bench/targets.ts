@@ -40,6 +40,25 @@ export function judge(results: Results, target: Target): Readonly<{ ratio: numbe
   return { ratio, met: measure === 'tps' ? ratio >= target.ratio : ratio <= target.ratio };
 }
 
+/** Transactions per second. */
+export type Limits = Readonly<{
+  wanted: number;
+  measured: number;
+  /** What the cores would give if our mysqlds took the processor time they took, and our processes and sysbench none. */
+  mysqldsAlone: number;
+  /** Measured: of one mysqld without replicas; null if it was not run. */
+  single: number | null;
+}>;
+
+/** Of a target of throughput that is missed; null for any other. */
+export function limitsOf(results: Results, { workload, threads, peer, measure, ratio }: Target): Limits | null {
+  const [ours, theirs, single] = [OURS, peer, 'single'].map((rig) => summarise(results, rig, workload, threads));
+  if (measure !== 'tps' || !ours || !theirs || ours.tps / theirs.tps >= ratio) return null;
+  const mysqldMs = (ours.cpuMs['mysqld master'] ?? 0) + (ours.cpuMs['mysqld replicas'] ?? 0);
+  const mysqldsAlone = (results.machine.cores * 1000) / mysqldMs;
+  return { wanted: theirs.tps * ratio, measured: ours.tps, mysqldsAlone, single: single?.tps ?? null };
+}
+
 /** The most that our processes of the master's node had at the end of any run; null: there was none. */
 export function masterPssMiB({ passes }: Results): number | null {
   const sums = passes

@@ -111,13 +111,22 @@ describe('the matrix', () => {
 });
 
 describe('the report', () => {
-  const of = (...passes: readonly Pass[]): string => report({ plan: PLAN, machine: {} as Machine, passes });
+  const of = (...passes: readonly Pass[]): string => report({ plan: PLAN, machine: { cores: 2 } as Machine, passes });
   const beside = (ours: Cell, theirs: Cell): string => of(pass('phxsql', 1, [ours]), pass('semi-sync', 1, [theirs]));
 
   test('throughput meets its target from the bound upwards; what was not run meets none', () => {
     expect(beside(cell(300), cell(100))).toContain('semi-sync trio | ≥ 3.0× | 3.00× | met |');
     expect(beside(cell(299), cell(100))).toContain('semi-sync trio | ≥ 3.0× | 2.99× | **missed** |');
     expect(beside(cell(300), cell(100))).toContain('Group Replication trio | ≥ 3.5× |  | not run |');
+  });
+
+  test('a target that is missed stands beside what the machine can do', () => {
+    const cpu = { 'mysqld master': 0.3, 'mysqld replicas': 0.5, 'binlogsvr master': 9 };
+    const others = [pass('semi-sync', 1, [cell(100)]), pass('single', 1, [cell(280)])];
+    expect(of(pass('phxsql', 1, [{ ...cell(90), cpu }]), ...others)).toContain(
+      '| insert 16 over semi-sync trio | 300 | 90 | 250 | 280 |',
+    );
+    expect(of(pass('phxsql', 1, [{ ...cell(300), cpu }]), ...others)).not.toContain('missed; transactions/s');
   });
 
   test('latency from the bound downwards', () => {
