@@ -43,6 +43,7 @@ for (const piece of PIECES.filter(({ name }) => positionals.length === 0 || posi
   for (;;) {
     const done = unitsDone(lines);
     const commit = commitNow();
+    if (commit !== lines.at(-1)?.commit || outcomes.at(-1) === 'failed') piece.rest?.();
     const seed = nextSeed(lines, commit, piece.fixedSeeds ? { last: piece.target / piece.unitsPerRun } : { first });
     if (done >= piece.target || seed === null || isHopeless(outcomes) || Date.now() >= deadline) {
       console.log(`${piece.name}: ${done} of ${piece.target} ${piece.unit}`);
@@ -77,5 +78,6 @@ for (const piece of PIECES.filter(({ name }) => positionals.length === 0 || posi
     );
     if (!ok) failed = true;
   }
+  piece.rest?.();
 }
 process.exitCode = failed ? 1 : 0;

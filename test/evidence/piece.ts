@@ -8,6 +8,8 @@ export type Piece = Readonly<{
   fixedSeeds?: true;
   /** One run; resolves with a short account of it, rejects with what failed. */
   run(seed: number): Promise<string>;
+  /** Lets go of what it keeps from one run for the next. */
+  rest?(): void;
 }>;
 
 /** Of a program that ran to its end and found something. */

@@ -2,6 +2,7 @@ import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { CHAOS_PIECES } from './chaos-pieces.ts';
 import { EXIT_FOUND, Found, type Piece } from './piece.ts';
+import { SIM_PIECE } from './sim-piece.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 
@@ -30,45 +31,9 @@ function vitest(files: readonly string[], env: Readonly<Record<string, string>>)
 }
 
 const MUTATIONS_PER_RUN = 100_000;
-const SEEDS_PER_RUN = 5_000;
 const KILLS_PER_RUN = 100;
 /** Of one node, and as many of all. */
 const POWER_CUTS_PER_RUN = 10;
-
-type Simulated = Readonly<{
-  simulatedMs: number;
-  counts: Readonly<Record<string, number>>;
-  failed: readonly Readonly<{ seed: number; world: string; failure: string }>[];
-}>;
-
-/**
- * The n-th range of consecutive seeds; the account is what was simulated and which faults were injected how often, or every
- * seed that failed.
- */
-function simulate(run: number): Promise<string> {
-  const first = (run - 1) * SEEDS_PER_RUN + 1;
-  const args = ['test/sim/main.ts', '--json', '--seed', String(first), '--seeds', String(SEEDS_PER_RUN)];
-  return new Promise((resolve, reject) => {
-    const child = spawn(process.execPath, args, { cwd: ROOT, stdio: ['ignore', 'pipe', 'inherit'] });
-    let output = '';
-    child.stdout.on('data', (chunk) => (output += chunk));
-    child.on('error', reject);
-    child.on('close', (code) => {
-      const seeds = `${first}-${first + SEEDS_PER_RUN - 1}`;
-      let result: Simulated;
-      try {
-        result = JSON.parse(output) as Simulated;
-      } catch {
-        reject(new Error(`exit ${code}: ${output.slice(-4000)}`));
-        return;
-      }
-      const { simulatedMs, counts, failed } = result;
-      if (code === 0)
-        resolve(JSON.stringify({ seeds, simulatedHours: Math.round(simulatedMs / 36_000) / 100, counts }));
-      else reject(new Found(JSON.stringify({ seeds, failed })));
-    });
-  });
-}
 
 /** The distributions; rejects where one is beyond its bound. */
 async function writeGaps(): Promise<string> {
@@ -90,14 +55,7 @@ const PROXY_FILES = [
 
 export const PIECES: readonly Piece[] = [
   ...CHAOS_PIECES,
-  {
-    name: 'sim',
-    what: 'simulated clusters of three and five nodes, consecutive seeds',
-    unit: 'seeds',
-    target: 1_000_000,
-    unitsPerRun: SEEDS_PER_RUN,
-    run: simulate,
-  },
+  SIM_PIECE,
   {
     name: 'fuzz',
     what: 'seeded mutations of recorded bytes against each parser',

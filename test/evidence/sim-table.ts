@@ -2,8 +2,7 @@
 import { Tally } from '../sim/tally.ts';
 import { passedOf, unitsDone } from './next-seed.ts';
 import { recorded } from './recorded.ts';
-
-type Account = Readonly<{ simulatedHours: number; counts: Readonly<Record<string, number>> }>;
+import type { Account } from './sim-piece.ts';
 
 const lines = recorded('sim');
 const passed = passedOf(lines);

@@ -11,43 +11,51 @@ const YOUNG = ['--max-semi-space-size=64'];
 /** Sources as compiled by an earlier process, by their content: loading them takes 0.25 s of CPU instead of 0.9 s. */
 const COMPILED = fileURLToPath(new URL('../../node_modules/.cache/phxsql-sim', import.meta.url));
 
-/**
- * Runs jobs in `size` processes; yields outcomes as they come, in any order. Ends early, and ends its workers, when the
- * consumer stops.
- */
-export async function* runInPool(jobs: Iterable<SeedJob>, size: number): AsyncGenerator<SeedOutcome, void, undefined> {
-  const iterator = jobs[Symbol.iterator]();
-  const outcomes: SeedOutcome[] = [];
-  let wake: () => void = () => {};
-  let open = 0;
-  let broken: Error | null = null;
-  const workers: ChildProcess[] = [];
-  const feed = (worker: ChildProcess): void => {
-    const next = iterator.next();
-    if (next.done === true) return;
-    open += 1;
-    worker.send(next.value);
-  };
-  try {
-    for (let i = 0; i < size; i += 1) {
+/** Processes that run seeds. They get faster for their first two thousand, until V8 has compiled what is hot: keep them. */
+export class Pool {
+  readonly #workers: readonly ChildProcess[];
+  #heard: (worker: ChildProcess, outcome: SeedOutcome) => void = () => {};
+  #wake: () => void = () => {};
+  #broken: Error | null = null;
+
+  constructor(size: number) {
+    this.#workers = Array.from({ length: size }, () => {
       const worker = fork(SELF, [], {
         execArgv: YOUNG,
         env: { ...process.env, NODE_COMPILE_CACHE: COMPILED },
         stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       });
-      workers.push(worker);
-      worker.on('message', (outcome: SeedOutcome) => {
-        open -= 1;
-        outcomes.push(outcome);
-        feed(worker);
-        wake();
-      });
+      worker.on('message', (outcome: SeedOutcome) => this.#heard(worker, outcome));
       worker.on('exit', (code, signal) => {
-        broken ??= new Error(`a simulator process ended: ${signal ?? `exit ${code}`}`);
-        wake();
+        this.#broken ??= new Error(`a simulator process ended: ${signal ?? `exit ${code}`}`);
+        this.#wake();
       });
-      for (let j = 0; j < AHEAD; j += 1) feed(worker);
-    }
+      return worker;
+    });
+  }
+
+  /**
+   * Yields outcomes as they come, in any order. One run at a time, and none after one that was not taken to its end.
+   * @throws Error if a process ended
+   */
+  async *run(jobs: Iterable<SeedJob>): AsyncGenerator<SeedOutcome, void, undefined> {
+    const iterator = jobs[Symbol.iterator]();
+    const outcomes: SeedOutcome[] = [];
+    let open = 0;
+    const feed = (worker: ChildProcess): void => {
+      const next = iterator.next();
+      if (next.done === true) return;
+      open += 1;
+      worker.send(next.value);
+    };
+    this.#heard = (worker, outcome) => {
+      open -= 1;
+      outcomes.push(outcome);
+      feed(worker);
+      this.#wake();
+    };
+    if (this.#broken !== null) throw this.#broken;
+    for (const worker of this.#workers) for (let i = 0; i < AHEAD; i += 1) feed(worker);
     for (;;) {
       const outcome = outcomes.shift();
       if (outcome !== undefined) {
@@ -55,16 +63,28 @@ export async function* runInPool(jobs: Iterable<SeedJob>, size: number): AsyncGe
         continue;
       }
       if (open === 0) return;
-      if (broken !== null) throw broken;
+      if (this.#broken !== null) throw this.#broken;
       await new Promise<void>((resolve) => {
-        wake = resolve;
+        this.#wake = resolve;
       });
     }
-  } finally {
-    for (const worker of workers) {
+  }
+
+  close(): void {
+    for (const worker of this.#workers) {
       worker.removeAllListeners();
       worker.kill('SIGKILL');
     }
+  }
+}
+
+/** One run in `size` processes of its own, which end with it, also when the consumer stops early. */
+export async function* runInPool(jobs: Iterable<SeedJob>, size: number): AsyncGenerator<SeedOutcome, void, undefined> {
+  const pool = new Pool(size);
+  try {
+    yield* pool.run(jobs);
+  } finally {
+    pool.close();
   }
 }
 
