@@ -7,10 +7,12 @@
  */
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 
+/** The thread that receives the acks has stages of the same name, but commits nothing. */
 const STAGES_SQL = `SELECT * FROM (
-    SELECT EVENT_NAME AS name, LAG(TIMER_WAIT) OVER w / 1e9 AS flush, TIMER_WAIT / 1e9 AS ack, LEAD(TIMER_WAIT) OVER w / 1e9 AS engine
+    SELECT EVENT_NAME AS name, LAG(EVENT_NAME) OVER w AS earlier,
+      LAG(TIMER_WAIT) OVER w / 1e9 AS flush, TIMER_WAIT / 1e9 AS ack, LEAD(TIMER_WAIT) OVER w / 1e9 AS engine
     FROM performance_schema.events_stages_history_long WINDOW w AS (PARTITION BY THREAD_ID ORDER BY EVENT_ID)
-  ) stages WHERE name LIKE '%semi-sync ACK%' AND flush IS NOT NULL AND engine IS NOT NULL`;
+  ) stages WHERE name LIKE '%semi-sync ACK%' AND earlier LIKE '%handler commit' AND engine IS NOT NULL`;
 
 /** Milliseconds. `flush`: prepared, redo log and binlog written and synced, with the wait for the group before. */
 export type GroupStages = Readonly<{ flush: number; ack: number; engine: number }>;
