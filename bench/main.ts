@@ -3,15 +3,15 @@ import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from '
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
+import { measureCell } from './cell.ts';
 import { FAILING_RIGS, measureGaps } from './failover.ts';
-import { positive } from './flags.ts';
+import { known, positive } from './flags.ts';
 import { commitNow, fsyncRate, loadAverage, machine } from './machine.ts';
 import { type Cell, cellsOf, type Pass, type Plan, passesLeft, type Results } from './matrix.ts';
-import { cpuBetween, usageOf } from './proc-usage.ts';
 import { report, writeReport } from './report.ts';
 import { RIGS } from './rigs/all.ts';
 import type { Rig } from './rigs/rig.ts';
-import { measure, prepare, WORKLOADS, type Workload } from './sysbench.ts';
+import { prepare, WORKLOADS } from './sysbench.ts';
 
 const USAGE = `usage: npm run bench -- [options]
 
@@ -90,7 +90,7 @@ function planOf(): Plan {
   const list = (text: string | undefined): readonly string[] | undefined =>
     text?.split(',').filter((each) => each !== '');
   const rigs = known('only', list(flags.only) ?? base.rigs, FULL.rigs);
-  const workloads = known('workloads', list(flags.workloads) ?? base.workloads, WORKLOADS) as readonly Workload[];
+  const workloads = known('workloads', list(flags.workloads) ?? base.workloads, WORKLOADS);
   const threads = (list(flags.threads) ?? base.threads).map((each) => positive('threads', each));
   return {
     rigs,
@@ -100,13 +100,6 @@ function planOf(): Plan {
     seconds: positive('seconds', flags.seconds ?? base.seconds),
     failover: base.failover && !flags['no-failover'],
   };
-}
-
-function known(flag: string, given: readonly string[], all: readonly string[]): readonly string[] {
-  const unknown = given.filter((each) => !all.includes(each));
-  if (unknown.length === 0 && given.length > 0) return given;
-  console.error(`--${flag}: ${unknown.join(', ') || 'nothing'} is not known; there are ${all.join(', ')}`);
-  process.exit(2);
 }
 
 /** What was measured before by the same plan; begun anew if there is none. */
@@ -155,20 +148,9 @@ async function runPass(rig: Rig, round: number): Promise<Pass> {
     await running.catchUp();
     const cells: Cell[] = [];
     for (const { workload, threads } of cellsOf(plan)) {
-      const before = usageOf(await running.processes());
-      const result = await measure(running.endpoint, workload, threads, plan.seconds);
-      const catchUpMs = await running.catchUp();
-      // A replica that is behind has its processor time still to spend on these transactions.
-      const after = usageOf(await running.processes());
-      cells.push({
-        workload,
-        threads,
-        result,
-        cpu: Object.fromEntries(cpuBetween(before, after)),
-        rss: Object.fromEntries(after.rss),
-        pss: Object.fromEntries(after.pss),
-        catchUpMs,
-      });
+      const cell = await measureCell(running, workload, threads, plan.seconds);
+      cells.push(cell);
+      const { result, catchUpMs } = cell;
       const { tps, latencyMs } = result;
       console.log(
         `  ${workload} ${threads} threads: ${tps.toFixed(0)} tps, ${latencyMs.avg} ms, p99 ${latencyMs.p99} ms, replicas ${catchUpMs} ms behind`,

@@ -37,7 +37,7 @@ type Name = (typeof NAMES)[number];
 type Target = Readonly<{ name: Name; port: number; pids: readonly number[] }>;
 type Run = Readonly<{ name: Name; threads: number; result: SysbenchResult; cpuSeconds: number }>;
 
-const ours = await startOurs(flags.workers === undefined ? undefined : `[proxy]\nworkers = ${flags.workers}\n`);
+const ours = await startOurs(flags.workers === undefined ? {} : { config: `[proxy]\nworkers = ${flags.workers}\n` });
 const ends: (() => void)[] = [];
 try {
   await prepare(ours.endpoint);

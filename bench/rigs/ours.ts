@@ -10,8 +10,10 @@ export const ours: Rig = {
   up: () => startOurs(),
 };
 
-export async function startOurs(config?: string): Promise<RunningRig & Readonly<{ cluster: TestCluster }>> {
-  const cluster = await TestCluster.start(config === undefined ? {} : { config });
+export async function startOurs(
+  options?: Parameters<typeof TestCluster.start>[0],
+): Promise<RunningRig & Readonly<{ cluster: TestCluster }>> {
+  const cluster = await TestCluster.start(options);
   const { rw } = await cluster.master();
   for (const statement of ACCOUNT_STATEMENTS) await cluster.sql(rw, statement);
   await cluster.healthy();

@@ -74,6 +74,7 @@ let portOffset =
 export class TestCluster implements AsyncDisposable {
   readonly dir: string;
   #env: NodeJS.ProcessEnv;
+  #program = PROGRAM;
   readonly offset: number;
   /** For the cluster.json it was made by: others may add and remove nodes. */
   #collector: { readonly written: string; readonly asks: StatusCollector } | null = null;
@@ -92,10 +93,13 @@ export class TestCluster implements AsyncDisposable {
       config?: string;
       /** A folder with another MySQL than the one tests run with. */
       mysql?: string;
+      /** bin/phxsql.js of another checkout. */
+      program?: string;
       env?: (dir: string) => NodeJS.ProcessEnv;
     }> = {},
   ): Promise<TestCluster> {
     const cluster = new TestCluster(mkdtempSync(join(tmpdir(), 'phx-e2e-')), TestCluster.nextOffset());
+    if (options.program !== undefined) cluster.#program = options.program;
     if (options.mysql !== undefined) cluster.#env = { ...cluster.#env, PHXSQL_MYSQLD: options.mysql };
     try {
       const nodes = ['--nodes', String(options.nodes ?? 3)];
@@ -153,7 +157,7 @@ export class TestCluster implements AsyncDisposable {
     const began = Date.now();
     try {
       const options = { env: this.#env, timeout: timeoutMs, maxBuffer: 1 << 24 };
-      return (await run(process.execPath, [PROGRAM, ...args], options)).stdout;
+      return (await run(process.execPath, [this.#program, ...args], options)).stdout;
     } catch (error) {
       // Of what it printed the message has only stderr.
       const { message, code, signal, stdout } = error as ExecFileException & { stdout: string };
