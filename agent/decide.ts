@@ -46,7 +46,7 @@ export type MysqldFacts =
       /** The last answer of this very process. */
       probe: Probe | null;
       channel: Channel | null;
-      /** Milliseconds since the last answer (since the start, if there was none). */
+      /** Milliseconds since the last answer, of a master also to a ping (since the start, if there was none). */
       silentMs: number;
       relation: Relation;
       /** The GTIDs behind `relation: 'extra'`, else ''. */

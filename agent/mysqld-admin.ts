@@ -61,6 +61,8 @@ export interface MysqldAdmin {
   /** After mysqld ended: nothing of the old process is used again. */
   reset(): void;
   probe(): Promise<Probe>;
+  /** The cheapest read there is, on a connection of its own: it waits for no other session, as a probe may. */
+  ping(): Promise<void>;
   /** null: no channel is configured. A channel beside ours is an error of its own (docs/SCHEDULES.md 9.17). */
   channel(): Promise<Channel | null>;
   /** Statements of a role change, in one round trip; rows of each. A missed deadline gives the connection up. */

@@ -12,18 +12,33 @@ const PROBE_EVERY_MS = 200;
 const PROBE_CALM_MS = 400;
 /** While somebody waits for the next answer (an election, a promotion). */
 const PROBE_HURRIED_MS = 20;
+/** Without an answer to a probe for so long a master is pinged: before its renewals stop (health.ts). */
+const OVERDUE_MS = 600;
+/**
+ * For so long pings stand in for probes. mysqld's status is a sum over all sessions, each locked in turn: with hundreds of them
+ * waiting for a core that has taken more than a lease, while every client was served. The next master would have the same load.
+ */
+export const BUSY_MS_MAX = 30_000;
 const LOGIN_MS_MAX = 500;
 const ER_SERVER_SHUTDOWN = 1053;
 
 /** What the watch should look at beside the probe; the agent sets it with the role. */
-export type WatchMode = Readonly<{ channel: boolean; logins: boolean; hurried: boolean; calm: boolean }>;
+export type WatchMode = Readonly<{
+  channel: boolean;
+  pings: boolean;
+  logins: boolean;
+  hurried: boolean;
+  calm: boolean;
+}>;
 
 type Watched = {
   readonly pid: number;
   condemned: boolean;
   shuttingDown: boolean;
   openedFor: number;
+  /** To a probe; to a probe or a ping. */
   lastAnswer: MonoMs;
+  lastHeard: MonoMs;
   probe: Probe | null;
   channel: Channel | null;
   waitingSince: MonoMs | null;
@@ -47,8 +62,9 @@ export class MysqldWatch {
   readonly #log: Logger;
   readonly #changed: () => void;
   #watched: Watched | null = null;
-  #mode: WatchMode = { channel: false, logins: false, hurried: false, calm: false };
+  #mode: WatchMode = { channel: false, pings: false, logins: false, hurried: false, calm: false };
   #cancelTimer: () => void = () => {};
+  #cancelPing: () => void = () => {};
   #probing: Promise<Probe | null> | null = null;
   #quiet = false;
   #closed = false;
@@ -70,6 +86,7 @@ export class MysqldWatch {
       shuttingDown: false,
       openedFor,
       lastAnswer: now,
+      lastHeard: now,
       probe: null,
       channel: null,
       waitingSince: null,
@@ -89,6 +106,7 @@ export class MysqldWatch {
   end(): void {
     this.#watched = null;
     this.#cancelTimer();
+    this.#cancelPing();
     this.#admin.reset();
   }
 
@@ -148,7 +166,8 @@ export class MysqldWatch {
   }
 
   get silentMs(): number {
-    return this.#watched === null ? 0 : this.#clock.now() - this.#watched.lastAnswer;
+    if (this.#watched === null) return 0;
+    return this.#clock.now() - (this.#mode.pings ? this.#watched.lastHeard : this.#watched.lastAnswer);
   }
 
   /** How long commits have been waiting while nothing was acked or, by `appendSeq`, appended. */
@@ -180,7 +199,7 @@ export class MysqldWatch {
       shuttingDown: watched.shuttingDown,
       probe,
       channel: watched.channel,
-      silentMs: now - watched.lastAnswer,
+      silentMs: this.silentMs,
       relation,
       extra,
       judged,
@@ -233,6 +252,8 @@ export class MysqldWatch {
       watched.probe = probe;
       watched.channel = channel;
       watched.lastAnswer = this.#clock.now();
+      watched.lastHeard = watched.lastAnswer;
+      this.#pingIn(OVERDUE_MS, watched);
       watched.waitingSince = probe.semiSync.waiting > 0 ? (watched.waitingSince ?? probe.answeredAt) : null;
       this.#quiet = false;
       if (this.#mode.logins && probe.semiSync.waiting > 0) void this.#tryLogin(watched);
@@ -248,6 +269,21 @@ export class MysqldWatch {
       if (watched === this.#watched) this.#changed();
       return null;
     }
+  }
+
+  #pingIn(ms: number, watched: Watched): void {
+    if (watched !== this.#watched) return;
+    this.#cancelPing();
+    if (!this.#mode.pings || this.#clock.now() - watched.lastAnswer > BUSY_MS_MAX) return;
+    this.#cancelPing = this.#clock.after(ms, () => {
+      this.#pingIn(PROBE_EVERY_MS, watched);
+      this.#admin.ping().then(
+        () => {
+          watched.lastHeard = this.#clock.now();
+        },
+        () => {}, // the silence goes on, and is judged
+      );
+    });
   }
 
   async #tryLogin(watched: Watched): Promise<void> {

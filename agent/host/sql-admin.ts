@@ -17,6 +17,8 @@ import { isAtConnectionLimit, MysqldLane, type MysqlLogin } from './mysqld-lane.
 
 /** A probe answers within a few ms; one that takes this long counts as no answer. */
 const PROBE_MS_MAX = 800;
+/** However late it is answered, it shows that mysqld lives. */
+const PING_MS_MAX = 3_000;
 /** For a connection that is open and busy, where no other can be had. */
 const BORROW_POLL_MS = 5;
 /** Clients that log in hold the connection kept for administrators for a moment each, before they are refused: one has to be quick. */
@@ -73,8 +75,8 @@ const WAITERS_SQL = `SELECT PROCESSLIST_USER AS user, PROCESSLIST_HOST AS host, 
  WHERE TYPE = 'FOREGROUND' AND PROCESSLIST_STATE LIKE 'Waiting for semi-sync ACK%' LIMIT 5`;
 
 /**
- * Talks to the local mysqld as the account that may do everything, over its socket only. Four connections stay open:
- * two for probes, so that one stuck question leaves the other, one for the channel and one for work; one more is opened for what is
+ * Talks to the local mysqld as the account that may do everything, over its socket only. Five connections stay open:
+ * two for probes, so that one stuck question leaves the other, one each for pings, the channel and work; one more is opened for what is
  * done aside. Where clients have used up max_connections mysqld has one left for its administrators, so a single one of ours has to
  * do for everything then.
  */
@@ -82,6 +84,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   readonly #login: MysqlLogin;
   readonly #clock: Clock;
   readonly #probes: readonly [MysqldLane, MysqldLane];
+  readonly #ping: MysqldLane;
   readonly #channel: MysqldLane;
   readonly #work: MysqldLane;
   readonly #aside: MysqldLane;
@@ -95,6 +98,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     this.#clock = clock;
     this.#log = log;
     this.#probes = [new MysqldLane(login, clock), new MysqldLane(login, clock)];
+    this.#ping = new MysqldLane(login, clock);
     this.#channel = new MysqldLane(login, clock);
     this.#work = new MysqldLane(login, clock);
     this.#aside = new MysqldLane(login, clock);
@@ -108,14 +112,14 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   }
 
   reset(): void {
-    for (const lane of [...this.#probes, this.#channel, this.#work, this.#aside]) lane.destroy();
+    for (const lane of [...this.#probes, this.#ping, this.#channel, this.#work, this.#aside]) lane.destroy();
   }
 
   async probe(): Promise<Probe> {
     const lane = this.#probes.find((each) => !each.busy && each.open) ?? this.#probes.find((each) => !each.busy);
     if (lane === undefined) throw new PhxError('TIMEOUT', 'probe mysqld: two probes have not been answered');
-    // The one that is not in use is opened now, while logins work.
-    const spare = this.#probes.find((each) => each !== lane && !each.busy && !each.open);
+    // Those that are not in use are opened now, while logins work.
+    const spare = [...this.#probes, this.#ping].find((each) => each !== lane && !each.busy && !each.open);
     if (this.#clock.now() >= this.#spareNotBefore) {
       spare?.connect().catch((error: unknown) => {
         if (isAtConnectionLimit(error)) this.#spareNotBefore = this.#clock.now() + SPARE_AGAIN_MS;
@@ -158,6 +162,12 @@ export class SqlMysqldAdmin implements MysqldAdmin {
       logsReplicated: flag('log_replica_updates'),
       flushes: flag('flushes'),
     };
+  }
+
+  async ping(): Promise<void> {
+    // A login might take the one connection that sync needs.
+    if (!this.#ping.open) throw new PhxError('MYSQL_DOWN', 'ping mysqld: not connected');
+    await this.#ping.run(['SELECT 1'], PING_MS_MAX);
   }
 
   async channel(): Promise<Channel | null> {

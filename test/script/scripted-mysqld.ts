@@ -148,6 +148,7 @@ export class ScriptedMysqld implements MysqldServer {
       return [];
     },
     aside: async (statements) => statements.map(() => []),
+    ping: async () => {},
     canLogIn: async () => true,
     waiters: async () => [],
   };

@@ -130,6 +130,7 @@ export class MortalLife {
       channel: this.#still(() => real.channel()),
       work: this.#still((statements, deadlineMs) => real.work(statements, deadlineMs)),
       aside: this.#still((statements, deadlineMs) => real.aside(statements, deadlineMs)),
+      ping: this.#still(() => real.ping()),
       canLogIn: this.#still((deadlineMs) => real.canLogIn(deadlineMs)),
       waiters: this.#still(() => real.waiters()),
     };

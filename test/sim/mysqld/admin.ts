@@ -9,6 +9,7 @@ import { SqlError } from './sql-error.ts';
 
 const CONNECT_MS_MAX = 2_000;
 const PROBE_MS_MAX = 800;
+const PING_MS_MAX = 3_000;
 /** In `mysql.user` of the engine: whether an account from anywhere is locked ('Y', 'N'); absent: there is none. */
 const ACCOUNTS = ['root', 'phxsql_clone', 'phxsql_verify'] as const;
 const accountKey = (user: string): string => `mysql.user ${user}@%`;
@@ -16,12 +17,13 @@ const procedureKey = (name: string): string => `mysql.procs ${name}`;
 
 /**
  * The agent's questions to the scripted mysqld, over connections like those of agent/host/sql-admin.ts: two for probes, one
- * for the channel, one for work, each for one question at a time, opened when needed and kept.
+ * each for pings, the channel and work, each for one question at a time, opened when needed and kept.
  */
 export class SimAdmin implements MysqldAdmin {
   readonly #agent: SimProcess;
   readonly #find: () => ScriptedMysqld | null;
   readonly #probes: readonly [Lane, Lane];
+  readonly #ping: Lane;
   readonly #channel: Lane;
   readonly #work: Lane;
 
@@ -29,6 +31,7 @@ export class SimAdmin implements MysqldAdmin {
     this.#agent = agent;
     this.#find = find;
     this.#probes = [new Lane(agent, find), new Lane(agent, find)];
+    this.#ping = new Lane(agent, find);
     this.#channel = new Lane(agent, find);
     this.#work = new Lane(agent, find);
   }
@@ -38,7 +41,7 @@ export class SimAdmin implements MysqldAdmin {
   }
 
   reset(): void {
-    for (const lane of [...this.#probes, this.#channel, this.#work]) lane.destroy();
+    for (const lane of [...this.#probes, this.#ping, this.#channel, this.#work]) lane.destroy();
   }
 
   async probe(): Promise<Probe> {
@@ -49,6 +52,10 @@ export class SimAdmin implements MysqldAdmin {
     const askedAt = this.#agent.clock.now();
     const found = await lane.run(PROBE_MS_MAX, ({ mysqld }) => stateOf(mysqld));
     return { askedAt, answeredAt: this.#agent.clock.now(), ...found };
+  }
+
+  ping(): Promise<void> {
+    return this.#ping.run(PING_MS_MAX, () => {});
   }
 
   channel(): Promise<Channel | null> {
