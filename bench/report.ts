@@ -146,14 +146,14 @@ function sustainedTable(results: Results): string {
       const cells = rigs.map(({ name }) => {
         const summary = summarise(results, name, workload, threads);
         if (summary === null) return '';
-        const { sustained } = summary;
+        const { sustained, catchUpMs } = summary;
         const ratio = base === null || name === BASE ? '' : `; **${(sustained / base.sustained).toFixed(2)}×**`;
-        return `${round(sustained)}${ratio}`;
+        return `${round(sustained)}${ratio}; ${round(catchUpMs)}`;
       });
       return [`${workload.replace('oltp_', '')} ${threads}`, ...cells];
     }),
   );
-  const heading = 'transactions/s, counted until the replicas had executed them all; × semi-sync';
+  const heading = 'transactions/s, counted until the replicas had executed them all; × semi-sync; ms they were behind';
   return rows.length === 0 ? '' : table([heading, ...rigs.map(({ title }) => title)], rows);
 }
 
