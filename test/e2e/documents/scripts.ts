@@ -421,6 +421,7 @@ export const DEVELOPERS: readonly Step[] = [
   until('npm run bench:store', /\d/),
   until('node bench/purge-stall.ts 128', /\d/),
   until('node bench/catch-up.ts', /MB in appends/),
+  until('node bench/pair.ts', /the other cluster over this one/),
   ...plain(`
     node bench/idle.ts
     node bench/commit-stages.ts`),
