@@ -15,7 +15,7 @@ const PROBE_HURRIED_MS = 20;
 /** Without an answer to a probe for so long a master is pinged: before its renewals stop (health.ts). */
 const OVERDUE_MS = 600;
 /**
- * For so long pings stand in for probes. mysqld's status is a sum over all sessions, each locked in turn: with hundreds of them
+ * For so long pings stand in for probes. mysqld's status is a sum over all sessions: with hundreds of them
  * waiting for a core that has taken more than a lease, while every client was served. The next master would have the same load.
  */
 export const BUSY_MS_MAX = 30_000;
