@@ -13,8 +13,15 @@ type Learned = Extract<Message, { kind: 'learned' }>;
  *
  * A commit often overtakes the (bulky) accept it speaks of, so a gap is asked for only if it is still there one tick
  * later; a campaign that must catch up and a peer far ahead are no such case and asked at once.
+ *
+ * A node that is no voter gets no accepts, so all the log reaches it this way. It spares the leader, for whom every commit waits:
+ *
+ *   leader ──accept──► other voters ──"I am here", each tick; asked at once──► nodes without a vote
+ *      └────────────asked only for what nobody else has given within a tick─────────────┘
  */
 export class Learner {
+  /** False: this node is not among the voters. */
+  getsAccepts = true;
   readonly #window: LogWindow;
   readonly #bounds: PaxosBounds;
   readonly #random: Random;
@@ -22,10 +29,14 @@ export class Learner {
   readonly #peers = new Map<NodeId, InstanceId>();
   /** The newest commit heard: accepts of that ballot which come after it are chosen as they come. */
   #commit: Readonly<{ ballot: Ballot; upTo: InstanceId }> = { ballot: NO_BALLOT, upTo: NO_INSTANCE };
+  /** Who last spoke as one. */
+  #leader: NodeId | null = null;
   #asked: Readonly<{ to: NodeId; from: InstanceId; at: number }> | null = null;
   #lastAsked: NodeId | null = null;
   /** Where the best peer was at the last tick, if this node was behind it. */
   #lag: InstanceId | null = null;
+  /** The same of the tick before: up to there a whole tick has been waited. */
+  #due: InstanceId = NO_INSTANCE;
   /** The last answer brought nothing: no new request before the next tick. */
   #resting = false;
   #now = 0;
@@ -43,12 +54,15 @@ export class Learner {
   /** `peer` said that it is this far; `ballot` other than 0: that what was accepted at it up to there is chosen. */
   onCommit(peer: NodeId, ballot: Ballot, upTo: InstanceId, effects: Effects): void {
     this.hear(peer, upTo);
-    if (ballot !== NO_BALLOT) this.#settle(ballot, upTo);
+    if (ballot !== NO_BALLOT) {
+      this.#leader = peer;
+      this.#settle(ballot, upTo);
+    }
     if (this.#asked?.to === peer && upTo < this.#asked.from) {
       this.#asked = null; // it cannot serve what it was asked for
       this.#resting = true;
     }
-    if (upTo > this.#window.chosenUpTo + this.#bounds.aheadInstances) this.hurry(effects);
+    if (!this.getsAccepts || upTo > this.#window.chosenUpTo + this.#bounds.aheadInstances) this.hurry(effects);
   }
 
   hear(peer: NodeId, upTo: InstanceId): void {
@@ -108,7 +122,7 @@ export class Learner {
     if (this.#asked !== null || this.#resting) return;
     if (this.#window.unwrittenBytes() > this.#bounds.learnPendingBytes) return;
     const known = this.#window.knownUpTo;
-    const able = [...this.#peers.keys()].filter((peer) => (this.#peers.get(peer) as InstanceId) > known);
+    const able = this.#teachers();
     if (able.length === 0) return;
     const to = this.#next(able.sort((a, b) => a - b));
     this.#asked = { to, from: after(known), at: this.#now };
@@ -141,10 +155,20 @@ export class Learner {
       this.#patienceMs = Math.min(LEARN_RETRY_MS_MAX, 2 * this.#patienceMs);
     }
     const known = this.#window.knownUpTo;
-    if (this.#lag !== null && known < this.#lag) this.hurry(effects);
+    this.#due = this.#lag ?? NO_INSTANCE;
+    if (known < this.#due) this.hurry(effects);
     let best: InstanceId = NO_INSTANCE;
     for (const upTo of this.#peers.values()) if (upTo > best) best = upTo;
     this.#lag = best > known ? best : null;
+  }
+
+  /** Who may be asked now. One that owes an answer may be gone: it is no reason to spare the leader. */
+  #teachers(): NodeId[] {
+    const known = this.#window.knownUpTo;
+    const ahead = [...this.#peers.keys()].filter((peer) => (this.#peers.get(peer) as InstanceId) > known);
+    if (this.getsAccepts) return ahead;
+    const others = ahead.filter((peer) => peer !== this.#leader && !this.#owed.has(peer));
+    return others.length > 0 || known >= this.#due ? others : ahead;
   }
 
   /** Round-robin, so that a peer that does not answer is followed by another; the first by chance. */

@@ -53,6 +53,7 @@ export class PaxosNode {
   /** Everyone met so far, voters or not; learners are told what is chosen too. */
   readonly #met = new Set<NodeId>();
   #hintedAt: number | null = null;
+  #nonVotersTold: InstanceId = NO_INSTANCE;
 
   constructor(options: PaxosOptions) {
     const bounds = options.bounds ?? DEFAULT_BOUNDS;
@@ -64,6 +65,7 @@ export class PaxosNode {
     const { node, voters, votersSince = NO_INSTANCE, noop, changesVoters = () => false } = options;
     const proposerOptions = { node, voters, votersSince, noop, changesVoters };
     this.#proposer = new Proposer(proposerOptions, this.#window, this.#acceptor, this.#learner, this.#pipeline);
+    this.#learner.getsAccepts = voters.includes(node);
     for (const voter of voters) this.#meet(voter);
   }
 
@@ -170,6 +172,7 @@ export class PaxosNode {
       case 'voters':
         for (const voter of input.voters) this.#meet(voter);
         this.#acceptor.mayVote = input.mayVote;
+        this.#learner.getsAccepts = input.voters.includes(this.#node);
         this.#proposer.setVoters(input.voters, input.upTo, input.since ?? NO_INSTANCE, effects);
         break;
       default:
@@ -219,10 +222,20 @@ export class PaxosNode {
   #onTick(now: number, effects: Effects): void {
     this.#learner.onTick(now, effects);
     this.#proposer.onTick(now, effects);
-    this.#proposer.announce(this.#met, true, effects);
+    this.#proposer.announce(true, effects);
+    this.#tellNonVoters(effects);
     if (this.#hintedAt !== null && now - this.#hintedAt < HINT_MS) return;
     this.#hintedAt = now;
     for (const to of this.#met) effects.sendNow.push({ to, message: this.#proposer.commitMessage() });
+  }
+
+  /** Every voter does, so that they need not ask the leader (learner.ts); by the tick, so that no append costs a message more for each. */
+  #tellNonVoters(effects: Effects): void {
+    const proposer = this.#proposer;
+    if (this.chosenUpTo <= this.#nonVotersTold || !proposer.isVoter(this.#node)) return;
+    this.#nonVotersTold = this.chosenUpTo;
+    for (const to of this.#met)
+      if (!proposer.isVoter(to)) effects.sendNow.push({ to, message: proposer.commitMessage() });
   }
 
   /** What every step ends with: rivals first, then emission, then whatever that made possible. */
@@ -231,7 +244,7 @@ export class PaxosNode {
     this.#window.drain(effects.chosen);
     this.#proposer.onEmitted(effects.chosen);
     this.#proposer.advance(effects);
-    this.#proposer.announce(this.#met, false, effects);
+    this.#proposer.announce(false, effects);
   }
 
   #meet(peer: NodeId): void {

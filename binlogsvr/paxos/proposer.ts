@@ -85,7 +85,7 @@ export class Proposer {
 
   /** Where the next own value goes: above everything found (docs/SCHEDULES.md 3). */
   #next: InstanceId = NO_INSTANCE;
-  /** All peers were told that everything up to here is chosen. */
+  /** All voters were told that everything up to here is chosen. */
   #announced: InstanceId = NO_INSTANCE;
   /**
    * The last emitted value that may change the voters, and up to where the input `voters` has said who they are: nothing goes on
@@ -247,13 +247,13 @@ export class Proposer {
     }
   }
 
-  /** Tells all at once when nothing is left under way, as no next message would carry it (docs/SCHEDULES.md 17). */
-  announce(peers: Iterable<NodeId>, always: boolean, effects: Effects): void {
+  /** Tells the voters, at once when nothing is left under way, as no next message would carry it (docs/SCHEDULES.md 17). */
+  announce(always: boolean, effects: Effects): void {
     if (this.#state !== 'filling' && this.#state !== 'leading') return;
     const now = always || (this.#pipeline.size === 0 && ruleHolds('announced-at-once'));
     if (this.#window.chosenUpTo <= this.#announced || !now) return;
     this.#announced = this.#window.chosenUpTo;
-    for (const to of peers) effects.sendNow.push({ to, message: this.commitMessage() });
+    for (const to of this.#others()) effects.sendNow.push({ to, message: this.commitMessage() });
   }
 
   /** How far this node is; from a leader also that its proposals up to there are chosen. */

@@ -1,11 +1,11 @@
-import { expect, test } from 'vitest';
-import { type NodeId, nodeId } from '../../../base/brands.ts';
-import { DEFAULT_BOUNDS } from '../../../binlogsvr/paxos/bounds.ts';
+import { describe, expect, test } from 'vitest';
+import { NO_BALLOT, type NodeId, nodeId } from '../../../base/brands.ts';
+import { DEFAULT_BOUNDS, LEARN_RETRY_MS } from '../../../binlogsvr/paxos/bounds.ts';
 import { noEffects } from '../../../binlogsvr/paxos/effects.ts';
 import { Learner } from '../../../binlogsvr/paxos/learner.ts';
 import { LogWindow } from '../../../binlogsvr/paxos/log-window.ts';
-import { CHOSEN_BALLOT } from '../../../binlogsvr/paxos/types.ts';
-import { at, entry } from './paxos-script.ts';
+import { CHOSEN_BALLOT, type Effects } from '../../../binlogsvr/paxos/types.ts';
+import { at, ballot, entry, said } from './paxos-script.ts';
 
 const BEHIND = 200;
 const PIECE = 10;
@@ -43,4 +43,39 @@ test('over a slow link a node that is behind asks for each piece once, but for t
   const { known, sent } = catchUp(1000, 15_000);
   expect(known).toBeGreaterThanOrEqual(10 * PIECE);
   expect(sent - known / PIECE).toBeLessThanOrEqual(4);
+});
+
+describe('a node that is no voter', () => {
+  const [LEADER, FOLLOWER] = [nodeId(1), nodeId(2)];
+
+  /** It has heard that the leader is at 10. `asks`: whom a step makes it ask. */
+  function behind(): Readonly<{ learner: Learner; asks: (step: (effects: Effects) => void) => readonly NodeId[] }> {
+    const learner = new Learner(new LogWindow(at(0), [], DEFAULT_BOUNDS), DEFAULT_BOUNDS, { below: () => 0 } as never);
+    learner.getsAccepts = false;
+    const asks = (step: (effects: Effects) => void): readonly NodeId[] => {
+      const effects = noEffects();
+      step(effects);
+      return said(effects.sendNow, 'learn').map(({ to }) => to);
+    };
+    expect(asks((effects) => learner.onCommit(LEADER, ballot(1, LEADER), at(10), effects))).toEqual([]);
+    return { learner, asks };
+  }
+
+  test('asks a follower at once, and the leader not for the rest before a tick has passed', () => {
+    const { learner, asks } = behind();
+    expect(asks((effects) => learner.onTick(0, effects))).toEqual([]);
+    expect(asks((effects) => learner.onCommit(FOLLOWER, NO_BALLOT, at(1), effects))).toEqual([FOLLOWER]);
+    const learned = { kind: 'learned', entries: [entry(1, CHOSEN_BALLOT, 'v')], chosenUpTo: at(1) } as const;
+    expect(asks((effects) => learner.onLearned(FOLLOWER, learned, effects))).toEqual([]);
+    expect(asks((effects) => learner.onTick(TICK_MS, effects))).toEqual([LEADER]);
+  });
+
+  test('does not wait for ever for a follower that was ahead and is gone', () => {
+    const { learner, asks } = behind();
+    expect(asks((effects) => learner.onCommit(FOLLOWER, NO_BALLOT, at(10), effects))).toEqual([FOLLOWER]);
+    const asked: NodeId[] = [];
+    for (let now = 0; now <= LEARN_RETRY_MS; now += TICK_MS)
+      asked.push(...asks((effects) => learner.onTick(now, effects)));
+    expect(asked).toEqual([LEADER]);
+  });
 });
