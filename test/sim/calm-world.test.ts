@@ -1,0 +1,46 @@
+/** The cost model of docs/PERFORMANCE.md, counted. Beside the appends there are renewals and hints: hence "close to". */
+import { expect, test } from 'vitest';
+import { nodeId } from '../../base/brands.ts';
+import { CalmWorld, type Costs, type Work } from './calm-world.ts';
+
+const NEAR = { roundTripMs: 1, fsyncMs: 1 };
+const LOAD = { clients: 4, transactionBytes: 436, clientMs: 1, ms: 1000 };
+
+const masterOf = ({ work }: Costs): Work => work[0] as Work;
+const copiesOfMaster = (costs: Costs): number => masterOf(costs).valueBytes / costs.logBytes;
+const lagMsMax = ({ work }: Costs): number => Math.max(...work.map((each) => each.lagMsMax));
+
+test.each([3, 5])(
+  'with %i voters an append is an fsync at each, and a message to and from each other',
+  async (voters) => {
+    const costs = await (await CalmWorld.start({ ...NEAR, voters, learners: 0 })).measure(LOAD);
+    const { appends, work } = costs;
+    for (const { fsyncs } of work) expect(fsyncs / appends).toBeCloseTo(1, 1);
+    for (const { messages } of work.slice(1)) expect(messages / appends).toBeCloseTo(1, 1);
+    expect(masterOf(costs).messages / appends / (voters - 1)).toBeCloseTo(1, 1);
+    expect(copiesOfMaster(costs)).toBeCloseTo(voters - 1, 1);
+  },
+);
+
+test('a lone commit takes a round trip and an fsync', async () => {
+  const world = await CalmWorld.start({ voters: 5, learners: 0, roundTripMs: 30, fsyncMs: 2 });
+  expect((await world.measure({ ...LOAD, clients: 1 })).commitMs).toBeCloseTo(32, 0);
+});
+
+test('learners get the log from others than the master, and are a tick behind', async () => {
+  const costs = await (await CalmWorld.start({ ...NEAR, voters: 3, learners: 8 })).measure(LOAD);
+  expect(copiesOfMaster(costs)).toBeCloseTo(2, 1);
+  expect(masterOf(costs).messages / costs.appends).toBeLessThan(2.5);
+  expect(lagMsMax(costs)).toBeLessThan(110);
+});
+
+test('a learner that reaches the master alone gets the log from it', async () => {
+  const world = await CalmWorld.start({ ...NEAR, voters: 3, learners: 1 });
+  for (const follower of [2, 3].map(nodeId)) {
+    world.network.block(follower, nodeId(4));
+    world.network.block(nodeId(4), follower);
+  }
+  const costs = await world.measure(LOAD);
+  expect(copiesOfMaster(costs)).toBeCloseTo(3, 1);
+  expect(lagMsMax(costs)).toBeLessThan(300);
+});
