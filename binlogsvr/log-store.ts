@@ -28,11 +28,10 @@ import {
   type SavedState,
   type StoreIdentity,
 } from './store-port.ts';
+import { READ_ENTRIES_MAX, readRange, readRecord, readSingly, type Wanted } from './store-reader.ts';
 import { Reclaimer } from './store-reclaimer.ts';
 import {
   ballotIn,
-  checkEntry,
-  decodeLogKey,
   decodeSegment,
   encodeEntry,
   encodeIdentity,
@@ -47,17 +46,14 @@ import {
   STORE_FORMAT,
   slotOf,
 } from './store-records.ts';
+import { Scratch } from './store-scratch.ts';
 import { StateDatabase } from './store-state.ts';
 
-/** Entries per read, whatever `maxBytes` says. */
-const READ_ENTRIES_MAX = 4096;
-const READ_CHUNK_BYTES = 4 * 1024 * 1024;
 /** Segments kept decoded. */
 const SEGMENT_CACHE_MAX = 128;
 /** All facts of putMeta together: every checkpoint repeats them. */
 export const META_BYTES_MAX = 256 * 1024;
 
-type Wanted = Readonly<{ instance: InstanceId; slot: Slot | null }>;
 type Noted = () => void;
 
 /**
@@ -73,6 +69,7 @@ export class LevelDbLogStore implements LogStore {
   readonly #state: StateDatabase;
   readonly #ledger: Ledger;
   readonly #segments = new Map<number, readonly Slot[]>();
+  readonly #scratch = new Scratch();
   /** Synced writes one after the other; each takes its numbers when its turn comes. */
   #queue: Promise<unknown> = Promise.resolve();
   #writing = false;
@@ -174,10 +171,10 @@ export class LevelDbLogStore implements LogStore {
     if (wanted.length === 0) return [];
     let found: (Entry | undefined)[];
     try {
-      found = await this.#scan(wanted);
+      found = await readRange(this.#db, wanted);
     } catch (error) {
       this.#log.warn('read log range failed, reading one by one', { from, reason: causeOf(error) });
-      found = await this.#readSingly(wanted);
+      found = await readSingly(this.#db, wanted);
     }
     const gap = found.indexOf(undefined);
     if (gap === 0) {
@@ -193,7 +190,7 @@ export class LevelDbLogStore implements LogStore {
     const slot = this.#ledger.slot(instance) ?? (await this.#sealedSlot(instance));
     if (slot === null) return null;
     const key = encodeLogKey(instance, RECORD_CLASS.entry, slot.seq);
-    const record = await this.#get(key);
+    const record = await readRecord(this.#db, key);
     const ballot = record === undefined ? null : ballotIn(record);
     return ballot === null ? null : { ballot, fits: (value) => isSlotOf(slot, key, ballot, value) };
   }
@@ -316,6 +313,7 @@ export class LevelDbLogStore implements LogStore {
   async #write(records: readonly AcceptorRecord[]): Promise<void> {
     const plan = this.#ledger.checkpointDue ? this.#ledger.planCheckpoint() : null;
     const settled = plan === null ? this.#ledger.settled : Math.max(plan.checkpoint.sealed, this.#ledger.settled);
+    this.#scratch.reset();
     const ops: BatchOp[] = [];
     const noted: Noted[] = [];
     let seq = this.#ledger.durableSeq;
@@ -338,7 +336,7 @@ export class LevelDbLogStore implements LogStore {
       }
       seq += 1;
       const key = encodeLogKey(instance, RECORD_CLASS.entry, seq);
-      const encoded = encodeEntry(key, ballot, value);
+      const encoded = encodeEntry(key, ballot, value, this.#scratch);
       const slot = slotOf(seq, encoded);
       ops.push({ type: 'put', key, value: encoded });
       noted.push(() => this.#ledger.noteEntry(instance, ballot, slot));
@@ -410,7 +408,7 @@ export class LevelDbLogStore implements LogStore {
     if (this.#amnesia !== null) throw amnesiaError(acceptorPath(this.#dir), this.#amnesia);
   }
 
-  /** What to look for: from `from` on as far as it is there, within `maxBytes`. A null slot: its segment is lost. */
+  /** What to look for: from `from` on as far as it is there, within `maxBytes`. */
   async #wanted(from: InstanceId, maxBytes: number): Promise<Wanted[]> {
     const wanted: Wanted[] = [];
     let bytes = 0;
@@ -442,59 +440,7 @@ export class LevelDbLogStore implements LogStore {
 
   async #segment(last: number): Promise<readonly Slot[] | null> {
     const key = encodeLogKey(last, RECORD_CLASS.segment, 0);
-    const record = await this.#get(key);
+    const record = await readRecord(this.#db, key);
     return record === undefined ? null : decodeSegment(key, record);
-  }
-
-  async #scan(wanted: readonly Wanted[]): Promise<(Entry | undefined)[]> {
-    const first = (wanted[0] as Wanted).instance;
-    const found = new Array<Entry | undefined>(wanted.length).fill(undefined);
-    const iterator = this.#db.iterator({
-      gte: encodeLogKey(first, RECORD_CLASS.entry, 0),
-      lt: encodeLogKey(first + wanted.length - 1, RECORD_CLASS.journal, 0),
-      highWaterMarkBytes: READ_CHUNK_BYTES,
-    });
-    try {
-      for (;;) {
-        const chunk = await iterator.nextv(READ_ENTRIES_MAX);
-        if (chunk.length === 0) return found;
-        for (const [key, record] of chunk) {
-          const at = decodeLogKey(key);
-          if (at?.recordClass !== RECORD_CLASS.entry) continue;
-          const index = at.position - first;
-          const { instance, slot } = wanted[index] as Wanted;
-          // Keys ascend, so what was fetched again (number 0) comes first and the record itself, if sound, replaces it.
-          const entry = checkEntry(instance, slot, key, record);
-          if (entry !== null) found[index] = entry;
-        }
-      }
-    } finally {
-      await iterator.close();
-    }
-  }
-
-  /** The way around a table LevelDB itself finds damaged. */
-  async #readSingly(wanted: readonly Wanted[]): Promise<(Entry | undefined)[]> {
-    const found: (Entry | undefined)[] = [];
-    for (const { instance, slot } of wanted) {
-      let entry: Entry | null = null;
-      for (const seq of slot === null ? [0] : [slot.seq, 0]) {
-        const key = encodeLogKey(instance, RECORD_CLASS.entry, seq);
-        const record = await this.#get(key);
-        if (record !== undefined) entry ??= checkEntry(instance, slot, key, record);
-      }
-      found.push(entry ?? undefined);
-      if (entry === null) break;
-    }
-    return found;
-  }
-
-  async #get(key: Buffer): Promise<Uint8Array | undefined> {
-    try {
-      return await this.#db.get(key);
-    } catch (error) {
-      if (faultOf(error) === 'io') throw storeIo('read log', error);
-      return undefined;
-    }
   }
 }

@@ -38,6 +38,7 @@ import type { Ballot, InstanceId, NodeId } from '../base/brands.ts';
 import { invariant } from '../base/invariant.ts';
 import type { Entry } from './paxos/types.ts';
 import type { LogBase, SavedState, StoreIdentity } from './store-port.ts';
+import type { Scratch } from './store-scratch.ts';
 
 export const STORE_FORMAT = 2;
 /** What a new store begins with. */
@@ -105,8 +106,9 @@ export function decodeLogKey(key: Uint8Array): LogKey | null {
 }
 
 /** The record and its own checksum. One copy of the value: LevelDB takes a key's value as one piece. */
-export function encodeEntry(key: Buffer, ballot: Ballot, value: Uint8Array): Buffer {
-  const record = Buffer.allocUnsafe(ENTRY_HEADER_BYTES + value.length);
+export function encodeEntry(key: Buffer, ballot: Ballot, value: Uint8Array, scratch?: Scratch): Buffer {
+  const bytes = ENTRY_HEADER_BYTES + value.length;
+  const record = scratch?.take(bytes) ?? Buffer.allocUnsafe(bytes);
   record[CRC_BYTES] = ENTRY_RAW;
   putU64(record, ballot, CRC_BYTES + 1);
   record.set(value, ENTRY_HEADER_BYTES);
