@@ -78,6 +78,11 @@ try {
     const times = groups.map((group) => group[name]);
     sampled(`  ${what}`, times);
   }
+  console.log(row("delay of the event loops of the master's node", 'p99 ms', 'most'));
+  const own = after[nodes.findIndex(({ id }) => id === master)] ?? '';
+  for (const name of ['binlogsvr', 'proxy', 'agent']) {
+    console.log(row(`  ${name}`, ...['p99', 'max'].map((which) => shown(loopDelayMs(own, name, which)))));
+  }
 } finally {
   await rig.down();
 }
@@ -90,6 +95,12 @@ function sampled(what: string, times: readonly number[]): number {
   const quantiles = QUANTILES.map((q) => sorted[Math.floor(sorted.length * q)] ?? Number.NaN);
   console.log(row(what, ...[mean, ...quantiles].map(shown)));
   return mean;
+}
+
+/** Since /metrics was read before. */
+function loopDelayMs(metrics: string, name: string, which: string): number {
+  const line = new RegExp(`^phxsql_process_event_loop_delay_${which}_seconds\\{.*process="${name}".*\\} (\\S+)$`, 'm');
+  return Number(line.exec(metrics)?.[1]) * 1000;
 }
 
 function shown(ms: number): string {

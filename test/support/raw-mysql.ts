@@ -103,6 +103,20 @@ export class RawMysql {
     return result.rows;
   }
 
+  /** From now on what the server sends is neither parsed nor kept. Resolves when `text` was among it; rejects if the connection ends before. */
+  skipTo(text: string): Promise<void> {
+    return new Promise((resolve, reject) => {
+      let tail = Buffer.alloc(0);
+      this.#waiting.push({ resolve: () => {}, reject });
+      if (this.#closed !== null) reject(this.#closed);
+      this.#socket.removeAllListeners('data').on('data', (chunk: Buffer) => {
+        const bytes = Buffer.concat([tail, chunk]);
+        if (bytes.includes(text)) resolve();
+        tail = bytes.subarray(-Buffer.byteLength(text));
+      });
+    });
+  }
+
   /** What was received and sent since the last cut. */
   cut(): { server: Buffer; client: Buffer } {
     const bytes = { server: Buffer.concat(this.#received), client: Buffer.concat(this.#sent) };
