@@ -5,9 +5,10 @@
  *   npm run bench:store -- --entries 20000 --bytes 1048576 --batch 4      20 GB of store
  *
  * Entries are written as an acceptor writes them, so many per synced write, and the applied state is saved along. Each time the number of
- * entries has grown tenfold, and at the end: what an entry of the last part cost, how long the store takes to open, and how fast a
- * part of it is read.
+ * entries has grown tenfold, and at the end: what an entry of the last part cost, how many times its bytes were written, how long the
+ * store takes to open, and how fast a part of it is read.
  */
+import { readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -51,6 +52,9 @@ async function write(count: number): Promise<void> {
   if (last % 1024 < count) await store.saveState({ appliedIndex: instanceId(last), json: '{}' }, []);
 }
 
+/** By all threads of this process, LevelDB's among them (proc(5)). */
+const bytesWritten = (): number => Number(/^wchar: (\d+)/m.exec(readFileSync('/proc/self/io', 'utf8'))?.[1]);
+
 /** Reads from the middle on, as a peer that catches up does; MiB per second. */
 async function read(): Promise<number> {
   const began = performance.now();
@@ -64,16 +68,18 @@ async function read(): Promise<number> {
 }
 
 try {
-  console.log('     entries   GiB  CPU us/entry  us/entry  open ms  read MiB/s  RSS MiB');
+  console.log('     entries   GiB  CPU us/entry  us/entry  open ms  read MiB/s  RSS MiB  times written');
   for (let target = Math.min(1000, entries); ; target = Math.min(entries, target * 10)) {
     const from = last;
     const began = performance.now();
     const cpu = process.cpuUsage();
+    const written = bytesWritten();
     while (last < target) await write(Math.min(batch, target - last));
     const { user, system } = process.cpuUsage(cpu);
     const us = ((performance.now() - began) * 1000) / (last - from);
     const rss = process.memoryUsage.rss() / MiB;
     await store.close();
+    const times = (bytesWritten() - written) / ((last - from) * value.length);
     const opening = performance.now();
     ({ store } = await open());
     const openMs = performance.now() - opening;
@@ -85,8 +91,9 @@ try {
       openMs.toFixed(0),
       (await read()).toFixed(0),
       rss.toFixed(0),
+      times.toFixed(1),
     ];
-    console.log(cells.map((cell, i) => cell.padStart([12, 6, 14, 10, 9, 12, 9][i] ?? 0)).join(''));
+    console.log(cells.map((cell, i) => cell.padStart([12, 6, 14, 10, 9, 12, 9, 15][i] ?? 0)).join(''));
     if (target === entries) break;
   }
 } finally {

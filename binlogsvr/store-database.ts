@@ -16,8 +16,8 @@ export type DatabaseFault = 'corrupt' | 'locked' | 'io';
 
 /**
  * LevelDB maps the tables it has open into memory, so that what it read of a table counts as memory of the process until the table is
- * closed. It keeps 64 open at the least, ten files of another kind beside them. A table is as large as the write buffer it comes from, for
- * where keys only grow nothing is ever merged: 400 MiB written and read leave 174 MiB mapped with these sizes, 379 MiB with a buffer of 8.
+ * closed. It keeps 64 open at the least, ten files of another kind beside them. A table is as large as the write buffer it comes from, until
+ * it is merged: 400 MiB written and read leave 174 MiB mapped with these sizes, 379 MiB with a buffer of 8.
  */
 const OPEN_FILES_MAX = 74;
 const TABLE_BYTES = 2 * 1024 * 1024;
