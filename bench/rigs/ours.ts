@@ -14,6 +14,7 @@ export async function startOurs(
   options?: Parameters<typeof TestCluster.start>[0],
 ): Promise<RunningRig & Readonly<{ cluster: TestCluster }>> {
   const cluster = await TestCluster.start(options);
+  const down = downAtInterrupt(cluster);
   const { rw } = await cluster.master();
   for (const statement of ACCOUNT_STATEMENTS) await cluster.sql(rw, statement);
   await cluster.healthy();
@@ -22,8 +23,23 @@ export async function startOurs(
     endpoint: { ...rw, ...ACCOUNT },
     processes: async () => processesOf(await cluster.status()),
     catchUp: () => caughtUp(cluster),
-    down: () => cluster.destroy(),
+    down,
   };
+}
+
+const started: (() => Promise<void>)[] = [];
+
+/** A cluster runs in the background, where Ctrl-C does not reach it. The result destroys it, once. */
+function downAtInterrupt(cluster: TestCluster): () => Promise<void> {
+  let destroyed: Promise<void> | undefined;
+  const down = (): Promise<void> => {
+    destroyed ??= cluster.destroy();
+    return destroyed;
+  };
+  if (started.push(down) === 1) {
+    process.once('SIGINT', () => void Promise.allSettled(started.map((each) => each())).then(() => process.exit(130)));
+  }
+  return down;
 }
 
 export function processesOf({ nodes, master }: Status): readonly RigProcess[] {
