@@ -42,6 +42,7 @@ const rig = await startOurs();
 const { cluster, endpoint } = rig;
 try {
   const founders = (await cluster.status()).nodes.length;
+  console.log(`${founders} voters and ${learnerCount} learners`);
   for (let i = 0; i < learnerCount; i += 1) await cluster.cli(['learner', 'add']);
   await prepare(endpoint);
   await measure(endpoint, 'oltp_insert', THREADS, seconds);

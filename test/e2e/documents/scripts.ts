@@ -421,6 +421,8 @@ export const DEVELOPERS: readonly Step[] = [
   until('npm run bench:store', /\d/),
   until('node bench/purge-stall.ts 128', /\d/),
   until('node bench/catch-up.ts', /MB in appends/),
+  until('node bench/scale.ts', /commits\/s/),
+  until('node bench/fan-out.ts', /voters and \d+ learners/),
   until('node bench/pair.ts', /the other cluster over this one/),
   ...plain(`
     node bench/idle.ts
