@@ -17,11 +17,9 @@ type Learned = Extract<Message, { kind: 'learned' }>;
  * A node that is no voter gets no accepts, so all the log reaches it this way. It spares the leader, for whom every commit waits:
  *
  *   leader ──accept──► other voters ──"I am here", each tick; asked at once──► nodes without a vote
- *      └────────────asked only for what nobody else has given within a tick─────────────┘
+ *      └────────asked in its turn, only for what is still missing after a tick──────────┘
  */
 export class Learner {
-  /** False: this node is not among the voters. */
-  getsAccepts = true;
   readonly #window: LogWindow;
   readonly #bounds: PaxosBounds;
   readonly #random: Random;
@@ -29,6 +27,10 @@ export class Learner {
   readonly #peers = new Map<NodeId, InstanceId>();
   /** The newest commit heard: accepts of that ballot which come after it are chosen as they come. */
   #commit: Readonly<{ ballot: Ballot; upTo: InstanceId }> = { ballot: NO_BALLOT, upTo: NO_INSTANCE };
+  /** False: this node is not among the voters. */
+  #getsAccepts = true;
+  /** Then there is no follower to wait for. */
+  #oneVoter = false;
   /** Who last spoke as one. */
   #leader: NodeId | null = null;
   #asked: Readonly<{ to: NodeId; from: InstanceId; at: number }> | null = null;
@@ -51,6 +53,11 @@ export class Learner {
     this.#random = random;
   }
 
+  setVoters(self: NodeId, voters: readonly NodeId[]): void {
+    this.#getsAccepts = voters.includes(self);
+    this.#oneVoter = voters.length === 1;
+  }
+
   /** `peer` said that it is this far; `ballot` other than 0: that what was accepted at it up to there is chosen. */
   onCommit(peer: NodeId, ballot: Ballot, upTo: InstanceId, effects: Effects): void {
     this.hear(peer, upTo);
@@ -62,7 +69,7 @@ export class Learner {
       this.#asked = null; // it cannot serve what it was asked for
       this.#resting = true;
     }
-    if (!this.getsAccepts || upTo > this.#window.chosenUpTo + this.#bounds.aheadInstances) this.hurry(effects);
+    if (!this.#getsAccepts || upTo > this.#window.chosenUpTo + this.#bounds.aheadInstances) this.hurry(effects);
   }
 
   hear(peer: NodeId, upTo: InstanceId): void {
@@ -162,13 +169,12 @@ export class Learner {
     this.#lag = best > known ? best : null;
   }
 
-  /** Who may be asked now. One that owes an answer may be gone: it is no reason to spare the leader. */
+  /** Who may be asked now. */
   #teachers(): NodeId[] {
     const known = this.#window.knownUpTo;
     const ahead = [...this.#peers.keys()].filter((peer) => (this.#peers.get(peer) as InstanceId) > known);
-    if (this.getsAccepts) return ahead;
-    const others = ahead.filter((peer) => peer !== this.#leader && !this.#owed.has(peer));
-    return others.length > 0 || known >= this.#due ? others : ahead;
+    const spares = !this.#getsAccepts && !this.#oneVoter && known >= this.#due;
+    return spares ? ahead.filter((peer) => peer !== this.#leader) : ahead;
   }
 
   /** Round-robin, so that a peer that does not answer is followed by another; the first by chance. */

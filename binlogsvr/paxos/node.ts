@@ -65,7 +65,7 @@ export class PaxosNode {
     const { node, voters, votersSince = NO_INSTANCE, noop, changesVoters = () => false } = options;
     const proposerOptions = { node, voters, votersSince, noop, changesVoters };
     this.#proposer = new Proposer(proposerOptions, this.#window, this.#acceptor, this.#learner, this.#pipeline);
-    this.#learner.getsAccepts = voters.includes(node);
+    this.#learner.setVoters(node, voters);
     for (const voter of voters) this.#meet(voter);
   }
 
@@ -172,7 +172,7 @@ export class PaxosNode {
       case 'voters':
         for (const voter of input.voters) this.#meet(voter);
         this.#acceptor.mayVote = input.mayVote;
-        this.#learner.getsAccepts = input.voters.includes(this.#node);
+        this.#learner.setVoters(this.#node, input.voters);
         this.#proposer.setVoters(input.voters, input.upTo, input.since ?? NO_INSTANCE, effects);
         break;
       default:

@@ -51,7 +51,7 @@ describe('a node that is no voter', () => {
   /** It has heard that the leader is at 10. `asks`: whom a step makes it ask. */
   function behind(): Readonly<{ learner: Learner; asks: (step: (effects: Effects) => void) => readonly NodeId[] }> {
     const learner = new Learner(new LogWindow(at(0), [], DEFAULT_BOUNDS), DEFAULT_BOUNDS, { below: () => 0 } as never);
-    learner.getsAccepts = false;
+    learner.setVoters(nodeId(4), [LEADER, FOLLOWER, nodeId(3)]);
     const asks = (step: (effects: Effects) => void): readonly NodeId[] => {
       const effects = noEffects();
       step(effects);
@@ -68,6 +68,20 @@ describe('a node that is no voter', () => {
     const learned = { kind: 'learned', entries: [entry(1, CHOSEN_BALLOT, 'v')], chosenUpTo: at(1) } as const;
     expect(asks((effects) => learner.onLearned(FOLLOWER, learned, effects))).toEqual([]);
     expect(asks((effects) => learner.onTick(TICK_MS, effects))).toEqual([LEADER]);
+  });
+
+  test('asks the leader at once where that is the only voter', () => {
+    const { learner, asks } = behind();
+    learner.setVoters(nodeId(4), [LEADER]);
+    expect(asks((effects) => learner.onCommit(LEADER, ballot(1, LEADER), at(11), effects))).toEqual([LEADER]);
+  });
+
+  test('that stays behind asks all in turn: the leader may be the only one that is near', () => {
+    const { learner, asks } = behind();
+    learner.onCommit(FOLLOWER, NO_BALLOT, at(10), noEffects());
+    for (const now of [0, TICK_MS]) learner.onTick(now, noEffects());
+    const learned = { kind: 'learned', entries: [entry(1, CHOSEN_BALLOT, 'v')], chosenUpTo: at(10) } as const;
+    expect(asks((effects) => learner.onLearned(FOLLOWER, learned, effects))).toEqual([LEADER]);
   });
 
   test('does not wait for ever for a follower that was ahead and is gone', () => {
