@@ -19,7 +19,7 @@ const ADAPTERS: readonly RegExp[] = [
   // The replication protocol over TCP.
   /^binlogsvr\/dump-(server|session)\.ts$/,
   // LevelDB and the files beside it, behind LogStore (store-port.ts).
-  /^binlogsvr\/(log-store|store-(database|open|state)|table-check)\.ts$/,
+  /^binlogsvr\/(log-store|store-(database|open|reader|state)|table-check)\.ts$/,
 ];
 
 /** Reads what is part of this package, once: the same everywhere. */
