@@ -148,8 +148,15 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
         this.#kernel.post(this.#delay(), () => this.#caller.deliver(() => end('nobody listens')));
         return;
       }
+      // Also of a frozen server, which dies before it has read the request: the kernel ends its connections.
+      const forget = server.process.onDeath(() => {
+        this.#kernel.post(this.#delay(), () => this.#caller.deliver(() => end('the server ended the stream')));
+      });
       server.process.deliver(() => {
-        if (signal.aborted || !this.#caller.alive) return;
+        if (signal.aborted || !this.#caller.alive) {
+          forget();
+          return;
+        }
         const push = (view: View): boolean => {
           lastAt = Math.max(lastAt, this.#kernel.now + this.#delay());
           if (!this.#path.back()) return true;
@@ -159,9 +166,6 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
           return true;
         };
         const { remove } = server.services.feed.add({ push });
-        const forget = server.process.onDeath(() => {
-          this.#kernel.post(this.#delay(), () => this.#caller.deliver(() => end('the server ended the stream')));
-        });
         const unwatch = this.#caller.onDeath(() => remove());
         stop = () => {
           forget();
