@@ -319,15 +319,18 @@ export abstract class SimWorld {
     // What another member has purged nobody gives back.
     const members = this.nodes.filter((node) => this.seatOf(node) !== undefined);
     const from = 1 + Math.max(0, ...members.map(({ disk }) => disk.memory.base?.appliedIndex ?? 0));
-    for (const { id, server } of members) {
-      if (server === null) continue;
-      unread.set(id, 'not begun');
-      server.process.deliver(
-        () => void this.#readAll(id, server, from, unread).catch((error: unknown) => kernel.fail(error)),
-      );
-    }
+    for (const { id } of members) unread.set(id, 'not begun');
+    const reading = new Set<Server>();
     const deadline = kernel.now + LIVENESS_MS;
     while (unread.size > 0) {
+      // A crash that was to come with a slow write may come only now: the next process begins again.
+      for (const { id, server } of members) {
+        if (server === null || !unread.has(id) || reading.has(server)) continue;
+        reading.add(server);
+        server.process.deliver(
+          () => void this.#readAll(id, server, from, unread).catch((error: unknown) => kernel.fail(error)),
+        );
+      }
       check(kernel.now <= deadline, () => `log not readable within ${LIVENESS_MS} ms: ${JSON.stringify([...unread])}`);
       await kernel.runUntil(kernel.now + 100);
     }
