@@ -13,6 +13,7 @@ import { positive, positives } from './flags.ts';
 import { LogCluster } from './log/cluster.ts';
 import { WideArea } from './log/wide-area.ts';
 import { fsyncRate } from './machine.ts';
+import { table } from './table.ts';
 
 const IDLE_MS = 5_000;
 /** Not measured: V8 compiles what is hot. */
@@ -51,22 +52,21 @@ const [, idle] = await cluster.cpuDuring(() => pause(IDLE_MS));
 const [leader, ...followers] = idle.map((seconds) => ((seconds * 100_000) / IDLE_MS).toFixed(1));
 console.log(`renewals only: ${leader} % CPU of the leader, ${followers.join(' and ')} % of the others`);
 await cluster.propose(WARM_UP);
-if (between === null) await table();
+if (between === null) await measure();
 else {
   for (const ms of roundTrips) {
     console.log(`round trip: ${ms} ms asked for, ${(await between.setRoundTrip(ms)).toFixed(1)} measured`);
-    await table();
+    await measure();
   }
 }
 
-async function table(): Promise<void> {
-  console.log(COLUMNS.join('  '));
+async function measure(): Promise<void> {
+  const row = table(...COLUMNS);
   for (const task of tasks) {
     const fsyncs = fsyncRate(300);
     const [{ proposals, seconds, p50Ms, p99Ms }, cpu] = await cluster.cpuDuring(() => cluster.propose(task));
     const [own, other] = cpu.map((each) => Math.round((each * 1e6) / proposals));
     const rate = Math.round(proposals / seconds);
-    const cells = [task.bytes, task.inFlight, rate, p50Ms.toFixed(2), p99Ms.toFixed(2), own, other, fsyncs];
-    console.log(COLUMNS.map(({ length }, i) => String(cells[i] ?? '').padStart(length)).join('  '));
+    row(task.bytes, task.inFlight, rate, p50Ms.toFixed(2), p99Ms.toFixed(2), own, other, fsyncs);
   }
 }

@@ -3,6 +3,7 @@ import { parseArgs } from 'node:util';
 import { MEMBERS_MAX, VOTERS_MAX } from '../binlogsvr/membership.ts';
 import { CalmWorld, type Costs, type Shape, type Work } from '../test/sim/calm-world.ts';
 import { positive, positives } from './flags.ts';
+import { table } from './table.ts';
 
 const USAGE = `usage: node bench/scale.ts [options]
 
@@ -37,12 +38,6 @@ if (Math.max(...sizes) > VOTERS_MAX || first.voters + Math.max(...learnerCounts)
 const costsOf = async (shape: Shape): Promise<Costs> => (await CalmWorld.start(shape)).measure(load);
 const sum = (work: readonly Work[], of: keyof Work): number => work.reduce((all, each) => all + each[of], 0);
 const most = (work: readonly Work[], of: keyof Work): number => Math.max(...work.map((each) => each[of]));
-
-/** Prints the head; the result prints a row. */
-function table(...columns: readonly string[]): (...cells: readonly (number | string)[]) => void {
-  console.log(columns.join('  '));
-  return (...cells) => console.log(columns.map(({ length }, i) => String(cells[i]).padStart(length)).join('  '));
-}
 
 const byVoters = table(
   'voters',
