@@ -94,7 +94,8 @@ export class LeaseKeeper {
       }
       this.#failure = outcome.reason;
       log.debug('renewal refused', { epoch, code: outcome.code, reason: outcome.reason });
-      if (outcome.code === 'WRONG_EPOCH') lost(epoch, outcome.reason);
+      // A binlogsvr that was restarted may not have read of the election again yet: that is no end of the epoch.
+      if (outcome.code === 'WRONG_EPOCH' && outcome.epoch >= epoch) lost(epoch, outcome.reason);
     } catch (error) {
       if (generation !== this.#generation) return;
       this.#failure = reasonOf(error);

@@ -114,14 +114,14 @@ describe('lease keeper', () => {
     expect(renewed).toHaveLength(4);
   });
 
-  test('an epoch the log has ended is lost; no majority is not', async () => {
+  test('an epoch the log has ended is lost; not for want of a majority, nor by a log that is not that far yet', async () => {
     const clock = new HandClock();
     const lost: string[] = [];
-    let code = 'NO_QUORUM';
+    let refusal = { code: 'NO_QUORUM', epoch: 5 };
     const keeper = new LeaseKeeper({
       client: {
         async renew() {
-          return { ...accepted, accepted: false, code, reason: 'refused' };
+          return { ...accepted, accepted: false, ...refusal, reason: 'refused' };
         },
       },
       clock,
@@ -136,7 +136,10 @@ describe('lease keeper', () => {
     expect(keeper.unanswered).toBeNull();
     await clock.pass(DEFAULT_LEASE.leaseMs);
     expect(keeper.unanswered).toMatchObject({ reason: 'refused', sinceMs: 1_000 + DEFAULT_LEASE.leaseMs });
-    code = 'WRONG_EPOCH';
+    refusal = { code: 'WRONG_EPOCH', epoch: 4 };
+    await clock.pass(500);
+    expect(lost).toEqual([]);
+    refusal = { code: 'WRONG_EPOCH', epoch: 5 };
     await clock.pass(500);
     expect(lost).toEqual(['5 refused']);
   });
