@@ -9,18 +9,25 @@ import { Machine, SimProcess } from './process.ts';
 import type { SimBinlogsvrClient } from './rpc.ts';
 import { Tally } from './tally.ts';
 
-/** Four voters, of whom one may leave; every node goes on telling what was so before it left. */
-async function removedWhile(outcome: 'accepted' | 'unknown', seed: number): Promise<ReadonlySet<number>> {
+const OUTCOMES = ['accepted', 'unknown'] as const;
+
+/** Who leaves, removed or replaced, of three voters and a fourth; every node goes on telling what was so before. */
+async function removedWhile(
+  outcome: (typeof OUTCOMES)[number],
+  seed: number,
+  fourth: 'voter' | 'learner' = 'voter',
+): Promise<ReadonlySet<number>> {
   const kernel = new Kernel(seed);
   const process = new SimProcess(kernel, 'operator', new Machine(kernel, 'operator'));
   const ids = [1, 2, 3, 4];
-  const members = ids.map((node) => ({ node, kind: 'voter', election: 'neutral' }));
+  const members = ids.map((node) => ({ node, kind: node === 4 ? fourth : 'voter', election: 'neutral' }));
   const removed = new Set<number>();
   const client = {
     status: async () => ({ configVersion: 7, members, view: { baseline: true, epoch: 1, open: true, master: 1 } }),
     switchover: async () => ({ accepted: false, code: 'MEMBER_REFUSED', reason: '' }),
     changeMember: async ({ change, node }: MemberChange) => {
-      if (change !== 'remove') return { accepted: false, code: 'MEMBER_REFUSED', reason: '', ask: 0, configVersion: 7 };
+      const leaves = change === 'remove' || (change === 'replace' && removed.size === 0);
+      if (!leaves) return { accepted: false, code: 'MEMBER_REFUSED', reason: '', ask: 0, configVersion: 7 };
       removed.add(node);
       if (outcome === 'unknown') throw new PhxError('UNAVAILABLE', 'the connection broke');
       return { accepted: true, code: '', reason: '', ask: 0, configVersion: 8 };
@@ -43,7 +50,12 @@ async function removedWhile(outcome: 'accepted' | 'unknown', seed: number): Prom
   return removed;
 }
 
-it.each(['accepted', 'unknown'] as const)('removes one of four voters, by what it saw before: %s', async (outcome) => {
+it.each(OUTCOMES)('removes one of four voters, by what it saw before: %s', async (outcome) => {
   for (let seed = 1; seed <= 20; seed += 1)
     expect(await removedWhile(outcome, seed), `seed ${seed}`).toHaveProperty('size', 1);
+});
+
+it.each(OUTCOMES)('does not remove as a learner whom it asked to take a seat: %s', async (outcome) => {
+  for (let seed = 1; seed <= 20; seed += 1)
+    expect(await removedWhile(outcome, seed, 'learner'), `seed ${seed}`).toHaveProperty('size', 1);
 });

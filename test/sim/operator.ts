@@ -52,6 +52,8 @@ export class Operator {
   readonly #removed = new Set<number>();
   /** Whom it asked to remove and does not know of whether that was done: nobody else is removed meanwhile. */
   #leaving: number | null = null;
+  /** Whom it asked to take a voter's seat: that may have been done, though it is still said to be a learner. */
+  readonly #heirs = new Set<number>();
 
   constructor(options: OperatorOptions) {
     this.#o = options;
@@ -133,7 +135,8 @@ export class Operator {
       if (seat === undefined) continue;
       const needed = electable.length <= ELECTABLE_MIN && electable.includes(seat);
       const mayLeave = this.#leaving === null || this.#leaving === id;
-      if (mayLeave && (seat.kind === 'learner' || (voters > VOTERS_MIN && !needed))) {
+      const spare = seat.kind === 'learner' ? !this.#heirs.has(id) : voters > VOTERS_MIN && !needed;
+      if (mayLeave && spare) {
         errands.push(() => this.#change({ change: 'remove', node: id }));
       }
       if (seat.kind === 'voter') {
@@ -150,6 +153,7 @@ export class Operator {
     this.#o.kernel.trace('operator', () => `starts node ${node.id} to join, with an empty disk`);
     node.startEmpty();
     this.#seated.delete(node.id);
+    this.#heirs.delete(node.id);
     this.#removed.delete(node.id);
   }
 
@@ -191,6 +195,8 @@ export class Operator {
     let target = master === 0 ? anybody() : master;
     let unknown = false;
     if (change.change === 'remove') this.#leaving = change.node;
+    const heir = change.change === 'replace' && !this.#heirs.has(change.by) ? change.by : null;
+    if (heir !== null) this.#heirs.add(heir);
     for (let i = 0; i < TRIES && !resting(); i += 1) {
       try {
         kernel.trace('operator', () => `asks node ${target}: ${JSON.stringify(change)}`);
@@ -204,6 +210,7 @@ export class Operator {
         if (code === 'MEMBER_REFUSED' || code === 'NOT_SUCCESSOR') {
           tally.add('member change refused');
           if (change.change === 'remove' && !unknown) this.#leaving = null;
+          if (heir !== null && !unknown) this.#heirs.delete(heir);
           return false;
         }
         target = ask === 0 ? anybody() : ask;
