@@ -24,6 +24,7 @@ export type WireHello = {
   removed?: boolean;
   founders: { node: number; storeId: string }[];
   founded?: boolean;
+  members?: { node: number; storeId: string }[];
   incarnation: number;
   lives?: { incarnation: number; firstSeq: number }[];
   leaseAge?: LeaseAge | null;
@@ -249,6 +250,8 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
   }
 }
 
+const storeIn = ({ node, storeId }: WireHello['founders'][number]) => ({ node: nodeId(node), storeId });
+
 export function helloFromWire(wire: WireHello): PeerHello {
   const joins = addressFromPlain(wire.joins ?? {});
   return {
@@ -258,9 +261,10 @@ export function helloFromWire(wire: WireHello): PeerHello {
     durableSeq: wire.durableSeq,
     chosenUpTo: wire.chosenUpTo,
     empty: wire.empty,
-    founders: wire.founders.map((f) => ({ node: nodeId(f.node), storeId: f.storeId })),
+    founders: wire.founders.map(storeIn),
     leaseAge: wire.leaseAge ?? null,
     ...(wire.founded ? { founded: true } : {}),
+    ...(wire.members && wire.members.length > 0 ? { members: wire.members.map(storeIn) } : {}),
     ...(wire.logVersion ? { logVersion: wire.logVersion } : {}),
     ...(wire.lives && wire.lives.length > 0 ? { lives: wire.lives } : {}),
     ...(wire.runs ? { runs: { build: wire.runs.build, mysql: wire.runs.mysql } } : {}),

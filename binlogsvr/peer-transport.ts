@@ -89,6 +89,8 @@ export type PeerHello = Readonly<{
   founders: readonly Member[];
   /** Each of the founders was once bound to this very list. Absent: said by a version that does not tell. */
   founded?: boolean;
+  /** By its log, each with its store. Absent: it has no log, or is a version that does not tell. */
+  members?: readonly Member[];
   /** So that a node that was restarted does not wait once more for a lease that ran out meanwhile. */
   leaseAge: LeaseAge | null;
   /** Absent: said by a version that does not tell. */

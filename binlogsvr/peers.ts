@@ -468,6 +468,7 @@ export class GrpcPeers implements PeerTransport {
       removed: false,
       founders: hello.founders.map(({ node, storeId }) => ({ node, storeId })),
       founded: hello.founded === true,
+      members: (hello.members ?? []).map(({ node, storeId }) => ({ node, storeId })),
       incarnation: hello.incarnation,
       logVersion: hello.logVersion ?? 0,
       lives: (hello.lives ?? []).map(({ incarnation, firstSeq }) => ({ incarnation, firstSeq })),

@@ -301,6 +301,7 @@ export class Replica implements LogSource, PeerHandler {
       chosenUpTo: this.#core.chosenUpTo,
       empty: this.#o.report.empty && !this.#writer.used,
       ...this.#voting.founding,
+      members: this.#state.members,
       leaseAge: this.#leases.age(),
       logVersion: LOG_VERSION,
       ...(this.#o.runs === undefined ? {} : { runs: this.#o.runs }),

@@ -166,15 +166,11 @@ export class Voting {
   }
 
   /**
-   * Why a peer is not to be talked to, or null. A stranger, whom no list of this node names, may want to join; or this node's store
-   * is empty and the stranger has a log: all whom the configuration names may have been replaced while the store was lost, and
-   * then it is the members who come and tell.
+   * Why a peer is not to be talked to, or null. A stranger, whom no list of this node names, may want to join, or have something
+   * to tell.
    */
-  objection(
-    { node, storeId, joins, chosenUpTo, logVersion = 0 }: PeerHello,
-    state: ReplicatedState,
-    isStranger: boolean,
-  ): string | null {
+  objection(hello: PeerHello, state: ReplicatedState, isStranger: boolean): string | null {
+    const { node, storeId, joins, logVersion = 0 } = hello;
     const { baseline } = state;
     if (wasRemoved(state, node, storeId)) {
       return `node ${node} was removed from the cluster: to join again it has to begin with an empty data directory`;
@@ -183,10 +179,23 @@ export class Voting {
       return `node ${node} runs a build that is too old for what the log holds by now: install a newer one there`;
     }
     if (joins !== undefined) return baseline === null ? 'the cluster is not founded yet' : null;
-    const mayTell = baseline === null && this.#founding.kind === 'unbound' && chosenUpTo > 0;
-    return isStranger && !mayTell
+    return isStranger && !this.#mayTell(hello, state)
       ? `node ${node} is not known to node ${this.#self.node}: not in its configuration, no member by the log`
       : null;
+  }
+
+  /**
+   * The stranger became a member while this node was away, and all whom this node knows may be gone: then it is the stranger who
+   * comes and tells. An empty store takes any log. Any other only its own, further on: that has a store among its members which is
+   * known here (their ids are random, another cluster of this name has none of them), and none that is gone for ever (force-quorum.ts:
+   * those who were said to be lost may have gone on by themselves).
+   */
+  #mayTell({ chosenUpTo, members = [] }: PeerHello, state: ReplicatedState): boolean {
+    if (chosenUpTo <= state.appliedIndex) return false;
+    if (state.baseline === null && this.#founding.kind === 'unbound') return true;
+    const hasOneOf = (stores: readonly StoreName[]): boolean =>
+      members.some((member) => stores.some(({ node, storeId }) => node === member.node && storeId === member.storeId));
+    return hasOneOf([this.#self, ...state.members]) && !hasOneOf([...state.removed, ...this.#lost]);
   }
 
   met(hello: PeerHello): void {

@@ -120,6 +120,31 @@ it('a stranger is talked to if it wants to join, or if it has a log and this sto
   expect(voting.objection({ ...hello, chosenUpTo: instanceId(0) }, empty, false)).toBeNull();
 });
 
+it('a stranger that is further in the same log is talked to: it became a member while this node was away', async () => {
+  const [first, second, self] = FOUNDERS as [Member, Member, Member];
+  const stranger = { node: nodeId(4), storeId: 'store-4' };
+  const { store } = await MemoryLogStore.open({
+    ...{ disk: new MemoryDisk(), cluster: 'test', node: self.node, storeId: self.storeId, clockWall: () => 0 },
+  });
+  const state = { ...stateOf(FOUNDERS, []), appliedIndex: instanceId(8) };
+  const options = { store, log: silentLogger, self, nodes: FOUNDERS.map(({ node }) => node) };
+  const voting = await Voting.load(options, state);
+  const hello: PeerHello = {
+    ...{ ...stranger, incarnation: 1, durableSeq: 9, chosenUpTo: instanceId(9), empty: false },
+    ...{ founders: [], leaseAge: null, members: [stranger, self] },
+  };
+  const talks = (said: Partial<PeerHello>, at = state, by = voting): boolean =>
+    by.objection({ ...hello, ...said }, at, true) === null;
+  expect(talks({})).toBe(true);
+  expect(talks({ members: [stranger, first] }), 'by a store of another member').toBe(true);
+  expect(talks({ chosenUpTo: instanceId(8) }), 'nothing to tell').toBe(false);
+  expect(talks({ members: [stranger, { ...self, storeId: 'other-3' }] }), 'another cluster').toBe(false);
+  const forked = { members: [stranger, second, self] };
+  expect(talks(forked, { ...state, members: [self], removed: [first, second] }), 'of the lost majority').toBe(false);
+  const forcing = await Voting.load({ ...options, lost: [first, second] }, state);
+  expect(talks(forked, state, forcing), 'before the log has removed it').toBe(false);
+});
+
 it('what waits for the changes of the voters to be on disk does so, and does not happen where that fails', async () => {
   const self = FOUNDERS[0] as Member;
   const disk: { go: () => void; fail: (error: Error) => void } = { go: () => {}, fail: () => {} };
