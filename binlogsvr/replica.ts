@@ -327,6 +327,7 @@ export class Replica implements LogSource, PeerHandler {
 
   onPeerDown(node: NodeId): void {
     this.#peers.leave(node);
+    if (!this.#stopped) this.#step({ kind: 'peerDown', peer: node });
     this.events.changed();
   }
 

@@ -106,8 +106,8 @@ export class Learner {
       this.#patienceMs = Math.min(LEARN_RETRY_MS_MAX, Math.max(LEARN_RETRY_MS, 2 * (this.#now - askedAt)));
     }
     // An answer to what was asked long ago is none to the question that is out.
-    const late = !progress && (learned.entries.at(-1)?.instance ?? known + 1) <= known;
-    if (this.#asked?.to === from && !late) {
+    const first = learned.entries[0]?.instance;
+    if (this.#asked?.to === from && (progress || first === undefined || first >= this.#asked.from)) {
       this.#asked = null;
       this.#resting = !progress;
     }
@@ -152,6 +152,12 @@ export class Learner {
   onPeerUp(peer: NodeId): void {
     if (this.#asked?.to === peer) this.#asked = null;
     this.#owed.delete(peer);
+  }
+
+  /** Nobody is asked who cannot hear it: its turn would cost all the patience there is. It tells how far it is when it is back. */
+  onPeerDown(peer: NodeId): void {
+    this.#peers.delete(peer);
+    this.onPeerUp(peer);
   }
 
   onTick(now: number, effects: Effects): void {

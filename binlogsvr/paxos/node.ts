@@ -161,6 +161,9 @@ export class PaxosNode {
         this.#proposer.onPeerUp(input.peer, effects);
         effects.sendNow.push({ to: input.peer, message: this.#proposer.commitMessage() });
         break;
+      case 'peerDown':
+        this.#learner.onPeerDown(input.peer);
+        break;
       case 'flight':
         this.#pipeline.bytesMax = input.bytesMax;
         break;

@@ -80,6 +80,8 @@ export type Input =
   | Readonly<{ kind: 'tick'; now: number }>
   /** A stream to this peer came up: everything unanswered may be lost. */
   | Readonly<{ kind: 'peerUp'; peer: NodeId }>
+  /** There is no stream to this peer any more. */
+  | Readonly<{ kind: 'peerDown'; peer: NodeId }>
   /** Own bulk under way is bounded by so many bytes from now on (flight-bound.ts). */
   | Readonly<{ kind: 'flight'; bytesMax: number }>
   /**

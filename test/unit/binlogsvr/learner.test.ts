@@ -45,24 +45,52 @@ test('over a slow link a node that is behind asks for each piece once, but for t
   expect(sent - known / PIECE).toBeLessThanOrEqual(4);
 });
 
+/** Whom a step makes it ask. */
+function asks(step: (effects: Effects) => void): readonly NodeId[] {
+  const effects = noEffects();
+  step(effects);
+  return said(effects.sendNow, 'learn').map(({ to }) => to);
+}
+
+describe('a voter that has asked one of two peers does not wait out its patience', () => {
+  const [ASKED, OTHER] = PEERS as [NodeId, NodeId];
+  const first = { kind: 'learned', entries: [entry(1, CHOSEN_BALLOT, 'v')], chosenUpTo: at(10) } as const;
+
+  function asking(): Learner {
+    const learner = new Learner(new LogWindow(at(0), [], DEFAULT_BOUNDS), DEFAULT_BOUNDS, { below: () => 0 } as never);
+    for (const peer of PEERS) learner.hear(peer, at(10));
+    learner.onTick(0, noEffects());
+    expect(asks((effects) => learner.hurry(effects))).toEqual([ASKED]);
+    return learner;
+  }
+
+  test('for one that is gone, nor gives that one another turn', () => {
+    const learner = asking();
+    learner.onPeerDown(ASKED);
+    expect(asks((effects) => learner.onTick(TICK_MS, effects))).toEqual([OTHER]);
+    expect(asks((effects) => learner.onLearned(OTHER, first, effects))).toEqual([OTHER]);
+  });
+
+  test('where the answer has come, with what the other had sent just before', () => {
+    const learner = asking();
+    for (const peer of [OTHER, ASKED]) learner.onLearned(peer, first, noEffects());
+    expect(asks((effects) => learner.onTick(TICK_MS, effects))).toEqual([OTHER]);
+  });
+});
+
 describe('a node that is no voter', () => {
   const [LEADER, FOLLOWER] = [nodeId(1), nodeId(2)];
 
-  /** It has heard that the leader is at 10. `asks`: whom a step makes it ask. */
-  function behind(): Readonly<{ learner: Learner; asks: (step: (effects: Effects) => void) => readonly NodeId[] }> {
+  /** It has heard that the leader is at 10. */
+  function behind(): Learner {
     const learner = new Learner(new LogWindow(at(0), [], DEFAULT_BOUNDS), DEFAULT_BOUNDS, { below: () => 0 } as never);
     learner.setVoters(nodeId(4), [LEADER, FOLLOWER, nodeId(3)]);
-    const asks = (step: (effects: Effects) => void): readonly NodeId[] => {
-      const effects = noEffects();
-      step(effects);
-      return said(effects.sendNow, 'learn').map(({ to }) => to);
-    };
     expect(asks((effects) => learner.onCommit(LEADER, ballot(1, LEADER), at(10), effects))).toEqual([]);
-    return { learner, asks };
+    return learner;
   }
 
   test('asks a follower at once, and the leader not for the rest before a tick has passed', () => {
-    const { learner, asks } = behind();
+    const learner = behind();
     expect(asks((effects) => learner.onTick(0, effects))).toEqual([]);
     expect(asks((effects) => learner.onCommit(FOLLOWER, NO_BALLOT, at(1), effects))).toEqual([FOLLOWER]);
     const learned = { kind: 'learned', entries: [entry(1, CHOSEN_BALLOT, 'v')], chosenUpTo: at(1) } as const;
@@ -71,13 +99,13 @@ describe('a node that is no voter', () => {
   });
 
   test('asks the leader at once where that is the only voter', () => {
-    const { learner, asks } = behind();
+    const learner = behind();
     learner.setVoters(nodeId(4), [LEADER]);
     expect(asks((effects) => learner.onCommit(LEADER, ballot(1, LEADER), at(11), effects))).toEqual([LEADER]);
   });
 
   test('that stays behind asks all in turn: the leader may be the only one that is near', () => {
-    const { learner, asks } = behind();
+    const learner = behind();
     learner.onCommit(FOLLOWER, NO_BALLOT, at(10), noEffects());
     for (const now of [0, TICK_MS]) learner.onTick(now, noEffects());
     const learned = { kind: 'learned', entries: [entry(1, CHOSEN_BALLOT, 'v')], chosenUpTo: at(10) } as const;
@@ -85,7 +113,7 @@ describe('a node that is no voter', () => {
   });
 
   test('does not wait for ever for a follower that was ahead and is gone', () => {
-    const { learner, asks } = behind();
+    const learner = behind();
     expect(asks((effects) => learner.onCommit(FOLLOWER, NO_BALLOT, at(10), effects))).toEqual([FOLLOWER]);
     const asked: NodeId[] = [];
     for (let now = 0; now <= LEARN_RETRY_MS; now += TICK_MS)
