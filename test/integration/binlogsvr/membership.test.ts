@@ -279,6 +279,27 @@ test('a member that lost its store comes back though all whom its configuration 
   await expect.poll(async () => (await connected()).sort(), WAIT).toEqual([4, 5]);
 });
 
+test('a member that was away makes a majority with one it has never heard of', async () => {
+  const founders = [1, 2, 3];
+  const stop = async (node: number): Promise<void> => {
+    await at(node).close();
+    running.delete(node);
+  };
+  for (const node of founders) await start(node, founders);
+  await expect.poll(async () => (await status(1)).view.voting, WAIT).toBe(true);
+  await client(1).baseline('', 5000);
+  await expect.poll(async () => (await status(2)).view.baseline, WAIT).toBe(true);
+  await stop(2);
+  await start(4, [1], true);
+  await expect.poll(async () => (await status(4)).view.membership?.kind, WAIT).toBe('learner');
+  await change(1, { change: 'replace', node: 3, by: 4 });
+  await expect.poll(async () => (await status(4)).view.voting, WAIT).toBe(true);
+  for (const node of [3, 1]) await stop(node);
+  await start(2, founders);
+  await expect.poll(async () => (await client(4).stand('', 0, 5000)).accepted, WAIT).toBe(true);
+  await expect.poll(async () => (await status(2)).view.master, WAIT).toBe(4);
+});
+
 test.each([
   ['that may not found a cluster any more', { join: true }],
   ['that listens before it founds one', { listenMs: 6000 }],
