@@ -311,7 +311,8 @@ export class Voting {
 
   #elect(state: ReplicatedState): Electorate {
     const found = electorate(state, this.#founding, this.#reason, this.#self, this.#nodes, this.#lost);
-    if (forgetfulMayVote()) return { ...found, mayVote: true };
+    const isVotersNode = found.members.some(({ node }) => node === this.#self.node);
+    if (isVotersNode && forgetfulMayVote()) return { ...found, mayVote: true };
     if (found.mayVote || this.#forgot === null) return found;
     return { ...found, reason: `${found.reason}; the store before was set aside: ${this.#forgot}` };
   }

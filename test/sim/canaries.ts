@@ -33,8 +33,7 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'append-needs-epoch', by: 'history', world: 'log', seeds: 100 },
   { rule: 'stand-needs-all-executed', by: 'election', world: 'log', seeds: 200 },
   { rule: 'lease-from-proposal', by: 'lease', world: 'log', seeds: 1500 },
-  // Without it learners vote, too, which every world with one shows at a glance, and says nothing of stores that forgot.
-  { rule: 'forgetful-store-does-not-vote', by: 'log', world: 'log', seeds: 100, among: (seed) => !changes(seed) },
+  { rule: 'forgetful-store-does-not-vote', by: 'log', world: 'log', seeds: 100 },
   { rule: 'change-counts-once-applied', by: 'liveness', world: 'log', seeds: 50, among: changes },
   { rule: 'purge-keeps-what-is-needed', by: 'kept', world: 'log', seeds: 300, among: purges },
   { rule: 'store-that-went-back-is-refused', by: 'log', world: 'log', seeds: 1000, among: goesBack },
