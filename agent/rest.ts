@@ -17,7 +17,7 @@ export function retryMs(failures: number, starts: boolean): number {
  */
 export class Rest {
   readonly #clock: Clock;
-  #wake: () => void = () => {};
+  #wake: (() => void) | null = null;
   /** Roused since the last rest ended. */
   #roused = false;
   #news = false;
@@ -30,7 +30,7 @@ export class Rest {
   rouse(news = false): void {
     this.#roused = true;
     this.#news ||= news;
-    if (news || !this.#onlyNews) this.#wake();
+    if (news || !this.#onlyNews) this.#wake?.();
   }
 
   /** At once if somebody roused meanwhile. */
@@ -49,14 +49,15 @@ export class Rest {
     if (!awake) {
       await new Promise<void>((resolve) => {
         const cancel = this.#clock.after(ms, resolve);
-        this.#wake = () => {
+        const wake = (): void => {
           cancel();
           resolve();
         };
+        this.#wake = wake;
       });
     }
     this.#roused = false;
     this.#news = false;
-    this.#wake = () => {};
+    this.#wake = null;
   }
 }

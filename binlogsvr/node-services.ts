@@ -130,7 +130,7 @@ export class NodeServices {
         },
       },
     });
-    replica.membership.handOver = (to, timeoutMs) => this.#handOver.leave(to, timeoutMs);
+    replica.membership.handOver = this.#handOver.leave.bind(this.#handOver);
     replica.events.onSuccession((from, message) => this.#succession.heard(from, message));
     this.#preparedXa = new PreparedXaWatch(replica, clock, log);
     this.#cloneHold = new CloneHold(replica.keeping.purger, log);

@@ -5,6 +5,7 @@ import type { DiskProfile } from './disk.ts';
 import type { Kernel } from './kernel.ts';
 import type { NetworkProfile, SimNetwork } from './network.ts';
 import type { SimNode } from './node.ts';
+import type { IoFate } from './process.ts';
 import type { RpcProfile } from './rpc.ts';
 import type { Tally } from './tally.ts';
 
@@ -196,14 +197,13 @@ export class Faults {
     };
     arm();
     const target = new Prng(this.#schedule.next32());
-    for (const node of this.#nodes) {
-      node.fate = () => {
-        if (!armed || !target.chance(1, this.#nodes.length)) return { crash: 'never', extraMs: 0 };
-        armed = false;
-        this.#tally.add('crash at an await');
-        return { crash: target.chance(1, 2) ? 'before' : 'after', extraMs: 0 };
-      };
-    }
+    const fate = (): IoFate => {
+      if (!armed || !target.chance(1, this.#nodes.length)) return { crash: 'never', extraMs: 0 };
+      armed = false;
+      this.#tally.add('crash at an await');
+      return { crash: target.chance(1, 2) ? 'before' : 'after', extraMs: 0 };
+    };
+    for (const node of this.#nodes) node.fate = fate;
   }
 
   #inject(kind: string): boolean {

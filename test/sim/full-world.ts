@@ -59,21 +59,19 @@ export class FullWorld extends SimWorld {
         tally,
       });
       this.#sides.set(node.id, side);
-      node.onPowerCut = () => side.powerCut();
-      node.onEmptied = () => side.mysqld.disk.wipe();
-      side.mysqld.onCut = (taken) => {
-        for (const { gtid, crc } of taken) {
-          check(
-            this.log.crcOf(gtid) !== crc,
-            () => `node ${node.id} cuts ${gtid} from its binlog, which the log holds`,
-          );
-        }
-      };
+      node.onPowerCut = side.powerCut.bind(side);
+      node.onEmptied = side.mysqld.disk.wipe.bind(side.mysqld.disk);
+      side.mysqld.onCut = this.#checkCut.bind(this, node);
     }
     for (const node of this.nodes) this.#addProxy(node, pace);
     const mayLose = (node: SimNode): boolean => this.#electableBeside(node) >= ELECTABLE_MIN;
     const { faults, nodes } = this;
     this.#mysqlFaults = new MysqlFaults({ kernel, faults, sides: this.#sides, nodes, tally, mayLose });
+  }
+
+  #checkCut({ id }: SimNode, taken: readonly Readonly<{ gtid: string; crc: number }>[]): void {
+    for (const { gtid, crc } of taken)
+      check(this.log.crcOf(gtid) !== crc, () => `node ${id} cuts ${gtid} from its binlog, which the log holds`);
   }
 
   /** How many others may be elected; before there is a log all may. */

@@ -42,7 +42,7 @@ export class LogWorld extends SimWorld {
     const { kernel, tally, history } = this;
     const data = new ScriptedData();
     this.#datas.set(node.id, data);
-    node.onEmptied = () => data.empty();
+    node.onEmptied = data.empty.bind(data);
     const { purge } = this.upkeep;
     const reports = this.members.operator !== null || purge !== null;
     const others = (): readonly ScriptedData[] => [...this.#datas.values()].filter((each) => each !== data);

@@ -126,7 +126,8 @@ export class SimNode {
   spawn(name: string): SimProcess {
     const { kernel } = this.#context;
     const process = new SimProcess(kernel, `${name} ${this.id}`, this.machine);
-    process.fate = (what) => this.fate?.(name, what) ?? { crash: 'never', extraMs: 0 };
+    const fate = (what: string): IoFate => this.fate?.(name, what) ?? { crash: 'never', extraMs: 0 };
+    process.fate = fate;
     this.#processes.set(name, process);
     process.onDeath(() => {
       if (this.#processes.get(name) === process) this.#processes.delete(name);
@@ -275,7 +276,7 @@ export class SimNode {
 
 function watchProposals(peers: SimPeers, log: LogChecker, life: string, failed: (error: unknown) => void): void {
   const send = peers.send.bind(peers);
-  peers.send = (to, message) => {
+  const watched: SimPeers['send'] = (to, message) => {
     send(to, message);
     if (message.kind !== 'accept') return;
     try {
@@ -284,12 +285,13 @@ function watchProposals(peers: SimPeers, log: LogChecker, life: string, failed: 
       failed(error);
     }
   };
+  peers.send = watched;
 }
 
 /** Whoever relies on a barrier relies on this. */
 function watchBarriers(replica: Replica, log: LogChecker, life: string, failed: (error: unknown) => void): void {
   const pass = replica.barrier.bind(replica);
-  replica.barrier = async (timeoutMs) => {
+  const watched: Replica['barrier'] = async (timeoutMs) => {
     const known = log.highest;
     await pass(timeoutMs);
     try {
@@ -298,6 +300,7 @@ function watchBarriers(replica: Replica, log: LogChecker, life: string, failed: 
       failed(error);
     }
   };
+  replica.barrier = watched;
 }
 
 function describeApplied({ instance, value, accepted, code, reason, transactions }: Applied): string {

@@ -91,7 +91,8 @@ export class SimPeers implements PeerTransport {
     const end = bulk ? (peer.in ?? peer.out) : (peer.out ?? peer.in);
     if (end === null) return;
     // Both halves of the codec; protobuf between them only adds the name of the one field that is set.
-    const wire: WireMessage = { ...toWire(message), body: message.kind };
+    const wire = toWire(message);
+    wire.body = message.kind;
     const { kernel } = this.#network;
     if (kernel.tracing) kernel.trace(`node ${this.node}`, () => `sends to ${to}: ${describeMessage(message)}`);
     this.#carry(end, false, (other) => other.owner.#onMessage(other, wire));

@@ -1,15 +1,39 @@
 import { type ChildProcess, fork } from 'node:child_process';
-import { flushCompileCache } from 'node:module';
+import { mkdirSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { runSeed, type SeedJob, type SeedOutcome } from './seed.ts';
+import { buildSync } from 'esbuild';
+import type { SeedJob, SeedOutcome } from './seed.ts';
 
-const SELF = fileURLToPath(import.meta.url);
 /** Jobs handed to a worker ahead of its answers: it never waits for its parent. */
 const AHEAD = 4;
-/** A seed makes much garbage and keeps little: 64 MiB for the young saves a tenth of the time. */
-const YOUNG = ['--max-semi-space-size=64'];
-/** Sources as compiled by an earlier process, by their content: loading them takes 0.25 s of CPU instead of 0.9 s. */
-const COMPILED = fileURLToPath(new URL('../../node_modules/.cache/phxsql-sim', import.meta.url));
+/**
+ * A seed makes 20 MB of garbage and keeps nothing, so its world should die young. One object of it that V8 makes in the old generation
+ * has all of it copied twice, a sixth of the time. Such are: what V8 has seen live long (hence the second flag), a function that is
+ * written straight into a property (`a.b = () => ...`), a getter in an object literal. What a world is made of does without the last two.
+ */
+const YOUNG = ['--max-semi-space-size=64', '--no-allocation-site-pretenuring'];
+const CACHE = fileURLToPath(new URL('../../node_modules/.cache/phxsql-sim', import.meta.url));
+
+/** worker.ts with all it imports in one file, as the sources are now: that starts sooner, and runs a twelfth faster. */
+function bundleWorker(): string {
+  const file = join(CACHE, 'worker.mjs');
+  const draft = `${file}.${process.pid}`;
+  mkdirSync(CACHE, { recursive: true });
+  buildSync({
+    entryPoints: [fileURLToPath(new URL('worker.ts', import.meta.url))],
+    outfile: draft,
+    bundle: true,
+    packages: 'external',
+    format: 'esm',
+    platform: 'node',
+    target: 'node24',
+    // Only the loader of .proto files asks where it is.
+    define: { 'import.meta.url': JSON.stringify(new URL('../../proto/loader.ts', import.meta.url)) },
+  });
+  renameSync(draft, file);
+  return file;
+}
 
 /** Processes that run seeds. They get faster for their first two thousand, until V8 has compiled what is hot: keep them. */
 export class Pool {
@@ -19,10 +43,10 @@ export class Pool {
   #broken: Error | null = null;
 
   constructor(size: number) {
+    const program = bundleWorker();
     this.#workers = Array.from({ length: size }, () => {
-      const worker = fork(SELF, [], {
+      const worker = fork(program, [], {
         execArgv: YOUNG,
-        env: { ...process.env, NODE_COMPILE_CACHE: COMPILED },
         stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       });
       worker.on('message', (outcome: SeedOutcome) => this.#heard(worker, outcome));
@@ -86,18 +110,4 @@ export async function* runInPool(jobs: Iterable<SeedJob>, size: number): AsyncGe
   } finally {
     pool.close();
   }
-}
-
-/** The worker. */
-if (process.argv[1] === SELF && process.send !== undefined) {
-  // Ctrl-C in a terminal reaches the workers too: the parent decides when they end.
-  process.on('SIGINT', () => {});
-  process.on('disconnect', () => process.exit(0));
-  // By itself Node writes what it compiled at an exit, and this process is killed when it is not needed any more.
-  let last: Promise<void> = Promise.resolve().then(flushCompileCache);
-  process.on('message', (job: SeedJob) => {
-    last = last.then(async () => {
-      process.send?.(await runSeed(job));
-    });
-  });
 }

@@ -382,7 +382,9 @@ function ballotOf(record: AcceptorRecord): Ballot {
 
 /** A disk does not change when its writer reuses a buffer. */
 function copyRecord(record: AcceptorRecord): AcceptorRecord {
-  return record.kind === 'promised'
-    ? record
-    : { kind: 'accepted', entry: { ...record.entry, value: new Uint8Array(record.entry.value) } };
+  if (record.kind === 'promised') return record;
+  const { instance, ballot, value } = record.entry;
+  // Out of Buffer's pool: memory of its own for each value is a fiftieth of the simulator's time.
+  const { buffer, byteOffset, length } = Buffer.from(value);
+  return { kind: 'accepted', entry: { instance, ballot, value: new Uint8Array(buffer, byteOffset, length) } };
 }

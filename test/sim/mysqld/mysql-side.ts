@@ -50,11 +50,12 @@ export class MysqlSide {
       ...(times === undefined ? {} : { times }),
     });
     const before = node.onServer;
-    node.onServer = (server) => {
+    const onServer = (server: Server): void => {
       before?.(server);
-      this.#served = { server, log: servedBy(server) };
+      this.#served = { server, log: new ServedLog(server) };
       this.#startSync(server.process, server.services);
     };
+    node.onServer = onServer;
     node.supervise({ name: 'agent', run: (process) => this.#runAgent(process) });
   }
 
@@ -97,19 +98,30 @@ export class MysqlSide {
 }
 
 /** Its applied log, answered by its process: not while that is frozen, never again once it is dead. */
-function servedBy({ process, services: { replica } }: Server): LogSource {
-  const within = <T>(answer: () => Promise<T>): Promise<T> =>
-    new Promise((resolve, reject) => {
-      process.deliver(() => void answer().then(resolve, reject));
+class ServedLog implements LogSource {
+  readonly #process: SimProcess;
+  readonly #log: LogSource;
+
+  constructor({ process, services }: Server) {
+    this.#process = process;
+    this.#log = services.replica;
+  }
+
+  get state(): LogSource['state'] {
+    return this.#log.state;
+  }
+
+  readonly readLog: LogSource['readLog'] = (from, maxBytes) => this.#within(() => this.#log.readLog(from, maxBytes));
+  readonly waitApplied: LogSource['waitApplied'] = (beyond, signal) =>
+    this.#within(() => this.#log.waitApplied(beyond, signal));
+  readonly formatDescriptionOf: LogSource['formatDescriptionOf'] = (file) =>
+    this.#within(() => this.#log.formatDescriptionOf(file));
+  readonly sampleFor: LogSource['sampleFor'] = (set) => this.#within(() => this.#log.sampleFor(set));
+  readonly sampleWhile: LogSource['sampleWhile'] = (holds) => this.#within(() => this.#log.sampleWhile(holds));
+
+  #within<T>(answer: () => Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      this.#process.deliver(() => void answer().then(resolve, reject));
     });
-  return {
-    get state() {
-      return replica.state;
-    },
-    readLog: (from, maxBytes) => within(() => replica.readLog(from, maxBytes)),
-    waitApplied: (beyond, signal) => within(() => replica.waitApplied(beyond, signal)),
-    formatDescriptionOf: (file) => within(() => replica.formatDescriptionOf(file)),
-    sampleFor: (set) => within(() => replica.sampleFor(set)),
-    sampleWhile: (holds) => within(() => replica.sampleWhile(holds)),
-  };
+  }
 }
