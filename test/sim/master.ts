@@ -7,6 +7,7 @@ import type { LeaseTimes } from '../../base/topology.ts';
 import type { Replica } from '../../binlogsvr/replica.ts';
 import { apply, initialState } from '../../binlogsvr/state-machine.ts';
 import type { ReplicatedState } from '../../binlogsvr/state-types.ts';
+import { asBuffer } from '../../mysql/byte-reader.ts';
 import { GtidSet } from '../../mysql/gtid-set.ts';
 import type { AgentReport, View } from '../../proto/binlogsvr-types.ts';
 import { replicaReport } from '../support/agent-report.ts';
@@ -28,9 +29,14 @@ const DRAIN_MS = 400;
 const REPORT = replicaReport();
 
 /** The "events" of a scripted transaction: `key=value`. */
+function writeIn(events: Uint8Array): Readonly<{ key: string; value: string }> {
+  const text = asBuffer(events).toString();
+  const at = text.indexOf('=');
+  return { key: text.slice(0, at), value: text.slice(at + 1) };
+}
+
 export function decodeScripted(events: Uint8Array): Writes {
-  const text = Buffer.from(events.buffer, events.byteOffset, events.length).toString();
-  const [key, value] = text.split('=') as [string, string];
+  const { key, value } = writeIn(events);
   return { [key]: value };
 }
 
@@ -375,8 +381,8 @@ export class ScriptedMaster {
         if (!applied.accepted || value.kind !== 'append') continue;
         for (const item of value.items) {
           if (item.kind !== 'part') continue;
-          for (const [key, written] of Object.entries(decodeScripted(item.events)))
-            data.execute(item.gtid, key, written);
+          const write = writeIn(item.events);
+          data.execute(item.gtid, write.key, write.value);
         }
       }
       if (entries.length > 0 && this.#agreed !== 0) void this.#tell();

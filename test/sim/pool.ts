@@ -1,5 +1,6 @@
 import { type ChildProcess, fork } from 'node:child_process';
 import { mkdirSync, renameSync } from 'node:fs';
+import { totalmem } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { buildSync } from 'esbuild';
@@ -7,13 +8,18 @@ import type { SeedJob, SeedOutcome } from './seed.ts';
 
 /** Jobs handed to a worker ahead of its answers: it never waits for its parent. */
 const AHEAD = 4;
-/**
- * A seed makes 20 MB of garbage and keeps nothing, so its world should die young. One object of it that V8 makes in the old generation
- * has all of it copied twice, a sixth of the time. Such are: what V8 has seen live long (hence the second flag), a function that is
- * written straight into a property (`a.b = () => ...`), a getter in an object literal. What a world is made of does without the last two.
- */
-const YOUNG = ['--max-semi-space-size=64', '--no-allocation-site-pretenuring'];
 const CACHE = fileURLToPath(new URL('../../node_modules/.cache/phxsql-sim', import.meta.url));
+
+/**
+ * For each of `size` workers. A seed makes 20 MB of garbage and keeps nothing, so its world should die young: the young generation is
+ * large, as far as the machine's memory allows. One object of a world that V8 makes in the old generation has all of it copied twice, a
+ * sixth of the time. Such are: what V8 has seen live long (hence the second flag), a function that is written straight into a property
+ * (`a.b = () => ...`), a getter in an object literal. What a world is made of does without the last two.
+ */
+function flagsFor(size: number): string[] {
+  const youngMiB = totalmem() / size >= 4 * 2 ** 30 ? 256 : 64;
+  return [`--max-semi-space-size=${youngMiB}`, '--no-allocation-site-pretenuring'];
+}
 
 /** worker.ts with all it imports in one file, as the sources are now: that starts sooner, and runs a twelfth faster. */
 function bundleWorker(): string {
@@ -46,7 +52,7 @@ export class Pool {
     const program = bundleWorker();
     this.#workers = Array.from({ length: size }, () => {
       const worker = fork(program, [], {
-        execArgv: YOUNG,
+        execArgv: flagsFor(size),
         stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       });
       worker.on('message', (outcome: SeedOutcome) => this.#heard(worker, outcome));
