@@ -338,7 +338,7 @@ export abstract class SimWorld {
 
   async #readAll(
     id: NodeId,
-    { services: { replica } }: Server,
+    { process, services: { replica } }: Server,
     begin: number,
     unread: Map<NodeId, string>,
   ): Promise<void> {
@@ -350,6 +350,8 @@ export abstract class SimWorld {
         from += entries.length;
       } catch (error) {
         if (!(error instanceof PhxError)) throw error;
+        // It stopped under the reader, having heard only now that its store went back: the next process begins again.
+        if (!process.alive) return;
         if (error.code === 'PURGED') {
           from = replica.keeping.purger.status().firstRetained;
           continue;
