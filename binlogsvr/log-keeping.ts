@@ -17,6 +17,8 @@ import type { Voting } from './voting.ts';
 
 export type LogKeepingPort = Readonly<{
   self: NodeId;
+  /** Of this process. */
+  incarnation: number;
   clock: Clock;
   log: Logger;
   conditions: Conditions;

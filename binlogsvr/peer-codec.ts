@@ -97,8 +97,10 @@ export function toWire(message: PeerMessage): WireMessage {
     }
     case 'snapshotAsk':
       return { snapshotAsk: { index: message.index, crc: message.crc, offset: message.offset } };
-    case 'needs':
-      return { needs: { executed: message.executed ?? 0, none: message.executed === null } };
+    case 'needs': {
+      const { executed, incarnation, serial } = message;
+      return { needs: { executed: executed ?? 0, none: executed === null, incarnation, serial } };
+    }
     case 'successorAsk':
       return { successorAsk: { epoch: message.epoch } };
     case 'successorSays': {
@@ -150,6 +152,8 @@ type WireBody = {
   data: Uint8Array;
   executed: number;
   none: boolean;
+  incarnation: number;
+  serial: number;
   epoch: number;
   lagMs: number;
   catchUpMs: number;
@@ -219,8 +223,10 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
         crc: body.crc,
         offset: wholeNumber(body.offset, 'snapshot offset'),
       };
-    case 'needs':
-      return { kind, executed: body.none ? null : instanceIn(body.executed) };
+    case 'needs': {
+      const { executed, none, incarnation, serial } = body;
+      return { kind, executed: none ? null : instanceIn(executed), incarnation, serial };
+    }
     case 'successorAsk':
       return { kind, epoch: body.epoch };
     case 'successorSays': {

@@ -22,8 +22,11 @@ export type SnapshotPiece = Readonly<{
   data: Uint8Array;
 }>;
 export type SnapshotAsk = Readonly<{ kind: 'snapshotAsk'; index: InstanceId; crc: number; offset: number }>;
-/** About once a second. `executed`: the sender's MySQL has so much of the log durably; null: it needs none of it. */
-export type Needs = Readonly<{ kind: 'needs'; executed: InstanceId | null }>;
+/**
+ * About once a second. `executed`: the sender's MySQL has so much of the log durably; null: it needs none of it. `serial`: counted by
+ * the process `incarnation`; both are 0 from a version that does not tell.
+ */
+export type Needs = Readonly<{ kind: 'needs'; executed: InstanceId | null; incarnation: number; serial: number }>;
 
 /** The master of `epoch` asks whether the receiver can take over from it (succession.ts). */
 export type SuccessorAsk = Readonly<{ kind: 'successorAsk'; epoch: number }>;

@@ -21,6 +21,8 @@ export const HOLD_MS_MAX = 3_600_000;
 
 export type PurgerPort = Readonly<{
   self: NodeId;
+  /** Of this process. */
+  incarnation: number;
   clock: Clock;
   log: Logger;
   store: LogStore;
@@ -46,13 +48,14 @@ export type PurgeHold = Readonly<{ renew(): void; release(): void }>;
  */
 export class Purger {
   readonly #p: PurgerPort;
-  readonly #heard = new Map<NodeId, InstanceId | null>();
+  readonly #heard = new Map<NodeId, Needs>();
   readonly #own: DurableIndex;
   readonly #holds = new Map<object, Hold & { until: number }>();
   #decision: PurgeDecision = { upTo: NO_INSTANCE, heldBy: '', leftBehind: [] };
   #bytes = 0;
   #capBytes: number;
   #toldAt: number = Number.NEGATIVE_INFINITY;
+  #serial = 0;
   #decidedAt: number;
   #slicedAt = 0;
   /** Something may be left below the first retained instance. */
@@ -71,8 +74,10 @@ export class Purger {
     this.#own.note(index, this.#p.clock.now());
   }
 
-  heard(from: NodeId, { executed }: Needs): void {
-    this.#heard.set(from, executed);
+  /** One that was overtaken does not count: it may name what is purged by now, and its node would be taken for left behind. */
+  heard(from: NodeId, needs: Needs): void {
+    const last = this.#heard.get(from);
+    if (last?.incarnation !== needs.incarnation || needs.serial >= last.serial) this.#heard.set(from, needs);
   }
 
   /** The first instance of the log that is still here. */
@@ -96,11 +101,13 @@ export class Purger {
   }
 
   tick(now: MonoMs): void {
-    const { peersUp, send, pace } = this.#p;
+    const { peersUp, send, pace, incarnation } = this.#p;
     if (now - this.#toldAt >= pace.needsMs) {
       this.#toldAt = now;
       const executed = this.#own.at(now);
-      if (executed !== undefined) for (const peer of peersUp()) send(peer, { kind: 'needs', executed });
+      this.#serial += 1;
+      if (executed !== undefined)
+        for (const peer of peersUp()) send(peer, { kind: 'needs', executed, incarnation, serial: this.#serial });
     }
     if (this.#busy !== null) return;
     if (now - this.#decidedAt >= pace.purgeMs) {
@@ -153,7 +160,7 @@ export class Purger {
       const { node } = member;
       if (kindOf(member) === 'witness') continue;
       if (kindOf(member) === 'learner' && node !== self && !up.has(node)) continue;
-      const executed = node === self ? this.#own.at(now) : this.#heard.get(node);
+      const executed = node === self ? this.#own.at(now) : this.#heard.get(node)?.executed;
       if (executed !== null) needs.push({ node, executed: executed ?? null, votes: votes(member) });
     }
     return needs;

@@ -140,6 +140,7 @@ export class Replica implements LogSource, PeerHandler {
     this.keeping = new LogKeeping({
       ...shared,
       transport,
+      incarnation: floors.incarnation,
       upkeep: options,
       applied: () => this.#applied,
       savedIndex: () => this.#saver.savedIndex,

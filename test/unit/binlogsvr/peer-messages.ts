@@ -41,7 +41,7 @@ export const MESSAGES: readonly PeerMessage[] = [
   { kind: 'answer', id: 9, highestAccepted: 8, chosenUpTo: 7 },
   { kind: 'snapshot', index: instance, crc: 1, total: 2, offset: 0, pieceCrc: 3, data: value },
   { kind: 'snapshotAsk', index: instance, crc: 1, offset: 0 },
-  { kind: 'needs', executed: instance },
+  { kind: 'needs', executed: instance, incarnation: 7, serial: 3 },
   { kind: 'successorAsk', epoch: 2 },
   { kind: 'successorSays', epoch: 2, executed: instance, lagMs: 4, refusal: 'no' },
   { kind: 'progress', executed: instance, catchUpMs: 5, refusal: 'no' },

@@ -126,6 +126,20 @@ describe('purge', () => {
     expect(begins(world, 1)).toBeGreaterThan(1000);
   });
 
+  test('what a node has said counts until it says something newer, or its next process says anything', async () => {
+    const world = await start();
+    const { purger } = world.at(1).keeping;
+    const hears = (executed: number, incarnation: number, serial: number): number | undefined => {
+      purger.heard(nodeId(2), { kind: 'needs', executed: instanceId(executed), incarnation, serial });
+      return purger.status().needs.find(({ node }) => node === 2)?.executed;
+    };
+    expect(hears(14, 7, 9)).toBe(14);
+    expect(hears(7, 7, 8), 'overtaken').toBe(14);
+    expect(hears(7, 7, 10), 'its MySQL went back').toBe(7);
+    expect(hears(5, 8, 1), 'restarted').toBe(5);
+    expect([hears(6, 0, 0), hears(9, 0, 0)], 'an older build').toEqual([6, 9]);
+  });
+
   test('what was executed counts only once it has stayed for a while', async () => {
     const world = await start();
     await append(world, 2000);
