@@ -17,6 +17,8 @@ export type Canary = Readonly<{
   seeds: number;
   /** Seeds without what it takes are passed over, and not counted. */
   among?: (seed: number) => boolean;
+  /** Another canary of this rule has that checker, which notices it more often: the seeds in which it does are counted, and passed over. */
+  besides?: Checker;
 }>;
 
 const purges = (seed: number): boolean => drawUpkeep(seed, true).purge !== null;
@@ -28,7 +30,8 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'majority', by: 'log', world: 'log', seeds: 20 },
   { rule: 'nobody-waits-for-all', by: 'liveness', world: 'log', seeds: 20, among: loses },
   { rule: 'accept-needs-promise', by: 'log', world: 'log', seeds: 1500 },
-  { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 1000 },
+  { rule: 'ack-after-fsync', by: 'log', world: 'log', seeds: 500 },
+  { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 1000, besides: 'log' },
   { rule: 'apply-in-order', by: 'code', world: 'log', seeds: 20 },
   { rule: 'append-needs-epoch', by: 'history', world: 'log', seeds: 100 },
   { rule: 'stand-needs-all-executed', by: 'election', world: 'log', seeds: 200 },
@@ -45,7 +48,7 @@ export type Caught = Readonly<{ seed: number; failure: string; noticedBy: Checke
 
 /** The first seed that fails with the rule off and passes with it on; null: not within the canary's seeds. */
 export async function hunt(
-  { world, rule, seeds, among = () => true }: Canary,
+  { world, rule, seeds, among = () => true, besides }: Canary,
   processes: number,
   wanted: (done: number) => boolean = () => true,
 ): Promise<Caught | null> {
@@ -69,7 +72,8 @@ export async function hunt(
       if (known === null) break;
       waiting.delete(seed);
       const { failure, noticedBy } = known;
-      if (failure !== null && (await runSeed({ seed, world })).failure === null) return { seed, failure, noticedBy };
+      if (failure === null || noticedBy === besides) continue;
+      if ((await runSeed({ seed, world })).failure === null) return { seed, failure, noticedBy };
     }
   }
   return null;
