@@ -95,7 +95,9 @@ async function undo(context: AgentContext, { epoch, to, id }: HandOverOrder, rea
   const { view } = views;
   if (watch.pid === null) throw new Doubt(`mysqld ended while it was being handed over: ${reason}`);
   if (view !== null && !(view.open && view.epoch === epoch && view.master === options.self.id)) {
-    await follow(context); // lost meanwhile, in another way
+    // Lost meanwhile, in another way: a commit that kept mysqld from being closed waits for ever now, and all behind it.
+    await quiesce(context, 0);
+    await follow(context);
     timeline.former.reset();
     return '';
   }
