@@ -2,7 +2,7 @@ import type { InstanceId, MonoMs, NodeId } from '../base/brands.ts';
 import type { Logger } from '../base/ports.ts';
 import { ruleHolds } from '../base/rules.ts';
 import { saveConfigState } from './config-state.ts';
-import type { StoreName } from './force-quorum.ts';
+import { type StoreName, sameStore } from './force-quorum.ts';
 import {
   decideFounding,
   type Electorate,
@@ -194,7 +194,7 @@ export class Voting {
     if (chosenUpTo <= state.appliedIndex) return false;
     if (state.baseline === null && this.#founding.kind === 'unbound') return true;
     const hasOneOf = (stores: readonly StoreName[]): boolean =>
-      members.some((member) => stores.some(({ node, storeId }) => node === member.node && storeId === member.storeId));
+      members.some((member) => stores.some((store) => sameStore(store, member)));
     return hasOneOf([this.#self, ...state.members]) && !hasOneOf([...state.removed, ...this.#lost]);
   }
 
