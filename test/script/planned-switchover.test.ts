@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { AgentContext } from '../../agent/context.ts';
+import { type AgentContext, Doubt } from '../../agent/context.ts';
 import { decide } from '../../agent/decide.ts';
 import { handOver } from '../../agent/hand-over.ts';
 import { epochOf, nodeId } from '../../base/brands.ts';
@@ -7,6 +7,7 @@ import { PhxError } from '../../base/errors.ts';
 import { DEFAULT_LEASE } from '../../base/topology.ts';
 import type { Outcome } from '../../proto/binlogsvr-types.ts';
 import { agentOf } from './scripted-agent.ts';
+import { T } from './scripted-mysqld.ts';
 import { fate, holders, mastered, masters, propose, takeOver, without } from './steps.ts';
 
 const ORDER = { id: 1, epoch: 1, to: 2 };
@@ -114,11 +115,42 @@ test('refused before anything was proposed, it is undone, and the lease was neve
 test('what still waits for its ack undoes it', async () => {
   const { world, context, mysqld } = await openMaster();
   // Executed, and in no log: sync is away.
-  const { T } = await import('./scripted-mysqld.ts');
   mysqld.commit(T(1));
   expect(await world.done(handOver(context, ORDER))).toMatch(/the log holds/);
   expect({ role: context.role(), open: mysqld.sessions && mysqld.writable }).toEqual({ role: 'master', open: true });
   expect(holders(world)).toEqual([1]);
+});
+
+/*
+ * The epoch ends in another way while a commit keeps mysqld from being closed (simulator, seed 813324).
+ *
+ *    ms    node 1 (master)
+ *     0    T1 waits for its ack; asked to hand over
+ *   100    closes its sessions, waits for T1
+ *   300    the epoch is closed: no log will take T1
+ *  1600    gives up waiting. A replica begins with a new binlog file, which would stand behind T1 for ever: kill
+ */
+async function epochEndsMeanwhile(commitWaits: boolean) {
+  const { world, context, mysqld } = await openMaster();
+  mysqld.write(T(1));
+  const handing = handOver(context, ORDER).catch((error: unknown) => error);
+  await world.run(300);
+  await world.done(world.lease(1).fence(1, true, 1000));
+  await world.done(context.views.refresh());
+  if (!commitWaits) mysqld.written = []; // rolled back
+  return { end: await world.done(handing), role: context.role(), open: mysqld.sessions || mysqld.writable };
+}
+
+test('a hand-over whose epoch ended meanwhile does not make a replica of a mysqld on which a commit waits', async () => {
+  expect(await epochEndsMeanwhile(true)).toEqual({
+    end: new Doubt('commits wait that no log will take'),
+    role: 'demoting',
+    open: false,
+  });
+});
+
+test('with nothing waiting any more it does, without a restart', async () => {
+  expect(await epochEndsMeanwhile(false)).toEqual({ end: '', role: 'replica', open: false });
 });
 
 /*
