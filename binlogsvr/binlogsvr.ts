@@ -9,7 +9,6 @@ import type { AgentReport, NodeStatus, SyncStatus, View } from '../proto/binlogs
 import { SERVER_OPTIONS, serverCredentials } from '../proto/rpc-channel.ts';
 import { certificateStatus } from '../proto/tls-files.ts';
 import { openWhenPossible } from './closed-store.ts';
-import type { StoreName } from './force-quorum.ts';
 import { LevelDbLogStore } from './log-store.ts';
 import type { LogMeters } from './meters.ts';
 import { NodeServices } from './node-services.ts';
@@ -18,6 +17,7 @@ import type { PurgePolicy } from './purge-policy.ts';
 import type { Replica } from './replica.ts';
 import type { RowTotals } from './row-totals.ts';
 import { type NodeTools, registerRpc } from './rpc-server.ts';
+import type { StoreName } from './store-name.ts';
 import type { OpenReport } from './store-port.ts';
 import type { PeerAddress } from './values.ts';
 

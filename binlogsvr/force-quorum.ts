@@ -1,5 +1,6 @@
 import { votersOf } from './membership.ts';
 import type { ReplicatedState } from './state-types.ts';
+import { hasStore, type StoreName, sameStore } from './store-name.ts';
 import type { Member } from './values.ts';
 
 /**
@@ -14,14 +15,13 @@ import type { Member } from './values.ts';
  * A lost store that comes back all the same is refused for ever, since its removal is in the log; but if a majority of them comes back
  * where nobody of the survivors can be reached, it goes on by itself: that nobody here can prevent. So: never while they may live.
  */
-export type StoreName = Readonly<{ node: number; storeId: string }>;
 
 export const SURVIVORS_MAX = 2;
 
 /** The acceptors that count: those of the log without the lost ones. */
 export function withoutLost(voters: readonly Member[], lost: readonly StoreName[]): readonly Member[] {
   if (lost.length === 0) return voters;
-  return voters.filter((each) => !lost.some((store) => sameStore(store, each)));
+  return voters.filter((each) => !hasStore(lost, each));
 }
 
 export type ForceFacts = Readonly<{
@@ -38,17 +38,16 @@ export type ForceFacts = Readonly<{
 export function forceRefusal(lost: readonly StoreName[], facts: ForceFacts): string {
   const { self, state, quorum, connected, configVersion } = facts;
   const voters = votersOf(state.members);
-  const isVoter = (store: StoreName): boolean => voters.some((each) => sameStore(each, store));
   if (state.baseline === null) return 'the cluster is not founded yet';
   if (state.configVersion !== configVersion) {
     return `the order is for configuration ${configVersion}, this node has ${state.configVersion}`;
   }
   if (quorum) return 'a majority of the voters is connected: there is nothing to force';
-  if (!isVoter(self)) return 'this node does not vote';
+  if (!hasStore(voters, self)) return 'this node does not vote';
   for (const each of lost) {
     if (sameStore(each, self)) return 'this node is among those that are said to be lost';
-    if (!isVoter(each)) return `node ${each.node} with store ${each.storeId} is no voter`;
-    if (connected.some((store) => sameStore(store, each))) return `node ${each.node} is not lost: it is connected`;
+    if (!hasStore(voters, each)) return `node ${each.node} with store ${each.storeId} is no voter`;
+    if (hasStore(connected, each)) return `node ${each.node} is not lost: it is connected`;
   }
   const left = withoutLost(voters, lost);
   if (left.length * 2 > voters.length) return 'those who are left are a majority: bring them together instead';
@@ -56,8 +55,6 @@ export function forceRefusal(lost: readonly StoreName[], facts: ForceFacts): str
     const most = `at most ${SURVIVORS_MAX} survivors can be sure to hold together what any of them has`;
     return `${left.length} voters would be left, and ${most}: stop the others, they count as lost and come back empty`;
   }
-  const silent = left.filter((each) => !sameStore(each, self) && !connected.some((store) => sameStore(store, each)));
+  const silent = left.filter((each) => !sameStore(each, self) && !hasStore(connected, each));
   return silent.length === 0 ? '' : `node ${silent[0]?.node} is to survive and is not connected`;
 }
-
-export const sameStore = (a: StoreName, b: StoreName): boolean => a.node === b.node && a.storeId === b.storeId;

@@ -1,8 +1,9 @@
 import type { NodeId } from '../base/brands.ts';
-import { type StoreName, withoutLost } from './force-quorum.ts';
+import { withoutLost } from './force-quorum.ts';
 import { memberAt, sameStores, votersOf, votes, wasRemoved } from './membership.ts';
 import type { PeerHello } from './peer-transport.ts';
 import type { ReplicatedState } from './state-types.ts';
+import type { StoreName } from './store-name.ts';
 import type { Member } from './values.ts';
 
 /**

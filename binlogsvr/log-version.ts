@@ -1,4 +1,5 @@
 import type { PeerHello } from './peer-transport.ts';
+import { hasStore } from './store-name.ts';
 import type { LogValue, Member } from './values.ts';
 
 /**
@@ -42,10 +43,7 @@ export function logVersionObjection(
 ): string | null {
   const older = connected.find(({ logVersion = 0 }) => logVersion < version);
   if (older !== undefined) return `node ${older.node} runs an older build, which does not know that: upgrade it first`;
-  const away = members.find(
-    ({ node, storeId }) =>
-      node !== self && !connected.some((hello) => hello.node === node && hello.storeId === storeId),
-  );
+  const away = members.find((member) => member.node !== self && !hasStore(connected, member));
   if (away === undefined) return null;
   return `node ${away.node} is not connected, and may run an older build, which does not know that: start it first`;
 }

@@ -1,9 +1,10 @@
 import { instanceId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
 import { ruleHolds } from '../base/rules.ts';
-import { type StoreName, withoutLost } from './force-quorum.ts';
+import { withoutLost } from './force-quorum.ts';
 import { judgeMembership, votersOf } from './membership.ts';
 import type { Applied, ReplicatedState } from './state-types.ts';
+import type { StoreName } from './store-name.ts';
 import { askUntil, type ReplacerPort } from './store-replacer.ts';
 import type { LogValue, Member, MembershipValue } from './values.ts';
 

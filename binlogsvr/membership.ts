@@ -2,6 +2,7 @@ import { type InstanceId, NODE_ID_MAX, type NodeId } from '../base/brands.ts';
 import { ruleHolds } from '../base/rules.ts';
 import type { MemberStatus } from '../proto/binlogsvr-types.ts';
 import { type Accepted, type Refusal, type ReplicatedState, refuse, type Verdict } from './state-types.ts';
+import { hasStore } from './store-name.ts';
 import type { ElectionRule, LogValue, Member, MemberKind, MembershipValue } from './values.ts';
 
 /**
@@ -87,12 +88,12 @@ export function memberStatus(member: Member): MemberStatus {
 
 /** Whether this store was a member of the cluster and is none any more. */
 export function wasRemoved(state: Pick<ReplicatedState, 'removed'>, node: NodeId, storeId: string): boolean {
-  return state.removed.some((each) => each.node === node && each.storeId === storeId);
+  return hasStore(state.removed, { node, storeId });
 }
 
 export function sameStores(a: readonly Member[], b: readonly Member[]): boolean {
   if (a.length !== b.length) return false;
-  return a.every((member) => b.some((other) => other.node === member.node && other.storeId === member.storeId));
+  return a.every((member) => hasStore(b, member));
 }
 
 type ReplaceStore = Extract<LogValue, { kind: 'replaceStore' }>;

@@ -2,6 +2,7 @@ import { ruleHolds } from '../base/rules.ts';
 import { votersOf } from './membership.ts';
 import type { PeerHello, Software } from './peer-transport.ts';
 import type { ReplicatedState } from './state-types.ts';
+import { hasStore, sameStore } from './store-name.ts';
 
 /**
  * MySQL replicates from an older series to a newer one, never back. While nodes are upgraded one after the other the older ones
@@ -43,7 +44,7 @@ export function seriesObjection(
   for (const { node, storeId, runs } of connected) {
     const other = seriesOf(runs?.mysql ?? '');
     if (other === '' || compareSeries(other, series) >= 0) continue;
-    if (!voters.some((voter) => voter.node === node && voter.storeId === storeId)) continue;
+    if (!hasStore(voters, { node, storeId })) continue;
     return `its MySQL ${series} is newer than node ${node}'s (${other}), which could not follow it; upgrade that, then phxsql upgrade finalize`;
   }
   return null;
@@ -59,7 +60,7 @@ export function seriesToFinalize(
   const no = (reason: string) => ({ series: null, reason });
   const found = new Map<number, string>();
   for (const { node, storeId, kind } of state.members) {
-    const hello = connected.find((each) => each.node === node && each.storeId === storeId);
+    const hello = connected.find((each) => sameStore(each, { node, storeId }));
     const runs = node === self ? own : hello?.runs;
     if (node !== self && hello === undefined) return no(`node ${node} is not connected`);
     if (runs === undefined || runs.build === '')

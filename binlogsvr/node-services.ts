@@ -19,7 +19,7 @@ import { CatchUp } from './catch-up.ts';
 import { CloneHold } from './clone-hold.ts';
 import { ExecutedTracker } from './executed-tracker.ts';
 import { flowStatus } from './flow-status.ts';
-import { forceRefusal, type StoreName } from './force-quorum.ts';
+import { forceRefusal } from './force-quorum.ts';
 import { HandOver } from './hand-over.ts';
 import { LeaseService } from './lease-service.ts';
 import { logEvent } from './log-events.ts';
@@ -33,6 +33,7 @@ import type { ReplicaOptions } from './replica-options.ts';
 import { RowTotals } from './row-totals.ts';
 import { Standing } from './standing.ts';
 import type { ReplicatedState } from './state-types.ts';
+import { type StoreName, sameStore } from './store-name.ts';
 import { Succession } from './succession.ts';
 import { buildView } from './view.ts';
 import { ViewFeed } from './view-feed.ts';
@@ -115,7 +116,7 @@ export class NodeServices {
       agent,
       chosenUpTo: () => replica.chosenIndex,
       peer: (node, storeId) => {
-        const peer = replica.peers().find((each) => each.node === node && each.storeId === storeId);
+        const peer = replica.peers().find((each) => sameStore(each, { node, storeId }));
         return { connected: peer?.connected ?? false, chosenUpTo: peer?.chosenIndex ?? 0 };
       },
       succession: this.#succession,
@@ -193,8 +194,7 @@ export class NodeServices {
         seriesObjection: seriesObjection(
           ...([this.#runs, replica.state, replica.membership.connected, this.#standing.wantedMs] as const),
         ),
-        isUp: (node, storeId) =>
-          replica.peers().some((peer) => peer.node === node && peer.connected && peer.storeId === storeId),
+        isUp: (node, storeId) => replica.peers().some((peer) => peer.connected && sameStore(peer, { node, storeId })),
       }),
       nowMs: this.#clock.now(),
     });

@@ -1,10 +1,10 @@
 import type { NodeId } from '../base/brands.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
 import type { LeaseTimes } from '../base/topology.ts';
-import type { StoreName } from './force-quorum.ts';
 import type { LogMeters } from './meters.ts';
 import type { PeerTransport, Software } from './peer-transport.ts';
 import type { PurgePolicy } from './purge-policy.ts';
+import type { StoreName } from './store-name.ts';
 import type { LogStore, OpenReport } from './store-port.ts';
 import type { UpkeepPace } from './upkeep-pace.ts';
 import type { PeerAddress } from './values.ts';

@@ -25,10 +25,10 @@ import type { Answer, Question } from '../proto/conversation.ts';
 import { type Callers, type IncomingCall, objectionTo, serviceClass } from '../proto/rpc-channel.ts';
 import { toServiceError } from '../proto/rpc-errors.ts';
 import { converse } from './conversation-server.ts';
-import type { StoreName } from './force-quorum.ts';
 import { forgottenXa } from './forgotten-xa.ts';
 import type { NodeServices } from './node-services.ts';
 import type { Replica } from './replica.ts';
+import type { StoreName } from './store-name.ts';
 import { TailComparison } from './tail-compare.ts';
 import { SUBSCRIBERS_MAX, type ViewFeed } from './view-feed.ts';
 

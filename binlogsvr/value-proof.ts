@@ -2,6 +2,7 @@ import type { Ballot, NodeId } from '../base/brands.ts';
 import { ruleHolds } from '../base/rules.ts';
 import { Quorum } from './paxos/quorum.ts';
 import type { Holding, ValueBytes } from './paxos/types.ts';
+import { hasStore } from './store-name.ts';
 import type { Remains } from './store-port.ts';
 import type { Member } from './values.ts';
 
@@ -60,12 +61,12 @@ export function proveValue({ self, voters, own, heard }: ProofFacts): Proof {
 }
 
 function byMajority(self: Member, voters: readonly Member[], own: Remains | null, heard: readonly Heard[]): Proof {
-  const told = heard.filter((each) => each.holding.kind !== 'unknown' && isOneOf(voters, each));
+  const told = heard.filter((each) => each.holding.kind !== 'unknown' && hasStore(voters, each));
   const highest = highestOf(acceptedOf(told));
   const answered = new Set(told.map(({ node }) => node));
   // What the own record held at its ballot is not known. At a ballot not above the highest heard it makes no difference.
   const counts = own !== null && highest !== null && own.ballot <= highest.ballot && own.fits(highest.value);
-  if (counts && isOneOf(voters, self)) answered.add(self.node);
+  if (counts && hasStore(voters, self)) answered.add(self.node);
   const quorum = new Quorum(voters.map(({ node }) => node));
   if (highest !== null && quorum.reached(answered)) {
     const nodes = [...answered].sort((a, b) => a - b).join(', ');
@@ -81,9 +82,6 @@ function byMajority(self: Member, voters: readonly Member[], own: Remains | null
     waitsFor: `${quorum.majority} of the ${voters.length} acceptors that decided it to say what they accepted, ${answered.size} did${missing}`,
   };
 }
-
-const isOneOf = (voters: readonly Member[], { node, storeId }: Pick<Member, 'node' | 'storeId'>): boolean =>
-  voters.some((voter) => voter.node === node && voter.storeId === storeId);
 
 function acceptedOf(heard: readonly Heard[]): readonly Accepted[] {
   return heard.flatMap(({ node, holding }) => (holding.kind === 'accepted' ? [{ node, ...holding }] : []));

@@ -2,7 +2,6 @@ import type { InstanceId, MonoMs, NodeId } from '../base/brands.ts';
 import type { Logger } from '../base/ports.ts';
 import { ruleHolds } from '../base/rules.ts';
 import { saveConfigState } from './config-state.ts';
-import { type StoreName, sameStore } from './force-quorum.ts';
 import {
   decideFounding,
   type Electorate,
@@ -15,6 +14,7 @@ import {
 import { memberAt, sameStores, wasRemoved } from './membership.ts';
 import type { PeerHello } from './peer-transport.ts';
 import type { ReplicatedState } from './state-types.ts';
+import { hasStore, type StoreName } from './store-name.ts';
 import type { LogStore } from './store-port.ts';
 import { META_AMNESIAC } from './store-records.ts';
 import type { Member, PeerAddress } from './values.ts';
@@ -193,8 +193,7 @@ export class Voting {
   #mayTell({ chosenUpTo, members = [] }: PeerHello, state: ReplicatedState): boolean {
     if (chosenUpTo <= state.appliedIndex) return false;
     if (state.baseline === null && this.#founding.kind === 'unbound') return true;
-    const hasOneOf = (stores: readonly StoreName[]): boolean =>
-      members.some((member) => stores.some((store) => sameStore(store, member)));
+    const hasOneOf = (stores: readonly StoreName[]): boolean => members.some((member) => hasStore(stores, member));
     return hasOneOf([this.#self, ...state.members]) && !hasOneOf([...state.removed, ...this.#lost]);
   }
 

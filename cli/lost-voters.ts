@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';
 import { PhxError, reasonOf } from '../base/errors.ts';
-import type { StoreName } from '../binlogsvr/force-quorum.ts';
+import type { StoreName } from '../binlogsvr/store-name.ts';
 import { writeAtomically } from './files.ts';
 
 /**

@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { nodeId } from '../../../base/brands.ts';
-import { type ForceFacts, forceRefusal, type StoreName, withoutLost } from '../../../binlogsvr/force-quorum.ts';
+import { type ForceFacts, forceRefusal, withoutLost } from '../../../binlogsvr/force-quorum.ts';
 import type { ReplicatedState } from '../../../binlogsvr/state-types.ts';
+import type { StoreName } from '../../../binlogsvr/store-name.ts';
 import type { Member } from '../../../binlogsvr/values.ts';
 
 const store = (node: number, storeId = `s${node}`): StoreName => ({ node, storeId });
