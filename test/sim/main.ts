@@ -59,6 +59,12 @@ process.on('SIGINT', () => {
   interrupted = true;
 });
 
+// Whoever read our output went away (`| head`).
+process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+  if (error.code !== 'EPIPE') throw error;
+  process.exit(1);
+});
+
 function commitNow(): string {
   try {
     const cwd = fileURLToPath(new URL('../..', import.meta.url));
