@@ -164,7 +164,7 @@ export class CalmWorld {
 
   #count(node: SimNode): void {
     const work = (): Work => this.#work[node.id - 1] as Work;
-    node.fate = (_process, what) => {
+    node.fate = (what) => {
       if (what.startsWith('write ')) work().fsyncs += 1;
       return { crash: 'never', extraMs: 0 };
     };

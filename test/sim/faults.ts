@@ -5,7 +5,7 @@ import type { DiskProfile } from './disk.ts';
 import type { Kernel } from './kernel.ts';
 import type { NetworkProfile, SimNetwork } from './network.ts';
 import type { SimNode } from './node.ts';
-import type { IoFate } from './process.ts';
+import { type IoFate, NO_FATE, type Port } from './process.ts';
 import type { RpcProfile } from './rpc.ts';
 import type { Tally } from './tally.ts';
 
@@ -46,6 +46,13 @@ export type FaultPlan = Readonly<{
 }>;
 
 const EVERY_MS = [500, 1500, 4000, 9000] as const;
+/** Where a process is to crash is drawn first: there are many more messages than writes. */
+const CRASH_PORTS: readonly Port[] = ['io', 'io', 'call', 'message'];
+const CRASH_AT: Readonly<Record<Port, string>> = {
+  io: 'crash at an await',
+  call: 'crash at a call',
+  message: 'crash at a message',
+};
 const QUIET_RPC: RpcProfile = { delayMs: [0.05, 0.5], requestLost: 0, replyLost: 0 };
 
 export function drawPlan(random: Prng, extraKinds: readonly string[]): FaultPlan {
@@ -187,20 +194,20 @@ export class Faults {
 
   /** About one operation of a port in `everyMs` kills its process, before or after its effect. */
   #crashAtAwaits(everyMs: number): void {
-    let armed = false;
+    let armed: Port | null = null;
     const arm = (): void => {
       this.#kernel.post(1 + this.#schedule.below(2 * everyMs), () => {
         if (this.#healed) return;
-        armed ||= this.#begins('crash at an await');
+        if (this.#begins('crash at an await')) armed = this.#random.pick(CRASH_PORTS);
         arm();
       });
     };
     arm();
     const target = new Prng(this.#schedule.next32());
-    const fate = (): IoFate => {
-      if (!armed || !target.chance(1, this.#nodes.length)) return { crash: 'never', extraMs: 0 };
-      armed = false;
-      this.#tally.add('crash at an await');
+    const fate = (_what: string, port: Port): IoFate => {
+      if (armed !== port || !target.chance(1, this.#nodes.length)) return NO_FATE;
+      armed = null;
+      this.#tally.add(CRASH_AT[port]);
       return { crash: target.chance(1, 2) ? 'before' : 'after', extraMs: 0 };
     };
     for (const node of this.#nodes) node.fate = fate;

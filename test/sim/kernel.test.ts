@@ -92,6 +92,17 @@ describe('a process', () => {
     expect(seen).toEqual(['effect after']);
   });
 
+  it('may die just before something leaves it, or just after; dead, it sends nothing', () => {
+    const { kernel, machine } = world();
+    const left: string[] = [];
+    for (const crash of ['before', 'after', 'never'] as const) {
+      const process = new SimProcess(kernel, crash, machine);
+      process.fate = () => ({ crash, extraMs: 0 });
+      for (const to of [2, 3]) process.emit('message', 'accept', () => left.push(`${crash}: to ${to}`));
+    }
+    expect(left).toEqual(['after: to 2', 'never: to 2', 'never: to 3']);
+  });
+
   it('frozen, hears later what came meanwhile, in order, while effects under way happen', async () => {
     const { kernel, process } = world();
     const seen: string[] = [];

@@ -15,7 +15,7 @@ import { type DiskProfile, SimDisk } from './disk.ts';
 import type { Kernel } from './kernel.ts';
 import type { SimNetwork } from './network.ts';
 import { SimPeers } from './peers.ts';
-import { type IoFate, Machine, SimProcess } from './process.ts';
+import { type IoFate, Machine, NO_FATE, type Port, SimProcess } from './process.ts';
 import type { Server } from './rpc.ts';
 import type { Tally } from './tally.ts';
 
@@ -71,7 +71,7 @@ export class SimNode {
   #server: Server | null = null;
   #peers: SimPeers | null = null;
   /** Asked before every operation of a port of a process of this node. */
-  fate: ((process: string, what: string) => IoFate) | null = null;
+  fate: SimProcess['fate'] = null;
   /** Called when the power is cut, after the processes died. */
   onPowerCut: (() => void) | null = null;
   /** Called when its disks are emptied, with the power off. */
@@ -126,7 +126,7 @@ export class SimNode {
   spawn(name: string): SimProcess {
     const { kernel } = this.#context;
     const process = new SimProcess(kernel, `${name} ${this.id}`, this.machine);
-    const fate = (what: string): IoFate => this.fate?.(name, what) ?? { crash: 'never', extraMs: 0 };
+    const fate = (what: string, port: Port): IoFate => this.fate?.(what, port) ?? NO_FATE;
     process.fate = fate;
     this.#processes.set(name, process);
     process.onDeath(() => {

@@ -94,8 +94,10 @@ export class SimPeers implements PeerTransport {
     const wire = toWire(message);
     wire.body = message.kind;
     const { kernel } = this.#network;
-    if (kernel.tracing) kernel.trace(`node ${this.node}`, () => `sends to ${to}: ${describeMessage(message)}`);
-    this.#carry(end, false, (other) => other.owner.#onMessage(other, wire));
+    this.#process.emit('message', message.kind, () => {
+      if (kernel.tracing) kernel.trace(`node ${this.node}`, () => `sends to ${to}: ${describeMessage(message)}`);
+      this.#carry(end, false, (other) => other.owner.#onMessage(other, wire));
+    });
   }
 
   announce(): void {

@@ -60,9 +60,12 @@ export class Machine {
   }
 }
 
+/** Where a process meets the world: its disk or its mysqld, a call to a binlogsvr, a message to a peer. */
+export type Port = 'io' | 'call' | 'message';
+
 /** What the world has in mind for one operation of a process's port. */
 export type IoFate = Readonly<{ crash: 'never' | 'before' | 'after'; extraMs: number }>;
-const NO_FATE: IoFate = { crash: 'never', extraMs: 0 };
+export const NO_FATE: IoFate = { crash: 'never', extraMs: 0 };
 
 /**
  * One operating-system process.
@@ -75,7 +78,7 @@ export class SimProcess {
   readonly machine: Machine;
   readonly clock: Clock;
   /** Asked before every operation of a port; null: nothing happens. */
-  fate: ((what: string) => IoFate) | null = null;
+  fate: ((what: string, port: Port) => IoFate) | null = null;
   readonly #kernel: Kernel;
   readonly #deathListeners = new Set<() => void>();
   readonly #startedAt: number;
@@ -127,7 +130,7 @@ export class SimProcess {
    */
   io<T>(what: string, ms: number, effect: () => T | Promise<T>): Promise<T> {
     if (!this.#alive) return new Promise(() => {});
-    const fate = this.fate?.(what) ?? NO_FATE;
+    const fate = this.fate?.(what, 'io') ?? NO_FATE;
     return new Promise<T>((resolve, reject) => {
       this.#kernel.post(ms + fate.extraMs, () => {
         if (!this.#alive) return;
@@ -149,6 +152,14 @@ export class SimProcess {
         }
       });
     });
+  }
+
+  /** Something leaves the process at once, unless that dies just before; if it dies just after, the thing is on its way all the same. */
+  emit(port: Exclude<Port, 'io'>, what: string, leave: () => void): void {
+    if (!this.#alive) return;
+    const { crash } = this.fate?.(what, port) ?? NO_FATE;
+    if (crash !== 'before') leave();
+    if (crash !== 'never') this.kill(`${crash} its ${port} ${what}`);
   }
 
   /** SIGKILL: it does nothing any more, from this very moment. */

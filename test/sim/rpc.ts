@@ -214,7 +214,7 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
         broken();
         return;
       }
-      this.#kernel.post(this.#delay(), () => {
+      const arrive = (): void => {
         if (!this.#path.there()) return;
         const server = this.#server();
         if (server === null || !server.process.alive) {
@@ -233,7 +233,8 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
             failed(error);
           }
         });
-      });
+      };
+      this.#caller.emit('call', what, () => this.#kernel.post(this.#delay(), arrive));
     });
   }
 

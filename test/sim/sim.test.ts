@@ -14,6 +14,9 @@ const ONCE_MORE = 6;
 const TRACE_TAIL = 80;
 /** What many of those worlds must have seen, or nothing is known of it. */
 const HAPPENS = [
+  'crash at an await',
+  'crash at a call',
+  'crash at a message',
   'member change: add',
   'member change: remove',
   'member change: replace',
