@@ -77,6 +77,15 @@ test('16b: a fenced epoch takes no more appends: the first election is accepted'
   expect(await zombie(true)).toEqual(['accepted']);
 });
 
+test('16b: without closed-epoch-takes-nothing the fence is no help: each election is refused by the next append', async () => {
+  without('closed-epoch-takes-nothing');
+  expect(await zombie(true)).toEqual(Array(5).fill('NOT_EXECUTED'));
+});
+
+test('16b: who stands without a fence is refused because the epoch is open, whatever it has executed', async () => {
+  expect(await zombie(false)).toEqual(Array(5).fill('WRONG_EPOCH'));
+});
+
 test('16b: without elect-needs-closed-epoch, standing at once, each election is refused by the next append', async () => {
   without('elect-needs-closed-epoch');
   expect(await zombie(false)).toEqual(Array(5).fill('NOT_EXECUTED'));
