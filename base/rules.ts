@@ -8,6 +8,7 @@ export const RULES = {
   majority: 'a value is chosen, a ballot won, by more than half of the voters',
   'nobody-waits-for-all': 'what more than half of the voters agreed to waits for none of the others',
   'accept-needs-promise': 'an acceptor accepts nothing below the ballot it promised',
+  'highest-ballot-is-taken': 'of the values a new leader finds at an instance it proposes that of the highest ballot',
   'ack-after-fsync': 'a promise or an accepted leaves only when the record it rests on is on disk',
   'found-is-on-disk':
     'what a store finds when it is opened is on disk before anybody hears of it: the process before may have died between write and fsync',

@@ -330,7 +330,8 @@ export class Proposer {
 
   #consider(entry: Entry): void {
     const known = this.#found.get(entry.instance);
-    if (known === undefined || known.ballot < entry.ballot) this.#found.set(entry.instance, entry);
+    const higher = known === undefined || (known.ballot < entry.ballot && ruleHolds('highest-ballot-is-taken'));
+    if (higher) this.#found.set(entry.instance, entry);
   }
 
   #startFilling(): void {

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import { epochOf } from '../../base/brands.ts';
+import { Script } from '../unit/binlogsvr/paxos-script.ts';
 import { fate, holders, mastered, masters, takeOver, without } from './steps.ts';
 
 /*
@@ -120,4 +121,35 @@ test('without accept-needs-promise two nodes are master of one epoch', async () 
 test('without majority one node elects itself', async () => {
   without('majority');
   expect(await lateAccept()).toMatchObject({ 1: '2: node 1', 3: '2: node 3' });
+});
+
+/*
+ * A third leader finds what both left at one instance, and hears of the older value first.
+ *
+ *          node 1                     node 2                     node 3
+ *          leads at 1.1, accepts A    leads at 2.2, accepts B ─► accepts B: chosen, which only node 2 knows
+ *          promises 3.3, tells A ──────────────────────────────► leads at 3.3 with node 1: proposes B again
+ */
+function bothFound() {
+  const script = new Script([1, 2, 3]);
+  script.elect(1);
+  script.propose(1, 'A');
+  script.settle([1]);
+  script.elect(2, [2, 3]);
+  script.propose(2, 'B');
+  script.deliver(({ to }) => to === 3);
+  for (const node of [2, 3]) script.fsync(node);
+  script.deliver(({ to }) => to === 2);
+  script.drop();
+  script.elect(3, [1, 3]);
+  return [2, 3].map((node) => script.emitted.get(node));
+}
+
+test('of two values found at one instance that of the higher ballot is proposed', () => {
+  expect(bothFound()).toEqual([['B'], ['B']]);
+});
+
+test('without highest-ballot-is-taken two values are chosen', () => {
+  without('highest-ballot-is-taken');
+  expect(bothFound()).toEqual([['B'], ['A']]);
 });
