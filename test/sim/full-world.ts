@@ -29,7 +29,7 @@ const drawDeaf = (seed: number): ReadonlyMap<string, number> =>
 
 /** Whole nodes: production binlogsvr, sync and agent, a scripted mysqld, and clients at the RW port of every node. */
 export class FullWorld extends SimWorld {
-  readonly #sides = new Map<number, MysqlSide>();
+  protected readonly sides = new Map<number, MysqlSide>();
   readonly #mysqlFaults: MysqlFaults;
 
   constructor(options: WorldOptions) {
@@ -58,7 +58,7 @@ export class FullWorld extends SimWorld {
         rpc: () => this.faults.rpc,
         tally,
       });
-      this.#sides.set(node.id, side);
+      this.sides.set(node.id, side);
       node.onPowerCut = side.powerCut.bind(side);
       node.onEmptied = side.mysqld.disk.wipe.bind(side.mysqld.disk);
       side.mysqld.onCut = this.#checkCut.bind(this, node);
@@ -66,7 +66,7 @@ export class FullWorld extends SimWorld {
     for (const node of this.nodes) this.#addProxy(node, pace);
     const mayLose = (node: SimNode): boolean => this.#electableBeside(node) >= ELECTABLE_MIN;
     const { faults, nodes } = this;
-    this.#mysqlFaults = new MysqlFaults({ kernel, faults, sides: this.#sides, nodes, tally, mayLose });
+    this.#mysqlFaults = new MysqlFaults({ kernel, faults, sides: this.sides, nodes, tally, mayLose });
   }
 
   #checkCut({ id }: SimNode, taken: readonly Readonly<{ gtid: string; crc: number }>[]): void {
@@ -88,7 +88,7 @@ export class FullWorld extends SimWorld {
 
   #addProxy(node: SimNode, pace: Readonly<{ writeMs: number; readMs: number; clients: number }>): void {
     const { kernel, tally, history, network } = this;
-    const mysqlds = new Map([...this.#sides].map(([id, { mysqld }]) => [id, mysqld]));
+    const mysqlds = new Map([...this.sides].map(([id, { mysqld }]) => [id, mysqld]));
     const addresses = this.nodes.map(({ id }) => addressOf(id));
     node.supervise({
       name: 'proxy',
@@ -116,7 +116,7 @@ export class FullWorld extends SimWorld {
 
   /** What anybody may see of a mysqld is in the log (I6). */
   protected override lookCloser(): void {
-    for (const [id, { mysqld }] of this.#sides) {
+    for (const [id, { mysqld }] of this.sides) {
       const { listening } = mysqld;
       if (listening === null || listening.offlineMode) continue;
       const { gtidSet } = mysqld.disk.engine;
@@ -139,7 +139,7 @@ export class FullWorld extends SimWorld {
       if (this.#isOut(id)) continue;
       if (report.role !== 'replica' && report.role !== 'master')
         return `node ${id} is ${report.role}: ${report.reason}`;
-      const side = this.#sides.get(id) as MysqlSide;
+      const side = this.sides.get(id) as MysqlSide;
       const { listening } = side.mysqld;
       if (listening === null) return `mysqld of node ${id} is down`;
       if (listening.executed.count() + 40 < this.log.gtidSet.count()) return `mysqld of node ${id} is far behind`;
@@ -149,7 +149,7 @@ export class FullWorld extends SimWorld {
 
   /** It has a MySQL, and a place in the cluster. */
   #followed(node: SimNode): boolean {
-    return this.#sides.has(node.id) && this.seatOf(node) !== undefined;
+    return this.sides.has(node.id) && this.seatOf(node) !== undefined;
   }
 
   /** A server that somebody's SHUTDOWN made commit what nobody agreed to stays out, by its own judgement, and serves nothing. */
@@ -168,7 +168,7 @@ export class FullWorld extends SimWorld {
     // Again and again: of a change of members nobody heard the answer of, a node may yet be removed.
     const sound = (): [number, MysqlSide][] =>
       this.nodes.flatMap((node) => {
-        const side = this.#sides.get(node.id);
+        const side = this.sides.get(node.id);
         return side !== undefined && this.#followed(node) && !this.#isOut(node.id) ? [[node.id, side]] : [];
       });
     const equal = (): boolean => sound().every(([, { mysqld }]) => mysqld.disk.engine.gtidSet.equals(this.log.gtidSet));

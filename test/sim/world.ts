@@ -218,6 +218,7 @@ export abstract class SimWorld {
       await this.#readsAll();
       await this.verifyEnd();
       this.history.verify();
+      this.#holdsAcknowledged();
       this.#compareDisks();
     } catch (error) {
       kernel.fail(error);
@@ -362,6 +363,13 @@ export abstract class SimWorld {
       }
     }
     unread.delete(id);
+  }
+
+  #holdsAcknowledged(): void {
+    for (const { id, server } of this.nodes) {
+      const state = server?.services.replica.state;
+      if (state !== undefined) this.history.heldBy(`node ${id}`, state.appliedIndex, state.gtidSet);
+    }
   }
 
   /** Chosen values lie on every disk as the same bytes, and so do those that were repaired. */

@@ -22,3 +22,35 @@ it.each([
   history.read({ key: 'k0', value, invokedAt: 30, returnedAt: 31, by: 'b' });
   expect(() => history.verify()).toThrow(fault);
 });
+
+it('a transaction in the log that no client wrote is noticed', () => {
+  const history = new History(log);
+  history.invoke({ key: 'k0', value: 'v1', by: 'a' }, 0);
+  expect(() => history.verify()).toThrow(/k0 = v2, which no client wrote/);
+});
+
+it('an acknowledgement of what no log holds is noticed', () => {
+  const history = new History(log);
+  history.invoke({ key: 'k0', value: 'v3', by: 'a' }, 0);
+  expect(() => history.ack('v3', 5)).toThrow(/no node has it in its log/);
+});
+
+it('a write in the log behind one that began after it was acknowledged is noticed', () => {
+  const history = new History(log);
+  for (const [i, value] of WRITES.toReversed().entries()) {
+    history.invoke({ key: 'k0', value, by: 'a' }, 10 * i);
+    history.ack(value, 10 * i + 5);
+  }
+  expect(() => history.verify()).toThrow(/v2 of k0 is in the log behind a later one/);
+});
+
+it('a state may lack what it has not come to, and what was never acknowledged, but nothing else', () => {
+  const history = new History(log);
+  for (const value of WRITES) history.invoke({ key: 'k0', value, by: 'a' }, 0);
+  const first = { contains: (gtid: string) => gtid === 'a:1' };
+  history.ack('v1', 5);
+  history.heldBy('node 1', 2, first);
+  history.ack('v2', 5);
+  history.heldBy('node 1', 1, first);
+  expect(() => history.heldBy('node 1', 2, first)).toThrow(/v2 of a is lost: node 1 lacks a:2/);
+});

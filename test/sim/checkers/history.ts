@@ -68,6 +68,18 @@ export class History {
     }
   }
 
+  /** What `holder` has after the log's instance `upTo`: every write that was acknowledged for an instance up to there must be in it. */
+  heldBy(holder: string, upTo: number, held: Readonly<{ contains(gtid: string): boolean }>): void {
+    for (const { gtid, instance, writes } of this.#log.transactions) {
+      if (instance > upTo) break;
+      for (const value of Object.values(writes)) {
+        const write = this.#writes.get(value);
+        if (write === undefined || write.ackedAt === Number.POSITIVE_INFINITY) continue;
+        check(held.contains(gtid), () => `acknowledged write ${value} of ${write.by} is lost: ${holder} lacks ${gtid}`);
+      }
+    }
+  }
+
   /** The whole history against the order of the log. */
   verify(): void {
     const orders = new Map<string, Write[]>();
@@ -79,11 +91,6 @@ export class History {
         const order = orders.get(key) ?? [];
         order.push(write as Write);
         orders.set(key, order);
-      }
-    }
-    for (const { value, ackedAt, by } of this.#writes.values()) {
-      if (ackedAt < Number.POSITIVE_INFINITY) {
-        check(this.#log.placeOf(value) !== undefined, () => `acknowledged write ${value} of ${by} is lost`);
       }
     }
     for (const [key, order] of orders) this.#verifyKey(key, order);
