@@ -14,6 +14,8 @@ export type Canary = Readonly<{
   rule: Rule;
   world: WorldName;
   by: Checker | 'code';
+  /** With `by: 'code'`, which any exception is: how the right one ends. */
+  saying?: RegExp;
   seeds: number;
   /** Seeds without what it takes are passed over, and not counted. */
   among?: (seed: number) => boolean;
@@ -30,9 +32,10 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'majority', by: 'log', world: 'log', seeds: 20 },
   { rule: 'nobody-waits-for-all', by: 'liveness', world: 'log', seeds: 20, among: loses },
   { rule: 'accept-needs-promise', by: 'log', world: 'log', seeds: 1500 },
+  { rule: 'highest-ballot-is-taken', by: 'log', world: 'log', seeds: 1500 },
   { rule: 'ack-after-fsync', by: 'log', world: 'log', seeds: 500 },
   { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 1000, besides: 'log' },
-  { rule: 'apply-in-order', by: 'code', world: 'log', seeds: 20 },
+  { rule: 'apply-in-order', by: 'code', saying: /apply: instance \d+ after \d+$/, world: 'log', seeds: 20 },
   { rule: 'append-needs-epoch', by: 'history', world: 'log', seeds: 100 },
   { rule: 'stand-needs-all-executed', by: 'election', world: 'log', seeds: 200 },
   { rule: 'lease-from-proposal', by: 'lease', world: 'log', seeds: 1500 },
@@ -45,6 +48,11 @@ export const CANARIES: readonly Canary[] = [
 ];
 
 export type Caught = Readonly<{ seed: number; failure: string; noticedBy: Checker | 'code' | null }>;
+
+/** Whether that was who is there for it. */
+export function isCaught({ by, saying }: Canary, found: Caught | null): boolean {
+  return found?.noticedBy === by && (saying?.test(found.failure) ?? true);
+}
 
 /** The first seed that fails with the rule off and passes with it on; null: not within the canary's seeds. */
 export async function hunt(

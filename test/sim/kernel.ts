@@ -6,8 +6,8 @@ import { cancel, EventQueue } from './event-queue.ts';
 const EVENTS_PER_TURN = 20_000;
 /** Looks at the clock within one event: beyond it somebody goes round for ever without letting time pass. */
 const LOOKS_MAX = 100_000;
-/** Trace lines kept: the last ones tell what happened. */
-const TRACE_LINES_MAX = 5_000;
+/** Trace lines kept: all of a seed, unless it runs away; then the last ones tell what happened. */
+const TRACE_LINES_MAX = 1_000_000;
 
 export type KernelOptions = Readonly<{
   /** Keep trace lines; without it their text is never built. */

@@ -4,11 +4,10 @@
  * Runs seeds S .. S+N-1 of the simulated cluster on all cores. A failing seed prints itself, the commit, the end of its trace
  * and how to run it again. Exit status: 0 all passed (with --canary: all caught), 1 not, 2 wrong usage, 130 interrupted.
  */
-import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
-import { fileURLToPath } from 'node:url';
 import { Command, InvalidArgumentError, Option } from 'commander';
-import { CANARIES, type Canary, type Caught, hunt } from './canaries.ts';
+import { CANARIES, type Canary, type Caught, hunt, isCaught } from './canaries.ts';
+import { commitNow } from './commit.ts';
 import { runInPool } from './pool.ts';
 import { runSeed, type SeedJob, type SeedOutcome, WORLD_NAMES, type WorldName, worldOf } from './seed.ts';
 import { shrink } from './shrink.ts';
@@ -46,7 +45,11 @@ const command = new Command('npm run sim --')
   .option('--trace', 'print the whole trace of the (one) seed', false)
   .option('--shrink', 'leave out what the (one) seed fails without, and print what is left', false)
   .option('--json', 'one JSON object on stdout instead of text', false)
-  .option('--canary', 'switch off one rule after the other; each has to be noticed within its number of seeds', false)
+  .option(
+    '--canary',
+    'switch off the rules of the canaries, one at a time; each has to be noticed within its number of seeds',
+    false,
+  )
   .option('--rule <name>', 'with --canary: only this one', (name, all: string[]) => [...all, name], [] as string[])
   .option('--jobs <j>', 'processes', whole, availableParallelism())
   .exitOverride((error) => process.exit(error.exitCode === 0 ? 0 : 2))
@@ -64,15 +67,6 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error;
   process.exit(1);
 });
-
-function commitNow(): string {
-  try {
-    const cwd = fileURLToPath(new URL('../..', import.meta.url));
-    return execFileSync('git', ['describe', '--always', '--dirty', '--abbrev=12'], { cwd, encoding: 'utf8' }).trim();
-  } catch {
-    return 'unknown (no git)';
-  }
-}
 
 function jobFor(seed: number): SeedJob {
   return {
@@ -167,7 +161,8 @@ async function runOne(): Promise<number> {
   if (outcome.failure !== null) {
     if (options.json)
       console.log(JSON.stringify({ commit: commitNow(), ...outcome, trace: outcome.trace.slice(-TRACE_TAIL) }));
-    else if (options.trace) say(`SEED ${job.seed} FAILED (world ${outcome.world}): ${outcome.failure}`);
+    else if (options.trace)
+      say(`SEED ${job.seed} FAILED (world ${outcome.world}, commit ${commitNow()}): ${outcome.failure}`);
     else await tell(outcome);
     return 1;
   }
@@ -190,7 +185,7 @@ async function runShrink(): Promise<number> {
   if (options.json) console.log(JSON.stringify({ commit: commitNow(), kept, runs, ...outcome }));
   const lines = options.trace ? outcome.trace : outcome.trace.slice(-TRACE_TAIL);
   for (const line of lines) say(line);
-  say(`SEED ${options.seed} FAILED (world ${outcome.world}): ${outcome.failure}`);
+  say(`SEED ${options.seed} FAILED (world ${outcome.world}, commit ${commitNow()}): ${outcome.failure}`);
   say(`after ${runs} runs it needs ${kept.length} of its fault events:`);
   for (const i of kept) {
     const event = outcome.faults[i];
@@ -201,10 +196,12 @@ async function runShrink(): Promise<number> {
   return 1;
 }
 
-function verdictOn({ rule, seeds, by }: Canary, found: Caught | null): string {
+function verdictOn(canary: Canary, found: Caught | null): string {
+  const { rule, seeds, by, saying } = canary;
   if (found === null) return `MISSED  ${rule}: not noticed within ${seeds} seeds`;
   const { seed, noticedBy } = found;
   if (noticedBy !== by) return `MISSED  ${rule}: noticed by '${noticedBy}' where '${by}' has to, seed ${seed}`;
+  if (!isCaught(canary, found)) return `MISSED  ${rule}: seed ${seed} fails with something else than ${saying}`;
   return `caught  ${rule}: by '${by}', seed ${seed}, at most ${seeds} are tried`;
 }
 
@@ -221,8 +218,8 @@ async function runCanaries(): Promise<number> {
     });
     progress('');
     const seconds = (performance.now() - started) / 1000;
-    results.push({ ...canary, found });
-    if (found?.noticedBy !== canary.by) missed.push(canary.rule);
+    results.push({ ...canary, saying: canary.saying?.source, found });
+    if (!isCaught(canary, found)) missed.push(canary.rule);
     say(`${verdictOn(canary, found)} (${seconds.toFixed(1)} s)`);
     if (found !== null) say(`          ${found.failure.slice(0, 300)}`);
   }

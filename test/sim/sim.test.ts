@@ -1,7 +1,10 @@
+import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
+import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { FULL } from '../support/tier.ts';
-import { CANARIES, hunt } from './canaries.ts';
+import { CANARIES, hunt, isCaught } from './canaries.ts';
+import { commitNow } from './commit.ts';
 import { DEAF_MASTER } from './mysql-faults.ts';
 import { runInPool } from './pool.ts';
 import { runSeed, type SeedJob, WORLD_NAMES } from './seed.ts';
@@ -41,7 +44,7 @@ function* jobs(seeds: number): Generator<SeedJob> {
 /** The first one with the end of its trace: where this runs nobody may be there to run it again. */
 async function tellOf(seed: number, failure: string, traced: boolean): Promise<string> {
   const trace = traced ? (await runSeed({ seed, trace: true })).trace.slice(-TRACE_TAIL) : [];
-  return [`npm run sim -- --seed ${seed} --trace: ${failure}`, ...trace].join('\n');
+  return [`npm run sim -- --seed ${seed} --trace (commit ${commitNow()}): ${failure}`, ...trace].join('\n');
 }
 
 it(`${SEEDS} seeds: nothing acknowledged is lost, no stale read, well again after healing`, async () => {
@@ -81,11 +84,22 @@ it.each(WORLD_NAMES)(
   },
 );
 
+it('and in another time zone and language, with other hashes and no optimising compiler', async () => {
+  const main = fileURLToPath(new URL('main.ts', import.meta.url));
+  const argv = ['--hash-seed=7', '--no-opt', '--no-maglev', main, '--seed', String(FIRST), '--json'];
+  const env = { ...process.env, TZ: 'Asia/Kathmandu', LC_ALL: 'tr_TR.UTF-8' };
+  const elsewhere: unknown = JSON.parse(execFileSync(process.execPath, argv, { env, encoding: 'utf8' }));
+  const { world, result } = await runSeed({ seed: FIRST });
+  expect(world).toBe('full');
+  expect(elsewhere).toMatchObject({ digest: result?.digest, events: result?.events });
+});
+
 /** `npm run sim -- --canary` hunts them all. */
 it.each(CANARIES.filter(({ seeds }) => FULL || seeds < 1000))(
   'the simulator notices that $rule is switched off, within $seeds seeds, by its checker: $by',
   async (canary) => {
-    expect(await hunt(canary, availableParallelism())).toMatchObject({ noticedBy: canary.by });
+    const found = await hunt(canary, availableParallelism());
+    expect(isCaught(canary, found), JSON.stringify(found)).toBe(true);
   },
   600_000,
 );
