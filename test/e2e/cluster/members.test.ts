@@ -10,7 +10,8 @@ import type { MemberList } from '../../../cli/member/list.ts';
 import { HOST_TLS } from '../../../cli/pki/paths.ts';
 import { processesOf } from '../../../cli/processes.ts';
 import type { MemberKind } from '../../../proto/binlogsvr-types.ts';
-import { kill, TestCluster } from '../../support/cluster.ts';
+import { kill, runToEnd, TestCluster } from '../../support/cluster.ts';
+import { testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/writers.ts';
@@ -123,6 +124,24 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     });
   }
 
+  /** MySQL's own mysqldump at its read-only port, while the load goes on. */
+  async function servesBackup(id: number): Promise<void> {
+    const { ro } = await told(id);
+    const acked = [...writers.acked];
+    await eventually(`node ${id} has what was acknowledged`, 20_000, async () => {
+      const { lost } = await writers.check(id);
+      return new Set(lost).isDisjointFrom(new Set(acked));
+    });
+    const [program = '', ...before] = (testMysqlInstall().mysqlbinlog ?? []).map((word) =>
+      word.replace(/mysqlbinlog$/, 'mysqldump'),
+    );
+    const login = ['--no-defaults', `-h${ro.host}`, `-P${ro.port}`, '-uroot', '-ptest root password'];
+    const dump = await runToEnd(program, [...before, ...login, '--single-transaction', 'members'], 60_000);
+    expect(dump).toContain('SET @@GLOBAL.GTID_PURGED');
+    const rows = new Set([...dump.matchAll(/\((\d+),(\d+),/g)].map(([, w, n]) => `${w}:${n}`));
+    expect(acked.filter((row) => !rows.has(row))).toEqual([]);
+  }
+
   test('a host of its own joins by its configuration file, as a witness, and leaves', async () => {
     const file = await hostFile(9, 'witness');
     const { list } = await member('add', '--config', file);
@@ -182,13 +201,14 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     expect(await writers.check(after.master as number)).toEqual({ lost: [], invented: [] });
   });
 
-  test('a learner serves reads and has no vote', async () => {
+  test('a learner serves reads and backups, and has no vote', async () => {
     const { list, stallMs } = await member('add', '--kind', 'learner');
     expect(list).toMatchObject({ voters: 3, mayLose: 1 });
     const learner = list.members.at(-1)!;
     expect(learner).toMatchObject({ kind: 'learner', voting: false });
     expect(stallMs).toBeLessThan(DEFAULT_LEASE.leaseMs);
     await servesReads(learner.node);
+    await servesBackup(learner.node);
     const { list: after } = await member('remove', String(learner.node), '--delete-data');
     expect(ids(after)).not.toContain(learner.node);
   });
