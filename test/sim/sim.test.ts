@@ -2,7 +2,6 @@ import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
-import { FULL } from '../support/tier.ts';
 import { CANARIES, hunt, isCaught } from './canaries.ts';
 import { commitNow } from './commit.ts';
 import { DEAF_MASTER } from './mysql-faults.ts';
@@ -94,8 +93,8 @@ it('and in another time zone and language, with other hashes and no optimising c
   expect(elsewhere).toMatchObject({ digest: result?.digest, events: result?.events });
 });
 
-/** `npm run sim -- --canary` hunts them all. */
-it.each(CANARIES.filter(({ seeds }) => FULL || seeds < 1000))(
+/** As `npm run sim -- --canary` does. */
+it.each(CANARIES)(
   'the simulator notices that $rule is switched off, within $seeds seeds, by its checker: $by',
   async (canary) => {
     const found = await hunt(canary, availableParallelism());
