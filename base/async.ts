@@ -24,7 +24,9 @@ export function delay(clock: Clock, ms: number, signal?: AbortSignal): Promise<v
 /** `work`, or a TIMEOUT error naming `what` after `ms`. The orphan's rejection is swallowed: its outcome is no longer wanted. */
 export function withDeadline<T>(clock: Clock, ms: number, what: string, work: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
-    const cancel = clock.after(ms, () => reject(new PhxError('TIMEOUT', `${what}: no answer within ${ms} ms`)));
+    const cancel = clock.after(ms, () =>
+      reject(new PhxError('TIMEOUT', `${what}: no answer within ${Math.round(ms)} ms`)),
+    );
     work.then(
       (value) => {
         cancel();
