@@ -11,7 +11,7 @@ export type Probe = Readonly<{
   semiSync: SemiSync;
   /** What deviates of the pinned settings, in words; '' if nothing does. */
   pinned: string;
-  /** XA transactions prepared after `gtidExecuted` was read (mysql/xa.ts names them); absent: none. */
+  /** XA transactions prepared after `gtidExecuted` was read (mysql/xa.ts names them); absent: none. Not looked at without `superReadOnly`. */
   prepared?: readonly string[];
   /** It was started with log_replica_updates=ON; absent: no. */
   logsReplicated?: boolean;

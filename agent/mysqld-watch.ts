@@ -191,7 +191,7 @@ export class MysqldWatch {
     const { relation, extra } =
       probe === null || storeSet === null ? UNKNOWN : this.#relate(probe.gtidExecuted, storeSet);
     const judged = probe !== null && storeSetAsOf >= probe.answeredAt;
-    if (judged && relation !== 'extra') watched.xa.look(xaDifference(probe, xa), now);
+    if (judged && relation !== 'extra' && probe.superReadOnly) watched.xa.look(xaDifference(probe, xa), now);
     return {
       state: 'running',
       pid: watched.pid,

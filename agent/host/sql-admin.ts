@@ -29,7 +29,10 @@ const ER_UNKNOWN_SYSTEM_VARIABLE = 1193;
 
 const VARIABLES_SQL =
   'SELECT @@GLOBAL.gtid_executed AS gtid_executed, @@GLOBAL.super_read_only AS super_read_only, @@GLOBAL.offline_mode AS offline_mode, @@GLOBAL.log_replica_updates AS log_replica_updates, @@GLOBAL.innodb_flush_log_at_trx_commit AS flushes';
-/** Hex, as names need not be text. */
+/**
+ * Hex, as names need not be text. It looks up a privilege, and so stands behind an account statement that waits for its ack
+ * (docs/SCHEDULES.md 13): a mysqld that is open for writes is not asked, or its probe could not tell of just that.
+ */
 const XA_SQL = 'XA RECOVER CONVERT XID';
 
 const STATUS = {
@@ -132,7 +135,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     /** A replica that logs what it replicates waits for nobody's ack (MysqldServer.configure). */
     const waitsForNobody = (): boolean => flag('log_replica_updates') && flag('super_read_only');
     try {
-      rows = await this.#firstIn(lane, [VARIABLES_SQL, STATUS_SQL, PINNED_PROBE_SQL, XA_SQL], PROBE_MS_MAX);
+      rows = await this.#firstIn(lane, [VARIABLES_SQL, STATUS_SQL, PINNED_PROBE_SQL], PROBE_MS_MAX);
       pinned = pinnedDeviations(rows[2]?.[0] ?? {}, waitsForNobody() ? SEMI_SYNC : '').join(', ');
     } catch (error) {
       if (sqlErrno(error) !== ER_UNKNOWN_SYSTEM_VARIABLE) throw error;
@@ -140,6 +143,8 @@ export class SqlMysqldAdmin implements MysqldAdmin {
       rows = await lane.run([VARIABLES_SQL, STATUS_SQL], PROBE_MS_MAX);
       pinned = (error as Error).message;
     }
+    const leftMs = Math.max(1, askedAt + PROBE_MS_MAX - this.#clock.now());
+    const [xa] = flag('super_read_only') ? await lane.run([XA_SQL], leftMs) : [];
     const status = new Map((rows[1] ?? []).map((row) => [String(row['name']), String(row['value'])]));
     const number = (name: string): number => Number(status.get(name) ?? 0);
     const semiSync: SemiSync = {
@@ -158,7 +163,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
       pinned: [pinned, waitsForNobody() ? '' : asynchronous(semiSync, number(STATUS.unacked), number(STATUS.off))]
         .filter((text) => text !== '')
         .join(', '),
-      prepared: (rows[3] ?? []).map(xidOfRow),
+      ...(xa === undefined ? {} : { prepared: xa.map(xidOfRow) }),
       logsReplicated: flag('log_replica_updates'),
       flushes: flag('flushes'),
     };

@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { BUSY_MS_MAX } from '../../../agent/mysqld-watch.ts';
 import { findProgram } from '../../../cli/launcher.ts';
 import { METRIC_NAMES } from '../../../cli/metrics/catalogue.ts';
 import { kill, runToEnd, TestCluster } from '../../support/cluster.ts';
@@ -230,10 +231,15 @@ describe('a running cluster', () => {
       for (const node of followers) kill(node.pids.binlogsvr, 'SIGCONT');
       admin.destroy();
     }
+    const killedAt = Date.now();
     await eventually('writes go on', 30_000, async () => {
-      await cluster.sql(followers[0]!.rw, 'CREATE TABLE IF NOT EXISTS one.after13 (id INT PRIMARY KEY)');
+      await cluster.sql(followers[0]!.rw, 'CREATE DATABASE IF NOT EXISTS after13');
       return true;
     });
+    const tookMs = Date.now() - killedAt;
+    console.log(`a write ${tookMs} ms after sync was killed`);
+    // Noticed by the logins that fail, not only once pings no longer stand in for probes.
+    expect(tookMs).toBeLessThan(BUSY_MS_MAX / 2);
     connection.destroy();
     await cluster.converged();
     const users = await Promise.all(

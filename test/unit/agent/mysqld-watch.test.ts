@@ -11,11 +11,11 @@ import { probe, view } from './decide-cases.ts';
 /** A watch of a mysqld that has answered everything for a while. */
 async function watching(role: AgentRole) {
   const clock = new HandClock();
-  const mysqld = { probes: true, pings: true, pinged: 0 };
+  const mysqld = { probes: true, pings: true, pinged: 0, answer: probe() };
   const answer = <T>(does: boolean, value: T): Promise<T> =>
     does ? Promise.resolve(value) : Promise.reject(new Error('no answer'));
   const admin: Pick<MysqldAdmin, 'probe' | 'channel' | 'ping'> = {
-    probe: () => answer(mysqld.probes, probe()),
+    probe: () => answer(mysqld.probes, mysqld.answer),
     channel: async () => null,
     ping: () => {
       mysqld.pinged += 1;
@@ -62,4 +62,18 @@ test('pings count for a master only: nobody stands for election on an old probe'
   await silence(2000);
   watch.tune(watchMode('replica', view(), 0, true));
   expect(watch.silentMs).toBeGreaterThanOrEqual(2000);
+});
+
+test('a probe of a mysqld that is open for writes says nothing of XA transactions: none counts as gone', async () => {
+  const { mysqld, watch, silence } = await watching('master');
+  const { gtidExecuted } = mysqld.answer;
+  const gtid = `${gtidExecuted.split(':')[0]}:1`;
+  const log = { prepared: [{ xid: 'x', gtid }], last: gtid, complete: true };
+  const judged = async (superReadOnly: boolean) => {
+    mysqld.answer = probe({ superReadOnly });
+    await silence(500);
+    return watch.facts(gtidExecuted, Number.POSITIVE_INFINITY, log);
+  };
+  expect(await judged(false)).toMatchObject({ xa: { difference: null } });
+  expect(await judged(true)).toMatchObject({ xa: { difference: { kind: 'gone' } } });
 });
