@@ -1,8 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 
 const SAID_MAX = 4;
+/** The last look begins when the time is over, and may take this. */
+const LAST_LOOK_MS = 1_000;
 
-/** Waits until `check` returns something other than false/null/undefined; the error tells the last failures. */
+/** Waits until `check` returns something other than false/null/undefined, which counts only in time; the error tells the last failures. */
 export async function eventually<T>(
   what: string,
   timeoutMs: number,
@@ -15,7 +17,10 @@ export async function eventually<T>(
   for (;;) {
     try {
       const value = await check();
-      if (value !== false && value !== null && value !== undefined) return value;
+      if (value !== false && value !== null && value !== undefined) {
+        if (Date.now() <= end + LAST_LOOK_MS) return value;
+        said.add(`met ${Date.now() - end} ms too late`);
+      }
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
       said.delete(message);
