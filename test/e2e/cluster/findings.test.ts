@@ -344,7 +344,8 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
       master.id,
       "CREATE USER stranger IDENTIFIED BY 'x'; GRANT REPLICATION SLAVE ON *.* TO stranger",
     );
-    await cluster.converged();
+    // As if made from a backup: a master that was a slave before has not all in its binlog, and would refuse it by itself.
+    await replica.query(`SET GLOBAL gtid_purged = '${(await cluster.converged()).gtid}'`);
     await replica.query(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = '${master.mysql.host}', SOURCE_PORT = ${master.mysql.port}, SOURCE_USER = 'stranger',
         SOURCE_PASSWORD = 'x', SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, GET_SOURCE_PUBLIC_KEY = 1; START REPLICA`);
     await eventually('it was sent away', 30_000, async () =>
