@@ -179,7 +179,8 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     const block = async (master: NodeStatus): Promise<void> => {
       for (const { id, mysql } of (await cluster.healthy()).nodes) {
         if (id === master.id) continue;
-        const reader = await cluster.connect(mysql);
+        // A former master is a slave for a takeover before it lets readers in.
+        const reader = await eventually(`node ${id} takes readers`, 10_000, () => cluster.connect(mysql));
         reader.on('error', () => {});
         await reader.query('LOCK TABLES grey.blocked READ');
         readers.push(reader);
