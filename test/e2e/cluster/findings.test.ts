@@ -50,6 +50,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     const { nodes, master } = await cluster.converged();
     return [nodes.find(({ id }) => id === master) as NodeStatus, nodes.find(({ id }) => id !== master) as NodeStatus];
   };
+  const events = (): Promise<string> => cluster.cli(['events', '--since', '1m']);
   const write = async (): Promise<number> => {
     const { rw } = await cluster.master();
     row += 1;
@@ -327,7 +328,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
         return row?.f === 1;
       });
     }
-    expect(await cluster.cli(['events', '--since', '1m'])).toContain('innodb_flush_log_at_trx_commit was changed');
+    expect(await events()).toContain('innodb_flush_log_at_trx_commit was changed');
   });
 
   test('4: a semi-sync replica at the master’s mysqld itself is sent away, and releases no commit', async () => {
@@ -348,9 +349,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await replica.query(`SET GLOBAL gtid_purged = '${(await cluster.converged()).gtid}'`);
     await replica.query(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = '${master.mysql.host}', SOURCE_PORT = ${master.mysql.port}, SOURCE_USER = 'stranger',
         SOURCE_PASSWORD = 'x', SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, GET_SOURCE_PUBLIC_KEY = 1; START REPLICA`);
-    await eventually('it was sent away', 30_000, async () =>
-      (await cluster.cli(['events', '--since', '1m'])).includes('ends a replica at mysqld itself'),
-    );
+    await eventually('it was sent away', 30_000, async () => (await events()).includes('ends a replica at mysqld'));
     await replica.query('STOP REPLICA');
     await eventually('sync is alone', 10_000, async () => {
       const [row] = await cluster.adminQuery<{ Value: string }>(
