@@ -20,9 +20,6 @@ cap_gib = 0.02
 clone_max_mib_per_s = 5
 `;
 
-/** The donor has told the size, and not all is copied. Progress is looked at once a second: on a fast machine none between 0 % and the end may show. */
-const UNDER_WAY = /clones from node \d: \d\d? % /;
-
 describe('a node whose data is of no use comes back by itself', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
@@ -88,7 +85,7 @@ describe('a node whose data is of no use comes back by itself', () => {
     async (_, strike) => {
       const node = await slave();
       await diverge(cluster, node, 2000);
-      await reason(node.id, UNDER_WAY);
+      await reason(node.id, /clones from node \d: [1-9]\d? % /);
       await strike(node);
       await equal();
       expect(setAside(node.id)).toHaveLength(1);
@@ -102,7 +99,7 @@ describe('a node whose data is of no use comes back by itself', () => {
       const node = await slave();
       const before = reasonsOf(node.id).length;
       await diverge(cluster, node, 2500);
-      const said = await reason(node.id, UNDER_WAY);
+      const said = await reason(node.id, /clones from node \d: [1-9]\d? % /);
       const donor = Number(/clones from node (\d)/.exec(said)?.[1]);
       // Nobody starts it again.
       kill(cluster.managerPid, 'SIGSTOP');
