@@ -349,7 +349,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await replica.query(`SET GLOBAL gtid_purged = '${(await cluster.converged()).gtid}'`);
     await replica.query(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = '${master.mysql.host}', SOURCE_PORT = ${master.mysql.port}, SOURCE_USER = 'stranger',
         SOURCE_PASSWORD = 'x', SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, GET_SOURCE_PUBLIC_KEY = 1; START REPLICA`);
-    await eventually('it was sent away', 30_000, async () => (await events()).includes('ends a replica at mysqld'));
+    await eventually('sent away', 30_000, async () => (await events()).includes('ends a replica at mysqld itself'));
     await replica.query('STOP REPLICA');
     await eventually('sync is alone', 10_000, async () => {
       const [row] = await cluster.adminQuery<{ Value: string }>(
