@@ -10,6 +10,7 @@ import { LogChecker } from './checkers/log.ts';
 import { Kernel } from './kernel.ts';
 import { SimNetwork } from './network.ts';
 import { SimNode } from './node.ts';
+import { NO_FATE } from './process.ts';
 import type { Server } from './rpc.ts';
 import { Tally } from './tally.ts';
 
@@ -166,7 +167,7 @@ export class CalmWorld {
     const work = (): Work => this.#work[node.id - 1] as Work;
     node.fate = (what) => {
       if (what.startsWith('write ')) work().fsyncs += 1;
-      return { crash: 'never', extraMs: 0 };
+      return NO_FATE;
     };
     node.onServer = ({ services }) => {
       const { peers } = node;
