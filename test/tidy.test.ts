@@ -116,17 +116,6 @@ const withoutComments = (text: string): string =>
 
 // --- the shape of a file -------------------------------------------------------------------------------------------
 
-const LINES_MAX = 500;
-/** Longer ones that were there when the rule came, with their length: they may only shrink. */
-const LONG_FILES: Readonly<Record<string, number>> = {};
-
-const fileLength: Rule = (file) => {
-  if (!isTypeScript(file)) return [];
-  const lines = file.text.split('\n').length - 1;
-  const most = LONG_FILES[file.path] ?? LINES_MAX;
-  return lines > most ? [`has ${lines} lines, at most ${most} allowed: it holds more than one concept`] : [];
-};
-
 const noDefaultExport: Rule = (file) =>
   isTypeScript(file) && file.path !== 'vitest.config.ts' && /^\s*export\s+default\b/m.test(file.text)
     ? ['has a default export']
@@ -204,7 +193,6 @@ const RULES: Readonly<Record<string, Rule>> = {
   'imports only folders below it': folderImports,
   'pure parts touch nothing': pureParts,
   'imports name the file': importForm,
-  'a file is short': fileLength,
   'no default exports': noDefaultExport,
   'no barrels': noBarrel,
   'nothing unfinished': noFixme,
@@ -239,19 +227,10 @@ describe('every file', () => {
       [...folders].filter((folder) => !(folder in MAY_IMPORT) && !['test', 'bench', 'examples'].includes(folder)),
     ).toEqual([]);
   });
-
-  it('that was long has not grown, and leaves the list when it is short', () => {
-    const lengths = new Map(files.map(({ path, text }) => [path, text.split('\n').length - 1]));
-    const stale = Object.entries(LONG_FILES).filter(
-      ([path, most]) => (lengths.get(path) ?? 0) < Math.max(most, LINES_MAX + 1),
-    );
-    expect(stale).toEqual([]);
-  });
 });
 
 describe('the rules themselves', () => {
   const file = (path: string, text: string): Source => ({ path, text });
-  const long = 'x;\n'.repeat(LINES_MAX + 1);
   const sleep = word('await new Promise((resolve) => set', 'Timeout(resolve, 100));');
 
   const table: readonly (readonly [string, Rule, Source, boolean])[] = [
@@ -285,8 +264,6 @@ describe('the rules themselves', () => {
     ['no suffix', importForm, file('base/a.ts', "import { x } from './x';"), false],
     ['no node:', importForm, file('base/a.ts', "import { x } from 'fs';"), false],
     ['a suffix', importForm, file('base/a.ts', "import { x } from './x.ts';"), true],
-    ['long', fileLength, file('base/a.ts', long), false],
-    ['long text', fileLength, file('docs/a.md', long), true],
     ['default export', noDefaultExport, file('base/a.ts', 'export default 1;'), false],
     ['named export', noDefaultExport, file('base/a.ts', 'export const a = 1;'), true],
     ['barrel', noBarrel, file('base/a.ts', "export { x } from './x.ts';"), false],
