@@ -98,7 +98,7 @@ export const DEFAULTS: readonly Setting[] = [
   { name: 'binlog_row_image', value: 'FULL' },
   // The log lives in binlogsvr; who looks at yesterday reads it there. These files have no bound but time.
   { name: 'binlog_expire_logs_seconds', value: '3600' },
-  // Commits arrive in groups, and while no worker is free the coordinator does not sleep but spins (docs/PERFORMANCE.md).
+  // Commits arrive in groups, and while no worker is free the coordinator does not sleep but spins.
   { name: 'replica_parallel_workers', value: '16' },
   // Seconds without a byte, heartbeats included, after which the I/O thread reconnects.
   { name: 'replica_net_timeout', value: '10' },

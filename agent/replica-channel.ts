@@ -5,7 +5,7 @@ import type { Channel } from './mysqld-admin.ts';
 import { sqlText } from './sql-text.ts';
 
 /**
- * Without it an applier writes its position into a table with each transaction, which nobody reads here (docs/PERFORMANCE.md). It comes only
+ * Without it an applier writes its position into a table with each transaction, which nobody reads here. It comes only
  * with a check that refuses what was logged as a statement (manual, CHANGE REPLICATION SOURCE TO; since 8.0.27).
  */
 const GTID_ONLY = ' /*!80027 , REQUIRE_ROW_FORMAT = 1, GTID_ONLY = 1 */';

@@ -1,27 +1,38 @@
-import type { Cell } from './matrix.ts';
+import type { Cell, Run } from './matrix.ts';
 import { cpuBetween, usageOf } from './proc-usage.ts';
 import type { RunningRig } from './rigs/rig.ts';
-import { measure, type Workload } from './sysbench.ts';
+import type { SlowFsync } from './slow-fsync.ts';
+import { measure } from './sysbench.ts';
+
+/** What a run with `slowFsync` adds to every sync, as a network disk would. */
+const FSYNC_DELAY_MS = 1;
 
 /** One run of sysbench, and what it cost until the replicas had caught up. */
-export async function measureCell(
-  rig: RunningRig,
-  workload: Workload,
-  threads: number,
-  seconds: number,
-): Promise<Cell> {
-  const before = usageOf(await rig.processes());
-  const result = await measure(rig.endpoint, workload, threads, seconds);
+export async function measureCell(rig: RunningRig, run: Run, seconds: number): Promise<Cell> {
+  const endpoint = run.port === 'split' ? rig.split : rig.endpoint;
+  if (endpoint === undefined) throw new Error('This set-up has no statement-aware port.');
+  const processes = await rig.processes();
+  const before = usageOf(processes);
+  const result = await measure(endpoint, run.workload, run.threads, seconds);
   const catchUpMs = await rig.catchUp();
   // A replica that is behind has its processor time still to spend on these transactions.
   const after = usageOf(await rig.processes());
   return {
-    workload,
-    threads,
+    ...run,
     result,
     cpu: Object.fromEntries(cpuBetween(before, after)),
     rss: Object.fromEntries(after.rss),
     pss: Object.fromEntries(after.pss),
     catchUpMs,
   };
+}
+
+/** The same while every sync is delayed. The rig must have been started with `disk.env`. */
+export async function measureSlowCell(rig: RunningRig, run: Run, seconds: number, disk: SlowFsync): Promise<Cell> {
+  const processes = await rig.processes();
+  const before = disk.delayed(processes);
+  disk.setDelay(FSYNC_DELAY_MS);
+  const cell = await measureCell(rig, run, seconds).finally(() => disk.setDelay(0));
+  const counts = Object.entries(disk.delayed(processes)).map(([role, n]) => [role, n - before[role]!] as const);
+  return { ...cell, delayedSyncs: Object.fromEntries(counts.filter(([, n]) => n > 0)) };
 }

@@ -2,12 +2,11 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { Injector } from '../chaos/run/inject.ts';
 import { Link, StepFailed } from '../chaos/run/link.ts';
 import { untilWell } from '../chaos/run/run.ts';
-import type { ChaosTarget, PortKind } from '../chaos/run/target.ts';
+import type { ChaosTarget } from '../chaos/run/target.ts';
 import { DATABASE } from '../chaos/workloads/workload.ts';
-import { GroupTarget } from '../test/chaos/group-target.ts';
-import { MachineTarget } from '../test/chaos/machine-target.ts';
 import { eventually } from '../test/support/wait.ts';
 import { longestGap } from '../test/support/writers.ts';
+import type { FailingRig } from './rigs/rig.ts';
 
 /** What happens to the master, by the names of chaos/run/fault.ts. What has ended is started again at once. */
 export const FAULTS: Readonly<Record<string, string>> = {
@@ -16,19 +15,6 @@ export const FAULTS: Readonly<Record<string, string>> = {
   'kill-mysqld': "kill -9 of the master's mysqld",
   'pause-node': "the master's node freezes",
 };
-
-export type FailingRig = Readonly<{
-  name: string;
-  start: () => Promise<ChaosTarget & AsyncDisposable>;
-  /** Each node has a client at this port. */
-  port: PortKind;
-}>;
-
-/** The rigs that find a new master by themselves. The group's clients try every mysqld all the time: no router would be quicker. */
-export const FAILING_RIGS: readonly FailingRig[] = [
-  { name: 'group-replication', start: () => GroupTarget.start(console.log), port: 'node' },
-  { name: 'phxsql', start: () => MachineTarget.start(3), port: 'rw' },
-];
 
 /** Between two attempts of a client: how exact a gap is. */
 const PACE_MS = 20;

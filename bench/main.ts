@@ -1,40 +1,53 @@
-/** PhxSQL beside its peers, on this machine, one after the other. */
+/** Measures PhxSQL beside its peers on this machine, one set-up after the other. */
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { measureCell } from './cell.ts';
-import { FAILING_RIGS, measureGaps } from './failover.ts';
-import { known, positive } from './flags.ts';
-import { commitNow, fsyncRate, loadAverage, machine } from './machine.ts';
-import { type Cell, cellsOf, type Pass, type Plan, passesLeft, type Results } from './matrix.ts';
-import { report, writeReport } from './report.ts';
-import { RIGS } from './rigs/all.ts';
-import type { Rig } from './rigs/rig.ts';
-import { prepare, WORKLOADS } from './sysbench.ts';
+import { known, positive, positives } from './flags.ts';
+import { commitNow, machine } from './machine.ts';
+import { type Plan, passesLeft, type Results, workOf } from './matrix.ts';
+import { PassRunner } from './pass.ts';
+import { report, writeIntoPage, writeReport } from './report.ts';
+import { MATRIX_RIGS, rigNamed } from './rigs/all.ts';
+import { ours } from './rigs/ours.ts';
+import { soak } from './soak.ts';
+import { WORKLOADS } from './sysbench.ts';
+import { targetPlan } from './target-plan.ts';
+import { GAPS, TARGET_NAMES } from './targets.ts';
 
+const RIG_NAMES = MATRIX_RIGS.map(({ name }) => name);
 const USAGE = `usage: npm run bench -- [options]
 
-A pass brings one configuration up, prepares the tables, runs every workload with every number of threads, and takes it down;
-a round is one pass of each. Without options: the full matrix, from where it was stopped.
+Without options it measures every target of docs/PERFORMANCE.md in three interleaved rounds, and prints each as met or missed.
+A pass starts one set-up, loads its tables, measures it and takes it down. A run that was stopped goes on where it was.
 
-  --quick            a short form of it, without write gaps
-  --only A,…         of ${RIGS.map(({ name }) => name).join(', ')}
-  --workloads W,…    of ${WORKLOADS.join(', ')}
+  --only T,…         only these targets: ${TARGET_NAMES.join(', ')}
   --threads N,…  --rounds N  --seconds N (of a run)
-  --no-failover      without the write gaps of ${FAILING_RIGS.map(({ name }) => name).join(' and ')}
+  --no-failover      leaves out the write gaps
+  --settings FILE    TOML tables for every node of ours
   --minutes M        begins no pass that is expected to end later than that
-  --state FILE       where results are kept after each pass (default .bench/full.json or .bench/quick.json)
-  --report           measures nothing: tables and charts of those results into --out (default docs/bench/)`;
+  --state FILE       where results are kept after each pass (default .bench/targets.json, only.json, full.json or quick.json)
+  --report           measures nothing, and writes the results of the same command into docs/PERFORMANCE.md, or into --out DIR
+
+  --soak             runs oltp_insert on ours for --minutes (10) with --threads (64), and prints throughput, lag and memory
+                     after each minute, or after each --seconds
+
+The matrix runs every workload with every number of threads on every set-up. These options choose it, as does --threads alone:
+
+  --full             all of it, which takes an hour and a half; --report writes its tables and charts into docs/bench/
+  --quick            a short form of it, without write gaps
+  --only A,…         only these set-ups: ${RIG_NAMES.join(', ')}
+  --workloads W,…    only these of ${WORKLOADS.join(', ')}
+  --slow-fsync       adds 1 ms to every fsync of every set-up`;
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
-/** Bringing a rig up and down, and preparing the tables. */
-const UP_SECONDS = 45;
-/** Beside each run: its start, and the replicas catching up. */
-const CELL_SECONDS = 2;
+/** Estimates in seconds: starting and loading a set-up, what a run takes beyond its own time, and the four faults. */
+const [UP_SECONDS, RUN_EXTRA_SECONDS, GAPS_SECONDS] = [12, 1, 30];
+/** Writing a backlog and working it off takes about as long as this many runs. */
+const RUNS_PER_BACKLOG = 2;
 
 const FULL: Plan = {
-  rigs: RIGS.map(({ name }) => name),
+  rigs: RIG_NAMES,
   workloads: WORKLOADS,
   threads: [1, 16, 64, 256],
   rounds: 3,
@@ -49,6 +62,7 @@ const QUICK: Plan = {
   seconds: 5,
   failover: false,
 };
+const TARGET_RUNS = { rounds: 3, seconds: 4 };
 
 const { values: flags } = parseArgs({
   options: {
@@ -57,7 +71,11 @@ const { values: flags } = parseArgs({
     threads: { type: 'string' },
     rounds: { type: 'string' },
     seconds: { type: 'string' },
+    full: { type: 'boolean', default: false },
     quick: { type: 'boolean', default: false },
+    soak: { type: 'boolean', default: false },
+    'slow-fsync': { type: 'boolean', default: false },
+    settings: { type: 'string' },
     minutes: { type: 'string' },
     state: { type: 'string' },
     report: { type: 'boolean', default: false },
@@ -66,98 +84,111 @@ const { values: flags } = parseArgs({
     help: { type: 'boolean', default: false },
   },
 });
-if (flags.help) {
-  console.log(USAGE);
-  process.exit(0);
-}
+const list = (text: string | undefined): readonly string[] | undefined =>
+  text?.split(',').filter((each) => each !== '');
+const only = flags.only === undefined ? undefined : known('only', list(flags.only)!, [...TARGET_NAMES, ...RIG_NAMES]);
+const threads = flags.threads === undefined ? undefined : positives('threads', flags.threads);
+const settings = flags.settings === undefined ? '' : readFileSync(flags.settings, 'utf8');
 
-const plan = planOf();
-const state = flags.state ?? join(ROOT, '.bench', `${flags.quick ? 'quick' : 'full'}.json`);
-let results = load();
-if (flags.report && results.passes.length === 0) {
-  console.error(`nothing has been measured into ${state}: give the same command without --report first`);
-  process.exit(2);
-}
-if (!flags.report) await run();
-if (results.passes.length > 0) {
-  console.log(report(results));
-  if (flags.report) writeReport(results, flags.out ?? join(ROOT, 'docs', 'bench'));
-}
+if (flags.help) console.log(USAGE);
+else if (flags.soak) await runSoak();
+else await runPlan();
 process.exit(0);
 
-function planOf(): Plan {
-  const base = flags.quick ? QUICK : FULL;
-  const list = (text: string | undefined): readonly string[] | undefined =>
-    text?.split(',').filter((each) => each !== '');
-  const rigs = known('only', list(flags.only) ?? base.rigs, FULL.rigs);
-  const workloads = known('workloads', list(flags.workloads) ?? base.workloads, WORKLOADS);
-  const threads = (list(flags.threads) ?? base.threads).map((each) => positive('threads', each));
-  return {
-    rigs,
-    workloads,
+async function runSoak(): Promise<void> {
+  const seconds = positive('seconds', flags.seconds ?? 60);
+  const minutes = Number(flags.minutes ?? 10);
+  const intervals = positive('minutes', Math.ceil((minutes * 60) / seconds));
+  const running = await ours.up({ env: {}, settings });
+  await soak(running, threads?.[0] ?? 64, intervals, seconds).finally(running.down);
+}
+
+async function runPlan(): Promise<void> {
+  const matrix =
+    flags.full ||
+    flags.quick ||
+    flags['slow-fsync'] ||
+    flags.workloads !== undefined ||
+    (only === undefined ? threads !== undefined : only.some((name) => RIG_NAMES.includes(name)));
+  const plan = { ...(matrix ? planOfMatrix() : planOfTargets()), ...(settings === '' ? {} : { settings }) };
+  const name = matrix ? (flags.quick ? 'quick' : 'full') : only === undefined ? 'targets' : 'only';
+  const state = flags.state ?? join(ROOT, '.bench', `${name}.json`);
+  const before = existsSync(state) ? (JSON.parse(readFileSync(state, 'utf8')) as Results) : null;
+  if (flags.report) return write(before, state);
+  const results = await measure(resumed(before, plan, state), state);
+  if (results.passes.length > 0) console.log(`\n${report(results)}`);
+}
+
+function write(results: Results | null, state: string): void {
+  if (results === null) {
+    console.error(`nothing has been measured into ${state}: give the same command without --report first`);
+    process.exit(2);
+  }
+  console.log(report(results));
+  if (results.plan.work !== undefined && flags.out === undefined) writeIntoPage(results, join(ROOT, 'docs'));
+  else writeReport(results, flags.out ?? join(ROOT, 'docs', 'bench'));
+}
+
+function planOfTargets(): Plan {
+  return targetPlan({
+    names: (only ?? TARGET_NAMES).filter((name) => name !== GAPS || !flags['no-failover']),
     threads,
+    rounds: positive('rounds', flags.rounds ?? TARGET_RUNS.rounds),
+    seconds: positive('seconds', flags.seconds ?? TARGET_RUNS.seconds),
+  });
+}
+
+function planOfMatrix(): Plan {
+  const base = flags.quick ? QUICK : FULL;
+  return {
+    rigs: known('only', only ?? base.rigs, RIG_NAMES),
+    workloads: known('workloads', list(flags.workloads) ?? base.workloads, WORKLOADS),
+    threads: threads ?? base.threads,
     rounds: positive('rounds', flags.rounds ?? base.rounds),
     seconds: positive('seconds', flags.seconds ?? base.seconds),
     failover: base.failover && !flags['no-failover'],
+    ...(flags['slow-fsync'] ? { slowFsync: true } : {}),
   };
 }
 
-/** What was measured before by the same plan; begun anew if there is none. */
-function load(): Results {
-  if (existsSync(state)) {
-    const before = JSON.parse(readFileSync(state, 'utf8')) as Results;
-    if (flags.report || JSON.stringify(before.plan) === JSON.stringify(plan)) return before;
+/**
+ * The results to go on with. A matrix goes on if the plan is the same. Targets are measured again after each change,
+ * so they go on only if their run was stopped halfway and the commit is still the same.
+ */
+function resumed(before: Results | null, plan: Plan, state: string): Results {
+  if (before !== null) {
+    const unfinished = passesLeft(plan, before.passes).length > 0 && before.machine.commit === commitNow();
+    if (JSON.stringify(before.plan) === JSON.stringify(plan) && (plan.work === undefined || unfinished)) return before;
     const kept = `${state}.${Date.now()}`;
     renameSync(state, kept);
-    console.error(`${state} is of another plan: kept as ${kept}, begun anew`);
+    console.error(`The earlier results are kept as ${kept}.`);
   }
   return { plan, machine: machine(), passes: [] };
 }
 
-async function run(): Promise<void> {
-  const end =
-    flags.minutes === undefined ? Number.POSITIVE_INFINITY : performance.now() + Number(flags.minutes) * 60_000;
-  const cells = cellsOf(plan).length;
-  const passMs = (UP_SECONDS + cells * (plan.seconds + CELL_SECONDS)) * 1000;
-  const left = passesLeft(plan, results.passes);
-  console.log(
-    `${left.length} passes of ${cells} runs left, about ${Math.ceil((left.length * passMs) / 60_000)} minutes`,
-  );
+function expectedSeconds(plan: Plan, rig: string): number {
+  const { runs, backlogs, gaps } = workOf(plan, rig);
+  const count = runs.length + backlogs.length * RUNS_PER_BACKLOG;
+  return UP_SECONDS + count * (plan.seconds + RUN_EXTRA_SECONDS) + (gaps ? GAPS_SECONDS : 0);
+}
+
+async function measure(before: Results, state: string): Promise<Results> {
+  const { plan } = before;
+  const end = performance.now() + Number(flags.minutes ?? Number.POSITIVE_INFINITY) * 60_000;
+  const left = passesLeft(plan, before.passes);
+  const seconds = left.reduce((sum, { rig }) => sum + expectedSeconds(plan, rig), 0);
+  console.log(`${left.length} passes are left, about ${Math.ceil(seconds / 60)} minutes`);
+  await using runner = new PassRunner(plan);
+  let results = before;
   for (const [i, { rig, round }] of left.entries()) {
-    if (performance.now() + passMs > end) {
+    if (performance.now() + expectedSeconds(plan, rig) * 1000 > end) {
       console.log(`${left.length - i} passes are left: the same command goes on`);
-      return;
+      break;
     }
-    const pass = await runPass(RIGS.find(({ name }) => name === rig) as Rig, round);
-    const failing = plan.failover ? FAILING_RIGS.find(({ name }) => name === rig) : undefined;
-    const gaps = failing === undefined ? {} : { gapsMs: await measureGaps(failing) };
-    results = { ...results, passes: [...results.passes, { ...pass, ...gaps }] };
+    results = { ...results, passes: [...results.passes, await runner.run(rigNamed(rig), round)] };
     mkdirSync(dirname(state), { recursive: true });
     writeFileSync(`${state}.new`, `${JSON.stringify(results)}\n`);
     renameSync(`${state}.new`, state);
   }
-}
-
-async function runPass(rig: Rig, round: number): Promise<Pass> {
-  const about = { rig: rig.name, round, commit: commitNow(), at: new Date().toISOString() };
-  const [fsyncsPerSecond, load] = [fsyncRate(), loadAverage()];
-  console.log(`${rig.title}, round ${round} (${fsyncsPerSecond} fsyncs/s, load ${load})`);
-  const running = await rig.up();
-  try {
-    await prepare(running.endpoint);
-    await running.catchUp();
-    const cells: Cell[] = [];
-    for (const { workload, threads } of cellsOf(plan)) {
-      const cell = await measureCell(running, workload, threads, plan.seconds);
-      cells.push(cell);
-      const { result, catchUpMs } = cell;
-      const { tps, latencyMs } = result;
-      console.log(
-        `  ${workload} ${threads} threads: ${tps.toFixed(0)} tps, ${latencyMs.avg} ms, p99 ${latencyMs.p99} ms, replicas ${catchUpMs} ms behind`,
-      );
-    }
-    return { ...about, fsyncsPerSecond, load, cells };
-  } finally {
-    await running.down();
-  }
+  return results;
 }

@@ -1,7 +1,21 @@
+import type { BacklogKind, BacklogResult } from './backlog.ts';
 import type { Machine } from './machine.ts';
 import type { SysbenchResult, Workload } from './sysbench.ts';
 
-/** What is run: every rig `rounds` times, one after the other in each round, and in each pass all cells. */
+/** One run of sysbench. */
+export type Run = Readonly<{
+  workload: Workload;
+  threads: number;
+  /** Through the statement-aware port instead of the read-write port. */
+  port?: 'split';
+  /** With a delay added to every sync. */
+  slowFsync?: true;
+}>;
+
+/** What one pass measures, in this order. */
+export type Work = Readonly<{ runs: readonly Run[]; backlogs: readonly BacklogKind[]; gaps: boolean }>;
+
+/** What is run: every rig `rounds` times, one after the other in each round. */
 export type Plan = Readonly<{
   rigs: readonly string[];
   workloads: readonly Workload[];
@@ -10,20 +24,29 @@ export type Plan = Readonly<{
   seconds: number;
   /** Whether write gaps are measured, too. */
   failover: boolean;
+  /** The work of each rig, if the plan is one of targets. In a matrix each runs all workloads with all threads. */
+  work?: Readonly<Record<string, Work>>;
+  /** These rigs have their rounds after all others, and stay up from their first round to their last. */
+  keptUp?: readonly string[];
+  /** Whether every run of the matrix has slow syncs. */
+  slowFsync?: true;
+  /** TOML tables for our nodes. */
+  settings?: string;
 }>;
 
-export type Cell = Readonly<{
-  workload: Workload;
-  threads: number;
-  result: SysbenchResult;
-  /** CPU seconds of the run by role, sysbench itself apart. */
-  cpu: Readonly<Record<string, number>>;
-  /** MiB at its end, by role. */
-  rss: Readonly<Record<string, number>>;
-  pss: Readonly<Record<string, number>>;
-  /** How long the replicas took after it to execute what they lacked. */
-  catchUpMs: number;
-}>;
+export type Cell = Run &
+  Readonly<{
+    result: SysbenchResult;
+    /** CPU seconds of the run by role, sysbench itself apart. */
+    cpu: Readonly<Record<string, number>>;
+    /** MiB at its end, by role. */
+    rss: Readonly<Record<string, number>>;
+    pss: Readonly<Record<string, number>>;
+    /** How long the replicas took after it to execute what they lacked. */
+    catchUpMs: number;
+    /** With `slowFsync`: how many syncs were delayed, by role. */
+    delayedSyncs?: Readonly<Record<string, number>>;
+  }>;
 
 /** One rig brought up once. */
 export type Pass = Readonly<{
@@ -34,6 +57,7 @@ export type Pass = Readonly<{
   fsyncsPerSecond: number;
   load: number;
   cells: readonly Cell[];
+  backlogs?: Readonly<Partial<Record<BacklogKind, BacklogResult>>>;
   /** By fault, how long no write was acknowledged (failover.ts); of the rigs that find a new master. */
   gapsMs?: Readonly<Record<string, number>>;
 }>;
@@ -42,13 +66,31 @@ export type Results = Readonly<{ plan: Plan; machine: Machine; passes: readonly 
 
 /** The passes that are missing, in the order in which they are made: rigs interleaved. */
 export function passesLeft(plan: Plan, done: readonly Pass[]): readonly Readonly<{ rig: string; round: number }>[] {
-  const wanted = Array.from({ length: plan.rounds }, (_, i) => plan.rigs.map((rig) => ({ rig, round: i + 1 }))).flat();
+  const interleaved = (keptUp: boolean): { rig: string; round: number }[] => {
+    const rigs = plan.rigs.filter((rig) => (plan.keptUp?.includes(rig) ?? false) === keptUp);
+    return Array.from({ length: plan.rounds }, (_, i) => rigs.map((rig) => ({ rig, round: i + 1 }))).flat();
+  };
+  const wanted = [...interleaved(false), ...interleaved(true)];
   return wanted.filter(({ rig, round }) => !done.some((pass) => pass.rig === rig && pass.round === round));
 }
 
 /** In the order of execution: reads before writes, few threads before many. */
-export function cellsOf(plan: Plan): readonly Readonly<{ workload: Workload; threads: number }>[] {
-  return plan.workloads.flatMap((workload) => plan.threads.map((threads) => ({ workload, threads })));
+export function cellsOf(plan: Plan): readonly Run[] {
+  const disk = plan.slowFsync ? { slowFsync: plan.slowFsync } : {};
+  return plan.workloads.flatMap((workload) => plan.threads.map((threads) => ({ workload, threads, ...disk })));
+}
+
+export function workOf(plan: Plan, rig: string): Work {
+  return plan.work?.[rig] ?? { runs: cellsOf(plan), backlogs: [], gaps: plan.failover };
+}
+
+export function sameRun(a: Run, b: Run): boolean {
+  return a.workload === b.workload && a.threads === b.threads && a.port === b.port && a.slowFsync === b.slowFsync;
+}
+
+export function titleOfRun({ workload, threads, port, slowFsync }: Run): string {
+  const how = [...(port === 'split' ? ['statement-aware port'] : []), ...(slowFsync ? ['slow fsync'] : [])];
+  return [`${workload.replace('oltp_', '')} ${threads}`, ...how].join(', ');
 }
 
 const MS_PER_SECOND = 1000;
@@ -70,11 +112,11 @@ export type Summary = Readonly<{
   runs: number;
 }>;
 
-/** Of one rig, workload and number of threads; null if it was not run. */
-export function summarise(results: Results, rig: string, workload: Workload, threads: number): Summary | null {
+/** The rounds of one run on one rig, or null if it was not run. */
+export function summarise(results: Results, rig: string, run: Run): Summary | null {
   const cells = results.passes
     .filter((pass) => pass.rig === rig)
-    .flatMap((pass) => pass.cells.filter((cell) => cell.workload === workload && cell.threads === threads));
+    .flatMap((pass) => pass.cells.filter((cell) => sameRun(cell, run)));
   if (cells.length === 0) return null;
   const tps = cells.map(({ result }) => result.tps);
   const byRole = (pick: (cell: Cell) => Readonly<Record<string, number>>): Record<string, number> => {

@@ -1,37 +1,46 @@
-import { mkdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { barChart } from './chart.ts';
 import { FAULTS } from './failover.ts';
-import { median, type Results, type Summary, summarise } from './matrix.ts';
+import { cellsOf, median, type Results, type Summary, summarise, titleOfRun, workOf } from './matrix.ts';
 import { RIGS } from './rigs/all.ts';
 import type { Workload } from './sysbench.ts';
-import { judge, limitsOf, masterPssMiB, OURS, PSS_MIB_MAX, TARGETS } from './targets.ts';
+import { GAP_MS_MAX, judge, masterPssMiB, OURS, PSS_MIB_MAX, TARGETS } from './targets.ts';
 
 /** What everything else is a ratio of. */
 const BASE = 'semi-sync';
 
-/** Markdown: the targets and their limits, who may lose what, throughput with ratios, latency, lag, write gaps, CPU, memory. */
+/** The lines of docs/PERFORMANCE.md between which `writeIntoPage` puts its tables. */
+const [BEGIN, END] = ['<!-- npm run bench -- --report writes from here -->', '<!-- to here -->'];
+
+/** Markdown: the targets, the bounds and our own cost. The report of a matrix compares all its set-ups as well. */
 export function report(results: Results): string {
-  return [
-    machineText(results),
-    targetTable(results),
-    limitTable(results),
-    lossTable(results),
-    throughputTable(results),
-    sustainedTable(results),
-    gapTable(results),
-    costTable(results),
-    memoryTable(results),
-  ]
+  const details =
+    results.plan.work === undefined
+      ? [lossTable, throughputTable, sustainedTable, gapTable, costTable, memoryTable]
+      : [ownCostTable];
+  return [machineText, targetTable, boundTable, ...details]
+    .map((part) => part(results))
     .filter((part) => part !== '')
     .join('\n\n');
+}
+
+/** Replaces the measured tables of PERFORMANCE.md in the folder `docs`, and keeps every run in bench/targets.json there. */
+export function writeIntoPage(results: Results, docs: string): void {
+  const file = join(docs, 'PERFORMANCE.md');
+  const page = readFileSync(file, 'utf8');
+  const [from, to] = [page.indexOf(BEGIN), page.indexOf(END)];
+  if (from < 0 || to < from) throw new Error(`${file} lacks the lines ${BEGIN} and ${END}.`);
+  writeFileSync(file, `${page.slice(0, from)}${BEGIN}\n\n${report(results)}\n\n${page.slice(to)}`);
+  mkdirSync(join(docs, 'bench'), { recursive: true });
+  writeFileSync(join(docs, 'bench', 'targets.json'), `${JSON.stringify(results)}\n`);
 }
 
 /** results.json, README.md and one chart per workload. */
 export function writeReport(results: Results, dir: string): void {
   mkdirSync(dir, { recursive: true });
   writeFileSync(join(dir, 'results.json'), `${JSON.stringify(results, null, 1)}\n`);
-  const charts = results.plan.workloads.map((workload) => {
+  const charts = (results.plan.work === undefined ? results.plan.workloads : []).map((workload) => {
     const file = `${workload}.svg`;
     writeFileSync(join(dir, file), chartOf(results, workload));
     return `![${workload}](${file})`;
@@ -49,49 +58,74 @@ const rigsOf = ({ plan }: Results): typeof RIGS => RIGS.filter(({ name }) => pla
 const titleOf = (name: string): string => RIGS.find((rig) => rig.name === name)?.title ?? name;
 
 function machineText({ machine, plan, passes }: Results): string {
-  const commits = [...new Set(passes.map(({ commit }) => commit))].join(', ');
   const fsyncs = passes.map(({ fsyncsPerSecond }) => fsyncsPerSecond);
+  const wanted = plan.rounds * plan.rigs.length;
   return [
-    `${machine.cores} × ${machine.cpu}, ${machine.memoryGiB} GiB, Linux ${machine.kernel}, ${machine.fileSystem}; MySQL ${machine.mysql}, Node ${machine.node}, ${machine.sysbench}, ${machine.haproxy}.`,
-    `Commit ${commits}; ${passes[0]?.at ?? ''} to ${passes.at(-1)?.at ?? ''}. ${Math.min(...fsyncs)} to ${Math.max(...fsyncs)} fdatasyncs of 4 KiB a second before the passes.`,
-    `Every mysqld that takes writes has sync_binlog=1 and innodb_flush_log_at_trx_commit=1. Rounds: ${plan.rounds} (${passes.length} of ${plan.rounds * plan.rigs.length} passes are made), ${plan.seconds} s a run; all nodes and sysbench share the machine.`,
+    `Hardware: ${machine.cores} × ${machine.cpu}, ${machine.memoryGiB} GiB, Linux ${machine.kernel}, ${machine.fileSystem} with ${round(Math.min(...fsyncs))} to ${round(Math.max(...fsyncs))} fdatasyncs of 4 KiB a second.`,
+    `Software: MySQL ${machine.mysql}, Node ${machine.node}, ${machine.sysbench}, ${machine.haproxy?.split(/[-\s]+/, 3).join(' ')}.`,
+    `Each figure is the median of ${plan.rounds} interleaved ${plan.rounds === 1 ? 'round' : 'rounds'} of ${plan.seconds} s. All nodes and sysbench share the machine.`,
+    ...(passes.length < wanted ? [`**Only ${passes.length} of ${wanted} passes were made.**`] : []),
+    ...(plan.settings === undefined
+      ? []
+      : [`Our nodes had these settings: \`${plan.settings.trim().replaceAll('\n', ' ')}\``]),
   ].join('\n');
 }
 
+const verdict = (met: boolean): string => (met ? 'met' : '**missed**');
+
+/** The targets of which both sides were measured. */
 function targetTable(results: Results): string {
-  const pss = masterPssMiB(results);
-  if (pss === null) return '';
-  const verdict = (met: boolean): string => (met ? 'met' : '**missed**');
-  const rows = TARGETS.map((target) => {
-    const { workload, threads, peer, measure, ratio } = target;
-    const [what, bound] = measure === 'tps' ? ['transactions/s', '≥'] : ['latency', '≤'];
+  const rows = TARGETS.flatMap((target) => {
     const found = judge(results, target);
-    return [
-      `${workload.replace('oltp_', '')} ${threads}: ${what} over ${titleOf(peer)}`,
-      `${bound} ${ratio.toFixed(1)}×`,
-      ...(found === null ? ['', 'not run'] : [`${found.ratio.toFixed(2)}×`, verdict(found.met)]),
-    ];
+    if (found === null) return [];
+    const isRate = target.measure === 'tps';
+    const figure = (value: number): string => (isRate ? `${round(value)}/s` : `${value.toFixed(2)} ms`);
+    const bound = (ratio: number | null, met: boolean | null): string =>
+      ratio === null || met === null ? '' : `${isRate ? '≥' : '≤'} ${ratio}× ${verdict(met)}`;
+    const bounds = [bound(target.must, found.must), bound(target.aim, found.aim)];
+    return [[target.title, figure(found.ours), figure(found.peer), `${found.ratio.toFixed(2)}×`, ...bounds]];
   });
-  const memory = ["PSS of the master's node without mysqld, MiB", `< ${PSS_MIB_MAX}`, round(pss)];
-  return table(['target', 'wanted', 'measured', ''], [...rows, [...memory, verdict(pss < PSS_MIB_MAX)]]);
+  return rows.length === 0 ? '' : table(['target', 'PhxSQL', 'the other', 'ratio', 'must', 'aim'], rows);
 }
 
-function limitTable(results: Results): string {
-  const rows = TARGETS.flatMap((target) => {
-    const limits = limitsOf(results, target);
-    if (limits === null) return [];
-    const { wanted, measured, mysqldsAlone, single } = limits;
-    const what = `${target.workload.replace('oltp_', '')} ${target.threads} over ${titleOf(target.peer)}`;
-    return [[what, ...[wanted, measured, mysqldsAlone].map(round), single === null ? '' : round(single)]];
+/** Our write gaps and our memory, beside their bounds. */
+function boundTable(results: Results): string {
+  const ours = results.passes.filter(({ rig }) => rig === OURS);
+  const rows = Object.entries(FAULTS).flatMap(([kind, title]) => {
+    const gaps = ours.flatMap(({ gapsMs }) => gapsMs?.[kind] ?? []);
+    if (gaps.length === 0) return [];
+    const most = GAP_MS_MAX[kind]!;
+    return [[`ms without a write: ${title}`, withSpread(gaps), `${round(most)} ${verdict(median(gaps) <= most)}`]];
   });
-  const heading = [
-    'missed; transactions/s',
-    'wanted',
-    'measured',
-    'if only our three mysqlds took CPU time (computed)',
-    'a single server',
-  ];
-  return rows.length === 0 ? '' : table(heading, rows);
+  const pss = masterPssMiB(results);
+  if (pss !== null) {
+    const title = "MiB (PSS) of the master's node without mysqld, the most of any run";
+    rows.push([title, round(pss), `${PSS_MIB_MAX} ${verdict(pss <= PSS_MIB_MAX)}`]);
+  }
+  return rows.length === 0 ? '' : table(['write gaps and memory', 'PhxSQL (least–most)', 'at most'], rows);
+}
+
+function withSpread(values: readonly number[]): string {
+  const spread = values.length > 1 ? ` (${round(Math.min(...values))}–${round(Math.max(...values))})` : '';
+  return `${round(median(values))}${spread}`;
+}
+
+/** For each run of ours: how much its rounds differ, its slowest transactions, its replicas' lag and its CPU time. */
+function ownCostTable(results: Results): string {
+  const rows = workOf(results.plan, OURS).runs.flatMap((run) => {
+    const summary = summarise(results, OURS, run);
+    if (summary === null) return [];
+    const micros = (roles: RegExp): string =>
+      round(Object.entries(summary.cpuMs).reduce((sum, [role, ms]) => sum + (roles.test(role) ? ms * 1000 : 0), 0));
+    const cpu = [/^mysqld master/, /^mysqld replicas/, /^binlogsvr/, /^proxy/, /^(agent|supervisor|monitor)/].map(
+      micros,
+    );
+    const { tpsMin, tpsMax, p99Ms, catchUpMs } = summary;
+    return [[titleOfRun(run), `${round(tpsMin)}–${round(tpsMax)}`, p99Ms.toFixed(1), round(catchUpMs), ...cpu]];
+  });
+  const heading = ['PhxSQL: workload and threads', 'least–most a second', 'p99 ms', 'replicas behind, ms'];
+  const cpu = ["CPU µs each: master's mysqld", "replicas' mysqlds", 'binlogsvrs', 'proxies', 'the rest'];
+  return rows.length === 0 ? '' : table([...heading, ...cpu], rows);
 }
 
 function gapTable({ passes }: Results): string {
@@ -100,8 +134,7 @@ function gapTable({ passes }: Results): string {
     title,
     ...rigs.map((name) => {
       const gaps = passes.filter(({ rig }) => rig === name).flatMap(({ gapsMs }) => gapsMs?.[kind] ?? []);
-      const spread = gaps.length > 1 ? ` (${round(Math.min(...gaps))}–${round(Math.max(...gaps))})` : '';
-      return `${round(median(gaps))}${spread}`;
+      return withSpread(gaps);
     }),
   ]);
   return rigs.length === 0 ? '' : table(['ms without an acknowledged write (least–most)', ...rigs.map(titleOf)], rows);
@@ -115,15 +148,10 @@ function lossTable(results: Results): string {
 /** One row per workload and number of threads; each cell: tps (spread), ratio to the base. */
 function throughputTable(results: Results): string {
   const rigs = rigsOf(results);
-  const rows = results.plan.workloads.flatMap((workload) =>
-    results.plan.threads.map((threads) => {
-      const base = summarise(results, BASE, workload, threads);
-      return [
-        `${workload.replace('oltp_', '')} ${threads}`,
-        ...rigs.map(({ name }) => throughput(summarise(results, name, workload, threads), base, name)),
-      ];
-    }),
-  );
+  const rows = cellsOf(results.plan).map((run) => {
+    const base = summarise(results, BASE, run);
+    return [titleOfRun(run), ...rigs.map(({ name }) => throughput(summarise(results, name, run), base, name))];
+  });
   const heading = ['transactions/s (least–most); × semi-sync; ms p99', ...rigs.map(({ title }) => title)];
   return table(heading, rows);
 }
@@ -139,20 +167,20 @@ function throughput(summary: Summary | null, base: Summary | null, name: string)
 /** Writes only: a replica that is seconds behind makes a failover so much longer, and falls further behind with every second. */
 function sustainedTable(results: Results): string {
   const rigs = rigsOf(results);
-  const writes = results.plan.workloads.filter((each) => each !== 'oltp_point_select' && each !== 'oltp_read_only');
-  const rows = writes.flatMap((workload) =>
-    results.plan.threads.map((threads) => {
-      const base = summarise(results, BASE, workload, threads);
-      const cells = rigs.map(({ name }) => {
-        const summary = summarise(results, name, workload, threads);
-        if (summary === null) return '';
-        const { sustained, catchUpMs } = summary;
-        const ratio = base === null || name === BASE ? '' : `; **${(sustained / base.sustained).toFixed(2)}×**`;
-        return `${round(sustained)}${ratio}; ${round(catchUpMs)}`;
-      });
-      return [`${workload.replace('oltp_', '')} ${threads}`, ...cells];
-    }),
+  const writes = cellsOf(results.plan).filter(
+    ({ workload }) => workload !== 'oltp_point_select' && workload !== 'oltp_read_only',
   );
+  const rows = writes.map((run) => {
+    const base = summarise(results, BASE, run);
+    const cells = rigs.map(({ name }) => {
+      const summary = summarise(results, name, run);
+      if (summary === null) return '';
+      const { sustained, catchUpMs } = summary;
+      const ratio = base === null || name === BASE ? '' : `; **${(sustained / base.sustained).toFixed(2)}×**`;
+      return `${round(sustained)}${ratio}; ${round(catchUpMs)}`;
+    });
+    return [titleOfRun(run), ...cells];
+  });
   const heading = 'transactions/s, counted until the replicas had executed them all; × semi-sync; ms they were behind';
   return rows.length === 0 ? '' : table([heading, ...rigs.map(({ title }) => title)], rows);
 }
@@ -161,15 +189,17 @@ function sustainedTable(results: Results): string {
 function costTable(results: Results): string {
   const threads = results.plan.threads.filter((each) => each <= 64).at(-1) ?? results.plan.threads[0];
   if (threads === undefined) return '';
-  const rows = results.plan.workloads.flatMap((workload) =>
-    rigsOf(results).flatMap(({ name, title }) => {
-      const summary = summarise(results, name, workload, threads);
-      if (summary === null) return [];
-      const roles = Object.entries(summary.cpuMs).map(([role, ms]) => `${role} ${ms.toFixed(3)}`);
-      const sum = Object.values(summary.cpuMs).reduce((total, ms) => total + ms, 0);
-      return [[workload, title, sum.toFixed(3), roles.join(', '), String(Math.round(summary.catchUpMs))]];
-    }),
-  );
+  const rows = cellsOf(results.plan)
+    .filter((run) => run.threads === threads)
+    .flatMap((run) =>
+      rigsOf(results).flatMap(({ name, title }) => {
+        const summary = summarise(results, name, run);
+        if (summary === null) return [];
+        const roles = Object.entries(summary.cpuMs).map(([role, ms]) => `${role} ${ms.toFixed(3)}`);
+        const sum = Object.values(summary.cpuMs).reduce((total, ms) => total + ms, 0);
+        return [[run.workload, title, sum.toFixed(3), roles.join(', '), String(Math.round(summary.catchUpMs))]];
+      }),
+    );
   return table(
     [
       `${threads} threads`,
@@ -198,14 +228,14 @@ function memoryTable(results: Results): string {
 }
 
 function chartOf(results: Results, workload: Workload): string {
-  const { threads } = results.plan;
+  const runs = cellsOf(results.plan).filter((run) => run.workload === workload);
   return barChart({
     title: `${workload}: transactions per second`,
-    groups: threads.map((each) => `${each} threads`),
+    groups: runs.map(({ threads }) => `${threads} threads`),
     series: rigsOf(results).map(({ name }) => ({
       name: titleOf(name),
       strong: name === OURS,
-      values: threads.map((each) => summarise(results, name, workload, each)?.tps ?? null),
+      values: runs.map((run) => summarise(results, name, run)?.tps ?? null),
     })),
   });
 }

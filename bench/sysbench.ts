@@ -1,5 +1,9 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { dyingWithUs } from '../base/run-command.ts';
 import { runToEnd } from '../test/support/cluster.ts';
-import { DATABASE, type Endpoint } from './rigs/rig.ts';
+import { DATABASE, type Endpoint, type Tables } from './rigs/rig.ts';
 
 export const WORKLOADS = [
   'oltp_point_select',
@@ -12,8 +16,9 @@ export const WORKLOADS = [
 export type Workload = (typeof WORKLOADS)[number];
 
 /** Four tables of 20,000 rows fit into the smallest buffer pool: what is compared is the commit, not the disk's reads. */
-export const TABLES = 4;
-export const TABLE_ROWS = 20_000;
+export const USUAL_TABLES: Tables = { count: 4, rows: 20_000 };
+/** About 85 MiB of rows. */
+export const LARGE_TABLE: Tables = { count: 1, rows: 400_000 };
 
 const MARGIN_MS = 60_000;
 
@@ -26,8 +31,9 @@ export type SysbenchResult = Readonly<{
   latencyMs: Readonly<{ avg: number; p95: number; p99: number; max: number }>;
 }>;
 
-export async function prepare(endpoint: Endpoint): Promise<void> {
-  await runToEnd('sysbench', ['oltp_read_write', ...optionsOf(endpoint), 'prepare'], 10 * MARGIN_MS);
+export async function prepare(endpoint: Endpoint, tables: Tables = USUAL_TABLES): Promise<void> {
+  const args = ['oltp_read_write', ...optionsOf(endpoint, tables), `--threads=${tables.count}`, 'prepare'];
+  await runToEnd('sysbench', args, 10 * MARGIN_MS);
 }
 
 export async function measure(
@@ -35,10 +41,11 @@ export async function measure(
   workload: Workload,
   threads: number,
   seconds: number,
+  tables: Tables = USUAL_TABLES,
 ): Promise<SysbenchResult> {
   const args = [
     workload,
-    ...optionsOf(endpoint),
+    ...optionsOf(endpoint, tables),
     `--threads=${threads}`,
     `--time=${seconds}`,
     '--percentile=99',
@@ -48,15 +55,55 @@ export async function measure(
   return parseSysbench(await runToEnd('sysbench', args, seconds * 1000 + MARGIN_MS));
 }
 
-function optionsOf({ host, port, user, password }: Endpoint): string[] {
+/** Runs a fixed number of transactions, on rows that are spread evenly over the tables. */
+export async function runEvents(
+  endpoint: Endpoint,
+  workload: string,
+  tables: Tables,
+  threads: number,
+  events: number,
+): Promise<SysbenchResult> {
+  const load = [`--threads=${threads}`, `--events=${events}`, '--time=0', '--rand-type=uniform', '--percentile=99'];
+  return parseSysbench(
+    await runToEnd('sysbench', [workload, ...optionsOf(endpoint, tables), ...load, 'run'], 10 * MARGIN_MS),
+  );
+}
+
+/** Runs for `seconds` and yields the rate of each interval when it ends. Throws if sysbench fails. */
+export async function* intervalRates(
+  endpoint: Endpoint,
+  workload: Workload,
+  threads: number,
+  seconds: number,
+  intervalSeconds: number,
+): AsyncGenerator<Readonly<{ second: number; tps: number }>> {
+  const load = [`--threads=${threads}`, `--time=${seconds}`, `--report-interval=${intervalSeconds}`];
+  const [file, ...args] = dyingWithUs(['sysbench', workload, ...optionsOf(endpoint, USUAL_TABLES), ...load, 'run']);
+  const child = spawn(file as string, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const closed = once(child, 'close');
+  let fatal = '';
+  try {
+    for await (const line of createInterface(child.stdout)) {
+      const match = /^\[ (\d+)s \] thds: \d+ tps: ([\d.]+)/.exec(line);
+      if (match !== null) yield { second: Number(match[1]), tps: Number(match[2]) };
+      else if (line.startsWith('FATAL')) fatal ||= line;
+    }
+    const [code] = await closed;
+    if (code !== 0) throw new Error(`sysbench exited with ${code}: ${fatal}`);
+  } finally {
+    child.kill();
+  }
+}
+
+function optionsOf({ host, port, user, password }: Endpoint, { count, rows }: Tables): string[] {
   return [
     `--mysql-host=${host}`,
     `--mysql-port=${port}`,
     `--mysql-user=${user}`,
     `--mysql-password=${password}`,
     `--mysql-db=${DATABASE}`,
-    `--tables=${TABLES}`,
-    `--table-size=${TABLE_ROWS}`,
+    `--tables=${count}`,
+    `--table-size=${rows}`,
   ];
 }
 

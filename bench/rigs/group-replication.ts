@@ -19,7 +19,7 @@ export const groupReplication: Rig = {
   title: 'Group Replication trio',
   mayLose:
     'acknowledged commits, if the primary does not come back: a majority has received them into memory, not onto disk',
-  up: async () => (await startGroup()).rig,
+  up: async ({ env }) => (await startGroup(env)).rig,
 };
 
 /** A mysqld that may be of a group: as root, statements in order. */
@@ -61,13 +61,13 @@ export async function formGroup(servers: readonly GroupServer[]): Promise<void> 
 }
 
 /** Single primary, all else as the server has it by default. */
-export async function startGroup(): Promise<Group> {
+export async function startGroup(env: NodeJS.ProcessEnv = {}): Promise<Group> {
   const name = randomUUID();
   const ports: number[] = [];
   while (ports.length < MEMBERS) ports.push(await freePort());
   const seeds = ports.map((port) => `127.0.0.1:${port}`);
   const servers = await Promise.all(
-    seeds.map((local, i) => PeerMysqld.start(i + 1, groupSettings(name, local, seeds))),
+    seeds.map((local, i) => PeerMysqld.start(i + 1, groupSettings(name, local, seeds), env)),
   );
   await formGroup(servers);
   const [primary, ...secondaries] = servers as [PeerMysqld, ...PeerMysqld[]];

@@ -4,16 +4,17 @@ import { join } from 'node:path';
 import { freePort } from '../../test/support/mysqld.ts';
 import { type Forwarder, startForwarder } from './forwarder.ts';
 import type { Rig, RunningRig } from './rig.ts';
+import { semiSync } from './semi-sync.ts';
 import { single } from './single.ts';
 
-/** HAProxy in TCP mode, its defaults otherwise: a thread per core. */
-export const haproxy: Rig = {
-  name: 'haproxy',
-  title: 'HAProxy → single server',
-  mayLose: single.mayLose,
-  up: async (): Promise<RunningRig> => {
-    const server = await single.up();
-    const proxy = await startHaproxy(server.endpoint.port);
+export const haproxy: Rig = behindHaproxy('haproxy', single);
+export const semiSyncHaproxy: Rig = behindHaproxy('semi-sync-haproxy', semiSync);
+
+/** HAProxy runs in TCP mode, with its default of one thread per core. */
+function behindHaproxy(name: string, rig: Rig): Rig {
+  const up: Rig['up'] = async (options): Promise<RunningRig> => {
+    const server = await rig.up(options);
+    const proxy = await startHaproxy(server.endpoint.port, options.env);
     return {
       endpoint: { ...server.endpoint, port: proxy.port },
       processes: async () => [...(await server.processes()), { role: 'haproxy', pid: proxy.pid }],
@@ -23,11 +24,12 @@ export const haproxy: Rig = {
         await server.down();
       },
     };
-  },
-};
+  };
+  return { name, title: `HAProxy → ${rig.title}`, mayLose: rig.mayLose, up };
+}
 
 /** Before the MySQL server at `target`. */
-export async function startHaproxy(target: number): Promise<Forwarder> {
+export async function startHaproxy(target: number, env: NodeJS.ProcessEnv = {}): Promise<Forwarder> {
   const port = await freePort();
   const dir = mkdtempSync(join(tmpdir(), 'phx-bench-haproxy-'));
   const file = join(dir, 'haproxy.cfg');
@@ -47,7 +49,7 @@ export async function startHaproxy(target: number): Promise<Forwarder> {
       '',
     ].join('\n'),
   );
-  const child = await startForwarder(['haproxy', '-db', '-f', file], port);
+  const child = await startForwarder(['haproxy', '-db', '-f', file], port, { ...process.env, ...env });
   const end = (): void => {
     child.kill('SIGKILL');
     rmSync(dir, { recursive: true, force: true });

@@ -21,9 +21,9 @@ export const mysqlRouter: Rig = {
   name: 'gr-router',
   title: 'MySQL Router → Group Replication',
   mayLose: groupReplication.mayLose,
-  up: async (): Promise<RunningRig> => {
-    const group = await groupReplication.up();
-    const router = await startRouter(group.endpoint.port);
+  up: async (options): Promise<RunningRig> => {
+    const group = await groupReplication.up(options);
+    const router = await startRouter(group.endpoint.port, options.env);
     return {
       endpoint: { ...group.endpoint, port: router.port },
       processes: async () => [...(await group.processes()), { role: 'mysqlrouter', pid: router.pid }],
@@ -37,7 +37,7 @@ export const mysqlRouter: Rig = {
 };
 
 /** With a static route to the MySQL server at `target`. */
-export async function startRouter(target: number): Promise<Forwarder> {
+export async function startRouter(target: number, env: NodeJS.ProcessEnv = {}): Promise<Forwarder> {
   const router = await findRouter((line) => console.log(`[provision] ${line}`));
   const dir = mkdtempSync(join(tmpdir(), 'phx-bench-router-'));
   const port = await freePort();
@@ -64,7 +64,7 @@ export async function startRouter(target: number): Promise<Forwarder> {
       '',
     ].join('\n'),
   );
-  const child = await startForwarder([...router.argv, '-c', file], port, router.env);
+  const child = await startForwarder([...router.argv, '-c', file], port, { ...router.env, ...env });
   const end = (): void => {
     child.kill('SIGKILL');
     rmSync(dir, { recursive: true, force: true });

@@ -1,5 +1,7 @@
-import type { RowDataPacket } from 'mysql2/promise';
-import { type Status, TestCluster } from '../../test/support/cluster.ts';
+import type { Connection, RowDataPacket } from 'mysql2/promise';
+import { MachineTarget } from '../../test/chaos/machine-target.ts';
+import { kill, type Status, TestCluster } from '../../test/support/cluster.ts';
+import { eventually } from '../../test/support/wait.ts';
 import { ACCOUNT, ACCOUNT_STATEMENTS, CATCH_UP_MS_MAX, type Rig, type RigProcess, type RunningRig } from './rig.ts';
 
 /** As `npx phxsql cluster start` makes it, with every default; clients use the master's node's read-write port. */
@@ -7,7 +9,7 @@ export const ours: Rig = {
   name: 'phxsql',
   title: 'PhxSQL',
   mayLose: 'nothing while a majority of the disks lives',
-  up: () => startOurs(),
+  up: ({ env, settings }) => startOurs({ startEnv: env, ...(settings === '' ? {} : { config: settings }) }),
 };
 
 export async function startOurs(
@@ -15,16 +17,24 @@ export async function startOurs(
 ): Promise<RunningRig & Readonly<{ cluster: TestCluster }>> {
   const cluster = await TestCluster.start(options);
   const down = downAtInterrupt(cluster);
-  const { rw } = await cluster.master();
+  const { rw, split } = await cluster.master();
   for (const statement of ACCOUNT_STATEMENTS) await cluster.sql(rw, statement);
   await cluster.healthy();
   return {
     cluster,
     endpoint: { ...rw, ...ACCOUNT },
+    ...(split === null ? {} : { split: { ...split, ...ACCOUNT } }),
     processes: async () => processesOf(await cluster.status()),
     catchUp: () => caughtUp(cluster),
+    withReplicaStopped: (write) => withReplicaStopped(cluster, write),
+    failing: { start: async () => new BorrowedTarget(cluster), port: 'rw' },
     down,
   };
+}
+
+/** Does faults to a cluster that its rig takes down. */
+class BorrowedTarget extends MachineTarget {
+  protected override async destroyCluster(): Promise<void> {}
 }
 
 const started: (() => Promise<void>)[] = [];
@@ -57,23 +67,69 @@ export function processesOf({ nodes, master }: Status): readonly RigProcess[] {
   });
 }
 
+/** How often a stopped replica is asked whether it runs again, which is how exactly its start is known. */
+const START_POLL_MS = 2;
+
 async function caughtUp(cluster: TestCluster): Promise<number> {
-  const { nodes, master } = await cluster.status();
-  if (master === null) throw new Error('there is no master');
-  const [row] = await cluster.adminQuery<{ gtids: string }>(master, 'SELECT @@GLOBAL.gtid_executed AS gtids');
-  const slaves = await Promise.all(nodes.filter(({ id }) => id !== master).map(({ id }) => cluster.admin(id)));
-  const seconds = CATCH_UP_MS_MAX / 1000;
+  const gtids = await executedByMaster(cluster);
+  const replicas = await Promise.all((await cluster.slaves()).map(({ id }) => cluster.admin(id)));
   try {
-    const began = performance.now();
-    await Promise.all(
-      slaves.map(async (slave) => {
-        const sql = `SELECT WAIT_FOR_EXECUTED_GTID_SET('${row?.gtids ?? ''}', ${seconds}) AS late`;
-        const [rows] = await slave.query<(RowDataPacket & { late: number })[]>(sql);
-        if (rows[0]?.late !== 0) throw new Error(`a slave has not caught up within ${seconds} s`);
-      }),
-    );
-    return Math.round(performance.now() - began);
+    return await timeToExecute(replicas, gtids);
   } finally {
-    for (const slave of slaves) slave.destroy();
+    for (const replica of replicas) replica.destroy();
   }
+}
+
+async function executedByMaster(cluster: TestCluster): Promise<string> {
+  const { id } = await cluster.master();
+  const [row] = await cluster.adminQuery<{ gtids: string }>(id, 'SELECT @@GLOBAL.gtid_executed AS gtids');
+  return row?.gtids ?? '';
+}
+
+/** It waits instead of comparing sets, because a replica's set has holes under load and GTIDs that the master lacks. */
+async function timeToExecute(replicas: readonly Connection[], gtids: string): Promise<number> {
+  const seconds = CATCH_UP_MS_MAX / 1000;
+  const began = performance.now();
+  await Promise.all(
+    replicas.map(async (replica) => {
+      const sql = `SELECT WAIT_FOR_EXECUTED_GTID_SET('${gtids}', ${seconds}) AS late`;
+      const [rows] = await replica.query<(RowDataPacket & { late: number })[]>(sql);
+      if (rows[0]?.late !== 0) throw new Error(`A replica has not caught up within ${seconds} s.`);
+    }),
+  );
+  return Math.round(performance.now() - began);
+}
+
+/** The replica's agent is frozen meanwhile, or it would start replication again. It does just that once it is thawed. */
+async function withReplicaStopped(cluster: TestCluster, write: () => Promise<void>): Promise<number> {
+  const [first, second] = await cluster.slaves();
+  if (first === undefined || second === undefined) throw new Error('The cluster has fewer than two replicas.');
+  const [stopped, other] = await Promise.all([cluster.admin(first.id), cluster.admin(second.id)]);
+  const { id: master } = await cluster.master();
+  const source = await cluster.admin(master);
+  try {
+    let gtids: string;
+    kill(first.pids.agent, 'SIGSTOP');
+    try {
+      await stopped.query('STOP REPLICA');
+      await write();
+      const [rows] = await source.query<RowDataPacket[]>('SELECT @@GLOBAL.gtid_executed AS gtids');
+      gtids = String(rows[0]?.['gtids']);
+      await timeToExecute([other], gtids);
+      if (await isApplying(stopped)) throw new Error('The replica did not stay stopped.');
+    } finally {
+      kill(first.pids.agent, 'SIGCONT');
+    }
+    await eventually('the replica runs again', CATCH_UP_MS_MAX, () => isApplying(stopped), START_POLL_MS);
+    return await timeToExecute([stopped], gtids);
+  } finally {
+    for (const connection of [stopped, other, source]) connection.destroy();
+  }
+}
+
+async function isApplying(replica: Connection): Promise<boolean> {
+  const [rows] = await replica.query<RowDataPacket[]>(
+    "SELECT 1 FROM performance_schema.replication_applier_status WHERE SERVICE_STATE = 'ON'",
+  );
+  return rows.length > 0;
 }

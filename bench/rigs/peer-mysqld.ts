@@ -16,10 +16,7 @@ import { CATCH_UP_MS_MAX } from './rig.ts';
 const START_MS_MAX = 120_000;
 const STOP_MS_MAX = 120_000;
 
-/**
- * What every peer starts with, unless its own settings say otherwise. Our master has the same (agent/mysql-settings.ts); our slaves
- * do not flush at each commit (agent/replica-channel.ts).
- */
+/** What every peer starts with, unless its own settings say otherwise. */
 const COMMON = [
   'sync_binlog=1',
   'innodb_flush_log_at_trx_commit=1',
@@ -72,10 +69,18 @@ export class PeerMysqld {
   readonly port: number;
   readonly serverId: number;
   readonly #settings: readonly string[];
+  readonly #env: NodeJS.ProcessEnv;
   #child: ChildProcess | null = null;
   #root: Promise<Connection> | null = null;
 
-  private constructor(dir: string, port: number, serverId: number, settings: readonly string[]) {
+  private constructor(
+    dir: string,
+    port: number,
+    serverId: number,
+    settings: readonly string[],
+    env: NodeJS.ProcessEnv,
+  ) {
+    this.#env = env;
     this.dir = dir;
     this.port = port;
     this.serverId = serverId;
@@ -83,9 +88,13 @@ export class PeerMysqld {
   }
 
   /** Started, with an empty data directory. `settings`: lines of the option file beside what all have. */
-  static async start(serverId: number, settings: readonly string[] = []): Promise<PeerMysqld> {
+  static async start(
+    serverId: number,
+    settings: readonly string[] = [],
+    env: NodeJS.ProcessEnv = {},
+  ): Promise<PeerMysqld> {
     const dir = mkdtempSync(join(tmpdir(), 'phx-bench-'));
-    const server = new PeerMysqld(dir, await freePort(), serverId, settings);
+    const server = new PeerMysqld(dir, await freePort(), serverId, settings, env);
     cpSync(await template(), server.#datadir, { recursive: true });
     rmSync(join(server.#datadir, 'auto.cnf'), { force: true }); // each has a server uuid of its own
     await server.start();
@@ -117,7 +126,7 @@ export class PeerMysqld {
     const output = openSync(join(this.dir, 'output.log'), 'a');
     const child = spawn(launcher as string, rest, {
       stdio: ['ignore', output, output],
-      env: mysqldEnv(process.env),
+      env: mysqldEnv({ ...process.env, ...this.#env }),
       cwd: this.dir,
     });
     closeSync(output);

@@ -9,7 +9,13 @@ const SOURCE = [
   'rpl_semi_sync_source_timeout=1000000000000000000',
   'rpl_semi_sync_source_wait_for_replica_count=1',
 ];
-const REPLICA = [...SOURCE, 'rpl_semi_sync_replica_enabled=ON', 'super_read_only=ON', 'skip_replica_start=ON'];
+const REPLICA = [
+  ...SOURCE,
+  'rpl_semi_sync_replica_enabled=ON',
+  'super_read_only=ON',
+  'skip_replica_start=ON',
+  'replica_parallel_workers=16',
+];
 
 /** Lossless semi-synchronous replication as its manual describes it. */
 export const semiSync: Rig = {
@@ -17,7 +23,7 @@ export const semiSync: Rig = {
   title: 'semi-sync trio',
   mayLose:
     'acknowledged commits, if the source does not come back: a replica acks what it has written to its relay log, not what is on disk',
-  up: () => trio([]),
+  up: ({ env }) => trio(env, []),
 };
 
 /** The same with the replicas relaxed as far as their users go, and with the appliers that ours have. */
@@ -26,17 +32,17 @@ export const semiSyncTuned: Rig = {
   title: 'semi-sync trio, tuned',
   mayLose:
     'the same; and a replica that lost its power is to be rebuilt by hand: its binlog and its tables are not on disk in step',
-  up: () =>
-    trio(
-      ['sync_binlog=0', 'innodb_flush_log_at_trx_commit=2', 'replica_parallel_workers=16'],
-      ', REQUIRE_ROW_FORMAT=1, GTID_ONLY=1',
-    ),
+  up: ({ env }) =>
+    trio(env, ['sync_binlog=0', 'innodb_flush_log_at_trx_commit=2'], ', REQUIRE_ROW_FORMAT=1, GTID_ONLY=1'),
 };
 
 /** `relaxed`: further settings of the replicas; `channel`: further options of their channels. */
-async function trio(relaxed: readonly string[], channel = ''): Promise<RunningRig> {
-  const source = await PeerMysqld.start(1, SOURCE);
-  const replicas = await Promise.all([2, 3].map((id) => PeerMysqld.start(id, [...REPLICA, ...relaxed])));
+async function trio(env: NodeJS.ProcessEnv, relaxed: readonly string[], channel = ''): Promise<RunningRig> {
+  const [source, ...replicas] = await Promise.all([
+    PeerMysqld.start(1, SOURCE, env),
+    PeerMysqld.start(2, [...REPLICA, ...relaxed], env),
+    PeerMysqld.start(3, [...REPLICA, ...relaxed], env),
+  ]);
   await source.query("CREATE USER repl@'%' IDENTIFIED BY 'repl'", "GRANT REPLICATION SLAVE ON *.* TO repl@'%'");
   for (const replica of replicas) {
     await replica.query(
@@ -58,6 +64,14 @@ async function trio(relaxed: readonly string[], channel = ''): Promise<RunningRi
       ...replicas.map(({ pid }) => ({ role: 'mysqld replicas', pid })),
     ],
     catchUp: () => caughtUp(source, replicas),
+    withReplicaStopped: async (write) => {
+      const [stopped, other] = replicas;
+      await stopped.query('STOP REPLICA');
+      await write();
+      await caughtUp(source, [other]);
+      await stopped.query('START REPLICA');
+      return caughtUp(source, [stopped]);
+    },
     down: async () => {
       await Promise.all([source, ...replicas].map((server) => server.remove()));
     },

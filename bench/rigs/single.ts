@@ -6,8 +6,8 @@ export const single: Rig = {
   name: 'single',
   title: 'single server',
   mayLose: 'nothing while its one disk lives; everything with it',
-  up: async (): Promise<RunningRig> => {
-    const server = await PeerMysqld.start(1);
+  up: async ({ env }): Promise<RunningRig> => {
+    const server = await PeerMysqld.start(1, [], env);
     await server.query(...ACCOUNT_STATEMENTS);
     return {
       endpoint: { host: '127.0.0.1', port: server.port, ...ACCOUNT },

@@ -8,7 +8,7 @@ import { TestCluster } from '../support/cluster.ts';
 export class MachineTarget extends RunningTarget {
   readonly cluster: TestCluster;
 
-  private constructor(cluster: TestCluster) {
+  constructor(cluster: TestCluster) {
     const credentials = { user: 'root', password: readFileSync(passwordFileOf(cluster.dir), 'utf8').trim() };
     super('machine', statusSourceOf(cluster.dir, existingCluster(cluster.dir)), credentials, cluster.dir, {
       restartAll: async () => {
@@ -33,7 +33,11 @@ export class MachineTarget extends RunningTarget {
     try {
       await super[Symbol.asyncDispose]();
     } finally {
-      await this.cluster.destroy();
+      await this.destroyCluster();
     }
+  }
+
+  protected destroyCluster(): Promise<void> {
+    return this.cluster.destroy();
   }
 }

@@ -95,10 +95,13 @@ export class TestCluster implements AsyncDisposable {
       mysql?: string;
       /** bin/phxsql.js of another checkout. */
       program?: string;
+      /** Variables beside ours for every process, from the first start on. */
+      startEnv?: NodeJS.ProcessEnv;
       env?: (dir: string) => NodeJS.ProcessEnv;
     }> = {},
   ): Promise<TestCluster> {
     const cluster = new TestCluster(mkdtempSync(join(tmpdir(), 'phx-e2e-')), TestCluster.nextOffset());
+    cluster.#env = { ...cluster.#env, ...options.startEnv };
     if (options.program !== undefined) cluster.#program = options.program;
     if (options.mysql !== undefined) cluster.#env = { ...cluster.#env, PHXSQL_MYSQLD: options.mysql };
     try {

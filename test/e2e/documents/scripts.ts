@@ -415,6 +415,8 @@ export const DEVELOPERS: readonly Step[] = [
     node test/evidence/chaos-table.ts
     node test/evidence/sim-table.ts`),
   until('npm run bench', /\d/),
+  // The run above was stopped before its first pass, so there is nothing to report.
+  { command: 'npm run bench -- --report', codes: [2] },
   until('npm run bench:switchover', /\d/),
   until('npm run bench:proposals', /\d/),
   until('npm run bench:codecs', /ns|µs/),
@@ -423,7 +425,6 @@ export const DEVELOPERS: readonly Step[] = [
   until('node bench/catch-up.ts', /MB in appends/),
   until('node bench/scale.ts', /commits\/s/),
   until('node bench/fan-out.ts', /voters and \d+ learners/),
-  until('node bench/pair.ts', /the other cluster over this one/),
   ...plain(`
     node bench/idle.ts
     node bench/commit-stages.ts`),

@@ -1,11 +1,19 @@
-import { describe, expect, test } from 'vitest';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { barChart } from '../../../bench/chart.ts';
 import { between, histogramIn, quantile } from '../../../bench/histogram-text.ts';
 import type { Machine } from '../../../bench/machine.ts';
 import { type Cell, cellsOf, median, type Pass, type Plan, passesLeft, summarise } from '../../../bench/matrix.ts';
 import { cpuBetween, cpuSeconds } from '../../../bench/proc-usage.ts';
-import { report } from '../../../bench/report.ts';
+import { report, writeIntoPage } from '../../../bench/report.ts';
+import { SlowFsync } from '../../../bench/slow-fsync.ts';
 import { parseSysbench } from '../../../bench/sysbench.ts';
+import { targetPlan } from '../../../bench/target-plan.ts';
+import { judge, TARGET_NAMES, TARGETS } from '../../../bench/targets.ts';
 
 /** As sysbench 1.0.20 prints it. */
 const OUTPUT = `
@@ -61,6 +69,14 @@ const PLAN: Plan = {
   failover: true,
 };
 
+const INSERTS = { workload: 'oltp_insert', threads: 16 } as const;
+
+function scratch(): string {
+  const dir = mkdtempSync(join(tmpdir(), 'phx-bench-test-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  return dir;
+}
+
 function cell(tps: number): Cell {
   return {
     workload: 'oltp_insert',
@@ -92,15 +108,15 @@ describe('the matrix', () => {
 
   test('a summary is the median of the rounds, with their spread and the CPU time of a transaction', () => {
     const passes = [10, 30, 20].map((tps, i) => pass('a', i + 1, [cell(tps)]));
-    const summary = summarise({ plan: PLAN, machine: {} as Machine, passes }, 'a', 'oltp_insert', 16);
+    const summary = summarise({ plan: PLAN, machine: {} as Machine, passes }, 'a', INSERTS);
     expect(summary).toMatchObject({ tps: 20, tpsMin: 10, tpsMax: 30, cpuMs: { mysqld: 2 }, runs: 3 });
-    expect(summarise({ plan: PLAN, machine: {} as Machine, passes }, 'b', 'oltp_insert', 16)).toBeNull();
+    expect(summarise({ plan: PLAN, machine: {} as Machine, passes }, 'b', INSERTS)).toBeNull();
   });
 
   test('what is sustained counts the time in which the replicas catch up', () => {
     const late = { ...cell(100), catchUpMs: 9_000 };
     const passes = [pass('a', 1, [{ ...late, result: { ...late.result, transactions: 100, seconds: 1 } }])];
-    const summary = summarise({ plan: PLAN, machine: {} as Machine, passes }, 'a', 'oltp_insert', 16);
+    const summary = summarise({ plan: PLAN, machine: {} as Machine, passes }, 'a', INSERTS);
     expect(summary).toMatchObject({ tps: 100, sustained: 10 });
   });
 
@@ -114,39 +130,128 @@ describe('the report', () => {
   const of = (...passes: readonly Pass[]): string => report({ plan: PLAN, machine: { cores: 2 } as Machine, passes });
   const beside = (ours: Cell, theirs: Cell): string => of(pass('phxsql', 1, [ours]), pass('semi-sync', 1, [theirs]));
 
-  test('throughput meets its target from the bound upwards; what was not run meets none', () => {
-    expect(beside(cell(300), cell(100))).toContain('semi-sync trio | ≥ 3.0× | 3.00× | met |');
-    expect(beside(cell(299), cell(100))).toContain('semi-sync trio | ≥ 3.0× | 2.99× | **missed** |');
-    expect(beside(cell(300), cell(100))).toContain('Group Replication trio | ≥ 3.5× |  | not run |');
+  test('throughput meets a bound from there upwards, and what was not run is not judged', () => {
+    expect(beside(cell(149), cell(100))).toContain('| 149/s | 100/s | 1.49× | ≥ 1.5× **missed** | ≥ 2.2× **missed** |');
+    expect(beside(cell(150), cell(100))).toContain('| 1.50× | ≥ 1.5× met | ≥ 2.2× **missed** |');
+    expect(beside(cell(220), cell(100))).toContain('| 2.20× | ≥ 1.5× met | ≥ 2.2× met |');
+    expect(beside(cell(220), cell(100))).not.toContain('to Group Replication');
   });
 
-  test('a target that is missed stands beside what the machine can do', () => {
-    const cpu = { 'mysqld master': 0.3, 'mysqld replicas': 0.5, 'binlogsvr master': 9 };
-    const others = [pass('semi-sync', 1, [cell(100)]), pass('single', 1, [cell(280)])];
-    expect(of(pass('phxsql', 1, [{ ...cell(90), cpu }]), ...others)).toContain(
-      '| insert 16 over semi-sync trio | 300 | 90 | 250 | 280 |',
-    );
-    expect(of(pass('phxsql', 1, [{ ...cell(300), cpu }]), ...others)).not.toContain('missed; transactions/s');
-  });
-
-  test('latency from the bound downwards', () => {
+  test('latency meets a bound from there downwards, and runs with slow syncs are judged apart', () => {
     const alone = (avg: number): Cell => {
       const { result, ...rest } = cell(1);
       return { ...rest, threads: 1, result: { ...result, latencyMs: { ...result.latencyMs, avg } } };
     };
-    expect(beside(alone(13), alone(10))).toContain('≤ 1.3× | 1.30× | met |');
-    expect(beside(alone(14), alone(10))).toContain('≤ 1.3× | 1.40× | **missed** |');
+    const slow = (avg: number): Cell => ({ ...alone(avg), slowFsync: true });
+    expect(beside(alone(13), alone(10))).toContain('1.30× | ≤ 1.25× **missed** |');
+    const both = of(pass('phxsql', 1, [alone(5), slow(7)]), pass('semi-sync', 1, [alone(4), slow(10)]));
+    expect(both).toContain("semi-sync's | 5.00 ms | 4.00 ms | 1.25× | ≤ 1.25× met | ≤ 1× **missed** |");
+    expect(both).toContain('every fsync | 7.00 ms | 10.00 ms | 0.70× | ≤ 0.8× met | ≤ 0.6× **missed** |');
+  });
+
+  test('a backlog is judged by the median of its rates', () => {
+    const worked = (rig: string, ms: number): Pass => ({
+      ...pass(rig, 1, []),
+      backlogs: { inserts: { transactions: 1000, ms } },
+    });
+    const passes = [worked('phxsql', 100), worked('phxsql', 900), worked('phxsql', 200), worked('semi-sync', 1000)];
+    expect(of(...passes)).toContain('16 workers | 5,000/s | 1,000/s | 5.00× | ≥ 4× met | ≥ 8× **missed** |');
   });
 
   test('memory is that of our processes of one node', () => {
     const pss = { 'mysqld master': 900, 'agent master': 400, 'proxy master': 350, 'agent replicas': 80 };
-    expect(of(pass('phxsql', 1, [cell(1), { ...cell(1), pss }]))).toContain('< 700 | 750 | **missed** |');
+    expect(of(pass('phxsql', 1, [cell(1), { ...cell(1), pss }]))).toContain('| 750 | 419 **missed** |');
+  });
+
+  test('writing into the page replaces the earlier tables and nothing else', () => {
+    const docs = scratch();
+    const file = join(docs, 'PERFORMANCE.md');
+    const page = readFileSync(new URL('../../../docs/PERFORMANCE.md', import.meta.url), 'utf8');
+    writeFileSync(file, page);
+    for (const tps of [123_456, 654_321]) {
+      const passes = [pass('phxsql', 1, [cell(tps)]), pass('semi-sync', 1, [cell(100)])];
+      writeIntoPage({ plan: PLAN, machine: {} as Machine, passes }, docs);
+    }
+    const written = readFileSync(file, 'utf8');
+    expect(written).toContain('654,321/s');
+    expect(written).not.toContain('123,456/s');
+    const around = (text: string): string => text.replace(/from here -->.*<!-- to here/s, '');
+    expect(around(written)).toBe(around(page));
   });
 
   test('write gaps are medians of the rounds', () => {
     const passes = [90, 70, 300].map((ms, i) => ({ ...pass('phxsql', i + 1, []), gapsMs: { switchover: ms } }));
     expect(of(...passes, pass('semi-sync', 1, []))).toContain('| a planned switchover | 90 (70–300) |\n');
   });
+});
+
+describe('the plan of targets', () => {
+  const plan = targetPlan({ names: TARGET_NAMES, rounds: 2, seconds: 1 });
+
+  test('it measures both sides of every target, and each figure once', () => {
+    const passes = Object.entries(plan.work!).map(([rig, { runs, backlogs }]) => ({
+      ...pass(
+        rig,
+        1,
+        runs.map((run) => ({ ...cell(1), ...run })),
+      ),
+      backlogs: Object.fromEntries(backlogs.map((kind) => [kind, { transactions: 1, ms: 1 }])),
+    }));
+    expect(TARGETS.filter((target) => judge({ plan, machine: {} as Machine, passes }, target) === null)).toEqual([]);
+    expect(plan.work!['phxsql']!.runs).toHaveLength(12);
+  });
+
+  test('the set-ups that stay up have their rounds after all others', () => {
+    const order = passesLeft(plan, []).map(({ rig, round }) => `${rig} ${round}`);
+    expect(order.slice(-4)).toEqual([
+      'small-pool 1',
+      'small-pool-unbatched 1',
+      'small-pool 2',
+      'small-pool-unbatched 2',
+    ]);
+  });
+
+  test('one target needs only its own two set-ups', () => {
+    const work = { runs: [INSERTS], backlogs: [], gaps: false };
+    const one = targetPlan({ names: ['insert-tuned'], threads: [16], rounds: 1, seconds: 1 });
+    expect(one.work).toEqual({ phxsql: work, 'semi-sync-tuned': work });
+  });
+});
+
+test('the fsync delay hits syncs and writes to synced files, only while it is on', async () => {
+  using disk = new SlowFsync();
+  const script = `
+    const fs = require('node:fs');
+    const { O_CREAT, O_WRONLY, O_DSYNC, O_SYNC } = fs.constants;
+    const [plain, ...synced] = [0, O_DSYNC, O_SYNC].map((flag) => fs.openSync('f' + flag, O_CREAT | O_WRONLY | flag));
+    const two = [Buffer.from('a'), Buffer.from('b')];
+    process.on('message', async () => {
+      for (const fd of [plain, ...synced]) {
+        fs.writeSync(fd, 'x');
+        fs.writeSync(fd, 'x', 0);
+        fs.writevSync(fd, two);
+        await new Promise((done) => fs.writev(fd, two, 0, done));
+      }
+      fs.fsyncSync(plain);
+      await new Promise((done) => fs.fdatasync(plain, done));
+      process.send('done');
+    });`;
+  const child = spawn(process.execPath, ['-e', script], {
+    cwd: scratch(),
+    env: { ...process.env, ...disk.env },
+    stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+  });
+  onTestFinished(() => void child.kill());
+  const delayedAfterWriting = async (): Promise<Record<string, number>> => {
+    child.send('write');
+    await once(child, 'message');
+    return disk.delayed([{ role: 'child', pid: child.pid! }]);
+  };
+  expect(await delayedAfterWriting()).toEqual({ child: 0 });
+  disk.setDelay(1);
+  // Four kinds of write to each of the two synced files, and two syncs.
+  expect(await delayedAfterWriting()).toEqual({ child: 10 });
+  expect(() => disk.delayed([{ role: 'this test', pid: process.pid }])).toThrow(/does not reach this test/);
 });
 
 test('CPU time of a role that was not there before counts in full, that of one which was replaced as nothing', () => {
