@@ -18,7 +18,7 @@ export type AgentStore = Pick<
   | 'transfer'
   | 'barrier'
   | 'compareTail'
-  | 'forgottenXa'
+  | 'prefixHoles'
   | 'report'
   | 'subscribe'
 >;

@@ -91,7 +91,7 @@ export class Reprovisioner {
     try {
       if (this.#journal === null) await this.#begin(context, kind, reason);
       else if (this.#journal.step === 'settle') {
-        // Another copy from there may be no better: what its own mysqld holds in memory only comes with none (agent/forgotten-xa.ts).
+        // Another copy from there may be no better: what its own mysqld holds in memory only comes with none (agent/prefix-holes.ts).
         this.#failed(this.#journal.donor);
         await this.#again(`the copy from node ${this.#journal.donor}: ${reason}`);
       }

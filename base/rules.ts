@@ -71,8 +71,8 @@ export const RULES = {
     'while XA transactions are prepared only a mysqld stands, or takes over, that will log what becomes of them',
   'promote-logs-xa': 'whoever was elected opens for writes only if it will log what becomes of XA transactions',
   'xa-prepared-as-logged': 'a replica whose MySQL holds other XA transactions prepared than the log is out of service',
-  'forgotten-xa-is-filled-in':
-    'before the log sends it anything a MySQL counts the XA PREPAREs as executed again that it forgot and whose end it executed',
+  'holes-are-closed-before-attach':
+    'before a mysqld is attached, every transaction before its last executed one is added to its gtid_executed',
   'only-resolved-xa-is-filled-in':
     'no XA PREPARE is counted as executed for a MySQL that has not executed its commit or rollback',
   'logged-is-flushed': 'a replica that logs what it replicates flushes its redo at each commit',

@@ -25,8 +25,8 @@ import type { Answer, Question } from '../proto/conversation.ts';
 import { type Callers, type IncomingCall, objectionTo, serviceClass } from '../proto/rpc-channel.ts';
 import { toServiceError } from '../proto/rpc-errors.ts';
 import { converse } from './conversation-server.ts';
-import { forgottenXa } from './forgotten-xa.ts';
 import type { NodeServices } from './node-services.ts';
+import { prefixHoles } from './prefix-holes.ts';
 import type { Replica } from './replica.ts';
 import type { StoreName } from './store-name.ts';
 import { TailComparison } from './tail-compare.ts';
@@ -106,7 +106,7 @@ export function registerRpc(
     ),
     report: unary('own node', (report: AgentReport) => services.report(report)),
     forgottenXa: unary('own node', async ({ gtidExecuted }: { gtidExecuted: string }) => ({
-      gtidSet: (await forgottenXa(replica, GtidSet.parse(gtidExecuted))).toString(),
+      gtidSet: (await prefixHoles(replica, GtidSet.parse(gtidExecuted))).toString(),
     })),
     lease: unary('members', (): LeaseReply => services.leaseReply()),
     ask: streaming('members', (call: ServerDuplexStream<Question, Answer>) => {

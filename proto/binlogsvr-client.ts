@@ -192,7 +192,7 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     });
   }
 
-  async forgottenXa(gtidExecuted: string, timeoutMs: number): Promise<string> {
+  async prefixHoles(gtidExecuted: string, timeoutMs: number): Promise<string> {
     const reply = await this.#call<{ gtidSet: string }>(this.#binlogsvr, 'forgottenXa', { gtidExecuted }, timeoutMs);
     return reply.gtidSet;
   }

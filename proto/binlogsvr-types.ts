@@ -367,8 +367,8 @@ export interface BinlogsvrClient extends AsyncDisposable {
   barrier(timeoutMs: number): Promise<View>;
   /** How many leading transactions the store holds with that checksum; the rest are not in it. */
   compareTail(transactions: Iterable<TailTransaction>, timeoutMs: number): Promise<TailReply>;
-  /** Of a MySQL that has executed `gtidExecuted`: GTIDs of XA PREPAREs it forgot though it executed their end. @throws PhxError PURGED */
-  forgottenXa(gtidExecuted: string, timeoutMs: number): Promise<string>;
+  /** Returns the transactions that a mysqld with this gtid_executed holds but does not list (binlogsvr/prefix-holes.ts). @throws PhxError PURGED */
+  prefixHoles(gtidExecuted: string, timeoutMs: number): Promise<string>;
   report(report: AgentReport, timeoutMs: number): Promise<View>;
   /** Views until `signal` fires; ends with an error when the stream breaks (the caller subscribes again). */
   subscribe(signal: AbortSignal): AsyncIterable<View>;

@@ -166,24 +166,25 @@ test('1c: without logged-is-flushed its binlog holds what its tables may lose', 
  * in its tables; what was not is rolled back.
  *
  *      node 2 (replica)                                                                   log
- *      executes T1, T2 = XA PREPARE X, and T3 = XA COMMIT X or not                        T1 T2 T3
- *      killed, starts: T1 and T3, or T1, executed
+ *      executes T1, T2 = XA PREPARE X, T3, and T4 = XA COMMIT X or not                    T1 T2 T3 T4
+ *      killed, starts: T1, T3 and T4, or T1 and T3, executed
  *      resolved: T2 counts as executed, or the log would send it: its rows are there
- *      not resolved: the log has to send T2, or its rows would be missing, and T3 find nothing to commit
+ *      not resolved: the log has to send T2, or its rows would be missing, and T4 find nothing to commit
  */
 async function killedReplica(resolved: boolean) {
   const { world, agent } = await prepared();
   const { epoch } = world.at(1).state;
-  const items = [{ ...logged(T(3)), xa: { kind: 'commit', xid: X } } as AppendItem];
+  const items = [logged(T(3)), { ...logged(T(4)), xa: { kind: 'commit', xid: X } } as AppendItem];
   const value = { kind: 'append', epoch, follows: 1, items } as const;
   expect((await world.done(world.at(1).propose(value, 'data', 1000))).accepted).toBe(true);
   await world.until('2 knows', () => world.allApplied(world.at(1).state.appliedIndex));
   const { context, mysqld } = agent;
-  if (resolved) mysqld.resolve(X, T(3));
+  mysqld.commit(T(3));
+  if (resolved) mysqld.resolve(X, T(4));
   await world.done(recover(context, 'mysqld ended', false));
   await world.done(context.views.refresh());
   await world.done(settle(context, 'compares mysqld with the store'));
-  const sent = [T(1), T(2), T(3)].filter(({ gtid }) => !mysqld.committed.has(gtid)).map(({ gtid }) => gtid);
+  const sent = [T(1), T(2), T(3), T(4)].filter(({ gtid }) => !mysqld.committed.has(gtid)).map(({ gtid }) => gtid);
   return { filledIn: mysqld.journal.filter((line) => line.startsWith('counts')), sent };
 }
 
@@ -192,15 +193,15 @@ test('1d: what a killed replica forgot and had resolved counts as executed, befo
 });
 
 test('1d: what it had not resolved was rolled back, and comes again', async () => {
-  expect(await killedReplica(false)).toEqual({ filledIn: [], sent: [T(2).gtid, T(3).gtid] });
+  expect(await killedReplica(false)).toEqual({ filledIn: [], sent: [T(2).gtid, T(4).gtid] });
 });
 
-test('1d: without forgotten-xa-is-filled-in the log sends an XA PREPARE whose rows are there', async () => {
-  without('forgotten-xa-is-filled-in');
+test('1d: without holes-are-closed-before-attach the log sends an XA PREPARE whose rows are there', async () => {
+  without('holes-are-closed-before-attach');
   expect(await killedReplica(true)).toEqual({ filledIn: [], sent: [T(2).gtid] });
 });
 
 test('1d: without only-resolved-xa-is-filled-in the rows of one that was rolled back never come', async () => {
   without('only-resolved-xa-is-filled-in');
-  expect(await killedReplica(false)).toEqual({ filledIn: [`counts ${T(2).gtid} as executed`], sent: [T(3).gtid] });
+  expect(await killedReplica(false)).toEqual({ filledIn: [`counts ${T(2).gtid} as executed`], sent: [T(4).gtid] });
 });

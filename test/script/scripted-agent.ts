@@ -8,7 +8,7 @@ import { nodeId } from '../../base/brands.ts';
 import { type Clock, silentLogger } from '../../base/ports.ts';
 import { Prng } from '../../base/prng.ts';
 import { DEFAULT_LEASE, type NodeAddress } from '../../base/topology.ts';
-import { forgottenXa } from '../../binlogsvr/forgotten-xa.ts';
+import { prefixHoles } from '../../binlogsvr/prefix-holes.ts';
 import { TailComparison } from '../../binlogsvr/tail-compare.ts';
 import { buildView } from '../../binlogsvr/view.ts';
 import { GtidSet } from '../../mysql/gtid-set.ts';
@@ -71,7 +71,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
       for (const transaction of transactions) if (!(await comparison.next(transaction))) break;
       return comparison.result;
     },
-    forgottenXa: async (executed) => (await forgottenXa(world.at(node), GtidSet.parse(executed))).toString(),
+    prefixHoles: async (executed) => (await prefixHoles(world.at(node), GtidSet.parse(executed))).toString(),
     report: async () => view(),
     subscribe: async function* (signal) {
       await new Promise((resolve) => signal.addEventListener('abort', resolve));

@@ -136,7 +136,7 @@ export class ScriptedMysqld implements MysqldServer {
         if (/super_read_only = ON/.test(statement)) this.writable = false;
         if (/offline_mode = ON/.test(statement)) this.sessions = false;
         if (/offline_mode = OFF/.test(statement)) this.sessions = true;
-        const [, added = ''] = /gtid_purged = '\+([^']*)'/.exec(statement) ?? [];
+        const [, added = ''] = /gtid_purged = .*gtid_executed\), '([^']*)', ''\)/.exec(statement) ?? [];
         for (const gtid of added.split(',').filter((each) => each !== '')) {
           if (this.committed.has(gtid)) throw new Error(`${gtid} is executed already`);
           this.committed.add(gtid);

@@ -1,8 +1,8 @@
 import { PhxError } from '../../base/errors.ts';
 import { Newest } from '../../base/newest.ts';
 import type { Prng } from '../../base/prng.ts';
-import { forgottenXa } from '../../binlogsvr/forgotten-xa.ts';
 import type { NodeServices } from '../../binlogsvr/node-services.ts';
+import { prefixHoles } from '../../binlogsvr/prefix-holes.ts';
 import { TailComparison } from '../../binlogsvr/tail-compare.ts';
 import type { LogValue } from '../../binlogsvr/values.ts';
 import { GtidSet } from '../../mysql/gtid-set.ts';
@@ -130,9 +130,9 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
     });
   }
 
-  forgottenXa(gtidExecuted: string, timeoutMs: number): Promise<string> {
-    return this.#call('forgottenXa', timeoutMs, async ({ replica }) =>
-      (await forgottenXa(replica, GtidSet.parse(gtidExecuted))).toString(),
+  prefixHoles(gtidExecuted: string, timeoutMs: number): Promise<string> {
+    return this.#call('prefixHoles', timeoutMs, async ({ replica }) =>
+      (await prefixHoles(replica, GtidSet.parse(gtidExecuted))).toString(),
     );
   }
 

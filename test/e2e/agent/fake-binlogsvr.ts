@@ -3,7 +3,7 @@ import { epochOf, instanceId, nodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system-clock.ts';
-import { forgottenXa } from '../../../binlogsvr/forgotten-xa.ts';
+import { prefixHoles } from '../../../binlogsvr/prefix-holes.ts';
 import type { Applied } from '../../../binlogsvr/state-types.ts';
 import { knowsAllXa } from '../../../binlogsvr/unresolved-xa.ts';
 import type { LogValue } from '../../../binlogsvr/values.ts';
@@ -178,8 +178,8 @@ export class FakeBinlogsvr implements BinlogsvrClient {
     return { matching, reason: '', appliedIndex };
   }
 
-  async forgottenXa(gtidExecuted: string): Promise<string> {
-    return (await forgottenXa(this.log, GtidSet.parse(gtidExecuted))).toString();
+  async prefixHoles(gtidExecuted: string): Promise<string> {
+    return (await prefixHoles(this.log, GtidSet.parse(gtidExecuted))).toString();
   }
 
   async report(report: AgentReport): Promise<View> {

@@ -54,7 +54,7 @@ export class MortalLife {
       transfer: this.#still(real.transfer.bind(real)),
       barrier: this.#step('barrier', true, real.barrier.bind(real)),
       compareTail: this.#step('compareTail', false, real.compareTail.bind(real)),
-      forgottenXa: this.#step('forgottenXa', false, real.forgottenXa.bind(real)),
+      prefixHoles: this.#step('prefixHoles', false, real.prefixHoles.bind(real)),
       report: this.#still(real.report.bind(real)),
       async *subscribe(signal) {
         for await (const view of real.subscribe(signal)) {

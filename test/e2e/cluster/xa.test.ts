@@ -236,7 +236,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
 
   /*
    * A mysqld that does not log what it replicates keeps the GTIDs of XA PREPAREs in memory only: who is killed lacks those of
-   * all XA transactions since its last start (agent/forgotten-xa.ts).
+   * all XA transactions since its last start (agent/prefix-holes.ts).
    */
   describe('once XA transactions were used', () => {
     /** Of XA transactions in the log half are committed, the other half rolled back; the last two stay prepared. */

@@ -2,6 +2,7 @@ import { KILL_PROCEDURES } from '../../../agent/kill-procedures.ts';
 import type { Channel, MysqldAdmin, Probe, Row, Waiter } from '../../../agent/mysqld-admin.ts';
 import { withDeadline } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { GtidSet } from '../../../mysql/gtid-set.ts';
 import type { SimProcess } from '../process.ts';
 import { Connection } from './connection.ts';
 import type { ScriptedMysqld } from './mysqld.ts';
@@ -245,6 +246,13 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
     },
   ],
   [/^SET SESSION (\w+) = (\w+)$/, (_, [, name = '', to = ''], session) => session.set(name, to)],
+  [
+    /^SET GLOBAL gtid_purged = CONCAT\('\+', GTID_SUBTRACT\(IF\(GTID_SUBSET\('([^']*)', @@GLOBAL.gtid_executed\), '([^']*)', ''\)/,
+    (mysqld, [, seen = '', holes = '']) => {
+      if (!GtidSet.parse(seen).isSubsetOf(mysqld.executed)) return;
+      mysqld.disk.engine.listAsExecuted(GtidSet.parse(holes), mysqld.kernel.now);
+    },
+  ],
   [/^STOP REPLICA$/, (mysqld) => mysqld.replica.stop()],
   [/^RESET REPLICA ALL$/, (mysqld) => mysqld.replica.reset()],
   [/^CHANGE REPLICATION SOURCE TO .*SOURCE_AUTO_POSITION = 1/, (mysqld) => mysqld.replica.change()],

@@ -27,7 +27,7 @@ const store: AgentStore = {
   transfer: away,
   barrier: away,
   compareTail: away,
-  forgottenXa: away,
+  prefixHoles: away,
 };
 
 /*

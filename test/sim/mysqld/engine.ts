@@ -48,6 +48,12 @@ export class Engine {
     if (durable) this.flush();
   }
 
+  /** SET GLOBAL gtid_purged = '+…' is a write to mysql.gtid_executed, which a power cut may take back like any other. */
+  listAsExecuted(gtids: GtidSet, now: number): void {
+    this.#unflushed.push({ at: now, gtidSet: this.gtidSet, before: [], prepared: null });
+    this.gtidSet = this.gtidSet.union(gtids);
+  }
+
   /** The redo log goes to disk, whoever wrote it. */
   flush(): void {
     this.#unflushed = [];

@@ -46,7 +46,7 @@ class FakeBinlogsvr {
       transfer: unused,
       barrier: unused,
       compareTail: unused,
-      forgottenXa: unused,
+      prefixHoles: unused,
       report: unused,
       status: unused,
       async *subscribe(signal) {

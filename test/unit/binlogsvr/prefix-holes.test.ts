@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { epochOf } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { Prng } from '../../../base/prng.ts';
-import { forgottenXa } from '../../../binlogsvr/forgotten-xa.ts';
+import { prefixHoles } from '../../../binlogsvr/prefix-holes.ts';
 import { initialState } from '../../../binlogsvr/state-machine.ts';
 import type { ReplicatedState } from '../../../binlogsvr/state-types.ts';
 import type { AppendItem } from '../../../binlogsvr/values.ts';
@@ -53,7 +53,7 @@ const prepare = (xid: string): XaStep => ({ kind: 'prepare', xid });
 const commit = (xid: string): XaStep => ({ kind: 'commit', xid });
 const rollback = (xid: string): XaStep => ({ kind: 'rollback', xid });
 const found = async (log: MemoryLog, executed: string): Promise<string> =>
-  (await forgottenXa(log, GtidSet.parse(executed))).toString();
+  (await prefixHoles(log, GtidSet.parse(executed))).toString();
 
 describe('what a MySQL has forgotten of the XA transactions of the log', () => {
   test('is the XA PREPARE of each whose commit or rollback it executed', async () => {
@@ -89,7 +89,8 @@ describe('what a MySQL has forgotten of the XA transactions of the log', () => {
     expect(log.reads).toBeLessThan(20);
     log.reads = 0;
     expect(await found(log, `${UUID}:1-1000`)).toBe('');
-    expect(log.reads).toBe(0);
+    // The last executed transaction has to be found, as a hole might lie before it.
+    expect(log.reads).toBe(1);
   });
 
   test('a log that begins behind what it lacks cannot say', async () => {
@@ -131,6 +132,43 @@ describe('what a MySQL has forgotten of the XA transactions of the log', () => {
       const log = CountingLog.with(steps, 1 + random.below(8));
       expect(await found(log, mysqld.executed()), `seed ${seed}`).toBe(mysqld.resolvedAndForgotten());
     }
+  });
+});
+
+describe('the holes before the last transaction that a mysqld has executed', () => {
+  const plain = (count: number) => Array.from<XaStep | null>({ length: count }).fill(null);
+
+  test('are all closed, and nothing behind that transaction is', async () => {
+    const log = CountingLog.with(plain(300), 16);
+    expect(await found(log, `${UUID}:1-17:34:36-200:250`)).toBe(`${UUID}:18-33:35:201-249`);
+    expect(log.reads).toBeLessThan(8);
+  });
+
+  test('do not include an unresolved XA PREPARE among them, even if later transactions resolve it', async () => {
+    const log = CountingLog.with([null, prepare('a'), null, null, commit('a')]);
+    expect(await found(log, `${UUID}:4`)).toBe(`${UUID}:1:3`);
+  });
+
+  test('do not include a transaction that may be an XA PREPARE', async () => {
+    const unclear = { kind: 'unclear', xid: '' } as const;
+    expect(await found(CountingLog.with([unclear, null, unclear, null]), `${UUID}:4`)).toBe(`${UUID}:2`);
+  });
+
+  test('are closed in the purged part of the log only if mysqld has executed something behind it', async () => {
+    const log = CountingLog.with([null, prepare('a'), null, null, null, null]);
+    const base = (await log.sampleWhile((state) => state.gtidSet.count() <= 4)) as ReplicatedState;
+    log.sampleFor = async (set) => {
+      if (set !== null) throw new PhxError('PURGED', 'gone');
+      return { state: base };
+    };
+    expect(await found(log, `${UUID}:1:5`)).toBe(`${UUID}:3-4`);
+    expect(await found(log, `${UUID}:1:4`)).toBe('');
+  });
+
+  test('are not looked for in a mysqld that lacks some of the baseline', async () => {
+    const log = CountingLog.with(plain(5));
+    log.state = { ...log.state, baseline: { node: MEMBER.node, gtidSet: `${UUID}:1` } };
+    expect(await found(log, `${UUID}:5`)).toBe('');
   });
 });
 
@@ -180,5 +218,5 @@ function setOf(numbers: ReadonlySet<number>): string {
 test('an empty log has nothing to say', async () => {
   const log = new MemoryLog();
   expect(log.state).toEqual(initialState());
-  expect((await forgottenXa(log, GtidSet.EMPTY)).isEmpty).toBe(true);
+  expect((await prefixHoles(log, GtidSet.EMPTY)).isEmpty).toBe(true);
 });
