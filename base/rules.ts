@@ -12,6 +12,8 @@ export const RULES = {
   'ack-after-fsync': 'a promise or an accepted leaves only when the record it rests on is on disk',
   'found-is-on-disk':
     'what a store finds when it is opened is on disk before anybody hears of it: the process before may have died between write and fsync',
+  'torn-write-is-erased':
+    'a store erases what a torn write left before it appends, or those bytes could join later records',
   'apply-in-order': 'a value is applied, and so acknowledged, only when every lower instance is chosen',
   'own-above-found': 'a new leader puts its own values only above the highest accepted one it found',
   'change-travels-alone': 'a change of the voters is proposed with nothing under way before, beside or behind it',

@@ -9,8 +9,9 @@ import { crc32 } from 'node:zlib';
 import { epochOf, instanceId, nodeId } from '../base/brands.ts';
 import { EventSplitter } from '../binlogsvr/event-splitter.ts';
 import { EventWriter } from '../binlogsvr/event-writer.ts';
+import { CHOSEN_BALLOT } from '../binlogsvr/paxos/types.ts';
 import { apply, initialState } from '../binlogsvr/state-machine.ts';
-import { encodeEntry, encodeLogKey, RECORD_CLASS } from '../binlogsvr/store-records.ts';
+import { encodeGroup, groupBytes, KIND } from '../binlogsvr/store/segment-format.ts';
 import { decodeValue, encodeValue } from '../binlogsvr/value-codec.ts';
 import type { AppendValue } from '../binlogsvr/values.ts';
 import { encodeRotate } from '../mysql/binlog-event.ts';
@@ -118,8 +119,10 @@ cost('per transaction: packets, semi-sync header, checksums, assembled', BATCH, 
 cost('per transaction: append encoded', BATCH, () => encodeValue(append));
 cost('per transaction: append decoded', BATCH, () => decodeValue(encoded));
 cost('per transaction: append applied', BATCH, () => apply(begun, instanceId(2), next));
+const group = [{ kind: KIND.entry, seq: 11, instance: instanceId(11), ballot: CHOSEN_BALLOT, payload: encoded }];
+const groupBuffer = Buffer.alloc(groupBytes(group));
 cost('per append: record of the store with its checksum', 1, () => {
-  encodeEntry(encodeLogKey(11, RECORD_CLASS.entry, 11), 257 as Parameters<typeof encodeEntry>[1], encoded);
+  encodeGroup(groupBuffer, 1, { segment: 1, offset: 0, position: 0 }, group);
 });
 const sink = { write: () => true, cork: () => {}, uncork: () => {}, drained: async () => {} };
 cost('per transaction: cut into events and framed for a replica', BATCH, () => {

@@ -8,8 +8,8 @@ import { join } from 'node:path';
 import { instanceId, makeBallot, nodeId } from '../base/brands.ts';
 import { silentLogger } from '../base/ports.ts';
 import { Prng } from '../base/prng.ts';
-import { LevelDbLogStore } from '../binlogsvr/log-store.ts';
 import type { AcceptorRecord } from '../binlogsvr/paxos/types.ts';
+import { SegmentLogStore } from '../binlogsvr/store/log-store.ts';
 
 const MIB = Number(process.argv[2] ?? 256);
 const VALUE = new Prng(1).bytes(4096);
@@ -17,7 +17,7 @@ const SLICE_MS = 200;
 const ALONE_MS = 5000;
 const ballot = makeBallot(1, nodeId(1));
 const dir = await mkdtemp(join(tmpdir(), 'phxsql-purge-'));
-const { store } = await LevelDbLogStore.open({
+const { store } = await SegmentLogStore.open({
   dir,
   cluster: 'bench',
   node: nodeId(1),

@@ -16,8 +16,8 @@ import { parseArgs } from 'node:util';
 import { instanceId, makeBallot, nodeId } from '../base/brands.ts';
 import { silentLogger } from '../base/ports.ts';
 import { Prng } from '../base/prng.ts';
-import { LevelDbLogStore } from '../binlogsvr/log-store.ts';
 import type { AcceptorRecord } from '../binlogsvr/paxos/types.ts';
+import { SegmentLogStore } from '../binlogsvr/store/log-store.ts';
 import type { OpenReport } from '../binlogsvr/store-port.ts';
 
 const { values: flags } = parseArgs({
@@ -36,8 +36,8 @@ const READ_MIB = 256;
 const MiB = 1024 * 1024;
 
 const dir = await mkdtemp(join(tmpdir(), 'phxsql-store-'));
-const open = (): Promise<{ store: LevelDbLogStore; report: OpenReport }> =>
-  LevelDbLogStore.open({ dir, cluster: 'bench', node: nodeId(1), log: silentLogger, clockWall: () => 0 });
+const open = (): Promise<{ store: SegmentLogStore; report: OpenReport }> =>
+  SegmentLogStore.open({ dir, cluster: 'bench', node: nodeId(1), log: silentLogger, clockWall: () => 0 });
 
 let { store } = await open();
 let last = 0;

@@ -9,7 +9,6 @@ import type { AgentReport, NodeStatus, SyncStatus, View } from '../proto/binlogs
 import { SERVER_OPTIONS, serverCredentials } from '../proto/rpc-channel.ts';
 import { certificateStatus } from '../proto/tls-files.ts';
 import { openWhenPossible } from './closed-store.ts';
-import { LevelDbLogStore } from './log-store.ts';
 import type { LogMeters } from './meters.ts';
 import { NodeServices } from './node-services.ts';
 import { GrpcPeers } from './peers.ts';
@@ -17,13 +16,14 @@ import type { PurgePolicy } from './purge-policy.ts';
 import type { Replica } from './replica.ts';
 import type { RowTotals } from './row-totals.ts';
 import { type NodeTools, registerRpc } from './rpc-server.ts';
+import { SegmentLogStore } from './store/log-store.ts';
 import type { StoreName } from './store-name.ts';
 import type { OpenReport } from './store-port.ts';
 import type { PeerAddress } from './values.ts';
 
 /** Running calls get this long at the end. */
 const CLOSE_MS = 500;
-/** With less, the next flush of LevelDB's write buffer may fail: such a store is not opened, or it would end again at once. */
+/** With less free space the next segment file may not fit, so the store stays closed instead of failing again at once. */
 const STORE_FREE_BYTES_MIN = 32 * 1024 * 1024;
 
 export type BinlogsvrOptions = Readonly<{
@@ -88,7 +88,7 @@ export type Binlogsvr = Readonly<{
 export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogsvr> {
   const { cluster, self, nodes, security, clock, random, log, lease } = options;
   const { store, report: opened } = options.waitForStore
-    ? await openWhenPossible(() => openStore(options), options)
+    ? await openWhenPossible((onMigration) => openStore(options, onMigration), options)
     : await openStore(options);
   const peers = new GrpcPeers({ cluster, checksum: options.configChecksum, self, nodes, security, log });
   const server = new Server(SERVER_OPTIONS);
@@ -161,7 +161,10 @@ function addressOf({ host, rpc, rw, ro, dump, mysql, http }: NodeAddress): PeerA
 }
 
 /** Opens the store; one that forgot is set aside and a new acceptor begun, which learns until the log replaces the old one. */
-async function openStore(options: BinlogsvrOptions): Promise<{ store: LevelDbLogStore; report: OpenReport }> {
+async function openStore(
+  options: BinlogsvrOptions,
+  onMigration?: (progress: string) => Promise<void>,
+): Promise<{ store: SegmentLogStore; report: OpenReport }> {
   const { cluster, self, dataDir, log, clock } = options;
   const storeOptions = {
     dir: join(dataDir, 'store'),
@@ -170,12 +173,13 @@ async function openStore(options: BinlogsvrOptions): Promise<{ store: LevelDbLog
     log,
     clockWall: () => clock.wall(),
     suspect: options.suspectStore ?? false,
+    ...(onMigration === undefined ? {} : { onMigration }),
   };
   await mkdir(storeOptions.dir, { recursive: true, mode: 0o700 });
   await requireFreeDisk(storeOptions.dir, STORE_FREE_BYTES_MIN, 'the store');
   let reason: string;
   try {
-    const opened = await LevelDbLogStore.open(storeOptions);
+    const opened = await SegmentLogStore.open(storeOptions);
     if (opened.report.amnesia === null) return opened;
     reason = opened.report.amnesia;
     await opened.store.close();
@@ -187,8 +191,8 @@ async function openStore(options: BinlogsvrOptions): Promise<{ store: LevelDbLog
     node: self.id,
     reason,
   });
-  await LevelDbLogStore.forget(storeOptions, reason);
-  return LevelDbLogStore.open(storeOptions);
+  await SegmentLogStore.forget(storeOptions, reason);
+  return SegmentLogStore.open(storeOptions);
 }
 
 function listen(server: Server, address: string, security: Security): Promise<void> {

@@ -29,25 +29,34 @@ export type ClosedStoreOptions = Readonly<{
 /**
  * What `open` opens, as soon as it can. An acceptor that cannot remember must not answer; but a node that says nothing at all is
  * one nobody can tell a dead one from. So while its disk is full or fails, the process stays, takes no part in anything, and
- * every call at its address ends with the reason: `phxsql status` shows it.
+ * every call at its address ends with the reason: `phxsql status` shows it. While an older store is migrated, the reason
+ * is the progress of the migration.
  *
  *   open ──STORE_IO, DISK_TOO_SMALL──► closed: each call is refused with the reason ──5 s──► open again
  *    └── any other error: thrown
  */
-export async function openWhenPossible<T>(open: () => Promise<T>, options: ClosedStoreOptions): Promise<T> {
+export async function openWhenPossible<T>(
+  open: (onMigration: (progress: string) => Promise<void>) => Promise<T>,
+  options: ClosedStoreOptions,
+): Promise<T> {
   const { self, clock, log } = options;
-  let closed: ClosedServer | null = null;
+  let closed = null as ClosedServer | null;
+  let logged = '';
+  const answerWith = async (code: ErrorCode, reason: string): Promise<void> => {
+    closed ??= await ClosedServer.listen(options);
+    closed.code = code;
+    closed.reason = reason;
+  };
   try {
     for (;;) {
       try {
-        return await open();
+        return await open((progress) => answerWith('STORE_IO', progress));
       } catch (error) {
         if (!(error instanceof PhxError) || !HEALS.has(error.code)) throw error;
-        if (closed?.reason !== error.message)
+        if (logged !== error.message)
           log.event('store', 'the store is closed', { node: self.id, reason: error.message });
-        closed ??= await ClosedServer.listen(options);
-        closed.reason = error.message;
-        closed.code = error.code;
+        logged = error.message;
+        await answerWith(error.code, error.message);
         await delay(clock, STORE_RETRY_MS);
       }
     }

@@ -70,3 +70,13 @@ export function storeIo(what: string, cause: unknown): PhxError {
     hint: 'check the disk (space, errors); the node continues from what is on it when it is started again',
   });
 }
+
+/** Returns undefined if the record is missing or LevelDB finds it damaged. @throws PhxError STORE_IO */
+export async function readRecord(db: Database, key: Buffer): Promise<Uint8Array | undefined> {
+  try {
+    return await db.get(key);
+  } catch (error) {
+    if (faultOf(error) === 'io') throw storeIo('read log', error);
+    return undefined;
+  }
+}

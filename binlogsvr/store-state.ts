@@ -1,9 +1,9 @@
 import { rm } from 'node:fs/promises';
 import type { InstanceId } from '../base/brands.ts';
 import type { Logger } from '../base/ports.ts';
+import { decodeJson, encodeJson } from './store/bytes.ts';
 import { causeOf, type Database, dirInUse, faultOf, openDatabase, storeIo } from './store-database.ts';
 import type { Sample, SavedState } from './store-port.ts';
-import { decodeJson, encodeJson } from './store-records.ts';
 
 const OWNER_KEY = Buffer.from('o');
 const APPLIED_KEY = Buffer.from('a');
@@ -16,6 +16,9 @@ const HINT_EVERY_MS = 20;
 /** Samples deleted at a time. */
 const SAMPLES_DROPPED = 256;
 
+/** The newest sequence number, and the bytes of records, that were on disk. They tell a lost last write from a torn one. */
+export type DurableHint = Readonly<{ seq: number; position: number }>;
+
 type Owner = Readonly<{ storeId: string }>;
 
 /**
@@ -23,7 +26,7 @@ type Owner = Readonly<{ storeId: string }>;
  *
  *   o  {storeId}               whose it is; of any other store it is thrown away
  *   a  SavedState              newest applied state
- *   d  {seq}                   a number the acceptor's database confirmed as durable: never ahead of the truth
+ *   d  DurableHint             never ahead of the truth; formats 1 and 2 had no position
  *   s<16 hex digits> {json, wallMs}    GTID samples by instance; version 1 had no wallMs
  *
  * Each value is | crc32 over key and body | JSON |. What is damaged counts as absent.
@@ -33,8 +36,9 @@ export class StateDatabase {
   readonly #log: Logger;
   /** Writes one after the other: two batches under way could land in either order. */
   #queue: Promise<void> = Promise.resolve();
-  #hint = 0;
-  #hinted = 0;
+  #seq = 0;
+  #position = 0;
+  #hintedPosition = 0;
   #hintTimer: NodeJS.Timeout | null = null;
 
   private constructor(db: Database, log: Logger) {
@@ -64,13 +68,13 @@ export class StateDatabase {
     return (await readJson(this.#db, APPLIED_KEY)) as SavedState | null;
   }
 
-  /** 0 if there is none. */
-  async durableSeq(): Promise<number> {
-    const hint = (await readJson(this.#db, HINT_KEY)) as { seq: number } | null;
-    return hint?.seq ?? 0;
+  /** Its numbers are 0 if there is none. */
+  async durableHint(): Promise<DurableHint> {
+    const hint = (await readJson(this.#db, HINT_KEY)) as Partial<DurableHint> | null;
+    return { seq: hint?.seq ?? 0, position: hint?.position ?? 0 };
   }
 
-  save(state: SavedState, samples: readonly Sample[], durableSeq: number): Promise<void> {
+  save(state: SavedState, samples: readonly Sample[], hint: DurableHint): Promise<void> {
     const ops = samples.map(({ instance, ...body }) => {
       const key = sampleKey(instance);
       return { type: 'put' as const, key, value: encodeJson(key, body) };
@@ -79,14 +83,15 @@ export class StateDatabase {
       this.#db.batch([
         ...ops,
         { type: 'put', key: APPLIED_KEY, value: encodeJson(APPLIED_KEY, state) },
-        { type: 'put', key: HINT_KEY, value: encodeJson(HINT_KEY, { seq: durableSeq }) },
+        { type: 'put', key: HINT_KEY, value: encodeJson(HINT_KEY, hint) },
       ]),
     );
   }
 
-  /** The acceptor's record `seq` is on disk. */
-  noteDurable(seq: number): void {
-    this.#hint = seq;
+  /** The records up to this number and position are on disk. */
+  noteDurable(seq: number, position: number): void {
+    this.#seq = seq;
+    this.#position = position;
     if (this.#hintTimer === null) this.#writeHint();
   }
 
@@ -120,10 +125,10 @@ export class StateDatabase {
 
   #writeHint(): void {
     this.#hintTimer = null;
-    if (this.#hint === this.#hinted) return;
-    const seq = this.#hint;
-    this.#hinted = seq;
-    this.#enqueue(() => this.#db.put(HINT_KEY, encodeJson(HINT_KEY, { seq }))).catch((error: unknown) => {
+    if (this.#position === this.#hintedPosition) return;
+    const hint: DurableHint = { seq: this.#seq, position: this.#position };
+    this.#hintedPosition = hint.position;
+    this.#enqueue(() => this.#db.put(HINT_KEY, encodeJson(HINT_KEY, hint))).catch((error: unknown) => {
       this.#log.error('write durable hint failed', { reason: causeOf(error) });
     });
     this.#hintTimer = setTimeout(() => this.#writeHint(), HINT_EVERY_MS);

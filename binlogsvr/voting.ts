@@ -14,9 +14,9 @@ import {
 import { memberAt, sameStores, wasRemoved } from './membership.ts';
 import type { PeerHello } from './peer-transport.ts';
 import type { ReplicatedState } from './state-types.ts';
+import { META_AMNESIAC } from './store/identity.ts';
 import { hasStore, type StoreName } from './store-name.ts';
 import type { LogStore } from './store-port.ts';
-import { META_AMNESIAC } from './store-records.ts';
 import type { Member, PeerAddress } from './values.ts';
 import { VOTER_SETS_META, VoterSets } from './voter-sets.ts';
 

@@ -19,7 +19,8 @@ const ADAPTERS: readonly RegExp[] = [
   // The replication protocol over TCP.
   /^binlogsvr\/dump-(server|session)\.ts$/,
   // LevelDB and the files beside it, behind LogStore (store-port.ts).
-  /^binlogsvr\/(log-store|store-(database|open|reader|state)|table-check)\.ts$/,
+  /^binlogsvr\/(store-(database|state)|table-check)\.ts$/,
+  /^binlogsvr\/store\/(log-(store|index|reader)|segment-(files|writer)|directory|replay|migration|legacy-store)\.ts$/,
 ];
 
 /** Reads what is part of this package, once: the same everywhere. */

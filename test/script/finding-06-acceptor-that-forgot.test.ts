@@ -1,10 +1,7 @@
 import { expect, test } from 'vitest';
-import { instanceId, makeBallot, nodeId } from '../../base/brands.ts';
-import { LevelDbLogStore } from '../../binlogsvr/log-store.ts';
-import { openDatabase } from '../../binlogsvr/store-database.ts';
-import { acceptorPath } from '../../binlogsvr/store-open.ts';
-import { encodeLogKey, RECORD_CLASS } from '../../binlogsvr/store-records.ts';
-import { storeOptions, TempDir } from '../unit/binlogsvr/log-store-support.ts';
+import { makeBallot, nodeId } from '../../base/brands.ts';
+import { SegmentLogStore } from '../../binlogsvr/store/log-store.ts';
+import { loseRecord, storeOptions, TempDir } from '../unit/binlogsvr/log-store-support.ts';
 import { accepted, B1, promised } from '../unit/binlogsvr/log-store-values.ts';
 import { UUID, type World } from '../unit/binlogsvr/replica-world.ts';
 import { fate, mastered, takeOver, without } from './steps.ts';
@@ -112,23 +109,21 @@ test('6d: without records-have-their-life the acknowledged transaction is lost',
 });
 
 /*
- * 6c: LevelDB drops a record in the middle and opens without an error.
+ * 6c: the disk loses a record in the middle of a segment file.
  *
  *          acceptor                               on disk
  *          accepts T at 1 (record 2)              1: promise   2: T   3: U
- *          a bit flips in the write-ahead log     1: promise          3: U
+ *          a sector reads as zeros                1: promise          3: U
  *          opens                                  the numbers have a hole: it forgot, so it does not vote
  */
 async function droppedRecord() {
   await using temp = await TempDir.make(true);
   const options = storeOptions(temp.path);
-  const { store } = await LevelDbLogStore.open(options);
-  await store.write([promised(B1), accepted(1, B1, 'T'), accepted(2, B1, 'U')]);
+  const { store } = await SegmentLogStore.open(options);
+  for (const record of [promised(B1), accepted(1, B1, 'T'), accepted(2, B1, 'U')]) await store.write([record]);
   await store.close();
-  const db = await openDatabase(acceptorPath(temp.path), false);
-  await db.del(encodeLogKey(instanceId(1), RECORD_CLASS.entry, 2));
-  await db.close();
-  const again = await LevelDbLogStore.open(options);
+  await loseRecord(temp.path, 2);
+  const again = await SegmentLogStore.open(options);
   const { amnesia, tail } = again.report;
   await again.store.close();
   return { votes: amnesia === null, forgotT: !tail.some(({ instance }) => instance === 1) };

@@ -3,6 +3,7 @@
  *
  *   node test/support/make-store-fixture.ts test/fixtures/store-format-1
  *   node test/support/make-store-fixture.ts test/fixtures/store-format-2 128     and purged up to instance 128
+ *   node test/support/make-store-fixture.ts test/fixtures/store-format-3 128
  *
  * A fixture is never made again: it stands for the directories that are out there. A new format version gets a
  * fixture of its own beside it.
@@ -19,9 +20,9 @@ import { epochOf, instanceId, makeBallot, nodeId } from '../../base/brands.ts';
 import { silentLogger } from '../../base/ports.ts';
 import { Prng } from '../../base/prng.ts';
 import { FOUNDING_META, foundingToJson } from '../../binlogsvr/founding.ts';
-import { LevelDbLogStore } from '../../binlogsvr/log-store.ts';
 import { type AcceptorRecord, CHOSEN_BALLOT } from '../../binlogsvr/paxos/types.ts';
 import { apply, initialState, stateToJson } from '../../binlogsvr/state-machine.ts';
+import { SegmentLogStore } from '../../binlogsvr/store/log-store.ts';
 import { encodeValue } from '../../binlogsvr/value-codec.ts';
 import type { AppendItem, LogValue, Member } from '../../binlogsvr/values.ts';
 
@@ -81,7 +82,7 @@ function chunks(count: number, bytes: number): AppendItem[] {
 
 const file = (name: string): AppendItem => ({ kind: 'file', name, formatDescription: prng.bytes(122) });
 
-async function flush(store: LevelDbLogStore): Promise<void> {
+async function flush(store: SegmentLogStore): Promise<void> {
   await store.write(records);
   records = [];
   await store.saveState({ appliedIndex: state.appliedIndex, json: stateToJson(state) }, samples.splice(0));
@@ -89,7 +90,7 @@ async function flush(store: LevelDbLogStore): Promise<void> {
 
 await rm(dir, { recursive: true, force: true });
 {
-  const { store } = await LevelDbLogStore.open(options);
+  const { store } = await SegmentLogStore.open(options);
   await store.putMeta(FOUNDING_META, foundingToJson({ kind: 'bound', founders: members }));
   await store.putMeta(FOUNDING_META, foundingToJson({ kind: 'confirmed', founders: members }));
   await store.putMeta('peer-floors', JSON.stringify([[1, [['store-1', 77]]]]));
@@ -108,7 +109,7 @@ await rm(dir, { recursive: true, force: true });
   await store.close();
 }
 {
-  const { store } = await LevelDbLogStore.open(options);
+  const { store } = await SegmentLogStore.open(options);
   append(chunks(4, 500).slice(0, 2)); // never finished
   add({ kind: 'fence', epoch: state.epoch, basedOnRenewal: 0, by: nodeId(2), release: false });
   add({ kind: 'fence', epoch: state.epoch, basedOnRenewal: 1, by: nodeId(2), release: false });
@@ -151,7 +152,7 @@ await rm(dir, { recursive: true, force: true });
   }
   await store.close();
 }
-const { store, report } = await LevelDbLogStore.open(options);
+const { store, report } = await SegmentLogStore.open(options);
 await store.close();
 for (const database of ['acceptor', 'state']) {
   for (const name of ['LOG', 'LOG.old', 'LOCK']) await rm(join(dir, database, name), { force: true });

@@ -11,7 +11,7 @@ import { systemRandom } from '../../../base/system-random.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
 import { type Binlogsvr, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
 import { LeaseService } from '../../../binlogsvr/lease-service.ts';
-import { statePath } from '../../../binlogsvr/store-open.ts';
+import { statePath } from '../../../binlogsvr/store/directory.ts';
 import type { AppendValue } from '../../../binlogsvr/values.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 import { BALLOT_BYTE, damageEntry } from '../../unit/binlogsvr/log-store-support.ts';

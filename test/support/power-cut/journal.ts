@@ -33,6 +33,8 @@ export type Journal = Readonly<{
   ended: ReadonlyMap<number, number>;
   /** Changes that were refused. */
   failed: ReadonlySet<number>;
+  /** Writes with O_DSYNC that have ended. They are on disk without a sync. */
+  durable: ReadonlySet<number>;
   /** Inode -> the newest sync: what had ended by then is on disk. */
   synced: ReadonlyMap<number, number>;
 }>;
@@ -43,6 +45,7 @@ export function readJournals(folder: string): Journal {
   const names: NameChange[] = [];
   const ended = new Map<number, number>();
   const failed = new Set<number>();
+  const durable = new Set<number>();
   const synced = new Map<number, number>();
   for (const name of readdirSync(folder).filter((each) => each.endsWith('.journal'))) {
     const file = join(folder, name);
@@ -60,11 +63,12 @@ export function readJournals(folder: string): Journal {
       } else {
         ended.set(ref, seq);
         if (len !== 0) failed.add(ref);
+        if (off !== 0) durable.add(ref);
       }
     }
   }
   const bySeq = (a: Common, b: Common): number => a.seq - b.seq;
-  return { data: data.sort(bySeq), names: names.sort(bySeq), ended, failed, synced };
+  return { data: data.sort(bySeq), names: names.sort(bySeq), ended, failed, durable, synced };
 }
 
 type RawRecord = Readonly<{

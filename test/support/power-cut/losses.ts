@@ -28,7 +28,7 @@ export type Losses = Readonly<{
 /**
  * What a power cut takes away, now that all processes are dead.
  *
- *   data    on disk: ended before a sync of that file began. Else each page of it has its own chance ('some').
+ *   data    on disk: written with O_DSYNC, or ended before a sync of that file began. Else each page of it has its own chance ('some').
  *   names   on disk: ended before a sync of the folder began. The name a file was made or renamed with also comes with the next
  *           sync of the file itself, as on ext4, XFS and btrfs. Of the rest a folder keeps the first few ('some'): file
  *           systems keep their order.
@@ -58,7 +58,7 @@ export function lossesOf(
   for (const [ino, changes] of byFile) {
     counts.changes += changes.length;
     const kept = changes.map((change): 'all' | readonly Kept[] => {
-      if (syncedBy(ino, change.seq)) return 'all';
+      if (journal.durable.has(change.seq) || syncedBy(ino, change.seq)) return 'all';
       const pieces = mercy === 'none' ? [] : survivors(change, random);
       if (pieces !== 'all') counts[pieces.length === 0 ? 'lost' : 'torn'] += 1;
       return pieces;

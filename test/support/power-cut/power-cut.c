@@ -6,13 +6,14 @@
  *   unlink, rename               the file that loses its name is kept under a second one (graves/)
  *   create                       the name
  *   fsync, fdatasync             how far the journal was when it began: what had ended by then is on the disk
+ *   write with O_DSYNC           that this write, and nothing else, is on the disk once it has ended
  *
  * After SIGKILL of all of them disk.ts takes back what no fsync covered. A journal is a file, so it survives the kill; a
  * record precedes what it tells of, and a second one (END) says that it was done: what was under way during an fsync is
  * not counted as synced by it.
  *
  * With PHX_POWER_CUT_DIE_AT_SYNC=N a process kills itself in place of its N-th sync: what it wrote is seen by the next one,
- * and is not on the disk.
+ * and is not on the disk. A write with O_DSYNC counts as a write followed by a sync.
  *
  * Not seen, and so as if it were on disk at once: mkdir and rmdir, renamed directories, hard links, what is written through
  * mmap, files in the root itself, and files below a folder named "log" (people read them after a failure).
@@ -42,7 +43,7 @@ struct record {
   uint32_t magic, type;
   uint64_t seq;   /* from one counter for all processes */
   uint64_t ino;   /* of the file, or of the directory that was synced */
-  uint64_t off;   /* WRITE: where; SIZE: the new size; RENAME: 1 if the new name was taken */
+  uint64_t off;   /* WRITE: where; SIZE: the new size; RENAME: 1 if the new name was taken; END: 1 if it is on the disk */
   uint64_t len;   /* WRITE: how much; RENAME: inode of the old name's folder; END: 0 done, 1 failed */
   uint64_t size;  /* WRITE, SIZE: of the file before */
   uint64_t ref;   /* END: which record; SYNC: the counter when it began; CREATE, RENAME, UNLINK: inode of the name's folder */
@@ -65,7 +66,7 @@ static struct { char name[64]; int fd; } groups[GROUPS];
 static int groups_used;
 
 enum { UNKNOWN = 0, NOT_OURS, FILE_OF_OURS, FOLDER_OF_OURS };
-static struct { int state, side, group, stdio, append; uint64_t ino; } fds[FDS];
+static struct { int state, side, group, stdio, append, dsync; uint64_t ino; } fds[FDS];
 
 #define REAL(name) ((__typeof__(&name))real(&name##_real, #name))
 static void *real(void **slot, const char *name) {
@@ -244,6 +245,7 @@ static int kind(int fd) {
           fds[fd].ino = st.st_ino;
           fds[fd].group = group_of(path);
           fds[fd].append = (fcntl(fd, F_GETFL) & O_APPEND) != 0;
+          fds[fd].dsync = (fcntl(fd, F_GETFL) & O_DSYNC) != 0;
           state = FILE_OF_OURS;
         }
       }
@@ -280,9 +282,16 @@ static uint64_t put_change(int fd, int type, uint64_t off, uint64_t len) {
   return record.seq;
 }
 
-static void put_changed(int fd, uint64_t seq, int failed) {
+static void count_sync(void) {
+  if (__atomic_add_fetch(&syncs, 1, __ATOMIC_SEQ_CST) == die_at_sync) kill(getpid(), SIGKILL);
+}
+
+static void put_changed(int fd, int type, uint64_t seq, int failed) {
   int saved = errno;
-  put_end(fds[fd].group, seq, failed);
+  int durable = type == WRITE && fds[fd].dsync && !failed;
+  if (durable) count_sync();
+  struct record record = {.type = END, .seq = next(), .ref = seq, .off = durable, .len = failed != 0};
+  put(fds[fd].group, &record, NULL);
   errno = saved;
 }
 
@@ -306,7 +315,7 @@ static size_t total(const struct iovec *parts, int count) {
     if (kind(fd) != FILE_OF_OURS) return call;                    \
     uint64_t seq_ = put_change(fd, type, off, len);               \
     __typeof__(call) result_ = call;                              \
-    put_changed(fd, seq_, result_ < 0);                           \
+    put_changed(fd, type, seq_, result_ < 0);                     \
     return result_;                                               \
   } while (0)
 
@@ -349,7 +358,7 @@ int posix_fallocate(int fd, off_t off, off_t len) { return posix_fallocate64(fd,
 
 static int synced(int fd, int (*call)(int)) {
   int state = kind(fd);
-  if (state > NOT_OURS && __atomic_add_fetch(&syncs, 1, __ATOMIC_SEQ_CST) == die_at_sync) kill(getpid(), SIGKILL);
+  if (state > NOT_OURS) count_sync();
   uint64_t began = active ? __atomic_load_n(counter, __ATOMIC_SEQ_CST) : 0;
   int result = call(fd);
   if (result == 0 && state > NOT_OURS) {

@@ -1,24 +1,24 @@
 import { expect, it } from 'vitest';
 import { type Ballot, epochOf, instanceId, nodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
+import { invariant } from '../../../base/invariant.ts';
 import { answerQuery } from '../../../binlogsvr/dump-queries.ts';
 import { EventSplitter } from '../../../binlogsvr/event-splitter.ts';
 import { apply, initialState, stateFromJson, stateToJson } from '../../../binlogsvr/state-machine.ts';
+import { decodeIdentity, encodeIdentity } from '../../../binlogsvr/store/identity.ts';
+import { BLOCK_INSTANCES, decodeBlock, encodeBlock } from '../../../binlogsvr/store/index-format.ts';
+import { emptyCheckpoint, Ledger } from '../../../binlogsvr/store/ledger.ts';
 import {
   decodeCheckpoint,
   decodeEntry,
-  decodeIdentity,
   decodeJournal,
-  decodeSegment,
-  encodeCheckpoint,
-  encodeEntry,
-  encodeIdentity,
-  encodeJournal,
+  decodeLegacyBlock,
   encodeLogKey,
-  encodeSegment,
   RECORD_CLASS,
-  SEGMENT_INSTANCES,
-} from '../../../binlogsvr/store-records.ts';
+} from '../../../binlogsvr/store/legacy-records.ts';
+import { GroupReplay } from '../../../binlogsvr/store/replay.ts';
+import { type Content, encodeGroup, groupBytes, KIND, parseSegment } from '../../../binlogsvr/store/segment-format.ts';
+import { FIRST_PLACE } from '../../../binlogsvr/store/segment-writer.ts';
 import { decodeValue, encodeValue } from '../../../binlogsvr/value-codec.ts';
 import { peekLeaseKey } from '../../../binlogsvr/value-peek.ts';
 import type { LogValue } from '../../../binlogsvr/values.ts';
@@ -26,6 +26,7 @@ import { parseNodeConfig } from '../../../cli/config.ts';
 import { GtidSet } from '../../../mysql/gtid-set.ts';
 import { fuzz, MUTATIONS, SEED } from '../../fuzz/run.ts';
 import type { FuzzTarget } from '../../fuzz/target.ts';
+import { encodeCheckpoint, encodeEntry, encodeJournal, encodeLegacyBlock } from '../../support/legacy-store.ts';
 import { decodeMessages, encodeMessage, MESSAGES } from './peer-messages.ts';
 
 const GTID = '3e11fa47-71ca-11e1-9e33-c80aa9429562:7';
@@ -60,7 +61,7 @@ const values: readonly LogValue[] = [
 ];
 const encoded = values.map((value) => encodeValue(value));
 const key = encodeLogKey(7, RECORD_CLASS.entry, 9);
-const slots = Array.from({ length: SEGMENT_INSTANCES }, (_, i) => ({ seq: i + 1, crc: 2, length: 3 }));
+const slots = Array.from({ length: BLOCK_INSTANCES }, (_, i) => ({ seq: i + 1, crc: 2, length: 3 }));
 const checkpointKey = encodeLogKey(7, RECORD_CLASS.checkpoint, 9);
 const checkpoint = {
   sealed: instanceId(64),
@@ -100,6 +101,43 @@ function decodeFrame(bytes: Uint8Array): void {
   }
 }
 
+const MARKER = 0x5a5b_5c5d;
+const contents = encoded.map(
+  (payload, i): Content => ({
+    kind: KIND.entry,
+    seq: i + 1,
+    instance: instanceId(i + 1),
+    ballot: 513 as Ballot,
+    payload,
+  }),
+);
+
+/** A segment file with all values in groups of three. */
+function segmentFile(): Buffer {
+  const file = Buffer.alloc(groupBytes(contents));
+  for (let i = 0, at = 0; i < contents.length; i += 3) {
+    const group = contents.slice(i, i + 3);
+    encodeGroup(file.subarray(at), MARKER, { segment: 1, offset: at, position: at }, group);
+    at += groupBytes(group);
+  }
+  return file;
+}
+
+/** The parser may lose records of a damaged file, but a record that it calls intact is one that was written. */
+function replaySegment(bytes: Uint8Array): void {
+  const ledger = new Ledger(emptyCheckpoint(FIRST_PLACE));
+  const groups = new GroupReplay(ledger);
+  for (const record of parseSegment(Buffer.from(bytes), MARKER, 1, 0)) {
+    const written = contents[record.seq - 1] as Content;
+    if (record.intact) invariant(Buffer.compare(record.payload, written.payload) === 0, 'another payload');
+    groups.take(record);
+  }
+  invariant(groups.lost !== null || ledger.live.size === ledger.durableSeq, 'a hole went unnoticed');
+  refusedIfNull(ledger.live.size === contents.length ? ledger : null);
+}
+
+const indexSlots = slots.map((_, i) => ({ segment: 1, offset: i, position: i, length: 3, crc: 2 }));
+
 const targets: readonly FuzzTarget[] = [
   {
     name: 'log value, applied',
@@ -107,6 +145,12 @@ const targets: readonly FuzzTarget[] = [
     run: (bytes) => void apply(state, instanceId(1), decodeValue(bytes)),
   },
   { name: 'lease key of a log value', samples: encoded, run: (bytes) => refusedIfNull(peekLeaseKey(bytes)) },
+  { name: 'segment file', samples: [segmentFile()], run: replaySegment },
+  {
+    name: 'index block',
+    samples: [encodeBlock({ last: instanceId(64), slots: indexSlots, laterSegment: 1 })],
+    run: (bytes) => refusedIfNull(decodeBlock(instanceId(64), bytes)),
+  },
   {
     name: 'entry record',
     samples: [encodeEntry(key, 513 as Ballot, encoded[2] as Uint8Array)],
@@ -118,9 +162,9 @@ const targets: readonly FuzzTarget[] = [
     run: (bytes) => refusedIfNull(decodeJournal(key, bytes)),
   },
   {
-    name: 'segment record',
-    samples: [encodeSegment(key, slots)],
-    run: (bytes) => refusedIfNull(decodeSegment(key, bytes)),
+    name: 'block record',
+    samples: [encodeLegacyBlock(key, slots)],
+    run: (bytes) => refusedIfNull(decodeLegacyBlock(key, bytes)),
   },
   {
     name: 'checkpoint record',
@@ -129,7 +173,7 @@ const targets: readonly FuzzTarget[] = [
   },
   {
     name: 'identity record',
-    samples: [encodeIdentity({ cluster: 'c', node: nodeId(1), storeId: 's', createdWallMs: 1 })],
+    samples: [encodeIdentity({ format: 3, cluster: 'c', node: nodeId(1), storeId: 's', createdWallMs: 1 })],
     run: (bytes) => refusedIfNull(decodeIdentity(bytes)),
   },
   {

@@ -5,7 +5,7 @@ import { cp, open, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { instanceId } from '../../../base/brands.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
-import { LevelDbLogStore } from '../../../binlogsvr/log-store.ts';
+import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
 import { storeOptions } from './log-store-support.ts';
 
 /** A file of the acceptor's database, and what happens to it. */
@@ -32,7 +32,7 @@ async function inflict(dir: string, damage: Damage): Promise<void> {
 
 async function look(dir: string, suspect: boolean): Promise<Outcome> {
   try {
-    const { store, report } = await LevelDbLogStore.open({ ...storeOptions(dir), suspect });
+    const { store, report } = await SegmentLogStore.open({ ...storeOptions(dir), suspect });
     try {
       if (report.amnesia !== null) return { loud: report.amnesia };
       const hash = createHash('sha256');

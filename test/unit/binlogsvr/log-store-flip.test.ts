@@ -1,22 +1,24 @@
 import { type ChildProcess, fork } from 'node:child_process';
-import { readdir, stat } from 'node:fs/promises';
+import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, describe, expect, it } from 'vitest';
 import { instanceId, makeBallot, nodeId } from '../../../base/brands.ts';
 import { Prng } from '../../../base/prng.ts';
-import { LevelDbLogStore } from '../../../binlogsvr/log-store.ts';
+import { acceptorPath } from '../../../binlogsvr/store/directory.ts';
+import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
 import { type Database, openDatabase } from '../../../binlogsvr/store-database.ts';
-import { acceptorPath } from '../../../binlogsvr/store-open.ts';
 import type { Damage, Outcome, Task } from './log-store-damage.ts';
 import { storeOptions, TempDir } from './log-store-support.ts';
 import { accepted, B1, B2, fill, promised } from './log-store-values.ts';
 
 /** 1 = every byte of every file (test:full); each further byte flipped costs some 20 ms. */
 const EVERY = Number(process.env.PHXSQL_FLIP_EVERY ?? 61);
+/** Of the zeros that follow the last record of a segment file, this many are damaged too. */
+const ZEROS_EXAMINED = 128;
 const TIMEOUT_MS = EVERY === 1 ? 3_600_000 : 120_000;
 
 /** Promises, values, overwrites in and over writes, a hole, facts; instances above `from` + 1 stay undecided. */
-async function live(store: LevelDbLogStore, from: number): Promise<void> {
+async function live(store: SegmentLogStore, from: number): Promise<void> {
   await store.putMeta('fact', 'one');
   await store.write([promised(B1), accepted(from, B1, `first ${from}`), accepted(from + 1, B1, 'replaced')]);
   await store.write([accepted(from + 1, B2, `second ${from}`), accepted(from + 2, B1, 'third')]);
@@ -30,23 +32,23 @@ async function live(store: LevelDbLogStore, from: number): Promise<void> {
 type Compactable = { compactRange(start: Uint8Array, end: Uint8Array): Promise<void> };
 type Variant = Readonly<{ name: string; make(dir: string): Promise<void> }>;
 
-async function session(dir: string, work: (store: LevelDbLogStore) => Promise<void>): Promise<void> {
-  const { store } = await LevelDbLogStore.open(storeOptions(dir));
+async function session(dir: string, work: (store: SegmentLogStore) => Promise<void>): Promise<void> {
+  const { store } = await SegmentLogStore.open(storeOptions(dir));
   await work(store);
   await store.close();
 }
 
 const VARIANTS: readonly Variant[] = [
-  { name: 'young, all in the write-ahead log', make: (dir) => session(dir, (store) => live(store, 1)) },
+  { name: 'young, all records after the checkpoint', make: (dir) => session(dir, (store) => live(store, 1)) },
   {
-    name: 'checkpoint and segment in the write-ahead log, older values in a table',
+    name: "sealed values, with the index in LevelDB's write-ahead log",
     make: async (dir) => {
       await session(dir, (store) => fill(store, 1, 70));
       await session(dir, (store) => live(store, 71));
     },
   },
   {
-    name: 'checkpoint written along the way, all in the write-ahead log',
+    name: 'a checkpoint that was written in the background',
     make: (dir) =>
       session(dir, async (store) => {
         await fill(store, 1, 66);
@@ -55,7 +57,7 @@ const VARIANTS: readonly Variant[] = [
       }),
   },
   {
-    name: 'compacted into tables',
+    name: 'the index compacted into tables',
     make: async (dir) => {
       await session(dir, (store) => fill(store, 1, 70));
       await session(dir, (store) => live(store, 71));
@@ -99,7 +101,7 @@ class Examiner {
 
 type Tally = { same: number; loud: number; died: number; fatal: string[]; silent: string[] };
 
-describe('damage to the acceptor database is never silent', () => {
+describe('damage to the segment files or their index is never silent', () => {
   const examiner = new Examiner();
   afterAll(() => examiner.close());
 
@@ -125,9 +127,10 @@ describe('damage to the acceptor database is never silent', () => {
     };
 
     const rng = new Prng(20_250_101);
-    for (const file of await readdir(acceptorPath(source))) {
-      if (!/\.(log|ldb)$|^MANIFEST|^CURRENT$/.test(file)) continue;
-      const { size } = await stat(join(acceptorPath(source), file));
+    for (const file of await readdir(acceptorPath(source), { recursive: true })) {
+      if (!/\.(seg|log|ldb)$|^MANIFEST|^CURRENT$/.test(file)) continue;
+      const bytes = await readFile(join(acceptorPath(source), file));
+      const size = Math.min(bytes.length, bytes.findLastIndex((byte) => byte !== 0) + 1 + ZEROS_EXAMINED);
       for (let at = rng.below(EVERY); at < size; at += EVERY) {
         await examine({ file, at, xor: 0xff });
         await examine({ file, at: Math.min(size - 1, at + rng.below(EVERY)), xor: 1 << rng.below(8) });

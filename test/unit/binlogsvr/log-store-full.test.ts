@@ -5,7 +5,7 @@ import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system-clock.ts';
 import { systemRandom } from '../../../base/system-random.ts';
 import { startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
-import { LevelDbLogStore } from '../../../binlogsvr/log-store.ts';
+import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 import { SmallDisk } from '../../support/small-disk.ts';
@@ -20,7 +20,7 @@ describe.skipIf(obstacle !== '')(`a full disk under the store ${obstacle}`, () =
     await using temp = await TempDir.make();
     using disk = SmallDisk.mount(join(temp.path, 'small'), 48);
     const options = storeOptions(disk.path);
-    const { store } = await LevelDbLogStore.open(options);
+    const { store } = await SegmentLogStore.open(options);
     let confirmed = 0;
     const write = async (): Promise<void> => {
       await store.write([accepted(confirmed + 1, B1, 'x'.repeat(64 * 1024))]);
@@ -37,7 +37,7 @@ describe.skipIf(obstacle !== '')(`a full disk under the store ${obstacle}`, () =
 
     // Opened again while it is full: refused as what it is, or opened whole.
     for (let i = 0; i < 2; i += 1) {
-      const opened = await LevelDbLogStore.open(options).catch((error: unknown) => error as Error);
+      const opened = await SegmentLogStore.open(options).catch((error: unknown) => error as Error);
       if (opened instanceof Error) expect(opened).toMatchObject({ code: 'STORE_IO' });
       else {
         expect(opened.report.amnesia).toBeNull();
@@ -45,7 +45,7 @@ describe.skipIf(obstacle !== '')(`a full disk under the store ${obstacle}`, () =
       }
     }
     disk.free();
-    const again = await LevelDbLogStore.open(options);
+    const again = await SegmentLogStore.open(options);
     expect(again.report.amnesia).toBeNull();
     const held = await readAll(again.store);
     expect(held.slice(0, confirmed).map(({ instance }) => instance)).toEqual(

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { instanceId } from '../../../base/brands.ts';
-import { LevelDbLogStore } from '../../../binlogsvr/log-store.ts';
+import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../support/power-cut/disk.ts';
 import type { Mercy } from '../../support/power-cut/losses.ts';
 import { FULL } from '../../support/tier.ts';
@@ -13,9 +13,14 @@ import { storeOptions } from './log-store-support.ts';
 
 const WRITER = join(import.meta.dirname, 'log-store-writer.ts');
 const OPENER = join(import.meta.dirname, 'log-store-opener.ts');
-/** A new store is made with twenty syncs; then there is one for each record. */
-const SYNCS_OF_A_NEW_STORE = 20;
-const DEATHS = FULL ? [...range(1, 19, 3), ...range(20, 30)] : [21, 25];
+/** Making a new store takes this many syncs. Then there is one for each record. */
+const SYNCS_OF_A_NEW_STORE = 25;
+/** The second segment is preallocated from the 39th record on, and takes over at the 77th. */
+const AFTER_CREATION = FULL ? [...range(0, 10), ...range(38, 44), ...range(76, 82)] : [1, 80];
+const DEATHS = [
+  ...(FULL ? range(1, SYNCS_OF_A_NEW_STORE - 1, 3) : []),
+  ...AFTER_CREATION.map((n) => SYNCS_OF_A_NEW_STORE + n),
+];
 
 if (powerCutUnavailable !== null) console.log(`power cuts are not tested: ${powerCutUnavailable}`);
 
@@ -51,11 +56,16 @@ describe.skipIf(powerCutUnavailable !== null)('the store on a disk that loses it
         told = found.durableSeq;
       }
       disk.cut('node', { mercy, seed: dieAtSync });
-      const { store, report } = await LevelDbLogStore.open(storeOptions(dir));
+      const { store, report } = await SegmentLogStore.open(storeOptions(dir));
       const kept = report.durableSeq === 0 ? [] : await store.read(instanceId(1), 1 << 20);
       await store.close();
-      expect(report.amnesia).toBeNull();
-      expect(kept).toHaveLength(report.durableSeq);
+      if (next === 'another without the rule') {
+        // The checkpoint of the second process names the record that the power cut took.
+        expect(report.amnesia).toBe(`the acceptor record of instance ${told} is damaged`);
+      } else {
+        expect(report.amnesia).toBeNull();
+        expect(kept).toHaveLength(report.durableSeq);
+      }
       return { told, kept: kept.length };
     } finally {
       rmSync(root, { recursive: true, force: true });

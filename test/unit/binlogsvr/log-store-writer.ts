@@ -2,8 +2,8 @@
 // With a second argument it purges all the while.
 import { instanceId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { LevelDbLogStore } from '../../../binlogsvr/log-store.ts';
 import type { AcceptorRecord } from '../../../binlogsvr/paxos/types.ts';
+import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
 import { storeOptions } from './log-store-support.ts';
 import { B1 } from './log-store-values.ts';
 
@@ -15,7 +15,7 @@ const code = (error: unknown): string => (error instanceof PhxError ? error.code
 
 const purging = process.argv[3] !== undefined;
 
-const { store } = await LevelDbLogStore.open(storeOptions(process.argv[2] as string));
+const { store } = await SegmentLogStore.open(storeOptions(process.argv[2] as string));
 for (let i = 1; ; i += 1) {
   try {
     const seq = await store.write([record(i)]);

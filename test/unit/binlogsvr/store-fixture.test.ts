@@ -6,11 +6,11 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 import { instanceId, nodeId } from '../../../base/brands.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { FOUNDING_META, foundingFromJson } from '../../../binlogsvr/founding.ts';
-import { LevelDbLogStore } from '../../../binlogsvr/log-store.ts';
 import { apply, initialState, stateFromJson, stateToJson } from '../../../binlogsvr/state-machine.ts';
+import { acceptorPath } from '../../../binlogsvr/store/directory.ts';
+import { encodeIdentity, IDENTITY_KEY, STORE_FORMAT } from '../../../binlogsvr/store/identity.ts';
+import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
 import { openDatabase } from '../../../binlogsvr/store-database.ts';
-import { acceptorPath } from '../../../binlogsvr/store-open.ts';
-import { encodeIdentity, IDENTITY_KEY, STORE_FORMAT } from '../../../binlogsvr/store-records.ts';
 import { decodeValue } from '../../../binlogsvr/value-codec.ts';
 import { TempDir } from './log-store-support.ts';
 
@@ -39,13 +39,13 @@ beforeEach(async () => {
 afterEach(() => temp[Symbol.asyncDispose]());
 
 /** Opens a copy: opening writes. */
-async function openCopy(name: string): ReturnType<typeof LevelDbLogStore.open> {
+async function openCopy(name: string): ReturnType<typeof SegmentLogStore.open> {
   const dir = await temp.copyOf(name, join(FIXTURES, name));
   return openAt(dir);
 }
 
-function openAt(dir: string): ReturnType<typeof LevelDbLogStore.open> {
-  return LevelDbLogStore.open({ dir, cluster: 'fixture', node: nodeId(2), log: silentLogger, clockWall: () => 0 });
+function openAt(dir: string): ReturnType<typeof SegmentLogStore.open> {
+  return SegmentLogStore.open({ dir, cluster: 'fixture', node: nodeId(2), log: silentLogger, clockWall: () => 0 });
 }
 
 /** A state may have learned to say more since the fixture was made; what it said then it must still say. */
@@ -127,7 +127,7 @@ test('a directory of a newer format is refused and says what to do', async () =>
   const db = await openDatabase(acceptorPath(dir), false);
   const { storeId } = stated(name);
   const identity = { cluster: 'fixture', node: nodeId(2), storeId, createdWallMs: 1_700_000_000_000 };
-  await db.put(IDENTITY_KEY, encodeIdentity(identity, STORE_FORMAT + 1));
+  await db.put(IDENTITY_KEY, encodeIdentity({ ...identity, format: STORE_FORMAT + 1 }));
   await db.close();
   await expect(openAt(dir)).rejects.toMatchObject({
     code: 'STORE_FORMAT',

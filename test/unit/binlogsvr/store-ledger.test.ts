@@ -1,96 +1,104 @@
 import { describe, expect, it } from 'vitest';
-import { type Ballot, instanceId, NO_BALLOT, NO_INSTANCE } from '../../../base/brands.ts';
+import { type Ballot, instanceId } from '../../../base/brands.ts';
 import { CHOSEN_BALLOT } from '../../../binlogsvr/paxos/types.ts';
-import { CHECKPOINT_INSTANCES, CHECKPOINT_JOURNAL, findGap, Ledger } from '../../../binlogsvr/store-ledger.ts';
-import type { Checkpoint, Slot } from '../../../binlogsvr/store-records.ts';
+import {
+  CHECKPOINT_BYTES,
+  CHECKPOINT_INSTANCES,
+  CHECKPOINT_OTHER_RECORDS,
+  emptyCheckpoint,
+  Ledger,
+} from '../../../binlogsvr/store/ledger.ts';
+import { KIND, type Kind, type Slot } from '../../../binlogsvr/store/segment-format.ts';
+import { FIRST_PLACE } from '../../../binlogsvr/store/segment-writer.ts';
 import { B1, B2 } from './log-store-values.ts';
 
-const EMPTY: Checkpoint = {
-  sealed: NO_INSTANCE,
-  seq: 0,
-  promised: NO_BALLOT,
-  open: [],
-  meta: {},
-  applied: null,
-  base: null,
-};
+type Noted = Readonly<{ kind?: Kind; ballot?: Ballot; json?: unknown; segment?: number; length?: number }>;
 
-const slot = (seq: number): Slot => ({ seq, crc: seq * 7, length: 10 });
+const newLedger = (): Ledger => new Ledger(emptyCheckpoint(FIRST_PLACE));
+const applyUpTo = (ledger: Ledger, index: number): number | null =>
+  ledger.takeApplied({ appliedIndex: instanceId(index), json: '{}' });
 
-function note(ledger: Ledger, instance: number, seq: number, ballot: Ballot = B1): void {
-  ledger.noteEntry(instanceId(instance), ballot, slot(seq));
+/** Notes the next record, by default an entry, and returns its slot. */
+function note(ledger: Ledger, instance: number, noted: Noted = {}): Slot {
+  const { kind = KIND.entry, ballot = B1, json = null, segment = ledger.end.segment, length = 10 } = noted;
+  const slot = { ...ledger.end, segment, length, crc: 7 };
+  const payload = Buffer.from(JSON.stringify(json));
+  ledger.note({ kind, seq: ledger.durableSeq + 1, instance: instanceId(instance), ballot, payload }, slot);
+  return slot;
 }
 
 describe('Ledger', () => {
-  it('seals whole segments of what is applied, lists the rest and drops what was replaced', () => {
-    const ledger = new Ledger(EMPTY);
-    for (let i = 1; i <= 140; i += 1) note(ledger, i, i);
-    note(ledger, 5, 141, B2);
-    note(ledger, 139, 142, B2);
-    ledger.noteJournal(ledger.journalPosition, 143, { kind: 'meta', key: 'k', value: 'v' });
-    expect(ledger.takeApplied({ appliedIndex: instanceId(135), json: '{}' })).toBeNull();
+  it('seals whole blocks of what is applied, and lists the newest record of each other instance', () => {
+    const ledger = newLedger();
+    for (let i = 1; i <= 130; i += 1) note(ledger, i);
+    const five = note(ledger, 5, { ballot: B2 });
+    const open = note(ledger, 129, { ballot: B2 });
+    note(ledger, 0, { kind: KIND.meta, json: ['k', 'v'] });
+    expect(applyUpTo(ledger, 129)).toBeNull();
     const plan = ledger.planCheckpoint();
-    expect(plan.segments.map((s) => s.last)).toEqual([64, 128]);
-    expect(plan.segments[0]?.slots[4]).toEqual(slot(141));
-    expect(plan.checkpoint).toMatchObject({ sealed: 128, seq: 143, promised: B2, meta: { k: 'v' } });
-    expect(plan.checkpoint.open).toEqual([129, 130, 131, 132, 133, 134, 135, 136, 137, 138, 139, 140, 142]);
-    expect(plan.obsoleteEntries).toEqual([{ instance: 5, seq: 5 }]);
-    expect(plan.obsoleteJournal).toEqual([{ position: 141, seq: 143 }]);
+    expect(plan.blocks.map(({ last }) => last)).toEqual([64, 128]);
+    expect(plan.blocks[0]?.slots[4]).toEqual(five);
+    expect(plan.checkpoint).toMatchObject({ sealed: 128, seq: 133, promised: B2, meta: { k: 'v' }, end: ledger.end });
+    expect(plan.checkpoint.open).toEqual([
+      [129, open],
+      [130, expect.anything()],
+    ]);
     ledger.noteCheckpoint(plan);
     expect(ledger.sealed).toBe(128);
-    expect(ledger.slot(instanceId(128))).toBeUndefined();
-    expect(ledger.slot(instanceId(139))).toEqual(slot(142));
+    expect([...ledger.live.keys()]).toEqual([129, 130]);
     expect(ledger.checkpointUseful).toBe(false);
-    expect(findGap(plan.checkpoint, [...plan.checkpoint.open, 144, 145])).toBeNull();
   });
 
-  it('a checkpoint is due by instances, by bytes and by journal records', () => {
-    const byInstances = new Ledger(EMPTY);
-    for (let i = 1; i <= CHECKPOINT_INSTANCES; i += 1) note(byInstances, i, i);
+  it('keeps the sealed slots readable while the checkpoint is written, and takes only the promise of a late record', () => {
+    const ledger = newLedger();
+    const first = note(ledger, 1);
+    for (let i = 2; i <= 64; i += 1) note(ledger, i);
+    applyUpTo(ledger, 64);
+    const plan = ledger.planCheckpoint();
+    note(ledger, 1, { ballot: B2 });
+    const later = note(ledger, 65);
+    expect(ledger.live.get(instanceId(1))).toEqual(first);
+    ledger.noteCheckpoint(plan);
+    expect([...ledger.live]).toEqual([[65, later]]);
+    expect(ledger.promised).toBe(B2);
+  });
+
+  it('tells each block the oldest segment that later instances need', () => {
+    const ledger = newLedger();
+    note(ledger, 100, { segment: 2 });
+    for (let i = 1; i <= 192; i += 1) if (i !== 100) note(ledger, i, { segment: 3 + Math.floor(i / 64) });
+    applyUpTo(ledger, 192);
+    expect(ledger.planCheckpoint().blocks.map(({ laterSegment }) => laterSegment)).toEqual([2, 5, 6]);
+  });
+
+  it('a checkpoint is due by instances, by bytes and by other records', () => {
+    const byInstances = newLedger();
+    for (let i = 1; i <= CHECKPOINT_INSTANCES; i += 1) note(byInstances, i);
     expect(byInstances.checkpointDue).toBe(false);
-    byInstances.takeApplied({ appliedIndex: instanceId(CHECKPOINT_INSTANCES), json: '{}' });
+    applyUpTo(byInstances, CHECKPOINT_INSTANCES);
     expect(byInstances.checkpointDue).toBe(true);
 
-    const byBytes = new Ledger(EMPTY);
-    for (let i = 1; i <= 64; i += 1) byBytes.noteEntry(instanceId(i), B1, { seq: i, crc: 0, length: 1 << 20 });
-    byBytes.takeApplied({ appliedIndex: instanceId(63), json: '{}' });
+    const byBytes = newLedger();
+    note(byBytes, 1, { length: CHECKPOINT_BYTES / 2 });
     expect(byBytes.checkpointDue).toBe(false);
-    byBytes.takeApplied({ appliedIndex: instanceId(64), json: '{}' });
+    note(byBytes, 2, { length: CHECKPOINT_BYTES / 2 });
     expect(byBytes.checkpointDue).toBe(true);
 
-    const byJournal = new Ledger(EMPTY);
-    for (let i = 1; i <= CHECKPOINT_JOURNAL; i += 1)
-      byJournal.noteJournal(instanceId(1), i, { kind: 'promised', ballot: B1 });
-    expect(byJournal.checkpointDue).toBe(false);
-    byJournal.noteJournal(instanceId(1), 65, { kind: 'promised', ballot: B2 });
-    expect(byJournal.checkpointDue).toBe(true);
-    byJournal.noteCheckpoint(byJournal.planCheckpoint());
-    expect(byJournal.checkpointDue).toBe(false);
-    expect(byJournal.promised).toBe(B2);
+    const byOthers = newLedger();
+    for (let i = 1; i <= CHECKPOINT_OTHER_RECORDS; i += 1) note(byOthers, 0, { kind: KIND.promise });
+    expect(byOthers.checkpointDue).toBe(false);
+    note(byOthers, 0, { kind: KIND.promise, ballot: B2 });
+    expect(byOthers.checkpointDue).toBe(true);
+    byOthers.noteCheckpoint(byOthers.planCheckpoint());
+    expect(byOthers.checkpointDue).toBe(false);
+    expect(byOthers.promised).toBe(B2);
   });
 
   it('a state beyond what is there does not count', () => {
-    const ledger = new Ledger(EMPTY);
-    note(ledger, 1, 1);
-    note(ledger, 3, 2, CHOSEN_BALLOT);
-    expect(ledger.takeApplied({ appliedIndex: instanceId(3), json: '{}' })).toBe(2);
+    const ledger = newLedger();
+    note(ledger, 1);
+    note(ledger, 3, { ballot: CHOSEN_BALLOT });
+    expect(applyUpTo(ledger, 3)).toBe(2);
     expect(ledger.applied).toBeNull();
-  });
-});
-
-describe('findGap', () => {
-  const checkpoint: Checkpoint = { ...EMPTY, seq: 10, open: [4, 9] };
-  it.each([
-    [[4, 9], null],
-    [[9, 11, 4, 12], null],
-    [[9], 'acceptor record 4 is missing'],
-    [[4, 9, 12], 'acceptor record 11 is missing'],
-    [[4, 9, 11, 11], 'acceptor record 11 should not be there'],
-    [[4, 7, 9], 'acceptor record 7 should not be there'],
-    [[4], 'acceptor record 9 is missing'],
-    [[], 'acceptor record 4 is missing'],
-    [[4, 9, 11, 9_007_199_254_740_990], 'acceptor record 12 is missing'],
-  ])('%j: %s', (seqs, gap) => {
-    expect(findGap(checkpoint, seqs)).toBe(gap);
   });
 });

@@ -2,9 +2,9 @@ import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { instanceId } from '../../../base/brands.ts';
-import { LevelDbLogStore } from '../../../binlogsvr/log-store.ts';
+import { acceptorPath, statePath } from '../../../binlogsvr/store/directory.ts';
+import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
 import { type Database, openDatabase } from '../../../binlogsvr/store-database.ts';
-import { acceptorPath, statePath } from '../../../binlogsvr/store-open.ts';
 import { damagedTable, damageOf } from '../../../binlogsvr/table-check.ts';
 import { storeOptions, TempDir } from './log-store-support.ts';
 import { fill } from './log-store-values.ts';
@@ -13,7 +13,7 @@ type Compactable = { compactRange(start: Uint8Array, end: Uint8Array): Promise<v
 
 /** A closed store with all of its records in tables. */
 async function inTables(dir: string): Promise<void> {
-  const { store } = await LevelDbLogStore.open(storeOptions(dir));
+  const { store } = await SegmentLogStore.open(storeOptions(dir));
   await fill(store, 1, 300);
   await store.saveState({ appliedIndex: instanceId(200), json: '{"some":"state"}' }, []);
   await store.close();
@@ -57,12 +57,12 @@ describe('the check of every table block', () => {
     await inTables(temp.path);
     await flip(await tableIn(acceptorPath(temp.path)), 40);
     const options = { ...storeOptions(temp.path), suspect: true };
-    await expect(LevelDbLogStore.open(options)).rejects.toMatchObject({
+    await expect(SegmentLogStore.open(options)).rejects.toMatchObject({
       code: 'AMNESIA',
       message: expect.stringContaining('the block at 0 is damaged'),
     });
-    await LevelDbLogStore.forget(options, 'damaged');
-    const { store, report } = await LevelDbLogStore.open(options);
+    await SegmentLogStore.forget(options, 'damaged');
+    const { store, report } = await SegmentLogStore.open(options);
     expect(report).toMatchObject({ empty: true, amnesia: null });
     await store.close();
   });
@@ -71,7 +71,7 @@ describe('the check of every table block', () => {
     await using temp = await TempDir.make(true);
     await inTables(temp.path);
     await flip(await tableIn(statePath(temp.path)), 40);
-    const { store, report } = await LevelDbLogStore.open({ ...storeOptions(temp.path), suspect: true });
+    const { store, report } = await SegmentLogStore.open({ ...storeOptions(temp.path), suspect: true });
     expect(report).toMatchObject({ amnesia: null, durableSeq: 300 });
     await store.close();
   });

@@ -28,6 +28,7 @@ describe('what a power cut takes', () => {
     names: [],
     ended: new Map(),
     failed: new Set(),
+    durable: new Set(),
     synced: new Map(),
     ...more,
   });
@@ -48,6 +49,12 @@ describe('what a power cut takes', () => {
       [4, 'all'],
     ]);
     expect(files[0]?.sizeBefore).toBe(4096);
+  });
+
+  test('a write with O_DSYNC is on disk, and does not sync an earlier write to the same file', () => {
+    const journal = journalOf({ data: [write(1, 0), write(3, 4096)], durable: new Set([3]) });
+    const { files } = lossesOf(journal, 'none', new Prng(1), all);
+    expect(files[0]?.changes.map(({ kept }) => kept)).toEqual([[], 'all']);
   });
 
   test('of what was not synced pages survive by themselves', () => {

@@ -1,32 +1,31 @@
 import { describe, expect, it } from 'vitest';
 import { type Ballot, instanceId, nodeId } from '../../../base/brands.ts';
 import { CHOSEN_BALLOT } from '../../../binlogsvr/paxos/types.ts';
+import { decodeIdentity, encodeIdentity, IDENTITY_KEY } from '../../../binlogsvr/store/identity.ts';
 import {
-  type Checkpoint,
   decodeCheckpoint,
   decodeEntry,
-  decodeIdentity,
   decodeJournal,
+  decodeLegacyBlock,
   decodeLogKey,
-  decodeSegment,
-  encodeCheckpoint,
-  encodeEntry,
-  encodeIdentity,
-  encodeJournal,
   encodeLogKey,
-  encodeSegment,
-  IDENTITY_KEY,
+  findGap,
+  type LegacyCheckpoint,
+  type LegacySlot,
   RECORD_CLASS,
-  type Slot,
-  slotOf,
-} from '../../../binlogsvr/store-records.ts';
+} from '../../../binlogsvr/store/legacy-records.ts';
+import { encodeCheckpoint, encodeEntry, encodeJournal, encodeLegacyBlock, slotOf } from '../../support/legacy-store.ts';
 
 const entryKey = encodeLogKey(7, RECORD_CLASS.entry, 2 ** 40 + 3);
 const journalKey = encodeLogKey(8, RECORD_CLASS.journal, 4);
-const segmentKey = encodeLogKey(64, RECORD_CLASS.segment, 0);
+const blockKey = encodeLogKey(64, RECORD_CLASS.block, 0);
 const checkpointKey = encodeLogKey(64, RECORD_CLASS.checkpoint, 70);
-const slots: Slot[] = Array.from({ length: 64 }, (_, i) => ({ seq: i + 2 ** 33, crc: 0xffff_ffff - i, length: i }));
-const checkpoint: Checkpoint = {
+const slots: LegacySlot[] = Array.from({ length: 64 }, (_, i) => ({
+  seq: i + 2 ** 33,
+  crc: 0xffff_ffff - i,
+  length: i,
+}));
+const checkpoint: LegacyCheckpoint = {
   sealed: instanceId(64),
   seq: 70,
   promised: 515 as Ballot,
@@ -35,7 +34,7 @@ const checkpoint: Checkpoint = {
   applied: { appliedIndex: instanceId(66), json: '{"x":1}' },
   base: null,
 };
-const identity = { cluster: 'alpha', node: nodeId(3), storeId: 'id', createdWallMs: 5 };
+const identity = { format: 1, cluster: 'alpha', node: nodeId(3), storeId: 'id', createdWallMs: 5 };
 
 /** Bytes as format version 1 wrote them: they must decode for ever. */
 const FIXED: readonly [string, Buffer, Buffer, string][] = [
@@ -70,9 +69,9 @@ describe('store records, format version 1', () => {
     expect(decodeJournal(journalKey, encodeJournal(journalKey, fact))).toEqual(fact);
     const promise = { kind: 'promised', ballot: 515 as Ballot } as const;
     expect(decodeJournal(journalKey, encodeJournal(journalKey, promise))).toEqual(promise);
-    expect(decodeSegment(segmentKey, encodeSegment(segmentKey, slots))).toEqual(slots);
+    expect(decodeLegacyBlock(blockKey, encodeLegacyBlock(blockKey, slots))).toEqual(slots);
     expect(decodeCheckpoint(checkpointKey, encodeCheckpoint(checkpointKey, checkpoint))).toEqual(checkpoint);
-    expect(decodeIdentity(encodeIdentity(identity))).toEqual({ format: 1, ...identity });
+    expect(decodeIdentity(encodeIdentity(identity))).toEqual(identity);
   });
 
   it.each(FIXED)('%s keeps its bytes', (_name, key, record, expected) => {
@@ -84,7 +83,7 @@ describe('store records, format version 1', () => {
       [entryKey, encodeEntry(entryKey, 515 as Ballot, Buffer.from('hello')), decodeEntry],
       [journalKey, encodeJournal(journalKey, { kind: 'promised', ballot: 515 as Ballot }), decodeJournal],
       [journalKey, encodeJournal(journalKey, { kind: 'meta', key: 'k', value: 'v' }), decodeJournal],
-      [segmentKey, encodeSegment(segmentKey, slots), decodeSegment],
+      [blockKey, encodeLegacyBlock(blockKey, slots), decodeLegacyBlock],
       [checkpointKey, encodeCheckpoint(checkpointKey, checkpoint), decodeCheckpoint],
       [IDENTITY_KEY, encodeIdentity(identity), (_key, record) => decodeIdentity(record)],
     ];
@@ -118,5 +117,21 @@ describe('store records, format version 1', () => {
     ];
     expect(keys.toSorted(Buffer.compare)).toEqual(keys);
     expect(decodeLogKey(Buffer.from('F'))).toBeNull();
+  });
+});
+
+describe('findGap', () => {
+  it.each([
+    [[4, 9], null],
+    [[9, 11, 4, 12], null],
+    [[9], 'acceptor record 4 is missing'],
+    [[4, 9, 12], 'acceptor record 11 is missing'],
+    [[4, 9, 11, 11], 'acceptor record 11 should not be there'],
+    [[4, 7, 9], 'acceptor record 7 should not be there'],
+    [[4], 'acceptor record 9 is missing'],
+    [[], 'acceptor record 4 is missing'],
+    [[4, 9, 11, 9_007_199_254_740_990], 'acceptor record 12 is missing'],
+  ])('%j: %s', (seqs, gap) => {
+    expect(findGap({ ...checkpoint, seq: 10, open: [4, 9] }, seqs)).toBe(gap);
   });
 });

@@ -1,0 +1,269 @@
+import { randomInt, randomUUID } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { chmod, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { basename, join } from 'node:path';
+import type { NodeId } from '../../base/brands.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/ports.ts';
+import { causeOf, type Database, dirInUse, faultOf, openDatabase, storeIo } from '../store-database.ts';
+import type { StoreIdentity } from '../store-port.ts';
+import { damagedTable } from '../table-check.ts';
+import {
+  decodeIdentity,
+  encodeIdentity,
+  IDENTITY_KEY,
+  META_AMNESIAC,
+  STORE_FORMAT,
+  STORE_FORMAT_FIRST,
+} from './identity.ts';
+import { emptyCheckpoint } from './ledger.ts';
+import { LogIndex } from './log-index.ts';
+import { segmentsPath, syncDirectory } from './segment-files.ts';
+import { FIRST_PLACE, SegmentWriter } from './segment-writer.ts';
+
+export type StoreOptions = Readonly<{
+  /** Holds `acceptor` and `state`. */
+  dir: string;
+  cluster: string;
+  node: NodeId;
+  log: Logger;
+  clockWall: () => number;
+  /** The previous process crashed while it had the store open, so every LevelDB block is checked first. */
+  suspect?: boolean;
+  /** Is told, in words, how far the migration of an older store has come. */
+  onMigration?: (progress: string) => Promise<void>;
+}>;
+
+/** The open database DIR/acceptor and what its identity record says. */
+export type Acceptor = Readonly<{ db: Database; identity: StoreIdentity; format: number; marker: number }>;
+
+const ACCEPTOR = 'acceptor';
+/** A store that is being built. It is worthless after a crash. */
+const BUILDING = 'acceptor.building';
+/** A complete store. It becomes the acceptor if there is none. */
+const NEXT = 'acceptor.next';
+/** The old store after a migration, until it is deleted. */
+const MIGRATED = 'acceptor.migrated';
+/** This file in the acceptor's directory records that damage was found, so amnesia outlasts the evidence for it. */
+const AMNESIA_FILE = 'AMNESIA';
+
+export const acceptorPath = (dir: string): string => join(dir, ACCEPTOR);
+export const statePath = (dir: string): string => join(dir, 'state');
+
+export function amnesiaError(path: string, reason: string, cause?: unknown): PhxError {
+  return new PhxError('AMNESIA', `open store ${path}: ${reason}`, {
+    cause,
+    hint: 'this acceptor forgot what it promised: it has to be set aside and rejoin as a new one',
+  });
+}
+
+/** Opens the acceptor's database, which also locks the store. It makes a new store if there is none. */
+export async function openAcceptor(options: StoreOptions): Promise<Acceptor> {
+  const { dir } = options;
+  const path = acceptorPath(dir);
+  try {
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await keepPrivate(options);
+    if (!existsSync(path)) {
+      if (!existsSync(join(dir, NEXT))) await buildEmpty(options, {});
+      await rename(join(dir, NEXT), path);
+    }
+  } catch (error) {
+    throw error instanceof PhxError ? error : storeIo(`create store ${dir}`, error);
+  }
+  const db = await openExisting(path);
+  try {
+    const acceptor = { db, ...(await readIdentity(db, path, options)) };
+    // LevelDB names a new manifest without syncing its folder, and an earlier process may have died right after a rename.
+    await syncDirectory(path);
+    await syncDirectory(dir);
+    await discardUnfinished(dir);
+    return acceptor;
+  } catch (error) {
+    await db.close();
+    throw error instanceof PhxError ? error : storeIo(`open store ${path}`, error);
+  }
+}
+
+/** Deletes what an interrupted migration or replacement left beside the acceptor. Without an acceptor it deletes nothing. */
+export async function discardUnfinished(dir: string): Promise<void> {
+  if (!existsSync(acceptorPath(dir))) return;
+  await rm(join(dir, BUILDING), { recursive: true, force: true });
+  if (existsSync(join(dir, NEXT))) {
+    // A half-deleted store must not keep the name of a complete one.
+    await rename(join(dir, NEXT), join(dir, BUILDING));
+    await syncDirectory(dir);
+    await rm(join(dir, BUILDING), { recursive: true });
+  }
+  await rm(join(dir, MIGRATED), { recursive: true, force: true });
+}
+
+/** Puts the store that buildAcceptor made in the place of the closed old one, and leaves that for the next opening to delete. */
+export async function swapInMigrated(dir: string): Promise<void> {
+  await rename(acceptorPath(dir), join(dir, MIGRATED));
+  await syncDirectory(dir);
+  await rename(join(dir, NEXT), acceptorPath(dir));
+  await syncDirectory(dir);
+}
+
+/** What it holds are the rows of all users, and the hashes of their passwords; LevelDB lets everybody read its files. */
+async function keepPrivate({ dir, log }: StoreOptions): Promise<void> {
+  try {
+    await chmod(dir, 0o700);
+  } catch (error) {
+    log.warn('the log store may be readable for others', { dir, reason: reasonOf(error) }); // a mount that is not ours
+  }
+}
+
+/**
+ * Before LevelDB sees them. What is rebuildable is thrown away if damaged.
+ * @throws PhxError AMNESIA
+ */
+export async function refuseDamagedTables({ dir, log }: StoreOptions): Promise<void> {
+  const path = acceptorPath(dir);
+  log.warn('the last process with this store open died: checking all of it', { dir });
+  const damage = await damagedTable(path);
+  if (damage !== null) throw amnesiaError(path, damage);
+  const damagedState = await damagedTable(statePath(dir));
+  if (damagedState === null) return;
+  log.warn('state database is damaged, rebuilding it', { dir, reason: damagedState });
+  await rm(statePath(dir), { recursive: true, force: true });
+}
+
+/**
+ * Sets a damaged acceptor aside and begins a new one under a new store id: it learns everything again, and votes only
+ * once the log says so. Refuses a store that is open, or someone else's. Returns where the old one went.
+ */
+export async function replaceAcceptor(options: StoreOptions, reason: string): Promise<string> {
+  const { dir } = options;
+  const path = acceptorPath(dir);
+  const aside = `${path}.forgotten-${new Date(options.clockWall()).toISOString().replaceAll(/[:.]/g, '')}`;
+  await refuseUnlessForgettable(path, options);
+  try {
+    await mkdir(dir, { recursive: true });
+    await rm(join(dir, NEXT), { recursive: true, force: true });
+    await buildEmpty(options, { [META_AMNESIAC]: reason });
+    if (existsSync(path)) await rename(path, aside);
+    await rename(join(dir, NEXT), path);
+    await rm(statePath(dir), { recursive: true, force: true });
+    await syncDirectory(dir);
+    // One is kept to be looked at: each has a whole log.
+    const older = (await readdir(dir)).filter(
+      (name) => name.startsWith(`${basename(path)}.forgotten-`) && join(dir, name) !== aside,
+    );
+    for (const name of older) await rm(join(dir, name), { recursive: true, force: true });
+  } catch (error) {
+    throw error instanceof PhxError ? error : storeIo(`replace store ${path}`, error);
+  }
+  options.log.warn('acceptor set aside, a new one begins', { setAside: aside, reason });
+  return aside;
+}
+
+/** Returns the reason that markAmnesia recorded, or null. */
+export function knownAmnesia(dir: string): Promise<string | null> {
+  return readFile(join(acceptorPath(dir), AMNESIA_FILE), 'utf8').catch(() => null);
+}
+
+export async function markAmnesia(dir: string, reason: string, log: Logger): Promise<void> {
+  try {
+    const file = await open(join(acceptorPath(dir), AMNESIA_FILE), 'w');
+    try {
+      await file.writeFile(reason);
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+    await syncDirectory(acceptorPath(dir));
+  } catch (error) {
+    log.error('mark store as amnesiac failed', { reason: reasonOf(error) });
+  }
+}
+
+async function openExisting(path: string): Promise<Database> {
+  try {
+    return await openDatabase(path, false);
+  } catch (error) {
+    const fault = faultOf(error);
+    if (fault === 'locked') throw dirInUse(path, error);
+    if (fault === 'io') throw storeIo(`open store ${path}`, error);
+    throw amnesiaError(path, `LevelDB: ${causeOf(error)}`, error);
+  }
+}
+
+async function readIdentity(db: Database, path: string, options: StoreOptions): Promise<Omit<Acceptor, 'db'>> {
+  let record: Uint8Array | undefined;
+  try {
+    record = await db.get(IDENTITY_KEY);
+  } catch (error) {
+    if (faultOf(error) === 'io') throw storeIo(`read store ${path}`, error);
+    throw amnesiaError(path, `LevelDB: ${causeOf(error)}`, error);
+  }
+  const stored = record === undefined ? null : decodeIdentity(record);
+  if (stored === null) throw amnesiaError(path, 'its identity record is missing or damaged');
+  const { format, cluster, node, storeId, createdWallMs, marker = 0 } = stored;
+  if (format < STORE_FORMAT_FIRST || format > STORE_FORMAT) {
+    throw new PhxError(
+      'STORE_FORMAT',
+      `open store ${path}: format version ${format}, this program knows ${STORE_FORMAT}`,
+      {
+        hint: 'it was written by a newer version of the program; run that version, or give this node an empty directory',
+      },
+    );
+  }
+  if (cluster !== options.cluster || node !== options.node) {
+    throw new PhxError(
+      'DIR_FOREIGN',
+      `open store ${path}: it belongs to node ${node} of cluster ${cluster}, not to node ${options.node} of ${options.cluster}`,
+      { hint: 'check the data directory in the configuration' },
+    );
+  }
+  return { identity: { cluster, node, storeId, createdWallMs }, format, marker };
+}
+
+async function refuseUnlessForgettable(path: string, options: StoreOptions): Promise<void> {
+  if (!existsSync(path)) return;
+  if (options.suspect === true && (await damagedTable(path)) !== null) return; // not even to be opened
+  try {
+    const db = await openExisting(path);
+    try {
+      await readIdentity(db, path, options);
+    } finally {
+      await db.close();
+    }
+  } catch (error) {
+    if (!(error instanceof PhxError) || error.code !== 'AMNESIA') throw error;
+  }
+}
+
+function buildEmpty(options: StoreOptions, meta: Readonly<Record<string, string>>): Promise<void> {
+  const { cluster, node } = options;
+  const identity: StoreIdentity = { cluster, node, storeId: randomUUID(), createdWallMs: options.clockWall() };
+  return buildAcceptor(options, identity, (index) => index.put([], { ...emptyCheckpoint(FIRST_PLACE), meta }));
+}
+
+/**
+ * Builds a store under a temporary name and renames it to NEXT when it is complete and on disk. `fill` gets its index, its
+ * segment folder and its marker, and has to write the first checkpoint.
+ */
+export async function buildAcceptor(
+  { dir }: StoreOptions,
+  identity: StoreIdentity,
+  fill: (index: LogIndex, folder: string, marker: number) => Promise<void>,
+): Promise<void> {
+  const building = join(dir, BUILDING);
+  await rm(building, { recursive: true, force: true });
+  // Its first byte is not zero, so the search for it passes quickly over preallocated space.
+  const marker = randomInt(2 ** 24, 2 ** 32);
+  const db = await openDatabase(building, true);
+  try {
+    const value = encodeIdentity({ format: STORE_FORMAT, ...identity, marker });
+    await db.batch([{ type: 'put', key: IDENTITY_KEY, value }], { sync: true });
+    await SegmentWriter.create(segmentsPath(building));
+    await fill(new LogIndex(db), segmentsPath(building), marker);
+  } finally {
+    await db.close();
+  }
+  await syncDirectory(building);
+  await rename(building, join(dir, NEXT));
+  await syncDirectory(dir);
+}
