@@ -50,6 +50,8 @@ export const EVENT_FLAG_IGNORABLE = 0x80;
 export const CHECKSUM_NONE = 0;
 export const CHECKSUM_CRC32 = 1;
 
+/** The CRC-32 of any bytes followed by their own CRC-32, and of nothing else. */
+const CRC32_RESIDUE = 0x2144df1c;
 const TYPE_AT = 4;
 const SERVER_ID_AT = 5;
 const SIZE_AT = 9;
@@ -74,26 +76,31 @@ export type EventHeader = Readonly<{
 export function parseEventHeader(bytes: Uint8Array, offset = 0): EventHeader {
   const left = bytes.length - offset;
   if (left < EVENT_HEADER_BYTES) throw corrupt(`an event header of ${EVENT_HEADER_BYTES} bytes, ${left} are there`);
-  const event = asBuffer(bytes);
-  const size = event.readUInt32LE(offset + SIZE_AT);
+  const size = u32At(bytes, offset + SIZE_AT);
   if (size < EVENT_HEADER_BYTES) throw corrupt(`an event of ${size} bytes`);
   return {
-    timestamp: event.readUInt32LE(offset),
-    type: event.readUInt8(offset + TYPE_AT),
-    serverId: event.readUInt32LE(offset + SERVER_ID_AT),
+    timestamp: u32At(bytes, offset),
+    type: bytes[offset + TYPE_AT]!,
+    serverId: u32At(bytes, offset + SERVER_ID_AT),
     size,
-    logPos: event.readUInt32LE(offset + LOG_POS_AT),
-    flags: event.readUInt16LE(offset + FLAGS_AT),
+    logPos: u32At(bytes, offset + LOG_POS_AT),
+    flags: bytes[offset + FLAGS_AT]! | (bytes[offset + FLAGS_AT + 1]! << 8),
   };
 }
 
-/** Throws BINLOG_CORRUPT unless `event` is one whole event whose CRC-32 is right. */
-export function checkEventCrc(event: Uint8Array): void {
+function u32At(bytes: Uint8Array, at: number): number {
+  return (bytes[at]! | (bytes[at + 1]! << 8) | (bytes[at + 2]! << 16) | (bytes[at + 3]! << 24)) >>> 0;
+}
+
+/** Throws BINLOG_CORRUPT unless `event` is one whole event whose CRC-32 is right. Returns its header. */
+export function checkEventCrc(event: Uint8Array): EventHeader {
   const bytes = asBuffer(event);
-  const { type, size, logPos } = parseEventHeader(bytes);
+  const header = parseEventHeader(bytes);
+  const { type, size, logPos } = header;
   if (size !== bytes.length || size < EVENT_HEADER_BYTES + EVENT_CRC_BYTES) {
     throw corrupt(`event of type ${type} says ${size} bytes, has ${bytes.length}`);
   }
+  if (type !== EVENT_TYPE.FORMAT_DESCRIPTION && crc32(bytes) === CRC32_RESIDUE) return header;
   const stored = bytes.readUInt32LE(size - EVENT_CRC_BYTES);
   const computed = eventCrc(bytes);
   if (stored !== computed) {
@@ -101,6 +108,7 @@ export function checkEventCrc(event: Uint8Array): void {
       `event of type ${type} ending at ${logPos}: checksum ${hex(stored)}, its bytes have ${hex(computed)}`,
     );
   }
+  return header;
 }
 
 /** CRC-32 of an event, as its last four bytes should be: a format description counts as no longer in use. */
@@ -181,15 +189,15 @@ export type GtidEvent = Readonly<{
 
 const GTID_TYPES = [EVENT_TYPE.GTID, EVENT_TYPE.ANONYMOUS_GTID, EVENT_TYPE.GTID_TAGGED] as const;
 const LOGICAL_CLOCK = 2;
-const ORIGINAL_FOLLOWS = 1n << 55n;
+const ORIGINAL_FOLLOWS = 0x80;
 
 export function isGtidEvent(type: number): boolean {
-  return (GTID_TYPES as readonly number[]).includes(type);
+  return type === EVENT_TYPE.GTID || type === EVENT_TYPE.ANONYMOUS_GTID || type === EVENT_TYPE.GTID_TAGGED;
 }
 
 export function parseGtidEvent(event: Uint8Array, withCrc = true): GtidEvent {
   const reader = bodyOf(event, GTID_TYPES, 'gtid event', withCrc);
-  const type = parseEventHeader(event).type;
+  const type = event[TYPE_AT];
   if (type === EVENT_TYPE.GTID_TAGGED) return parseTagged(reader);
   // flags u8 | uuid 16 | gno u64 | 2 | last committed u64 | sequence number u64 |
   // commit time u56 (top bit: the original's u56 follows) | transaction length lenenc | server versions ...
@@ -204,16 +212,17 @@ export function parseGtidEvent(event: Uint8Array, withCrc = true): GtidEvent {
   if (reader.remaining < 7) {
     return { gtid, lastCommitted, sequenceNumber, transactionLength: 0, originalCommitUs: 0, immediateCommitUs: 0 };
   }
-  const immediate = reader.uint(7);
-  const original = (immediate & ORIGINAL_FOLLOWS) === 0n ? immediate : reader.uint(7);
-  const immediateCommitUs = Number(immediate & ~ORIGINAL_FOLLOWS);
+  const low = reader.u32() + reader.u16() * 2 ** 32;
+  const top = reader.u8();
+  const immediateCommitUs = low + (top & ~ORIGINAL_FOLLOWS) * 2 ** 48;
+  const originalCommitUs = (top & ORIGINAL_FOLLOWS) === 0 ? immediateCommitUs : Number(reader.uint(7));
   const transactionLength = reader.remaining > 0 ? reader.lenenc() : 0;
   return {
     gtid,
     lastCommitted,
     sequenceNumber,
     transactionLength,
-    originalCommitUs: Number(original),
+    originalCommitUs,
     immediateCommitUs,
   };
 }

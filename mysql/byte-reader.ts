@@ -55,7 +55,9 @@ export class ByteReader {
 
   /** 64 bits as a number; what does not fit one exactly is refused. */
   u64(): number {
-    return this.#safe(this.u64big());
+    const at = this.#advance(8);
+    const value = this.#bytes.readUInt32LE(at) + this.#bytes.readUInt32LE(at + 4) * 2 ** 32;
+    return value <= Number.MAX_SAFE_INTEGER ? value : this.#safe(this.#bytes.readBigUInt64LE(at));
   }
 
   u64big(): bigint {

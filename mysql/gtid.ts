@@ -11,6 +11,8 @@ const UUID_CHARS = 36;
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 const TAG = /^[a-z_][a-z0-9_]{0,31}$/;
 const DECIMAL = /^[1-9][0-9]{0,18}$/;
+/** No tag, and a number that is certainly exact. */
+const USUAL = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}:[1-9][0-9]{0,14}$/;
 
 export const isUuid = (text: string): boolean => UUID.test(text);
 export const isTag = (text: string): boolean => TAG.test(text);
@@ -26,11 +28,7 @@ export function parseGno(text: string): number {
 
 export function parseGtid(text: string): Gtid {
   // The usual form, as it is in the log with each transaction.
-  const uuidPart = text.slice(0, UUID_CHARS);
-  const numberPart = text.slice(UUID_CHARS + 1);
-  if (text[UUID_CHARS] === ':' && isUuid(uuidPart) && DECIMAL.test(numberPart)) {
-    return { uuid: uuidPart, tag: '', gno: parseGno(numberPart) };
-  }
+  if (USUAL.test(text)) return { uuid: text.slice(0, UUID_CHARS), tag: '', gno: Number(text.slice(UUID_CHARS + 1)) };
   const fields = text.trim().toLowerCase().split(':');
   const uuid = fields[0] ?? '';
   const tag = fields.length === 3 ? fields[1]! : '';
@@ -50,10 +48,22 @@ export function sidOf(gtid: Readonly<{ uuid: string; tag: string }>): string {
   return gtid.tag === '' ? gtid.uuid : `${gtid.uuid}:${gtid.tag}`;
 }
 
+/** The last answer of uuidFromBytes: one master's transactions all have the same UUID. */
+let lastUuid: Readonly<{ bytes: Buffer; text: string }> | null = null;
+
 /** 16 bytes as text. */
 export function uuidFromBytes(bytes: Uint8Array): string {
-  const hex = Buffer.from(bytes).toString('hex');
-  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
+  if (lastUuid !== null && sameBytes(lastUuid.bytes, bytes)) return lastUuid.text;
+  const copy = Buffer.from(bytes);
+  const hex = copy.toString('hex');
+  const text = `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`;
+  lastUuid = { bytes: copy, text };
+  return text;
+}
+
+function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
+  for (let i = 0; i < a.length; i += 1) if (a[i] !== b[i]) return false;
+  return a.length === b.length;
 }
 
 export function uuidToBytes(uuid: string): Buffer {

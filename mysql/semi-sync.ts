@@ -1,7 +1,6 @@
 import { PhxError } from '../base/errors.ts';
 import { EVENT_HEADER_BYTES } from './binlog-event.ts';
 import { asBuffer, ByteReader } from './byte-reader.ts';
-import { u64le } from './lenenc.ts';
 
 const MAGIC = 0xef;
 const ACK_WANTED = 0x1;
@@ -54,7 +53,12 @@ function eventFills(bytes: Buffer, at: number): boolean {
 
 /** EF | position u64 | file name: a payload to frame with sequence 0 and to send in one write (the receiver is picky). */
 export function encodeAck(file: string, position: number): Buffer {
-  return Buffer.concat([Buffer.from([MAGIC]), u64le(position), Buffer.from(file)]);
+  const ack = Buffer.allocUnsafe(9 + Buffer.byteLength(file));
+  ack[0] = MAGIC;
+  ack.writeUInt32LE(position % 2 ** 32, 1);
+  ack.writeUInt32LE(Math.floor(position / 2 ** 32), 5);
+  ack.write(file, 9);
+  return ack;
 }
 
 export function parseAck(payload: Uint8Array): Ack {

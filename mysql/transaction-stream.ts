@@ -6,7 +6,6 @@ import {
   EVENT_FLAG_IGNORABLE,
   EVENT_TYPE,
   isGtidEvent,
-  parseEventHeader,
   parseFormatDescription,
   parseGtidEvent,
   parseRotate,
@@ -35,11 +34,12 @@ type Open = {
   readonly gtid: string;
   /** Bytes to come according to the GTID event. */
   bytesLeft: number;
+  /** Of the chunks that were handed back. */
   crc: number;
   first: boolean;
-  /** Not handed back yet; together at most one chunk. */
-  pieces: Uint8Array[];
-  pieceBytes: number;
+  /** The chunk that is being collected, in its final size, and how much of it is there. */
+  chunk: Buffer;
+  filled: number;
   xa: XaStep | null;
 };
 
@@ -88,8 +88,7 @@ export class TransactionAssembler {
    * Throws BINLOG_CORRUPT.
    */
   push(event: Uint8Array): StreamItem[] {
-    checkEventCrc(event);
-    const { type, flags, logPos } = parseEventHeader(event);
+    const { type, flags, logPos } = checkEventCrc(event);
     if (type === EVENT_TYPE.HEARTBEAT || type === EVENT_TYPE.HEARTBEAT_V2) return [];
     if (this.#open !== null) {
       if (isGtidEvent(type) || type === EVENT_TYPE.ROTATE || type === EVENT_TYPE.FORMAT_DESCRIPTION) {
@@ -138,8 +137,8 @@ export class TransactionAssembler {
       bytesLeft: transactionLength,
       crc: 0,
       first: true,
-      pieces: [],
-      pieceBytes: 0,
+      chunk: Buffer.allocUnsafe(Math.min(transactionLength, this.#chunkBytes)),
+      filled: 0,
       xa: null,
     };
     this.#open = open;
@@ -152,42 +151,35 @@ export class TransactionAssembler {
       throw corrupt(`${open.gtid} ends ${event.length - open.bytesLeft} bytes beyond the length it announced`);
     }
     open.xa ??= xaStepOf(event);
-    open.crc = crc32(event, open.crc);
-    open.bytesLeft -= event.length;
     const items: StreamItem[] = [];
     for (let from = 0; from < event.length; ) {
-      if (open.pieceBytes === this.#chunkBytes) items.push(this.#flush(open, false));
-      const piece = event.subarray(from, from + this.#chunkBytes - open.pieceBytes);
-      open.pieces.push(piece);
-      open.pieceBytes += piece.length;
-      from += piece.length;
+      if (open.filled === open.chunk.length) {
+        items.push(partOf(open, false));
+        open.first = false;
+        open.chunk = Buffer.allocUnsafe(Math.min(open.bytesLeft, this.#chunkBytes));
+        open.filled = 0;
+      }
+      const count = Math.min(event.length - from, open.chunk.length - open.filled);
+      open.chunk.set(count === event.length ? event : event.subarray(from, from + count), open.filled);
+      open.filled += count;
+      open.bytesLeft -= count;
+      from += count;
     }
     if (open.bytesLeft === 0) {
-      items.push(this.#flush(open, true));
+      items.push(partOf(open, true));
       this.#open = null;
-    } else {
-      // What stays here until the next event must not keep the caller's buffer alive, nor change with it.
-      open.pieces.push(Buffer.from(open.pieces.pop()!));
     }
     return items;
   }
+}
 
-  #flush(open: Open, last: boolean): StreamItem {
-    const events = Buffer.concat(open.pieces, open.pieceBytes);
-    const item: StreamItem = {
-      kind: 'part',
-      gtid: open.gtid,
-      first: open.first,
-      last,
-      crc: last ? open.crc : 0,
-      events,
-      ...(last && open.xa !== null ? { xa: open.xa } : {}),
-    };
-    open.first = false;
-    open.pieces = [];
-    open.pieceBytes = 0;
-    return item;
-  }
+/** Hands back the chunk, which is full, and adds it to the transaction's checksum. */
+function partOf(open: Open, last: boolean): StreamItem {
+  const { gtid, first, chunk: events, xa } = open;
+  open.crc = crc32(events, open.crc);
+  const crc = last ? open.crc : 0;
+  if (last && xa !== null) return { kind: 'part', gtid, first, last, crc, events, xa };
+  return { kind: 'part', gtid, first, last, crc, events };
 }
 
 function corrupt(message: string, hint?: string): PhxError {

@@ -8,6 +8,7 @@ import {
   parseTransactionPayload,
   parseXaPrepare,
 } from './binlog-event.ts';
+import { asBuffer } from './byte-reader.ts';
 
 /**
  * What one binlog transaction does to an XA transaction. A commit in one phase prepares nothing that stays.
@@ -80,12 +81,12 @@ export function xaStepOf(event: Uint8Array, withCrc = true): XaStep | null {
 
 /** Without decoding it: most queries are BEGIN. */
 function beginsWithXa(event: Uint8Array): boolean {
-  const bytes = Buffer.from(event.buffer, event.byteOffset, event.length);
+  const bytes = asBuffer(event);
   if (bytes.length < EVENT_HEADER_BYTES + QUERY_FIXED_BYTES) return false;
   const databaseBytes = bytes.readUInt8(EVENT_HEADER_BYTES + 8);
   const statusBytes = bytes.readUInt16LE(EVENT_HEADER_BYTES + 11);
   const at = EVENT_HEADER_BYTES + QUERY_FIXED_BYTES + statusBytes + databaseBytes + 1;
-  return bytes.subarray(at, at + XA.length).equals(XA);
+  return bytes[at] === XA[0] && bytes.subarray(at, at + XA.length).equals(XA);
 }
 
 /**

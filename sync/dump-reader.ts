@@ -104,8 +104,7 @@ export class DumpReader {
     } else if (header.logPos !== 0) {
       this.#position = endOfEvent(this.#position, header.logPos);
     }
-    const end: BinlogPosition = { file: this.#file, position: this.#position };
-    for (const item of items) this.#enqueue(item, end);
+    for (const item of items) this.#enqueue(item, { file: this.#file, position: this.#position });
     return null;
   }
 
