@@ -154,6 +154,7 @@ export class NodeServices {
       const event = logEvent(applied, state);
       if (event !== null) log.event(event.kind, event.what, event.facts);
       this.#candidates.applied(applied);
+      if (applied.value.kind === 'append') this.feed.progressed();
     });
     replica.events.onInstalled((state) => this.#tracker.installed(state, clock.now()));
     replica.events.onChange(() => {
@@ -362,8 +363,11 @@ export class NodeServices {
   }
 
   setSyncStatus(status: SyncStatus): void {
+    // The report that follows each append changes only counts, which travel with the view that the append has made due.
+    const isCount = this.#sync !== null && status.appends !== this.#sync.appends && status.state === this.#sync.state;
     this.#sync = status;
-    this.feed.touch();
+    if (isCount) this.feed.progressed();
+    else this.feed.touch();
   }
 
   /** A NodePids (base/ipc.ts) as JSON. */

@@ -1,17 +1,13 @@
-import type { NodeId } from '../base/brands.ts';
-import type { Clock } from '../base/ports.ts';
+import type { AppendSender } from './append-sender.ts';
 import type { Leases } from './leases.ts';
-import type { Envelope, Message } from './paxos/types.ts';
+import type { Envelope } from './paxos/types.ts';
 import type { PeerTransport } from './peer-transport.ts';
 import type { LogStore } from './store-port.ts';
 import type { Voting } from './voting.ts';
 
-type Commit = Extract<Message, { kind: 'commit' }>;
-
 /**
- * Sends what the core says, with the replica's own word where there is one. An announcement of what is chosen waits for
- * the end of this turn of the event loop: whoever appends one by one proposes again within it, and the accept says the
- * same, which saves a frame each way of every append.
+ * Sends what the core says, with the replica's own word where there is one. Accepts and commits go through AppendSender,
+ * which decides when they leave.
  *
  * A promise says what its sender knows to be chosen. Who is told so counts on it for as long as the sender's store lasts, where
  * it is a change of the voters (Proposer.onPromise): so the promise waits until every change applied here is on disk.
@@ -20,22 +16,20 @@ export class Outbox {
   readonly #transport: PeerTransport;
   readonly #store: LogStore;
   readonly #leases: Leases;
-  readonly #clock: Clock;
+  readonly #appends: AppendSender;
   readonly #changes: Pick<Voting, 'onceSaved'>;
-  readonly #commits = new Map<NodeId, Commit>();
-  #scheduled = false;
 
   constructor(
     transport: PeerTransport,
     store: LogStore,
     leases: Leases,
-    clock: Clock,
+    appends: AppendSender,
     changes: Pick<Voting, 'onceSaved'>,
   ) {
     this.#transport = transport;
     this.#store = store;
     this.#leases = leases;
-    this.#clock = clock;
+    this.#appends = appends;
     this.#changes = changes;
   }
 
@@ -53,31 +47,14 @@ export class Outbox {
       case 'learned':
         this.#transport.send(to, { ...message, leaseAge: this.#leases.age(), firstRetained: 1 });
         return;
-      case 'commit': {
-        const before = this.#commits.get(to);
-        if (before !== undefined && before.ballot !== message.ballot) this.#transport.send(to, before);
-        this.#commits.set(to, message);
-        this.#schedule();
+      case 'commit':
+        this.#appends.commit(to, message);
         return;
-      }
-      case 'accept': {
-        const commit = this.#commits.get(to);
-        if (commit?.ballot === message.ballot && commit.chosenUpTo <= message.chosenUpTo) this.#commits.delete(to);
-        this.#transport.send(to, message);
+      case 'accept':
+        this.#appends.accept(to, message);
         return;
-      }
       default:
         this.#transport.send(to, message);
     }
-  }
-
-  #schedule(): void {
-    if (this.#scheduled) return;
-    this.#scheduled = true;
-    this.#clock.soon(() => {
-      this.#scheduled = false;
-      for (const [to, commit] of this.#commits) this.#transport.send(to, commit);
-      this.#commits.clear();
-    });
   }
 }

@@ -21,7 +21,7 @@ export class ReplicaEvents {
     return added(this.#installed, listener);
   }
 
-  /** Something a view shows may have changed. Called often: coalesce. */
+  /** Something a view shows may have changed. An append alone does not call it: onApplied() tells of those. */
   onChange(listener: () => void): () => void {
     return added(this.#change, listener);
   }

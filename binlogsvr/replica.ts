@@ -2,6 +2,7 @@ import type { InstanceId, NodeId } from '../base/brands.ts';
 import { reasonOf } from '../base/errors.ts';
 import type { GtidSet } from '../mysql/gtid-set.ts';
 import type { PeerStatus } from '../proto/binlogsvr-types.ts';
+import { AppendSender } from './append-sender.ts';
 import { AppliedLog, type LogEntry, type LogFile } from './applied-log.ts';
 import { Barriers } from './barriers.ts';
 import { Campaigner } from './campaigner.ts';
@@ -27,11 +28,14 @@ import { apply } from './state-machine.ts';
 import { StateSaver } from './state-saver.ts';
 import type { Applied, ReplicatedState } from './state-types.ts';
 import { StoreWriter } from './store-writer.ts';
-import { changesMembers, changesVoters, decodeValue, encodeValue } from './value-codec.ts';
+import { DEFAULT_PACE } from './upkeep-pace.ts';
+import { changesMembers, changesVoters, decodeValue, encodeValue, isAppend } from './value-codec.ts';
 import type { LogValue, Member } from './values.ts';
 import { Voting } from './voting.ts';
 
 const TICK_MS = 50; // half as often while nothing is proposed here and the lease runs for long enough
+
+const holdsAppend = ({ value }: Chosen): boolean => isAppend(value);
 
 /**
  * One node of the replicated log: the only performer of what the pure core (paxos/node.ts) and the state machine decide.
@@ -61,6 +65,7 @@ export class Replica implements LogSource, PeerHandler {
   readonly keeping: LogKeeping;
   readonly #leases: Leases;
   readonly #peers = new PeerBook();
+  readonly #appends: AppendSender;
   readonly #outbox: Outbox;
   readonly events = new ReplicaEvents();
   readonly sampleWhile: LogSource['sampleWhile'] = (holds) => this.#applied.sampleWhile(holds, this.#state);
@@ -79,7 +84,13 @@ export class Replica implements LogSource, PeerHandler {
     this.floors = floors;
     this.#state = state;
     this.#leases = new Leases(self, lease, clock, state, report.tail);
-    this.#outbox = new Outbox(transport, store, this.#leases, clock, voting);
+    this.#appends = new AppendSender(
+      (to, message) => transport.send(to, message),
+      clock,
+      () => this.#core.voters.length,
+      (options.pace ?? DEFAULT_PACE).pauseMs,
+    );
+    this.#outbox = new Outbox(transport, store, this.#leases, this.#appends, voting);
     this.#core = new PaxosNode({
       node: self,
       voters: voting.nodes,
@@ -334,7 +345,6 @@ export class Replica implements LogSource, PeerHandler {
 
   onMessage(from: NodeId, storeId: string, message: PeerMessage): void {
     if (this.#stopped) return;
-    const now = this.#o.clock.now();
     const voter = this.#voting.isVoter(from, storeId);
     if ('chosenUpTo' in message && message.kind !== 'accept') this.#peers.heard(from, storeId, message.chosenUpTo);
     if ('leaseAge' in message) this.#leases.told(message.leaseAge);
@@ -347,7 +357,7 @@ export class Replica implements LogSource, PeerHandler {
       }
       case 'answer':
         if (voter) this.#barriers.answer(message.id, from, message.highestAccepted);
-        this.#conditions.poke(now);
+        this.#conditions.poke(this.#o.clock.now());
         return;
       case 'needs':
       case 'snapshot':
@@ -365,6 +375,9 @@ export class Replica implements LogSource, PeerHandler {
         return;
       case 'accept':
         for (const entry of message.entries) this.#leases.accepting(entry.value);
+        break;
+      case 'accepted':
+        if (voter) this.#appends.voted(from, message.instances);
         break;
       case 'learned':
         this.keeping.repairs.learned(from, storeId, message.entries);
@@ -397,7 +410,7 @@ export class Replica implements LogSource, PeerHandler {
     if (effects.leadership !== null || effects.chosen.length > 0) {
       this.#proposals.pump();
       this.#conditions.poke(this.#o.clock.now());
-      this.events.changed();
+      if (effects.leadership !== null || !effects.chosen.every(holdsAppend)) this.events.changed();
     }
     return effects;
   }
@@ -482,6 +495,7 @@ export class Replica implements LogSource, PeerHandler {
   #stop(): void {
     this.#stopped = true;
     this.#cancelTick();
+    this.#appends.flush();
     this.#proposals.close();
     this.#conditions.close();
   }

@@ -14,6 +14,8 @@ export type UpkeepPace = Readonly<{
   purgeMargin: number;
   /** Between two writes of the peers' floors: one written late only refuses less, and each is an fsync the hot path waits behind. */
   floorsMs: number;
+  /** Appends that are closer together than this form a stream, and no message waits for a longer pause (append-rhythm.ts). */
+  pauseMs: number;
 }>;
 
 export const DEFAULT_PACE: UpkeepPace = {
@@ -23,4 +25,5 @@ export const DEFAULT_PACE: UpkeepPace = {
   sampleInstances: 256,
   purgeMargin: PURGE_MARGIN,
   floorsMs: 10_000,
+  pauseMs: 5,
 };

@@ -10,6 +10,7 @@ const ValueMessage = loadMessages('log-value.proto').lookupType('phxsql.log.Valu
 
 /** Field number of Value, length-delimited: the first byte of every value. */
 const tagOf = (field: number): number => (field << 3) | 2;
+const APPEND_TAG = tagOf(3);
 /** replace_store, add_member, remove_member, replace_member. */
 const VOTER_TAGS: ReadonlySet<number | undefined> = new Set([8, 9, 11, 12].map(tagOf));
 /** What says anything of members: those, baseline, add_learner, set_election and set_maintenance. */
@@ -81,6 +82,11 @@ export function changesVoters(bytes: Uint8Array): boolean {
 /** Whether anything about the members may differ once this value is applied; looks at one byte. */
 export function changesMembers(bytes: Uint8Array): boolean {
   return MEMBER_TAGS.has(bytes[0]);
+}
+
+/** Whether the value is a piece of binlog; looks at one byte. */
+export function isAppend(bytes: Uint8Array): boolean {
+  return bytes[0] === APPEND_TAG;
 }
 
 function toPlain(value: LogValue): ValuePlain {

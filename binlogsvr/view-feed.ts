@@ -6,7 +6,7 @@ import { differsInProgress, differsUrgently } from './view.ts';
  * Mere progress of the log is told at most this often: it changes with every append, every node's supervisor listens to every node, and
  * a view costs both ends more than an append does. Whoever waits for progress in a change of master gets it with the change, or asks.
  */
-export const PROGRESS_MS = 100;
+export const PROGRESS_MS = 250;
 /** A subscriber hears at least this often. */
 const HEARTBEAT_MS = 500;
 /** Streams of views at once. */
@@ -54,6 +54,11 @@ export class ViewFeed {
       if (this.#told === null || differsUrgently(view, this.#told)) this.#tell(view);
       else if (differsInProgress(view, this.#told)) this.#arm(this.#toldAt + PROGRESS_MS);
     });
+  }
+
+  /** The log has grown and nothing else has changed, so no view is built before one is due. */
+  progressed(): void {
+    if (this.#subscriptions.size > 0) this.#arm(this.#toldAt + PROGRESS_MS);
   }
 
   add(subscriber: Subscriber): { ready: () => void; remove: () => void } {

@@ -1,0 +1,71 @@
+/** A stream is steady after this many appends without a pause. */
+export const STEADY_APPENDS = 8;
+/** After a message has waited in vain, this many appends have to pass before another one may wait. */
+export const MISS_COST = 200;
+/** The same when the stream stopped as soon as a message waited, which suggests that the client waits for a replica. */
+export const EARLY_MISS_COST = 2000;
+/** A long stream earns the right to a few misses in a row, and no more. */
+const CREDIT_MAX = 5 * MISS_COST;
+
+/**
+ * Decides whether appends follow each other so steadily that a message may wait for the next one.
+ *
+ * The times alone cannot tell. A client that waits for each of its writes on a replica also writes at short intervals, but it stops
+ * when the news of its commit is held back. So every wait in vain is charged to an account that each append pays into, and messages
+ * wait only while the account is not overdrawn. That keeps the share of delayed commits far below one percent for any workload.
+ */
+export class AppendRhythm {
+  readonly pauseMs: number;
+  #activeAt = Number.NEGATIVE_INFINITY;
+  #run = 0;
+  #credit = 0;
+  /** Appends since the stream became steady. */
+  #steadyFor = 0;
+
+  /** Appends and their decisions that are closer together than `pauseMs` form a stream. */
+  constructor(pauseMs: number) {
+    this.pauseMs = pauseMs;
+  }
+
+  get isSteady(): boolean {
+    return this.#steadyFor > 0;
+  }
+
+  /** The time at which the stream has paused, unless something happens before. */
+  get pausesAt(): number {
+    return this.#activeAt + this.pauseMs;
+  }
+
+  proposed(now: number): void {
+    this.#active(now);
+    this.#run += 1;
+    if (this.#credit < CREDIT_MAX) this.#credit += 1;
+    if (this.#run > STEADY_APPENDS && this.#credit >= 0) this.#steadyFor += 1;
+  }
+
+  chosen(now: number): void {
+    this.#active(now);
+  }
+
+  /** The news of a commit waited for an append that did not come. */
+  newsWaitedInVain(): void {
+    this.#credit -= this.#steadyFor <= 2 ? EARLY_MISS_COST : MISS_COST;
+    this.#interrupt();
+  }
+
+  /** A commit needed the vote of a follower whose accept had been held back. */
+  voteWasLate(): void {
+    this.#credit -= MISS_COST;
+    this.#interrupt();
+  }
+
+  #active(now: number): void {
+    if (now >= this.pausesAt) this.#interrupt();
+    this.#activeAt = now;
+  }
+
+  #interrupt(): void {
+    this.#run = 0;
+    this.#steadyFor = 0;
+  }
+}
