@@ -10,14 +10,33 @@ const masterOf = ({ work }: Costs): Work => work[0] as Work;
 const copiesOfMaster = (costs: Costs): number => masterOf(costs).valueBytes / costs.logBytes;
 const lagMsMax = ({ work }: Costs): number => Math.max(...work.map((each) => each.lagMsMax));
 
+test.each([3, 5])('in a steady stream, only a majority of %i voters works for each append', async (voters) => {
+  const costs = await (await CalmWorld.start({ ...NEAR, voters, learners: 0 })).measure(LOAD);
+  const { appends, work } = costs;
+  const needed = voters >> 1;
+  // An append takes 2 ms here, so a bundle holds six of them.
+  const followers = needed + needed / 6;
+  const sum = (of: (each: Work) => number): number => work.slice(1).reduce((total, each) => total + of(each), 0);
+  expect(masterOf(costs).fsyncs / appends).toBeCloseTo(1, 1);
+  expect(sum(({ fsyncs }) => fsyncs) / appends / followers).toBeCloseTo(1, 1);
+  expect(sum(({ messages }) => messages) / appends / followers).toBeCloseTo(1, 1);
+  expect(masterOf(costs).messages / appends / followers).toBeCloseTo(1, 1);
+  expect(copiesOfMaster(costs)).toBeCloseTo(voters - 1, 1);
+  expect(lagMsMax(costs)).toBeLessThan(15);
+});
+
 test.each([3, 5])(
-  'with %i voters an append is an fsync at each, and a message to and from each other',
+  'with %i voters far apart, an append is an fsync at each, and a message to and from each other',
   async (voters) => {
-    const costs = await (await CalmWorld.start({ ...NEAR, voters, learners: 0 })).measure(LOAD);
+    const world = await CalmWorld.start({ ...NEAR, roundTripMs: 5, voters, learners: 0 });
+    const costs = await world.measure(LOAD);
     const { appends, work } = costs;
-    for (const { fsyncs } of work) expect(fsyncs / appends).toBeCloseTo(1, 1);
-    for (const { messages } of work.slice(1)) expect(messages / appends).toBeCloseTo(1, 1);
-    expect(masterOf(costs).messages / appends / (voters - 1)).toBeCloseTo(1, 1);
+    const messages = work.map((each, i) => (i === 0 ? each.messages / (voters - 1) : each.messages));
+    for (const count of [...work.map(({ fsyncs }) => fsyncs), ...messages]) {
+      // Renewals and hints come by the second, not by the append.
+      expect(count - appends).toBeGreaterThanOrEqual(0);
+      expect(count - appends).toBeLessThan(20);
+    }
     expect(copiesOfMaster(costs)).toBeCloseTo(voters - 1, 1);
   },
 );
