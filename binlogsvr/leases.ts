@@ -34,6 +34,7 @@ export class Leases {
 
   /** Before a value of this node's leaves. */
   proposing(value: LogValue): void {
+    if (value.kind === 'append') return;
     this.#holder.proposing(value, { now: this.#clock.now(), wall: this.#clock.wall() });
   }
 
@@ -45,6 +46,7 @@ export class Leases {
 
   /** `state`: after the value was applied. */
   applied(value: LogValue, accepted: boolean, state: ReplicatedState): void {
+    if (value.kind === 'append') return;
     const key = leaseKeyOf(value);
     const now = this.#clock.now();
     if (key !== null) this.#everybody.observe(key, now);

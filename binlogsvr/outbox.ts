@@ -42,7 +42,12 @@ export class Outbox {
         );
         return;
       case 'accepted':
-        this.#transport.send(to, { ...message, durableSeq });
+        this.#transport.send(to, {
+          kind: 'accepted',
+          ballot: message.ballot,
+          instances: message.instances,
+          durableSeq,
+        });
         return;
       case 'learned':
         this.#transport.send(to, { ...message, leaseAge: this.#leases.age(), firstRetained: 1 });

@@ -281,7 +281,9 @@ export function helloFromWire(wire: WireHello): PeerHello {
 /** A damaged value must not be accepted: two would be chosen for one instance. The stream is dropped, all is sent again. */
 function entriesIn(wire: readonly WireEntry[], crc: number): Entry[] {
   const entries = wire.map((e) => ({ instance: instanceIn(e.instance), ballot: ballotIn(e.ballot), value: e.value }));
-  if (entriesCrc(entries) !== crc) throw new PhxError('PEER_REFUSED', 'read values: damaged on the way');
+  // Where a value is missing, protobufjs may hand over an empty array instead of bytes.
+  const isWhole = entries.every(({ value }) => value instanceof Uint8Array);
+  if (!isWhole || entriesCrc(entries) !== crc) throw new PhxError('PEER_REFUSED', 'read values: damaged on the way');
   return entries;
 }
 

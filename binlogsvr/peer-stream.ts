@@ -14,6 +14,8 @@ const IN_FLIGHT_FRAMES_MAX = 4;
 const FRAME_BYTES_MAX = 1024 * 1024;
 /** What a message costs in the queue beside its values. */
 const MESSAGE_OVERHEAD_BYTES = 64;
+/** Queues a microtask more cheaply than queueMicrotask(), which makes an async resource for each. */
+const RESOLVED = Promise.resolve();
 
 /** The part of a gRPC bidi stream, client's or server's, that is used. */
 export type FrameCall = {
@@ -76,11 +78,13 @@ export class PeerStream {
     this.#queuedBytes += bytes;
     if (this.#flushing) return;
     this.#flushing = true;
-    queueMicrotask(() => {
-      this.#flushing = false;
-      this.#flush();
-    });
+    void RESOLVED.then(this.#flushQueued);
   }
+
+  readonly #flushQueued = (): void => {
+    this.#flushing = false;
+    this.#flush();
+  };
 
   /** Says goodbye with a last hello, if there is one. */
   close(last?: WireHello): void {

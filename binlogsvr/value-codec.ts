@@ -132,7 +132,8 @@ function toPlain(value: LogValue): ValuePlain {
 
 function itemToPlain(item: AppendItem): ItemPlain {
   if (item.kind === 'file') return { file: item };
-  const { xa, ...part } = item;
+  const { gtid, first, last, crc, events, xa } = item;
+  const part = { gtid, first, last, crc, events };
   return { part: xa === undefined ? part : { ...part, xa: XA_STEPS.indexOf(xa.kind) + 1, xid: xa.xid } };
 }
 
@@ -228,7 +229,8 @@ function membershipFromPlain(plain: ValuePlain, length: number): LogValue {
 function itemFromPlain(item: ItemPlain): AppendItem {
   if (item.part) {
     const { gtid, first, last, crc, events } = item.part;
-    return { kind: 'part', gtid, first, last, crc, events: plainBytes(events), ...xaFromPlain(item.part) };
+    const part = { kind: 'part', gtid, first, last, crc, events: plainBytes(events) } as const;
+    return item.part.xa ? { ...part, xa: xaFromPlain(item.part) } : part;
   }
   if (item.file) {
     const { name, formatDescription, tellsXa = false } = item.file;
@@ -237,12 +239,11 @@ function itemFromPlain(item: ItemPlain): AppendItem {
   throw new PhxError('STORE_CORRUPT', 'decode log value: an append item is neither a file nor a part');
 }
 
-function xaFromPlain({ xa = 0, xid = '' }: PartPlain): { xa?: XaStep } {
-  if (xa === 0) return {};
+function xaFromPlain({ xa = 0, xid = '' }: PartPlain): XaStep {
   const kind = XA_STEPS[xa - 1];
   if (kind === undefined) throw new PhxError('STORE_CORRUPT', `decode log value: ${xa} is no XA step`);
   // One that older builds let in (mysql/xa.ts): a log that holds it has to be read.
-  return { xa: xid.length > XID_CHARS_MAX ? { kind: 'unclear', xid: '' } : { kind, xid } };
+  return xid.length > XID_CHARS_MAX ? { kind: 'unclear', xid: '' } : { kind, xid };
 }
 
 /** protobufjs hands out Buffers when it reads one and a shared empty array for absent fields. */

@@ -46,15 +46,26 @@ function definitionOf(service: protobuf.Service, method: protobuf.Method): Metho
   };
 }
 
-const serializer =
-  (type: MessageType) =>
-  (message: object): Buffer =>
-    type.encode(type.fromObject(message)).finish() as Buffer;
+/** Peers exchange frames for every append. A frame has no enums and no 64-bit integers, so it is encoded as it is. */
+const FRAME = '.phxsql.paxos.Frame';
+/** These messages can be read as they are decoded. The others rely on the conversion for fields that are absent. */
+const APPEND_MESSAGES: ReadonlySet<string | undefined> = new Set(['accept', 'accepted', 'commit']);
 
-const deserializer =
-  (type: MessageType) =>
-  (bytes: Buffer): object =>
-    type.toObject(type.decode(bytes), AS_OBJECTS);
+type DecodedFrame = protobuf.Message & Readonly<{ hello: object | null; messages: readonly { body?: string }[] }>;
+
+function serializer(type: MessageType): (message: object) => Buffer {
+  if (type.fullName === FRAME) return (frame) => type.encode(frame).finish() as Buffer;
+  return (message) => type.encode(type.fromObject(message)).finish() as Buffer;
+}
+
+function deserializer(type: MessageType): (bytes: Buffer) => object {
+  if (type.fullName !== FRAME) return (bytes) => type.toObject(type.decode(bytes), AS_OBJECTS);
+  return (bytes) => {
+    const frame = type.decode(bytes) as DecodedFrame;
+    const isOfAppends = frame.hello === null && frame.messages.every(({ body }) => APPEND_MESSAGES.has(body));
+    return isOfAppends ? frame : type.toObject(frame, AS_OBJECTS);
+  };
+}
 
 /** Message types for values that are stored, encoded without gRPC. */
 export function loadMessages(file: 'log-value.proto'): protobuf.Root {

@@ -77,6 +77,11 @@ export class DumpReader {
     return first ?? null;
   }
 
+  /** Whether take() would return an append. */
+  get canTake(): boolean {
+    return this.#inFlight === null && this.#pending.length > 0;
+  }
+
   get idle(): boolean {
     return this.#pending.length === 0 && this.#inFlight === null;
   }
@@ -110,7 +115,7 @@ export class DumpReader {
 
   /** The next append, or null while one is in flight or nothing is pending: one append per round trip. */
   take(): Batch | null {
-    if (this.#inFlight !== null || this.#pending.length === 0) return null;
+    if (!this.canTake) return null;
     const items: StreamItem[] = [];
     let bytes = 0;
     let ackUpTo: BinlogPosition | null = null;

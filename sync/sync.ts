@@ -144,7 +144,11 @@ export class Sync {
       this.#report({ state: 'attached', reason: '' });
       this.#options.log.info('sync attached', { epoch, appendSeq: follows });
     };
+    let scheduled = false;
     const pump = async (): Promise<void> => {
+      // What arrived in one read becomes one append, not one append per packet.
+      await null;
+      scheduled = false;
       const batch = reader.take();
       if (batch === null) return;
       const result = await this.#options.store.append(epoch, follows, batch.items);
@@ -154,26 +158,17 @@ export class Sync {
       if (this.#status.state !== 'attached') attached();
       ack(reader.applied());
       this.meters.appended(batch, now());
-      this.#report({
-        appends: this.#status.appends + 1,
-        ackedTransactions: this.#status.ackedTransactions + batch.transactions,
-        ackedMs: this.meters.seconds.sum * 1000,
-      });
+      this.#count(batch.transactions);
       if (paused && reader.pendingBytes < PENDING_BYTES_MAX / 2) {
         paused = false;
         connection.resume();
       }
       pumpLater();
     };
-    // What arrived in one read becomes one append, not one append per packet.
-    let scheduled = false;
     const pumpLater = (): void => {
-      if (scheduled) return;
+      if (scheduled || !reader.canTake) return;
       scheduled = true;
-      queueMicrotask(() => {
-        scheduled = false;
-        pump().catch(fail);
-      });
+      pump().catch(fail);
     };
 
     const begin = async (): Promise<void> => {
@@ -227,6 +222,16 @@ export class Sync {
         this.#report({ delayMs });
       },
     });
+  }
+
+  /** An append was applied. */
+  #count(transactions: number): void {
+    const status = { ...this.#status };
+    status.appends += 1;
+    status.ackedTransactions += transactions;
+    status.ackedMs = this.meters.seconds.sum * 1000;
+    this.#status = status;
+    this.#options.onStatus(status);
   }
 
   #report(change: Partial<SyncStatus>): void {

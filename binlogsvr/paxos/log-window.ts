@@ -126,7 +126,8 @@ export class LogWindow {
   }
 
   markChosen(slot: Slot): void {
-    if (!slot.chosen) this.#slots.set(slot.instance, { ...slot, chosen: true });
+    const { instance, ballot, value, record, chosen } = slot;
+    if (!chosen) this.#slots.set(instance, { instance, ballot, value, record, chosen: true });
   }
 
   isDurable(record: number): boolean {

@@ -63,6 +63,8 @@ export class Proposer {
   readonly #learner: Learner;
   readonly #pipeline: Pipeline;
   #quorum: Quorum;
+  /** The voters without this node. */
+  #others: readonly NodeId[];
   #state: ProposerState = 'idle';
   #ballot: Ballot = NO_BALLOT;
   /** Highest ballot ever seen, so that the next campaign goes above it. */
@@ -105,6 +107,7 @@ export class Proposer {
     this.#pipeline = pipeline;
     this.#votersSince = options.votersSince;
     this.#quorum = new Quorum(options.voters);
+    this.#others = this.#othersOf(this.#quorum);
   }
 
   get state(): ProposerState {
@@ -140,6 +143,7 @@ export class Proposer {
 
   setVoters(voters: readonly NodeId[], upTo: InstanceId, since: InstanceId, effects: Effects): void {
     this.#quorum = new Quorum(voters);
+    this.#others = this.#othersOf(this.#quorum);
     if (upTo > this.#votersUpTo) this.#votersUpTo = upTo;
     if (since > this.#votersSince) this.#votersSince = since;
     if (this.awaitsVoters || this.#state === 'idle') return;
@@ -253,7 +257,7 @@ export class Proposer {
     const now = always || (this.#pipeline.size === 0 && ruleHolds('announced-at-once'));
     if (this.#window.chosenUpTo <= this.#announced || !now) return;
     this.#announced = this.#window.chosenUpTo;
-    for (const to of this.#others()) effects.sendNow.push({ to, message: this.commitMessage() });
+    for (const to of this.#others) effects.sendNow.push({ to, message: this.commitMessage() });
   }
 
   /** How far this node is; from a leader also that its proposals up to there are chosen. */
@@ -266,7 +270,7 @@ export class Proposer {
     this.#now = now;
     if (this.#state === 'preparing' && now - this.#preparedAt >= RESEND_MS) {
       this.#preparedAt = now;
-      for (const to of this.#others()) if (!this.#promises.has(to)) this.#sendPrepare(to, effects);
+      for (const to of this.#others) if (!this.#promises.has(to)) this.#sendPrepare(to, effects);
     }
     if (this.#state === 'catching-up') {
       const mark = this.#window.chosenUpTo + this.#window.knownUpTo;
@@ -312,7 +316,7 @@ export class Proposer {
     this.#reset();
     this.#preparedAt = this.#now;
     this.#acceptor.promiseOwn(this.#ballot, effects);
-    for (const to of this.#others()) this.#sendPrepare(to, effects);
+    for (const to of this.#others) this.#sendPrepare(to, effects);
   }
 
   #sendPrepare(to: NodeId, effects: Effects): void {
@@ -372,7 +376,7 @@ export class Proposer {
   }
 
   #sendAccepts(proposals: readonly Proposal[], effects: Effects): void {
-    this.#pipeline.send(proposals, this.#others(), this.#ballot, this.#window.chosenUpTo, effects);
+    this.#pipeline.send(proposals, this.#others, this.#ballot, this.#window.chosenUpTo, effects);
   }
 
   #vote(proposal: Proposal | undefined, node: NodeId): void {
@@ -387,8 +391,8 @@ export class Proposer {
     this.#window.markChosen(slot);
   }
 
-  #others(): NodeId[] {
-    return this.#quorum.voters.filter((voter) => voter !== this.#options.node);
+  #othersOf({ voters }: Quorum): readonly NodeId[] {
+    return voters.filter((voter) => voter !== this.#options.node);
   }
 
   #see(ballot: Ballot): void {
