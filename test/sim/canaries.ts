@@ -19,7 +19,7 @@ export type Canary = Readonly<{
   seeds: number;
   /** Seeds without what it takes are passed over, and not counted. */
   among?: (seed: number) => boolean;
-  /** Another canary of this rule has that checker, which notices it more often: the seeds in which it does are counted, and passed over. */
+  /** This checker notices the missing rule too, and may come first. The seeds in which it does are counted, and passed over. */
   besides?: Checker;
 }>;
 
@@ -39,7 +39,8 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'append-needs-epoch', by: 'history', world: 'log', seeds: 100 },
   { rule: 'stand-needs-all-executed', by: 'election', world: 'log', seeds: 200 },
   { rule: 'lease-from-proposal', by: 'lease', world: 'log', seeds: 1500 },
-  { rule: 'forgetful-store-does-not-vote', by: 'log', world: 'log', seeds: 100 },
+  // Without this rule a cluster can also be founded with no members, and then it never gets a master.
+  { rule: 'forgetful-store-does-not-vote', by: 'log', world: 'log', seeds: 100, besides: 'liveness' },
   { rule: 'change-counts-once-applied', by: 'liveness', world: 'log', seeds: 50, among: changes },
   { rule: 'purge-keeps-what-is-needed', by: 'kept', world: 'log', seeds: 300, among: purges },
   { rule: 'store-that-went-back-is-refused', by: 'log', world: 'log', seeds: 1000, among: goesBack },

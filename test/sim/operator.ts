@@ -96,6 +96,8 @@ export class Operator {
     const version = newest?.configVersion ?? -1;
     if (newest === null || version < this.#seen.version) return;
     const members = newest.members ?? [];
+    // With a rule switched off, a log can begin without members. Judging that is up to the checkers.
+    if (members.length === 0) return;
     this.#seen = { version, members, master };
     for (const { node } of members) this.#seated.add(node);
     // What is said to be removed may be emptied: a majority has to know, as `phxsql member` waits for (cli/member/seen.ts).
