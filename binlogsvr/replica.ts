@@ -27,7 +27,7 @@ import type { ReplicaOptions } from './replica-options.ts';
 import { apply } from './state-machine.ts';
 import { StateSaver } from './state-saver.ts';
 import type { Applied, ReplicatedState } from './state-types.ts';
-import { StoreWriter } from './store-writer.ts';
+import { StoreWriter, type WriteStart } from './store-writer.ts';
 import { DEFAULT_PACE } from './upkeep-pace.ts';
 import { changesMembers, changesVoters, decodeValue, encodeValue, isAppend } from './value-codec.ts';
 import type { LogValue, Member } from './values.ts';
@@ -36,6 +36,15 @@ import { Voting } from './voting.ts';
 const TICK_MS = 50; // half as often while nothing is proposed here and the lease runs for long enough
 
 const holdsAppend = ({ value }: Chosen): boolean => isAppend(value);
+
+/**
+ * A commit waits longest for a follower's write. So the leader sends an append before it begins its own write, and a follower begins
+ * to write before it applies what the same accept has told it to be chosen.
+ */
+function writeStartOf(input: Input, { chosen }: Effects): WriteStart {
+  if (input.kind === 'propose' && isAppend(input.value)) return 'after sending';
+  return input.kind === 'message' && chosen.length > 0 ? 'now' : 'after this frame';
+}
 
 /**
  * One node of the replicated log: the only performer of what the pure core (paxos/node.ts) and the state machine decide.
@@ -400,7 +409,7 @@ export class Replica implements LogSource, PeerHandler {
   #step(input: Input): Effects {
     const effects = this.#core.step(input);
     for (const envelope of effects.sendNow) this.#outbox.send(envelope);
-    this.#writer.add(effects.persist, effects.sendAfterPersist);
+    this.#writer.add(effects.persist, effects.sendAfterPersist, writeStartOf(input, effects));
     for (const asked of effects.serveLearn) void this.keeping.server.serve(asked.to, asked.from);
     this.#applying.add(effects.chosen);
     if (effects.leadership !== null) {

@@ -6,6 +6,15 @@ import type { AcceptorRecord, Envelope } from './paxos/types.ts';
 import type { LogStore } from './store-port.ts';
 
 /**
+ * When a write begins if none is under way.
+ *
+ * - 'now': before the caller goes on, so that its remaining work overlaps the write.
+ * - 'after this frame': in a microtask, so that the messages of one frame share a write.
+ * - 'after sending': at the end of the event loop's turn, when HTTP/2 has put this turn's messages on the wire.
+ */
+export type WriteStart = 'now' | 'after this frame' | 'after sending';
+
+/**
  * Group fsync: one synced write at a time carries everything that waits. What rests on a write leaves when it is done.
  *
  *   add ──► pending ──(nothing under way)──► store.write ──► done(after, count) ──► pending again ...
@@ -49,12 +58,12 @@ export class StoreWriter {
     return this.#used;
   }
 
-  add(records: readonly AcceptorRecord[], after: readonly Envelope[]): void {
+  add(records: readonly AcceptorRecord[], after: readonly Envelope[], start: WriteStart): void {
     if (this.#stopped || (records.length === 0 && after.length === 0)) return;
     if (records.length > 0) this.#used = true;
     for (const record of records) this.#records.push(record);
     for (const envelope of after) this.#after.push(envelope);
-    this.#running ??= this.#run();
+    this.#running ??= this.#run(start);
   }
 
   /** Waits for the write under way; what was added after it is dropped, as after a crash. */
@@ -63,9 +72,10 @@ export class StoreWriter {
     await this.#running;
   }
 
-  async #run(): Promise<void> {
-    // One microtask's grace: the messages of one frame are stepped in one go and share a write.
-    await null;
+  async #run(start: WriteStart): Promise<void> {
+    if (start === 'after sending') await new Promise<void>((resolve) => this.#clock.soon(resolve));
+    // Without a write to wait for, `done` would be called from within add().
+    else if (start !== 'now' || this.#records.length === 0 || !ruleHolds('ack-after-fsync')) await null;
     while ((this.#records.length > 0 || this.#after.length > 0) && !this.#stopped) {
       const records = this.#records;
       const after = this.#after;
