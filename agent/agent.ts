@@ -25,6 +25,7 @@ import { describeExit, type MysqldExit } from './mysqld-host.ts';
 import { MysqldWatch } from './mysqld-watch.ts';
 import { heed } from './outcome.ts';
 import { GivenUp, openForWrites, promote } from './promotion.ts';
+import { ReportedGtids } from './recovery/reported-gtids.ts';
 import { EndedAtStart, openForReads, recover, settle, takeOffline } from './recovery.ts';
 import { composeReport, sameExposure } from './report.ts';
 import { Reprovisioner } from './reprovision.ts';
@@ -87,7 +88,7 @@ class AgentRunner implements Agent {
   #attachedAt: MonoMs;
   readonly #emptyLog: Lasting;
   readonly #wanted: Lasting;
-  #gtidExecuted = '';
+  readonly #reported = new ReportedGtids();
   /** What SET PERSIST left behind in the datadir. */
   #ignored = '';
   /** Nothing is reported about a mysqld that outlived the last agent before it is known what it is. */
@@ -164,10 +165,12 @@ class AgentRunner implements Agent {
     if (found === null) return;
     const ours = await server.processes.isOurs(found.pid);
     const openedFor = ours ? await server.openedFor(found.pid) : 0;
+    const unsynced = await server.binlog.isUnsynced();
     if (server.processes.current()?.pid !== found.pid) return; // it ended while we looked
     this.#ignored = await server.ignoredSettings();
     log.info('found a running mysqld', { mysqld: found.pid, ours, openedFor });
     watch.begin(found.pid, openedFor);
+    watch.setUnsynced(unsynced);
     if (ours) this.#adopting = true;
     else watch.condemn();
   }
@@ -179,12 +182,11 @@ class AgentRunner implements Agent {
 
   report(): AgentReport {
     const copyBase = this.#reprovisioner?.base ?? '';
-    const { probe } = this.#context.watch;
-    // Of a mysqld that is gone the last word counts; of data that is being replaced none does.
-    this.#gtidExecuted = probe?.gtidExecuted ?? (copyBase === '' ? this.#gtidExecuted : '');
+    const { watch, clock } = this.#context;
+    if (copyBase !== '') this.#reported.forget();
     return composeReport(this.#context, {
       reason: this.#reason,
-      gtidExecuted: this.#gtidExecuted,
+      gtidExecuted: this.#reported.report(watch.probe?.gtidExecuted, watch.unsynced, clock.now()),
       epoch: this.#masterEpoch,
       exposure: this.#exposure,
       ignored: this.#ignored,

@@ -2,6 +2,7 @@ import { reasonOf } from '../base/errors.ts';
 import { Chores } from './chores.ts';
 import type { AsideContext } from './context.ts';
 import { Guards } from './guards.ts';
+import { UnsyncedUpkeep } from './recovery/unsynced-upkeep.ts';
 
 /**
  * What the agent does for mysqld beside the steps of its role, one thing at a time, on a connection of its own: nothing of it may
@@ -10,6 +11,7 @@ import { Guards } from './guards.ts';
 export class Aside {
   readonly chores: Chores;
   readonly #guards: Guards;
+  readonly #unsynced: UnsyncedUpkeep;
   readonly #log: AsideContext['log'];
   #busy = false;
   /** Why a guard failed last; '' once one has not. */
@@ -17,6 +19,7 @@ export class Aside {
 
   constructor(context: AsideContext) {
     this.#guards = new Guards(context);
+    this.#unsynced = new UnsyncedUpkeep(context);
     this.chores = new Chores(context);
     this.#log = context.log;
   }
@@ -25,7 +28,7 @@ export class Aside {
   look(): void {
     if (this.#busy) return;
     const guard = this.#guards.due();
-    const work = guard ?? this.chores.due();
+    const work = guard ?? this.chores.due() ?? this.#unsynced.due();
     if (work === null) return;
     this.#busy = true;
     work()

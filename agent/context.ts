@@ -41,6 +41,8 @@ export type AgentOptions = Readonly<{
   durations?: Durations;
   /** A session that keeps this node's applier waiting for so long is killed. Absent or 0: none is. */
   killBlockersAfterMs?: number;
+  /** The master syncs its binlog and its redo log at each commit. By default only the replicated log is synced. */
+  syncMaster?: boolean;
   /** Absent: a node whose data has to be replaced says so and waits. */
   reprovision?: ReprovisionOptions;
 }>;

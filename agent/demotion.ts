@@ -5,6 +5,7 @@ import { ruleHolds } from '../base/rules.ts';
 import { type AgentContext, Doubt } from './context.ts';
 import type { Probe } from './mysqld-admin.ts';
 import { relate } from './mysqld-watch.ts';
+import { resumeSyncing } from './recovery/unsynced-master.ts';
 import { asDoubt, attach } from './recovery.ts';
 import { FRESH_FILE } from './replica-channel.ts';
 
@@ -39,7 +40,8 @@ export async function demote(context: AgentContext, epoch: number, release: bool
 export async function follow(context: AgentContext): Promise<void> {
   const { server, views, admin, watch } = context;
   void context.expose({ servingWrites: false, attachEpoch: 0 });
-  await admin.work(FRESH_FILE, FRESH_FILE_MS_MAX).catch(asDoubt('begin a binlog file'));
+  if (watch.unsynced) await resumeSyncing(context);
+  else await admin.work(FRESH_FILE, FRESH_FILE_MS_MAX).catch(asDoubt('begin a binlog file'));
   await server.forgetOpened();
   watch.opened(0);
   const probe = await probeOf(context);

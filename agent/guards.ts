@@ -35,7 +35,8 @@ export class Guards {
   due(): (() => Promise<void>) | null {
     const { clock, watch } = this.#context;
     const { probe } = watch;
-    if (openEpoch(this.#context) !== 0 && probe?.flushes === false) return () => this.#flushAgain();
+    const mustFlush = openEpoch(this.#context) !== 0 && !watch.unsynced;
+    if (mustFlush && probe?.flushes === false) return () => this.#flushAgain();
     if (!isServing(this.#context)) return null;
     const now = clock.now();
     const crowded = (probe?.semiSync.clients ?? 0) > 1;
@@ -45,7 +46,7 @@ export class Guards {
   }
 
   /**
-   * Somebody relaxed the master. Its binlog would hold what its engine may lose, and recovery takes that for executed: to kill it, as for
+   * Somebody relaxed a master that has to sync. Its binlog would hold what its engine may lose, and recovery takes that for executed: to kill it, as for
    * other settings, could be what loses it.
    */
   async #flushAgain(): Promise<void> {

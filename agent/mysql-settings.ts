@@ -45,7 +45,6 @@ export const PINNED: readonly Setting[] = [
   on('binlog_order_commits'),
   word('binlog_error_action', 'ABORT_SERVER'),
   off('binlog_encryption'),
-  { name: 'sync_binlog', value: '1', probe: '1' },
   { name: 'max_binlog_size', value: '134217728', probe: '134217728' },
   // Lossless semi-sync from the first moment of every start, and no way out of it (4, 9.1, 9.7, 9.10, 9.11).
   on(SEMI_SYNC),
@@ -85,13 +84,17 @@ export const PINNED: readonly Setting[] = [
   on('performance_schema'),
 ];
 
-/** The agent lowers innodb_flush_log_at_trx_commit to 2 when it attaches the server as a replica, and back before it promotes. */
+/**
+ * A replica runs with innodb_flush_log_at_trx_commit=2. A master does so too, and with sync_binlog=0, unless `sync_master` is set
+ * (recovery/unsynced-master.ts). On every other server sync_binlog counts as pinned (mysqld-watch.ts).
+ */
 export const BOOT: readonly Setting[] = [
   { name: 'super_read_only', value: 'ON' },
   { name: 'read_only', value: 'ON' },
   { name: 'offline_mode', value: 'ON' },
   { name: 'event_scheduler', value: 'OFF' },
   { name: 'innodb_flush_log_at_trx_commit', value: '1' },
+  { name: 'sync_binlog', value: '1' },
 ];
 
 export const DEFAULTS: readonly Setting[] = [

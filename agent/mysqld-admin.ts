@@ -17,6 +17,8 @@ export type Probe = Readonly<{
   logsReplicated?: boolean;
   /** Each commit is on disk in the engine before it counts; absent: yes. */
   flushes?: boolean;
+  /** The value of sync_binlog; absent: 1. */
+  syncBinlog?: number;
 }>;
 
 export type SemiSync = Readonly<{

@@ -84,7 +84,7 @@ export interface MysqldProcesses {
   lockHolders(): Promise<readonly number[]>;
 }
 
-/** The binlog as it lies on disk. Only used while no mysqld runs. */
+/** The binlog as it lies on disk. It is cut or discarded only while no mysqld runs. */
 export interface LocalBinlog {
   /** Where tails that were cut off are kept. */
   readonly cutDir: string;
@@ -100,4 +100,14 @@ export interface LocalBinlog {
   /** What cuts of this data directory took away since the last forgetRemoved. Throws if the note cannot be read. */
   removed(): Promise<GtidSet>;
   forgetRemoved(): Promise<void>;
+
+  /** Whether the durable marker of an unsynced master is there (recovery/unsynced-master.ts). */
+  isUnsynced(): Promise<boolean>;
+  markUnsynced(): Promise<void>;
+  /** Removes the marker. */
+  markSynced(): Promise<void>;
+  /** Syncs the file that mysqld is writing. */
+  syncNewest(): Promise<void>;
+  /** Gives the server `serverUuid` unless that is null, takes all binlog files away, and then removes the marker. */
+  discard(serverUuid: string | null): Promise<void>;
 }

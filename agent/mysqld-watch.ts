@@ -36,6 +36,7 @@ type Watched = {
   condemned: boolean;
   shuttingDown: boolean;
   openedFor: number;
+  unsynced: boolean;
   /** To a probe; to a probe or a ping. */
   lastAnswer: MonoMs;
   lastHeard: MonoMs;
@@ -85,6 +86,7 @@ export class MysqldWatch {
       condemned: false,
       shuttingDown: false,
       openedFor,
+      unsynced: false,
       lastAnswer: now,
       lastHeard: now,
       probe: null,
@@ -140,6 +142,15 @@ export class MysqldWatch {
 
   opened(epoch: number): void {
     if (this.#watched !== null) this.#watched.openedFor = epoch;
+  }
+
+  setUnsynced(unsynced: boolean): void {
+    if (this.#watched !== null) this.#watched.unsynced = unsynced;
+  }
+
+  /** The mysqld that runs is marked as an unsynced master, so it need not sync its commits. */
+  get unsynced(): boolean {
+    return this.#watched?.unsynced ?? false;
   }
 
   tune(mode: WatchMode): void {
@@ -242,11 +253,14 @@ export class MysqldWatch {
   async #ask(): Promise<Probe | null> {
     const watched = this.#watched;
     if (watched === null) return null;
+    const wasUnsynced = watched.unsynced;
     try {
-      const [probe, channel] = await Promise.all([
+      const [answer, channel] = await Promise.all([
         this.#admin.probe(),
         this.#mode.channel ? this.#admin.channel().catch(() => watched.channel) : null,
       ]);
+      // The marker may have come or gone while the probe was under way.
+      const probe = wasUnsynced || watched.unsynced ? answer : pinSyncBinlog(answer);
       watched.lost ||= lostBetween(watched.probe?.gtidExecuted ?? '', probe.gtidExecuted);
       if (watched.probe?.gtidExecuted !== probe.gtidExecuted) watched.advancedAt = this.#clock.now();
       watched.probe = probe;
@@ -291,6 +305,13 @@ export class MysqldWatch {
     if (await this.#admin.canLogIn(LOGIN_MS_MAX)) watched.loginBlockedSince = null;
     else watched.loginBlockedSince ??= began;
   }
+}
+
+/** A mysqld without the marker of an unsynced master has to sync its binlog at each commit. */
+function pinSyncBinlog(probe: Probe): Probe {
+  const { syncBinlog = 1, pinned } = probe;
+  if (syncBinlog === 1) return probe;
+  return { ...probe, pinned: `${pinned === '' ? '' : `${pinned}, `}sync_binlog is ${syncBinlog}, must be 1` };
 }
 
 const UNKNOWN: Readonly<{ relation: Relation; extra: string }> = { relation: 'unknown', extra: '' };

@@ -7,6 +7,7 @@ import { syncAttached } from './decide.ts';
 import { probeOf } from './demotion.ts';
 import { SEMI_SYNC } from './mysql-settings.ts';
 import { relate } from './mysqld-watch.ts';
+import { markUnsynced, stopSyncing } from './recovery/unsynced-master.ts';
 import { asDoubt } from './recovery.ts';
 import { DETACH_STATEMENTS, FORGET_CHANNEL, FRESH_FILE } from './replica-channel.ts';
 import { xaDifference, xaUnlogged } from './xa.ts';
@@ -32,6 +33,7 @@ export class GivenUp extends Error {
  *
  *   (semi-sync on, if it was started for XA: xa.ts)
  *   offline (reads through this node end; sync may stay), replica threads stopped, redo flushed, now and at each commit
+ *     ─► unless sync_master is set: marker on disk, no sync at a commit any more (recovery/unsynced-master.ts)
  *     ─► executed set equals the log's ── no ──► Release (docs/SCHEDULES.md 29: no loop)
  *     ─► sync attached for this epoch, exactly one semi-sync client ── not in time ──► Release
  *     ─► super_read_only off ─► accounts that are missing ─► event scheduler ─► offline off ─► RW ports may come
@@ -51,10 +53,13 @@ export async function promote(
   }
   void context.expose({ attachEpoch: epoch });
   try {
+    const marked = markUnsynced(context);
     const fresh = watch.openedFor === 0 ? [] : FRESH_FILE;
     await admin
       .work(['SET GLOBAL offline_mode = ON', ...DETACH_STATEMENTS, ...fresh], STATEMENT_MS_MAX)
-      .catch(asDoubt('stop replication'));
+      .catch(asDoubt('stop replication'))
+      .finally(() => marked);
+    if (await marked) await stopSyncing(context);
     stopIf(signal);
     timeline.next.mark('detached');
     const probe = await probeOf(context);

@@ -8,6 +8,7 @@ import { killAndReap } from './kill-and-reap.ts';
 import { describeExit, type MysqldExit, type MysqldProcess } from './mysqld-host.ts';
 import { relate } from './mysqld-watch.ts';
 import { closePrefixHoles } from './prefix-holes.ts';
+import { discardUnsyncedBinlog, resumeSyncing } from './recovery/unsynced-master.ts';
 import { attachStatements } from './replica-channel.ts';
 import { storeSetOf } from './store-set.ts';
 import { planCut } from './tail-cut.ts';
@@ -42,7 +43,7 @@ const WAITERS_MS_MAX = 500;
  *                 (best effort: nobody must        │                                                          │
  *                  wait for a lease of the dead)   └─ not all ─► barrier, fence applied ─► compare ─► cut ─┐  │
  *                                                                (needs a majority)                        ▼  ▼
- *                                            settle ◄── answers ◄── start mysqld, read-only, offline, no channel
+ *                  settle ◄── answers ◄── start mysqld, read-only, offline, no channel ◄── discard an unsynced binlog
  *
  * Runs before every start of mysqld, whatever the node was before. Each step can be repeated; a step that cannot be
  * done yet throws NotYet, and the whole runs again.
@@ -58,7 +59,9 @@ export async function recover(
   if (suspects) await nameWaiters(context);
   await takeDown(context, reason);
   await server.ensureDatadir(() => context.say('creates a fresh data directory'));
+  // The comparison comes first: it notes what mysqld must not have committed, and only the binlog can tell that.
   await cutTail(context);
+  await discardUnsyncedBinlog(context);
   const mysqld = await startMysqld(context, logsReplicated);
   watch.begin(mysqld.pid, 0);
 }
@@ -257,6 +260,7 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
   if (ofXa !== null && ruleHolds('xa-prepared-as-logged')) throw new NotYet(`looks once more: ${ofXa.words}`);
   await checkRolledBack(context, probe.gtidExecuted);
   if (relation === 'behind' && (await closePrefixHoles(context, probe.gtidExecuted))) await watch.probeNow();
+  await resumeSyncing(context);
   await attach(context);
   context.become('replica', 'replicates from the local store');
   log.info('attached as replica', { gtidExecuted: probe.gtidExecuted, reason });

@@ -56,7 +56,7 @@ export const FLUSH_EACH_COMMIT: readonly string[] = [
 /** The way out of it, before promotion. */
 export const DETACH_STATEMENTS: readonly string[] = [
   'STOP REPLICA',
-  // Before the first write of its own: the binlog must never hold what the redo log may lose (docs/SCHEDULES.md 9.18). The setting is of
+  // Before the first write of its own: a binlog without the marker of an unsynced master must never hold what the redo log may lose (docs/SCHEDULES.md 9.18). The setting is of
   // what comes; a statement that got past super_read_only may be on its way into the binlog, where nobody sees it wait (found by the
   // simulator): what it wrote before is flushed here.
   ...FLUSH_EACH_COMMIT,

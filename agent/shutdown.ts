@@ -3,6 +3,7 @@ import { reasonOf } from '../base/errors.ts';
 import type { AgentContext } from './context.ts';
 import { killSessions, quiesce, releaseEpoch } from './demotion.ts';
 import { killAndReap } from './kill-and-reap.ts';
+import { resumeSyncing } from './recovery/unsynced-master.ts';
 import { asDoubt } from './recovery.ts';
 
 const DRAIN_MS_MAX = 3_000;
@@ -60,5 +61,8 @@ async function prepare(context: AgentContext, epoch: number): Promise<boolean> {
   await killSessions(context, []);
   const probe = await watch.probeNow();
   if (probe === null) return false;
-  return probe.superReadOnly && probe.semiSync.waiting === 0 && probe.semiSync.on;
+  if (!probe.superReadOnly || probe.semiSync.waiting > 0 || !probe.semiSync.on) return false;
+  // A master that is stopped in order keeps its binlog and its server_uuid.
+  await resumeSyncing(context);
+  return true;
 }

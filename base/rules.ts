@@ -99,6 +99,15 @@ export const RULES = {
   'numbers-are-never-reused': 'a server that lost transactions to a cut gets a new name, and so new GTIDs',
   'number-is-not-content': 'a transaction is held by the log only if its checksum is that of the log as well',
   'cut-is-rolled-back': 'a server that has executed what was cut from its binlog does not serve',
+  'unsynced-master-is-marked': 'a master stops syncing its commits only after a marker on its disk says so',
+  'marker-outlasts-unsynced-writes':
+    'the marker of a mysqld that lives on is removed only after its binlog and its redo log are on disk',
+  'unsynced-binlog-is-discarded': 'mysqld never starts with a binlog that is marked as unsynced',
+  'lost-numbers-are-not-reused': 'a server whose binlog is discarded gets a new server_uuid',
+  'copied-uuid-is-replaced': 'a node that finds the auto.cnf of another node gets a new server_uuid',
+  'master-saves-its-gtids':
+    'an unsynced master saves the GTIDs of statements that change nothing in InnoDB before the log purges them',
+  'dead-master-reports-less': 'the log is not purged by the last commits of an unsynced master whose mysqld has died',
   'cut-no-less': 'the cut of a binlog leaves no transaction the log does not hold',
   'cut-no-more': 'the cut of a binlog takes no transaction the log holds',
 } as const satisfies Readonly<Record<string, string>>;

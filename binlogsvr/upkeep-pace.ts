@@ -6,7 +6,7 @@ export type UpkeepPace = Readonly<{
   needsMs: number;
   /** Between two decisions on what may be purged. */
   purgeMs: number;
-  /** A slave may lose what it executed within this when its machine dies (it does not flush each commit, docs/SCHEDULES.md 30). */
+  /** A mysqld, master or replica, may lose what it executed within this when its machine dies (it does not flush each commit, docs/SCHEDULES.md 30). */
   durableMs: number;
   /** Instances between two samples: the log is purged up to one of them. */
   sampleInstances: number;

@@ -273,6 +273,16 @@ export const flowSchema = z.strictObject({
     ),
 });
 
+/** How this node's MySQL commits and replicates. */
+export const replicationSchema = z.strictObject({
+  sync_master: z
+    .boolean()
+    .default(false)
+    .describe(
+      'true: as master, this node also syncs its binlog and redo log at each commit, which is slower. The replicated log is always synced.',
+    ),
+});
+
 /** How much of the replicated log this node keeps beyond what a member needs. Less: who was away longer has to be cloned. */
 export const logSchema = z.strictObject({
   keep_hours: z
@@ -398,6 +408,7 @@ export const fileSchema = z.strictObject({
   flow: flowSchema
     .prefault({})
     .describe('How long another node may need until it can be master, and what is done about it.'),
+  replication: replicationSchema.prefault({}).describe("How this node's MySQL commits and replicates."),
   log: logSchema
     .prefault({})
     .describe(
@@ -426,6 +437,7 @@ export type ConfigFile = z.infer<typeof fileSchema>;
 const TABLES: Readonly<Record<string, z.ZodObject>> = {
   '': fileSchema,
   flow: flowSchema,
+  replication: replicationSchema,
   nodes: nodeSchema,
   join: joinSchema,
   lease: leaseSchema,

@@ -3,7 +3,7 @@ import { open, readdir, readFile, rename, rm, rmdir, writeFile } from 'node:fs/p
 import { join } from 'node:path';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { requireFreeDisk } from '../../base/disk-space.ts';
-import { PhxError } from '../../base/errors.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { dyingWithUs, runCommand } from '../../base/run-command.ts';
@@ -24,9 +24,11 @@ import { mysqldComplaint } from './mysqld-complaint.ts';
 import { findMysqlds, kill, lockHolders, runsWith } from './mysqld-process.ts';
 import { type NodePaths, nodePaths } from './node-paths.ts';
 import { readOpenedMark, removeOpenedMark, writeOpenedMark } from './opened-mark.ts';
+import { claimServerUuid } from './server-uuid.ts';
 import { prepareSocketPath } from './socket-path.ts';
 import { SqlMysqldAdmin } from './sql-admin.ts';
 import { cut, finishCut, readRemoved } from './tail-cutter.ts';
+import { deleteDiscarded, discardBinlog, markUnsynced, syncNewestBinlog } from './unsynced-binlog.ts';
 
 const PROBE_BLOCK_BYTES = 4096;
 /** mysqld makes its temporary tablespace (12 MiB) and a binlog file when it starts; with less it dies at once, or soon. */
@@ -101,6 +103,11 @@ export class LocalMysqld implements MysqldServer {
       finishCut: () => finishCut(cutting),
       removed: () => readRemoved(cutRemoved),
       forgetRemoved: () => removeDurably(cutRemoved),
+      isUnsynced: () => exists(paths.unsynced),
+      markUnsynced: () => markUnsynced(paths),
+      markSynced: () => removeDurably(paths.unsynced),
+      syncNewest: () => syncNewestBinlog(paths),
+      discard: (serverUuid) => discardBinlog(paths, serverUuid),
     };
   }
 
@@ -143,8 +150,12 @@ export class LocalMysqld implements MysqldServer {
   }
 
   async configure({ logsReplicated } = { logsReplicated: false }): Promise<void> {
-    const { self, listen, security, mysqlInstall, userMysqldSettings } = this.#options;
+    const { self, listen, security, mysqlInstall, userMysqldSettings, log } = this.#options;
     const paths = this.#paths;
+    // mysqld does not wait for this. If the disk is too full for it until then, recovery tries again.
+    deleteDiscarded(paths).catch((error: unknown) => {
+      log.warn('cannot delete the discarded binlog files', { reason: reasonOf(error) });
+    });
     await requireFreeDisk(paths.datadir, START_BYTES_MIN, 'mysqld to start');
     const myCnf = renderMyCnf({
       version: mysqlInstall.version,
@@ -163,6 +174,7 @@ export class LocalMysqld implements MysqldServer {
       settings: userMysqldSettings,
     });
     await writeDurably(paths.myCnf, myCnf);
+    await claimServerUuid(paths.autoCnf, self.id, randomUUID);
   }
 
   async start(): Promise<MysqldProcess> {

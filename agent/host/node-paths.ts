@@ -22,6 +22,8 @@ export type NodePaths = Readonly<{
   cutPlan: string;
   /** GTIDs that cuts took away and mysqld must not have executed; in the datadir, because it is about that one. */
   cutRemoved: string;
+  /** The marker of a master that does not sync its commits. It is in the datadir, so a snapshot of the data includes it. */
+  unsynced: string;
   /** GTIDs this data held for good some time ago, XA PREPAREs that mysqld forgets among them. */
   noted: string;
   /** That something was written into this data around the log. */
@@ -56,6 +58,7 @@ export function nodePaths(dataDir: string): NodePaths {
     ibdata: join(datadir, 'ibdata1'),
     cutPlan: join(runDir, 'cut-plan.json'),
     cutRemoved: join(datadir, 'phxsql_cut_gtids'),
+    unsynced: join(datadir, 'phxsql_unsynced'),
     unlogged: join(datadir, 'phxsql_unlogged'),
     unwanted: join(datadir, 'phxsql_unwanted'),
     noted: join(datadir, 'phxsql_noted_gtids'),

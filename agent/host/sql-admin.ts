@@ -28,7 +28,7 @@ const SPARE_AGAIN_MS = 5_000;
 const ER_UNKNOWN_SYSTEM_VARIABLE = 1193;
 
 const VARIABLES_SQL =
-  'SELECT @@GLOBAL.gtid_executed AS gtid_executed, @@GLOBAL.super_read_only AS super_read_only, @@GLOBAL.offline_mode AS offline_mode, @@GLOBAL.log_replica_updates AS log_replica_updates, @@GLOBAL.innodb_flush_log_at_trx_commit AS flushes';
+  'SELECT @@GLOBAL.gtid_executed AS gtid_executed, @@GLOBAL.super_read_only AS super_read_only, @@GLOBAL.offline_mode AS offline_mode, @@GLOBAL.log_replica_updates AS log_replica_updates, @@GLOBAL.innodb_flush_log_at_trx_commit AS flushes, @@GLOBAL.sync_binlog AS sync_binlog';
 /**
  * Hex, as names need not be text. It looks up a privilege, and so stands behind an account statement that waits for its ack
  * (docs/SCHEDULES.md 13): a mysqld that is open for writes is not asked, or its probe could not tell of just that.
@@ -166,6 +166,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
       ...(xa === undefined ? {} : { prepared: xa.map(xidOfRow) }),
       logsReplicated: flag('log_replica_updates'),
       flushes: flag('flushes'),
+      syncBinlog: Number(rows[0]?.[0]?.['sync_binlog']),
     };
   }
 

@@ -16,6 +16,7 @@ import {
   syncDirectory,
   writeDurably,
 } from './durable-file.ts';
+import { writeServerUuid } from './server-uuid.ts';
 
 /** Of a tail that is cut off at most this much is kept aside for people, and of the last cuts only so many. */
 export const ASIDE_BYTES_MAX = 64 * 1024 * 1024;
@@ -67,9 +68,7 @@ async function perform(plan: CutPlan, { paths, log, afterStep }: CutOptions): Pr
   if (plan.aside !== null) await keepAside(plan, index, plan.aside);
   afterStep?.('aside');
 
-  if (plan.serverUuid !== null) {
-    await writeDurably(paths.autoCnf, `[auto]\nserver-uuid=${plan.serverUuid}\n`, 0o640);
-  }
+  if (plan.serverUuid !== null) await writeServerUuid(paths.autoCnf, plan.serverUuid);
   afterStep?.('uuid');
 
   if (plan.gtids !== undefined && plan.gtids !== '') {

@@ -3,6 +3,7 @@ import { readAdopted } from '../../agent/host/adopted-file.ts';
 import { IpcMysqldHost, parentChannel } from '../../agent/host/ipc-host.ts';
 import { LocalCloneHost } from '../../agent/host/local-clone.ts';
 import { LocalMysqld } from '../../agent/host/local-mysqld.ts';
+import { mayRunUnsynced } from '../../agent/recovery/unsynced-master.ts';
 import { noDurations } from '../../agent/timeline.ts';
 import { systemClock } from '../../base/system-clock.ts';
 import { systemRandom } from '../../base/system-random.ts';
@@ -55,6 +56,7 @@ export async function runAgent(): Promise<void> {
     security,
     lease,
     killBlockersAfterMs: config.flow.killBlockersAfterMs,
+    syncMaster: config.replication.syncMaster || !mayRunUnsynced(mysqlInstall.version),
     clock,
     random: systemRandom,
     log,

@@ -47,6 +47,8 @@ export class ScriptedMysqld implements MysqldServer {
   committed = new Set<string>();
   uuid = FIRST_UUID;
   removed = GtidSet.EMPTY;
+  /** The marker of an unsynced master is there. */
+  unsynced = false;
   writable = false;
   /** XA transactions its applier prepared, by xid: the transaction each was prepared in. */
   readonly prepared = new Map<string, Transaction>();
@@ -186,6 +188,19 @@ export class ScriptedMysqld implements MysqldServer {
     removed: async () => this.removed,
     forgetRemoved: async () => {
       this.removed = GtidSet.EMPTY;
+    },
+    isUnsynced: async () => this.unsynced,
+    markUnsynced: async () => {
+      this.unsynced = true;
+    },
+    markSynced: async () => {
+      this.unsynced = false;
+    },
+    syncNewest: async () => {},
+    discard: async (serverUuid) => {
+      this.uuid = serverUuid ?? this.uuid;
+      this.written = [];
+      this.unsynced = false;
     },
   };
 

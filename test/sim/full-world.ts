@@ -27,6 +27,13 @@ const readsByQuorum = (seed: number): boolean => seed % 8 === 0;
 const drawDeaf = (seed: number): ReadonlyMap<string, number> =>
   new Map(new Prng(seed ^ 0x64_65_61_66).chance(1, 3) ? [[DEAF_MASTER, 300]] : []);
 
+/** Half of the seeds run with the default and a quarter with `sync_master`. In the rest the setting changes between starts of the agent. */
+function drawSyncMaster(seed: number): () => boolean {
+  const random = new Prng(seed ^ 0x73_79_6e_63);
+  const setting = random.pick([false, false, true, 'changes'] as const);
+  return () => (setting === 'changes' ? random.chance(1, 2) : setting);
+}
+
 /** Whole nodes: production binlogsvr, sync and agent, a scripted mysqld, and clients at the RW port of every node. */
 export class FullWorld extends SimWorld {
   protected readonly sides = new Map<number, MysqlSide>();
@@ -47,6 +54,7 @@ export class FullWorld extends SimWorld {
       clients: random.pick([1, 2]),
     };
     const ids = this.nodes.map(({ id }) => id);
+    const syncMaster = drawSyncMaster(options.seed);
     for (const node of this.nodes) {
       if (this.spares.get(node.id) === 'witness') continue;
       const side = new MysqlSide({
@@ -57,6 +65,7 @@ export class FullWorld extends SimWorld {
         lease: LEASE,
         rpc: () => this.faults.rpc,
         tally,
+        syncMaster,
       });
       this.sides.set(node.id, side);
       node.onPowerCut = side.powerCut.bind(side);

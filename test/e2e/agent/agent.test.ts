@@ -1,6 +1,7 @@
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { StrayMysqld } from '../../support/stray-mysqld.ts';
+import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { SECRET, TestNode } from './test-node.ts';
 
@@ -8,7 +9,7 @@ const uuidOf = (node: TestNode): string => readFileSync(node.paths.autoCnf, 'utf
 const executed = (node: TestNode): Promise<string> => node.one('SELECT @@GLOBAL.gtid_executed');
 
 /** Each case leaves the node the open master again. */
-describe('an agent with a real mysqld', () => {
+describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and sync_master = %s', (syncMaster) => {
   let node: TestNode;
 
   /** A log that takes nothing any more: commits wait. */
@@ -24,7 +25,7 @@ describe('an agent with a real mysqld', () => {
   };
 
   beforeAll(async () => {
-    node = await TestNode.start();
+    node = await TestNode.start({ syncMaster });
   });
   afterAll(async () => {
     await node?.[Symbol.asyncDispose]();
@@ -104,12 +105,13 @@ describe('an agent with a real mysqld', () => {
     expect(await executed(node)).toBe(node.store.gtidSet);
   });
 
-  test('kill -9 with nothing waiting: nothing is cut, the identity stays', async () => {
+  test('kill -9 with nothing waiting: nothing is cut, and the identity stays if the binlog does', async () => {
     const before = { uuid: uuidOf(node), set: node.store.gtidSet, cuts: node.said('cut the binlog').length };
     node.kill9();
     await eventually('mysqld died', 5_000, () => node.store.lastReport?.role !== 'master');
     await node.isMaster();
-    expect(uuidOf(node)).toBe(before.uuid);
+    expect(uuidOf(node) === before.uuid).toBe(syncMaster);
+    expect(node.said('discarded the binlog of a master that did not sync it').length === 0).toBe(syncMaster);
     expect(await executed(node)).toBe(before.set);
     expect(node.said('cut the binlog')).toHaveLength(before.cuts);
   });
@@ -173,13 +175,17 @@ describe('an agent with a real mysqld', () => {
     const reader = await node.root();
     await expect(reader.query("INSERT INTO bank.t VALUES (5, 'x')")).rejects.toThrow(/read-only/);
     expect(await node.one('SELECT @@GLOBAL.innodb_flush_log_at_trx_commit')).toBe('2');
+    expect(await node.one('SELECT @@GLOBAL.sync_binlog')).toBe('1');
+    expect(existsSync(node.paths.unsynced)).toBe(false);
     const report = node.store.lastReport;
     expect([report?.servingWrites, report?.attachEpoch, report?.ioRunning]).toEqual([false, 0, true]);
     node.store.takeoverDue = true;
     await node.isMaster();
     node.store.takeoverDue = false;
     expect(node.store.calls).toContain('fence');
-    expect(await node.one('SELECT @@GLOBAL.innodb_flush_log_at_trx_commit')).toBe('1');
+    expect(await node.one('SELECT @@GLOBAL.innodb_flush_log_at_trx_commit')).toBe(syncMaster ? '1' : '2');
+    expect(await node.one('SELECT @@GLOBAL.sync_binlog')).toBe(syncMaster ? '1' : '0');
+    expect(existsSync(node.paths.unsynced)).toBe(!syncMaster);
     await expect(reader.query('SELECT 1'), 'sessions of the read-only time end').rejects.toThrow();
   });
 
@@ -290,6 +296,7 @@ describe('an agent with a real mysqld', () => {
 
   test('stops in order: epoch given back, mysqld ends by itself, and comes back', async () => {
     const before = node.store.gtidSet;
+    const uuid = uuidOf(node);
     await node.stopAgent('shutdown');
     expect(node.store.log.state.open).toBe(false);
     expect(node.host.current()).toBeNull();
@@ -298,6 +305,7 @@ describe('an agent with a real mysqld', () => {
     await node.startAgent();
     await node.isMaster();
     expect(await executed(node)).toBe(before);
+    expect(uuidOf(node)).toBe(uuid);
   });
 
   test('stops in order with commits waiting: by SIGKILL, and what waited is gone', async () => {

@@ -9,6 +9,8 @@ import { systemClock } from '../../../base/system-clock.ts';
 export class LocalHost implements MysqldHost {
   readonly exits: MysqldExit[] = [];
   starts = 0;
+  /** Added to mysqld's environment. */
+  env: Readonly<Record<string, string>> = {};
   #child: ChildProcess | null = null;
   #current: MysqldProcess | null = null;
   readonly #listeners = new Set<(exit: MysqldExit) => void>();
@@ -19,7 +21,7 @@ export class LocalHost implements MysqldHost {
     const child = spawn(program as string, rest, {
       cwd,
       stdio: ['ignore', output, output],
-      env: mysqldEnv(process.env),
+      env: { ...mysqldEnv(process.env), ...this.env },
     });
     closeSync(output);
     this.starts += 1;
@@ -36,7 +38,7 @@ export class LocalHost implements MysqldHost {
     return this.#current;
   }
 
-  signal(_pid: number, signal: 'SIGKILL' | 'SIGTERM'): void {
+  signal(_pid: number, signal: NodeJS.Signals): void {
     this.#child?.kill(signal);
   }
 

@@ -1,5 +1,6 @@
 import type { AgentStore } from '../../../agent/context.ts';
 import { cut, finishCut } from '../../../agent/host/tail-cutter.ts';
+import { discardBinlog, type UnsyncedPaths } from '../../../agent/host/unsynced-binlog.ts';
 import type { MysqldAdmin } from '../../../agent/mysqld-admin.ts';
 import type { MysqldProcesses, MysqldServer } from '../../../agent/mysqld-server.ts';
 import type { Clock } from '../../../base/ports.ts';
@@ -65,7 +66,7 @@ export class MortalLife {
     };
   }
 
-  server(real: MysqldServer, paths: CutPaths): MysqldServer {
+  server(real: MysqldServer, paths: CutPaths & UnsyncedPaths): MysqldServer {
     const life = this;
     const cutting = { paths, log: silentLogger, afterStep: (step: string) => this.#dieInside(`cut: ${step}`) };
     const { binlog } = real;
@@ -88,6 +89,13 @@ export class MortalLife {
         finishCut: this.#step('finishCut', true, () => finishCut(cutting)),
         removed: this.#step('read what was cut', false, () => binlog.removed()),
         forgetRemoved: this.#step('forget what was cut', true, () => binlog.forgetRemoved()),
+        isUnsynced: this.#step('look for the marker', false, () => binlog.isUnsynced()),
+        markUnsynced: this.#step('write the marker', true, () => binlog.markUnsynced()),
+        markSynced: this.#step('remove the marker', true, () => binlog.markSynced()),
+        syncNewest: this.#still(() => binlog.syncNewest()),
+        discard: this.#step('discard', true, (serverUuid) =>
+          discardBinlog(paths, serverUuid, (step) => this.#dieInside(`discard: ${step}`)),
+        ),
       },
       ensureDatadir: this.#step('ensureDatadir', false, (creating) => real.ensureDatadir(creating)),
       configure: this.#step('configure', true, (options) => real.configure(options)),

@@ -17,6 +17,7 @@ import { type DumpServer, startDumpServer } from '../../../binlogsvr/dump-server
 import { BinlogFileScanner } from '../../../mysql/binlog-file.ts';
 import { GtidSet } from '../../../mysql/gtid-set.ts';
 import { freePort, REDO_LOG, testMysqlInstall } from '../../support/mysqld.ts';
+import { type CutReport, type PowerCut, PowerCutDisk } from '../../support/power-cut/disk.ts';
 import { eventually } from '../../support/wait.ts';
 import { FakeBinlogsvr } from './fake-binlogsvr.ts';
 import { LocalHost } from './local-host.ts';
@@ -24,6 +25,9 @@ import type { MortalLife } from './mortal-life.ts';
 
 export const SECRET = 'a secret of tests';
 export const ROOT_PASSWORD = "it's a \\ password";
+
+/** The disk that loses its power cannot see native AIO. */
+const NO_NATIVE_AIO = { innodb_use_native_aio: false };
 
 export type LogLine = Readonly<{ level: string; message: string; fields: Readonly<Record<string, unknown>> }>;
 
@@ -35,7 +39,10 @@ export class TestNode implements AsyncDisposable {
   readonly lines: LogLine[] = [];
   readonly paths: NodePaths = nodePaths(this.dir);
   readonly address: NodeAddress;
+  /** The setting `sync_master` of the agents that are started from now on. */
+  syncMaster = false;
   readonly #dump: DumpServer;
+  #disk: PowerCutDisk | null = null;
   #agent: Agent | null = null;
   #hangUp: () => void = () => {};
   readonly #connections: Connection[] = [];
@@ -47,7 +54,7 @@ export class TestNode implements AsyncDisposable {
     writeFileSync(join(this.dir, 'root.password'), `${ROOT_PASSWORD}\n`);
   }
 
-  static async start(): Promise<TestNode> {
+  static async start({ syncMaster = false, losesPower = false } = {}): Promise<TestNode> {
     const [dump, mysql] = [await freePort(), await freePort()];
     const address = { id: nodeId(1), host: '127.0.0.1', rw: 1, ro: 2, dump, rpc: 3, mysql, http: 4 };
     const store = new FakeBinlogsvr(1, SECRET);
@@ -64,6 +71,11 @@ export class TestNode implements AsyncDisposable {
       log: silentLogger,
     });
     const node = new TestNode(address, server, store);
+    node.syncMaster = syncMaster;
+    if (losesPower) {
+      node.#disk = new PowerCutDisk(node.dir);
+      node.host.env = node.#disk.env;
+    }
     await node.startAgent();
     return node;
   }
@@ -91,18 +103,23 @@ export class TestNode implements AsyncDisposable {
       host: this.host,
       security,
       rootPasswordFile: join(this.dir, 'root.password'),
-      userMysqldSettings: { innodb_buffer_pool_size: '32M', ...REDO_LOG },
+      userMysqldSettings: {
+        innodb_buffer_pool_size: '32M',
+        ...REDO_LOG,
+        ...(this.#disk === null ? {} : NO_NATIVE_AIO),
+      },
       clock: systemClock,
       log,
     });
-    const { cutPlan: plan, autoCnf, cutDir, cutRemoved: removed } = this.paths;
+    const { cutPlan: plan, cutRemoved: removed } = this.paths;
     this.#agent = await startAgent({
       self: this.address,
       nodes: [this.address, { ...this.address, id: nodeId(2) }],
       client: life?.client(this.store) ?? this.store,
-      server: life?.server(server, { plan, autoCnf, cutDir, removed }) ?? server,
+      server: life?.server(server, { ...this.paths, plan, removed }) ?? server,
       security,
       lease: DEFAULT_LEASE,
+      syncMaster: this.syncMaster,
       clock: life?.clock(systemClock) ?? systemClock,
       random: new Prng(1),
       log,
@@ -219,6 +236,18 @@ export class TestNode implements AsyncDisposable {
     process.kill(pid, 'SIGKILL');
   }
 
+  /** Ends the agent and mysqld, and takes unsynced writes from mysqld's files. The log keeps everything, as a majority would. */
+  async cutPower(cut: PowerCut): Promise<CutReport> {
+    if (this.#disk === null) throw new Error('this node was not started with losesPower');
+    const { host } = this;
+    host.signal(0, 'SIGSTOP');
+    if (this.#agent !== null) await this.stopAgent('abandon');
+    host.signal(0, 'SIGKILL');
+    await eventually('mysqld is reaped', 10_000, () => host.current() === null);
+    this.store.lastReport = null;
+    return this.#disk.cut('mysql', cut);
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     for (const connection of this.#connections) connection.destroy();
     await this.#agent?.abandon();
@@ -229,6 +258,7 @@ export class TestNode implements AsyncDisposable {
       host.signal(0, 'SIGKILL');
       await eventually('mysqld is reaped', 10_000, () => host.current() === null);
     }
+    this.#disk?.[Symbol.dispose]();
     if (!process.env['PHXSQL_TEST_KEEP']) rmSync(this.dir, { recursive: true, force: true });
   }
 

@@ -1,117 +1,122 @@
 import { rmSync } from 'node:fs';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { TestNode } from './test-node.ts';
 
-let node: TestNode;
-beforeAll(async () => {
-  node = await TestNode.start();
-});
-afterAll(async () => {
-  await node?.[Symbol.asyncDispose]();
-});
-
-/** Until `release`, what sync appends is not accepted. */
-function holdAppends(): { release: () => void } {
-  let open = (): void => {};
-  node.store.log.gate = new Promise<void>((resolve) => {
-    open = resolve;
+describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master = %s', (syncMaster) => {
+  let node: TestNode;
+  beforeAll(async () => {
+    node = await TestNode.start({ syncMaster });
   });
-  return {
-    release: () => {
-      node.store.log.gate = null;
-      open();
-    },
-  };
-}
+  afterAll(async () => {
+    await node?.[Symbol.asyncDispose]();
+  });
 
-async function killedAndBack(): Promise<void> {
-  node.kill9();
-  const { epoch } = node.store.log.state;
-  await eventually('epoch released', 10_000, () => !node.store.log.state.open || node.store.log.state.epoch > epoch);
-}
-
-const preparedNow = async (): Promise<number> => {
-  const [rows] = await (await node.admin()).query('XA RECOVER');
-  return (rows as unknown[]).length;
-};
-
-test('kill -9 while an XA PREPARE waits for its ack: nothing of it is left', async () => {
-  await node.isMaster();
-  const root = await node.root();
-  for (const statement of ['CREATE DATABASE xa', 'CREATE TABLE xa.t (id INT PRIMARY KEY)']) await root.query(statement);
-  const before = node.store.gtidSet;
-  const appends = holdAppends();
-  for (const statement of ["XA START 'x'", 'INSERT INTO xa.t VALUES (1)', "XA END 'x'"]) await root.query(statement);
-  const waiting = node.hang(root, "XA PREPARE 'x'");
-  await node.waiters(1);
-  await killedAndBack();
-  appends.release();
-  await node.isMaster();
-  expect(waiting.done).toBe(false);
-  expect(await node.one('SELECT @@GLOBAL.gtid_executed')).toBe(before);
-  expect(await preparedNow()).toBe(0);
-  expect(await node.one('SELECT COUNT(*) FROM xa.t')).toBe('0');
-});
-
-test('kill -9 while an XA COMMIT waits for its ack: it is prepared as before, and can be committed', async () => {
-  const root = await node.root();
-  for (const statement of ["XA START 'y'", 'INSERT INTO xa.t VALUES (2)', "XA END 'y'", "XA PREPARE 'y'"]) {
-    await root.query(statement);
-  }
-  const before = node.store.gtidSet;
-  const appends = holdAppends();
-  const waiting = node.hang(await node.root(), "XA COMMIT 'y'");
-  await node.waiters(1);
-  await killedAndBack();
-  appends.release();
-  await node.isMaster();
-  expect(waiting.done).toBe(false);
-  expect(node.store.gtidSet).toBe(before);
-  expect(await preparedNow()).toBe(1);
-  expect(await node.one('SELECT COUNT(*) FROM xa.t')).toBe('0');
-  await (await node.root()).query("XA COMMIT 'y'");
-  expect(await preparedNow()).toBe(0);
-  expect(await node.one('SELECT GROUP_CONCAT(id) FROM xa.t')).toBe('2');
-});
-
-/*
- * The same server with an empty data directory follows its own log: what it replicates is in no binlog of its own, and MySQL keeps the
- * GTIDs of the XA PREPAREs in memory only.
- */
-test('a replica that is killed has forgotten XA PREPAREs; what it had resolved counts as executed again', async () => {
-  const root = await node.root();
-  await root.query("XA START 'z'");
-  await root.query('INSERT INTO xa.t VALUES (3)');
-  await root.query("XA END 'z'");
-  await root.query("XA PREPARE 'z'");
-  await node.stopAgent('shutdown');
-  node.store.electOther(2);
-  rmSync(node.paths.datadir, { recursive: true });
-  await node.startAgent();
-  await node.isReplica();
-  const inLog = node.store.gtidSet;
-  const caughtUp = (): Promise<unknown> =>
-    eventually('all is executed', 20_000, async () => (await node.one('SELECT @@GLOBAL.gtid_executed')) === inLog);
-  await caughtUp();
-  // InnoDB's persister writes them there a moment after the commit.
-  const onDisk = (missing: number): Promise<unknown> =>
-    eventually(`all but ${missing} GTIDs are in the table`, 20_000, async () => {
-      const there = await node.one('SELECT SUM(interval_end - interval_start + 1) FROM mysql.gtid_executed');
-      return Number(there) === GtidSet.parse(inLog).count() - missing;
+  /** Until `release`, what sync appends is not accepted. */
+  function holdAppends(): { release: () => void } {
+    let open = (): void => {};
+    node.store.log.gate = new Promise<void>((resolve) => {
+      open = resolve;
     });
-  await onDisk(2); // XA PREPARE of 'y' and of 'z'
-  node.kill9();
-  await eventually(
-    'filled in',
-    60_000,
-    () => node.said('mysqld had forgotten XA PREPAREs whose end it executed; they count as executed again').length > 0,
-  );
-  await node.isReplica();
-  await caughtUp();
-  expect(node.said('settle failed')).toEqual([]);
-  expect(await preparedNow()).toBe(1);
-  expect(await node.one('SELECT GROUP_CONCAT(id) FROM xa.t')).toBe('2');
-  await onDisk(1);
+    return {
+      release: () => {
+        node.store.log.gate = null;
+        open();
+      },
+    };
+  }
+
+  async function killedAndBack(): Promise<void> {
+    node.kill9();
+    const { epoch } = node.store.log.state;
+    await eventually('epoch released', 10_000, () => !node.store.log.state.open || node.store.log.state.epoch > epoch);
+  }
+
+  const preparedNow = async (): Promise<number> => {
+    const [rows] = await (await node.admin()).query('XA RECOVER');
+    return (rows as unknown[]).length;
+  };
+
+  test('kill -9 while an XA PREPARE waits for its ack: nothing of it is left', async () => {
+    await node.isMaster();
+    const root = await node.root();
+    for (const statement of ['CREATE DATABASE xa', 'CREATE TABLE xa.t (id INT PRIMARY KEY)'])
+      await root.query(statement);
+    const before = node.store.gtidSet;
+    const appends = holdAppends();
+    for (const statement of ["XA START 'x'", 'INSERT INTO xa.t VALUES (1)', "XA END 'x'"]) await root.query(statement);
+    const waiting = node.hang(root, "XA PREPARE 'x'");
+    await node.waiters(1);
+    await killedAndBack();
+    appends.release();
+    await node.isMaster();
+    expect(waiting.done).toBe(false);
+    expect(await node.one('SELECT @@GLOBAL.gtid_executed')).toBe(before);
+    expect(await preparedNow()).toBe(0);
+    expect(await node.one('SELECT COUNT(*) FROM xa.t')).toBe('0');
+  });
+
+  test('kill -9 while an XA COMMIT waits for its ack: it is prepared as before, and can be committed', async () => {
+    const root = await node.root();
+    for (const statement of ["XA START 'y'", 'INSERT INTO xa.t VALUES (2)', "XA END 'y'", "XA PREPARE 'y'"]) {
+      await root.query(statement);
+    }
+    const before = node.store.gtidSet;
+    const appends = holdAppends();
+    const waiting = node.hang(await node.root(), "XA COMMIT 'y'");
+    await node.waiters(1);
+    await killedAndBack();
+    appends.release();
+    await node.isMaster();
+    expect(waiting.done).toBe(false);
+    expect(node.store.gtidSet).toBe(before);
+    expect(await preparedNow()).toBe(1);
+    expect(await node.one('SELECT COUNT(*) FROM xa.t')).toBe('0');
+    await (await node.root()).query("XA COMMIT 'y'");
+    expect(await preparedNow()).toBe(0);
+    expect(await node.one('SELECT GROUP_CONCAT(id) FROM xa.t')).toBe('2');
+  });
+
+  /*
+   * The same server with an empty data directory follows its own log: what it replicates is in no binlog of its own, and MySQL keeps the
+   * GTIDs of the XA PREPAREs in memory only.
+   */
+  test('a replica that is killed has forgotten XA PREPAREs; what it had resolved counts as executed again', async () => {
+    const root = await node.root();
+    await root.query("XA START 'z'");
+    await root.query('INSERT INTO xa.t VALUES (3)');
+    await root.query("XA END 'z'");
+    await root.query("XA PREPARE 'z'");
+    await node.stopAgent('shutdown');
+    node.store.electOther(2);
+    rmSync(node.paths.datadir, { recursive: true });
+    await node.startAgent();
+    await node.isReplica();
+    const inLog = node.store.gtidSet;
+    const caughtUp = (): Promise<unknown> =>
+      eventually('all is executed', 20_000, async () => (await node.one('SELECT @@GLOBAL.gtid_executed')) === inLog);
+    await caughtUp();
+    // InnoDB's persister writes them there a moment after the commit.
+    const onDisk = (missing: number): Promise<unknown> =>
+      eventually(`all but ${missing} GTIDs are in the table`, 20_000, async () => {
+        const there = await node.one('SELECT SUM(interval_end - interval_start + 1) FROM mysql.gtid_executed');
+        return Number(there) === GtidSet.parse(inLog).count() - missing;
+      });
+    await onDisk(2); // XA PREPARE of 'y' and of 'z'
+    node.kill9();
+    await eventually(
+      'filled in',
+      60_000,
+      () =>
+        node.said('mysqld had forgotten XA PREPAREs whose end it executed; they count as executed again').length > 0,
+    );
+    await node.isReplica();
+    await caughtUp();
+    expect(node.said('settle failed')).toEqual([]);
+    expect(await preparedNow()).toBe(1);
+    expect(await node.one('SELECT GROUP_CONCAT(id) FROM xa.t')).toBe('2');
+    await onDisk(1);
+  });
 });

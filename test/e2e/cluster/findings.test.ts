@@ -1,7 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
-  copyFileSync,
   existsSync,
   mkdtempSync,
   readdirSync,
@@ -188,7 +187,8 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     const old = nodes.find(({ id }) => id === master) as NodeStatus;
     const autoCnf = (id: number): string => join(cluster.nodeDir(id), 'mysql', 'auto.cnf');
     await whileDown(slave, async () => {
-      copyFileSync(autoCnf(old.id), autoCnf(slave.id));
+      // Without the comment that names its node, as earlier releases have it: otherwise the agent would replace it.
+      writeFileSync(autoCnf(slave.id), readFileSync(autoCnf(old.id), 'utf8').replace(/^#.*\n/m, ''));
     });
     await cluster.converged();
     await cluster.cli(['maintenance', 'on', String(third.id)]);
@@ -314,21 +314,6 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await write();
     await equal();
     expect(await cluster.adminQuery(master.id, 'SELECT @@GLOBAL.binlog_format AS f')).toEqual([{ f: 'ROW' }]);
-  });
-
-  test('a master whose commits somebody no longer has flushed does so again, at once and for what came before', async () => {
-    const [master] = await masterAndSlave();
-    for (const relaxed of [0, 2]) {
-      await cluster.adminQuery(master.id, `SET GLOBAL innodb_flush_log_at_trx_commit = ${relaxed}`);
-      await eventually('it is as it was', 10_000, async () => {
-        const [row] = await cluster.adminQuery<{ f: number }>(
-          master.id,
-          'SELECT @@GLOBAL.innodb_flush_log_at_trx_commit AS f',
-        );
-        return row?.f === 1;
-      });
-    }
-    expect(await events()).toContain('innodb_flush_log_at_trx_commit was changed');
   });
 
   test('4: a semi-sync replica at the master’s mysqld itself is sent away, and releases no commit', async () => {
@@ -472,6 +457,39 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     const { uuid, executed } = found as { uuid: string; executed: string };
     return `${uuid}:${(GtidSet.parse(executed).intervalsOf(uuid).at(-1) ?? 0) + 1}`;
   }
+});
+
+describe.runIf(FULL)('a cluster with sync_master', () => {
+  let cluster: TestCluster;
+  beforeAll(async () => {
+    cluster = await TestCluster.start({ config: '[replication]\nsync_master = true\n' });
+  });
+  afterAll(async () => {
+    await cluster?.destroy();
+  });
+
+  test('a master whose commits somebody no longer has flushed does so again, at once and for what came before', async () => {
+    const master = await cluster.master();
+    for (const relaxed of [0, 2]) {
+      await cluster.adminQuery(master.id, `SET GLOBAL innodb_flush_log_at_trx_commit = ${relaxed}`);
+      await eventually('it is as it was', 10_000, async () => {
+        const [row] = await cluster.adminQuery<{ f: number }>(
+          master.id,
+          'SELECT @@GLOBAL.innodb_flush_log_at_trx_commit AS f',
+        );
+        return row?.f === 1;
+      });
+    }
+    expect(await cluster.cli(['events', '--since', '1m'])).toContain('innodb_flush_log_at_trx_commit was changed');
+  });
+
+  test('a master whose sync_binlog somebody changes is replaced', async () => {
+    const { epoch } = await cluster.converged();
+    const master = await cluster.master();
+    await cluster.adminQuery(master.id, 'SET GLOBAL sync_binlog = 0');
+    await eventually('failover', 30_000, async () => (await cluster.status()).epoch > epoch);
+    expect(readFileSync(join(cluster.nodeDir(master.id), 'log', 'agent.log'), 'utf8')).toContain('sync_binlog is 0');
+  });
 });
 
 async function waitsForAck(admin: Connection): Promise<void> {

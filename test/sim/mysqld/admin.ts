@@ -208,6 +208,7 @@ function stateOf(mysqld: ScriptedMysqld): Omit<Probe, 'askedAt' | 'answeredAt'> 
     offlineMode: mysqld.offlineMode,
     semiSync: { on: !semiSync.off, clients: mysqld.dumps.size, waiting: semiSync.waiting, acked: semiSync.acked },
     pinned: pinned.join(', '),
+    syncBinlog: mysqld.syncBinlog,
   };
 }
 
@@ -243,6 +244,12 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
     /^SET GLOBAL innodb_flush_log_at_trx_commit = ([12])$/,
     (mysqld, [, to]) => {
       mysqld.flushLog = to === '1' ? 1 : 2; // what was written before is flushed some time later
+    },
+  ],
+  [
+    /^SET GLOBAL sync_binlog = ([01])$/,
+    (mysqld, [, to]) => {
+      mysqld.syncBinlog = Number(to);
     },
   ],
   [/^SET SESSION (\w+) = (\w+)$/, (_, [, name = '', to = ''], session) => session.set(name, to)],

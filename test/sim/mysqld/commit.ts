@@ -17,6 +17,7 @@ export type CommitOptions = Readonly<{
   uuid: () => string;
   /** innodb_flush_log_at_trx_commit. */
   flushLog: () => 1 | 2;
+  syncBinlog: () => boolean;
   executed: (gtid: string) => boolean;
   /** Bytes up to here may be dumped. */
   published: () => void;
@@ -89,7 +90,10 @@ export class CommitPipeline {
       if (this.#rotation.length > 0) {
         // LOCK_log is held until everything written has been committed.
         while (this.#committing || this.#flushed.length > 0) await this.untilFree();
-        await process.io('rotate binlog', times.sync(), () => binlog.rotate());
+        await process.io('rotate binlog', times.sync(), () => {
+          disk.engine.flush();
+          binlog.rotate();
+        });
         for (const done of this.#rotation.splice(0)) done();
         published();
         continue;
@@ -104,7 +108,8 @@ export class CommitPipeline {
           return { ...commit, gtid, end: { file: binlog.name, position } };
         });
       });
-      await process.io('sync binlog', times.sync(), () => binlog.file.sync());
+      if (this.#o.syncBinlog()) await process.io('sync binlog', times.sync(), () => binlog.file.sync());
+      binlog.file.sendable = binlog.file.length;
       published();
       this.#flushed.push(...group);
       void this.#commit();

@@ -8,6 +8,8 @@ export class BinlogFile {
   #bytes = Buffer.alloc(4096);
   #length = 0;
   synced = 0;
+  /** Dump threads send the file up to here. */
+  sendable = 0;
 
   get length(): number {
     return this.#length;
@@ -31,17 +33,20 @@ export class BinlogFile {
 
   sync(): void {
     this.synced = this.#length;
+    this.sendable = this.#length;
   }
 
   truncate(length: number): void {
     this.#length = Math.min(this.#length, length);
     this.synced = Math.min(this.synced, this.#length);
+    this.sendable = Math.min(this.sendable, this.#length);
   }
 
   copy(): BinlogFile {
     const copy = new BinlogFile();
     copy.append(this.bytes);
     copy.synced = this.synced;
+    copy.sendable = this.sendable;
     return copy;
   }
 }
@@ -63,6 +68,8 @@ export class MysqldDisk {
   persisted: string[] = [];
   cutPlan: CutPlan | null = null;
   removedByCuts = GtidSet.EMPTY;
+  /** The marker of an unsynced master. */
+  unsynced = false;
   openedMark: Readonly<{ pid: number; epoch: number }> | null = null;
   /** Pid of the mysqld that holds the lock on ibdata1; null: none. */
   holder: number | null = null;
@@ -87,7 +94,7 @@ export class MysqldDisk {
 
   /** Nothing is left of it. No mysqld runs. */
   wipe(): void {
-    const nothing = { serverUuid: null, index: [], persisted: [], removedByCuts: GtidSet.EMPTY };
+    const nothing = { serverUuid: null, index: [], persisted: [], removedByCuts: GtidSet.EMPTY, unsynced: false };
     this.restore({ ...nothing, files: new Map(), engine: new Engine() });
     this.present = false;
     this.cutPlan = null;
@@ -103,11 +110,12 @@ export class MysqldDisk {
       engine: this.engine.copy(),
       persisted: [...this.persisted],
       removedByCuts: this.removedByCuts,
+      unsynced: this.unsynced,
     };
   }
 
   /** No mysqld runs. */
-  restore({ serverUuid, index, files, engine, persisted, removedByCuts }: DatadirSnapshot): void {
+  restore({ serverUuid, index, files, engine, persisted, removedByCuts, unsynced }: DatadirSnapshot): void {
     if (this.holder !== null) throw new Error(`datadir restored under mysqld ${this.holder}`);
     this.serverUuid = serverUuid;
     this.index = [...index];
@@ -116,6 +124,7 @@ export class MysqldDisk {
     this.engine = engine.copy();
     this.persisted = [...persisted];
     this.removedByCuts = removedByCuts;
+    this.unsynced = unsynced;
   }
 }
 
@@ -126,6 +135,7 @@ export type DatadirSnapshot = Readonly<{
   engine: Engine;
   persisted: readonly string[];
   removedByCuts: GtidSet;
+  unsynced: boolean;
 }>;
 
 /** Of an index line: mysqld writes `./binlog.000001`. */

@@ -24,10 +24,13 @@ export class Engine {
   /** Prepared, waiting for the binlog to decide, by GTID. */
   readonly prepared = new Map<string, Prepared>();
   #unflushed: Undo[] = [];
+  /** How many of the newest commits are only in mysqld's memory. */
+  #buffered = 0;
 
   /** `durable`: the redo log is flushed with it, and so is all before it. */
   prepare({ gtid, writes }: LoggedTransaction, durable: boolean): void {
     this.prepared.set(gtid, { writes, durable });
+    this.#buffered = 0;
     if (durable) this.flush();
   }
 
@@ -45,6 +48,7 @@ export class Engine {
     for (const key of keys) this.rows.set(key, writes[key] as string);
     this.gtidSet = this.gtidSet.add(gtid);
     this.prepared.delete(gtid);
+    this.#buffered = prepared === undefined ? 0 : this.#buffered + 1;
     if (durable) this.flush();
   }
 
@@ -56,6 +60,7 @@ export class Engine {
 
   /** The redo log goes to disk, whoever wrote it. */
   flush(): void {
+    this.#buffered = 0;
     this.#unflushed = [];
     for (const prepared of this.prepared.values()) prepared.durable = true;
   }
@@ -65,8 +70,23 @@ export class Engine {
     return this.#unflushed.filter(({ at }) => at >= now - FLUSH_EVERY_MS).length;
   }
 
+  /**
+   * mysqld has died. With a binlog, InnoDB does not write the redo log out when it commits, so the commits since the last prepare may be
+   * lost even without a power cut. They are then prepared again, and only the binlog can commit them.
+   */
+  loseLogBuffer(now: number): void {
+    this.#takeBack(Math.min(this.#buffered, this.unflushedAt(now)));
+    this.#buffered = 0;
+  }
+
   /** The newest `lost` of the unflushed commits are gone. */
   powerCut(lost: number): void {
+    this.#takeBack(lost);
+    this.#unflushed = [];
+    for (const [gtid, { durable }] of this.prepared) if (!durable) this.prepared.delete(gtid);
+  }
+
+  #takeBack(lost: number): void {
     for (let i = 0; i < lost; i += 1) {
       const undo = this.#unflushed.pop();
       if (undo === undefined) break;
@@ -77,8 +97,6 @@ export class Engine {
       }
       if (undo.prepared !== null) this.prepared.set(...undo.prepared);
     }
-    this.#unflushed = [];
-    for (const [gtid, { durable }] of this.prepared) if (!durable) this.prepared.delete(gtid);
   }
 
   copy(): Engine {

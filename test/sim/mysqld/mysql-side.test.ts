@@ -1,6 +1,8 @@
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
 import { type NodeId, nodeId } from '../../../base/brands.ts';
+import { type Rule, switchOff } from '../../../base/rules.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import type { GtidSet } from '../../../mysql/gtid-set.ts';
 import { LogChecker } from '../checkers/log.ts';
 import { Kernel } from '../kernel.ts';
 import { SimNetwork } from '../network.ts';
@@ -23,7 +25,7 @@ class Cluster {
   readonly acked = new Map<string, string>();
   #writes = 0;
 
-  constructor(size: number, seed: number) {
+  constructor(size: number, seed: number, syncMaster = false) {
     const kernel = new Kernel(seed, { trace: true });
     const tally = new Tally();
     const ids: readonly NodeId[] = Array.from({ length: size }, (_, i) => nodeId(i + 1));
@@ -44,7 +46,16 @@ class Cluster {
     this.nodes = ids.map((id) => {
       const node = new SimNode(context, id);
       const random = kernel.fork();
-      const side = new MysqlSide({ kernel, node, nodes: ids, random, lease: DEFAULT_LEASE, rpc: () => RPC, tally });
+      const side = new MysqlSide({
+        kernel,
+        node,
+        nodes: ids,
+        random,
+        lease: DEFAULT_LEASE,
+        rpc: () => RPC,
+        tally,
+        syncMaster: () => syncMaster,
+      });
       return { node, side };
     });
     for (const { node } of this.nodes) node.power();
@@ -170,8 +181,9 @@ describe('production agent and sync over a scripted mysqld', () => {
     ],
   ];
   it.each(FAULTS)('three nodes lose nothing and go on when, on the master, %s', async (_, mayPoison, strike) => {
-    for (let seed = 1; seed <= 4; seed += 1) {
-      const cluster = new Cluster(3, seed);
+    for (let run = 0; run < 8; run += 1) {
+      const seed = 1 + (run % 4);
+      const cluster = new Cluster(3, seed, run >= 4);
       for (let n = 0; n < 8; n += 1) await cluster.write();
       const master = await cluster.masterServes();
       // One write is under way, in whatever state.
@@ -229,5 +241,85 @@ describe('production agent and sync over a scripted mysqld', () => {
       await cluster.allEqual(false);
     }
     expect(cuts).toBeGreaterThan(0);
+  });
+});
+
+describe('a master that syncs only the replicated log', () => {
+  /** The power fails when all of the binlog is on disk, and of the redo log only what was flushed. */
+  function loseRedo({ node, side }: Full, now: number): void {
+    const { disk } = side.mysqld;
+    node.cutPower(true);
+    side.mysqld.kill();
+    for (const file of disk.files.values()) file.sync();
+    disk.engine.powerCut(disk.engine.unflushedAt(now));
+    side.powerCut();
+    node.power();
+  }
+
+  /** Returns the acknowledged keys that the master lacks once it is back and counts the whole log as executed. */
+  async function missingAfterPowerCut(before: 'nothing' | 'switchover', syncMaster = false): Promise<string[]> {
+    const cluster = new Cluster(3, 1, syncMaster);
+    for (let n = 0; n < 8; n += 1) await cluster.write();
+    const master = await cluster.masterServes();
+    const { node, side } = master;
+    if (before === 'switchover') {
+      node.server?.process.deliver(() => void node.server?.services.switchover(0, 5_000).catch(() => {}));
+      await cluster.until('the marker is gone', () => !side.mysqld.disk.unsynced);
+    }
+    loseRedo(master, cluster.kernel.now);
+    await cluster.write();
+    await cluster.until('it has caught up', () => {
+      const inLog = cluster.master?.node.server?.services.replica.state.gtidSet;
+      return inLog !== undefined && side.mysqld.listening?.executed.equals(inLog) === true;
+    });
+    return [...cluster.acked.keys()].filter((key) => !side.mysqld.disk.engine.rows.has(key));
+  }
+
+  it.each(['nothing', 'switchover'] as const)('has every row after %s and a power cut', async (before) => {
+    expect(await missingAfterPowerCut(before)).toEqual([]);
+  });
+
+  it.each<[Rule, 'nothing' | 'switchover']>([
+    ['unsynced-master-is-marked', 'nothing'],
+    ['unsynced-binlog-is-discarded', 'nothing'],
+    ['marker-outlasts-unsynced-writes', 'switchover'],
+  ])('silently lacks rows without %s', async (rule, before) => {
+    onTestFinished(switchOff(rule));
+    expect(await missingAfterPowerCut(before)).not.toEqual([]);
+  });
+
+  it('needs no marker with sync_master', async () => {
+    onTestFinished(switchOff('unsynced-binlog-is-discarded'));
+    expect(await missingAfterPowerCut('nothing', true)).toEqual([]);
+  });
+
+  /** A statement gets past super_read_only before the log has sent the lost transactions again. Has the log its number already? */
+  async function reusesNumber(): Promise<boolean> {
+    const cluster = new Cluster(3, 1);
+    for (let n = 0; n < 8; n += 1) await cluster.write();
+    const master = await cluster.masterServes();
+    const inLog = master.side.mysqld.listening?.executed;
+    let taken: GtidSet | undefined;
+    master.side.mysqld.onUp = (mysqld) => {
+      master.side.mysqld.onUp = null;
+      const { binlog } = mysqld;
+      void mysqld.write({ past: 'super_read_only' }, { through: true });
+      void cluster.kernel.post(5, () => {
+        taken = binlog.logged;
+      });
+    };
+    loseRedo(master, cluster.kernel.now);
+    await cluster.until('the statement is in the binlog', () => taken !== undefined);
+    expect(taken?.count()).toBe(1);
+    return inLog !== undefined && taken?.isSubsetOf(inLog) === true;
+  }
+
+  it('gives no number of the log to another statement', async () => {
+    expect(await reusesNumber()).toBe(false);
+  });
+
+  it('does so without lost-numbers-are-not-reused', async () => {
+    onTestFinished(switchOff('lost-numbers-are-not-reused'));
+    expect(await reusesNumber()).toBe(true);
   });
 });

@@ -26,6 +26,8 @@ export type MysqlSideOptions = Readonly<{
   rpc: () => RpcProfile;
   tally: Tally;
   times?: Partial<MysqldTimes>;
+  /** The setting `sync_master`; each start of the agent reads it. */
+  syncMaster?: () => boolean;
 }>;
 
 /**
@@ -90,6 +92,7 @@ export class MysqlSide {
       server: this.mysqld.serverFor(process),
       security: { clusterSecret: 'secret of a simulated cluster', tls: null },
       lease,
+      syncMaster: this.#o.syncMaster?.() ?? false,
       clock: process.clock,
       random,
       log: simLogger(kernel, process.name),

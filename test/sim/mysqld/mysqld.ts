@@ -58,6 +58,7 @@ export class ScriptedMysqld {
   offlineMode = true;
   eventScheduler = false;
   flushLog: 1 | 2 = 1;
+  syncBinlog = 1;
   /** Pinned settings that were changed, by name. */
   readonly changed = new Map<string, string>();
   #phase: 'starting' | 'up' | 'stopping' = 'starting';
@@ -90,6 +91,7 @@ export class ScriptedMysqld {
       now: () => kernel.now,
       uuid: () => this.#uuid,
       flushLog: () => this.flushLog,
+      syncBinlog: () => this.syncBinlog === 1,
       executed: (gtid) => this.executed.contains(gtid),
       published: () => {
         for (const dump of this.dumps) dump.pump();
@@ -102,6 +104,7 @@ export class ScriptedMysqld {
     disk.holder = pid;
     process.onDeath(() => {
       if (disk.holder === pid) disk.holder = null;
+      disk.engine.loseLogBuffer(kernel.now);
       for (const { drop } of [...this.attached.values()]) drop();
     });
     void this.#start(options.freshUuid).then(() => {
@@ -246,7 +249,8 @@ export class ScriptedMysqld {
   /** A change somebody makes to a pinned variable. Switching semi-sync off lets every waiter through (docs/SCHEDULES.md 9.7). */
   change(name: string, value: string): void {
     this.kernel.trace(this.process.name, () => `SET GLOBAL ${name} = ${value}`);
-    this.changed.set(name, value);
+    if (name === 'sync_binlog') this.syncBinlog = Number(value);
+    else this.changed.set(name, value);
     if (name === 'rpl_semi_sync_source_enabled' && value === 'OFF') this.commits.semiSync.giveUp();
   }
 

@@ -77,6 +77,11 @@ export class SimMysqldServer implements MysqldServer {
         this.#do('forget what was cut', () => {
           disk.removedByCuts = GtidSet.EMPTY;
         }),
+      isUnsynced: () => this.#do('look for the marker', () => disk.unsynced),
+      markUnsynced: () => this.#mark(true),
+      markSynced: () => this.#mark(false),
+      syncNewest: () => this.#do('sync binlog', () => disk.file(disk.index.at(-1) ?? '')?.sync()),
+      discard: (serverUuid) => this.#discard(serverUuid),
     };
   }
 
@@ -174,6 +179,27 @@ export class SimMysqldServer implements MysqldServer {
     await this.#write('remove cut plan', () => {
       disk.cutPlan = null;
     });
+  }
+
+  #mark(unsynced: boolean): Promise<void> {
+    const { disk, kernel } = this.#node;
+    const ms = FILE_MS + Math.max(0, disk.stalledUntil - kernel.now);
+    return this.#agent.io(unsynced ? 'write the marker' : 'remove the marker', ms, () => {
+      disk.unsynced = unsynced;
+    });
+  }
+
+  /** The steps of agent/host/unsynced-binlog.ts, each of which may be the last. */
+  async #discard(serverUuid: string | null): Promise<void> {
+    const { disk } = this.#node;
+    await this.#write('write auto.cnf', () => {
+      disk.serverUuid = serverUuid ?? disk.serverUuid;
+    });
+    await this.#write('write index', () => {
+      disk.index = [];
+    });
+    await this.#write('discard binlogs', () => disk.files.clear());
+    await this.#mark(false);
   }
 
   #truncate(disk: MysqldDisk, line: string, length: number | null): void {

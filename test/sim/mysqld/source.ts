@@ -118,7 +118,7 @@ type DumpOptions = Readonly<{
 }>;
 
 /**
- * COM_BINLOG_DUMP_GTID: everything after `has`, as soon as it is written and synced, acked or not; a heartbeat says where the
+ * COM_BINLOG_DUMP_GTID: everything after `has`, as soon as it is written (and synced, with sync_binlog=1), acked or not; a heartbeat says where the
  * stream is when nothing was sent for a while. In front of each file an artificial rotate event.
  */
 class DumpThread {
@@ -185,8 +185,7 @@ class DumpThread {
       const file = this.#mysqld.disk.files.get(this.#file);
       if (file === undefined) throw new Error(`binlog file ${this.#file} is gone under a running mysqld`);
       const { bytes } = file;
-      // Written and synced: what is in the file but not synced yet is not sent.
-      while (this.#offset < file.synced) {
+      while (this.#offset < file.sendable) {
         const { size } = parseEventHeader(bytes, this.#offset);
         const event = Buffer.from(bytes.subarray(this.#offset, this.#offset + size));
         this.#offset += size;

@@ -1,11 +1,8 @@
 import { kill, type TestCluster } from '../cluster.ts';
 import { eventually } from '../wait.ts';
-import type { CutReport, PowerCutDisk } from './disk.ts';
-import type { Mercy } from './losses.ts';
+import type { CutReport, PowerCut, PowerCutDisk } from './disk.ts';
 
 const GONE_MS_MAX = 20_000;
-
-export type PowerCut = Readonly<{ mercy: Mercy; seed: number }>;
 
 /**
  * The machine of one node loses its power and gets it back: all its processes end at once, its disk keeps what it was told to

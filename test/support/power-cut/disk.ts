@@ -30,6 +30,12 @@ const COMPILERS = ['cc', 'gcc', 'clang'];
 /** What a cut took: changes seen, lost, written in part, names lost; and in which files. */
 export type CutReport = Losses['counts'] & Readonly<{ files: readonly string[] }>;
 
+/** Files whose path matches `intact` keep all their bytes, as if the kernel had just written them back. */
+export type PowerCut = Readonly<{ mercy: Mercy; seed: number; intact?: RegExp }>;
+
+export const BINLOG_FILES = /\/binlog\.\d+$/;
+export const REDO_FILES = /\/(#ib_redo|ib_logfile)\d+$/;
+
 /** Why nothing here can be simulated, or null. */
 export const powerCutUnavailable: string | null =
   compiler() === null ? `no C compiler (${COMPILERS.join(', ')}): install gcc and libc6-dev` : null;
@@ -69,7 +75,7 @@ export class PowerCutDisk implements Disposable {
   }
 
   /** Takes from `folder` what was not synced. Nobody may have it open. */
-  cut(folder: string, options: Readonly<{ mercy: Mercy; seed: number }>): CutReport {
+  cut(folder: string, options: PowerCut): CutReport {
     const journals = join(this.#journal, folder);
     const graves = join(journals, 'graves');
     const journal = readJournals(journals);
@@ -81,7 +87,7 @@ export class PowerCutDisk implements Disposable {
       if (!places.has(ino)) places.set(ino, grave);
     }
     const losses = lossesOf(journal, options.mercy, new Prng(options.seed), {
-      ino: (ino) => places.has(ino),
+      ino: (ino) => places.has(ino) && options.intact?.test(places.get(ino) as string) !== true,
       path: (path) => path.startsWith(`${top}/`),
     });
     for (const file of losses.files) takeBack(places.get(file.ino) as string, file);

@@ -200,9 +200,9 @@ describe('pinned variables', () => {
   test('deviations name what is and what must be; a missing column is one', () => {
     const row = Object.fromEntries(PINNED_VARIABLES.map(({ name, expected }) => [name, expected]));
     expect(pinnedDeviations(row)).toEqual([]);
-    expect(pinnedDeviations({ ...row, sync_binlog: '0', gtid_mode: undefined })).toEqual([
+    expect(pinnedDeviations({ ...row, binlog_order_commits: '0', gtid_mode: undefined })).toEqual([
       'gtid_mode is null, must be ON',
-      'sync_binlog is 0, must be 1',
+      'binlog_order_commits is 0, must be 1',
     ]);
     for (const { name } of PINNED_VARIABLES) expect(PINNED_PROBE_SQL).toContain(`@@GLOBAL.${name} `);
   });

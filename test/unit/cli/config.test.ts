@@ -114,6 +114,11 @@ gtid_mode = "OFF"
     ).toEqual({ maxCandidateLagMs: 2000, maxDelayMs: 0, killBlockersAfterMs: 0 });
   });
 
+  it('syncs the commits of a master only if [replication] says so', () => {
+    expect(parse(GOOD).replication.syncMaster).toBe(false);
+    expect(parse(`${GOOD}[replication]\nsync_master = true\n`).replication.syncMaster).toBe(true);
+  });
+
   it('keeps 72 hours, 4 GiB and at most 16 GiB of the log, or what [log] says', () => {
     expect(parse(GOOD).log).toEqual(DEFAULT_PURGE);
     expect(parse(`${GOOD}[log]\nkeep_hours = 0.5\nkeep_gib = 0.25\ncap_gib = 1\n`).log).toEqual({
