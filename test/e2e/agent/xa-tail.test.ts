@@ -109,8 +109,7 @@ describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master 
     await eventually(
       'filled in',
       60_000,
-      () =>
-        node.said('mysqld had forgotten XA PREPAREs whose end it executed; they count as executed again').length > 0,
+      () => node.said('closed holes in gtid_executed: mysqld has these transactions but did not list them').length > 0,
     );
     await node.isReplica();
     await caughtUp();
