@@ -54,7 +54,7 @@ describe.runIf(FULL && powerCutUnavailable === null)('a master that syncs only t
     node.one("SELECT CONCAT(@@GLOBAL.sync_binlog, ' ', @@GLOBAL.innodb_flush_log_at_trx_commit)");
   const uuid = (): Promise<string> => node.one('SELECT @@server_uuid');
   const isMaster = async (): Promise<void> => {
-    await node.isMaster(WELL_MS_MAX);
+    await node.isMaster();
     admin = await node.admin();
   };
   /** Returns how many transactions of the log mysqld had lost when it came back. */
