@@ -29,6 +29,7 @@ import {
 import { PacketReader } from '../../mysql/packet.ts';
 import { isErr, isOk, parseErr, parseOk, parseTextRow } from '../../mysql/result.ts';
 import { ResultReader } from '../../mysql/result-reader.ts';
+import { asRowTransaction, clockOf, editGtidEvent } from '../../mysql/row-transaction.ts';
 import { encodeAck, parseAck, parseDumpPacket } from '../../mysql/semi-sync.ts';
 import { TransactionAssembler } from '../../mysql/transaction-stream.ts';
 import type { FuzzTarget } from './target.ts';
@@ -212,6 +213,19 @@ export function mysqlTargets(samples: MysqlSamples): readonly FuzzTarget[] {
         const rotate = samples.events.find((event) => event[4] === EVENT_TYPE.ROTATE);
         if (rotate !== undefined) assembler.push(rotate);
         for (const event of repairedEvents(bytes)) assembler.push(event);
+      },
+    },
+    {
+      name: 'row transaction',
+      samples: samples.binlogs,
+      run(bytes) {
+        const events = repairedEvents(bytes).map((event) => Buffer.from(event));
+        for (const [i, head] of events.entries()) {
+          asRowTransaction([head, ...events.slice(i + 1, i + 5)]);
+          if (clockOf(head) === null) continue;
+          checkEventCrc(editGtidEvent(head, { clock: { lastCommitted: 1, sequence: 2 }, bodyBytes: 300 }));
+        }
+        for (const head of events) if (head[4] === EVENT_TYPE.GTID) parseGtidEvent(head);
       },
     },
     {
