@@ -200,6 +200,7 @@ class AgentRunner implements Agent {
       cloneBase: copyBase,
       warnings: this.#aside.chores.warnings,
       applying: this.#aside.chores.applying,
+      readersWait: this.#aside.batchedApply.readersWait,
     });
   }
 

@@ -1,4 +1,5 @@
 import { reasonOf } from '../base/errors.ts';
+import { BatchedApply } from './batched-apply.ts';
 import { Chores } from './chores.ts';
 import type { AsideContext } from './context.ts';
 import { Guards } from './guards.ts';
@@ -10,9 +11,11 @@ import { UnsyncedUpkeep } from './recovery/unsynced-upkeep.ts';
  */
 export class Aside {
   readonly chores: Chores;
+  readonly batchedApply: BatchedApply;
   readonly #guards: Guards;
   readonly #unsynced: UnsyncedUpkeep;
   readonly #log: AsideContext['log'];
+  readonly #watch: AsideContext['watch'];
   #busy = false;
   /** Why a guard failed last; '' once one has not. */
   #unguarded = '';
@@ -21,12 +24,30 @@ export class Aside {
     this.#guards = new Guards(context);
     this.#unsynced = new UnsyncedUpkeep(context);
     this.chores = new Chores(context);
+    this.batchedApply = new BatchedApply(context);
     this.#log = context.log;
+    this.#watch = context.watch;
   }
 
   /** mysqld answered a probe. */
   look(): void {
     if (this.#busy) return;
+    const batchWork = this.batchedApply.due();
+    if (batchWork === null) {
+      this.#startNext();
+      return;
+    }
+    // Under load there are holes after every probe, so the other work follows it and does not wait for a turn of its own.
+    this.#busy = true;
+    void batchWork()
+      .catch((error: unknown) => this.#log.debug('holes of batches are still open', { reason: reasonOf(error) }))
+      .then(() => {
+        this.#busy = false;
+        if (this.#watch.probe !== null) this.#startNext();
+      });
+  }
+
+  #startNext(): void {
     const guard = this.#guards.due();
     const work = guard ?? this.chores.due() ?? this.#unsynced.due();
     if (work === null) return;

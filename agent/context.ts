@@ -43,6 +43,8 @@ export type AgentOptions = Readonly<{
   killBlockersAfterMs?: number;
   /** The master syncs its binlog and its redo log at each commit. By default only the replicated log is synced. */
   syncMaster?: boolean;
+  /** The node's mysqld asks the dump server for batches. Absent: no. */
+  batchApply?: boolean;
   /** Absent: a node whose data has to be replaced says so and waits. */
   reprovision?: ReprovisionOptions;
 }>;

@@ -24,6 +24,8 @@ export const BLOCKED_MS_MAX = 2_000;
 export const STALLED_MS_MAX = 10_000;
 /** A stopped applier or receiver is attached again at most this often. */
 export const REATTACH_MS = 5_000;
+/** A channel that failed while it was sent batches is attached again sooner. */
+const UNBATCH_MS = 500;
 /** What the applier refuses after so many of these is refused for ever. */
 export const REFUSALS_MAX = 6;
 /** Each node waits its index times this before it proposes the first value of an empty log. */
@@ -326,6 +328,9 @@ export function troubleOfReplica(o: Observation): Action | null {
     return { do: 'settle', reason: `mysqld has executed what this store does not know: ${mysqld.extra}` };
   }
   const channel = mysqld.channel;
+  if (failedInBatches(channel) && o.attachedMs > UNBATCH_MS && o.view?.needsClone === '') {
+    return { do: 'settle', reason: `${channel?.error}; that stretch of the log is sent again without batches` };
+  }
   if (
     channel !== null &&
     !(channel.receiver !== 'OFF' && channel.applier) &&
@@ -340,9 +345,16 @@ export function troubleOfReplica(o: Observation): Action | null {
   return null;
 }
 
+/** Such an error says nothing yet about the node's data, nor about which transaction failed. */
+function failedInBatches(channel: Channel | null): boolean {
+  const failed = channel?.batched === true && !channel.applier && channel.error !== '';
+  return failed && ruleHolds('batch-error-is-retried-unbatched');
+}
+
 /** What shows that the data is not what the log made, though all it counts as executed is in the log. */
 function divergence({ lost, channel, refusals = 0 }: Running): string | null {
   if (lost) return `mysqld does not count as executed any more what it had executed: ${lost}`;
+  if (failedInBatches(channel)) return null;
   if (channel?.conflict && !channel.applier)
     return `the log cannot be applied to this node's data: ${channel.conflict}`;
   // Where another node executed it, its data has what comes of it.

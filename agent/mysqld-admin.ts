@@ -5,7 +5,10 @@ export type Probe = Readonly<{
   /** When the question left and when the answer came. */
   askedAt: MonoMs;
   answeredAt: MonoMs;
+  /** MysqldWatch adds `batchHoles` to what mysqld said. */
   gtidExecuted: string;
+  /** Members of batches that mysqld has committed and does not list yet; absent: none. */
+  batchHoles?: string;
   superReadOnly: boolean;
   offlineMode: boolean;
   semiSync: SemiSync;
@@ -41,6 +44,8 @@ export type Channel = Readonly<{
   conflict?: string;
   /** What the applier does not take of the log for a reason that is none of the moment, in words; '' or absent: nothing. */
   refusal?: string;
+  /** Its stream may hold batches; absent: no. */
+  batched?: boolean;
   /** The name of a channel that is not ours; '' or absent: there is none. */
   foreign?: string;
   /** The lock an applier waits for, in mysqld's words; '' or absent: none that shows. */

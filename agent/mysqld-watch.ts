@@ -1,6 +1,8 @@
 import type { MonoMs } from '../base/brands.ts';
 import { reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
+import { ruleHolds } from '../base/rules.ts';
+import { batchHoles } from '../mysql/batch-gtids.ts';
 import { GtidSet } from '../mysql/gtid-set.ts';
 import type { XaView } from '../proto/binlogsvr-types.ts';
 import type { MysqldFacts, Relation } from './decide.ts';
@@ -53,6 +55,8 @@ type Watched = {
   progressAt: MonoMs;
   /** Attached again behind a refusal, so many times with the same set executed. */
   refused: Readonly<{ at: string; times: number }>;
+  /** What it had executed when it was first attached; null before. A hole that opens after that comes from a batch. */
+  attachedWith: GtidSet | null;
   readonly xa: XaJudge;
 };
 
@@ -98,6 +102,7 @@ export class MysqldWatch {
       progress: '',
       progressAt: now,
       refused: { at: '', times: 0 },
+      attachedWith: null,
       xa: new XaJudge(),
     };
     this.#quiet = false;
@@ -138,6 +143,11 @@ export class MysqldWatch {
   get refusals(): number {
     const { refused, probe } = this.#watched ?? {};
     return refused !== undefined && refused.at === probe?.gtidExecuted ? refused.times : 0;
+  }
+
+  /** The log has judged the holes in this set. Those that are left are XA PREPAREs that it will send again. */
+  holesJudged(gtidExecuted: string): void {
+    if (this.#watched !== null) this.#watched.attachedWith ??= GtidSet.parse(gtidExecuted);
   }
 
   opened(epoch: number): void {
@@ -260,7 +270,8 @@ export class MysqldWatch {
         this.#mode.channel ? this.#admin.channel().catch(() => watched.channel) : null,
       ]);
       // The marker may have come or gone while the probe was under way.
-      const probe = wasUnsynced || watched.unsynced ? answer : pinSyncBinlog(answer);
+      const judged = wasUnsynced || watched.unsynced ? answer : pinSyncBinlog(answer);
+      const probe = withBatchHoles(judged, watched.attachedWith);
       watched.lost ||= lostBetween(watched.probe?.gtidExecuted ?? '', probe.gtidExecuted);
       if (watched.probe?.gtidExecuted !== probe.gtidExecuted) watched.advancedAt = this.#clock.now();
       watched.probe = probe;
@@ -312,6 +323,15 @@ function pinSyncBinlog(probe: Probe): Probe {
   const { syncBinlog = 1, pinned } = probe;
   if (syncBinlog === 1) return probe;
   return { ...probe, pinned: `${pinned === '' ? '' : `${pinned}, `}sync_binlog is ${syncBinlog}, must be 1` };
+}
+
+/** The members of a committed batch count as executed at once, before the agent has added them to gtid_executed. */
+function withBatchHoles(probe: Probe, attachedWith: GtidSet | null): Probe {
+  if (attachedWith === null) return probe;
+  const listed = GtidSet.parse(probe.gtidExecuted);
+  const holes = batchHoles(listed, ruleHolds('only-new-holes-are-batches') ? attachedWith : GtidSet.EMPTY);
+  if (holes.isEmpty) return probe;
+  return { ...probe, gtidExecuted: listed.union(holes).toString(), batchHoles: holes.toString() };
 }
 
 const UNKNOWN: Readonly<{ relation: Relation; extra: string }> = { relation: 'unknown', extra: '' };

@@ -2,6 +2,7 @@ import { PhxError, reasonOf } from '../base/errors.ts';
 import { ruleHolds } from '../base/rules.ts';
 import { GtidSet } from '../mysql/gtid-set.ts';
 import { type AgentContext, Doubt, NotYet } from './context.ts';
+import type { Probe } from './mysqld-admin.ts';
 import { sqlText } from './sql-text.ts';
 
 /** The log is read for it: 16 GiB of nothing but XA take some minutes. */
@@ -13,11 +14,11 @@ const CLOSE_MS_MAX = 30_000;
  * were attached like that, the log would send them a second time. So the agent first adds them with SET gtid_purged = '+…', which
  * writes them to mysql.gtid_executed, works on a read-only server and waits for no ack. Returns true if there were any.
  */
-export async function closePrefixHoles(context: AgentContext, gtidExecuted: string): Promise<boolean> {
+export async function closePrefixHoles(context: AgentContext, probe: Probe): Promise<boolean> {
   const { options, admin, log, say } = context;
   if (!ruleHolds('holes-are-closed-before-attach')) return false;
   say('asks the log whether gtid_executed has holes');
-  const executed = GtidSet.parse(gtidExecuted);
+  const executed = GtidSet.parse(probe.gtidExecuted);
   const noted = await purgedAndNoted(context, executed);
   let holes: string;
   try {
@@ -31,7 +32,7 @@ export async function closePrefixHoles(context: AgentContext, gtidExecuted: stri
   if (holes === '') return false;
   try {
     // A GTID that an applier holds just now cannot be added.
-    await admin.work(['STOP REPLICA', addToExecuted(holes, gtidExecuted)], CLOSE_MS_MAX);
+    await admin.work(['STOP REPLICA', addToExecuted(holes, probe)], CLOSE_MS_MAX);
   } catch (error) {
     throw new Doubt(`close the holes in gtid_executed: ${reasonOf(error)}`, error);
   }
@@ -40,10 +41,11 @@ export async function closePrefixHoles(context: AgentContext, gtidExecuted: stri
 }
 
 /**
- * Returns the statement that adds `holes` to gtid_executed. It adds nothing on a server that has not executed `seen`, the set in which
- * the holes were found, and it can be repeated.
+ * Returns the statement that adds `holes` to gtid_executed. It can be repeated, and it adds nothing on a server that has executed less
+ * than at `probe`, where the holes were found.
  */
-export function addToExecuted(holes: string, seen: string): string {
+export function addToExecuted(holes: string, { gtidExecuted, batchHoles = '' }: Probe): string {
+  const seen = GtidSet.parse(gtidExecuted).subtract(GtidSet.parse(batchHoles)).toString();
   const wanted = `IF(GTID_SUBSET(${sqlText(seen)}, @@GLOBAL.gtid_executed), ${sqlText(holes)}, '')`;
   return `SET GLOBAL gtid_purged = CONCAT('+', GTID_SUBTRACT(${wanted}, @@GLOBAL.gtid_executed))`;
 }

@@ -2,10 +2,12 @@ import { delay, unlessAborted } from '../base/async.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import { ruleHolds } from '../base/rules.ts';
 import { makeAccounts, missingAccounts } from './accounts.ts';
+import { closeBatchHoles } from './batched-apply.ts';
 import { type AgentContext, Doubt } from './context.ts';
 import { syncAttached } from './decide.ts';
 import { probeOf } from './demotion.ts';
 import { SEMI_SYNC } from './mysql-settings.ts';
+import type { Probe } from './mysqld-admin.ts';
 import { relate } from './mysqld-watch.ts';
 import { markUnsynced, stopSyncing } from './recovery/unsynced-master.ts';
 import { asDoubt } from './recovery.ts';
@@ -62,7 +64,7 @@ export async function promote(
     if (await marked) await stopSyncing(context);
     stopIf(signal);
     timeline.next.mark('detached');
-    const probe = await probeOf(context);
+    const probe = await probeWithoutHoles(context);
     const { relation, extra } = relate(probe.gtidExecuted, gtidSet);
     if (relation !== 'equal' && ruleHolds('promote-needs-all-executed')) {
       throw new GivenUp(`mysqld has not executed what the log holds (${relation}${extra === '' ? '' : `: ${extra}`})`);
@@ -84,6 +86,17 @@ export async function promote(
     log.warn('cannot forget the channel of a former replica', { reason: reasonOf(error) });
   });
   log.info('promoted', { epoch, gtidExecuted: watch.probe?.gtidExecuted });
+}
+
+/** A master's binlog and its clients need a gtid_executed that lists everything. The applier has stopped, so no new hole can open. */
+async function probeWithoutHoles(context: AgentContext): Promise<Probe> {
+  const probe = await probeOf(context);
+  const statements = ruleHolds('holes-are-closed-before-promotion') ? closeBatchHoles(probe) : [];
+  if (statements.length === 0) return probe;
+  const close = (): Promise<unknown> => context.admin.work(statements, STATEMENT_MS_MAX);
+  // MySQL refuses the statement if the same one, on the agent's other connection, comes between its check and its write.
+  await close().catch(close).catch(asDoubt('close the holes in gtid_executed'));
+  return probe;
 }
 
 /** The rest of a promotion: also what is left to do for an adopted mysqld whose agent died in the middle of it. */

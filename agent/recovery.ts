@@ -259,7 +259,9 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
   const ofXa = xaDifference(probe, view.xa);
   if (ofXa !== null && ruleHolds('xa-prepared-as-logged')) throw new NotYet(`looks once more: ${ofXa.words}`);
   await checkRolledBack(context, probe.gtidExecuted);
-  if (relation === 'behind' && (await closePrefixHoles(context, probe.gtidExecuted))) await watch.probeNow();
+  const closed = relation === 'behind' && (await closePrefixHoles(context, probe));
+  watch.holesJudged(probe.gtidExecuted);
+  if (closed) await watch.probeNow();
   await resumeSyncing(context);
   await attach(context);
   context.become('replica', 'replicates from the local store');
@@ -313,6 +315,7 @@ export async function attach({ admin, options, watch }: AgentContext): Promise<v
         options.security,
         logsReplicated,
         channel,
+        options.batchApply,
       ),
       ATTACH_MS_MAX,
     )

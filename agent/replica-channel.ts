@@ -1,4 +1,4 @@
-import { INTERNAL_ACCOUNTS, internalPassword } from '../base/accounts.ts';
+import { BATCH_USER, INTERNAL_ACCOUNTS, internalPassword } from '../base/accounts.ts';
 import { ruleHolds } from '../base/rules.ts';
 import type { Security } from '../base/topology.ts';
 import type { Channel } from './mysqld-admin.ts';
@@ -15,12 +15,14 @@ const GTID_ONLY = ' /*!80027 , REQUIRE_ROW_FORMAT = 1, GTID_ONLY = 1 */';
  * where it is, and replicate_same_server_id makes kept positions a trap (docs/SCHEDULES.md 2). Retries for ever, each
  * second (docs/SCHEDULES.md 20). The source is on this host, so TLS would guard nothing.
  * `before`: the channel this one replaces. Whatever is in the log has to be executed: after one that an error stopped, nothing is checked.
+ * `batchApply`: the channel asks for batches, unless it follows an error, or mysqld logs what it replicates.
  */
 export function attachStatements(
   source: Readonly<{ host: string; port: number }>,
   security: Security,
   logsReplicated = false,
   before: Pick<Channel, 'receiver' | 'error'> | null = null,
+  batchApply = false,
 ): readonly string[] {
   const stopped = before !== null && before.error !== '' && before.receiver !== 'CONNECTING';
   const options = [
@@ -33,8 +35,7 @@ export function attachStatements(
     'SOURCE_SSL = 0',
     'GET_SOURCE_PUBLIC_KEY = 1',
   ];
-  const user = sqlText(INTERNAL_ACCOUNTS.replica);
-  const password = sqlText(internalPassword(security.clusterSecret, 'replica'));
+  const user = batchApply && !stopped && !logsReplicated ? BATCH_USER : INTERNAL_ACCOUNTS.replica;
   return [
     'STOP REPLICA',
     'RESET REPLICA ALL',
@@ -42,9 +43,18 @@ export function attachStatements(
     // Not so what its own binlog holds: that counts as executed.
     `SET GLOBAL innodb_flush_log_at_trx_commit = ${logsReplicated && ruleHolds('logged-is-flushed') ? 1 : 2}`,
     `CHANGE REPLICATION SOURCE TO ${options.join(', ')}${stopped ? '' : GTID_ONLY}`,
-    // Said here the password is in mysqld's memory only: mysql.slave_master_info, where CHANGE would put it, is there for clients to read.
-    `START REPLICA USER = ${user} PASSWORD = ${password}`,
+    `START REPLICA ${loginAs(user, security)}`,
   ];
+}
+
+/** Statements that make a running channel ask for batches. They leave the applier alone, so they never wait for it. */
+export function askForBatches(security: Security): readonly string[] {
+  return ['STOP REPLICA IO_THREAD', `START REPLICA IO_THREAD ${loginAs(BATCH_USER, security)}`];
+}
+
+/** Given with START REPLICA, the password stays in mysqld's memory. CHANGE would write it to mysql.slave_master_info, which clients can read. */
+function loginAs(user: string, security: Security): string {
+  return `USER = ${sqlText(user)} PASSWORD = ${sqlText(internalPassword(security.clusterSecret, 'replica'))}`;
 }
 
 /** What is committed is on disk from here on, and what was committed before. LOCAL: not logged. */

@@ -15,6 +15,12 @@ export const INTERNAL_ACCOUNTS = {
   verify: 'phxsql_verify',
 } as const;
 
+/**
+ * The user name under which a node's own mysqld logs in to the dump server to ask for batches. It has the password of `replica`. The
+ * name travels with the channel, so it is still right when mysqld reconnects by itself.
+ */
+export const BATCH_USER = 'phxsql_batch';
+
 export type InternalAccount = keyof typeof INTERNAL_ACCOUNTS;
 
 /** 32 hex digits: MySQL takes no longer password for a replication channel. */

@@ -66,6 +66,19 @@ export const RULES = {
   'first-sighting-counts': 'a lease value seen again makes nobody wait anew',
   'takeover-from-accepting': 'a takeover waits from the first accepting of a renewal, not only from learning it',
   'lease-age-is-told': 'promises and catch-up say how old a renewal is, so that a newcomer does not wait for it again',
+  // Batched apply.
+  'batches-need-every-member': "no batch is sent before the log says that every member's build supports them",
+  'batch-waits-for-its-dependencies':
+    'a batch runs only after every batch that holds a transaction on which one of its members depends',
+  'batch-members-are-not-sent-again':
+    'a client of the dump port does not get the rows of transactions that it holds as members of a batch',
+  'marker-comes-before-empty-transactions':
+    'an outside replica is told that it holds a batch before the hole of that batch loses its shape',
+  'only-new-holes-are-batches':
+    'a hole that a mysqld had when it was attached is never taken for a batch because of its shape alone',
+  'holes-are-closed-before-promotion': 'a mysqld is opened for writes only with the holes of its batches closed',
+  'batch-error-is-retried-unbatched':
+    'an applier error counts against the data of a node only if it happened in a stream without batches',
   // Agent and MySQL.
   'stand-needs-all-executed': 'a node stands only with all the log holds executed by its MySQL',
   'promote-needs-all-executed': 'whoever was elected opens for writes only with exactly what the log holds executed',

@@ -9,6 +9,7 @@ import type { AgentReport, NodeStatus, SyncStatus, View } from '../proto/binlogs
 import { SERVER_OPTIONS, serverCredentials } from '../proto/rpc-channel.ts';
 import { certificateStatus } from '../proto/tls-files.ts';
 import { openWhenPossible } from './closed-store.ts';
+import type { Waiting } from './dump/feed.ts';
 import type { LogMeters } from './meters.ts';
 import { NodeServices } from './node-services.ts';
 import { GrpcPeers } from './peers.ts';
@@ -75,6 +76,7 @@ export type Binlogsvr = Readonly<{
   candidateLagMs: () => number | null;
   /** For the dump server. */
   rowTotals: RowTotals;
+  waiting: () => Waiting;
   meters: LogMeters;
   status: () => NodeStatus;
   close: () => Promise<void>;
@@ -147,6 +149,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
     view: () => services.view(),
     candidateLagMs: () => services.candidateLagMs,
     rowTotals: services.rowTotals,
+    waiting: () => services.waiting,
     meters: services.meters,
     status: () => services.status(),
     close: () => {

@@ -2,6 +2,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import type { SecureContext } from 'node:tls';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
+import type { Waiting } from './dump/feed.ts';
 import { DumpPlaces } from './dump-places.ts';
 import { type DumpAccount, DumpSession } from './dump-session.ts';
 import type { LogSource } from './log-source.ts';
@@ -23,6 +24,8 @@ export type DumpServerOptions = Readonly<{
   /** What it shows clients that ask for TLS; null or absent: it is not offered. */
   tls?: Readonly<{ context: SecureContext }> | null;
   source: LogSource;
+  /** Who waits for the node's own mysqld. Absent: it is sent no batches. */
+  waiting?: () => Waiting;
   /** What is sent is counted there. */
   totals?: RowTotals;
   clock: Clock;

@@ -2,6 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
+import { BATCH_USER } from '../base/accounts.ts';
 import { LinkedAbort } from '../base/async.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import { AUTH_PLUGIN, FAST_AUTH_OK, verifyCachingSha2 } from '../mysql/auth.ts';
@@ -25,10 +26,11 @@ import {
 } from '../mysql/handshake.ts';
 import { encodePacket, PacketReader } from '../mysql/packet.ts';
 import { encodeEof, encodeErr, encodeOk, encodeResultSet } from '../mysql/result.ts';
+import { DumpFeed } from './dump/feed.ts';
 import type { DumpPlaces } from './dump-places.ts';
 import { answerQuery, type DumpFacts } from './dump-queries.ts';
 import type { DumpServerOptions } from './dump-server.ts';
-import { type DumpStart, DumpStream, dumpFileName, endPosition, purgedOf } from './dump-stream.ts';
+import { type DumpStart, dumpFileName, endPosition, purgedOf } from './dump-stream.ts';
 import { EventWriter } from './event-writer.ts';
 
 /** `others` are accepted, too: the cluster's secret is being replaced. */
@@ -174,7 +176,7 @@ export class DumpSession {
     }
     const passwords = [account.password, ...(account.others ?? [])];
     const fits = passwords.map((password) => verifyCachingSha2(password, nonce, proof)).includes(true);
-    if (response.user !== account.user || !fits) {
+    if (![account.user, BATCH_USER].includes(response.user) || !fits) {
       const message = `Access denied for user '${response.user}' (using password: ${proof.length > 0 ? 'YES' : 'NO'})`;
       this.#send(encodeErr({ errno: 1045, sqlState: '28000', message }), packet.sequence + 1);
       throw new PhxError('MYSQL_AUTH', `log in: wrong account or password for '${response.user}'`);
@@ -292,19 +294,27 @@ export class DumpSession {
     const periodMs = this.#heartbeatMs();
     const version = (flags & BINLOG_DUMP_HEARTBEAT_V2) === 0 ? 1 : 2;
     // Also while the log goes on with nothing to send: of a large transaction nothing is before all of it is there.
-    const beat = async (stream: DumpStream): Promise<void> => {
+    const beat = async (stream: DumpFeed): Promise<void> => {
       await flush();
       if (this.#options.clock.now() - sentAt < periodMs) return;
       sentAt = this.#options.clock.now();
-      const { file, position } = stream.at;
-      if (file !== '') await writer.push([encodeHeartbeat({ file, logPos: position, serverId: ownId, version })]);
+      const { at } = stream;
+      if (at === null) return;
+      await writer.push([encodeHeartbeat({ file: at.file, logPos: at.position, serverId: ownId, version })]);
       await flush();
     };
     try {
-      const { source, totals } = this.#options;
-      // mysqlbinlog says NONE.
-      const options = { serverId: ownId, crc: checksum.toUpperCase() === 'CRC32' };
-      const stream = await DumpStream.open(source, start, totals === undefined ? options : { ...options, totals });
+      const { source, totals, waiting, clock, log } = this.#options;
+      const stream = await DumpFeed.open(source, start, {
+        serverId: ownId,
+        // mysqlbinlog says NONE.
+        crc: checksum.toUpperCase() === 'CRC32',
+        ...(totals === undefined ? {} : { totals }),
+        ...(own && this.#user === BATCH_USER && waiting !== undefined ? { batches: { waiting } } : {}),
+        outsideReplica: !own && this.#replicaUuid !== '',
+        clock,
+        log,
+      });
       this.#options.log.info('dump started', { client: this.name, from: describe(start) });
       for (;;) {
         for await (const events of stream.events()) {
@@ -327,9 +337,14 @@ export class DumpSession {
     }
   }
 
+  /** A MySQL replica tells its server_uuid before it asks for the dump. */
+  get #replicaUuid(): string {
+    return this.#variables.get('replica_uuid') ?? this.#variables.get('slave_uuid') ?? '';
+  }
+
   /** Its uuid, or the server id where it tells none; 0 is what mysqlbinlog says, which is no server. */
   #followerName(serverId: number): string {
-    const uuid = this.#variables.get('replica_uuid') ?? this.#variables.get('slave_uuid') ?? '';
+    const uuid = this.#replicaUuid;
     return uuid !== '' || serverId === 0 ? uuid : `server id ${serverId}`;
   }
 
@@ -339,7 +354,7 @@ export class DumpSession {
   }
 
   /** Until something new is applied, `ms` at the most. */
-  async #news(stream: DumpStream, ms: number): Promise<void> {
+  async #news(stream: DumpFeed, ms: number): Promise<void> {
     using timeout = new LinkedAbort(this.#gone.signal);
     const cancel = this.#options.clock.after(Math.max(0, ms), () => timeout.abort());
     try {

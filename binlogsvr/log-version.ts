@@ -27,6 +27,7 @@ export const LOG_VERSION_OF = {
   replaceMember: 0,
   setElection: 0,
   setMaintenance: 1,
+  allowBatches: 2,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
 /** The newest this build knows. */

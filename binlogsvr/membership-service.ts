@@ -45,6 +45,7 @@ export class Membership {
   /** What is under way, in words. */
   #busy = '';
   #admitAt = 0;
+  #allowBatchesAt = 0;
   /** Why the log would refuse who wants to join, as last said. */
   readonly #unfit = new Map<NodeId, string>();
   #handOver: HandOver | null = null;
@@ -76,6 +77,7 @@ export class Membership {
     this.#vacancy.tick(now);
     this.#replacer.tick(now);
     if (!this.#replacer.busy) this.#admit(now);
+    this.#allowBatches(now);
   }
 
   /** A learner, or a node that wants to join, becomes a voter once it has caught up. */
@@ -276,6 +278,19 @@ export class Membership {
       .finally(() => {
         this.#busy = '';
       });
+  }
+
+  /** The proposer of an upgraded cluster allows batches as soon as every member is connected and runs a build that supports them. */
+  #allowBatches(now: number): void {
+    const { self, leading, state, submit, log } = this.#p;
+    const { baseline, logVersion, members } = state();
+    const wanted = LOG_VERSION_OF.allowBatches;
+    if (logVersion >= wanted || baseline === null || !leading() || now < this.#allowBatchesAt) return;
+    this.#allowBatchesAt = now + ADMIT_MS;
+    if (logVersionObjection(wanted, self, members, this.connected) !== null) return;
+    submit({ kind: 'allowBatches' }, now + ADMIT_MS).catch((error: unknown) =>
+      log.warn('could not allow batched apply yet', { reason: reasonOf(error) }),
+    );
   }
 
   /** The log would refuse who does not, again and again, and others wait behind it. */

@@ -17,6 +17,7 @@ import type {
 import { Candidates, candidacy } from './candidates.ts';
 import { CatchUp } from './catch-up.ts';
 import { CloneHold } from './clone-hold.ts';
+import type { Waiting } from './dump/feed.ts';
 import { ExecutedTracker } from './executed-tracker.ts';
 import { flowStatus } from './flow-status.ts';
 import { forceRefusal } from './force-quorum.ts';
@@ -37,6 +38,9 @@ import { type StoreName, sameStore } from './store-name.ts';
 import { Succession } from './succession.ts';
 import { buildView } from './view.ts';
 import { ViewFeed } from './view-feed.ts';
+
+/** A replica that is further behind serves its readers best by catching up, and batches do that fastest. */
+const READERS_LAG_MS_MAX = 700;
 
 type Metered = ReplicaOptions & Readonly<{ meters: LogMeters }>;
 
@@ -283,6 +287,12 @@ export class NodeServices {
   /** How far behind the least-lagged node is that could take over from this master; null: there is none. */
   get candidateLagMs(): number | null {
     return this.#candidates.least()?.lagMs ?? null;
+  }
+
+  /** Tells the dump server who waits for this node's mysqld. */
+  get waiting(): Waiting {
+    if (!this.replica.state.open || this.#succession.takesOver !== 0) return 'election';
+    return this.#report?.report.readersWait === true && this.#lagMs() < READERS_LAG_MS_MAX ? 'readers' : 'nobody';
   }
 
   leaseReply(): LeaseReply {

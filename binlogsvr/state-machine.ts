@@ -86,6 +86,7 @@ export function apply(
 function judge(state: ReplicatedState, instance: InstanceId, value: LogValue): Verdict {
   switch (value.kind) {
     case 'noop':
+    case 'allowBatches':
       return UNCHANGED;
     case 'baseline':
       return judgeBaseline(state, value);

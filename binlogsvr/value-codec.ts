@@ -19,6 +19,7 @@ const MEMBER_TAGS: ReadonlySet<number | undefined> = new Set([2, 8, 9, 10, 11, 1
 /** What protobufjs hands out for log-value.proto: absent messages are null or undefined, absent scalars their default. */
 type ValuePlain = Readonly<{
   noop?: object | null;
+  allowBatches?: object | null;
   baseline?: Readonly<{
     node: number;
     gtidSet: string;
@@ -93,6 +94,8 @@ function toPlain(value: LogValue): ValuePlain {
   switch (value.kind) {
     case 'noop':
       return { noop: {} };
+    case 'allowBatches':
+      return { allowBatches: {} };
     case 'baseline':
       return { baseline: { ...value, members: value.members.map(memberToPlain) } };
     case 'append':
@@ -190,6 +193,7 @@ function fromPlain(plain: ValuePlain, length: number): LogValue {
     return { kind: 'replaceStore', node: nodeId(node), oldStoreId, newStoreId, configVersion: count(configVersion) };
   }
   if (plain.noop) return { kind: 'noop' };
+  if (plain.allowBatches) return { kind: 'allowBatches' };
   if (plain.finalizeUpgrade) return { kind: 'finalizeUpgrade', mysqlSeries: plain.finalizeUpgrade.mysqlSeries };
   return membershipFromPlain(plain, length);
 }

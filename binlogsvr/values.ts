@@ -20,6 +20,8 @@ export type LogValue =
   | Readonly<{ kind: 'replaceStore'; node: NodeId; oldStoreId: string; newStoreId: string; configVersion: number }>
   /** All members' MySQL has reached this series: what it cannot undo may be used from here on. */
   | Readonly<{ kind: 'finalizeUpgrade'; mysqlSeries: string }>
+  /** Every member's build understands the holes that batches leave in a GTID set, so replicas may be sent batches from here on. */
+  | Readonly<{ kind: 'allowBatches' }>
   | MembershipValue;
 
 /**

@@ -275,6 +275,12 @@ export const flowSchema = z.strictObject({
 
 /** How this node's MySQL commits and replicates. */
 export const replicationSchema = z.strictObject({
+  batch_apply: z
+    .boolean()
+    .default(true)
+    .describe(
+      "Under load this node's MySQL applies many of the master's transactions as one, which is several times faster. false: it applies them one by one.",
+    ),
   sync_master: z
     .boolean()
     .default(false)

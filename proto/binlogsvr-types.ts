@@ -152,6 +152,8 @@ export type AgentReport = Readonly<{
   warnings?: readonly string[];
   /** Of a slave that is behind. null or absent: it is not, or executes nothing large. */
   applying?: Applying | null;
+  /** Sessions on this replica have lately waited for GTIDs. Absent: no. */
+  readersWait?: boolean;
 }>;
 
 /** The XA transactions that are prepared in the log and not resolved. */

@@ -1,3 +1,4 @@
+import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -51,8 +52,9 @@ const STATUS_SQL = `SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM p
   .join(', ')})`;
 
 const CHANNEL_SQL = [
-  `SELECT CHANNEL_NAME AS channel, SERVICE_STATE AS state, LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message
-     FROM performance_schema.replication_connection_status`,
+  `SELECT CHANNEL_NAME AS channel, SERVICE_STATE AS state, LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message, USER AS user
+     FROM performance_schema.replication_connection_status
+     JOIN performance_schema.replication_connection_configuration USING (CHANNEL_NAME)`,
   `SELECT CHANNEL_NAME AS channel, SERVICE_STATE AS state FROM performance_schema.replication_applier_status`,
   `SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message
      FROM performance_schema.replication_applier_status_by_worker WHERE LAST_ERROR_NUMBER <> 0
@@ -187,9 +189,12 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     const connection = connections.find((row) => row['channel'] === '');
     if (connection === undefined && foreign === undefined) return null;
     const applier = appliers.find((row) => row['channel'] === '');
+    // A receiver that has stopped has forgotten its user.
+    const batched = connection?.['user'] !== INTERNAL_ACCOUNTS.replica;
     const troubles = [
       foreign === undefined ? '' : `a replication channel '${String(foreign['channel'])}' that is not ours`,
-      ...errors.slice(0, 1).map(applierError),
+      // The GTID of a batch names its last member, which need not be the one that failed.
+      ...errors.slice(0, 1).map((row) => applierError(batched ? { number: row['number'] } : row)),
       Number(connection?.['number'] ?? 0) === 0
         ? ''
         : `receiver error ${String(connection?.['number'])}: ${String(connection?.['message'])}`,
@@ -203,6 +208,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
       error: troubles.filter((text) => text !== '').join('; '),
       conflict: firstOf('conflict'),
       refusal: firstOf('refusal'),
+      batched,
       foreign: foreign === undefined ? '' : String(foreign['channel']),
       blocked: words(blocked[0]?.['state']),
     };

@@ -56,6 +56,7 @@ export async function runAgent(): Promise<void> {
     security,
     lease,
     killBlockersAfterMs: config.flow.killBlockersAfterMs,
+    batchApply: config.replication.batchApply,
     syncMaster: config.replication.syncMaster || !mayRunUnsynced(mysqlInstall.version),
     clock,
     random: systemRandom,

@@ -178,6 +178,7 @@ export async function runBinlogsvr(): Promise<void> {
         tls: security.tls === null ? null : mysqlCertificateFiles(security.tls),
         source: held,
         totals: binlogsvr.rowTotals,
+        waiting: binlogsvr.waiting,
         clock,
         log,
       });

@@ -123,3 +123,17 @@ test('a cluster that was founded by builds that know them all takes such a value
   const outcome = await world.done(world.at(1).membership.setMaintenance(nodeId(3), true, 2000));
   expect(outcome).toMatchObject({ accepted: true });
 });
+
+test('batches are allowed by themselves once the last member has been upgraded, and not while it is away', async () => {
+  const world = await World.start();
+  older(world, 3);
+  await world.elect(1);
+  const versions = () => world.nodes.map((node) => world.at(node).state.logVersion);
+  await world.run(2500);
+  expect(versions()).toEqual([0, 0, 0]);
+  world.kill(3);
+  await world.run(2500);
+  expect(world.at(1).state.logVersion).toBe(0);
+  await world.boot(3);
+  await world.until('all have reached version 2', () => versions().every((version) => version === 2));
+});

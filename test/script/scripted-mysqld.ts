@@ -139,7 +139,7 @@ export class ScriptedMysqld implements MysqldServer {
         if (/offline_mode = ON/.test(statement)) this.sessions = false;
         if (/offline_mode = OFF/.test(statement)) this.sessions = true;
         const [, added = ''] = /gtid_purged = .*gtid_executed\), '([^']*)', ''\)/.exec(statement) ?? [];
-        for (const gtid of added.split(',').filter((each) => each !== '')) {
+        for (const gtid of eachGtid(GtidSet.parse(added))) {
           if (this.committed.has(gtid)) throw new Error(`${gtid} is executed already`);
           this.committed.add(gtid);
           this.journal.push(`counts ${gtid} as executed`);
@@ -266,4 +266,13 @@ export class ScriptedMysqld implements MysqldServer {
 
 async function* onePiece(bytes: Buffer): AsyncGenerator<Buffer, void, void> {
   yield bytes;
+}
+
+function* eachGtid(set: GtidSet): Generator<string> {
+  for (const sid of set.sids()) {
+    const intervals = set.intervalsOf(sid);
+    for (let i = 0; i < intervals.length; i += 2) {
+      for (let n = intervals[i] as number; n <= (intervals[i + 1] as number); n += 1) yield `${sid}:${n}`;
+    }
+  }
 }

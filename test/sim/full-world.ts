@@ -1,14 +1,15 @@
 import { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
 import { isElectable } from '../../binlogsvr/membership.ts';
+import { batchHoles } from '../../mysql/batch-gtids.ts';
 import { ClusterWatch } from '../../proxy/cluster-watch.ts';
 import { addressOf } from './addresses.ts';
 import { type Check, checkOf } from './checkers/check.ts';
 import { CLIENT_KEY } from './checkers/history.ts';
 import type { Writes } from './checkers/log.ts';
 import { SimRwPort } from './clients.ts';
-import { DEAF_MASTER, MYSQL_FAULTS, MysqlFaults } from './mysql-faults.ts';
-import { decodeTransaction } from './mysqld/binlog-bytes.ts';
+import { BURST, DEAF_MASTER, MYSQL_FAULTS, MysqlFaults } from './mysql-faults.ts';
+import { decodeTransaction, INSERTED_KEY } from './mysqld/binlog-bytes.ts';
 import { MysqlSide } from './mysqld/mysql-side.ts';
 import { type SimNode, simLogger } from './node.ts';
 import { ELECTABLE_MIN } from './operator.ts';
@@ -34,6 +35,9 @@ function drawSyncMaster(seed: number): () => boolean {
   return () => (setting === 'changes' ? random.chance(1, 2) : setting);
 }
 
+const drawBursts = (seed: number): ReadonlyMap<string, number> =>
+  new Map(new Prng(seed ^ 0x62_75_72_73).chance(1, 2) ? [[BURST, 1200]] : []);
+
 /** Whole nodes: production binlogsvr, sync and agent, a scripted mysqld, and clients at the RW port of every node. */
 export class FullWorld extends SimWorld {
   protected readonly sides = new Map<number, MysqlSide>();
@@ -45,7 +49,7 @@ export class FullWorld extends SimWorld {
       decode: decodeEvents,
       extraFaults: MYSQL_FAULTS,
       purges: false,
-      everyMs: drawDeaf(options.seed),
+      everyMs: new Map([...drawDeaf(options.seed), ...drawBursts(options.seed)]),
     });
     const { random, kernel, tally } = this;
     const pace = {
@@ -129,6 +133,7 @@ export class FullWorld extends SimWorld {
       const { listening } = mysqld;
       if (listening === null || listening.offlineMode) continue;
       const { gtidSet } = mysqld.disk.engine;
+      if (!batchHoles(gtidSet).isEmpty) this.tally.add('look at a mysqld with holes of batches');
       check(
         gtidSet.isSubsetOf(this.log.gtidSet),
         () => `mysqld of node ${id} serves ${gtidSet.subtract(this.log.gtidSet)}, which is not in the log`,
@@ -184,7 +189,8 @@ export class FullWorld extends SimWorld {
     while (!equal() && kernel.now < until) await kernel.runUntil(kernel.now + 50);
     const expected = new Map<string, string>();
     for (const { writes } of this.log.transactions) {
-      for (const [key, value] of Object.entries(writes)) if (key.startsWith(CLIENT_KEY)) expected.set(key, value);
+      for (const [key, value] of Object.entries(writes))
+        if (key.startsWith(CLIENT_KEY) || key.startsWith(INSERTED_KEY)) expected.set(key, value);
     }
     for (const [id, { mysqld }] of sound()) {
       const { gtidSet, rows } = mysqld.disk.engine;

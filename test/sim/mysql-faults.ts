@@ -1,6 +1,7 @@
 import type { Prng } from '../../base/prng.ts';
 import type { ExtraFault, Faults } from './faults.ts';
 import type { Kernel } from './kernel.ts';
+import { INSERTED_KEY } from './mysqld/binlog-bytes.ts';
 import type { DatadirSnapshot } from './mysqld/disk.ts';
 import type { MysqlSide } from './mysqld/mysql-side.ts';
 import type { SimNode } from './node.ts';
@@ -20,6 +21,9 @@ export const MYSQL_FAULTS = [
 
 /** Some worlds have it often: nothing else shows what keeps clients from what an old master still answers. */
 export const DEAF_MASTER = 'master cut off, its agent frozen';
+/** Enough commits at once that replicas are sent batches. */
+export const BURST = 'burst of commits';
+const BURST_SESSIONS = 12;
 /** Beyond a takeover. */
 const DEAF_MS = [2000, 4000] as const;
 
@@ -44,6 +48,7 @@ export class MysqlFaults {
   readonly #mayLose: (node: SimNode) => boolean;
   readonly #snapshots = new Map<number, DatadirSnapshot>();
   #poisoned: SimNode | null = null;
+  #inserted = 0;
 
   constructor(options: MysqlFaultsOptions) {
     const { kernel, faults, sides, nodes, tally } = options;
@@ -54,7 +59,7 @@ export class MysqlFaults {
     this.#random = kernel.fork();
     this.#faults = faults;
     this.#mayLose = options.mayLose;
-    const kinds: Readonly<Record<(typeof MYSQL_FAULTS)[number] | typeof DEAF_MASTER, ExtraFault>> = {
+    const kinds: Readonly<Record<(typeof MYSQL_FAULTS)[number] | typeof DEAF_MASTER | typeof BURST, ExtraFault>> = {
       'datadir stalls': (node) => {
         this.#of(node).stallDisk(faults.long());
         return true;
@@ -73,6 +78,7 @@ export class MysqlFaults {
       'old datadir restored': (node) => this.#restore(node),
       switchover: (node) => this.#switchOver(node),
       [DEAF_MASTER]: (node) => this.#deafen(node),
+      [BURST]: () => this.#burst(),
     };
     for (const [kind, inject] of Object.entries(kinds)) {
       faults.define(kind, (node) => sides.has(node.id) && inject(node));
@@ -109,6 +115,24 @@ export class MysqlFaults {
     const ms = least + this.#random.below(most - least);
     agent.freeze(ms);
     return this.#faults.cutOff(node, ms);
+  }
+
+  /** Sessions on whichever mysqld takes writes insert a few rows each, as fast as they can. */
+  #burst(): boolean {
+    const node = this.#nodes.find(({ id }) => this.#sides.get(id)?.mysqld.listening?.superReadOnly === false);
+    if (node === undefined) return false;
+    const user = new SimProcess(this.#kernel, `burst ${node.id}`, node.machine);
+    const rows = 2 + this.#random.below(7);
+    const insert = async (): Promise<void> => {
+      const session = await this.#of(node).connect(user);
+      for (let i = 0; i < rows; i += 1) {
+        this.#inserted += 1;
+        await session.write({ [`${INSERTED_KEY}${this.#inserted}`]: 'row' });
+      }
+      session.close();
+    };
+    for (let i = 0; i < BURST_SESSIONS; i += 1) insert().catch(() => {}); // The log says which of them count.
+    return true;
   }
 
   #of(node: SimNode) {

@@ -6,7 +6,7 @@ import { type HostPort, type NodeStatus, type Status, TestCluster } from '../../
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
-const FILLED_IN = 'they count as executed again';
+const FILLED_IN = 'closed holes in gtid_executed';
 const APP = { user: 'app', password: 'app password' };
 
 describe.runIf(FULL)('XA transactions that are prepared when the master changes', () => {

@@ -1,5 +1,6 @@
 import { KILL_PROCEDURES } from '../../../agent/kill-procedures.ts';
 import type { Channel, MysqldAdmin, Probe, Row, Waiter } from '../../../agent/mysqld-admin.ts';
+import { BATCH_USER } from '../../../base/accounts.ts';
 import { withDeadline } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { GtidSet } from '../../../mysql/gtid-set.ts';
@@ -27,6 +28,7 @@ export class SimAdmin implements MysqldAdmin {
   readonly #ping: Lane;
   readonly #channel: Lane;
   readonly #work: Lane;
+  readonly #aside: Lane;
 
   constructor(agent: SimProcess, find: () => ScriptedMysqld | null) {
     this.#agent = agent;
@@ -35,6 +37,7 @@ export class SimAdmin implements MysqldAdmin {
     this.#ping = new Lane(agent, find);
     this.#channel = new Lane(agent, find);
     this.#work = new Lane(agent, find);
+    this.#aside = new Lane(agent, find);
   }
 
   async connect(): Promise<void> {
@@ -42,7 +45,7 @@ export class SimAdmin implements MysqldAdmin {
   }
 
   reset(): void {
-    for (const lane of [...this.#probes, this.#ping, this.#channel, this.#work]) lane.destroy();
+    for (const lane of [...this.#probes, this.#ping, this.#channel, this.#work, this.#aside]) lane.destroy();
   }
 
   async probe(): Promise<Probe> {
@@ -62,28 +65,18 @@ export class SimAdmin implements MysqldAdmin {
   channel(): Promise<Channel | null> {
     return this.#channel.run(PROBE_MS_MAX, ({ mysqld: { replica } }) => {
       if (!replica.configured) return null;
-      return { receiver: replica.receiver, applier: replica.applier, error: replica.error };
+      return { receiver: replica.receiver, applier: replica.applier, error: replica.error, batched: replica.batched };
     });
   }
 
-  async work(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
-    try {
-      return await this.#work.run(deadlineMs, async (connection) => {
-        const results: (readonly Row[])[] = [];
-        for (const statement of statements) {
-          await connection.mysqld.process.io('statement', connection.mysqld.times.statement(), () => {});
-          results.push(await execute(connection.mysqld, statement, this.#work.variables));
-        }
-        return results;
-      });
-    } catch (error) {
-      if (!(error instanceof SqlError)) this.#work.destroy();
-      throw error;
-    }
+  work(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
+    return runOn(this.#work, statements, deadlineMs);
   }
 
-  /** Blockers, tables, events: the scripted mysqld has none. */
-  async aside(statements: readonly string[]): Promise<readonly (readonly Row[])[]> {
+  /** The scripted mysqld has no blockers, tables or events: only what batched apply says here reaches it. */
+  async aside(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
+    const modelled = statements.filter((sql) => /^(SET GLOBAL gtid_purged|(STOP|START) REPLICA IO_THREAD)/.test(sql));
+    if (modelled.length > 0) await runOn(this.#aside, modelled, deadlineMs);
     return statements.map(() => []);
   }
 
@@ -105,6 +98,22 @@ export class SimAdmin implements MysqldAdmin {
     return await lane.run(PROBE_MS_MAX, ({ mysqld }) =>
       mysqld.commits.semiSync.waiting > 0 ? [{ user: 'app', host: 'localhost', statement: 'COMMIT' }] : [],
     );
+  }
+}
+
+async function runOn(lane: Lane, statements: readonly string[], deadlineMs: number): Promise<(readonly Row[])[]> {
+  try {
+    return await lane.run(deadlineMs, async (connection) => {
+      const results: (readonly Row[])[] = [];
+      for (const statement of statements) {
+        await connection.mysqld.process.io('statement', connection.mysqld.times.statement(), () => {});
+        results.push(await execute(connection.mysqld, statement, lane.variables));
+      }
+      return results;
+    });
+  } catch (error) {
+    if (!(error instanceof SqlError)) lane.destroy();
+    throw error;
   }
 }
 
@@ -263,7 +272,11 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
   [/^STOP REPLICA$/, (mysqld) => mysqld.replica.stop()],
   [/^RESET REPLICA ALL$/, (mysqld) => mysqld.replica.reset()],
   [/^CHANGE REPLICATION SOURCE TO .*SOURCE_AUTO_POSITION = 1/, (mysqld) => mysqld.replica.change()],
-  [/^START REPLICA( USER = |$)/, (mysqld) => mysqld.replica.start()],
+  [/^STOP REPLICA IO_THREAD$/, (mysqld) => mysqld.replica.stopReceiver()],
+  [
+    /^START REPLICA(?:(?: IO_THREAD)? USER = '(\w+)'|$)/,
+    (mysqld, [, user]) => mysqld.replica.start(user === BATCH_USER),
+  ],
   [/^FLUSH LOCAL ENGINE LOGS$/, (mysqld) => mysqld.disk.engine.flush()],
   [/^FLUSH LOCAL BINARY LOGS$/, (mysqld) => mysqld.commits.rotate()],
   [

@@ -1,11 +1,12 @@
 import {
+  EVENT_CRC_BYTES,
   EVENT_FLAG_IN_USE,
+  EVENT_HEADER_BYTES,
   EVENT_TYPE,
   encodeEvent,
   eventCrc,
   parseEventHeader,
   parseGtidEvent,
-  parseQuery,
 } from '../../../mysql/binlog-event.ts';
 import { formatGtid, uuidToBytes } from '../../../mysql/gtid.ts';
 import { encodeLenenc, u16le, u32le, u64le } from '../../../mysql/lenenc.ts';
@@ -35,7 +36,10 @@ export function encodeFormatDescription(serverId: number, timestamp: number, sta
   return placed(event, start);
 }
 
-/** `gtid event | query (the writes as JSON) | xid`, whose first byte goes to `start` of its file. */
+/** A key that is inserted once: an applier that meets it a second time has applied a transaction twice. */
+export const INSERTED_KEY = 'inserted ';
+
+/** `gtid event | BEGIN | row event (the writes as JSON) | xid`, whose first byte goes to `start` of its file. */
 export function encodeTransaction(
   transaction: Readonly<{
     uuid: string;
@@ -48,9 +52,11 @@ export function encodeTransaction(
   }>,
 ): Buffer {
   const { uuid, gno, writes, serverId, timestamp, sequence, start } = transaction;
-  const sql = Buffer.from(JSON.stringify(writes));
+  const sql = Buffer.from('BEGIN');
   const queryBody = [u32le(1), u32le(0), Buffer.from([0]), u16le(0), u16le(0), Buffer.from([0]), sql];
   const query = encodeEvent({ type: EVENT_TYPE.QUERY, serverId, timestamp, body: Buffer.concat(queryBody) });
+  const body = Buffer.from(JSON.stringify(writes));
+  const rows = encodeEvent({ type: EVENT_TYPE.WRITE_ROWS, serverId, timestamp, body });
   const xid = encodeEvent({ type: EVENT_TYPE.XID, serverId, timestamp, body: u64le(sequence) });
   const gtid = (length: number): Buffer =>
     encodeEvent({
@@ -69,14 +75,14 @@ export function encodeTransaction(
         u32le(90_704),
       ]),
     });
-  const rest = query.length + xid.length;
+  const rest = query.length + rows.length + xid.length;
   // Its own size depends on how many bytes the length takes.
   let head = gtid(rest);
   for (let before = 0; before !== head.length; ) {
     before = head.length;
     head = gtid(rest + before);
   }
-  const events = [head, query, xid];
+  const events = [head, query, rows, xid];
   let end = start;
   return Buffer.concat(
     events.map((event) => {
@@ -94,15 +100,16 @@ export function placed(event: Buffer, start: number): Buffer {
   return event;
 }
 
-/** A transaction's events back into what it does; throws if they are not one. */
+/** Turns the events of a transaction, or of a batch, back into what it does; throws if they are not one. */
 export function decodeTransaction(events: readonly Buffer[]): LoggedTransaction {
   const first = events[0];
   if (first === undefined) throw new Error('a transaction without events');
   const { gtid } = parseGtidEvent(first);
   if (gtid === null) throw new Error('a transaction without GTID');
-  let writes: Writes = {};
+  const writes: Record<string, string> = {};
   for (const event of events) {
-    if (parseEventHeader(event).type === EVENT_TYPE.QUERY) writes = JSON.parse(parseQuery(event).sql) as Writes;
+    if (parseEventHeader(event).type !== EVENT_TYPE.WRITE_ROWS) continue;
+    Object.assign(writes, JSON.parse(event.toString('utf8', EVENT_HEADER_BYTES, event.length - EVENT_CRC_BYTES)));
   }
   return { gtid: formatGtid(gtid), writes };
 }

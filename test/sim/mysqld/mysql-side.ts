@@ -3,6 +3,7 @@ import type { NodeId } from '../../../base/brands.ts';
 import { DEFAULT_FLOW } from '../../../base/flow-policy.ts';
 import type { Prng } from '../../../base/prng.ts';
 import type { LeaseTimes } from '../../../base/topology.ts';
+import type { Waiting } from '../../../binlogsvr/dump/feed.ts';
 import type { LogSource } from '../../../binlogsvr/log-source.ts';
 import { appendStoreOf } from '../../../cli/internal/append-store.ts';
 import { Sync } from '../../../sync/sync.ts';
@@ -93,6 +94,7 @@ export class MysqlSide {
       security: { clusterSecret: 'secret of a simulated cluster', tls: null },
       lease,
       syncMaster: this.#o.syncMaster?.() ?? false,
+      batchApply: true,
       clock: process.clock,
       random,
       log: simLogger(kernel, process.name),
@@ -104,10 +106,16 @@ export class MysqlSide {
 class ServedLog implements LogSource {
   readonly #process: SimProcess;
   readonly #log: LogSource;
+  readonly #services: Server['services'];
 
   constructor({ process, services }: Server) {
     this.#process = process;
     this.#log = services.replica;
+    this.#services = services;
+  }
+
+  get waiting(): Waiting {
+    return this.#services.waiting;
   }
 
   get state(): LogSource['state'] {

@@ -1,10 +1,11 @@
 import { LinkedAbort } from '../../../base/async.ts';
 import { reasonOf } from '../../../base/errors.ts';
-import { DumpStream } from '../../../binlogsvr/dump-stream.ts';
+import { silentLogger } from '../../../base/ports.ts';
+import { DumpFeed, type Waiting } from '../../../binlogsvr/dump/feed.ts';
 import { EventSplitter } from '../../../binlogsvr/event-splitter.ts';
 import type { LogSource } from '../../../binlogsvr/log-source.ts';
 import { TransactionAssembler } from '../../../mysql/transaction-stream.ts';
-import { decodeTransaction, type LoggedTransaction } from './binlog-bytes.ts';
+import { decodeTransaction, INSERTED_KEY, type LoggedTransaction } from './binlog-bytes.ts';
 import type { ScriptedMysqld } from './mysqld.ts';
 
 const CONNECT_RETRY_MS = 1_000;
@@ -12,29 +13,34 @@ const CONNECT_RETRY_MS = 1_000;
 const SOURCE_POLL_MS = 250;
 const DUMP_SERVER_ID = 0x7f00_0100;
 
+/** The log, with who waits for this node's mysqld. */
+export type DumpSource = LogSource & Readonly<{ waiting?: Waiting }>;
+
 /** The connection to the source, not what it says: tried again for ever. */
 class LostSource extends Error {}
 
 /**
  * Receiver and applier of the one channel, with GTID auto-position and log_replica_updates=OFF:
  *
- *   LogSource ─► production DumpStream ─► events ─► whole transactions ─► relay log ─► applier (lag) ─► engine
+ *   LogSource ─► production DumpFeed ─► events ─► whole transactions ─► relay log ─► applier (lag) ─► engine
  *                (what the dump server sends)                                  └ thrown away by RESET REPLICA ALL
  */
 export class ReplicaThreads {
   readonly #mysqld: ScriptedMysqld;
-  readonly #logSource: () => LogSource | null;
+  readonly #logSource: () => DumpSource | null;
   #configured = false;
   #receiver: 'ON' | 'OFF' | 'CONNECTING' = 'OFF';
   #applier = false;
   #error = '';
+  /** The receiver logged in as the user that asks for batches. */
+  batched = false;
   #relay: LoggedTransaction[] = [];
   /** Ends the receiver that runs. */
   #stop: AbortController | null = null;
   #applying: Promise<void> = Promise.resolve();
   #wakeApplier: () => void = () => {};
 
-  constructor(mysqld: ScriptedMysqld, logSource: () => LogSource | null) {
+  constructor(mysqld: ScriptedMysqld, logSource: () => DumpSource | null) {
     this.#mysqld = mysqld;
     this.#logSource = logSource;
   }
@@ -64,10 +70,11 @@ export class ReplicaThreads {
     this.#configured = true;
   }
 
-  start(): void {
+  start(batched = false): void {
     if (!this.#configured) throw new Error('START REPLICA without CHANGE REPLICATION SOURCE');
     this.#error = '';
     if (this.#stop === null) {
+      this.batched = batched;
       const stop = new AbortController();
       this.#stop = stop;
       void this.#receive(stop.signal);
@@ -86,11 +93,15 @@ export class ReplicaThreads {
 
   /** The server goes down. */
   abandon(): void {
+    this.stopReceiver();
+    this.#applier = false;
+    this.#wakeApplier();
+  }
+
+  stopReceiver(): void {
     this.#stop?.abort();
     this.#stop = null;
     this.#receiver = 'OFF';
-    this.#applier = false;
-    this.#wakeApplier();
   }
 
   reset(): void {
@@ -123,7 +134,7 @@ export class ReplicaThreads {
     }
   }
 
-  async #dump(source: LogSource, stopped: AbortSignal): Promise<void> {
+  async #dump(source: DumpSource, stopped: AbortSignal): Promise<void> {
     const { process, times } = this.#mysqld;
     using gone = new LinkedAbort(stopped);
     const { signal } = gone;
@@ -142,8 +153,9 @@ export class ReplicaThreads {
     lost.catch(() => {});
     try {
       const has = this.#relay.reduce((set, { gtid }) => set.add(gtid), this.#mysqld.executed);
-      const options = { serverId: DUMP_SERVER_ID, crc: true };
-      const stream = await Promise.race([DumpStream.open(source, { kind: 'gtid', has }, options), lost]);
+      const batches = this.batched ? { batches: { waiting: () => source.waiting ?? 'nobody' } } : {};
+      const options = { serverId: DUMP_SERVER_ID, crc: true, clock: process.clock, log: silentLogger, ...batches };
+      const stream = await Promise.race([DumpFeed.open(source, { kind: 'gtid', has }, options), lost]);
       this.#receiver = 'ON';
       const assembler = new TransactionAssembler();
       let parts: Uint8Array[] = [];
@@ -165,7 +177,7 @@ export class ReplicaThreads {
           this.#relay.push(...received);
           this.#wakeApplier();
         }
-        if (stream.caughtUp) await Promise.race([stream.wait(signal), lost]);
+        await Promise.race([stream.wait(signal), lost]);
       }
     } finally {
       gone.abort();
@@ -188,6 +200,11 @@ export class ReplicaThreads {
           await commits.untilFree();
           applied = await process.io('apply', lag, () => {
             if (commits.busy) return false;
+            const twice = Object.keys(next.writes).find(
+              (key) => key.startsWith(INSERTED_KEY) && disk.engine.rows.has(key),
+            );
+            if (twice !== undefined)
+              kernel.fail(new Error(`${process.name} applies '${twice}' twice, in ${next.gtid}`));
             disk.engine.commit(next, this.#mysqld.flushLog === 1, kernel.now);
             return true;
           });

@@ -42,7 +42,7 @@ describe('a replica', () => {
     await bench.run(3_000);
     expect(bench.mysqld.executed.equals(bench.log.state.gtidSet)).toBe(true);
     const channel = await bench.done(bench.server.admin.channel());
-    expect(channel).toEqual({ receiver: 'ON', applier: true, error: '' });
+    expect(channel).toEqual({ receiver: 'ON', applier: true, error: '', batched: false });
   });
 
   it('goes on when its source comes back, and applies what is its own (2)', async () => {

@@ -1,0 +1,106 @@
+import { delay } from '../../base/async.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { ruleHolds } from '../../base/rules.ts';
+import { GtidSet } from '../../mysql/gtid-set.ts';
+import { type DumpStart, DumpStream, type DumpStreamOptions } from '../dump-stream.ts';
+import type { LogSource } from '../log-source.ts';
+import { LOG_VERSION_OF } from '../log-version.ts';
+import { BatchedSeed, possibleBatchMembers } from './batched-seed.ts';
+import { Batcher } from './batcher.ts';
+import { LoadGauge } from './load-gauge.ts';
+
+/** Under load the log is read for the node's own mysqld at this interval, instead of after every append. */
+export const FEED_EVERY_MS = 25;
+
+/**
+ * Who is waiting for the node's own mysqld. 'election': it may have to become master, so nothing is held back. 'readers': sessions wait
+ * for GTIDs, and a member of a batch would show only once its hole is closed, so every transaction goes by itself.
+ */
+export type Waiting = 'nobody' | 'election' | 'readers';
+
+export type FeedOptions = DumpStreamOptions &
+  Readonly<{
+    /** Present if the client is the node's own mysqld and has asked for batches. */
+    batches?: Readonly<{ waiting: () => Waiting }>;
+    /** The client is a MySQL replica outside the cluster, for which no agent closes holes in gtid_executed. */
+    outsideReplica?: boolean;
+    clock: Clock;
+    log: Logger;
+  }>;
+
+/**
+ * What one client of the dump port is sent, and when.
+ *
+ *      log ──► DumpStream ──► BatchedSeed (skips what the client holds from batches) ──► Batcher (own mysqld only) ──► client
+ */
+export class DumpFeed {
+  readonly #source: LogSource;
+  readonly #stream: DumpStream;
+  readonly #seed: BatchedSeed;
+  readonly #options: FeedOptions;
+  readonly #batcher = new Batcher();
+  readonly #gauge = new LoadGauge();
+  #underLoad = false;
+
+  private constructor(source: LogSource, stream: DumpStream, holes: GtidSet, options: FeedOptions) {
+    this.#source = source;
+    this.#stream = stream;
+    this.#options = options;
+    this.#seed = new BatchedSeed(holes, options.outsideReplica === true, (members) =>
+      options.log.info('the client holds these transactions from a batch, so their rows are not sent again', {
+        gtids: members.toString(),
+      }),
+    );
+  }
+
+  /** @throws PhxError PURGED, in MySQL's words, if the log does not reach back to where the client is. */
+  static async open(source: LogSource, start: DumpStart, options: FeedOptions): Promise<DumpFeed> {
+    let holes = start.kind === 'gtid' ? possibleBatchMembers(start.has) : GtidSet.EMPTY;
+    let from = start;
+    if (start.kind === 'gtid' && !holes.isEmpty) {
+      // Where the log is purged, the shape of a hole is all there is to go by.
+      const purged = (await source.sampleFor(null)).state.gtidSet;
+      from = { kind: 'gtid', has: start.has.union(holes.intersect(purged)) };
+      holes = holes.subtract(purged);
+    }
+    return new DumpFeed(source, await DumpStream.open(source, from, options), holes, options);
+  }
+
+  /** What a heartbeat may say. It is null while transactions are held back: a replica stops at a position that runs backwards. */
+  get at(): DumpStream['at'] | null {
+    const { at } = this.#stream;
+    return at.file === '' || this.#batcher.holds || this.#seed.holds ? null : at;
+  }
+
+  /** Yields the events to send now, in pieces. An empty piece lies between two transactions, where a heartbeat fits. */
+  async *events(): AsyncGenerator<Buffer[]> {
+    const { batches, clock } = this.#options;
+    const waiting = batches?.waiting();
+    const joins = waiting !== undefined && waiting !== 'readers' && this.#allMembersKnowBatches;
+    let arrived = 0;
+    for await (const piece of this.#stream.events()) {
+      if (piece.length === 0) {
+        yield piece;
+        continue;
+      }
+      arrived += 1;
+      for (const each of this.#seed.push(piece)) {
+        const ready = batches === undefined ? each : this.#batcher.push(each, joins);
+        if (ready.length > 0) yield ready;
+      }
+    }
+    this.#underLoad = joins && this.#gauge.update(arrived, clock.now()) && waiting === 'nobody';
+    const rest = this.#underLoad ? this.#batcher.endBatch() : this.#batcher.flush();
+    if (rest.length > 0) yield rest;
+  }
+
+  /** Waits until events() should be called again. */
+  wait(signal: AbortSignal): Promise<void> {
+    return this.#underLoad ? delay(this.#options.clock, FEED_EVERY_MS, signal) : this.#stream.wait(signal);
+  }
+
+  /** An older build that cloned a replica with open holes would apply the members of those batches a second time. */
+  get #allMembersKnowBatches(): boolean {
+    return this.#source.state.logVersion >= LOG_VERSION_OF.allowBatches || !ruleHolds('batches-need-every-member');
+  }
+}
