@@ -11,6 +11,7 @@ import { existingCluster, statusSourceOf } from '../../cli/cluster-dir.ts';
 import { allPids } from '../../cli/pids-file.ts';
 import { StatusCollector } from '../../cli/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
+import type { View } from '../../proto/binlogsvr-types.ts';
 import { eventually } from './wait.ts';
 
 const run = promisify(execFile);
@@ -263,10 +264,19 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** GTIDs that the log of the node with this RPC port does not hold any more. */
-  async purgedAt({ host, port }: HostPort): Promise<string> {
+  async purgedAt(rpc: HostPort): Promise<string> {
+    return (await this.#viewAt(rpc)).purged ?? '';
+  }
+
+  /** What the agent of the node with this RPC port last told its binlogsvr. */
+  async agentReportAt(rpc: HostPort): Promise<View['agent']> {
+    return (await this.#viewAt(rpc)).agent;
+  }
+
+  async #viewAt({ host, port }: HostPort): Promise<View> {
     const { security } = statusSourceOf(this.dir, existingCluster(this.dir));
     await using client = createBinlogsvrClient(`${host}:${port}`, security);
-    return (await client.status(1000)).view.purged ?? '';
+    return (await client.status(1000)).view;
   }
 
   async socketOf(id: number): Promise<string> {

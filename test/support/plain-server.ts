@@ -31,6 +31,16 @@ export class PlainServer {
     return server;
   }
 
+  /** One whose data directory somebody else puts at `home`/data. */
+  static at(home: string): PlainServer {
+    mkdirSync(home, { recursive: true });
+    return new PlainServer(home);
+  }
+
+  get socket(): string {
+    return this.#socket;
+  }
+
   async start(settings: readonly string[]): Promise<void> {
     const [file, ...args] = [
       ...this.#common,
