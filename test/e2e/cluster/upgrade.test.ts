@@ -6,6 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
+import { readJournal } from '../../../cli/journal/journal-file.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/diverge.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
@@ -15,8 +16,13 @@ import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/writers.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-/** A build of ours as it was in November 2026: before XA PREPAREs were filled in, certificates, metrics. Out of this clone's own history. */
-const OLDER = '5d0212e';
+/** Builds of ours from this clone's own history. */
+const OLDER_BUILDS = [
+  // The released build. Its stores have format 1 or 2.
+  { commit: '1edcc8c', knowsMaintenance: true },
+  // A build from before XA PREPAREs were filled in, and before certificates and metrics.
+  { commit: '5d0212e', knowsMaintenance: false },
+] as const;
 
 const inHistory = (commit: string): boolean => {
   try {
@@ -26,18 +32,24 @@ const inHistory = (commit: string): boolean => {
     return false; // a shallow clone, or none
   }
 };
-const obstacle = !FULL
-  ? 'only in test:full'
-  : inHistory(OLDER)
-    ? ''
-    : `needs commit ${OLDER}, which is not in this clone (a shallow one: git fetch --unshallow)`;
-if (FULL && obstacle !== '') console.log(`mixed builds are not tested: ${obstacle}`);
+
+for (const { commit, knowsMaintenance } of OLDER_BUILDS) {
+  const obstacle = !FULL
+    ? 'only in test:full'
+    : inHistory(commit)
+      ? ''
+      : `needs commit ${commit}, which is not in this clone (a shallow one: git fetch --unshallow)`;
+  if (FULL && obstacle !== '') console.log(`mixed builds are not tested: ${obstacle}`);
+  describe.skipIf(obstacle !== '')(`this build beside ${commit} ${obstacle}`, () =>
+    rollingUpgrade(commit, knowsMaintenance),
+  );
+}
 
 /**
- * A rolling upgrade from an older build of ours, node by node, under load: a newer one stands beside older ones all the while, as
- * a slave, as the master, and with the older ones gone.
+ * Upgrades a running cluster of an older build node by node, under load. This build runs beside the older one as a replica
+ * and as the master, and each node migrates its store.
  */
-describe.skipIf(obstacle !== '')(`this build beside ${OLDER} ${obstacle}`, () => {
+function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
   const home = mkdtempSync(join(tmpdir(), 'phx-e2e-builds-'));
   const older = join(home, 'older');
   const dir = join(home, 'cluster');
@@ -47,7 +59,7 @@ describe.skipIf(obstacle !== '')(`this build beside ${OLDER} ${obstacle}`, () =>
 
   beforeAll(async () => {
     mkdirSync(older);
-    const archive = execFileSync('git', ['archive', OLDER], { cwd: ROOT, maxBuffer: 1 << 28 });
+    const archive = execFileSync('git', ['archive', commit], { cwd: ROOT, maxBuffer: 1 << 28 });
     execFileSync('tar', ['-x', '-C', older], { input: archive });
     symlinkSync(join(ROOT, 'node_modules'), join(older, 'node_modules'));
     const offset = TestCluster.nextOffset();
@@ -76,11 +88,20 @@ describe.skipIf(obstacle !== '')(`this build beside ${OLDER} ${obstacle}`, () =>
       timeout: 180_000,
     });
 
+  /** A store that was set aside or repaired would add an event of its own to these. */
+  const MIGRATED = [
+    expect.stringMatching(/^migrating the store from format [12]/),
+    'the store was migrated to format 3',
+  ];
+  const storeEvents = async (id: number): Promise<string[]> =>
+    (await readJournal(cluster.nodeDir(id), 0, 10_000)).filter(({ kind }) => kind === 'store').map(({ what }) => what);
+
   /** Stops `id` in order and starts it with this build. */
   async function upgrade(id: number): Promise<void> {
     await nodes.get(id)?.stop();
     nodes.set(id, new RunningNode(dir, id, BIN));
     await cluster.healthy(120_000);
+    expect(await storeEvents(id)).toEqual(MIGRATED);
   }
 
   const wrote = async (): Promise<void> => {
@@ -130,9 +151,12 @@ describe.skipIf(obstacle !== '')(`this build beside ${OLDER} ${obstacle}`, () =>
     return said;
   }
 
-  test('what the log of an older build does not know is refused, and ends nobody', async () => {
-    expect(await maintenanceRefused()).toMatch(/node \d runs an older build/);
-  });
+  test.skipIf(knowsMaintenance)(
+    'what the log of an older build does not know is refused, and ends nobody',
+    async () => {
+      expect(await maintenanceRefused()).toMatch(/node \d runs an older build/);
+    },
+  );
 
   test('an older build is master again, with its mysqld and this build as slaves', async () => {
     const [id] = upgraded as [number];
@@ -147,7 +171,7 @@ describe.skipIf(obstacle !== '')(`this build beside ${OLDER} ${obstacle}`, () =>
     await cluster.cli(['switchover', String(to), '--timeout', '60']);
     expect((await cluster.master()).id).toBe(to);
     await wrote();
-    expect(await maintenanceRefused()).toMatch(new RegExp(`node ${to} runs an older build`));
+    if (!knowsMaintenance) expect(await maintenanceRefused()).toMatch(new RegExp(`node ${to} runs an older build`));
   });
 
   test('the others are upgraded, the master last: nothing acknowledged is lost, and all are equal', async () => {
@@ -165,7 +189,19 @@ describe.skipIf(obstacle !== '')(`this build beside ${OLDER} ${obstacle}`, () =>
     for (const id of [1, 2, 3]) expect(await writers.check(id), `node ${id}`).toEqual({ lost: [], invented: [] });
     expect(new Set(await cluster.checksums('builds')).size).toBe(1);
   });
-});
+
+  test('the older build refuses a migrated store by its format number, and leaves it as it is', async () => {
+    await nodes.get(1)?.stop();
+    const store = join(cluster.nodeDir(1), 'store');
+    const open = `const { LevelDbLogStore } = await import(process.argv[1]);
+      await LevelDbLogStore.open({ dir: process.argv[2], cluster: '', node: 1, log: console, clockWall: Date.now })`;
+    const args = ['--input-type=module', '-e', open, join(older, 'binlogsvr', 'log-store.ts'), store];
+    await expect(promisify(execFile)(process.execPath, args)).rejects.toThrow('format version 3, this program knows 2');
+    nodes.set(1, new RunningNode(dir, 1, BIN));
+    await cluster.converged(120_000);
+    expect(await storeEvents(1)).toEqual(MIGRATED);
+  });
+}
 
 const noMysql = FULL ? noOtherMysql() : 'only in test:full';
 if (FULL && noMysql !== '') console.log(`upgrades of MySQL are not tested: ${noMysql}`);
