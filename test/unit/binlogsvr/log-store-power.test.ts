@@ -9,7 +9,8 @@ import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../support/power-cut/disk.ts';
 import type { Mercy } from '../../support/power-cut/losses.ts';
 import { FULL } from '../../support/tier.ts';
-import { storeOptions } from './log-store-support.ts';
+import { storeOptions, TempDir } from './log-store-support.ts';
+import { readAll } from './log-store-values.ts';
 
 const WRITER = join(import.meta.dirname, 'log-store-writer.ts');
 const OPENER = join(import.meta.dirname, 'log-store-opener.ts');
@@ -86,6 +87,29 @@ describe.skipIf(powerCutUnavailable !== null)('the store on a disk that loses it
     async (n) => {
       const { told, kept } = await lose(n, 'another', 'none');
       expect(kept).toBeGreaterThanOrEqual(told);
+    },
+  );
+
+  test.skipIf(!FULL).each(range(580, 600).concat(range(900, 1500, 75)))(
+    'the power goes at sync %i while the log is purged: what was confirmed is there or purged',
+    async (n) => {
+      await using temp = await TempDir.make();
+      using disk = new PowerCutDisk(temp.path);
+      const dir = join(temp.path, 'node', 'store');
+      mkdirSync(dir, { recursive: true });
+      const env = { ...process.env, ...disk.env, PHX_POWER_CUT_DIE_AT_SYNC: String(n) };
+      const writer = fork(WRITER, [dir, 'purge'], { env });
+      const told = { instance: 0, purged: 0 };
+      writer.on('message', (message: object) => Object.assign(told, message));
+      expect(await once(writer, 'exit')).toEqual([null, 'SIGKILL']);
+      disk.cut('node', { mercy: 'some', seed: n });
+      const { store, report } = await SegmentLogStore.open(storeOptions(dir));
+      await using _ = store;
+      expect(report.amnesia).toBeNull();
+      const purged = store.base?.appliedIndex ?? 0;
+      expect(purged).toBeGreaterThanOrEqual(told.purged);
+      expect(told.instance).toBeGreaterThan(500);
+      expect(purged + (await readAll(store, purged + 1)).length).toBeGreaterThanOrEqual(told.instance);
     },
   );
 

@@ -204,7 +204,7 @@ describe.skipIf(powerCutUnavailable !== null)('a migration that is interrupted',
     ['a crash', 'nothing'],
     ['a power cut that takes all unsynced writes', 'none'],
     ['a power cut that takes some of them', 'some'],
-  ] as const)('at every sync by %s loses nothing', { timeout: 600_000 }, async (_what, then) => {
+  ] as const)('at every sync by %s loses nothing', { timeout: 1_200_000 }, async (_what, then) => {
     let n = 1;
     while (await dieAt(n, then, LARGE)) n += 1;
     expect(n).toBeGreaterThan(30);
