@@ -16,7 +16,7 @@ import type { AppendValue } from '../../../binlogsvr/values.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 import { BALLOT_BYTE, damageEntry } from '../../unit/binlogsvr/log-store-support.ts';
 
-/** Three nodes over real gRPC and LevelDB. A bit of a value on node 2 flips, while the others have lost what they know to be chosen. */
+/** Three nodes over real gRPC and files. A bit of a value on node 2 flips, while the others have lost what they know to be chosen. */
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const BAD = 20;
 

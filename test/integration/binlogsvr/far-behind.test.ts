@@ -17,7 +17,7 @@ import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { AgentReport } from '../../../proto/binlogsvr-types.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 
-/** Three nodes over real gRPC and LevelDB, one of which was away for long. */
+/** Three nodes over real gRPC and files, one of which was away for long. */
 const SECURITY = { clusterSecret: 'a secret', tls: null };
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const BYTES = 64 * 1024;

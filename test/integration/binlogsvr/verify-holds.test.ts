@@ -24,7 +24,7 @@ import { rpcNodes } from '../../support/rpc-nodes.ts';
 import { count } from '../../support/tier.ts';
 
 /**
- * Three logs over real gRPC and LevelDB, with the holds a node has, and in the place of each MySQL the number of the newest transaction it
+ * Three logs over real gRPC and files, with the holds a node has, and in the place of each MySQL the number of the newest transaction it
  * has executed: on the master once its append was answered, on a slave once it came out of the log, both a little later.
  */
 const SECURITY = { clusterSecret: 'a secret', tls: null };
