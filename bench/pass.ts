@@ -8,7 +8,7 @@ import { SlowFsync } from './slow-fsync.ts';
 import { measure, prepare } from './sysbench.ts';
 
 const FSYNC_PROBE_MS = 200;
-/** Every set-up writes for this long before it is measured, so that no run pays for a cold start. */
+/** Every port is used for this long before it is measured, so that no run pays for a cold start. */
 const WARM_UP_SECONDS = 1;
 
 /** Makes the passes of one plan. It owns the set-ups that stay up between their rounds. */
@@ -46,6 +46,9 @@ export class PassRunner implements AsyncDisposable {
     try {
       await (running.prepare?.() ?? prepare(running.endpoint));
       await measure(running.endpoint, 'oltp_write_only', 16, WARM_UP_SECONDS, running.tables);
+      if (running.split !== undefined && workOf(this.#plan, rig.name).runs.some(({ port }) => port === 'split')) {
+        await measure(running.split, 'oltp_point_select', 16, WARM_UP_SECONDS);
+      }
       await running.catchUp();
     } catch (error) {
       await running.down();

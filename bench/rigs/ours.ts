@@ -1,3 +1,5 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { MachineTarget } from '../../test/chaos/machine-target.ts';
 import { kill, type Status, TestCluster } from '../../test/support/cluster.ts';
@@ -100,36 +102,44 @@ async function timeToExecute(replicas: readonly Connection[], gtids: string): Pr
   return Math.round(performance.now() - began);
 }
 
-/** The replica's agent is frozen meanwhile, or it would start replication again. It does just that once it is thawed. */
+/**
+ * An agent starts a stopped replica again at once, so the replica is sent to a port that serves nothing instead. It is
+ * stopped when the backlog is written, and its agent then attaches it to the log in the usual way.
+ */
 async function withReplicaStopped(cluster: TestCluster, write: () => Promise<void>): Promise<number> {
   const [first, second] = await cluster.slaves();
   if (first === undefined || second === undefined) throw new Error('The cluster has fewer than two replicas.');
   const [stopped, other] = await Promise.all([cluster.admin(first.id), cluster.admin(second.id)]);
-  const { id: master } = await cluster.master();
-  const source = await cluster.admin(master);
+  const nowhere = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
   try {
-    let gtids: string;
+    await once(nowhere, 'listening');
+    const { port } = nowhere.address() as AddressInfo;
+    // The agent must not see the moment in between.
     kill(first.pids.agent, 'SIGSTOP');
-    try {
-      await stopped.query('STOP REPLICA');
-      await write();
-      const [rows] = await source.query<RowDataPacket[]>('SELECT @@GLOBAL.gtid_executed AS gtids');
-      gtids = String(rows[0]?.['gtids']);
-      await timeToExecute([other], gtids);
-      if (await isApplying(stopped)) throw new Error('The replica did not stay stopped.');
-    } finally {
-      kill(first.pids.agent, 'SIGCONT');
-    }
-    await eventually('the replica runs again', CATCH_UP_MS_MAX, () => isApplying(stopped), START_POLL_MS);
+    await stopped
+      .query(
+        `STOP REPLICA; CHANGE REPLICATION SOURCE TO SOURCE_PORT = ${port}; START REPLICA USER = 'nobody' PASSWORD = ''`,
+      )
+      .finally(() => kill(first.pids.agent, 'SIGCONT'));
+    await write();
+    const gtids = await executedByMaster(cluster);
+    await timeToExecute([other], gtids);
+    if ((await sourcePortOf(stopped)) !== port) throw new Error('The replica did not stay away from the log.');
+    await stopped.query('STOP REPLICA');
+    const attached = async (): Promise<boolean> => ![port, null].includes(await sourcePortOf(stopped));
+    await eventually('the replica runs again', CATCH_UP_MS_MAX, attached, START_POLL_MS);
     return await timeToExecute([stopped], gtids);
   } finally {
-    for (const connection of [stopped, other, source]) connection.destroy();
+    nowhere.close();
+    for (const connection of [stopped, other]) connection.destroy();
   }
 }
 
-async function isApplying(replica: Connection): Promise<boolean> {
-  const [rows] = await replica.query<RowDataPacket[]>(
-    "SELECT 1 FROM performance_schema.replication_applier_status WHERE SERVICE_STATE = 'ON'",
+/** The port that a replica replicates from, or null while its applier is stopped. */
+async function sourcePortOf(replica: Connection): Promise<number | null> {
+  const [rows] = await replica.query<(RowDataPacket & { port: number })[]>(
+    `SELECT PORT AS port FROM performance_schema.replication_connection_configuration
+       JOIN performance_schema.replication_applier_status USING (CHANNEL_NAME) WHERE SERVICE_STATE = 'ON'`,
   );
-  return rows.length > 0;
+  return rows[0]?.port ?? null;
 }
