@@ -1,6 +1,6 @@
 import { ByteReader } from './byte-reader.ts';
 import { SERVER_STATUS } from './capabilities.ts';
-import { encodeLenenc, encodeLenencBytes, u16le } from './lenenc.ts';
+import { encodeLenenc, encodeLenencBytes } from './lenenc.ts';
 
 /** What an OK packet says has changed in the session (WL#4797, WL#6128, WL#6885); `raw` is its bytes as they came. */
 export type SessionChange = Readonly<{ raw: Buffer }> &
@@ -28,6 +28,8 @@ export type TrackedOk = Readonly<{
   changes: readonly SessionChange[];
 }>;
 
+const NO_INFO = Buffer.alloc(0);
+
 const TYPE = { VARIABLE: 0, SCHEMA: 1, STATE: 2, GTIDS: 3, CHARACTERISTICS: 4, TRANSACTION: 5 } as const;
 
 /** (00 or fe) | affected rows lenenc | insert id lenenc | status u16 | warnings u16 | [info lenenc | [changes lenenc]] */
@@ -41,7 +43,7 @@ export function parseTrackedOk(payload: Uint8Array): TrackedOk {
   const counts = Buffer.from(payload.subarray(from, reader.offset));
   const status = reader.u16();
   const warnings = reader.u16();
-  const info = reader.remaining > 0 ? reader.lenencBytes() : Buffer.alloc(0);
+  const info = reader.remaining > 0 ? reader.lenencBytes() : NO_INFO;
   const changed = (status & SERVER_STATUS.SESSION_STATE_CHANGED) !== 0 && reader.remaining > 0;
   const changes = changed ? parseChanges(reader.lenencBytes()) : [];
   if (reader.remaining > 0) throw reader.bad(`${reader.remaining} bytes too many`);
@@ -104,13 +106,17 @@ export function encodeTrackedOk(ok: TrackedOk, tracks: boolean): Buffer {
   const status = told
     ? ok.status | SERVER_STATUS.SESSION_STATE_CHANGED
     : ok.status & ~SERVER_STATUS.SESSION_STATE_CHANGED;
-  const head = [Buffer.from([ok.marker]), ok.counts, u16le(status), u16le(ok.warnings)];
-  if (!tracks) return Buffer.concat([...head, ok.info]);
-  if (!told) return Buffer.concat(ok.info.length === 0 ? head : [...head, encodeLenencBytes(ok.info)]);
+  const head = Buffer.allocUnsafe(ok.counts.length + 5);
+  head[0] = ok.marker;
+  head.set(ok.counts, 1);
+  head.writeUInt16LE(status, head.length - 4);
+  head.writeUInt16LE(ok.warnings, head.length - 2);
+  if (!told && ok.info.length === 0) return head;
+  if (!told) return Buffer.concat([head, tracks ? encodeLenencBytes(ok.info) : ok.info]);
   const entries: Buffer[] = [];
   for (const { raw } of ok.changes) if (entries.at(-1) !== raw) entries.push(raw);
   const total = entries.reduce((sum, entry) => sum + entry.length, 0);
-  return Buffer.concat([...head, encodeLenencBytes(ok.info), encodeLenenc(total), ...entries]);
+  return Buffer.concat([head, encodeLenencBytes(ok.info), encodeLenenc(total), ...entries]);
 }
 
 /**
@@ -124,3 +130,9 @@ export const TRACK_EVERYTHING =
   'sql_mode=@@SESSION.sql_mode, character_set_client=@@SESSION.character_set_client, ' +
   'character_set_connection=@@SESSION.character_set_connection, collation_connection=@@SESSION.collation_connection, ' +
   'autocommit=1, autocommit=@@SESSION.autocommit';
+
+/**
+ * What is asked of a session that only reads. Tracking all variables would put the new statement_id into every answer,
+ * which costs the server and its reader time for nothing.
+ */
+export const TRACK_GTIDS = "SET SESSION session_track_gtids='ALL_GTIDS', autocommit=1, autocommit=@@SESSION.autocommit";

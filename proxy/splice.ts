@@ -2,8 +2,10 @@ import type { Clock } from '../base/ports.ts';
 import { encodeLoginTimeOut, encodeRefusal, encodeSessionOver } from './client-error.ts';
 import { HeldReads } from './held-reads.ts';
 import type { LeaseGuard } from './lease-guard.ts';
+import type { Paced, Pacer } from './pacer.ts';
 import { PacketTracker } from './packet-tracker.ts';
 import type { ReadConfirmer, ReadHolder } from './read-confirmer.ts';
+import { staged } from './staging.ts';
 import type { Wire, WireOwner } from './wire.ts';
 
 /**
@@ -23,6 +25,7 @@ export type SpliceOptions = Readonly<{
   /** Of a session with a master: what the server says may be sent on only under it (I5). */
   lease: Readonly<{ guard: LeaseGuard; confirmer: ReadConfirmer | null; epoch: number }> | null;
   readBuffer: Buffer;
+  pacer: Pacer;
   clock: Clock;
   handshakeMs: number;
   /** The server has let the client in, or would have closed by now. Once. */
@@ -41,7 +44,8 @@ export type SpliceOptions = Readonly<{
  *   server ──read──► lease guard ──► [held until a majority confirms] ──► tracker ──► client
  *   client ──read──► tracker ──► server
  */
-export class Splice implements WireOwner, ReadHolder {
+export class Splice implements WireOwner, ReadHolder, Paced {
+  pacedIn = 0;
   readonly #options: SpliceOptions;
   readonly #client: Wire;
   readonly #server: Wire;
@@ -68,10 +72,12 @@ export class Splice implements WireOwner, ReadHolder {
 
   onBytes(wire: Wire, length: number): void {
     // Copied: where the kernel takes only some of it, the rest waits until after the next read into the buffer.
-    const bytes = Buffer.allocUnsafe(length);
-    this.#options.readBuffer.copy(bytes, 0, 0, length);
+    const bytes = staged(this.#options.readBuffer, length);
     if (wire === this.#server) this.#fromServer(bytes);
-    else this.#toServer(bytes);
+    else {
+      this.#toServer(bytes);
+      this.#options.pacer.noteRequest(this);
+    }
   }
 
   onReadEnd(wire: Wire, reason: string): void {
@@ -107,7 +113,7 @@ export class Splice implements WireOwner, ReadHolder {
         return;
       }
       if (this.#held !== null && lease.confirmer !== null) {
-        this.#held.add(lease.confirmer.hold(this), bytes);
+        this.#held.add(lease.confirmer.hold(this), Buffer.from(bytes));
         if (this.#held.full) this.#server.pause(); // until confirmed
         return;
       }

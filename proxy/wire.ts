@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import { getSystemErrorName } from 'node:util';
 import { PhxError } from '../base/errors.ts';
+import { keepStaged } from './staging.ts';
 
 /**
  * One TCP connection as the splice needs it, below Node's streams: bytes are read into a buffer all connections of a worker
@@ -120,7 +121,7 @@ export class Wire {
     return this.#readEnded;
   }
 
-  /** `bytes` must stay as they are until they are taken: 'sent', or onDrained. */
+  /** `bytes` must stay as they are until they are taken: 'sent', or onDrained. Staged bytes are kept for so long. */
   write(bytes: Buffer): Written {
     const handle = this.#handle;
     if (handle === null || this.#writeFailed) return 'failed';
@@ -131,6 +132,7 @@ export class Wire {
       return 'failed';
     }
     if (streamBaseState[kLastWriteWasAsync] === 0) return this.queued ? 'queued' : 'sent';
+    keepStaged(bytes);
     request = new WriteWrap();
     this.#queued += 1;
     mine.handle = handle;

@@ -11,6 +11,7 @@ import { isErr, parseErr } from '../../mysql/result.ts';
 import { type QueryResult, ResultReader } from '../../mysql/result-reader.ts';
 import { parseTrackedOk, type TrackedOk } from '../../mysql/session-track.ts';
 import { encodeQueryFor } from '../../mysql/statement.ts';
+import { copyOf, tryWriteTo } from '../direct-io.ts';
 import { HeldReads } from '../held-reads.ts';
 import type { LeaseGuard } from '../lease-guard.ts';
 import { lookup } from '../lookup.ts';
@@ -144,7 +145,7 @@ export class BackendSession implements ReadHolder {
             onread: {
               buffer: host.readBuffer,
               callback: (length: number) => {
-                received(Buffer.from(host.readBuffer.subarray(0, length)));
+                received(copyOf(host.readBuffer, 0, length));
                 return true;
               },
             },
@@ -299,6 +300,11 @@ export class BackendSession implements ReadHolder {
     });
   }
 
+  /** The answer under way will never come: `relay` rejects with `error`. The session stays busy, and is only good for closing. */
+  stopWaiting(error: Error): void {
+    this.#relay?.reject(error);
+  }
+
   /** A whole command. */
   send(payload: Uint8Array): void {
     this.#send(payload, 0);
@@ -306,7 +312,9 @@ export class BackendSession implements ReadHolder {
 
   /** Null: taken. Otherwise when there is room again, or nobody to take it any more. */
   write(bytes: Buffer): Promise<void> | null {
-    if (this.#lost !== null || this.#socket.write(bytes)) return null;
+    if (this.#lost !== null) return null;
+    const taken = tryWriteTo(this.#socket, bytes, bytes.length);
+    if (taken === bytes.length || this.#socket.write(taken === 0 ? bytes : bytes.subarray(taken))) return null;
     return new Promise((resolve) => this.#drainWaiters.push(resolve));
   }
 
@@ -317,6 +325,7 @@ export class BackendSession implements ReadHolder {
   }
 
   resume(): void {
+    if (!this.#clientFull) return;
     this.#clientFull = false;
     if (!this.#held.full) this.#socket.resume();
   }

@@ -6,6 +6,7 @@ import type { Clock } from '../../base/ports.ts';
 import { ByteQueue } from '../../mysql/byte-queue.ts';
 import { CompressedStream, type Compression } from '../../mysql/compressed.ts';
 import { PACKET_PAYLOAD_MAX } from '../../mysql/packet.ts';
+import { copyOf, readInto, tryWriteTo } from '../direct-io.ts';
 
 /** What a client may send ahead of what is being read; the rest stays in the kernel. */
 const READ_AHEAD_BYTES = 64 * 1024;
@@ -16,6 +17,9 @@ export const COMMAND_HEAD_BYTES = 256 * 1024;
 const HEADER_BYTES = 4;
 /** After our last byte was taken by the kernel: how long a client has to close its side. */
 const LINGER_MS = 1000;
+
+/** The pieces of a short answer are joined here, so that one system call writes them. All sessions share it. */
+const joined = Buffer.allocUnsafeSlow(16 * 1024);
 
 export type Command = Readonly<{
   /** All of it, or its first COMMAND_HEAD_BYTES. */
@@ -37,6 +41,11 @@ export class ClientChannel {
   #closed = false;
   #drainWaiters: (() => void)[] = [];
   #compressed: CompressedStream | null = null;
+  #readsDirectly = false;
+  /** We have said our last word, and drop what the client still sends. */
+  #lingering = false;
+  /** What was written past the socket's stream, which therefore has not counted it. */
+  bytesWrittenDirectly = 0;
   /** The connection is gone, by whomever. */
   onClosed: () => void = () => {};
   /** There is room for more after a write that returned false. */
@@ -58,11 +67,7 @@ export class ClientChannel {
 
   #listen(): void {
     const socket = this.#socket;
-    socket.on('data', (chunk: Buffer) => {
-      (this.#compressed ?? this.#queue).push(chunk);
-      if (this.#full) socket.pause();
-      if (this.#compressed !== null || this.#queue.length >= this.#wanted) this.#wakeUp();
-    });
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
     socket.on('end', () => {
       this.#ended = true;
       this.#wakeUp();
@@ -73,6 +78,20 @@ export class ClientChannel {
     });
     socket.on('error', () => {}); // 'close' follows
     socket.on('close', () => this.#onClose());
+  }
+
+  #receive(chunk: Buffer): void {
+    if (this.#lingering) return;
+    (this.#compressed ?? this.#queue).push(chunk);
+    if (this.#full) this.#socket.pause();
+    if (this.#compressed !== null || this.#queue.length >= this.#wanted) this.#wakeUp();
+  }
+
+  /** The login is over, so TLS cannot begin any more. A plain connection reads into the worker's buffer from now on. */
+  readDirectly(readBuffer: Buffer): void {
+    if (this.secure || this.#readsDirectly) return;
+    this.#readsDirectly = true;
+    readInto(this.#socket, readBuffer, (length) => this.#receive(copyOf(readBuffer, 0, length)));
   }
 
   /** Enough is here, compressed or not: the rest stays in the kernel. */
@@ -151,7 +170,26 @@ export class ClientChannel {
    * The next command. Of a long one nothing is taken: `some` gives its bytes, headers included. Null: the client has ended.
    * Throws MYSQL_PROTOCOL when it does not begin with sequence 0.
    */
-  async command(): Promise<Command | null> {
+  command(): Promise<Command | null> {
+    if (this.#queue.length > 0 || this.#compressed !== null || this.#ended) return this.#commandInPieces();
+    // Usually nothing is here yet, and the next read brings one whole command. That costs a single promise.
+    return new Promise((resolve) => {
+      this.#wanted = 0;
+      this.#wake = () => resolve(this.#wholeCommand() ?? this.#commandInPieces());
+      this.#socket.resume();
+    });
+  }
+
+  /** The next command if it is well-formed and all here. */
+  #wholeCommand(): Command | null {
+    const queue = this.#queue;
+    if (queue.length <= HEADER_BYTES || queue.at(3) !== 0) return null;
+    const length = this.#length();
+    if (length === 0 || length > COMMAND_BYTES_MAX || queue.length < HEADER_BYTES + length) return null;
+    return { payload: this.take(HEADER_BYTES + length).subarray(HEADER_BYTES), long: null, sequence: 0 };
+  }
+
+  async #commandInPieces(): Promise<Command | null> {
     if (!(await this.has(HEADER_BYTES))) return null;
     const length = this.#length();
     const sequence = this.#queue.at(3);
@@ -208,23 +246,38 @@ export class ClientChannel {
 
   /** False: there is no room; onDrain follows. */
   write(bytes: Buffer): boolean {
-    return this.#closed || this.#socket.write(this.#compressed?.frames(bytes) ?? bytes);
+    if (this.#closed) return true;
+    const framed = this.#compressed?.frames(bytes) ?? bytes;
+    const taken = this.#tryWrite(framed, framed.length);
+    return taken === framed.length || this.#socket.write(taken === 0 ? framed : framed.subarray(taken));
+  }
+
+  #tryWrite(bytes: Buffer, length: number): number {
+    const taken = tryWriteTo(this.#socket, bytes, length);
+    this.bytesWrittenDirectly += taken;
+    return taken;
   }
 
   /** As write, several at once. */
   writeAll(pieces: readonly Buffer[]): boolean {
     if (pieces.length < 2) return pieces.length === 0 || this.write(pieces[0]!);
-    if (this.#compressed !== null) return this.write(Buffer.concat(pieces));
-    this.#socket.cork();
-    let room = true;
-    for (const piece of pieces) room = this.write(piece) && room;
-    this.#socket.uncork();
-    return room;
+    let length = 0;
+    for (const piece of pieces) length += piece.length;
+    if (this.#closed || this.#compressed !== null || length > joined.length) {
+      return this.write(Buffer.concat(pieces, length));
+    }
+    let at = 0;
+    for (const piece of pieces) {
+      joined.set(piece, at);
+      at += piece.length;
+    }
+    const taken = this.#tryWrite(joined, length);
+    return taken === length || this.#socket.write(copyOf(joined, taken, length));
   }
 
-  /** Until what was written has been taken; at once when the client is gone. */
-  drained(): Promise<void> {
-    if (this.#closed || !this.#socket.writableNeedDrain) return Promise.resolve();
+  /** Null if there is room or the client is gone. Otherwise it resolves when what was written has been taken. */
+  drained(): Promise<void> | null {
+    if (this.#closed || !this.#socket.writableNeedDrain) return null;
     return new Promise((resolve) => this.#drainWaiters.push(resolve));
   }
 
@@ -264,7 +317,7 @@ export class ClientChannel {
       this.#socket.end(this.#compressed.frames(last));
     }
     // Unread bytes would turn our close into a reset, and the client would not see what we said.
-    this.#socket.removeAllListeners('data');
+    this.#lingering = true;
     this.#socket.resume();
     const cancel = this.#clock.after(LINGER_MS, () => this.destroy());
     this.#socket.once('close', cancel);

@@ -40,6 +40,8 @@ export class Exchange {
   /** An answer has told an id of a row it inserted. */
   inserted = false;
 
+  readonly #shown = (ok: TrackedOk): TrackedOk => (this.transparent ? ok : shownTo(ok));
+
   constructor(channel: ClientChannel, servers: Servers, client: Readonly<{ eofPackets: boolean; tracks: boolean }>) {
     this.#channel = channel;
     this.#servers = servers;
@@ -61,27 +63,31 @@ export class Exchange {
     const { statementId } = hooks;
     const reply = new Reply({
       shape,
-      ...this.#client,
-      shown: (ok) => (this.transparent ? ok : shownTo(ok)),
+      eofPackets: this.#client.eofPackets,
+      tracks: this.#client.tracks,
+      shown: this.#shown,
       onOk: (ok) => {
         told = this.#learn(backend, meaning, ok);
         hooks.onOk?.(ok, backend);
       },
-      ...(statementId === undefined ? {} : { statementId: (prepared) => statementId(prepared, backend) }),
+      statementId: statementId === undefined ? undefined : (prepared) => statementId(prepared, backend),
     });
-    const failure = Promise.withResolvers<never>();
-    failure.promise.catch(() => {});
     this.#current = backend;
     backend.usedAt = this.#servers.now;
     const answered = backend.relay(reply, (pieces) => {
       if (!this.#channel.writeAll(pieces)) backend.pause(); // until the client's 'drain'
-      if (reply.takeFileRequest()) file = this.#passFile(backend, reply.shift).catch(failure.reject);
+      if (!reply.takeFileRequest()) return;
+      file = this.#passFile(backend, reply.shift).catch((error: Error) => backend.stopWaiting(error));
     });
-    answered.catch(() => {});
     try {
-      await this.#send(backend, command, outgoing);
-      await Promise.race([answered, failure.promise]);
-      await file;
+      // An answer, or the loss of the server, ends the wait for a whole command as well: there is no more to send.
+      if (Buffer.isBuffer(outgoing)) void backend.write(encodePacket(outgoing, 0));
+      else {
+        answered.catch(() => {}); // It is awaited below, unless sending fails first.
+        await this.#send(backend, command, outgoing);
+      }
+      await answered;
+      if (file !== null) await file;
     } catch (error) {
       if (backend.lost === null) throw error;
       return { reply, lost: backend.lost };

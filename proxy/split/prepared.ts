@@ -7,7 +7,7 @@ import { Reply } from './reply.ts';
 import { settingOf, type TextContext } from './session-state.ts';
 
 /** A statement as one server knows it. */
-type Home = { readonly id: number; typesKnown: boolean };
+export type Home = { readonly id: number; typesKnown: boolean };
 
 /** A client's prepared statement: its text, so that any server can be told it, and what it was executed with. */
 export type PreparedStatement = {

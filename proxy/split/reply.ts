@@ -19,7 +19,7 @@ export type ReplyOptions = Readonly<{
   /** Each OK and each end of a result, as the server sent it. */
   onOk: (ok: TrackedOk) => void;
   /** shape prepared: the id the client is to know the statement by. */
-  statementId?: (prepared: ReturnType<typeof parsePrepared>) => number;
+  statementId?: ((prepared: ReturnType<typeof parsePrepared>) => number) | undefined;
 }>;
 
 /**
@@ -47,7 +47,7 @@ export class Reply {
   /** The packet is continued by the next one. */
   #continued = false;
   /** What came of a packet that has to be seen whole. */
-  #partial: Buffer = Buffer.alloc(0);
+  #partial: Buffer | null = null;
   #shift = 0;
   #lastStatus: number = SERVER_STATUS.AUTOCOMMIT;
   #passed = false;
@@ -99,8 +99,8 @@ export class Reply {
 
   /** Takes the server's next bytes, which it may change; what to send on, in order. Throws MYSQL_PROTOCOL or TOO_LARGE. */
   push(received: Buffer): Buffer[] {
-    const chunk = this.#partial.length === 0 ? received : Buffer.concat([this.#partial, received]);
-    this.#partial = Buffer.alloc(0);
+    const chunk = this.#partial === null ? received : Buffer.concat([this.#partial, received]);
+    this.#partial = null;
     const out: Buffer[] = [];
     let from = 0;
     let at = 0;
@@ -131,7 +131,12 @@ export class Reply {
       if (!this.#continued) {
         if (this.#stage === 'done') throw new PhxError('MYSQL_PROTOCOL', 'relay answer: a packet after its end');
         if (length > 0 && chunk.length - at === HEADER_BYTES) return keep();
-        if (this.#mustBeWhole(length, length === 0 ? -1 : chunk[at + HEADER_BYTES]!)) {
+        const marker = length === 0 ? -1 : chunk[at + HEADER_BYTES]!;
+        if (this.#isShortColumnCount(length, marker)) {
+          this.#stage = 'columns';
+          // The count passes unread like the columns behind it, and is counted with them below.
+          this.#columnsLeft = marker + 1;
+        } else if (this.#mustBeWhole(length, marker)) {
           if (chunk.length - at < HEADER_BYTES + length) return keep();
           flush();
           this.#lastSequence = sequence;
@@ -157,6 +162,11 @@ export class Reply {
     flush();
     if (out.length > 0) this.#passed = true;
     return out;
+  }
+
+  /** The first packet of a result with at most 250 columns. */
+  #isShortColumnCount(length: number, marker: number): boolean {
+    return this.#stage === 'first' && this.#options.shape === 'results' && length === 1 && marker > 0 && marker < 0xfb;
   }
 
   #mustBeWhole(length: number, marker: number): boolean {
@@ -232,7 +242,7 @@ export class Reply {
 
   /** An OK, or the OK that stands at the end of rows. */
   #end(payload: Buffer, sequence: number, framed: (bytes: Uint8Array) => Buffer): Buffer[] {
-    const ok = parseTrackedOk(payload);
+    const ok = parseOk(payload);
     const out: Buffer[] = [];
     if (this.#eofDue) {
       // A cursor's columns end with one EOF, not with that of the columns and that of no rows.
@@ -250,6 +260,19 @@ export class Reply {
     this.#stage = (ok.status & SERVER_STATUS.MORE_RESULTS) !== 0 ? 'first' : 'done';
     return out;
   }
+}
+
+/** Answers to reads end with the same bytes until their server commits something, so the last one parsed is kept. */
+let lastOk: Readonly<{ payload: Buffer; ok: TrackedOk }> | null = null;
+const KEPT_OK_BYTES_MAX = 1024;
+
+function parseOk(payload: Buffer): TrackedOk {
+  if (lastOk?.payload.equals(payload)) return lastOk.ok;
+  if (payload.length > KEPT_OK_BYTES_MAX) return parseTrackedOk(payload);
+  // The result points into the bytes that were parsed, so they have to be our own.
+  const own = Buffer.from(payload);
+  lastOk = { payload: own, ok: parseTrackedOk(own) };
+  return lastOk.ok;
 }
 
 const HEADER_BYTES = 4;

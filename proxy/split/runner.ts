@@ -15,7 +15,7 @@ import { type Servers, SessionOver } from './servers.ts';
 /** A command on its way: what it is for the server it goes to. */
 export type Job = Readonly<{
   command: Command;
-  outgoing: (backend: BackendSession) => Promise<Outgoing>;
+  outgoing: (backend: BackendSession) => Outgoing | Promise<Outgoing>;
   onOk?: (ok: TrackedOk, backend: BackendSession) => void;
   statementId?: (prepared: ReturnType<typeof parsePrepared>, backend: BackendSession) => number;
 }>;
@@ -77,11 +77,11 @@ export class Runner {
   asItIs(command: Command): Job {
     const kill = command.long === null ? killFor(command.payload) : null;
     if (kill !== null) return { command, outgoing: kill };
-    return { command, outgoing: async () => (command.long === null ? command.payload : { statementId: null }) };
+    return { command, outgoing: () => (command.long === null ? command.payload : { statementId: null }) };
   }
 
   /** Runs it where it belongs and tells the client what came of it. Rejects with SessionOver. */
-  async run(meaning: Statement, shape: ReplyShape, job: Job): Promise<void> {
+  run(meaning: Statement, shape: ReplyShape, job: Job): Promise<void> {
     const { state } = this.#servers;
     if (this.#exchange.inserted) this.#insertIdLost = false;
     if (meaning.usesInsertId && this.#insertIdLost) {
@@ -101,15 +101,14 @@ export class Runner {
     this.#serversLost = 0;
     const mayRead = job.command.long === null && meaning.route === 'read';
     const reads = mayRead && state.readsAtMaster === '' && !isSystemSchema(state.database);
-    const left = reads ? await this.#tryOnSlave(meaning, shape, job) : meaning;
-    if (left !== null) await this.#runOnMaster(left, shape, job);
+    return reads ? this.#runOnSlave(meaning, shape, job) : this.#runOnMaster(meaning, shape, job);
   }
 
-  /** Null: the client has its answer; otherwise what the master is to take it for. */
-  async #tryOnSlave(meaning: Statement, shape: ReplyShape, job: Job): Promise<Statement | null> {
+  /** What no slave answers goes to the master. */
+  async #runOnSlave(meaning: Statement, shape: ReplyShape, job: Job): Promise<void> {
     for (let tries = 0; tries < SLAVES_TRIED_MAX; tries += 1) {
-      const slave = await this.#servers.readySlave();
-      if (slave === null) return meaning;
+      const slave = this.#servers.slaveIfReady() ?? (await this.#servers.readySlave());
+      if (slave === null) break;
       let outcome: Outcome;
       try {
         outcome = await this.#send(slave, shape, meaning, job);
@@ -118,7 +117,7 @@ export class Runner {
           this.#servers.dropSlave();
           continue;
         }
-        if (error instanceof ServerRefused) return meaning; // not preparable here
+        if (error instanceof ServerRefused) break; // not preparable here
         throw error;
       }
       const { reply, lost } = outcome;
@@ -127,20 +126,17 @@ export class Runner {
           const errno = reply.error.readUInt16LE(1);
           const refused = SLAVE_ERRORS.has(errno) || shape === 'prepared';
           const replayable = meaning.replayable && !READ_ONLY_ERRORS.has(errno);
-          if (refused && !reply.passed) return { ...meaning, replayable };
+          if (refused && !reply.passed) return this.#runOnMaster({ ...meaning, replayable }, shape, job);
           this.#channel.write(reply.errorPacket(reply.error));
         }
         this.#done(slave, shape);
-        return null;
+        return;
       }
       this.#servers.dropSlave();
       this.#serversLost += 1;
-      if (reply.passed) {
-        this.#interrupted(reply, lost);
-        return null;
-      }
+      if (reply.passed) return this.#interrupted(reply, lost);
     }
-    return meaning;
+    return this.#runOnMaster(meaning, shape, job);
   }
 
   /** What was prepared has not run: who asks about the statement before does not mean it. */
@@ -157,7 +153,7 @@ export class Runner {
       const { lostWithMaster } = this.#servers.state;
       try {
         this.endIfDue();
-        master = await this.#servers.readyMaster();
+        master = this.#servers.master ?? (await this.#servers.readyMaster());
         // What follows the statement before asks for its warnings or rows: a question of ours in between would clear those.
         if (!meaning.locksRows && !meaning.follows) await this.#servers.catchUpMaster(master);
         outcome = await this.#send(master, shape, meaning, job);
@@ -183,7 +179,7 @@ export class Runner {
         this.#leave(meaning, reply.error);
         if (reply.error !== null) this.#channel.write(reply.errorPacket(reply.error));
         this.#done(master, shape);
-        await this.#tidy(master);
+        if (this.#exchange.characterSetsChanged) await this.#tidy(master);
         return;
       }
       this.#servers.lostInUse(master);
@@ -200,9 +196,11 @@ export class Runner {
     }
   }
 
-  async #send(backend: BackendSession, shape: ReplyShape, meaning: Statement | null, job: Job): Promise<Outcome> {
-    const outgoing = await job.outgoing(backend);
-    return this.#exchange.run(backend, shape, meaning, job.command, outgoing, job);
+  #send(backend: BackendSession, shape: ReplyShape, meaning: Statement | null, job: Job): Promise<Outcome> {
+    const run = (outgoing: Outgoing): Promise<Outcome> =>
+      this.#exchange.run(backend, shape, meaning, job.command, outgoing, job);
+    const outgoing = job.outgoing(backend);
+    return outgoing instanceof Promise ? outgoing.then(run) : run(outgoing);
   }
 
   /** A command that belongs to one server: a cursor's rows, the warnings of the statement before. */
@@ -267,7 +265,6 @@ export class Runner {
   }
 
   async #tidy(master: BackendSession): Promise<void> {
-    if (!this.#exchange.characterSetsChanged) return;
     this.#exchange.characterSetsChanged = false;
     await this.#ask(master, () => this.#servers.askCharacterSets(master));
   }

@@ -1,7 +1,7 @@
 import type { MonoMs } from '../../base/brands.ts';
 import { type ErrorCode, PhxError } from '../../base/errors.ts';
 import { COMMAND } from '../../mysql/command.ts';
-import { TRACK_EVERYTHING } from '../../mysql/session-track.ts';
+import { TRACK_EVERYTHING, TRACK_GTIDS } from '../../mysql/session-track.ts';
 import type { HeaderSource } from '../proxy-header.ts';
 import type { ProxyView } from '../view.ts';
 import { BackendSession, ServerRefused } from './backend.ts';
@@ -183,6 +183,14 @@ export class Servers {
 
   // --- the slave
 
+  /** The session on a slave if `readySlave` would return it without asking or telling a server anything. */
+  slaveIfReady(): BackendSession | null {
+    const { slave } = this;
+    if (this.#closed || slave === null || slave.lost !== null || this.#unclear || this.#masterForgets) return null;
+    if (!mayRead(slave, this.#host.view, this.#host.limits.lagMsMax) || !this.#isTold(slave)) return null;
+    return this.#seen.beyond(slave.executed) === '' ? slave : null;
+  }
+
   /** The session on a slave that may answer the next read, or null: then the master has to. */
   async readySlave(): Promise<BackendSession | null> {
     if (this.#closed) return null;
@@ -332,7 +340,8 @@ export class Servers {
     const refused = await backend.login({ credentials, capabilities, charset, attributes, database });
     this.#opening = null;
     if (refused !== null) return refused;
-    const { ok } = await backend.query(TRACK_EVERYTHING);
+    // The state of a session is learnt from the master, or from whichever server is its first.
+    const { ok } = await backend.query(backend.epoch === 0 && this.state.begun ? TRACK_GTIDS : TRACK_EVERYTHING);
     if (!this.state.begun) this.state.begin(ok);
     backend.toldVersion = this.state.version;
     return null;
@@ -344,16 +353,20 @@ export class Servers {
     backend.toldVersion = this.state.version;
   }
 
+  #isTold({ needsReset, toldVersion, autocommit }: BackendSession): boolean {
+    return !needsReset && toldVersion === this.state.version && autocommit === this.state.autocommit;
+  }
+
   /** The slave's session becomes like the master's. */
   async #tellSlave(slave: BackendSession): Promise<void> {
     const { state } = this;
     if (slave.needsReset) {
       await slave.command(Buffer.from([COMMAND.RESET_CONNECTION]));
-      await slave.query(TRACK_EVERYTHING);
+      await slave.query(TRACK_GTIDS);
       slave.needsReset = false;
       slave.toldVersion = -1;
     }
-    if (slave.toldVersion === state.version && slave.autocommit === state.autocommit) return;
+    if (this.#isTold(slave)) return;
     if (slave.database !== state.database && state.database !== '') {
       await slave.command(Buffer.concat([Buffer.from([COMMAND.INIT_DB]), Buffer.from(state.database)]), 'use database');
       slave.database = state.database;

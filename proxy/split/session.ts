@@ -6,15 +6,16 @@ import { encodePacket } from '../../mysql/packet.ts';
 import { encodeErr, encodeOk } from '../../mysql/result.ts';
 import { parseExecute, queryTextAt, rewriteExecute, statementIdOf, withStatementId } from '../../mysql/statement.ts';
 import { encodeRefusal, encodeSessionOver } from '../client-error.ts';
+import type { Paced } from '../pacer.ts';
 import type { HeaderSource } from '../proxy-header.ts';
 import type { BackendSession } from './backend.ts';
 import type { ClientChannel, Command } from './channel.ts';
 import { classify, isOfRows, isSystemSchema, type Statement, UNKNOWN_STATEMENT, UNREAD_STATEMENT } from './classify.ts';
-import { Exchange } from './exchange.ts';
+import { Exchange, type Outgoing } from './exchange.ts';
 import { firstServer } from './first-server.ts';
 import { type Greeted, greet, greetAgain, LoginRefused, serverCapabilities } from './greet.ts';
 import type { SplitHost } from './host.ts';
-import { PreparedStatements } from './prepared.ts';
+import { type Home, PreparedStatements } from './prepared.ts';
 import { type Job, Runner } from './runner.ts';
 import { Servers, SessionOver } from './servers.ts';
 import { SessionState } from './session-state.ts';
@@ -37,7 +38,8 @@ const REFUSED_COMMANDS: ReadonlySet<number> = new Set([
  *
  * One thing happens at a time; what comes from outside (a new view, a server that closes) reaches it through its servers.
  */
-export class SplitSession {
+export class SplitSession implements Paced {
+  pacedIn = 0;
   readonly #channel: ClientChannel;
   readonly #host: SplitHost;
   readonly #client: HeaderSource;
@@ -99,6 +101,7 @@ export class SplitSession {
       if (await this.#logIn()) {
         cancel();
         loggedIn();
+        this.#channel.readDirectly(this.#host.backend.readBuffer);
         await this.#serveAll();
       }
       if (!this.#closed) this.#channel.end(null);
@@ -114,10 +117,12 @@ export class SplitSession {
   async #serveAll(): Promise<void> {
     while (!this.#closed) {
       // Who sends on without reading has one answer waiting here, not all of them.
-      await this.#channel.drained();
+      const drained = this.#channel.drained();
+      if (drained !== null) await drained;
       const command = await this.#channel.command();
       if (command === null || command.payload[0] === COMMAND.QUIT) return;
       this.#idle = false;
+      this.#host.pacer.noteRequest(this);
       await this.#serve(command);
       this.#idle = true;
       this.#runner?.endIfDue();
@@ -252,17 +257,20 @@ export class SplitSession {
 
   // --- commands
 
-  async #serve(command: Command): Promise<void> {
+  /** The two commands that make up nearly all traffic pass through no async function on their way to the runner. */
+  #serve(command: Command): Promise<void> {
+    const type = command.payload[0]!;
+    if (type === COMMAND.QUERY) return this.#query(command);
+    if (type === COMMAND.STMT_EXECUTE) return this.#execute(command);
+    return this.#serveOther(type, command);
+  }
+
+  async #serveOther(type: number, command: Command): Promise<void> {
     const runner = this.#runner!;
     const servers = this.#servers!;
-    const type = command.payload[0]!;
     switch (type) {
-      case COMMAND.QUERY:
-        return this.#query(command);
       case COMMAND.STMT_PREPARE:
         return this.#prepare(command);
-      case COMMAND.STMT_EXECUTE:
-        return this.#execute(command);
       case COMMAND.STMT_SEND_LONG_DATA:
         return this.#longData(command);
       case COMMAND.STMT_CLOSE:
@@ -324,15 +332,13 @@ export class SplitSession {
     return { ...COMMAND_MEANING, cost: 'write', locksRows: false, usesInsertId: meaning.usesInsertId };
   }
 
-  /** True: the client was told that it is too fast. */
-  async #limited(meaning: Statement, command: Command): Promise<boolean> {
+  /** Null if the statement may run. Otherwise the client is being told that it is too fast. */
+  #limited(meaning: Statement, command: Command): Promise<void> | null {
     const why = this.#host.rates.take(this.#servers!.state.database, meaning.cost, this.#host.clock.now());
-    if (why === null) return false;
-    await this.#runner!.sayError(1226, '42000', why, command, '');
-    return true;
+    return why === null ? null : this.#runner!.sayError(1226, '42000', why, command, '');
   }
 
-  async #query(command: Command): Promise<void> {
+  #query(command: Command): Promise<void> {
     let text: Buffer | null;
     try {
       text = command.payload.subarray(queryTextAt(command.payload, this.#attributes));
@@ -340,8 +346,7 @@ export class SplitSession {
       text = null; // attributes of a kind not known here: the master will say
     }
     const meaning = this.#meaningOf(text, command.long !== null);
-    if (await this.#limited(meaning, command)) return;
-    await this.#runner!.run(meaning, 'results', this.#runner!.asItIs(command));
+    return this.#limited(meaning, command) ?? this.#runner!.run(meaning, 'results', this.#runner!.asItIs(command));
   }
 
   async #prepare(command: Command): Promise<void> {
@@ -365,7 +370,7 @@ export class SplitSession {
     });
   }
 
-  async #execute(command: Command): Promise<void> {
+  #execute(command: Command): Promise<void> {
     const runner = this.#runner!;
     const statement = this.#prepared.get(statementIdOf(command.payload));
     if (statement === undefined) return runner.sayUnknownStatement(command, 'EXECUTE');
@@ -378,36 +383,42 @@ export class SplitSession {
         command,
       );
     }
-    if (await this.#limited(statement.meaning, command)) return;
+    const limited = this.#limited(statement.meaning, command);
+    if (limited !== null) return limited;
     const layout = parseExecute(command.payload, statement.parameters, this.#attributes);
     if (layout.types !== null) statement.types = layout.types;
     const meaning: Statement =
       statement.longData === null ? statement.meaning : { ...statement.meaning, route: 'master', replayable: false };
+    const outgoingTo = (home: Home): Outgoing => {
+      const missing = layout.types === null && layout.typesFlagAt !== null && !home.typesKnown;
+      if (missing && (statement.types === null || command.long !== null)) {
+        throw new PhxError('UNAVAILABLE', 'the types of the parameters are not known on this server: prepare it again');
+      }
+      // Only one server at a time counts as knowing the types.
+      if (layout.typesFlagAt !== null && (layout.types !== null || !home.typesKnown)) {
+        for (const other of statement.homes.values()) other.typesKnown = false;
+        home.typesKnown = true;
+      }
+      return command.long === null
+        ? rewriteExecute(command.payload, layout, home.id, missing ? statement.types : null)
+        : { statementId: home.id };
+    };
     const job: Job = {
       command,
-      outgoing: async (backend) => {
-        const home = await this.#prepared.homeOn(backend, statement, this.#servers!.state.textContext);
-        const missing = layout.types === null && layout.typesFlagAt !== null && !home.typesKnown;
-        if (missing && (statement.types === null || command.long !== null)) {
-          throw new PhxError(
-            'UNAVAILABLE',
-            'the types of the parameters are not known on this server: prepare it again',
-          );
-        }
-        if (layout.typesFlagAt !== null) {
-          for (const other of statement.homes.values()) other.typesKnown = false;
-          home.typesKnown = true;
-        }
-        return command.long === null
-          ? rewriteExecute(command.payload, layout, home.id, missing ? statement.types : null)
-          : { statementId: home.id };
+      outgoing: (backend) => {
+        const home = statement.homes.get(backend);
+        if (home !== undefined) return outgoingTo(home);
+        return this.#prepared.homeOn(backend, statement, this.#servers!.state.textContext).then(outgoingTo);
       },
       onOk: (ok, backend) => {
         statement.cursor = (ok.status & SERVER_STATUS.CURSOR_EXISTS) !== 0 ? backend : null;
       },
     };
-    await runner.run(meaning, 'results', job);
-    statement.longData = null;
+    const ran = runner.run(meaning, 'results', job);
+    if (statement.longData === null) return ran;
+    return ran.then(() => {
+      statement.longData = null;
+    });
   }
 
   async #longData(command: Command): Promise<void> {
@@ -447,7 +458,7 @@ export class SplitSession {
     statement.cursor = null;
     const home = backend === undefined ? undefined : statement.homes.get(backend);
     if (backend === undefined || home === undefined) return runner.sayOk();
-    await runner.runOn(backend, 'ok', { command, outgoing: async () => withStatementId(command.payload, home.id) });
+    await runner.runOn(backend, 'ok', { command, outgoing: () => withStatementId(command.payload, home.id) });
   }
 
   async #fetch(command: Command): Promise<void> {
@@ -459,7 +470,7 @@ export class SplitSession {
     if (cursor === null || home === undefined) {
       return runner.sayError(1421, 'HY000', `the statement (${statement.id}) has no open cursor`, command);
     }
-    await runner.runOn(cursor, 'rows', { command, outgoing: async () => withStatementId(command.payload, home.id) });
+    await runner.runOn(cursor, 'rows', { command, outgoing: () => withStatementId(command.payload, home.id) });
   }
 
   async #changeUser(command: Command): Promise<void> {

@@ -5,6 +5,7 @@ import { Admission, type AdmissionStats, type Admitted } from '../admission.ts';
 import type { LeaseGuard } from '../lease-guard.ts';
 import type { Logins } from '../logins.ts';
 import type { Networks } from '../networks.ts';
+import type { Pacer } from '../pacer.ts';
 import type { ReadConfirmer } from '../read-confirmer.ts';
 import { type Route, routeRead, routeWrite } from '../router.ts';
 import { NO_VIEW, type ProxyView } from '../view.ts';
@@ -65,6 +66,7 @@ export type SplitPortOptions = Readonly<{
   logins: Logins;
   confirmer: ReadConfirmer | null;
   readBuffer: Buffer;
+  pacer: Pacer;
   limits: SplitLimits;
   settings: SplitSettings;
   /** Load balancers that put a PROXY header before what their clients say. */
@@ -82,6 +84,7 @@ export class SplitPort implements SplitHost {
   readonly limits: SplitLimits;
   readonly backend: BackendHost;
   readonly logins: Logins;
+  readonly pacer: Pacer;
   readonly keys: PortKeys;
   readonly passwords = new CredentialCache();
   readonly access: Access;
@@ -91,7 +94,7 @@ export class SplitPort implements SplitHost {
   readonly random = randomBytes;
   readonly #admission: Admission;
   /** With the client's connection, below TLS. */
-  readonly #sessions = new Map<SplitSession, Socket>();
+  readonly #sessions = new Map<SplitSession, Readonly<{ socket: Socket; channel: ClientChannel }>>();
   /** Told of the next view. */
   #waiting = new Set<() => void>();
   /** Slaves not to be tried before a time. */
@@ -108,6 +111,7 @@ export class SplitPort implements SplitHost {
     this.log = options.log;
     this.limits = limits;
     this.logins = options.logins;
+    this.pacer = options.pacer;
     this.backend = {
       clock,
       guard: options.guard,
@@ -197,15 +201,16 @@ export class SplitPort implements SplitHost {
 
   #admit({ socket, source, early, loggedIn, leave }: Admitted): () => void {
     if (early !== null) socket.unshift(early);
-    const session = new SplitSession(new ClientChannel(socket, this.clock), this, source);
-    this.#sessions.set(session, socket);
+    const channel = new ClientChannel(socket, this.clock);
+    const session = new SplitSession(channel, this, source);
+    this.#sessions.set(session, { socket, channel });
     socket.resume();
     void session.run(loggedIn).finally(() => {
       this.#sessions.delete(session);
       const { cutFrom } = session;
       if (cutFrom !== null) this.#cut[cutFrom] = (this.#cut[cutFrom] ?? 0) + 1;
       this.#bytesRead += socket.bytesRead;
-      this.#bytesWritten += socket.bytesWritten;
+      this.#bytesWritten += socket.bytesWritten + channel.bytesWrittenDirectly;
       leave();
     });
     return () => session.close();
@@ -221,13 +226,16 @@ export class SplitPort implements SplitHost {
       if (master !== 0) masterSessions[master] = (masterSessions[master] ?? 0) + 1;
       if (slave !== 0) slaveSessions[slave] = (slaveSessions[slave] ?? 0) + 1;
     }
-    const sockets = [...this.#sessions.values()];
+    const clients = [...this.#sessions.values()];
     return {
       ...this.#admission.stats,
       ...{ sessions, masterSessions, slaveSessions, waiting: this.#waiting.size, cut: { ...this.#cut } },
       bytes: {
-        fromClients: sockets.reduce((sum, { bytesRead }) => sum + bytesRead, this.#bytesRead),
-        toClients: sockets.reduce((sum, { bytesWritten }) => sum + bytesWritten, this.#bytesWritten),
+        fromClients: clients.reduce((sum, { socket }) => sum + socket.bytesRead, this.#bytesRead),
+        toClients: clients.reduce(
+          (sum, { socket, channel }) => sum + socket.bytesWritten + channel.bytesWrittenDirectly,
+          this.#bytesWritten,
+        ),
       },
     };
   }

@@ -4,6 +4,8 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { describe, expect, it } from 'vitest';
+import { readInto, tryWriteTo } from '../../../proxy/direct-io.ts';
+import { staged } from '../../../proxy/staging.ts';
 import { Wire } from '../../../proxy/wire.ts';
 import { until } from './fakes.ts';
 
@@ -22,7 +24,64 @@ async function pair(): Promise<{ near: Socket; far: Socket }> {
   return { near, far };
 }
 
+/** Collects what arrives. */
+function collect(socket: Socket): () => Buffer {
+  const chunks: Buffer[] = [];
+  socket.on('data', (chunk: Buffer) => chunks.push(chunk));
+  return () => Buffer.concat(chunks);
+}
+
+describe('direct reads and writes of a socket', () => {
+  it('writes nothing past bytes that wait in the stream, or to a socket that has ended', async () => {
+    const { near, far } = await pair();
+    expect(tryWriteTo(near, Buffer.from('first and more'), 5)).toBe(5);
+    near.cork();
+    near.write(' second');
+    expect(tryWriteTo(near, Buffer.from('early'), 5)).toBe(0);
+    near.end();
+    expect(tryWriteTo(near, Buffer.from('late'), 4)).toBe(0);
+    const all = collect(far);
+    await once(far, 'end');
+    expect(all().toString()).toBe('first second');
+    near.destroy();
+    expect(tryWriteTo(near, Buffer.from('gone'), 4)).toBe(0);
+  });
+
+  it('gives out what the stream had buffered first, and still tells the end', async () => {
+    const { near, far } = await pair();
+    let text = '';
+    near.on('data', (chunk) => (text += chunk));
+    near.read(0);
+    far.write('buffered');
+    await until(() => near.readableLength === 8, 'the stream to buffer it');
+    const buffer = Buffer.alloc(4);
+    readInto(near, buffer, (length) => (text += `[${buffer.toString('latin1', 0, length)}]`));
+    near.resume();
+    far.end('direct');
+    await once(near, 'end');
+    expect(text).toBe('buffered[dire][ct]');
+  });
+});
+
 describe('Wire', () => {
+  it('keeps staged bytes that the kernel has not taken yet from being overwritten', async () => {
+    const { near, far } = await pair();
+    const wire = new Wire(near);
+    wire.start(Buffer.alloc(1024));
+    const sent: Buffer[] = [];
+    for (let queued = 0; queued < 3; ) {
+      const bytes = Buffer.alloc(2000, sent.length % 251);
+      sent.push(bytes);
+      if (wire.write(staged(bytes, bytes.length)) === 'queued') queued += 1;
+    }
+    staged(Buffer.alloc(2000, 0xff), 2000);
+    const all = collect(far);
+    wire.end();
+    await once(far, 'end');
+    expect(all().equals(Buffer.concat(sent))).toBe(true);
+    wire.destroy();
+  });
+
   it('keeps what is queued from the garbage collector', async () => {
     const { near, far } = await pair();
     const wire = new Wire(near);

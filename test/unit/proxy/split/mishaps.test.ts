@@ -37,7 +37,7 @@ describe('what servers and clients do at a bad moment', () => {
   });
 
   it('autocommit is on at each server, if a client has set it where they begin without', async () => {
-    const off = (sql: string): Buffer | undefined => (/sql_mode=@@SESSION/.test(sql) ? ok([], 0) : undefined);
+    const off = (sql: string): Buffer | undefined => (/autocommit=@@SESSION/.test(sql) ? ok([], 0) : undefined);
     await using first = await FakeMysqld.start('first', off);
     await using second = await FakeMysqld.start('second', off);
     await using slave = await FakeMysqld.start('slave', off);
