@@ -24,6 +24,8 @@ type Follower = {
   told: InstanceId;
   /** The newest append whose accept was held back from it. */
   bundled: InstanceId;
+  /** Sessions on its MySQL wait for their writes to arrive. */
+  hasReaders: boolean;
 };
 
 /**
@@ -56,7 +58,8 @@ export class AppendSender {
   #quickest: readonly NodeId[] = [];
   /** The newest value that is not an append. The news of such a value never waits. */
   #urgent: InstanceId = NO_INSTANCE;
-  #flushesSoon = false;
+  /** The followers whose messages leave at the end of this turn. */
+  readonly #due = new Set<Follower>();
   #cancelTimer: (() => void) | null = null;
 
   /** `voters` tells how many voters there are, this node included. */
@@ -96,13 +99,13 @@ export class AppendSender {
       this.#chosen = chosenUpTo;
       this.#rhythm.chosen(this.#clock.now());
     }
-    const mayWait = isNews && this.#rhythm.isSteady && follower.told >= this.#urgent;
+    const mayWait = isNews && this.#rhythm.isSteady && !follower.hasReaders && follower.told >= this.#urgent;
     if (chosenUpTo > follower.told) follower.told = chosenUpTo;
     if (follower.held?.ballot !== ballot || !mayWait) this.#flushAccept(follower, commit);
     const { held } = follower;
     follower.held = held?.kind === 'accept' ? { kind: 'accept', ballot, entries: held.entries, chosenUpTo } : commit;
     if (mayWait) this.#watch();
-    else this.#flushSoon();
+    else this.#flushSoon(follower);
   }
 
   /** A voter has answered an accept. */
@@ -113,6 +116,11 @@ export class AppendSender {
     if (this.#votes.length === needed) this.#quickest = this.#votes;
     const wasHeldBack = this.#followers.get(from)?.bundled === this.#newest;
     if (wasHeldBack && this.#stalled === this.#newest) this.#rhythm.voteWasLate();
+  }
+
+  /** While a follower has readers that wait for GTIDs, nothing for it is held back. */
+  setReaders(node: NodeId, hasReaders: boolean): void {
+    this.#follower(node).hasReaders = hasReaders;
   }
 
   /** Sends everything that waits. */
@@ -137,9 +145,10 @@ export class AppendSender {
     return entries.length === 1 && entries[0]?.instance === this.#newest && this.#newest > this.#urgent;
   }
 
-  #mayBundle({ node, heldSince, bundled }: Follower, { entries }: Accept): boolean {
+  #mayBundle({ node, heldSince, bundled, hasReaders }: Follower, { entries }: Accept): boolean {
     return (
       this.#rhythm.isSteady &&
+      !hasReaders &&
       this.#quickest.length === this.#voters() >> 1 &&
       !this.#quickest.includes(node) &&
       bundled !== this.#newest &&
@@ -163,13 +172,14 @@ export class AppendSender {
     this.#send(follower.node, held);
   }
 
-  #flushSoon(): void {
-    if (this.#flushesSoon) return;
-    this.#flushesSoon = true;
-    this.#clock.soon(() => {
-      this.#flushesSoon = false;
-      for (const follower of this.#followers.values()) this.#flush(follower);
-    });
+  #flushSoon(follower: Follower): void {
+    if (this.#due.size === 0) {
+      this.#clock.soon(() => {
+        for (const each of this.#due) this.#flush(each);
+        this.#due.clear();
+      });
+    }
+    this.#due.add(follower);
   }
 
   /** One timer serves many appends: it is not moved by each of them, but set again when it finds that the stream goes on. */
@@ -191,7 +201,7 @@ export class AppendSender {
   #follower(node: NodeId): Follower {
     let follower = this.#followers.get(node);
     if (follower === undefined) {
-      follower = { node, held: null, heldSince: 0, told: NO_INSTANCE, bundled: NO_INSTANCE };
+      follower = { node, held: null, heldSince: 0, told: NO_INSTANCE, bundled: NO_INSTANCE, hasReaders: false };
       this.#followers.set(node, follower);
     }
     return follower;

@@ -148,6 +148,7 @@ export class NodeServices {
         executed: this.#tracker.executedIndex,
         catchUpMs: this.#catchUpMs,
         refusal: candidacy(this.view()),
+        readersWait: this.waiting === 'readers',
       }),
     });
     replica.events.onProgress((from, message) => this.#candidates.heard(from, message));

@@ -108,8 +108,8 @@ export function toWire(message: PeerMessage): WireMessage {
       return { successorSays: { epoch, executed, lagMs, refusal } };
     }
     case 'progress': {
-      const { executed, catchUpMs, refusal } = message;
-      return { progress: { executed, catchUpMs: catchUpMs ?? -1, refusal } };
+      const { executed, catchUpMs, refusal, readersWait = false } = message;
+      return { progress: { executed, catchUpMs: catchUpMs ?? -1, refusal, readersWait } };
     }
     case 'recall':
       return { recall: { instance: message.instance } };
@@ -158,6 +158,7 @@ type WireBody = {
   lagMs: number;
   catchUpMs: number;
   refusal: string;
+  readersWait: boolean;
   id: number;
   highestAccepted: number;
 };
@@ -234,8 +235,9 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
       return { kind, epoch, executed: instanceIn(body.executed), lagMs, refusal };
     }
     case 'progress': {
-      const { catchUpMs, refusal } = body;
-      return { kind, executed: instanceIn(body.executed), catchUpMs: catchUpMs < 0 ? null : catchUpMs, refusal };
+      const { refusal, readersWait } = body;
+      const catchUpMs = body.catchUpMs < 0 ? null : body.catchUpMs;
+      return { kind, executed: instanceIn(body.executed), catchUpMs, refusal, ...(readersWait ? { readersWait } : {}) };
     }
     case 'recall':
       return { kind, instance: instanceIn(body.instance) };

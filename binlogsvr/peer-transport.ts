@@ -48,6 +48,8 @@ export type Progress = Readonly<{
   executed: InstanceId;
   catchUpMs: number | null;
   refusal: string;
+  /** Sessions on its MySQL wait for GTIDs, so the leader holds no message for it back (append-sender.ts). */
+  readersWait?: boolean;
 }>;
 
 /** The sender knows the instance to be chosen, but its value has gone bad there: what has the receiver? */

@@ -380,6 +380,7 @@ export class Replica implements LogSource, PeerHandler {
         this.events.succession(from, message);
         return;
       case 'progress':
+        this.#appends.setReaders(from, message.readersWait === true);
         this.events.progress(from, message);
         return;
       case 'accept':

@@ -141,6 +141,19 @@ test.each([1, 3, 12, 50])('a client that waits for a replica after every %i writ
   expect(waited / 20_000).toBeLessThan(writes === 1 ? 0.004 : 0.03);
 });
 
+test('a follower with waiting readers gets everything at once, also in a steady stream', () => {
+  const leader = steady();
+  leader.sender.setReaders(THREE, true);
+  for (let i = 0; i < 50; i += 1) {
+    leader.stream(1);
+    expect([leader.accepted.get(THREE)?.at(-1), leader.knows.get(THREE)]).toEqual([leader.proposed, leader.proposed]);
+    expect(leader.knows.get(TWO)).toBe(leader.proposed - 1);
+  }
+  leader.sender.setReaders(THREE, false);
+  leader.stream(1);
+  expect(leader.knows.get(THREE)).toBeLessThan(leader.proposed);
+});
+
 test('a follower that stalls delays one commit, and the other one takes its place', () => {
   const leader = steady();
   leader.answering = [THREE];
