@@ -48,6 +48,8 @@ export async function follow(context: AgentContext): Promise<void> {
   const view = await views.refresh().catch(asDoubt('compare mysqld with the store'));
   const { relation, extra } = relate(probe.gtidExecuted, view.gtidSet);
   if (relation === 'extra') throw new Doubt(`mysqld has executed transactions the store does not know: ${extra}`);
+  // A master's set has no holes. If this agent adopted the master, nothing has said so yet.
+  watch.holesJudged(probe.gtidExecuted);
   await attach(context);
   context.become('replica', 'replicates from the local store');
 }

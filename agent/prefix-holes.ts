@@ -1,5 +1,6 @@
 import { PhxError, reasonOf } from '../base/errors.ts';
 import { ruleHolds } from '../base/rules.ts';
+import { batchHoles } from '../mysql/batch-gtids.ts';
 import { GtidSet } from '../mysql/gtid-set.ts';
 import { type AgentContext, Doubt, NotYet } from './context.ts';
 import type { Probe } from './mysqld-admin.ts';
@@ -30,9 +31,10 @@ export async function closePrefixHoles(context: AgentContext, probe: Probe): Pro
     throw new NotYet(`asks the log whether gtid_executed has holes: ${reasonOf(error)}`);
   }
   if (holes === '') return false;
+  // A GTID that an applier holds just now cannot be added. None holds a member of a batch, and stopping it could wait for a long DDL.
+  const stop = GtidSet.parse(holes).isSubsetOf(batchHoles(executed)) ? [] : ['STOP REPLICA'];
   try {
-    // A GTID that an applier holds just now cannot be added.
-    await admin.work(['STOP REPLICA', addToExecuted(holes, probe)], CLOSE_MS_MAX);
+    await admin.work([...stop, addToExecuted(holes, probe)], CLOSE_MS_MAX);
   } catch (error) {
     throw new Doubt(`close the holes in gtid_executed: ${reasonOf(error)}`, error);
   }
@@ -44,8 +46,10 @@ export async function closePrefixHoles(context: AgentContext, probe: Probe): Pro
  * Returns the statement that adds `holes` to gtid_executed. It can be repeated, and it adds nothing on a server that has executed less
  * than at `probe`, where the holes were found.
  */
-export function addToExecuted(holes: string, { gtidExecuted, batchHoles = '' }: Probe): string {
-  const seen = GtidSet.parse(gtidExecuted).subtract(GtidSet.parse(batchHoles)).toString();
+export function addToExecuted(holes: string, probe: Probe): string {
+  const seen = GtidSet.parse(probe.gtidExecuted)
+    .subtract(GtidSet.parse(probe.batchHoles ?? ''))
+    .toString();
   const wanted = `IF(GTID_SUBSET(${sqlText(seen)}, @@GLOBAL.gtid_executed), ${sqlText(holes)}, '')`;
   return `SET GLOBAL gtid_purged = CONCAT('+', GTID_SUBTRACT(${wanted}, @@GLOBAL.gtid_executed))`;
 }

@@ -2,6 +2,7 @@ import { describe, expect, it, onTestFinished } from 'vitest';
 import { type NodeId, nodeId } from '../../../base/brands.ts';
 import { type Rule, switchOff } from '../../../base/rules.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
+import { batchHoles } from '../../../mysql/batch-gtids.ts';
 import type { GtidSet } from '../../../mysql/gtid-set.ts';
 import { LogChecker } from '../checkers/log.ts';
 import { Kernel } from '../kernel.ts';
@@ -321,5 +322,45 @@ describe('a master that syncs only the replicated log', () => {
   it('does so without lost-numbers-are-not-reused', async () => {
     onTestFinished(switchOff('lost-numbers-are-not-reused'));
     expect(await reusesNumber()).toBe(true);
+  });
+});
+
+describe('a replica that is sent batches', () => {
+  /** Commits a backlog while the node's binlogsvr is frozen, and waits until the node's mysqld has the hole of a batch. */
+  async function openHoles(cluster: Cluster, { node, side }: Full): Promise<void> {
+    const master = await cluster.masterServes();
+    node.server?.process.freeze(500);
+    for (let n = 0; n < 80; n += 1) {
+      void master.side.mysqld.connect(cluster.client).then((session) => session.write({ [`burst ${n}`]: 'row' }));
+    }
+    await cluster.until('a hole opens', () => !batchHoles(side.mysqld.disk.engine.gtidSet).isEmpty);
+  }
+
+  it('closes their holes also if it is a former master whose agent was restarted while it was master', async () => {
+    const cluster = new Cluster(3, 1);
+    const former = await cluster.masterServes();
+    const { node } = former;
+    const incarnation = node.server?.services.agentReport?.incarnation;
+    node.processes.get('agent')?.kill('SIGKILL');
+    await cluster.until('the next agent goes on as master', () => {
+      const report = node.server?.services.agentReport;
+      return report?.incarnation !== incarnation && report?.servingWrites === true;
+    });
+    node.server?.process.deliver(() => void node.server?.services.switchover(0, 5_000).catch(() => {}));
+    await cluster.until('it is a replica', () => node.server?.services.agentReport?.role === 'replica');
+    await openHoles(cluster, former);
+    await cluster.allEqual(false);
+  });
+
+  it('keeps its channel running when a new agent finds their holes: the applier may be in a long DDL', async () => {
+    const cluster = new Cluster(3, 1);
+    const master = await cluster.masterServes();
+    const replica = cluster.nodes.find((each) => each !== master) as Full;
+    await openHoles(cluster, replica);
+    const stops = (): number => cluster.kernel.traceLines.filter((line) => line.endsWith('STOP REPLICA')).length;
+    const before = stops();
+    replica.node.processes.get('agent')?.kill('SIGKILL');
+    await cluster.allEqual(false);
+    expect([before > 0, stops()]).toEqual([true, before]);
   });
 });
