@@ -1,6 +1,8 @@
 import type { Rule } from '../../base/rules.ts';
 import { someStayAway } from './away-plan.ts';
 import type { Checker } from './checkers/check.ts';
+import { drawWorld } from './faults.ts';
+import { Kernel } from './kernel.ts';
 import { drawMembers } from './members-plan.ts';
 import { runInPool } from './pool.ts';
 import { runSeed, type SeedJob, type SeedOutcome, type WorldName } from './seed.ts';
@@ -28,13 +30,19 @@ const goesBack = (seed: number): boolean => drawUpkeep(seed, true).everyMs.has('
 const loses = (seed: number): boolean => someStayAway(seed, true);
 const changes = (seed: number): boolean => drawMembers(seed).operator !== null;
 
+/** All nodes of the log world lose power often, and their disks are slow enough for a cut to find writes under way. */
+function losesWrites(seed: number): boolean {
+  const { everyMs, disk } = drawWorld(new Kernel(seed).fork(), []).plan;
+  return (everyMs.get('power cut of all') ?? Number.POSITIVE_INFINITY) <= 1500 && disk.syncMs[1] >= 5;
+}
+
 export const CANARIES: readonly Canary[] = [
   { rule: 'majority', by: 'log', world: 'log', seeds: 20 },
   { rule: 'nobody-waits-for-all', by: 'liveness', world: 'log', seeds: 20, among: loses },
   { rule: 'accept-needs-promise', by: 'log', world: 'log', seeds: 1500 },
   { rule: 'highest-ballot-is-taken', by: 'log', world: 'log', seeds: 1500 },
   { rule: 'ack-after-fsync', by: 'log', world: 'log', seeds: 500 },
-  { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 1000, besides: 'log' },
+  { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 1000, besides: 'log', among: losesWrites },
   { rule: 'apply-in-order', by: 'code', saying: /apply: instance \d+ after \d+$/, world: 'log', seeds: 20 },
   { rule: 'append-needs-epoch', by: 'history', world: 'log', seeds: 100 },
   { rule: 'stand-needs-all-executed', by: 'election', world: 'log', seeds: 200 },

@@ -55,7 +55,12 @@ const CRASH_AT: Readonly<Record<Port, string>> = {
 };
 const QUIET_RPC: RpcProfile = { delayMs: [0.05, 0.5], requestLost: 0, replyLost: 0 };
 
-export function drawPlan(random: Prng, extraKinds: readonly string[]): FaultPlan {
+/** The first things that a world draws from its stream of chance. `large`: it may have five nodes. */
+export function drawWorld(random: Prng, extraKinds: readonly string[]): Readonly<{ large: boolean; plan: FaultPlan }> {
+  return { large: random.chance(1, 3), plan: drawPlan(random, extraKinds) };
+}
+
+function drawPlan(random: Prng, extraKinds: readonly string[]): FaultPlan {
   const everyMs = new Map<string, number>();
   for (const kind of [...KINDS, ...extraKinds]) if (random.chance(1, 3)) everyMs.set(kind, random.pick(EVERY_MS));
   const unreliable = random.chance(1, 2);
