@@ -49,6 +49,7 @@ export class SpareConnection {
   /** The spare, as soon as there is one; a new one is made in its place. */
   take(signal: AbortSignal): Promise<SourceConnection> {
     return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
       const taker = (connection: SourceConnection): void => {
         signal.removeEventListener('abort', onAbort);
         resolve(connection);

@@ -130,6 +130,8 @@ export class Sync {
     const onAbort = (): void => fail(new PhxError('CANCELLED', 'sync detached'));
     signal.addEventListener('abort', onAbort, { once: true });
     connection.onClose(fail);
+    // The target may have changed between the moment the connection was handed over and now.
+    if (signal.aborted) onAbort();
 
     const send = (position: BinlogPosition): void => {
       if (connection.alive) connection.sendAck(encodeAck(position.file, position.position));
