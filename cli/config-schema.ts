@@ -7,6 +7,7 @@ import { DEFAULT_PURGE } from '../binlogsvr/purge-policy.ts';
 import { DEFAULT_PROXY_LIMITS } from '../proxy/limits.ts';
 import { networkFault } from '../proxy/networks.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../proxy/split/host.ts';
+import { DEFAULT_GROUP_COMMIT_MS } from '../sync/group-commit.ts';
 
 /**
  * The node's configuration file as written: TOML, names with the unit last. Every table is strict, so that a misspelt name
@@ -288,6 +289,14 @@ export const replicationSchema = z.strictObject({
     .default(true)
     .describe(
       "Under load this node's MySQL applies many of the master's transactions as one, which is several times faster. false: it applies them one by one.",
+    ),
+  group_commit_ms: z
+    .int()
+    .min(0)
+    .max(100)
+    .default(DEFAULT_GROUP_COMMIT_MS)
+    .describe(
+      'While several sessions commit, an append to the log waits for more of them: as long as two appends take, and at most this long. 0: it never waits.',
     ),
   sync_master: z
     .boolean()

@@ -43,7 +43,7 @@ export type NodeConfig = Readonly<{
   foundUntil: string | null;
   lease: LeaseTimes;
   flow: FlowPolicy;
-  replication: Readonly<{ batchApply: boolean; syncMaster: boolean }>;
+  replication: Readonly<{ batchApply: boolean; groupCommitMs: number; syncMaster: boolean }>;
   log: PurgePolicy;
   proxy: ProxyConfig;
   split: SplitConfig;
@@ -174,7 +174,11 @@ export function nodeConfigOf(settings: Settings, path: string, files: ConfigFile
       maxDelayMs: raw.flow.max_delay_ms,
       killBlockersAfterMs: raw.flow.kill_blockers_after_ms,
     },
-    replication: { batchApply: raw.replication.batch_apply, syncMaster: raw.replication.sync_master },
+    replication: {
+      batchApply: raw.replication.batch_apply,
+      groupCommitMs: raw.replication.group_commit_ms,
+      syncMaster: raw.replication.sync_master,
+    },
     log: {
       keepMs: Math.round(raw.log.keep_hours * HOUR_MS),
       keepBytes: Math.round(raw.log.keep_gib * GiB),

@@ -5,6 +5,7 @@ import { encodeAck } from '../mysql/semi-sync.ts';
 import type { SyncStatus } from '../proto/binlogsvr-types.ts';
 import { AckPacer, type FlowOptions } from './ack-pacer.ts';
 import { DumpReader, PENDING_BYTES_MAX } from './dump-reader.ts';
+import { GroupCommit } from './group-commit.ts';
 import { SyncMeters } from './meters.ts';
 import type { AppendStore, StoreState } from './ports.ts';
 import type { BinlogPosition } from './position.ts';
@@ -26,6 +27,8 @@ export type SyncOptions = Readonly<{
   store: AppendStore;
   /** Absent: acks are never delayed. */
   flow?: FlowOptions;
+  /** The longest time that an append waits for more commits (group-commit.ts). Absent: it never does. */
+  groupCommitMs?: number;
   clock: Clock;
   log: Logger;
   onStatus: (status: SyncStatus) => void;
@@ -146,6 +149,8 @@ export class Sync {
       this.#report({ state: 'attached', reason: '' });
       this.#options.log.info('sync attached', { epoch, appendSeq: follows });
     };
+    const group = new GroupCommit();
+    let cancelWait: (() => void) | null = null;
     let scheduled = false;
     const pump = async (): Promise<void> => {
       // What arrived in one read becomes one append, not one append per packet.
@@ -153,13 +158,17 @@ export class Sync {
       scheduled = false;
       const batch = reader.take();
       if (batch === null) return;
+      const began = now();
       const result = await this.#options.store.append(epoch, follows, batch.items);
       if (!connection.alive) return;
       if (!result.accepted) throw new PhxError(result.code ?? 'UNAVAILABLE', `append refused: ${result.reason}`);
       follows = result.appendSeq;
       if (this.#status.state !== 'attached') attached();
+      const sessions = reader.waiting;
       ack(reader.applied());
-      this.meters.appended(batch, now());
+      const ended = now();
+      group.appended(sessions, ended - began, ended, this.#options.groupCommitMs ?? 0);
+      this.meters.appended(batch, ended);
       this.#count(batch.transactions);
       if (paused && reader.pendingBytes < PENDING_BYTES_MAX / 2) {
         paused = false;
@@ -167,10 +176,17 @@ export class Sync {
       }
       pumpLater();
     };
-    const pumpLater = (): void => {
-      if (scheduled || !reader.canTake) return;
+    const pumpNow = (): void => {
+      cancelWait?.();
+      cancelWait = null;
       scheduled = true;
       pump().catch(fail);
+    };
+    const pumpLater = (): void => {
+      if (scheduled || !reader.canTake) return;
+      const waitMs = group.waitMs(reader.waiting, reader.pendingBytes, now());
+      if (waitMs === 0) pumpNow();
+      else cancelWait ??= clock.after(Math.ceil(waitMs), pumpNow);
     };
 
     const begin = async (): Promise<void> => {
@@ -202,6 +218,7 @@ export class Sync {
     return promise.finally(() => {
       signal.removeEventListener('abort', onAbort);
       pacer?.close();
+      cancelWait?.();
       if (this.meters.reader === reader) this.meters.reader = null;
     });
   }

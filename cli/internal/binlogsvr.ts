@@ -144,6 +144,7 @@ export async function runBinlogsvr(): Promise<void> {
     pid: process.pid,
     store: gate,
     flow: { policy: live.part(({ flow }) => flow), candidateLagMs: binlogsvr.candidateLagMs },
+    groupCommitMs: config.replication.groupCommitMs,
     clock,
     log,
     onStatus: binlogsvr.setSyncStatus,

@@ -6,6 +6,7 @@ import type { LeaseTimes } from '../../../base/topology.ts';
 import type { Waiting } from '../../../binlogsvr/dump/feed.ts';
 import type { LogSource } from '../../../binlogsvr/log-source.ts';
 import { appendStoreOf } from '../../../cli/internal/append-store.ts';
+import { DEFAULT_GROUP_COMMIT_MS } from '../../../sync/group-commit.ts';
 import { Sync } from '../../../sync/sync.ts';
 import { addressOf } from '../addresses.ts';
 import type { Kernel } from '../kernel.ts';
@@ -76,6 +77,7 @@ export class MysqlSide {
       pid: node.id,
       store: appendStoreOf(services.replica),
       flow: { policy: DEFAULT_FLOW, candidateLagMs: () => services.candidateLagMs },
+      groupCommitMs: DEFAULT_GROUP_COMMIT_MS,
       clock: process.clock,
       log: simLogger(kernel, process.name),
       onStatus: (status) => services.setSyncStatus(status),
