@@ -347,7 +347,7 @@ export function troubleOfReplica(o: Observation): Action | null {
 
 /** Such an error says nothing yet about the node's data, nor about which transaction failed. */
 function failedInBatches(channel: Channel | null): boolean {
-  const failed = channel?.batched === true && !channel.applier && channel.error !== '';
+  const failed = channel?.batched === true && !channel.applier && channel.applierFailed === true;
   return failed && ruleHolds('batch-error-is-retried-unbatched');
 }
 

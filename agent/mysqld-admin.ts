@@ -44,6 +44,8 @@ export type Channel = Readonly<{
   conflict?: string;
   /** What the applier does not take of the log for a reason that is none of the moment, in words; '' or absent: nothing. */
   refusal?: string;
+  /** `error` includes one of the applier; absent: no. */
+  applierFailed?: boolean;
   /** Its stream may hold batches; absent: no. */
   batched?: boolean;
   /** The name of a channel that is not ours; '' or absent: there is none. */

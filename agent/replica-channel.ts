@@ -15,13 +15,13 @@ const GTID_ONLY = ' /*!80027 , REQUIRE_ROW_FORMAT = 1, GTID_ONLY = 1 */';
  * where it is, and replicate_same_server_id makes kept positions a trap (docs/SCHEDULES.md 2). Retries for ever, each
  * second (docs/SCHEDULES.md 20). The source is on this host, so TLS would guard nothing.
  * `before`: the channel this one replaces. Whatever is in the log has to be executed: after one that an error stopped, nothing is checked.
- * `batchApply`: the channel asks for batches, unless it follows an error, or mysqld logs what it replicates.
+ * `batchApply`: the channel asks for batches, unless it follows an applier error, or mysqld logs what it replicates.
  */
 export function attachStatements(
   source: Readonly<{ host: string; port: number }>,
   security: Security,
   logsReplicated = false,
-  before: Pick<Channel, 'receiver' | 'error'> | null = null,
+  before: Pick<Channel, 'receiver' | 'error' | 'applierFailed'> | null = null,
   batchApply = false,
 ): readonly string[] {
   const stopped = before !== null && before.error !== '' && before.receiver !== 'CONNECTING';
@@ -35,7 +35,7 @@ export function attachStatements(
     'SOURCE_SSL = 0',
     'GET_SOURCE_PUBLIC_KEY = 1',
   ];
-  const user = batchApply && !stopped && !logsReplicated ? BATCH_USER : INTERNAL_ACCOUNTS.replica;
+  const user = batchApply && before?.applierFailed !== true && !logsReplicated ? BATCH_USER : INTERNAL_ACCOUNTS.replica;
   return [
     'STOP REPLICA',
     'RESET REPLICA ALL',

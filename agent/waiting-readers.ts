@@ -2,7 +2,7 @@
 const PAUSE_MS_MIN = 1_000;
 const PAUSE_MS_MAX = 32_000;
 /** Readers that come back within this time count as regular ones. */
-const SOON_MS = 10_000;
+const SOON_MS = 1_500;
 /** Waits since an older count may be long over. */
 const COUNT_AGE_MS_MAX = 1_000;
 

@@ -10,6 +10,8 @@ import { measure, prepare } from './sysbench.ts';
 const FSYNC_PROBE_MS = 200;
 /** Every port is used for this long before it is measured, so that no run pays for a cold start. */
 const WARM_UP_SECONDS = 1;
+/** V8 optimises the commit path only after some hundreds of commits that come one by one. */
+const COMMIT_WARM_UP_SECONDS = 3;
 
 /** Makes the passes of one plan. It owns the set-ups that stay up between their rounds. */
 export class PassRunner implements AsyncDisposable {
@@ -46,6 +48,9 @@ export class PassRunner implements AsyncDisposable {
     try {
       await (running.prepare?.() ?? prepare(running.endpoint));
       await measure(running.endpoint, 'oltp_write_only', 16, WARM_UP_SECONDS, running.tables);
+      if (workOf(this.#plan, rig.name).runs.some(({ workload }) => workload !== 'oltp_point_select')) {
+        await measure(running.endpoint, 'oltp_insert', 2, COMMIT_WARM_UP_SECONDS, running.tables);
+      }
       if (running.split !== undefined && workOf(this.#plan, rig.name).runs.some(({ port }) => port === 'split')) {
         await measure(running.split, 'oltp_point_select', 16, WARM_UP_SECONDS);
       }

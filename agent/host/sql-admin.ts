@@ -208,6 +208,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
       error: troubles.filter((text) => text !== '').join('; '),
       conflict: firstOf('conflict'),
       refusal: firstOf('refusal'),
+      applierFailed: errors.length > 0,
       batched,
       foreign: foreign === undefined ? '' : String(foreign['channel']),
       blocked: words(blocked[0]?.['state']),

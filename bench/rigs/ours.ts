@@ -6,6 +6,8 @@ import { kill, type Status, TestCluster } from '../../test/support/cluster.ts';
 import { eventually } from '../../test/support/wait.ts';
 import { ACCOUNT, ACCOUNT_STATEMENTS, CATCH_UP_MS_MAX, type Rig, type RigProcess, type RunningRig } from './rig.ts';
 
+const CATCH_UP_POLL_MS = 10;
+
 /** As `npx phxsql cluster start` makes it, with every default; clients use the master's node's read-write port. */
 export const ours: Rig = {
   name: 'phxsql',
@@ -88,16 +90,17 @@ async function executedByMaster(cluster: TestCluster): Promise<string> {
   return row?.gtids ?? '';
 }
 
-/** It waits instead of comparing sets, because a replica's set has holes under load and GTIDs that the master lacks. */
+/** It polls, because a session that waits for a GTID would pause the batches of the next run. */
 async function timeToExecute(replicas: readonly Connection[], gtids: string): Promise<number> {
-  const seconds = CATCH_UP_MS_MAX / 1000;
   const began = performance.now();
+  const hasAll = async (replica: Connection): Promise<boolean> => {
+    const sql = `SELECT GTID_SUBSET('${gtids}', @@GLOBAL.gtid_executed) AS done`;
+    return (await replica.query<(RowDataPacket & { done: number })[]>(sql))[0][0]?.done === 1;
+  };
   await Promise.all(
-    replicas.map(async (replica) => {
-      const sql = `SELECT WAIT_FOR_EXECUTED_GTID_SET('${gtids}', ${seconds}) AS late`;
-      const [rows] = await replica.query<(RowDataPacket & { late: number })[]>(sql);
-      if (rows[0]?.late !== 0) throw new Error(`A replica has not caught up within ${seconds} s.`);
-    }),
+    replicas.map((replica) =>
+      eventually('a replica catches up', CATCH_UP_MS_MAX, () => hasAll(replica), CATCH_UP_POLL_MS),
+    ),
   );
   return Math.round(performance.now() - began);
 }

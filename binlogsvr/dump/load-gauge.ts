@@ -1,11 +1,14 @@
 import { BLOCK_TRANSACTIONS } from '../../mysql/batch-gtids.ts';
 
-/** Transactions are held back only while a block fills within this time, which takes 340 of them a second. */
-export const BLOCK_MS_MAX = 50;
+/** Transactions are held back only while a block fills within this time, which takes 170 of them a second. */
+export const BLOCK_MS_MAX = 100;
+/** The load is over when nothing has arrived for this long. */
+export const SILENCE_MS_MAX = 45;
 
 /** Tells whether row transactions arrive fast enough that waiting for a batch pays. */
 export class LoadGauge {
   #since = Number.NEGATIVE_INFINITY;
+  #arrivedAt = Number.NEGATIVE_INFINITY;
   #count = 0;
   #loaded = false;
 
@@ -18,7 +21,8 @@ export class LoadGauge {
       this.#since = now;
       this.#count = 0;
     }
-    if (arrived === 0) this.#loaded = false;
+    if (arrived > 0) this.#arrivedAt = now;
+    else if (now - this.#arrivedAt > SILENCE_MS_MAX) this.#loaded = false;
     return this.#loaded;
   }
 }

@@ -17,12 +17,19 @@ const security = { clusterSecret: 'a secret', tls: null };
 describe('the user of the channel, which asks for batches or not', () => {
   const userOf = (logsReplicated: boolean, error: string, batchApply: boolean): string | undefined =>
     /USER = '(\w+)'/.exec(
-      attachStatements({ host: 'h', port: 1 }, security, logsReplicated, channel({ error }), batchApply).join(),
+      attachStatements(
+        { host: 'h', port: 1 },
+        security,
+        logsReplicated,
+        channel({ error, applierFailed: error.startsWith('applier') }),
+        batchApply,
+      ).join(),
     )?.[1];
 
-  test('asks for them, except after an error, in a mysqld that logs what it replicates, or if the setting is off', () => {
+  test('asks for them, except after an applier error, in a mysqld that logs what it replicates, or if the setting is off', () => {
     expect(userOf(false, '', true)).toBe('phxsql_batch');
     expect(userOf(false, 'applier error 1032', true)).toBe('phxsql_repl');
+    expect(userOf(false, 'receiver error 2003', true)).toBe('phxsql_batch');
     expect(userOf(true, '', true)).toBe('phxsql_repl');
     expect(userOf(false, '', false)).toBe('phxsql_repl');
   });
@@ -30,7 +37,13 @@ describe('the user of the channel, which asks for batches or not', () => {
 
 describe('an applier error', () => {
   const decision = (batched: boolean) => {
-    const stopped = channel({ applier: false, error: 'applier error 1032', conflict: 'applier error 1032', batched });
+    const stopped = channel({
+      applier: false,
+      error: 'applier error 1032',
+      conflict: 'applier error 1032',
+      applierFailed: true,
+      batched,
+    });
     return decide(observe({ attachedMs: 1_000, mysqld: running({ relation: 'behind', channel: stopped }) })).do;
   };
 

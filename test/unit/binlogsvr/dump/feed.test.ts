@@ -101,17 +101,19 @@ describe('when transactions are sent', () => {
     for (let gno = 1; gno <= 60; gno += 1) {
       await log.commit(1);
       expect((await unitsOf(feed)).map(({ events }) => Buffer.concat(events))).toEqual([log.written.get(gno)]);
-      await log.clock.pass(5);
+      await log.clock.pass(10);
     }
   });
 
-  test('under load batches form, no heartbeat runs ahead of them, and the rest goes one interval after the load ends', async () => {
+  test('under load batches form, no heartbeat runs ahead of them, and the rest goes two intervals after the load ends', async () => {
     const { log, feed, sent } = await underLoad(() => 'nobody');
     expect(batchesIn(sent)).toEqual(['18-34', '35-51']);
     expect(feed.at).toBeNull();
     const waited = feed.wait(new AbortController().signal);
     await log.clock.pass(FEED_EVERY_MS);
     await waited;
+    expect(await unitsOf(feed)).toEqual([]);
+    await log.clock.pass(FEED_EVERY_MS);
     expect(rowsIn(await unitsOf(feed))).toEqual(range(52, 60));
     expect(feed.at).not.toBeNull();
   });
