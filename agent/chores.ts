@@ -1,4 +1,5 @@
 import { PhxError, reasonOf } from '../base/errors.ts';
+import { ruleHolds } from '../base/rules.ts';
 import type { Applying } from '../proto/binlogsvr-types.ts';
 import { passwordStatements } from './accounts.ts';
 import { ApplierGuard, BLOCKERS_SQL, blockersIn } from './applier-guard.ts';
@@ -38,6 +39,8 @@ export class Chores {
   #slowTables = '';
   #noteDue: number;
   #executed: Readonly<{ pid: number; gtids: string }> = { pid: 0, gtids: '' };
+  /** The last note, with the mysqld that it is about. */
+  #noted = '';
   #sessionsAt = Number.NEGATIVE_INFINITY;
   /** What this mysqld says, and what its data says for good. */
   #unloggedFound = '';
@@ -91,7 +94,7 @@ export class Chores {
     if (epoch !== 0 && now >= this.#tablesDue) return () => this.#lookAtTables();
     if (!isServing(this.#context)) return null;
     if (now - this.#sessionsAt >= SESSIONS_EVERY_MS) return () => this.#lookAtSessions();
-    if (now >= this.#noteDue && this.#usesXa) return () => this.#note();
+    if (now >= this.#noteDue && this.#mayForgetGtids) return () => this.#note();
     if (now >= this.#certificateDue) return () => this.#lookAtCertificate();
     return null;
   }
@@ -131,8 +134,10 @@ export class Chores {
     if (events.length > 0) log.info('events are as they were on the last master', { epoch, events: events.length });
   }
 
-  get #usesXa(): boolean {
-    return (this.#context.views.view?.xa?.last ?? '') !== '';
+  /** A replica forgets the GTIDs of XA PREPAREs. An unsynced master forgets those of statements that change nothing in InnoDB. */
+  get #mayForgetGtids(): boolean {
+    const { views, watch } = this.#context;
+    return (views.view?.xa?.last ?? '') !== '' || (watch.unsynced && ruleHolds('master-saves-its-gtids'));
   }
 
   async #note(): Promise<void> {
@@ -140,7 +145,10 @@ export class Chores {
     this.#noteDue = clock.now() + NOTE_EVERY_MS;
     const before = this.#executed;
     this.#executed = { pid: watch.pid ?? 0, gtids: watch.probe?.gtidExecuted ?? '' };
-    if (before.gtids !== '' && before.pid === this.#executed.pid) await server.note?.(before.gtids);
+    const note = `${before.pid} ${before.gtids}`;
+    if (before.gtids === '' || before.pid !== this.#executed.pid || note === this.#noted) return;
+    await server.note?.(before.gtids);
+    this.#noted = note;
   }
 
   async #lookAtSessions(): Promise<void> {

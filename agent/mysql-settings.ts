@@ -1,4 +1,5 @@
 import { atLeast, type MysqlVersion } from '../base/mysql-install.ts';
+import { BINLOG_FILE_BYTES_MAX } from '../mysql/binlog-file.ts';
 
 /**
  * Every MySQL setting this system cares about, in three tables:
@@ -45,7 +46,7 @@ export const PINNED: readonly Setting[] = [
   on('binlog_order_commits'),
   word('binlog_error_action', 'ABORT_SERVER'),
   off('binlog_encryption'),
-  { name: 'max_binlog_size', value: '134217728', probe: '134217728' },
+  word('max_binlog_size', String(BINLOG_FILE_BYTES_MAX)),
   // Lossless semi-sync from the first moment of every start, and no way out of it (4, 9.1, 9.7, 9.10, 9.11).
   on(SEMI_SYNC),
   word('rpl_semi_sync_source_timeout', SEMI_SYNC_TIMEOUT_MS),

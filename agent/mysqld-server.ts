@@ -43,7 +43,7 @@ export interface MysqldServer {
 
   /**
    * Writes down, with the data, which GTIDs it holds for good; and reads that, '' if there is nothing. A mysqld that is started again has
-   * forgotten some of XA (prefix-holes.ts), and of what was purged the log cannot tell which. Absent: nothing is kept.
+   * forgotten some (prefix-holes.ts), and of what was purged the log cannot tell which. Absent: nothing is kept.
    */
   note?(gtids: string): Promise<void>;
   noted?(): Promise<string>;

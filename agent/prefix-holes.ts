@@ -2,7 +2,7 @@ import { PhxError, reasonOf } from '../base/errors.ts';
 import { ruleHolds } from '../base/rules.ts';
 import { batchHoles } from '../mysql/batch-gtids.ts';
 import { GtidSet } from '../mysql/gtid-set.ts';
-import { type AgentContext, Doubt, NotYet } from './context.ts';
+import { type AgentContext, Doubt, NotYet, Unfit } from './context.ts';
 import type { Probe } from './mysqld-admin.ts';
 import { sqlText } from './sql-text.ts';
 
@@ -28,6 +28,7 @@ export async function closePrefixHoles(context: AgentContext, probe: Probe): Pro
   } catch (error) {
     // The node will be found to lack purged transactions, and cloned.
     if (error instanceof PhxError && error.code === 'PURGED') return false;
+    if (error instanceof PhxError && error.code === 'DIVERGED') throw new Unfit(error.message, 'reprovision');
     throw new NotYet(`asks the log whether gtid_executed has holes: ${reasonOf(error)}`);
   }
   if (holes === '') return false;
@@ -55,7 +56,7 @@ export function addToExecuted(holes: string, probe: Probe): string {
 }
 
 /**
- * The log cannot always tell whether mysqld has executed what was purged. While XA is in use the agent keeps a note of what mysqld has
+ * The log cannot always tell whether mysqld has executed what was purged. On an unsynced master, and while XA is in use, the agent keeps a note of what mysqld has
  * on disk (chores.ts). Returns the purged GTIDs that mysqld does not list, if that note covers all of them.
  */
 async function purgedAndNoted({ views, server }: AgentContext, executed: GtidSet): Promise<GtidSet> {

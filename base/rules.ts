@@ -119,7 +119,9 @@ export const RULES = {
   'lost-numbers-are-not-reused': 'a server whose binlog is discarded gets a new server_uuid',
   'copied-uuid-is-replaced': 'a node that finds the auto.cnf of another node gets a new server_uuid',
   'master-saves-its-gtids':
-    'an unsynced master saves the GTIDs of statements that change nothing in InnoDB before the log purges them',
+    'the agent of an unsynced master notes the GTIDs of statements that change nothing in InnoDB before the log purges them',
+  'crash-at-rotation-is-doubted':
+    'a former master that may have crashed while it rotated its binlog is cloned, and not sent the end of that file again',
   'dead-master-reports-less': 'the log is not purged by the last commits of an unsynced master whose mysqld has died',
   'cut-no-less': 'the cut of a binlog leaves no transaction the log does not hold',
   'cut-no-more': 'the cut of a binlog takes no transaction the log holds',

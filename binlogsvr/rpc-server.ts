@@ -9,7 +9,9 @@ import type {
   ServiceError,
   sendUnaryData,
 } from '@grpc/grpc-js';
+import { nodeId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
+import { mysqldServerId } from '../base/server-ids.ts';
 import type { Security } from '../base/topology.ts';
 import { GtidSet } from '../mysql/gtid-set.ts';
 import type {
@@ -28,6 +30,7 @@ import { converse } from './conversation-server.ts';
 import type { NodeServices } from './node-services.ts';
 import { prefixHoles } from './prefix-holes.ts';
 import type { Replica } from './replica.ts';
+import { mayLackGtidsOfRotation } from './rotation-doubt.ts';
 import type { StoreName } from './store-name.ts';
 import { TailComparison } from './tail-compare.ts';
 import { SUBSCRIBERS_MAX, type ViewFeed } from './view-feed.ts';
@@ -105,9 +108,16 @@ export function registerRpc(
       services.barrier(timeoutMs > 0 ? Math.min(timeoutMs, ms) : ms),
     ),
     report: unary('own node', (report: AgentReport) => services.report(report)),
-    forgottenXa: unary('own node', async ({ gtidExecuted }: { gtidExecuted: string }) => ({
-      gtidSet: (await prefixHoles(replica, GtidSet.parse(gtidExecuted))).toString(),
-    })),
+    forgottenXa: unary('own node', async ({ gtidExecuted }: { gtidExecuted: string }) => {
+      const executed = GtidSet.parse(gtidExecuted);
+      if (await mayLackGtidsOfRotation(replica, executed, mysqldServerId(nodeId(self)))) {
+        throw new PhxError(
+          'DIVERGED',
+          'mysqld may have crashed while it rotated its binlog, and may hold more than it lists',
+        );
+      }
+      return { gtidSet: (await prefixHoles(replica, executed)).toString() };
+    }),
     lease: unary('members', (): LeaseReply => services.leaseReply()),
     ask: streaming('members', (call: ServerDuplexStream<Question, Answer>) => {
       const stranger = objectionTo(call, security, 'own node', self);

@@ -19,6 +19,9 @@ import { asBuffer } from './byte-reader.ts';
 import { formatGtid } from './gtid.ts';
 import type { GtidSet } from './gtid-set.ts';
 
+/** The cluster's max_binlog_size: mysqld rotates after the group of commits that reaches it. */
+export const BINLOG_FILE_BYTES_MAX = 128 * 1024 * 1024;
+
 /**
  * A complete transaction in a binlog file: bytes [startOffset, endOffset), `crc` their CRC-32. `replicated`: another server
  * committed it first, so that these are not its bytes; absent: it was committed here.

@@ -24,8 +24,7 @@ const MARK_MS_MAX = 2_000;
 
 const STOP_SYNCING: readonly string[] = ['SET GLOBAL sync_binlog = 0', 'SET GLOBAL innodb_flush_log_at_trx_commit = 2'];
 
-/** The rotation also saves every GTID in the header of the new file, and in mysql.gtid_executed. */
-const RESUME_SYNCING: readonly string[] = ['SET GLOBAL sync_binlog = 1', ...FLUSH_EACH_COMMIT, ...FRESH_FILE];
+const RESUME_SYNCING: readonly string[] = ['SET GLOBAL sync_binlog = 1', ...FLUSH_EACH_COMMIT];
 
 /** Before 8.0.30, InnoDB prepares and commits XA transactions outside the order of the binlog, so a crash need not leave a prefix of the log. */
 export function mayRunUnsynced(mysqlVersion: string): boolean {
@@ -64,11 +63,17 @@ export async function stopSyncing({ admin }: AgentContext): Promise<void> {
  * Makes a read-only mysqld that ran unsynced like any other again: both of its logs are on disk, it has begun a new binlog file, and the
  * marker is gone. It does nothing for a mysqld that syncs already.
  */
-export async function resumeSyncing({ admin, server, watch }: AgentContext): Promise<void> {
+export async function resumeSyncing({ admin, server, watch, clock }: AgentContext): Promise<void> {
   if (!watch.unsynced) return;
   try {
-    if (ruleHolds('marker-outlasts-unsynced-writes')) await admin.work(RESUME_SYNCING, STATEMENT_MS_MAX);
+    const syncs = ruleHolds('marker-outlasts-unsynced-writes');
+    if (syncs) {
+      await admin.work(RESUME_SYNCING, STATEMENT_MS_MAX);
+      await withDeadline(clock, STATEMENT_MS_MAX, 'sync the binlog', server.binlog.syncNewest());
+    }
     await server.binlog.markSynced();
+    // After a crash during a rotation only the binlog has all GTIDs (binlogsvr/rotation-doubt.ts), so the marker must be gone by now.
+    if (syncs) await admin.work(FRESH_FILE, STATEMENT_MS_MAX);
   } catch (error) {
     throw new Doubt(`sync what the former master wrote: ${reasonOf(error)}`, error);
   }

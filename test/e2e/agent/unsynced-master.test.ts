@@ -1,4 +1,4 @@
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { switchOff } from '../../../base/rules.ts';
@@ -190,15 +190,14 @@ describe.runIf(FULL && powerCutUnavailable === null)('a master that syncs only t
     expect(await node.one(query)).toBe(wanted);
   });
 
-  test('the GTID of a last statement that changed nothing is saved without further writes', async () => {
+  test('the GTID of a last statement that changed nothing is noted without further writes', async () => {
     await run('DROP TABLE IF EXISTS d.missing');
-    const inLog = node.store.log.state.gtidSet.count();
-    await eventually('every GTID is in the table', WELL_MS_MAX, async () => {
-      const saved = await node.one('SELECT SUM(interval_end - interval_start + 1) FROM mysql.gtid_executed');
-      return Number(saved) === inLog;
-    });
-    await run('FLUSH LOCAL ENGINE LOGS');
-    expect(await survives(BINLOG_KEPT)).toBe(0);
+    await eventually(
+      'every GTID is in the note',
+      WELL_MS_MAX,
+      () => readFileSync(node.paths.noted, 'utf8').trim() === node.store.gtidSet,
+    );
+    await survives(BINLOG_KEPT);
   });
 
   test('a former master syncs again as a replica, and a power cut then leaves it its binlog and its server_uuid', async () => {

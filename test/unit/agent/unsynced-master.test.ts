@@ -1,9 +1,10 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { Chores } from '../../../agent/chores.ts';
 import type { AsideContext } from '../../../agent/context.ts';
-import type { Row } from '../../../agent/mysqld-admin.ts';
 import { ReportedGtids } from '../../../agent/recovery/reported-gtids.ts';
 import { mayRunUnsynced } from '../../../agent/recovery/unsynced-master.ts';
 import { UnsyncedUpkeep } from '../../../agent/recovery/unsynced-upkeep.ts';
+import { silentLogger } from '../../../base/ports.ts';
 import { switchOff } from '../../../base/rules.ts';
 import { HandClock } from '../../support/hand-clock.ts';
 
@@ -44,53 +45,49 @@ describe('what the agent reports of a mysqld that has died', () => {
 });
 
 describe('the upkeep of an idle master', () => {
-  const saved = (last: number, tag = ''): Row => ({
-    source_uuid: UUID,
-    gtid_tag: tag,
-    interval_start: 1,
-    interval_end: last,
-  });
+  const EXECUTED = `${UUID}:1-5:tag:1-2`;
 
-  /** What is done within a minute, if mysql.gtid_executed holds `rows`. */
-  async function work(rows: readonly Row[], unsynced = true): Promise<readonly string[]> {
+  /** What is done to its disk and its binlog within two minutes. */
+  async function work(unsynced = true): Promise<readonly string[]> {
     const clock = new HandClock();
     const done: string[] = [];
     const context = {
       clock,
+      log: silentLogger,
       role: () => 'master',
-      options: { self: { id: 1 } },
+      options: { self: { id: 1 }, security: {} },
       views: { view: { open: true, master: 1, epoch: 3 } },
-      watch: { unsynced, probe: { superReadOnly: false, gtidExecuted: `${UUID}:1-5:tag:1-2` } },
-      server: { binlog: { syncNewest: async () => void done.push('sync') } },
+      watch: { pid: 7, unsynced, probe: { superReadOnly: false, gtidExecuted: EXECUTED } },
+      server: {
+        binlog: { syncNewest: async () => void done.push('sync') },
+        note: async (gtids: string) => void done.push(`note ${gtids}`),
+        processes: { current: () => null },
+      },
       admin: {
-        aside: async ([statement = '']: readonly string[]) => {
-          if (!statement.startsWith('SELECT')) done.push(statement);
-          return [rows];
+        aside: async (statements: readonly string[]) => {
+          done.push(...statements.filter((sql) => sql.startsWith('FLUSH')));
+          return [];
         },
       },
-    };
-    const upkeep = new UnsyncedUpkeep(context as unknown as AsideContext);
-    for (let ms = 0; ms < 60_000; ms += 500) {
-      await upkeep.due()?.();
+    } as unknown as AsideContext;
+    const parts = [new UnsyncedUpkeep(context), new Chores(context)];
+    for (let ms = 0; ms < 120_000; ms += 500) {
+      for (const part of parts) await part.due()?.();
       await clock.pass(500);
     }
     return done;
   }
 
-  test('syncs the binlog once, and does not rotate it if all GTIDs are saved', async () => {
-    expect(await work([saved(5), saved(2, 'tag')])).toEqual(['sync']);
+  test('syncs the binlog once, notes its GTIDs once, and never rotates the binlog', async () => {
+    expect(await work()).toEqual(['sync', `note ${EXECUTED}`]);
   });
 
-  test('rotates the binlog once if a GTID is only there', async () => {
-    expect(await work([saved(4), saved(2, 'tag')])).toEqual(['sync', 'FLUSH LOCAL BINARY LOGS']);
-  });
-
-  test('leaves that GTID in the binlog without master-saves-its-gtids', async () => {
+  test('leaves a GTID that is only in the binlog there without master-saves-its-gtids', async () => {
     onTestFinished(switchOff('master-saves-its-gtids'));
-    expect(await work([saved(4), saved(2, 'tag')])).toEqual(['sync']);
+    expect(await work()).toEqual(['sync']);
   });
 
   test('does nothing on a master that syncs', async () => {
-    expect(await work([], false)).toEqual([]);
+    expect(await work(false)).toEqual([]);
   });
 });
