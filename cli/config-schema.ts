@@ -91,14 +91,6 @@ export const proxySchema = z.strictObject({
     .max(3_600_000_000)
     .default(DEFAULT_PROXY_LIMITS.lagMsMax)
     .describe('A slave further behind gets no new connections; while another one is closer it loses those it has.'),
-  max_pause_us: z
-    .int()
-    .min(0)
-    .max(10_000)
-    .default(DEFAULT_PROXY_LIMITS.pauseMicrosMax)
-    .describe(
-      'While no processor of the machine is idle, a busy worker pauses for up to this many microseconds to handle more packets per wake-up. 0: it never pauses.',
-    ),
   ro_from_master: z
     .boolean()
     .default(false)

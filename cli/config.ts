@@ -257,7 +257,6 @@ function proxyConfig({ proxy }: DerivedConfig): ProxyConfig {
       readWaitMs: proxy.ro_wait_ms,
       lagMsMax: proxy.ro_max_lag_ms,
       handshakeMs: proxy.handshake_ms,
-      pauseMicrosMax: proxy.max_pause_us,
     },
     headersFrom: proxy.proxy_protocol_from,
     sendsHeader: proxy.send_proxy_protocol,

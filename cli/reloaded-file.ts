@@ -9,7 +9,6 @@ export const RELOADED: ReadonlySet<string> = new Set([
   ...['flow.max_candidate_lag_ms', 'flow.max_delay_ms', 'log.keep_hours', 'log.keep_gib', 'log.cap_gib'],
   ...['proxy.rw_wait_ms', 'proxy.ro_wait_ms', 'proxy.ro_max_lag_ms', 'proxy.handshake_ms', 'proxy.max_waiting'],
   ...['proxy.max_connections', 'proxy.max_connections_per_address', 'proxy.max_logins_per_address'],
-  'proxy.max_pause_us',
   ...['split.max_connections', 'split.slave_wait_ms', 'split.max_slave_lag_ms'],
   ...['recovery.reprovision', 'recovery.diverged_data', 'recovery.clone_max_mib_per_s'],
   ...['hooks.on_promote', 'hooks.on_demote', 'hooks.on_failover', 'hooks.on_node_down', 'hooks.timeout_ms'],

@@ -9,7 +9,6 @@ import { Leaving } from './leaving.ts';
 import type { ProxyLimits } from './limits.ts';
 import type { Logins } from './logins.ts';
 import { lookup } from './lookup.ts';
-import type { Pacer } from './pacer.ts';
 import { headerFor } from './proxy-header.ts';
 import type { ReadConfirmer } from './read-confirmer.ts';
 import type { Route } from './router.ts';
@@ -60,7 +59,6 @@ export interface ConnectionHost {
   readonly sendsHeader: boolean;
   /** All connections of a worker read into it; what stays is copied before the event loop turns. */
   readonly readBuffer: Buffer;
-  readonly pacer: Pacer;
   route(avoid: ReadonlySet<number>): Route;
   /** Lists a connection that has nowhere to go now, to be told by retry(); false when too many wait already. */
   startWait(connection: ProxyConnection): boolean;
@@ -341,7 +339,7 @@ export class ProxyConnection implements WireOwner {
   onDrained(): void {}
 
   #begin(backend: Wire): Splice {
-    const { clock, limits, guard, confirmer, readBuffer, pacer } = this.#host;
+    const { clock, limits, guard, confirmer, readBuffer } = this.#host;
     this.#move('spliced');
     this.#cancelDeadline();
     const splice = new Splice({
@@ -351,7 +349,6 @@ export class ProxyConnection implements WireOwner {
       node: this.node,
       lease: this.#guarded ? { guard, confirmer, epoch: this.#epoch } : null,
       readBuffer,
-      pacer,
       clock,
       handshakeMs: limits.handshakeMs,
       loggedIn: () => {

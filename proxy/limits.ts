@@ -27,8 +27,6 @@ export type ProxyLimits = AdmissionLimits &
     lagMsMax: number;
     /** Read-write sessions are closed, idle or not, this long after the lease bound passed without any news. */
     leaseLostMs: number;
-    /** The longest pause between two turns of the event loop on a saturated machine (pacer.ts), in microseconds. */
-    pauseMicrosMax: number;
   }>;
 
 export const DEFAULT_PROXY_LIMITS: ProxyLimits = {
@@ -43,5 +41,4 @@ export const DEFAULT_PROXY_LIMITS: ProxyLimits = {
   greetingMs: 9_000,
   lagMsMax: 10_000,
   leaseLostMs: 1_000,
-  pauseMicrosMax: 500,
 };

@@ -8,7 +8,6 @@ import type { LeaseGuard } from './lease-guard.ts';
 import type { ProxyLimits } from './limits.ts';
 import type { Logins } from './logins.ts';
 import type { Networks } from './networks.ts';
-import type { Pacer } from './pacer.ts';
 import type { ReadConfirmer } from './read-confirmer.ts';
 import { lateSlaves, type Route, routeRead, routeWrite } from './router.ts';
 import { NO_VIEW, type ProxyView } from './view.ts';
@@ -43,7 +42,6 @@ export type PortOptions = Readonly<{
   logins: Logins;
   confirmer: ReadConfirmer | null;
   readBuffer: Buffer;
-  pacer: Pacer;
   limits: ProxyLimits;
   /** Who sends a PROXY header first, and is believed. */
   headersFrom: Networks;
@@ -63,7 +61,6 @@ export class ProxyPort implements ConnectionHost {
   readonly logins: Logins;
   readonly confirmer: ReadConfirmer | null;
   readonly readBuffer: Buffer;
-  readonly pacer: Pacer;
   readonly sendsHeader: boolean;
   readonly #masterServesReads: boolean;
   readonly #log: Logger;
@@ -93,7 +90,6 @@ export class ProxyPort implements ConnectionHost {
     this.logins = options.logins;
     this.confirmer = options.confirmer;
     this.readBuffer = options.readBuffer;
-    this.pacer = options.pacer;
     this.sendsHeader = options.sendsHeader;
     this.#masterServesReads = options.masterServesReads;
     this.#log = options.log;

@@ -2,7 +2,6 @@ import type { Clock } from '../base/ports.ts';
 import { encodeLoginTimeOut, encodeRefusal, encodeSessionOver } from './client-error.ts';
 import { HeldReads } from './held-reads.ts';
 import type { LeaseGuard } from './lease-guard.ts';
-import type { Paced, Pacer } from './pacer.ts';
 import { PacketTracker } from './packet-tracker.ts';
 import type { ReadConfirmer, ReadHolder } from './read-confirmer.ts';
 import { staged } from './staging.ts';
@@ -25,7 +24,6 @@ export type SpliceOptions = Readonly<{
   /** Of a session with a master: what the server says may be sent on only under it (I5). */
   lease: Readonly<{ guard: LeaseGuard; confirmer: ReadConfirmer | null; epoch: number }> | null;
   readBuffer: Buffer;
-  pacer: Pacer;
   clock: Clock;
   handshakeMs: number;
   /** The server has let the client in, or would have closed by now. Once. */
@@ -44,8 +42,7 @@ export type SpliceOptions = Readonly<{
  *   server ──read──► lease guard ──► [held until a majority confirms] ──► tracker ──► client
  *   client ──read──► tracker ──► server
  */
-export class Splice implements WireOwner, ReadHolder, Paced {
-  pacedIn = 0;
+export class Splice implements WireOwner, ReadHolder {
   readonly #options: SpliceOptions;
   readonly #client: Wire;
   readonly #server: Wire;
@@ -74,10 +71,7 @@ export class Splice implements WireOwner, ReadHolder, Paced {
     // Copied: where the kernel takes only some of it, the rest waits until after the next read into the buffer.
     const bytes = staged(this.#options.readBuffer, length);
     if (wire === this.#server) this.#fromServer(bytes);
-    else {
-      this.#toServer(bytes);
-      this.#options.pacer.noteRequest(this);
-    }
+    else this.#toServer(bytes);
   }
 
   onReadEnd(wire: Wire, reason: string): void {

@@ -4,7 +4,6 @@ import { LeaseGuard } from './lease-guard.ts';
 import type { ProxyLimits } from './limits.ts';
 import { Logins } from './logins.ts';
 import { Networks } from './networks.ts';
-import { Pacer } from './pacer.ts';
 import { type PortStats, ProxyPort } from './port.ts';
 import { type Confirmation, ReadConfirmer } from './read-confirmer.ts';
 import type { SplitLimits } from './split/host.ts';
@@ -63,7 +62,6 @@ export class ProxyWorker implements AsyncDisposable {
       logins: new Logins(limits),
       confirmer: this.#confirmer,
       readBuffer: Buffer.allocUnsafeSlow(READ_BUFFER_BYTES),
-      pacer: new Pacer({ clock, limits }),
       limits,
       headersFrom: new Networks(options.headersFrom ?? []),
       sendsHeader: options.sendsHeader ?? false,

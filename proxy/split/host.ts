@@ -1,7 +1,6 @@
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AdmissionLimits } from '../limits.ts';
 import type { Logins } from '../logins.ts';
-import type { Pacer } from '../pacer.ts';
 import type { Route } from '../router.ts';
 import type { ProxyView } from '../view.ts';
 import type { Access } from './access.ts';
@@ -47,7 +46,6 @@ export interface SplitHost {
   readonly limits: SplitLimits;
   readonly backend: BackendHost;
   readonly logins: Logins;
-  readonly pacer: Pacer;
   readonly keys: PortKeys;
   readonly passwords: CredentialCache;
   readonly access: Access;

@@ -6,7 +6,6 @@ import { encodePacket } from '../../mysql/packet.ts';
 import { encodeErr, encodeOk } from '../../mysql/result.ts';
 import { parseExecute, queryTextAt, rewriteExecute, statementIdOf, withStatementId } from '../../mysql/statement.ts';
 import { encodeRefusal, encodeSessionOver } from '../client-error.ts';
-import type { Paced } from '../pacer.ts';
 import type { HeaderSource } from '../proxy-header.ts';
 import type { BackendSession } from './backend.ts';
 import type { ClientChannel, Command } from './channel.ts';
@@ -38,8 +37,7 @@ const REFUSED_COMMANDS: ReadonlySet<number> = new Set([
  *
  * One thing happens at a time; what comes from outside (a new view, a server that closes) reaches it through its servers.
  */
-export class SplitSession implements Paced {
-  pacedIn = 0;
+export class SplitSession {
   readonly #channel: ClientChannel;
   readonly #host: SplitHost;
   readonly #client: HeaderSource;
@@ -122,7 +120,6 @@ export class SplitSession implements Paced {
       const command = await this.#channel.command();
       if (command === null || command.payload[0] === COMMAND.QUIT) return;
       this.#idle = false;
-      this.#host.pacer.noteRequest(this);
       await this.#serve(command);
       this.#idle = true;
       this.#runner?.endIfDue();

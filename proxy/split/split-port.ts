@@ -5,7 +5,6 @@ import { Admission, type AdmissionStats, type Admitted } from '../admission.ts';
 import type { LeaseGuard } from '../lease-guard.ts';
 import type { Logins } from '../logins.ts';
 import type { Networks } from '../networks.ts';
-import type { Pacer } from '../pacer.ts';
 import type { ReadConfirmer } from '../read-confirmer.ts';
 import { type Route, routeRead, routeWrite } from '../router.ts';
 import { NO_VIEW, type ProxyView } from '../view.ts';
@@ -66,7 +65,6 @@ export type SplitPortOptions = Readonly<{
   logins: Logins;
   confirmer: ReadConfirmer | null;
   readBuffer: Buffer;
-  pacer: Pacer;
   limits: SplitLimits;
   settings: SplitSettings;
   /** Load balancers that put a PROXY header before what their clients say. */
@@ -84,7 +82,6 @@ export class SplitPort implements SplitHost {
   readonly limits: SplitLimits;
   readonly backend: BackendHost;
   readonly logins: Logins;
-  readonly pacer: Pacer;
   readonly keys: PortKeys;
   readonly passwords = new CredentialCache();
   readonly access: Access;
@@ -111,7 +108,6 @@ export class SplitPort implements SplitHost {
     this.log = options.log;
     this.limits = limits;
     this.logins = options.logins;
-    this.pacer = options.pacer;
     this.backend = {
       clock,
       guard: options.guard,
