@@ -25,5 +25,5 @@ export const DEFAULT_PACE: UpkeepPace = {
   sampleInstances: 256,
   purgeMargin: PURGE_MARGIN,
   floorsMs: 10_000,
-  pauseMs: 12,
+  pauseMs: 5,
 };
