@@ -3,7 +3,7 @@ import type { MonoMs } from '../base/brands.ts';
 import { adviceOf, PhxError, reasonOf } from '../base/errors.ts';
 import { InvariantError, unreachable } from '../base/invariant.ts';
 import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
-import { Aside } from './aside.ts';
+import { Lasting } from './condition-timer.ts';
 import {
   type Agent,
   type AgentContext,
@@ -15,30 +15,30 @@ import {
   Unfit,
 } from './context.ts';
 import { type Action, decide, type Observation } from './decide.ts';
-import { closeReaders, demote } from './demotion.ts';
 import { DiskProbe } from './disk-probe.ts';
-import { handOver } from './hand-over.ts';
 import { healthOf } from './health.ts';
-import { Lasting } from './lasting.ts';
-import { LeaseKeeper } from './lease-keeper.ts';
-import { describeExit, type MysqldExit } from './mysqld-host.ts';
-import { MysqldWatch } from './mysqld-watch.ts';
+import { Rest, retryMs } from './loop-timer.ts';
+import { describeExit, type MysqldExit } from './mysqld/mysqld-host.ts';
+import { MysqldWatch } from './mysqld/mysqld-watch.ts';
+import { watchMode } from './mysqld/watch-mode.ts';
 import { heed } from './outcome.ts';
-import { GivenUp, openForWrites, promote } from './promotion.ts';
+import { Reprovisioner } from './recovery/reclone.ts';
+import { EndedAtStart, openForReads, recover, settle, takeOffline } from './recovery/recovery.ts';
 import { ReportedGtids } from './recovery/reported-gtids.ts';
-import { EndedAtStart, openForReads, recover, settle, takeOffline } from './recovery.ts';
 import { composeReport, sameExposure } from './report.ts';
-import { Reprovisioner } from './reprovision.ts';
-import { Rest, retryMs } from './rest.ts';
-import { move } from './roles.ts';
-import { stopMysqld } from './shutdown.ts';
-import { standDelayMs, standTurn } from './stand-turn.ts';
+import { standDelayMs, standTurn } from './roles/campaign-turn.ts';
+import { closeReaders, demote } from './roles/demotion.ts';
+import { LeaseKeeper } from './roles/lease-keeper.ts';
+import { GivenUp, openForWrites, promote } from './roles/promotion.ts';
+import { move } from './roles/roles.ts';
+import { stopMysqld } from './roles/shutdown.ts';
+import { handOver } from './roles/switchover.ts';
+import { TakeOver } from './roles/take-over.ts';
 import { storeSetOf } from './store-set.ts';
 import { SuspendDetector } from './suspend-detector.ts';
-import { TakeOver } from './take-over.ts';
+import { Aside } from './tasks/task-runner.ts';
 import { Timeline } from './timeline.ts';
 import { ViewKeeper } from './view-keeper.ts';
-import { watchMode } from './watch-mode.ts';
 
 const TICK_MS = 100;
 /** After an action its effect is on its way to the view: asking again at once would only repeat it. */

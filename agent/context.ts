@@ -1,10 +1,10 @@
 import type { Clock, Logger, Random } from '../base/ports.ts';
 import type { LeaseTimes, NodeAddress, Security } from '../base/topology.ts';
 import type { AgentReport, AgentRole, BinlogsvrClient } from '../proto/binlogsvr-types.ts';
-import type { MysqldAdmin } from './mysqld-admin.ts';
-import type { MysqldServer } from './mysqld-server.ts';
-import type { MysqldWatch } from './mysqld-watch.ts';
-import type { ReprovisionOptions } from './reprovision.ts';
+import type { MysqldAdmin } from './mysqld/mysqld-admin.ts';
+import type { MysqldServer } from './mysqld/mysqld-server.ts';
+import type { MysqldWatch } from './mysqld/mysqld-watch.ts';
+import type { ReprovisionOptions } from './recovery/reclone.ts';
 import type { Durations, Timeline } from './timeline.ts';
 import type { ViewKeeper } from './view-keeper.ts';
 
@@ -78,7 +78,7 @@ export type AgentContext = Readonly<{
   expose(exposure: Partial<Exposure>): Promise<void>;
 }>;
 
-/** All that works on mysqld aside (aside.ts) needs. */
+/** All that works on mysqld aside (task-runner.ts) needs. */
 export type AsideContext = Pick<
   AgentContext,
   'admin' | 'clock' | 'log' | 'options' | 'role' | 'server' | 'views' | 'watch'

@@ -3,10 +3,10 @@ import { ruleHolds } from '../base/rules.ts';
 import type { LeaseTimes } from '../base/topology.ts';
 import type { AgentRole, View } from '../proto/binlogsvr-types.ts';
 import type { Cure } from './context.ts';
-import type { Channel, Probe } from './mysqld-admin.ts';
-import { relate } from './mysqld-watch.ts';
-import type { ReprovisionFacts, ReprovisionKind } from './reprovision-plan.ts';
-import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict, xaUnlogged } from './xa.ts';
+import type { Channel, Probe } from './mysqld/mysqld-admin.ts';
+import { relate } from './mysqld/mysqld-watch.ts';
+import type { ReprovisionFacts, ReprovisionKind } from './recovery/reclone-plan.ts';
+import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict, xaUnlogged } from './roles/xa.ts';
 
 /**
  * What to do next, decided without doing it: `decide(observation)` is a pure function of what is known about the log
@@ -105,7 +105,7 @@ export type Observation = Readonly<{
   emptyLogMs: number;
   /** How long there has been no open epoch, or this node has been asked to take over; absent: 0. */
   wantedMs?: number;
-  /** How many nodes stand before this one (stand-turn.ts); absent: none. */
+  /** How many nodes stand before this one (campaign-turn.ts); absent: none. */
   turn?: number;
   /** What a cluster founded by this node begins with: '', or what an adopted server had executed. */
   foundingSet: string;

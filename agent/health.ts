@@ -1,6 +1,6 @@
 import type { View } from '../proto/binlogsvr-types.ts';
 import type { DiskProbe } from './disk-probe.ts';
-import type { MysqldWatch } from './mysqld-watch.ts';
+import type { MysqldWatch } from './mysqld/mysqld-watch.ts';
 
 /** A renewal rests on an answer of mysqld and of its disk that is at most this old. */
 export const HEALTH_AGE_MS_MAX = 1_000;

@@ -14,7 +14,7 @@ export type FlowPolicy = Readonly<{
  */
 export const CANDIDATE_LAG_MS_MIN = 500;
 /**
- * The master's agent gives a lease up when commits wait for 3 s without progress (agent/lease-keeper.ts): well below, so that a
+ * The master's agent gives a lease up when commits wait for 3 s without progress (agent/roles/lease-keeper.ts): well below, so that a
  * delay, the append after it and a late look of the agent together are never taken for a stuck master.
  */
 export const DELAY_MS_MAX = 1_000;

@@ -1,5 +1,5 @@
 /**
- * A MySQL server that can be run, wherever it came from (deploy/mysql-provision.ts finds it, the agent runs it).
+ * A MySQL server that can be run, wherever it came from (node/install/mysql-provision.ts finds it, the agent runs it).
  * An unpacked one runs through its own dynamic loader, so a program is an argv prefix, never just a path.
  */
 export type MysqlInstall = Readonly<{

@@ -3,7 +3,7 @@ import type { Clock } from '../base/ports.ts';
 import { AppendRhythm } from './append-rhythm.ts';
 import { bytesOf } from './paxos/effects.ts';
 import type { Entry, Message } from './paxos/types.ts';
-import { isAppend } from './value-codec.ts';
+import { isAppend } from './state/value-codec.ts';
 
 type Accept = Extract<Message, { kind: 'accept' }>;
 type Commit = Extract<Message, { kind: 'commit' }>;

@@ -1,26 +1,26 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Server } from '@grpc/grpc-js';
-import { freeDiskBytes, requireFreeDisk } from '../base/disk-space.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
+import { freeDiskBytes, requireFreeDisk } from '../base/system/disk-space.ts';
 import { type LeaseTimes, type NodeAddress, rpcAddress, type Security } from '../base/topology.ts';
 import type { AgentReport, NodeStatus, SyncStatus, View } from '../proto/binlogsvr-types.ts';
 import { SERVER_OPTIONS, serverCredentials } from '../proto/rpc-channel.ts';
 import { certificateStatus } from '../proto/tls-files.ts';
-import { openWhenPossible } from './closed-store.ts';
+import { openWhenPossible } from './api/closed-store.ts';
+import { type NodeTools, registerRpc } from './api/rpc-server.ts';
 import type { Waiting } from './dump/feed.ts';
+import type { RowTotals } from './dump/row-totals.ts';
+import type { PurgePolicy } from './log/purge-policy.ts';
 import type { LogMeters } from './meters.ts';
 import { NodeServices } from './node-services.ts';
-import { GrpcPeers } from './peers.ts';
-import type { PurgePolicy } from './purge-policy.ts';
-import type { Replica } from './replica.ts';
-import type { RowTotals } from './row-totals.ts';
-import { type NodeTools, registerRpc } from './rpc-server.ts';
+import { GrpcPeers } from './peers/peers.ts';
+import type { Replica } from './replicated-log.ts';
+import type { StoreName } from './state/store-name.ts';
+import type { PeerAddress } from './state/values.ts';
 import { SegmentLogStore } from './store/log-store.ts';
-import type { StoreName } from './store-name.ts';
-import type { OpenReport } from './store-port.ts';
-import type { PeerAddress } from './values.ts';
+import type { OpenReport } from './store/store-port.ts';
 
 /** Running calls get this long at the end. */
 const CLOSE_MS = 500;

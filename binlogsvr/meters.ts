@@ -1,5 +1,5 @@
 import { Histogram, SECONDS } from '../base/histogram.ts';
-import type { Applied } from './state-types.ts';
+import type { Applied } from './state/state-types.ts';
 
 /** What this node's replica has done since its process began, for whoever asks: plain counts, kept on the way of every commit. */
 export class LogMeters {

@@ -1,7 +1,7 @@
 import { nodeId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
-import { GtidSet } from '../mysql/gtid-set.ts';
+import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
   CertificateStatus,
@@ -14,30 +14,30 @@ import type {
   SyncStatus,
   View,
 } from '../proto/binlogsvr-types.ts';
-import { Candidates, candidacy } from './candidates.ts';
-import { CatchUp } from './catch-up.ts';
-import { CloneHold } from './clone-hold.ts';
+import { ExecutedTracker } from './api/executed-tracker.ts';
+import { needsClone, sureToHave } from './api/needs-clone.ts';
+import { PreparedXaWatch } from './api/prepared-xa.ts';
+import { buildView } from './api/view.ts';
+import { ViewFeed } from './api/view-feed.ts';
 import type { Waiting } from './dump/feed.ts';
-import { ExecutedTracker } from './executed-tracker.ts';
-import { flowStatus } from './flow-status.ts';
-import { forceRefusal } from './force-quorum.ts';
-import { HandOver } from './hand-over.ts';
-import { LeaseService } from './lease-service.ts';
-import { logEvent } from './log-events.ts';
-import { memberStatus } from './membership.ts';
+import { RowTotals } from './dump/row-totals.ts';
+import { Standing } from './election/candidacy.ts';
+import { Candidates, candidacy } from './election/candidates.ts';
+import { CatchUp } from './election/catch-up-estimator.ts';
+import { flowStatus } from './election/flow-status.ts';
+import { LeaseService } from './election/lease-service.ts';
+import { seriesObjection } from './election/mysql-series.ts';
+import { Succession } from './election/succession.ts';
+import { HandOver } from './election/switchover.ts';
+import { CloneHold } from './log/clone-hold.ts';
+import type { ReplicaOptions } from './log-options.ts';
+import { forceRefusal } from './members/force-quorum.ts';
 import { LogMeters } from './meters.ts';
-import { seriesObjection } from './mysql-series.ts';
-import { needsClone, sureToHave } from './needs-clone.ts';
-import { PreparedXaWatch } from './prepared-xa.ts';
-import { Replica } from './replica.ts';
-import type { ReplicaOptions } from './replica-options.ts';
-import { RowTotals } from './row-totals.ts';
-import { Standing } from './standing.ts';
-import type { ReplicatedState } from './state-types.ts';
-import { type StoreName, sameStore } from './store-name.ts';
-import { Succession } from './succession.ts';
-import { buildView } from './view.ts';
-import { ViewFeed } from './view-feed.ts';
+import { Replica } from './replicated-log.ts';
+import { logEvent } from './state/log-events.ts';
+import { memberStatus } from './state/membership.ts';
+import type { ReplicatedState } from './state/state-types.ts';
+import { type StoreName, sameStore } from './state/store-name.ts';
 
 /** A replica that is further behind serves its readers best by catching up, and batches do that fastest. */
 const READERS_LAG_MS_MAX = 700;

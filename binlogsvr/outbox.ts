@@ -1,9 +1,9 @@
 import type { AppendSender } from './append-sender.ts';
-import type { Leases } from './leases.ts';
+import type { Leases } from './election/leases.ts';
+import type { Voting } from './members/voting.ts';
 import type { Envelope } from './paxos/types.ts';
-import type { PeerTransport } from './peer-transport.ts';
-import type { LogStore } from './store-port.ts';
-import type { Voting } from './voting.ts';
+import type { PeerTransport } from './peers/peer-transport.ts';
+import type { LogStore } from './store/store-port.ts';
 
 /**
  * Sends what the core says, with the replica's own word where there is one. Accepts and commits go through AppendSender,

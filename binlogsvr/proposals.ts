@@ -1,7 +1,7 @@
 import type { InstanceId, MonoMs } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
 import type { LogMeters } from './meters.ts';
-import type { Applied } from './state-types.ts';
+import type { Applied } from './state/state-types.ts';
 
 export type Lane = 'lease' | 'data';
 

@@ -1,4 +1,4 @@
-import { PURGE_MARGIN } from './store-port.ts';
+import { PURGE_MARGIN } from './store/store-port.ts';
 
 /** How often a replica does what can wait. The defaults are production's; only a simulated world, whose life is short, has others. */
 export type UpkeepPace = Readonly<{

@@ -1,5 +1,5 @@
+import type { ClusterStatus } from '../node/status/status.ts';
 import { type Paint, paintFor } from './output.ts';
-import type { ClusterStatus } from './status.ts';
 import { painted, statusLine, statusLines } from './status-text.ts';
 
 /** What a terminal has that does not know its size, and says 0. */

@@ -41,7 +41,7 @@ process.umask(0o077); // what a node writes is its user's alone, its log of ever
 keepCompiledCode(); // before anything else is loaded
 try {
   const [, , command, ...rest] = process.argv;
-  if (command === 'internal') await (await import('./internal/start.ts')).startInternal(rest);
+  if (command === 'internal') await (await import('./internal.ts')).startInternal(rest);
   else await (await import('./program.ts')).run(process.argv);
 } catch (error) {
   fail(error);

@@ -1,5 +1,5 @@
 import { styleText } from 'node:util';
-import type { NodeState } from './status.ts';
+import type { NodeState } from '../node/status/status.ts';
 
 /** To stdout, whole: a process that exits with bytes on their way into a pipe loses them. */
 export function print(text: string): Promise<void> {
@@ -7,12 +7,6 @@ export function print(text: string): Promise<void> {
 }
 
 export const printJson = (value: unknown): Promise<void> => print(JSON.stringify(value, null, 2));
-
-/**
- * What nodes say has names in it that any user of MySQL may give: none moves the cursor, speaks to the terminal or begins a line that looks
- * like one of ours.
- */
-export const oneLine = (text: string): string => text.replace(/\p{Cc}/gu, '\u{fffd}');
 
 /** For people, on stderr: what a script reads from stdout stays clean. */
 export const say = (line: string): void => void process.stderr.write(`${line}\n`);

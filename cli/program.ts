@@ -1,23 +1,23 @@
 import { Command } from 'commander';
-import { version } from './entry.ts';
-import { addAccountCommands } from './program-account.ts';
-import { addCaCommands } from './program-ca.ts';
-import { addChaosCommand } from './program-chaos.ts';
-import { addCompletionCommand } from './program-completion.ts';
-import { addConfigCommands } from './program-config.ts';
-import { DEFAULT_DIR, integer, portOffset } from './program-flags.ts';
-import { addInitCommand } from './program-init.ts';
-import { addMemberCommands } from './program-member.ts';
-import { addObserveCommands } from './program-observe.ts';
+import { version } from '../node/entry.ts';
+import { addChaosCommand } from './commands/cluster/program-chaos.ts';
+import { addConfigCommands } from './commands/cluster/program-config.ts';
+import { addInitCommand } from './commands/cluster/program-init.ts';
+import { addMemberCommands } from './commands/member/program-member.ts';
 import {
   addForceCommand,
   addRestartCommand,
   addStartStopCommands,
   addSwitchoverCommand,
   addUpgradeCommand,
-} from './program-operate.ts';
-import { addSecretCommands } from './program-secret.ts';
-import { addVerifyCommand } from './program-verify.ts';
+} from './commands/node/program-operate.ts';
+import { addObserveCommands } from './commands/observe/program-observe.ts';
+import { addVerifyCommand } from './commands/observe/program-verify.ts';
+import { addAccountCommands } from './commands/security/program-account.ts';
+import { addCaCommands } from './commands/security/program-ca.ts';
+import { addSecretCommands } from './commands/security/program-secret.ts';
+import { addCompletionCommand } from './program-completion.ts';
+import { DEFAULT_DIR, integer, portOffset } from './program-flags.ts';
 
 /**
  * The commands and their flags. Each action loads its code when it is called, so that `status` does not wait for what only
@@ -108,7 +108,7 @@ Examples:
   PHXSQL_ROOT_PASSWORD=secret phxsql cluster start --detach
 `,
     )
-    .action(async (flags: StartOptions) => (await import('./commands/cluster-start.ts')).clusterStart(flags));
+    .action(async (flags: StartOptions) => (await import('./commands/cluster/cluster-start.ts')).clusterStart(flags));
   cluster
     .command('stop')
     .description('stop the cluster in DIR; its data stays')
@@ -116,7 +116,7 @@ Examples:
     .option('--json', 'print whether it ran as JSON')
     .addHelpText('after', '\nExample:\n  phxsql cluster stop --dir /var/tmp/five\n')
     .action(async (flags: { dir: string; json?: true }) =>
-      (await import('./commands/cluster-stop.ts')).clusterStop(flags),
+      (await import('./commands/cluster/cluster-stop.ts')).clusterStop(flags),
     );
   cluster
     .command('destroy')
@@ -126,7 +126,7 @@ Examples:
     .option('--json', 'print what was destroyed as JSON')
     .addHelpText('after', '\nExample:\n  phxsql cluster destroy --yes\n')
     .action(async (flags: { dir: string; yes?: true; json?: true }) =>
-      (await import('./commands/cluster-stop.ts')).clusterDestroy(flags),
+      (await import('./commands/cluster/cluster-stop.ts')).clusterDestroy(flags),
     );
 }
 
@@ -147,7 +147,7 @@ Examples:
     )
     .action(async ({ config }: { config?: string }, command: Command) => {
       if (config === undefined) command.error("error: required option '--config <file>' not specified");
-      await (await import('./commands/node.ts')).runNode(config);
+      await (await import('./commands/node/node.ts')).runNode(config);
     });
   addRestartCommand(node);
   addStartStopCommands(node);
@@ -174,7 +174,7 @@ Examples:
   phxsql status --last-failover
 `,
     )
-    .action(async (flags: StatusOptions) => (await import('./commands/status.ts')).showStatus(flags));
+    .action(async (flags: StatusOptions) => (await import('./commands/observe/status.ts')).showStatus(flags));
 }
 
 export type StartOptions = Readonly<{

@@ -5,7 +5,7 @@ import { promisify } from 'node:util';
 import type { NodeId } from '../base/brands.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { NodePids } from '../base/ipc.ts';
-import { systemClock } from '../base/system-clock.ts';
+import { systemClock } from '../base/system/system-clock.ts';
 import {
   type ChaosTarget,
   type ClusterView,
@@ -16,12 +16,12 @@ import {
   type ProcessKind,
   type Signal,
 } from '../chaos/run/target.ts';
-import { handOver } from './commands/switchover.ts';
-import { ENTRY } from './entry.ts';
-import { allPids } from './pids-file.ts';
-import { identify, isAlive, type ProcessId } from './processes.ts';
-import type { ClusterStatus, NodeState } from './status.ts';
-import { StatusCollector, type StatusSource } from './status-collector.ts';
+import { ENTRY } from '../node/entry.ts';
+import { allPids } from '../node/process/pids-file.ts';
+import { identify, isAlive, type ProcessId } from '../node/process/processes.ts';
+import { requestSwitchover } from '../node/status/request-switchover.ts';
+import type { ClusterStatus, NodeState } from '../node/status/status.ts';
+import { StatusCollector, type StatusSource } from '../node/status/status-collector.ts';
 
 /** A busy machine takes longer than `phxsql status` waits. */
 const STATUS_MS = 5000;
@@ -167,7 +167,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   }
 
   async #switchover(): Promise<string> {
-    const handed = handOver(this.#source, this.#collector, 0, SWITCHOVER_MS, () => {});
+    const handed = requestSwitchover(this.#source, this.#collector, 0, SWITCHOVER_MS, () => {});
     const { result, reason, from, to } = await handed.catch((error: unknown) => {
       throw error instanceof PhxError && error.code === 'NO_MASTER' ? new NotNow(error.message) : error;
     });

@@ -1,5 +1,6 @@
-import { type Colour, colourOf, oneLine, type Paint, plain } from './output.ts';
-import type { ClusterStatus, NodeState } from './status.ts';
+import { oneLine } from '../base/one-line.ts';
+import type { ClusterStatus, NodeState } from '../node/status/status.ts';
+import { type Colour, colourOf, type Paint, plain } from './output.ts';
 
 export type StatusLine = Readonly<{ text: string; colour: Colour | null }>;
 

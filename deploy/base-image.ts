@@ -4,8 +4,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { reasonOf } from '../base/errors.ts';
-import { runCommand } from '../base/run-command.ts';
-import { machineMirror } from './machine-sources.ts';
+import { runCommand } from '../base/system/run-command.ts';
+import { machineMirror } from '../node/install/machine-sources.ts';
 
 /**
  *   node deploy/base-image.ts [NAME]      default debian:sid-slim

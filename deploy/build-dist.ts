@@ -35,5 +35,5 @@ await build({
   },
 });
 mkdirSync(out, { recursive: true });
-cpSync(join(root, 'cli', 'monitor', 'page'), join(out, 'page'), { recursive: true });
+cpSync(join(root, 'node', 'monitor', 'page'), join(out, 'page'), { recursive: true });
 for (const file of globSync('proto/*.proto', { cwd: root })) cpSync(join(root, file), join(out, basename(file)));

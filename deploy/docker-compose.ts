@@ -2,9 +2,9 @@ import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { reasonOf } from '../base/errors.ts';
-import { runCommand } from '../base/run-command.ts';
-import { unpackFromApt } from './apt-unpack.ts';
-import { defaultCacheDir } from './cache-dir.ts';
+import { runCommand } from '../base/system/run-command.ts';
+import { unpackFromApt } from '../node/install/apt-unpack.ts';
+import { defaultCacheDir } from '../node/install/cache-dir.ts';
 
 /**
  *   node deploy/docker-compose.ts       prints the command: `docker compose`, or the path of a binary

@@ -3,8 +3,8 @@ import { cpSync, existsSync, globSync, mkdirSync, readFileSync, rmSync } from 'n
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { reasonOf } from '../base/errors.ts';
+import { machineMirror } from '../node/install/machine-sources.ts';
 import { WITH_MACHINE_CODE } from './machine-code.ts';
-import { machineMirror } from './machine-sources.ts';
 
 /**
  *   npm run image [-- NAME]      default phxsql:latest; PHXSQL_BASE names another base image, `machine` as PHXSQL_APT_MIRROR the mirror

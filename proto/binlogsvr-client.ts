@@ -19,7 +19,7 @@ import type {
   TailTransaction,
   View,
 } from './binlogsvr-types.ts';
-import { type Answered, type AskCall, type Asked, Conversation } from './conversation.ts';
+import { type Answered, type AskCall, type Asked, Conversation } from './request-stream.ts';
 import { authMetadata, channelCredentials, clientOptions, serviceClass } from './rpc-channel.ts';
 import { fromServiceError } from './rpc-errors.ts';
 

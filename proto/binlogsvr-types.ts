@@ -369,7 +369,7 @@ export interface BinlogsvrClient extends AsyncDisposable {
   barrier(timeoutMs: number): Promise<View>;
   /** How many leading transactions the store holds with that checksum; the rest are not in it. */
   compareTail(transactions: Iterable<TailTransaction>, timeoutMs: number): Promise<TailReply>;
-  /** Returns the transactions that a mysqld with this gtid_executed holds but does not list (binlogsvr/prefix-holes.ts). @throws PhxError PURGED, DIVERGED (rotation-doubt.ts) */
+  /** Returns the transactions that a mysqld with this gtid_executed holds but does not list (binlogsvr/api/prefix-holes.ts). @throws PhxError PURGED, DIVERGED (rotation-check.ts) */
   prefixHoles(gtidExecuted: string, timeoutMs: number): Promise<string>;
   report(report: AgentReport, timeoutMs: number): Promise<View>;
   /** Views until `signal` fires; ends with an error when the stream breaks (the caller subscribes again). */

@@ -1,14 +1,14 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import { Crowds, plainAddress } from '../base/crowds.ts';
+import { Crowds, plainAddress } from '../base/connections-by-subnet.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import { AddressCount } from './address-count.ts';
 import { encodeRefusal, type RefusalCode } from './client-error.ts';
-import { Leaving } from './leaving.ts';
 import type { AdmissionLimits } from './limits.ts';
 import type { Networks } from './networks.ts';
 import { type HeaderSource, parseProxyHeader } from './proxy-header.ts';
-import { Wire } from './wire.ts';
+import { Leaving } from './relay/lingering-close.ts';
+import { Wire } from './relay/wire.ts';
 
 const BACKLOG = 4096;
 const KEEPALIVE_MS = 30_000;

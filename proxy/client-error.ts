@@ -1,5 +1,5 @@
-import { encodePacket } from '../mysql/packet.ts';
-import { encodeErr } from '../mysql/result.ts';
+import { encodePacket } from '../mysql/protocol/packet.ts';
+import { encodeErr } from '../mysql/protocol/result.ts';
 
 /** Why a client is sent away. */
 export type RefusalCode =

@@ -1,5 +1,5 @@
 import { isIP, type Socket } from 'node:net';
-import { plainAddress } from '../base/crowds.ts';
+import { plainAddress } from '../base/connections-by-subnet.ts';
 import { isLoopback } from '../base/topology.ts';
 
 /**

@@ -1,14 +1,14 @@
 import type { Clock, Logger } from '../base/ports.ts';
 import type { NodeAddress } from '../base/topology.ts';
-import { LeaseGuard } from './lease-guard.ts';
 import type { ProxyLimits } from './limits.ts';
 import { Logins } from './logins.ts';
 import { Networks } from './networks.ts';
-import { type PortStats, ProxyPort } from './port.ts';
-import { type Confirmation, ReadConfirmer } from './read-confirmer.ts';
+import { type PortStats, ProxyPort } from './relay/port.ts';
+import { LeaseGuard } from './routing/lease-guard.ts';
+import { type Confirmation, ReadConfirmer } from './routing/read-confirmer.ts';
+import { NO_VIEW, type ProxyView } from './routing/view.ts';
 import type { SplitLimits } from './split/host.ts';
 import { SplitPort, type SplitSettings, type SplitStats } from './split/split-port.ts';
-import { NO_VIEW, type ProxyView } from './view.ts';
 
 /** One chunk of a server's bytes; mysqld itself writes 16 KiB at a time. */
 const READ_BUFFER_BYTES = 64 * 1024;

@@ -1,9 +1,9 @@
 import { PhxError } from '../base/errors.ts';
 import { invariant } from '../base/invariant.ts';
-import { EVENT_TYPE, endOfEvent, parseEventHeader, parseHeartbeat, parseRotate } from '../mysql/binlog-event.ts';
-import { isErr, parseErr } from '../mysql/result.ts';
-import { parseDumpPacket } from '../mysql/semi-sync.ts';
-import { type StreamItem, TransactionAssembler } from '../mysql/transaction-stream.ts';
+import { EVENT_TYPE, endOfEvent, parseEventHeader, parseHeartbeat, parseRotate } from '../mysql/binlog/binlog-event.ts';
+import { type StreamItem, TransactionAssembler } from '../mysql/binlog/transaction-stream.ts';
+import { isErr, parseErr } from '../mysql/protocol/result.ts';
+import { parseDumpPacket } from '../mysql/protocol/semi-sync.ts';
 import { type BinlogPosition, samePosition } from './position.ts';
 
 /** Largest piece of a transaction in one item; a larger one travels in chunks. */

@@ -1,12 +1,12 @@
 import { createConnection, type Socket } from 'node:net';
 import { PhxError } from '../base/errors.ts';
-import { AUTH_PLUGIN, FAST_AUTH_OK, FULL_AUTH, scrambleCachingSha2, scrambleNative } from '../mysql/auth.ts';
-import { CAPABILITY } from '../mysql/capabilities.ts';
-import { BINLOG_DUMP_HEARTBEAT_V2, COMMAND, encodeBinlogDumpGtid, encodeQuery } from '../mysql/command.ts';
-import { encodeHandshakeResponse, parseAuthSwitch, parseHandshake } from '../mysql/handshake.ts';
-import { encodePacket, PacketReader } from '../mysql/packet.ts';
-import { isErr, isOk, parseErr } from '../mysql/result.ts';
-import { type QueryResult, ResultReader } from '../mysql/result-reader.ts';
+import { AUTH_PLUGIN, FAST_AUTH_OK, FULL_AUTH, scrambleCachingSha2, scrambleNative } from '../mysql/protocol/auth.ts';
+import { CAPABILITY } from '../mysql/protocol/capabilities.ts';
+import { BINLOG_DUMP_HEARTBEAT_V2, COMMAND, encodeBinlogDumpGtid, encodeQuery } from '../mysql/protocol/command.ts';
+import { encodeHandshakeResponse, parseAuthSwitch, parseHandshake } from '../mysql/protocol/handshake.ts';
+import { encodePacket, PacketReader } from '../mysql/protocol/packet.ts';
+import { isErr, isOk, parseErr } from '../mysql/protocol/result.ts';
+import { type QueryResult, ResultReader } from '../mysql/protocol/result-reader.ts';
 import type { ConnectSource, DumpRequest, SourceConnection } from './source-connection.ts';
 
 const MAX_PACKET_BYTES = 0x4000_0000;

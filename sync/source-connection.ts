@@ -24,7 +24,7 @@ export interface SourceConnection {
   ping(): Promise<void>;
   /** Turns the connection into a dump stream. */
   startDump(options: DumpRequest): void;
-  /** An ack (mysql/semi-sync.ts), as one packet in one piece. */
+  /** An ack (mysql/protocol/semi-sync.ts), as one packet in one piece. */
   sendAck(payload: Uint8Array): void;
   /** No packets until `resume`; what is under way may still come. */
   pause(): void;

@@ -1,7 +1,7 @@
 import { delay, unlessAborted } from '../base/async.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
-import { encodeAck } from '../mysql/semi-sync.ts';
+import { encodeAck } from '../mysql/protocol/semi-sync.ts';
 import type { SyncStatus } from '../proto/binlogsvr-types.ts';
 import { AckPacer, type FlowOptions } from './ack-pacer.ts';
 import { DumpReader, PENDING_BYTES_MAX } from './dump-reader.ts';

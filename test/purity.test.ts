@@ -13,14 +13,14 @@ const FOLDERS = ['base', 'mysql', 'binlogsvr', 'agent', 'sync'];
 const ADAPTERS: readonly RegExp[] = [
   /^agent\/host\//,
   /^sync\/mysqld-source\.ts$/,
-  /^base\/(system-clock|system-random|run-command|file-lock|disk-space)\.ts$/,
+  /^base\/system\//,
   // gRPC: peers and callers; and the process that has them.
-  /^binlogsvr\/(peers|rpc-server|closed-store|binlogsvr)\.ts$/,
+  /^binlogsvr\/(peers\/peers|api\/(rpc-server|closed-store)|binlogsvr)\.ts$/,
   // The replication protocol over TCP.
-  /^binlogsvr\/dump-(server|session)\.ts$/,
+  /^binlogsvr\/dump\/dump-(server|session)\.ts$/,
   // LevelDB and the files beside it, behind LogStore (store-port.ts).
-  /^binlogsvr\/(store-(database|state)|table-check)\.ts$/,
-  /^binlogsvr\/store\/(log-(store|index|reader)|segment-(files|writer)|directory|replay|migration|legacy-store)\.ts$/,
+  /^binlogsvr\/store\/(store-(database|state)|table-check)\.ts$/,
+  /^binlogsvr\/store\/(log-(store|index|reader)|segment-(files|writer)|directory|replay|migration\/(migration|legacy-store))\.ts$/,
 ];
 
 /** Reads what is part of this package, once: the same everywhere. */
@@ -116,20 +116,20 @@ describe('what decides touches nothing but its ports', () => {
   it('looks at the core, the agent and sync', () => {
     const looked = new Set(files.map(({ path }) => path).filter((path) => !isAdapter(path)));
     const decisive = [
-      'binlogsvr/replica.ts',
+      'binlogsvr/replicated-log.ts',
       'binlogsvr/paxos/node.ts',
-      'binlogsvr/state-machine.ts',
-      'binlogsvr/lease-service.ts',
+      'binlogsvr/state/state-machine.ts',
+      'binlogsvr/election/lease-service.ts',
     ];
     for (const path of [
       ...decisive,
       'agent/agent.ts',
-      'agent/recovery.ts',
-      'agent/tail-scan.ts',
+      'agent/recovery/recovery.ts',
+      'agent/recovery/tail-scan.ts',
       'agent/decide.ts',
       'sync/sync.ts',
       'sync/spare-connection.ts',
-      'mysql/binlog-file.ts',
+      'mysql/binlog/binlog-file.ts',
       'base/async.ts',
     ]) {
       expect(looked, path).toContain(path);
@@ -173,7 +173,12 @@ describe('the rule itself', () => {
     ['an address before a comment', 'sync/a.ts', "const a = 'http://x'; Date.now();", false],
     ['an adapter', 'agent/a.ts', "import { kill } from './host/mysqld-process.ts';", false],
     ['the type of an adapter', 'agent/a.ts', "import type { NodePaths } from './host/node-paths.ts';", true],
-    ['an adapter of another folder', 'binlogsvr/a.ts', "import { systemClock } from '../base/system-clock.ts';", false],
+    [
+      'an adapter of another folder',
+      'binlogsvr/a.ts',
+      "import { systemClock } from '../base/system/system-clock.ts';",
+      false,
+    ],
     ['a folder outside', 'binlogsvr/a.ts', "import { call } from '../proto/binlogsvr-client.ts';", false],
     ['something later', 'agent/a.ts', "await import('node:fs');", false],
     ['a port', 'agent/a.ts', "import type { Clock } from '../base/ports.ts';\nclock.after(10, go);", true],

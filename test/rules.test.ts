@@ -26,7 +26,7 @@ function sources(): Map<string, string> {
 
 describe('the rules that can be switched off', () => {
   const files = [...sources()];
-  const production = files.filter(([path]) => !/^(test|bench)\//.test(path));
+  const production = files.filter(([path]) => !path.startsWith('test/'));
 
   it('are switched off in tests only', () => {
     expect(production.filter(([, text]) => text.includes('switchOff')).map(([path]) => path)).toEqual([]);

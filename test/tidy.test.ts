@@ -37,20 +37,21 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   base: [],
   proto: ['base'],
   mysql: ['base'],
-  deploy: ['base'],
+  deploy: ['base', 'node'],
   binlogsvr: ['base', 'proto', 'mysql'],
   agent: ['base', 'proto', 'mysql'],
   sync: ['base', 'proto', 'mysql'],
   proxy: ['base', 'proto', 'mysql'],
   chaos: ['base'],
-  cli: ['base', 'proto', 'mysql', 'chaos', 'deploy', 'binlogsvr', 'agent', 'sync', 'proxy'],
+  node: ['base', 'proto', 'mysql', 'binlogsvr', 'agent', 'sync', 'proxy'],
+  cli: ['base', 'proto', 'mysql', 'chaos', 'node', 'binlogsvr', 'agent', 'sync', 'proxy'],
 };
 
 /** Parts that must be pure: which folders and which packages they may import. They see no clock, chance or I/O. */
 const PURE: readonly Readonly<{ part: RegExp; folders: readonly string[]; packages: readonly string[] }>[] = [
   { part: /^binlogsvr\/paxos\//, folders: ['base', 'proto', 'binlogsvr/paxos'], packages: [] },
   {
-    part: /^binlogsvr\/(state-machine|state-types|membership)\.ts$/,
+    part: /^binlogsvr\/state\/(state-machine|state-types|membership)\.ts$/,
     folders: ['base', 'mysql', 'binlogsvr'],
     packages: ['@node-rs/crc32', 'zod'],
   },
@@ -223,9 +224,9 @@ describe('every file', () => {
         .filter((path) => path.includes('/'))
         .map(folderOf),
     );
-    expect(
-      [...folders].filter((folder) => !(folder in MAY_IMPORT) && !['test', 'bench', 'examples'].includes(folder)),
-    ).toEqual([]);
+    expect([...folders].filter((folder) => !(folder in MAY_IMPORT) && !['test', 'examples'].includes(folder))).toEqual(
+      [],
+    );
   });
 });
 
@@ -257,10 +258,15 @@ describe('the rules themselves', () => {
     [
       'state machine -> mysql',
       pureParts,
-      file('binlogsvr/state-machine.ts', "import { G } from '../mysql/gtid-set.ts';"),
+      file('binlogsvr/state/state-machine.ts', "import { G } from '../mysql/gtid/gtid-set.ts';"),
       true,
     ],
-    ['state machine -> node:fs', pureParts, file('binlogsvr/state-machine.ts', "import { G } from 'node:fs';"), false],
+    [
+      'state machine -> node:fs',
+      pureParts,
+      file('binlogsvr/state/state-machine.ts', "import { G } from 'node:fs';"),
+      false,
+    ],
     ['no suffix', importForm, file('base/a.ts', "import { x } from './x';"), false],
     ['no node:', importForm, file('base/a.ts', "import { x } from 'fs';"), false],
     ['a suffix', importForm, file('base/a.ts', "import { x } from './x.ts';"), true],

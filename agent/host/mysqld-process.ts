@@ -1,7 +1,7 @@
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
-import { isMissing } from './durable-file.ts';
+import { isMissing } from './datadir/durable-file.ts';
 
 /**
  * Pids of every mysqld that was started with our option file, whoever its parent is: the supervisor's child, or an orphan

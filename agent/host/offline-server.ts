@@ -6,9 +6,9 @@ import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import type { Clock } from '../../base/ports.ts';
-import { type CommandResult, dyingWithUs, runCommand } from '../../base/run-command.ts';
-import type { Row } from '../mysqld-admin.ts';
-import { mysqldEnv } from '../mysqld-command.ts';
+import { type CommandResult, dyingWithUs, runCommand } from '../../base/system/run-command.ts';
+import type { Row } from '../mysqld/mysqld-admin.ts';
+import { mysqldEnv } from '../mysqld/mysqld-command.ts';
 import { complaintsIn } from './mysqld-complaint.ts';
 
 /** Crash recovery of a large server takes minutes; one that was stopped in order opens in seconds. */

@@ -1,5 +1,5 @@
 import { rename, rm, writeFile } from 'node:fs/promises';
-import { readIfThere } from './durable-file.ts';
+import { readIfThere } from './datadir/durable-file.ts';
 import { startTicks } from './mysqld-process.ts';
 
 /**

@@ -2,8 +2,8 @@ import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { xidOfRow } from '../../mysql/xa.ts';
-import { PINNED_PROBE_SQL, pinnedDeviations, SEMI_SYNC } from '../mysql-settings.ts';
+import { xidOfRow } from '../../mysql/binlog/xa.ts';
+import { PINNED_PROBE_SQL, pinnedDeviations, SEMI_SYNC } from '../mysqld/mysql-settings.ts';
 import {
   type Channel,
   type MysqldAdmin,
@@ -12,9 +12,9 @@ import {
   type SemiSync,
   sqlErrno,
   type Waiter,
-} from '../mysqld-admin.ts';
+} from '../mysqld/mysqld-admin.ts';
+import { isAtConnectionLimit, MysqldLane, type MysqlLogin } from './admin-connection.ts';
 import { kindOfApplierError } from './applier-errors.ts';
-import { isAtConnectionLimit, MysqldLane, type MysqlLogin } from './mysqld-lane.ts';
 
 /** A probe answers within a few ms; one that takes this long counts as no answer. */
 const PROBE_MS_MAX = 800;

@@ -3,7 +3,7 @@ import { reasonOf } from '../../base/errors.ts';
 import { atLeast, parseMysqlVersion } from '../../base/mysql-install.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { type AgentContext, Doubt } from '../context.ts';
-import { FLUSH_EACH_COMMIT, FRESH_FILE } from '../replica-channel.ts';
+import { FLUSH_EACH_COMMIT, FRESH_FILE } from '../mysqld/replica-channel.ts';
 
 /*
  * By default a master syncs neither its binlog nor its redo log at a commit, because the replicated log has every acknowledged
@@ -72,7 +72,7 @@ export async function resumeSyncing({ admin, server, watch, clock }: AgentContex
       await withDeadline(clock, STATEMENT_MS_MAX, 'sync the binlog', server.binlog.syncNewest());
     }
     await server.binlog.markSynced();
-    // After a crash during a rotation only the binlog has all GTIDs (binlogsvr/rotation-doubt.ts), so the marker must be gone by now.
+    // After a crash during a rotation only the binlog has all GTIDs (binlogsvr/api/rotation-check.ts), so the marker must be gone by now.
     if (syncs) await admin.work(FRESH_FILE, STATEMENT_MS_MAX);
   } catch (error) {
     throw new Doubt(`sync what the former master wrote: ${reasonOf(error)}`, error);

@@ -1,9 +1,9 @@
 import { ruleHolds } from '../../base/rules.ts';
-import { batchHoles, markedHoles, markerUuid } from '../../mysql/batch-gtids.ts';
-import { EVENT_TYPE, parseGtidEvent } from '../../mysql/binlog-event.ts';
-import type { Gtid } from '../../mysql/gtid.ts';
-import { GtidSet } from '../../mysql/gtid-set.ts';
-import { asRowTransaction, editGtidEvent, typeOfEvent } from '../../mysql/row-transaction.ts';
+import { EVENT_TYPE, parseGtidEvent } from '../../mysql/binlog/binlog-event.ts';
+import { asRowTransaction, editGtidEvent, typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
+import { batchHoles, markedHoles, markerUuid } from '../../mysql/gtid/batch-gtids.ts';
+import type { Gtid } from '../../mysql/gtid/gtid.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 
 /** MySQL applies a transaction with this clock alone: after all before it, and before all behind it. */
 const ALONE = { lastCommitted: 0, sequence: 0 } as const;

@@ -1,5 +1,4 @@
-import { BATCH_TRANSACTIONS_MAX, BLOCK_TRANSACTIONS, beginsBlock } from '../../mysql/batch-gtids.ts';
-import { EVENT_TYPE, isGtidEvent } from '../../mysql/binlog-event.ts';
+import { EVENT_TYPE, isGtidEvent } from '../../mysql/binlog/binlog-event.ts';
 import {
   asRowTransaction,
   clockOf,
@@ -7,9 +6,10 @@ import {
   type RowTransaction,
   sameServer,
   typeOfEvent,
-} from '../../mysql/row-transaction.ts';
-import { COUNTED_BYTES_MIN } from '../row-totals.ts';
+} from '../../mysql/binlog/row-transaction.ts';
+import { BATCH_TRANSACTIONS_MAX, BLOCK_TRANSACTIONS, beginsBlock } from '../../mysql/gtid/batch-gtids.ts';
 import { DenseClock } from './dense-clock.ts';
+import { COUNTED_BYTES_MIN } from './row-totals.ts';
 
 /** A larger transaction gains little from a batch, and the progress of its rows is tracked under its own GTID. */
 const MEMBER_BYTES_MAX = COUNTED_BYTES_MIN - 1;

@@ -1,5 +1,5 @@
 import { ruleHolds } from '../../base/rules.ts';
-import type { LogicalClock } from '../../mysql/row-transaction.ts';
+import type { LogicalClock } from '../../mysql/binlog/row-transaction.ts';
 
 /** A dependency that lies further back than this many units is treated as one on the oldest unit that is remembered. */
 const UNITS_MAX = 1024;

@@ -1,12 +1,12 @@
 import { delay } from '../../base/async.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { GtidSet } from '../../mysql/gtid-set.ts';
-import { type DumpStart, DumpStream, type DumpStreamOptions } from '../dump-stream.ts';
-import type { LogSource } from '../log-source.ts';
-import { LOG_VERSION_OF } from '../log-version.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { LogSource } from '../log/log-source.ts';
+import { LOG_VERSION_OF } from '../state/log-version.ts';
 import { BatchedSeed, possibleBatchMembers } from './batched-seed.ts';
 import { Batcher } from './batcher.ts';
+import { type DumpStart, DumpStream, type DumpStreamOptions } from './dump-stream.ts';
 import { LoadGauge } from './load-gauge.ts';
 
 /** Under load the log is read for the node's own mysqld at this interval, instead of after every append. */

@@ -1,4 +1,4 @@
-import { BLOCK_TRANSACTIONS } from '../../mysql/batch-gtids.ts';
+import { BLOCK_TRANSACTIONS } from '../../mysql/gtid/batch-gtids.ts';
 
 /** Transactions are held back only while a block fills within this time, which takes 170 of them a second. */
 export const BLOCK_MS_MAX = 100;

@@ -37,7 +37,7 @@ export type PaxosOptions = Readonly<{
 
 /**
  * Multi-Paxos as a pure machine: an input goes in, what has to be done comes out; time and chance are inputs. Only
- * binlogsvr/replica.ts acts on the effects. The contract with it:
+ * binlogsvr/replicated-log.ts acts on the effects. The contract with it:
  * - `persist` is written in the order it was handed out, and `sendAfterPersist` leaves only when every record handed out
  *   up to and including its own step is on disk;
  * - records are counted from 1 since construction over all steps, `persisted.upTo` is the last one on disk;

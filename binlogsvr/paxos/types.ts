@@ -47,7 +47,7 @@ export type AcceptorRecord =
 
 export type Chosen = Readonly<{ instance: InstanceId; value: ValueBytes }>;
 
-/** What step() hands back; only binlogsvr/replica.ts acts on it, top to bottom. */
+/** What step() hands back; only binlogsvr/replicated-log.ts acts on it, top to bottom. */
 export type Effects = {
   /** Rests on nothing new on disk: prepare, accept, nack, commit, learn. */
   sendNow: Envelope[];
@@ -82,7 +82,7 @@ export type Input =
   | Readonly<{ kind: 'peerUp'; peer: NodeId }>
   /** There is no stream to this peer any more. */
   | Readonly<{ kind: 'peerDown'; peer: NodeId }>
-  /** Own bulk under way is bounded by so many bytes from now on (flight-bound.ts). */
+  /** Own bulk under way is bounded by so many bytes from now on (inflight-limit.ts). */
   | Readonly<{ kind: 'flight'; bytesMax: number }>
   /**
    * A snapshot took the place of everything up to there, durably; nothing of it is emitted. `voters` up to there comes before or

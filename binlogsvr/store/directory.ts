@@ -5,9 +5,6 @@ import { basename, join } from 'node:path';
 import type { NodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
-import { causeOf, type Database, dirInUse, faultOf, openDatabase, storeIo } from '../store-database.ts';
-import type { StoreIdentity } from '../store-port.ts';
-import { damagedTable } from '../table-check.ts';
 import {
   decodeIdentity,
   encodeIdentity,
@@ -20,6 +17,9 @@ import { emptyCheckpoint } from './ledger.ts';
 import { LogIndex } from './log-index.ts';
 import { segmentsPath, syncDirectory } from './segment-files.ts';
 import { FIRST_PLACE, SegmentWriter } from './segment-writer.ts';
+import { causeOf, type Database, dirInUse, faultOf, openDatabase, storeIo } from './store-database.ts';
+import type { StoreIdentity } from './store-port.ts';
+import { damagedTable } from './table-check.ts';
 
 export type StoreOptions = Readonly<{
   /** Holds `acceptor` and `state`. */

@@ -1,5 +1,5 @@
-import type { StoreIdentity } from '../store-port.ts';
 import { decodeJson, encodeJson } from './bytes.ts';
+import type { StoreIdentity } from './store-port.ts';
 
 /** The format that this program writes. It migrates a store of an older format when it opens it. */
 export const STORE_FORMAT = 3;

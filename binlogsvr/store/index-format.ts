@@ -10,9 +10,9 @@
  */
 import type { Ballot, InstanceId } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
-import type { LogBase, SavedState } from '../store-port.ts';
 import { asBuffer, CRC_BYTES, getU64, isIntact, putU64, seal } from './bytes.ts';
 import type { Place, Slot } from './segment-format.ts';
+import type { LogBase, SavedState } from './store-port.ts';
 
 /** Opening reads up to this many chosen values again, and a lost block costs this many fetches from peers. */
 export const BLOCK_INSTANCES = 64;

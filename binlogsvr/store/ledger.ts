@@ -1,10 +1,10 @@
 import { type Ballot, type InstanceId, instanceId, NO_BALLOT, NO_INSTANCE } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
 import { CHOSEN_BALLOT } from '../paxos/types.ts';
-import { firstRetained, type LogBase, type SavedState } from '../store-port.ts';
 import { asBuffer } from './bytes.ts';
 import { BLOCK_INSTANCES, type Block, type Checkpoint, wholeBlocks } from './index-format.ts';
 import { type Content, endOf, KIND, type Place, type Slot } from './segment-format.ts';
+import { firstRetained, type LogBase, type SavedState } from './store-port.ts';
 
 /** A checkpoint is due when this many instances can be sealed, or when so many bytes or other records follow the last one. */
 export const CHECKPOINT_INSTANCES = 1024;

@@ -1,5 +1,4 @@
 import type { InstanceId } from '../../base/brands.ts';
-import { type BatchOp, type Database, readRecord } from '../store-database.ts';
 import { decodeJson, encodeJson } from './bytes.ts';
 import {
   type Block,
@@ -11,6 +10,7 @@ import {
   repairKey,
 } from './index-format.ts';
 import type { Slot } from './segment-format.ts';
+import { type BatchOp, type Database, readRecord } from './store-database.ts';
 
 const CACHED_BLOCKS_MAX = 128;
 /** One call of dropBelow deletes at most this many keys. */

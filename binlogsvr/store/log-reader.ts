@@ -1,14 +1,14 @@
 import { type InstanceId, instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Entry } from '../paxos/types.ts';
-import type { Remains } from '../store-port.ts';
 import { asBuffer } from './bytes.ts';
 import { BLOCK_INSTANCES, type Block, blockOf } from './index-format.ts';
 import type { Ledger } from './ledger.ts';
-import { fitsLegacySlot, type LegacySlot } from './legacy-records.ts';
 import type { LogIndex } from './log-index.ts';
+import { fitsLegacySlot, type LegacySlot } from './migration/legacy-records.ts';
 import { readBytes, readRecords } from './segment-files.ts';
 import { ballotIn, fitsSlot, HEADER_BYTES, KIND, parseRecord, type Slot } from './segment-format.ts';
+import type { Remains } from './store-port.ts';
 
 /** A read returns at most this many entries, whatever its byte limit is. */
 const READ_ENTRIES_MAX = 4096;

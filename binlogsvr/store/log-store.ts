@@ -3,19 +3,8 @@ import { type Ballot, type InstanceId, NO_BALLOT, NO_INSTANCE } from '../../base
 import { PhxError } from '../../base/errors.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { Logger } from '../../base/ports.ts';
-import { CONFIG_STATE } from '../config-state.ts';
+import { CONFIG_STATE } from '../members/config-state.ts';
 import { type AcceptorRecord, CHOSEN_BALLOT, type Entry } from '../paxos/types.ts';
-import { causeOf, faultOf, storeIo } from '../store-database.ts';
-import {
-  type LogBase,
-  type LogStore,
-  type OpenReport,
-  PURGE_MARGIN,
-  type Remains,
-  type Sample,
-  type SavedState,
-} from '../store-port.ts';
-import { StateDatabase } from '../store-state.ts';
 import {
   type Acceptor,
   acceptorPath,
@@ -32,11 +21,22 @@ import { STORE_FORMAT } from './identity.ts';
 import { emptyCheckpoint, Ledger } from './ledger.ts';
 import { LogIndex } from './log-index.ts';
 import { LogReader } from './log-reader.ts';
-import { migrate } from './migration.ts';
+import { migrate } from './migration/migration.ts';
 import { type Replayed, replay, settleEnd } from './replay.ts';
 import { listSegments, segmentPath, segmentsPath } from './segment-files.ts';
 import { type Content, KIND, type Kind, type Slot } from './segment-format.ts';
 import { FIRST_PLACE, SegmentWriter } from './segment-writer.ts';
+import { causeOf, faultOf, storeIo } from './store-database.ts';
+import {
+  type LogBase,
+  type LogStore,
+  type OpenReport,
+  PURGE_MARGIN,
+  type Remains,
+  type Sample,
+  type SavedState,
+} from './store-port.ts';
+import { StateDatabase } from './store-state.ts';
 
 /** The limit for all facts of putMeta together, because every checkpoint repeats them. */
 export const META_BYTES_MAX = 256 * 1024;

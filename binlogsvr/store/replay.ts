@@ -1,12 +1,12 @@
 import { open, readFile, unlink } from 'node:fs/promises';
 import { ruleHolds } from '../../base/rules.ts';
 import type { Entry } from '../paxos/types.ts';
-import type { SavedState } from '../store-port.ts';
-import type { DurableHint } from '../store-state.ts';
 import type { Checkpoint } from './index-format.ts';
 import { Ledger } from './ledger.ts';
 import { listSegments, readRecords, segmentPath, syncDirectory } from './segment-files.ts';
 import { endOf, KIND, type ParsedRecord, type Place, parseSegment } from './segment-format.ts';
+import type { SavedState } from './store-port.ts';
+import type { DurableHint } from './store-state.ts';
 
 export type Replayed = Readonly<{
   ledger: Ledger;

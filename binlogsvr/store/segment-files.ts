@@ -1,7 +1,7 @@
 import { type FileHandle, open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
-import { storeIo } from '../store-database.ts';
 import { HEADER_BYTES, type ParsedRecord, parseRecord, type Slot } from './segment-format.ts';
+import { storeIo } from './store-database.ts';
 
 /** Two records are read with one call if at most this many other bytes lie between them. */
 const READ_GAP_MAX = 4096;

@@ -1,4 +1,4 @@
-import { keyRemedy } from '../../agent/slow-tables.ts';
+import { keyRemedy } from '../../agent/tasks/slow-tables.ts';
 import type { MemberStatus, NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
 

@@ -1,10 +1,10 @@
 import { access, constants } from 'node:fs/promises';
 import { type Connection, createConnection } from 'mysql2/promise';
-import { type Curb, findCurbs } from '../../agent/adoption.ts';
+import { type Curb, findCurbs } from '../../agent/recovery/adoption.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
-import { diskSpace } from '../../base/disk-space.ts';
 import { reasonOf } from '../../base/errors.ts';
-import { findProgram } from '../launcher.ts';
+import { diskSpace } from '../../base/system/disk-space.ts';
+import { findProgram } from '../../node/process/launcher.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
 
 const GIB = 1024 ** 3;

@@ -1,5 +1,5 @@
-import { ENVIRONMENT_OF, environmentName } from '../config-env.ts';
-import { RELOADED } from '../reloaded-file.ts';
+import { ENVIRONMENT_OF, environmentName } from '../../node/config/config-env.ts';
+import { RELOADED } from '../../node/config/reloaded-file.ts';
 import { type Setting, type Table, tables } from './settings.ts';
 
 /** docs/CONFIG.md, made of the schema. */

@@ -1,5 +1,5 @@
 import { z } from 'zod';
-import { fileSchema } from '../config-schema.ts';
+import { fileSchema } from '../../node/config/config-schema.ts';
 
 /** One setting of the configuration file, as the schema has it. */
 export type Setting = Readonly<{

@@ -2,9 +2,9 @@ import type { NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { rpcAddress } from '../../base/topology.ts';
+import { StatusCollector, type StatusSource } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { MemberChange, MemberOutcome } from '../../proto/binlogsvr-types.ts';
-import { StatusCollector, type StatusSource } from '../status-collector.ts';
 import type { MemberAccess } from './reach.ts';
 import { type Seen, seenOf } from './seen.ts';
 

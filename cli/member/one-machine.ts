@@ -3,9 +3,12 @@ import { join } from 'node:path';
 import { delay } from '../../base/async.ts';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
-import { FileLock } from '../../base/file-lock.ts';
 import type { Clock } from '../../base/ports.ts';
-import { systemClock } from '../../base/system-clock.ts';
+import { FileLock } from '../../base/system/file-lock.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import { type JoinConfig, readNodeConfig } from '../../node/config/config.ts';
+import { checkDisk, checkPorts, portsOf } from '../../node/process/host-checks.ts';
+import { provideClusterCertificates } from '../local/cluster-certificates.ts';
 import {
   type Cluster,
   configFileOf,
@@ -15,11 +18,8 @@ import {
   withNewNode,
   withoutNode,
   writeCluster,
-} from '../cluster-dir.ts';
-import { type JoinConfig, readNodeConfig } from '../config.ts';
-import { checkDisk, checkPorts, portsOf } from '../host-checks.ts';
-import { endAllOf, managedNodes, managerOf, NODE_STOP_MS } from '../manager.ts';
-import { provideClusterCertificates } from '../pki/cluster-certificates.ts';
+} from '../local/cluster-dir.ts';
+import { endAllOf, managedNodes, managerOf, NODE_STOP_MS } from '../local/manager.ts';
 
 /**
  * The nodes of a one-machine cluster that come and go. cluster.json says which there are; its manager starts and stops them

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../base/brands.ts';
 import type { NodeAddress } from '../../base/topology.ts';
+import { membersIn, type Reply } from '../../node/status/status.ts';
 import type { MemberStatus, NodeStatus } from '../../proto/binlogsvr-types.ts';
-import { membersIn, type Reply } from '../status.ts';
 
 /** What one round of questions showed of the members. Pure from here on. */
 export type Seen = Readonly<{
@@ -27,7 +27,7 @@ export function statusIn(seen: Seen, node: number): NodeStatus | null {
 
 /**
  * A majority of the voters has the newest change of them on disk, so that it outlives whoever was removed: somebody leads under
- * them, which takes just that (binlogsvr/membership-change.ts).
+ * them, which takes just that (binlogsvr/members/membership-change.ts).
  */
 export function isSettled(seen: Seen): boolean {
   return statuses(seen.replies).some(({ view, configVersion }) => view.leader && configVersion === seen.configVersion);

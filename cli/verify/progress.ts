@@ -1,7 +1,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { z } from 'zod';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { writeAtomically } from '../files.ts';
+import { writeAtomically } from '../../node/files.ts';
 
 /** What a node has otherwise than the others. */
 const differenceSchema = z.object({

@@ -1,7 +1,7 @@
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import { GtidSet } from '../../mysql/gtid-set.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { NodeToolClient } from '../../proto/binlogsvr-types.ts';
 import type { NodeReader } from './node-reader.ts';
 

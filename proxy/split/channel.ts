@@ -4,9 +4,9 @@ import { type SecureContext, TLSSocket } from 'node:tls';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { ByteQueue } from '../../mysql/byte-queue.ts';
-import { CompressedStream, type Compression } from '../../mysql/compressed.ts';
-import { PACKET_PAYLOAD_MAX } from '../../mysql/packet.ts';
-import { copyOf, readInto, tryWriteTo } from '../direct-io.ts';
+import { CompressedStream, type Compression } from '../../mysql/protocol/compressed.ts';
+import { PACKET_PAYLOAD_MAX } from '../../mysql/protocol/packet.ts';
+import { copyOf, readInto, tryWriteTo } from '../relay/direct-io.ts';
 
 /** What a client may send ahead of what is being read; the rest stays in the kernel. */
 const READ_AHEAD_BYTES = 64 * 1024;

@@ -1,13 +1,13 @@
 import { PhxError } from '../../base/errors.ts';
-import { encodePacket } from '../../mysql/packet.ts';
-import type { TrackedOk } from '../../mysql/session-track.ts';
-import type { parsePrepared } from '../../mysql/statement.ts';
+import { encodePacket } from '../../mysql/protocol/packet.ts';
+import type { TrackedOk } from '../../mysql/protocol/session-track.ts';
+import type { parsePrepared } from '../../mysql/protocol/statement.ts';
 import type { BackendSession } from './backend.ts';
 import { type ClientChannel, type Command, endsCommand, endsFile } from './channel.ts';
-import type { Statement } from './classify.ts';
 import { Reply, type ReplyShape } from './reply.ts';
 import type { Servers } from './servers.ts';
 import { isCharacterSet } from './session-state.ts';
+import type { Statement } from './sql/classify.ts';
 
 /** What goes to a server: a whole payload, or a long command as it comes, with another statement id if it has one. */
 export type Outgoing = Buffer | Readonly<{ statementId: number | null }>;

@@ -1,14 +1,14 @@
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AdmissionLimits } from '../limits.ts';
 import type { Logins } from '../logins.ts';
-import type { Route } from '../router.ts';
-import type { ProxyView } from '../view.ts';
-import type { Access } from './access.ts';
+import type { Route } from '../routing/router.ts';
+import type { ProxyView } from '../routing/view.ts';
 import type { BackendHost } from './backend.ts';
-import type { KnownFunctions } from './classify.ts';
-import type { CredentialCache } from './credentials.ts';
-import type { PortKeys } from './port-keys.ts';
+import type { Access } from './login/access.ts';
+import type { CredentialCache } from './login/credentials.ts';
+import type { PortKeys } from './login/port-keys.ts';
 import type { RateLimits } from './rate-limit.ts';
+import type { KnownFunctions } from './sql/classify.ts';
 
 /** Bounds of the statement-aware port, `handshakeMs` from accept until a client has logged in. Times in milliseconds. */
 export type SplitLimits = AdmissionLimits &

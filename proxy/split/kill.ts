@@ -1,5 +1,5 @@
-import { COMMAND } from '../../mysql/command.ts';
-import { encodeErr } from '../../mysql/result.ts';
+import { COMMAND } from '../../mysql/protocol/command.ts';
+import { encodeErr } from '../../mysql/protocol/result.ts';
 import { type BackendSession, ServerRefused } from './backend.ts';
 
 /**

@@ -1,10 +1,10 @@
 import { PhxError } from '../../base/errors.ts';
-import { COMMAND } from '../../mysql/command.ts';
-import { encodeStatementCommand, type Prepared } from '../../mysql/statement.ts';
+import { COMMAND } from '../../mysql/protocol/command.ts';
+import { encodeStatementCommand, type Prepared } from '../../mysql/protocol/statement.ts';
 import { type BackendSession, ServerRefused } from './backend.ts';
-import type { Statement } from './classify.ts';
 import { Reply } from './reply.ts';
 import { settingOf, type TextContext } from './session-state.ts';
+import type { Statement } from './sql/classify.ts';
 
 /** A statement as one server knows it. */
 export type Home = { readonly id: number; typesKnown: boolean };

@@ -1,10 +1,10 @@
 import { PhxError } from '../../base/errors.ts';
 import { ByteReader } from '../../mysql/byte-reader.ts';
-import { SERVER_STATUS } from '../../mysql/capabilities.ts';
-import { encodePacket, PACKET_PAYLOAD_MAX } from '../../mysql/packet.ts';
-import { encodeEof } from '../../mysql/result.ts';
-import { encodeTrackedOk, parseTrackedOk, type TrackedOk } from '../../mysql/session-track.ts';
-import { parsePrepared } from '../../mysql/statement.ts';
+import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
+import { encodePacket, PACKET_PAYLOAD_MAX } from '../../mysql/protocol/packet.ts';
+import { encodeEof } from '../../mysql/protocol/result.ts';
+import { encodeTrackedOk, parseTrackedOk, type TrackedOk } from '../../mysql/protocol/session-track.ts';
+import { parsePrepared } from '../../mysql/protocol/statement.ts';
 
 /** What a command is answered with. rows: of COM_STMT_FETCH, and the columns of COM_FIELD_LIST. text: one packet of anything. */
 export type ReplyShape = 'results' | 'prepared' | 'rows' | 'ok' | 'text';

@@ -1,16 +1,16 @@
 import { PhxError } from '../../base/errors.ts';
-import { SERVER_STATUS } from '../../mysql/capabilities.ts';
-import { encodePacket } from '../../mysql/packet.ts';
-import { encodeErr, encodeOk } from '../../mysql/result.ts';
-import type { TrackedOk } from '../../mysql/session-track.ts';
-import type { parsePrepared } from '../../mysql/statement.ts';
+import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
+import { encodePacket } from '../../mysql/protocol/packet.ts';
+import { encodeErr, encodeOk } from '../../mysql/protocol/result.ts';
+import type { TrackedOk } from '../../mysql/protocol/session-track.ts';
+import type { parsePrepared } from '../../mysql/protocol/statement.ts';
 import { type BackendSession, ServerRefused } from './backend.ts';
 import { type ClientChannel, type Command, endsCommand } from './channel.ts';
-import { isSystemSchema, type Statement } from './classify.ts';
 import type { Exchange, Outcome, Outgoing } from './exchange.ts';
 import { killFor } from './kill.ts';
 import type { Reply, ReplyShape } from './reply.ts';
 import { type Servers, SessionOver } from './servers.ts';
+import { isSystemSchema, type Statement } from './sql/classify.ts';
 
 /** A command on its way: what it is for the server it goes to. */
 export type Job = Readonly<{

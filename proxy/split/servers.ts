@@ -1,12 +1,12 @@
 import type { MonoMs } from '../../base/brands.ts';
 import { type ErrorCode, PhxError } from '../../base/errors.ts';
-import { COMMAND } from '../../mysql/command.ts';
-import { TRACK_EVERYTHING, TRACK_GTIDS } from '../../mysql/session-track.ts';
+import { COMMAND } from '../../mysql/protocol/command.ts';
+import { TRACK_EVERYTHING, TRACK_GTIDS } from '../../mysql/protocol/session-track.ts';
 import type { HeaderSource } from '../proxy-header.ts';
-import type { ProxyView } from '../view.ts';
+import type { ProxyView } from '../routing/view.ts';
 import { BackendSession, ServerRefused } from './backend.ts';
-import type { Credentials } from './credentials.ts';
 import type { SplitHost } from './host.ts';
+import type { Credentials } from './login/credentials.ts';
 import { ASK_CHARACTER_SETS, type SessionState } from './session-state.ts';
 import { Watermark } from './watermark.ts';
 

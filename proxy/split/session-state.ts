@@ -1,7 +1,7 @@
-import { SERVER_STATUS } from '../../mysql/capabilities.ts';
-import type { TrackedOk } from '../../mysql/session-track.ts';
-import type { Statement } from './classify.ts';
-import type { TextMode } from './lexer.ts';
+import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
+import type { TrackedOk } from '../../mysql/protocol/session-track.ts';
+import type { Statement } from './sql/classify.ts';
+import type { TextMode } from './sql/lexer.ts';
 
 /** What a statement's text means depends on: the database, and variables by name in the order they are to be set in. */
 export type TextContext = Readonly<{ database: string; variables: Readonly<Record<string, string>> }>;

@@ -1,23 +1,36 @@
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { CAPABILITY, hasCapability, SERVER_STATUS } from '../../mysql/capabilities.ts';
-import { parseChangeUser } from '../../mysql/change-user.ts';
-import { COMMAND } from '../../mysql/command.ts';
-import { encodePacket } from '../../mysql/packet.ts';
-import { encodeErr, encodeOk } from '../../mysql/result.ts';
-import { parseExecute, queryTextAt, rewriteExecute, statementIdOf, withStatementId } from '../../mysql/statement.ts';
+import { CAPABILITY, hasCapability, SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
+import { parseChangeUser } from '../../mysql/protocol/change-user.ts';
+import { COMMAND } from '../../mysql/protocol/command.ts';
+import { encodePacket } from '../../mysql/protocol/packet.ts';
+import { encodeErr, encodeOk } from '../../mysql/protocol/result.ts';
+import {
+  parseExecute,
+  queryTextAt,
+  rewriteExecute,
+  statementIdOf,
+  withStatementId,
+} from '../../mysql/protocol/statement.ts';
 import { encodeRefusal, encodeSessionOver } from '../client-error.ts';
 import type { HeaderSource } from '../proxy-header.ts';
 import type { BackendSession } from './backend.ts';
 import type { ClientChannel, Command } from './channel.ts';
-import { classify, isOfRows, isSystemSchema, type Statement, UNKNOWN_STATEMENT, UNREAD_STATEMENT } from './classify.ts';
 import { Exchange, type Outgoing } from './exchange.ts';
-import { firstServer } from './first-server.ts';
-import { type Greeted, greet, greetAgain, LoginRefused, serverCapabilities } from './greet.ts';
 import type { SplitHost } from './host.ts';
+import { firstServer } from './login/first-server.ts';
+import { type Greeted, greet, greetAgain, LoginRefused, serverCapabilities } from './login/greet.ts';
 import { type Home, PreparedStatements } from './prepared.ts';
 import { type Job, Runner } from './runner.ts';
 import { Servers, SessionOver } from './servers.ts';
 import { SessionState } from './session-state.ts';
+import {
+  classify,
+  isOfRows,
+  isSystemSchema,
+  type Statement,
+  UNKNOWN_STATEMENT,
+  UNREAD_STATEMENT,
+} from './sql/classify.ts';
 
 /** What a command means that is no SQL text: the server tells what it changes. */
 const COMMAND_MEANING: Statement = { ...UNKNOWN_STATEMENT, cost: 'none', pins: '', fragile: '', locksRows: true };

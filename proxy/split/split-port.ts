@@ -2,21 +2,21 @@ import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { Admission, type AdmissionStats, type Admitted } from '../admission.ts';
-import type { LeaseGuard } from '../lease-guard.ts';
 import type { Logins } from '../logins.ts';
 import type { Networks } from '../networks.ts';
-import type { ReadConfirmer } from '../read-confirmer.ts';
-import { type Route, routeRead, routeWrite } from '../router.ts';
-import { NO_VIEW, type ProxyView } from '../view.ts';
-import { Access, type AccessRule } from './access.ts';
+import type { LeaseGuard } from '../routing/lease-guard.ts';
+import type { ReadConfirmer } from '../routing/read-confirmer.ts';
+import { type Route, routeRead, routeWrite } from '../routing/router.ts';
+import { NO_VIEW, type ProxyView } from '../routing/view.ts';
 import type { BackendHost } from './backend.ts';
 import { ClientChannel } from './channel.ts';
-import type { KnownFunctions } from './classify.ts';
-import { CredentialCache } from './credentials.ts';
 import type { SplitHost, SplitLimits } from './host.ts';
-import { type PortCertificate, PortKeys } from './port-keys.ts';
+import { Access, type AccessRule } from './login/access.ts';
+import { CredentialCache } from './login/credentials.ts';
+import { type PortCertificate, PortKeys } from './login/port-keys.ts';
 import { type DatabaseLimit, RateLimits } from './rate-limit.ts';
 import { SplitSession } from './session.ts';
+import type { KnownFunctions } from './sql/classify.ts';
 
 /** What an administrator decides about the statement-aware port. */
 export type SplitSettings = Readonly<{

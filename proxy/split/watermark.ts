@@ -1,5 +1,5 @@
 import { PhxError } from '../../base/errors.ts';
-import { excerpt, isTag, isUuid, parseGno } from '../../mysql/gtid.ts';
+import { excerpt, isTag, isUuid, parseGno } from '../../mysql/gtid/gtid.ts';
 
 /**
  * How much of the log a session has seen: of each server's transactions the newest. All nodes execute the one log in its order, so

@@ -1,8 +1,6 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { reasonOf } from '../../base/errors.ts';
-import { startGroup } from '../../bench/rigs/group-replication.ts';
-import type { PeerMysqld } from '../../bench/rigs/peer-mysqld.ts';
 import {
   type ChaosTarget,
   type ClusterView,
@@ -14,6 +12,8 @@ import {
   type Signal,
 } from '../../chaos/run/target.ts';
 import { DATABASE } from '../../chaos/workloads/workload.ts';
+import { startGroup } from '../bench/rigs/group-replication.ts';
+import type { PeerMysqld } from '../bench/rigs/peer-mysqld.ts';
 import { withTimeout } from '../support/writers.ts';
 import { stepsIn } from './group-operator.ts';
 

@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { existingCluster, passwordFileOf, statusSourceOf } from '../../cli/cluster-dir.ts';
+import { existingCluster, passwordFileOf, statusSourceOf } from '../../cli/local/cluster-dir.ts';
 import { RunningTarget } from '../../cli/running-target.ts';
 import { TestCluster } from '../support/cluster.ts';
 

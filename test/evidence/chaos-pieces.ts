@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { runCommand } from '../../base/run-command.ts';
+import { runCommand } from '../../base/system/run-command.ts';
 import type { Summary } from '../../chaos/run/summary.ts';
 import { accountOf } from './chaos-account.ts';
 import { EXIT_FOUND, Found, type Piece } from './piece.ts';

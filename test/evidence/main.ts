@@ -1,6 +1,6 @@
 /**
  * `npm run evidence [-- PIECE ...] [--minutes M] [--from SEED]`: the long runs, in pieces. Each piece appends one JSON line per run to
- * docs/evidence/PIECE.jsonl with commit, seed and duration; a piece that has reached its target is skipped, an interrupted
+ * test/evidence/recorded/PIECE.jsonl with commit, seed and duration; a piece that has reached its target is skipped, an interrupted
  * one goes on where the lines end, after doing again what failed at an earlier commit. Ctrl-C loses at most the run under way.
  * Several machines, or checkouts, share a piece when each has seeds of its own (`--from`); their lines are put together afterwards.
  */
@@ -15,7 +15,14 @@ import { FOLDER, recorded } from './recorded.ts';
 /** What is recorded here changes nothing of what is run. */
 function commitNow(): string {
   const git = (...args: string[]): string => execFileSync('git', args, { cwd: FOLDER, encoding: 'utf8' }).trim();
-  const changes = git('status', '--porcelain', '--untracked-files=no', '--', ':/', ':(exclude,top)docs/evidence');
+  const changes = git(
+    'status',
+    '--porcelain',
+    '--untracked-files=no',
+    '--',
+    ':/',
+    ':(exclude,top)test/evidence/recorded',
+  );
   return `${git('rev-parse', 'HEAD')}${changes === '' ? '' : '+changes'}`;
 }
 

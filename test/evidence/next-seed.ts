@@ -1,4 +1,4 @@
-/** One run of a piece, as docs/evidence/PIECE.jsonl has it. */
+/** One run of a piece, as test/evidence/recorded/PIECE.jsonl has it. */
 export type Line = Readonly<{
   piece: string;
   /** What was checked out when the run began. */

@@ -37,7 +37,10 @@ const POWER_CUTS_PER_RUN = 10;
 
 /** The distributions; rejects where one is beyond its bound. */
 async function writeGaps(): Promise<string> {
-  const child = spawn(process.execPath, ['bench/switchover.ts'], { cwd: ROOT, stdio: ['ignore', 'pipe', 'inherit'] });
+  const child = spawn(process.execPath, ['test/bench/probes/switchover.ts'], {
+    cwd: ROOT,
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
   let output = '';
   child.stdout.on('data', (chunk) => (output += chunk));
   const code = await new Promise((resolve, reject) => child.once('close', resolve).once('error', reject));

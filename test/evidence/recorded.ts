@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import type { Line } from './next-seed.ts';
 
-export const FOLDER = fileURLToPath(new URL('../../docs/evidence/', import.meta.url));
+export const FOLDER = fileURLToPath(new URL('./recorded/', import.meta.url));
 
 /** All runs of a piece that were ever recorded, oldest first. */
 export function recorded(piece: string): Line[] {

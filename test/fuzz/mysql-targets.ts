@@ -13,11 +13,13 @@ import {
   parseTransactionPayload,
   parseXaPrepare,
   parseXid,
-} from '../../mysql/binlog-event.ts';
-import { BinlogFileScanner } from '../../mysql/binlog-file.ts';
-import { COMMAND, parseBinlogDump, parseBinlogDumpGtid, parseRegisterReplica } from '../../mysql/command.ts';
-import { formatGtid, parseGtid } from '../../mysql/gtid.ts';
-import { GtidSet } from '../../mysql/gtid-set.ts';
+} from '../../mysql/binlog/binlog-event.ts';
+import { BinlogFileScanner } from '../../mysql/binlog/binlog-file.ts';
+import { asRowTransaction, clockOf, editGtidEvent } from '../../mysql/binlog/row-transaction.ts';
+import { TransactionAssembler } from '../../mysql/binlog/transaction-stream.ts';
+import { formatGtid, parseGtid } from '../../mysql/gtid/gtid.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { COMMAND, parseBinlogDump, parseBinlogDumpGtid, parseRegisterReplica } from '../../mysql/protocol/command.ts';
 import {
   encodeAuthSwitch,
   isSslRequest,
@@ -25,13 +27,11 @@ import {
   parseAuthSwitch,
   parseHandshake,
   parseHandshakeResponse,
-} from '../../mysql/handshake.ts';
-import { PacketReader } from '../../mysql/packet.ts';
-import { isErr, isOk, parseErr, parseOk, parseTextRow } from '../../mysql/result.ts';
-import { ResultReader } from '../../mysql/result-reader.ts';
-import { asRowTransaction, clockOf, editGtidEvent } from '../../mysql/row-transaction.ts';
-import { encodeAck, parseAck, parseDumpPacket } from '../../mysql/semi-sync.ts';
-import { TransactionAssembler } from '../../mysql/transaction-stream.ts';
+} from '../../mysql/protocol/handshake.ts';
+import { PacketReader } from '../../mysql/protocol/packet.ts';
+import { isErr, isOk, parseErr, parseOk, parseTextRow } from '../../mysql/protocol/result.ts';
+import { ResultReader } from '../../mysql/protocol/result-reader.ts';
+import { encodeAck, parseAck, parseDumpPacket } from '../../mysql/protocol/semi-sync.ts';
 import type { FuzzTarget } from './target.ts';
 
 /** What the targets are made from; the caller reads the recorded files (mysql/testdata). */

@@ -1,22 +1,28 @@
 import { PhxError } from '../../base/errors.ts';
-import { CAPABILITY } from '../../mysql/capabilities.ts';
-import { parseChangeUser } from '../../mysql/change-user.ts';
-import { CompressedStream, compressionOf } from '../../mysql/compressed.ts';
+import { encodeLenencBytes } from '../../mysql/lenenc.ts';
+import { CAPABILITY } from '../../mysql/protocol/capabilities.ts';
+import { parseChangeUser } from '../../mysql/protocol/change-user.ts';
+import { CompressedStream, compressionOf } from '../../mysql/protocol/compressed.ts';
 import {
   encodeAuthMoreData,
   encodeAuthSwitch,
   encodeHandshakeResponse,
   parseHandshakeResponse,
-} from '../../mysql/handshake.ts';
-import { encodeLenencBytes } from '../../mysql/lenenc.ts';
-import { encodePackets } from '../../mysql/packet.ts';
-import { encodeErr, encodeOk } from '../../mysql/result.ts';
-import { encodeTrackedOk, parseTrackedOk } from '../../mysql/session-track.ts';
-import { parseExecute, parsePrepared, queryTextAt, rewriteExecute, statementIdOf } from '../../mysql/statement.ts';
-import { BackendLogin } from '../../proxy/split/backend-login.ts';
-import { classify } from '../../proxy/split/classify.ts';
-import { DEFAULT_TEXT_MODE } from '../../proxy/split/lexer.ts';
+} from '../../mysql/protocol/handshake.ts';
+import { encodePackets } from '../../mysql/protocol/packet.ts';
+import { encodeErr, encodeOk } from '../../mysql/protocol/result.ts';
+import { encodeTrackedOk, parseTrackedOk } from '../../mysql/protocol/session-track.ts';
+import {
+  parseExecute,
+  parsePrepared,
+  queryTextAt,
+  rewriteExecute,
+  statementIdOf,
+} from '../../mysql/protocol/statement.ts';
+import { BackendLogin } from '../../proxy/split/login/backend-login.ts';
 import { Reply, type ReplyShape } from '../../proxy/split/reply.ts';
+import { classify } from '../../proxy/split/sql/classify.ts';
+import { DEFAULT_TEXT_MODE } from '../../proxy/split/sql/lexer.ts';
 import { Watermark } from '../../proxy/split/watermark.ts';
 import type { FuzzTarget } from './target.ts';
 

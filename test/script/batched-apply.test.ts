@@ -1,8 +1,8 @@
 import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { promote } from '../../agent/promotion.ts';
-import { settle } from '../../agent/recovery.ts';
-import type { AppendItem } from '../../binlogsvr/values.ts';
+import { settle } from '../../agent/recovery/recovery.ts';
+import { promote } from '../../agent/roles/promotion.ts';
+import type { AppendItem } from '../../binlogsvr/state/values.ts';
 import { agentOf } from './scripted-agent.ts';
 import { mastered, without } from './steps.ts';
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { decide } from '../../agent/decide.ts';
-import { promote } from '../../agent/promotion.ts';
-import { recover, settle } from '../../agent/recovery.ts';
-import { attachStatements } from '../../agent/replica-channel.ts';
-import { XA_DOUBT_MS } from '../../agent/xa.ts';
-import type { AppendItem } from '../../binlogsvr/values.ts';
+import { attachStatements } from '../../agent/mysqld/replica-channel.ts';
+import { recover, settle } from '../../agent/recovery/recovery.ts';
+import { promote } from '../../agent/roles/promotion.ts';
+import { XA_DOUBT_MS } from '../../agent/roles/xa.ts';
+import type { AppendItem } from '../../binlogsvr/state/values.ts';
 import type { World } from '../unit/binlogsvr/replica-world.ts';
 import { agentOf, type ScriptedAgent } from './scripted-agent.ts';
 import { logged, T } from './scripted-mysqld.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { NO_BALLOT, nodeId } from '../../base/brands.ts';
 import type { Input } from '../../binlogsvr/paxos/types.ts';
-import { at, ballot, entry, from, Script, textOf } from '../unit/binlogsvr/paxos-script.ts';
+import { at, ballot, entry, from, Script, textOf } from '../unit/binlogsvr/paxos/paxos-script.ts';
 import { without } from './steps.ts';
 
 /*

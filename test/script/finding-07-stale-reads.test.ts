@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { decide } from '../../agent/decide.ts';
-import { demote } from '../../agent/demotion.ts';
+import { demote } from '../../agent/roles/demotion.ts';
 import { epochOf, monoMs, nodeId } from '../../base/brands.ts';
-import { initialKnown, learn, proxyViewOf } from '../../proxy/master-view.ts';
+import { initialKnown, learn, proxyViewOf } from '../../proxy/routing/master-view.ts';
 import { agentOf } from './scripted-agent.ts';
 import { fate, holders, mastered, propose, takeOver, without } from './steps.ts';
 

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { recover, settle } from '../../agent/recovery.ts';
+import { recover, settle } from '../../agent/recovery/recovery.ts';
 import { crcOf } from '../unit/binlogsvr/replica-world.ts';
 import { agentOf } from './scripted-agent.ts';
 import { FIRST_UUID, logged, T } from './scripted-mysqld.ts';

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { decide } from '../../agent/decide.ts';
-import { settle } from '../../agent/recovery.ts';
+import { settle } from '../../agent/recovery/recovery.ts';
 import { World } from '../unit/binlogsvr/replica-world.ts';
 import { agentOf, type ScriptedAgent } from './scripted-agent.ts';
 import { logged, T } from './scripted-mysqld.ts';

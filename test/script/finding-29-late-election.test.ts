@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { decide } from '../../agent/decide.ts';
-import { promote } from '../../agent/promotion.ts';
+import { promote } from '../../agent/roles/promotion.ts';
 import { agentOf } from './scripted-agent.ts';
 import { logged, T } from './scripted-mysqld.ts';
 import { fate, holders, mastered, takeOver, without } from './steps.ts';

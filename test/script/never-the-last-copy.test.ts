@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { Reprovisioner } from '../../agent/reprovision.ts';
-import { DEFAULT_REPROVISION } from '../../agent/reprovision-plan.ts';
+import { Reprovisioner } from '../../agent/recovery/reclone.ts';
+import { DEFAULT_REPROVISION } from '../../agent/recovery/reclone-plan.ts';
 import type { World } from '../unit/binlogsvr/replica-world.ts';
 import { agentOf, type ScriptedAgent } from './scripted-agent.ts';
 import { ScriptedCloneHost } from './scripted-clone.ts';

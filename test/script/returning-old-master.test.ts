@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { recover, settle } from '../../agent/recovery.ts';
+import { recover, settle } from '../../agent/recovery/recovery.ts';
 import { agentOf } from './scripted-agent.ts';
 import { logged, T } from './scripted-mysqld.ts';
 import { mastered, takeOver, without } from './steps.ts';

@@ -1,11 +1,11 @@
-import type { NodeLook } from '../../agent/clone-donor.ts';
-import type { CloneHost, CloneSource } from '../../agent/clone-host.ts';
-import { parseJournal } from '../../agent/host/reprovision-journal.ts';
-import type { CloneProgress, DataFacts, ReprovisionJournal } from '../../agent/reprovision-plan.ts';
+import { parseJournal } from '../../agent/host/datadir/reclone-journal.ts';
+import type { NodeLook } from '../../agent/recovery/clone-donor.ts';
+import type { CloneHost, CloneSource } from '../../agent/recovery/clone-host.ts';
+import type { CloneProgress, DataFacts, ReprovisionJournal } from '../../agent/recovery/reclone-plan.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import { GtidSet } from '../../mysql/gtid-set.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 import type { ScriptedMysqld, Transaction } from './scripted-mysqld.ts';
 

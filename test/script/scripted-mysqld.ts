@@ -1,16 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { BinlogIndex } from '../../agent/binlog-index.ts';
-import type { MysqldAdmin, Probe } from '../../agent/mysqld-admin.ts';
-import type { MysqldProcess } from '../../agent/mysqld-host.ts';
-import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../agent/mysqld-server.ts';
-import type { CutPlan } from '../../agent/tail-cut.ts';
+import type { MysqldAdmin, Probe } from '../../agent/mysqld/mysqld-admin.ts';
+import type { MysqldProcess } from '../../agent/mysqld/mysqld-host.ts';
+import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../agent/mysqld/mysqld-server.ts';
+import type { BinlogIndex } from '../../agent/recovery/binlog-index.ts';
+import type { CutPlan } from '../../agent/recovery/binlog-truncation.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { AppendItem } from '../../binlogsvr/values.ts';
-import { BinlogFileScanner } from '../../mysql/binlog-file.ts';
-import { GtidSet } from '../../mysql/gtid-set.ts';
+import type { AppendItem } from '../../binlogsvr/state/values.ts';
+import { BinlogFileScanner } from '../../mysql/binlog/binlog-file.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 
 const FILE = readFileSync(join(fileURLToPath(new URL('../../mysql/testdata', import.meta.url)), 'binlog.000001'));
 const scanner = new BinlogFileScanner();

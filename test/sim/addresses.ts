@@ -1,6 +1,6 @@
 import type { NodeId } from '../../base/brands.ts';
 import type { NodeAddress } from '../../base/topology.ts';
-import type { PeerAddress } from '../../binlogsvr/values.ts';
+import type { PeerAddress } from '../../binlogsvr/state/values.ts';
 
 /** Nobody dials it: the simulated transports go by the node. */
 export function addressOf(id: NodeId): NodeAddress {

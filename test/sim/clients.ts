@@ -1,10 +1,10 @@
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
-import type { ClusterWatch } from '../../proxy/cluster-watch.ts';
-import { LeaseGuard } from '../../proxy/lease-guard.ts';
-import { ReadConfirmer, type ReadHolder } from '../../proxy/read-confirmer.ts';
-import type { ProxyView } from '../../proxy/view.ts';
+import type { ClusterWatch } from '../../proxy/routing/cluster-watch.ts';
+import { LeaseGuard } from '../../proxy/routing/lease-guard.ts';
+import { ReadConfirmer, type ReadHolder } from '../../proxy/routing/read-confirmer.ts';
+import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { History } from './checkers/history.ts';
 import type { Kernel } from './kernel.ts';
 import { type ClientSession, LostConnection } from './mysqld/client.ts';

@@ -2,7 +2,7 @@ import type { NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { type OpenReport, PURGE_MARGIN } from '../../binlogsvr/store-port.ts';
+import { type OpenReport, PURGE_MARGIN } from '../../binlogsvr/store/store-port.ts';
 import { type Device, MemoryDisk, MemoryLogStore } from '../support/memory-store.ts';
 import type { Kernel } from './kernel.ts';
 import type { SimProcess } from './process.ts';

@@ -1,8 +1,8 @@
 import { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
-import { isElectable } from '../../binlogsvr/membership.ts';
-import { batchHoles } from '../../mysql/batch-gtids.ts';
-import { ClusterWatch } from '../../proxy/cluster-watch.ts';
+import { isElectable } from '../../binlogsvr/state/membership.ts';
+import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
+import { ClusterWatch } from '../../proxy/routing/cluster-watch.ts';
 import { addressOf } from './addresses.ts';
 import { type Check, checkOf } from './checkers/check.ts';
 import { CLIENT_KEY } from './checkers/history.ts';

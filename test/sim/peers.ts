@@ -1,5 +1,5 @@
 import type { NodeId } from '../../base/brands.ts';
-import { fromWire, toWire, type WireMessage } from '../../binlogsvr/peer-codec.ts';
+import { fromWire, toWire, type WireMessage } from '../../binlogsvr/peers/peer-codec.ts';
 import {
   type PeerHandler,
   type PeerHello,
@@ -7,13 +7,13 @@ import {
   type PeerMessage,
   type PeerTransport,
   valueBytesOf,
-} from '../../binlogsvr/peer-transport.ts';
-import type { ReplicatedState } from '../../binlogsvr/state-types.ts';
-import type { StorePosition } from '../../binlogsvr/store-lives.ts';
+} from '../../binlogsvr/peers/peer-transport.ts';
+import type { ReplicatedState } from '../../binlogsvr/state/state-types.ts';
+import type { StorePosition } from '../../binlogsvr/store/incarnations.ts';
 import type { SimNetwork } from './network.ts';
 import type { SimProcess } from './process.ts';
 
-/** As in binlogsvr/peers.ts, which this stands for. */
+/** As in binlogsvr/peers/peers.ts, which this stands for. */
 const DIAL_MS = 1000;
 const REDIAL_MS_MIN = 100;
 const REDIAL_MS_MAX = 1000;

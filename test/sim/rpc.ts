@@ -1,11 +1,11 @@
 import { PhxError } from '../../base/errors.ts';
 import { Newest } from '../../base/newest.ts';
 import type { Prng } from '../../base/prng.ts';
+import { prefixHoles } from '../../binlogsvr/api/prefix-holes.ts';
+import { TailComparison } from '../../binlogsvr/api/tail-compare.ts';
 import type { NodeServices } from '../../binlogsvr/node-services.ts';
-import { prefixHoles } from '../../binlogsvr/prefix-holes.ts';
-import { TailComparison } from '../../binlogsvr/tail-compare.ts';
-import type { LogValue } from '../../binlogsvr/values.ts';
-import { GtidSet } from '../../mysql/gtid-set.ts';
+import type { LogValue } from '../../binlogsvr/state/values.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
   BinlogsvrClient,
@@ -35,7 +35,7 @@ const LOCAL: RpcPath = { there: () => true, back: () => true };
 
 /** A call whose connection breaks under it hears of that within this. */
 const RESET_MS_MAX = 20;
-/** As binlogsvr/rpc-server.ts does: a little is left for the way back. */
+/** As binlogsvr/api/rpc-server.ts does: a little is left for the way back. */
 const SERVER_SHARE = 0.95;
 
 /** One process's client of a binlogsvr: calls take time, may not arrive, and their answers may get lost after the effect. */

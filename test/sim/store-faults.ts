@@ -62,7 +62,7 @@ export class StoreFaults {
   }
 }
 
-/** On its disk, as binlogsvr/peer-floors.ts writes it. */
+/** On its disk, as binlogsvr/peers/peer-watermarks.ts writes it. */
 function remembers({ disk }: SimNode, { id }: SimNode, { storeId, durableSeq }: DiskImage): boolean {
   const json = disk.memory.meta.get('peer-floors');
   if (json === undefined) return false;

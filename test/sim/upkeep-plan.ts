@@ -1,5 +1,5 @@
 import { Prng } from '../../base/prng.ts';
-import type { PurgePolicy } from '../../binlogsvr/purge-policy.ts';
+import type { PurgePolicy } from '../../binlogsvr/log/purge-policy.ts';
 import type { UpkeepPace } from '../../binlogsvr/upkeep-pace.ts';
 import { STORE_FAULTS } from './store-faults.ts';
 

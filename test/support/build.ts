@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** Not dist/, which test/e2e/package makes anew. */
 const FOLDER = '.test-build';
-const SOURCES = '{agent,base,binlogsvr,chaos,cli,deploy,mysql,proto,proxy,sync}/**/*.{ts,proto,html,css,js}';
+const SOURCES = '{agent,base,binlogsvr,chaos,cli,deploy,mysql,node,proto,proxy,sync}/**/*.{ts,proto,html,css,js}';
 
 /** Before the end-to-end tests: clusters run what a package runs, whose processes load in half the processor time and have a fifth less memory. */
 export function setup(): void {

@@ -1,5 +1,5 @@
 import { type Browser, chromium } from 'playwright-core';
-import { findProgram } from '../../cli/launcher.ts';
+import { findProgram } from '../../node/process/launcher.ts';
 
 export const CHROMIUM = findProgram('chromium');
 

@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { findProgram } from '../../cli/launcher.ts';
+import { findProgram } from '../../node/process/launcher.ts';
 import type { NodeStatus } from './cluster.ts';
 
 export const HAPROXY = findProgram('haproxy');

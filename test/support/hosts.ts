@@ -15,7 +15,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
-import { defaultCacheDir } from '../../deploy/cache-dir.ts';
+import { defaultCacheDir } from '../../node/install/cache-dir.ts';
 import { eventually } from './wait.ts';
 
 /** What a host has of its own; the rest of the file system is this machine's. */

@@ -1,5 +1,5 @@
 import type { Prng } from '../../base/prng.ts';
-import { allPids } from '../../cli/pids-file.ts';
+import { allPids } from '../../node/process/pids-file.ts';
 import type { NodeStatus, Status } from './cluster.ts';
 
 /** `supervisor`: alone; the kernel ends all it started. `node`: every process of it at once. */

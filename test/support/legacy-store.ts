@@ -11,10 +11,10 @@ import {
   type LegacyCheckpoint,
   type LegacySlot,
   RECORD_CLASS,
-} from '../../binlogsvr/store/legacy-records.ts';
-import { type BatchOp, openDatabase } from '../../binlogsvr/store-database.ts';
-import type { StoreIdentity } from '../../binlogsvr/store-port.ts';
-import { StateDatabase } from '../../binlogsvr/store-state.ts';
+} from '../../binlogsvr/store/migration/legacy-records.ts';
+import { type BatchOp, openDatabase } from '../../binlogsvr/store/store-database.ts';
+import type { StoreIdentity } from '../../binlogsvr/store/store-port.ts';
+import { StateDatabase } from '../../binlogsvr/store/store-state.ts';
 
 const ENTRY_HEADER_BYTES = CRC_BYTES + 1 + 8;
 

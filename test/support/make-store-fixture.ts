@@ -19,12 +19,12 @@ import { crc32 } from 'node:zlib';
 import { epochOf, instanceId, makeBallot, nodeId } from '../../base/brands.ts';
 import { silentLogger } from '../../base/ports.ts';
 import { Prng } from '../../base/prng.ts';
-import { FOUNDING_META, foundingToJson } from '../../binlogsvr/founding.ts';
+import { FOUNDING_META, foundingToJson } from '../../binlogsvr/members/bootstrap.ts';
 import { type AcceptorRecord, CHOSEN_BALLOT } from '../../binlogsvr/paxos/types.ts';
-import { apply, initialState, stateToJson } from '../../binlogsvr/state-machine.ts';
+import { apply, initialState, stateToJson } from '../../binlogsvr/state/state-machine.ts';
+import { encodeValue } from '../../binlogsvr/state/value-codec.ts';
+import type { AppendItem, LogValue, Member } from '../../binlogsvr/state/values.ts';
 import { SegmentLogStore } from '../../binlogsvr/store/log-store.ts';
-import { encodeValue } from '../../binlogsvr/value-codec.ts';
-import type { AppendItem, LogValue, Member } from '../../binlogsvr/values.ts';
 
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const B1 = makeBallot(3, nodeId(1));

@@ -1,13 +1,13 @@
 import { epochOf, type InstanceId, instanceId, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
-import { formatDescriptionIn, type LogFile } from '../../binlogsvr/applied-log.ts';
-import type { LogSource } from '../../binlogsvr/log-source.ts';
-import { apply, initialState } from '../../binlogsvr/state-machine.ts';
-import type { Applied, ReplicatedState } from '../../binlogsvr/state-types.ts';
-import { decodeValue, encodeValue } from '../../binlogsvr/value-codec.ts';
-import type { LogValue } from '../../binlogsvr/values.ts';
-import type { GtidSet } from '../../mysql/gtid-set.ts';
-import type { StreamItem } from '../../mysql/transaction-stream.ts';
+import { formatDescriptionIn, type LogFile } from '../../binlogsvr/log/applied-log.ts';
+import type { LogSource } from '../../binlogsvr/log/log-source.ts';
+import { apply, initialState } from '../../binlogsvr/state/state-machine.ts';
+import type { Applied, ReplicatedState } from '../../binlogsvr/state/state-types.ts';
+import { decodeValue, encodeValue } from '../../binlogsvr/state/value-codec.ts';
+import type { LogValue } from '../../binlogsvr/state/values.ts';
+import type { StreamItem } from '../../mysql/binlog/transaction-stream.ts';
+import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AppendResult, AppendStore, StoreState } from '../../sync/ports.ts';
 
 /** A log of one: the production state machine and codec without consensus, for tests of what stands around it. */

@@ -12,7 +12,7 @@ import {
   type Sample,
   type SavedState,
   type StoreIdentity,
-} from '../../binlogsvr/store-port.ts';
+} from '../../binlogsvr/store/store-port.ts';
 
 /** Instances deleted by one reclaim(). */
 const SLICE_INSTANCES = 64;

@@ -1,11 +1,16 @@
 import { createConnection, type NetConnectOpts, type Socket } from 'node:net';
-import { clearPassword, FULL_AUTH, scrambleCachingSha2 } from '../../mysql/auth.ts';
-import { CHARSET_UTF8MB4, CLIENT_CAPABILITIES } from '../../mysql/capabilities.ts';
-import { encodeQuery } from '../../mysql/command.ts';
-import { encodeHandshakeResponse, isAuthMoreData, parseAuthMoreData, parseHandshake } from '../../mysql/handshake.ts';
-import { encodePacket, PacketReader } from '../../mysql/packet.ts';
-import { isErr, parseErr } from '../../mysql/result.ts';
-import { type QueryResult, ResultReader } from '../../mysql/result-reader.ts';
+import { clearPassword, FULL_AUTH, scrambleCachingSha2 } from '../../mysql/protocol/auth.ts';
+import { CHARSET_UTF8MB4, CLIENT_CAPABILITIES } from '../../mysql/protocol/capabilities.ts';
+import { encodeQuery } from '../../mysql/protocol/command.ts';
+import {
+  encodeHandshakeResponse,
+  isAuthMoreData,
+  parseAuthMoreData,
+  parseHandshake,
+} from '../../mysql/protocol/handshake.ts';
+import { encodePacket, PacketReader } from '../../mysql/protocol/packet.ts';
+import { isErr, parseErr } from '../../mysql/protocol/result.ts';
+import { type QueryResult, ResultReader } from '../../mysql/protocol/result-reader.ts';
 
 /**
  * A connection to a mysqld, made only of our codecs, that keeps the bytes both sides sent since the

@@ -10,8 +10,9 @@
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { EVENT_TYPE, parseEventHeader, parseHeartbeat, parseRotate } from '../../mysql/binlog-event.ts';
-import { CAPABILITY } from '../../mysql/capabilities.ts';
+import { EVENT_TYPE, parseEventHeader, parseHeartbeat, parseRotate } from '../../mysql/binlog/binlog-event.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { CAPABILITY } from '../../mysql/protocol/capabilities.ts';
 import {
   BINLOG_DUMP_HEARTBEAT_V2,
   BINLOG_DUMP_NON_BLOCK,
@@ -19,12 +20,11 @@ import {
   encodeBinlogDump,
   encodeBinlogDumpGtid,
   encodeRegisterReplica,
-} from '../../mysql/command.ts';
-import { GtidSet } from '../../mysql/gtid-set.ts';
-import { encodeAuthMoreData, encodeHandshake } from '../../mysql/handshake.ts';
-import { encodePacket, PacketReader } from '../../mysql/packet.ts';
-import { encodeOk, encodeResultSet, isEof, isErr, parseErr } from '../../mysql/result.ts';
-import { encodeAck, parseDumpPacket } from '../../mysql/semi-sync.ts';
+} from '../../mysql/protocol/command.ts';
+import { encodeAuthMoreData, encodeHandshake } from '../../mysql/protocol/handshake.ts';
+import { encodePacket, PacketReader } from '../../mysql/protocol/packet.ts';
+import { encodeOk, encodeResultSet, isEof, isErr, parseErr } from '../../mysql/protocol/result.ts';
+import { encodeAck, parseDumpPacket } from '../../mysql/protocol/semi-sync.ts';
 import { RawMysql } from './raw-mysql.ts';
 
 const USER = 'fixture';

@@ -1,4 +1,4 @@
-import { runCommand } from '../../../base/run-command.ts';
+import { runCommand } from '../../../base/system/run-command.ts';
 
 const COMMAND_MS_MAX = 120_000;
 

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import type { NodePids } from '../../../base/ipc.ts';
 import { untilWell } from '../../../chaos/run/run.ts';
 import type { Disk, Means, ProcessKind, Signal } from '../../../chaos/run/target.ts';
-import { sourceOf } from '../../../cli/commands/status.ts';
+import { sourceOf } from '../../../cli/commands/observe/status.ts';
 import { pidsOf, RunningTarget } from '../../../cli/running-target.ts';
 import { eventually } from '../../support/wait.ts';
 import { Containers } from './containers.ts';

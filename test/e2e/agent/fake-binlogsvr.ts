@@ -2,12 +2,12 @@ import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { epochOf, instanceId, nodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { silentLogger } from '../../../base/ports.ts';
-import { systemClock } from '../../../base/system-clock.ts';
-import { prefixHoles } from '../../../binlogsvr/prefix-holes.ts';
-import type { Applied } from '../../../binlogsvr/state-types.ts';
-import { knowsAllXa } from '../../../binlogsvr/unresolved-xa.ts';
-import type { LogValue } from '../../../binlogsvr/values.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { prefixHoles } from '../../../binlogsvr/api/prefix-holes.ts';
+import type { Applied } from '../../../binlogsvr/state/state-types.ts';
+import { knowsAllXa } from '../../../binlogsvr/state/unresolved-xa.ts';
+import type { LogValue } from '../../../binlogsvr/state/values.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
   BinlogsvrClient,

@@ -1,9 +1,9 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';
-import { mysqldEnv } from '../../../agent/mysqld-command.ts';
-import type { MysqldCommand, MysqldExit, MysqldHost, MysqldProcess } from '../../../agent/mysqld-host.ts';
-import { dyingWithUs } from '../../../base/run-command.ts';
-import { systemClock } from '../../../base/system-clock.ts';
+import { mysqldEnv } from '../../../agent/mysqld/mysqld-command.ts';
+import type { MysqldCommand, MysqldExit, MysqldHost, MysqldProcess } from '../../../agent/mysqld/mysqld-host.ts';
+import { dyingWithUs } from '../../../base/system/run-command.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
 
 /** This process as mysqld's parent: what the supervisor is in production. Survives the agents of a test. */
 export class LocalHost implements MysqldHost {

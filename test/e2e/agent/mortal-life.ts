@@ -1,8 +1,8 @@
 import type { AgentStore } from '../../../agent/context.ts';
-import { cut, finishCut } from '../../../agent/host/tail-cutter.ts';
-import { discardBinlog, type UnsyncedPaths } from '../../../agent/host/unsynced-binlog.ts';
-import type { MysqldAdmin } from '../../../agent/mysqld-admin.ts';
-import type { MysqldProcesses, MysqldServer } from '../../../agent/mysqld-server.ts';
+import { cut, finishCut } from '../../../agent/host/datadir/binlog-truncator.ts';
+import { discardBinlog, type UnsyncedPaths } from '../../../agent/host/datadir/unsynced-binlog.ts';
+import type { MysqldAdmin } from '../../../agent/mysqld/mysqld-admin.ts';
+import type { MysqldProcesses, MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
 import type { Clock } from '../../../base/ports.ts';
 import { silentLogger } from '../../../base/ports.ts';
 
@@ -16,7 +16,7 @@ type CutPaths = Parameters<typeof finishCut>[0]['paths'];
  * then, no timer fires, and nothing is done any more; what was done stays done.
  *
  *   a step is   a call of a port that recovery makes (before it, and again after it if it changed something), and each step
- *               of the cut of the binlog (tail-cutter.ts)
+ *               of the cut of the binlog (binlog-truncator.ts)
  */
 export class MortalLife {
   /** In order, up to the one it died at. */

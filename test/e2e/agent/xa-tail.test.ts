@@ -1,6 +1,6 @@
 import { rmSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { TestNode } from './test-node.ts';

@@ -1,8 +1,8 @@
 import { execFileSync } from 'node:child_process';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { BUSY_MS_MAX } from '../../../agent/mysqld-watch.ts';
-import { findProgram } from '../../../cli/launcher.ts';
-import { METRIC_NAMES } from '../../../cli/metrics/catalogue.ts';
+import { BUSY_MS_MAX } from '../../../agent/mysqld/mysqld-watch.ts';
+import { METRIC_NAMES } from '../../../node/metrics/catalogue.ts';
+import { findProgram } from '../../../node/process/launcher.ts';
 import { kill, runToEnd, TestCluster } from '../../support/cluster.ts';
 import { count } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { readJournal } from '../../../cli/journal/journal-file.ts';
-import { encodeQuery } from '../../../mysql/command.ts';
-import { isErr, isResultEnd, parseErr } from '../../../mysql/result.ts';
+import { encodeQuery } from '../../../mysql/protocol/command.ts';
+import { isErr, isResultEnd, parseErr } from '../../../mysql/protocol/result.ts';
+import { readJournal } from '../../../node/journal/journal-file.ts';
 import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { count, FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { nodePaths } from '../../../agent/host/node-paths.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { BIN, kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';

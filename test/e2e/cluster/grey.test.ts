@@ -1,6 +1,6 @@
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { LastFailover } from '../../../cli/last-failover.ts';
+import type { LastFailover } from '../../../node/status/last-failover.ts';
 import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { Crowd } from '../../support/crowd.ts';
 import { type Fault, GreyFaults } from '../../support/grey.ts';

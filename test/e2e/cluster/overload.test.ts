@@ -1,7 +1,7 @@
 import { availableParallelism } from 'node:os';
 import { expect, test } from 'vitest';
-import { startOurs } from '../../../bench/rigs/ours.ts';
-import { measure, prepare } from '../../../bench/sysbench.ts';
+import { startOurs } from '../../bench/rigs/ours.ts';
+import { measure, prepare } from '../../bench/sysbench.ts';
 import { FULL } from '../../support/tier.ts';
 
 const THREADS = Math.min(1000, 250 * availableParallelism());

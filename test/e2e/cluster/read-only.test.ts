@@ -6,7 +6,7 @@ import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
 const CLIENTS_PER_NODE = 4;
-/** A slave that is lost is noticed within 5 s (proxy/master-view.ts); processes start meanwhile. */
+/** A slave that is lost is noticed within 5 s (proxy/routing/master-view.ts); processes start meanwhile. */
 const ELSEWHERE_MS_MAX = 20_000;
 const BACK_MS_MAX = 120_000;
 const NOBODY_AGREED = 1000;

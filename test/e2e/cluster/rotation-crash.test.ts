@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { BINLOG_FILE_BYTES_MAX } from '../../../mysql/binlog-file.ts';
+import { BINLOG_FILE_BYTES_MAX } from '../../../mysql/binlog/binlog-file.ts';
 import { kill, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import type { SwitchoverResult } from '../../../cli/commands/switchover.ts';
+import type { SwitchoverResult } from '../../../node/status/request-switchover.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';

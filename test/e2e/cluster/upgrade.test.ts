@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
-import { readJournal } from '../../../cli/journal/journal-file.ts';
+import { readJournal } from '../../../node/journal/journal-file.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/diverge.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';

@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type HostPort, type NodeStatus, type Status, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -236,7 +236,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
 
   /*
    * A mysqld that does not log what it replicates keeps the GTIDs of XA PREPAREs in memory only: who is killed lacks those of
-   * all XA transactions since its last start (agent/prefix-holes.ts).
+   * all XA transactions since its last start (agent/recovery/prefix-holes.ts).
    */
   describe('once XA transactions were used', () => {
     /** Of XA transactions in the log half are committed, the other half rolled back; the last two stay prepared. */

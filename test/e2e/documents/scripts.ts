@@ -421,14 +421,14 @@ export const DEVELOPERS: readonly Step[] = [
   until('npm run bench:proposals', /\d/),
   until('npm run bench:codecs', /ns|µs/),
   until('npm run bench:store', /\d/),
-  until('node bench/purge-stall.ts 128', /\d/),
-  until('node bench/catch-up.ts', /MB in appends/),
-  until('node bench/scale.ts', /commits\/s/),
-  until('node bench/fan-out.ts', /voters and \d+ learners/),
+  until('node test/bench/probes/purge-stall.ts 128', /\d/),
+  until('node test/bench/probes/catch-up.ts', /MB in appends/),
+  until('node test/bench/probes/scale.ts', /commits\/s/),
+  until('node test/bench/probes/fan-out.ts', /voters and \d+ learners/),
   ...plain(`
-    node bench/idle.ts
-    node bench/commit-stages.ts`),
+    node test/bench/probes/idle.ts
+    node test/bench/probes/commit-stages.ts`),
   // The hosts of this test reach no mirror that would have it.
-  until('node bench/proxy.ts', /round 1|no MySQL Router on this machine/),
-  until('node bench/chaos-checkers.ts', /\d/),
+  until('node test/bench/probes/proxy.ts', /round 1|no MySQL Router on this machine/),
+  until('node test/bench/probes/chaos-checkers.ts', /\d/),
 ];

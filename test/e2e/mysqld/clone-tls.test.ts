@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { createAuthority, issue, loadAuthority, type PemPair } from '../../../cli/pki/authority.ts';
-import { mysqlRequest } from '../../../cli/pki/certificates.ts';
+import { createAuthority, issue, loadAuthority, type PemPair } from '../../../node/pki/authority.ts';
+import { mysqlRequest } from '../../../node/pki/certificates.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 
-/** What agent/host/local-clone.ts rests on: with clone_ssl_ca a recipient copies from nobody else's donor. */
+/** What agent/host/datadir/local-clone.ts rests on: with clone_ssl_ca a recipient copies from nobody else's donor. */
 let dir: string;
 beforeAll(() => {
   dir = mkdtempSync(join(tmpdir(), 'phxsql-clone-tls-'));

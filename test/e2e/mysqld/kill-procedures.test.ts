@@ -1,7 +1,7 @@
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { makeAccounts, missingAccounts } from '../../../agent/accounts.ts';
-import type { MysqldServer } from '../../../agent/mysqld-server.ts';
+import { makeAccounts, missingAccounts } from '../../../agent/mysqld/accounts.ts';
+import type { MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 

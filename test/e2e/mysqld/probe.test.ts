@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { SqlMysqldAdmin } from '../../../agent/host/sql-admin.ts';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
-import { systemClock } from '../../../base/system-clock.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
 import { startTestMysqld, TEST_AGENT_PASSWORD } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 

@@ -1,7 +1,7 @@
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { makeAccounts } from '../../../agent/accounts.ts';
-import type { MysqldServer } from '../../../agent/mysqld-server.ts';
+import { makeAccounts } from '../../../agent/mysqld/accounts.ts';
+import type { MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { silentLogger } from '../../../base/ports.ts';

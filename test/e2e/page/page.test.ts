@@ -3,10 +3,10 @@ import { join } from 'node:path';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { silentLogger } from '../../../base/ports.ts';
-import type { HistoryPoint } from '../../../cli/monitor/history.ts';
-import { HttpServer } from '../../../cli/monitor/http-server.ts';
-import { answer, routesOf } from '../../../cli/monitor/routes.ts';
-import type { ClusterStatus, NodeState } from '../../../cli/status.ts';
+import type { HistoryPoint } from '../../../node/monitor/history.ts';
+import { HttpServer } from '../../../node/monitor/http-server.ts';
+import { answer, routesOf } from '../../../node/monitor/routes.ts';
+import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
 import { CHROMIUM, launchChromium } from '../../support/chromium.ts';
 import { eventually } from '../../support/wait.ts';
 

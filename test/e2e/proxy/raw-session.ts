@@ -1,11 +1,11 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { CAPABILITY, CHARSET_UTF8MB4, hasCapability } from '../../../mysql/capabilities.ts';
-import { CompressedStream, compressionOf } from '../../../mysql/compressed.ts';
-import { type Handshake, parseHandshake } from '../../../mysql/handshake.ts';
-import { encodePackets, PacketReader } from '../../../mysql/packet.ts';
-import { parseErr } from '../../../mysql/result.ts';
-import { BackendLogin } from '../../../proxy/split/backend-login.ts';
+import { CAPABILITY, CHARSET_UTF8MB4, hasCapability } from '../../../mysql/protocol/capabilities.ts';
+import { CompressedStream, compressionOf } from '../../../mysql/protocol/compressed.ts';
+import { type Handshake, parseHandshake } from '../../../mysql/protocol/handshake.ts';
+import { encodePackets, PacketReader } from '../../../mysql/protocol/packet.ts';
+import { parseErr } from '../../../mysql/protocol/result.ts';
+import { BackendLogin } from '../../../proxy/split/login/backend-login.ts';
 
 const BASE =
   CAPABILITY.LONG_PASSWORD |

@@ -1,6 +1,6 @@
 import type { RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { READ_FUNCTIONS } from '../../../proxy/split/sql-functions.ts';
+import { READ_FUNCTIONS } from '../../../proxy/split/sql/sql-functions.ts';
 import { FULL } from '../../support/tier.ts';
 import { dial, TwoServers, who } from './two-servers.ts';
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
-import { systemClock } from '../../../base/system-clock.ts';
-import { type DumpServer, startDumpServer } from '../../../binlogsvr/dump-server.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { type DumpServer, startDumpServer } from '../../../binlogsvr/dump/dump-server.ts';
 import { mysqldSource } from '../../../sync/mysqld-source.ts';
 import { Sync } from '../../../sync/sync.ts';
 import { runToEnd } from '../../support/cluster.ts';

@@ -6,15 +6,15 @@ import { crc32 } from 'node:zlib';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { epochOf, instanceId, nodeId } from '../../../base/brands.ts';
 import { silentLogger } from '../../../base/ports.ts';
-import { systemClock } from '../../../base/system-clock.ts';
-import { systemRandom } from '../../../base/system-random.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { systemRandom } from '../../../base/system/system-random.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
 import { type Binlogsvr, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
-import { LeaseService } from '../../../binlogsvr/lease-service.ts';
+import { LeaseService } from '../../../binlogsvr/election/lease-service.ts';
+import type { AppendValue } from '../../../binlogsvr/state/values.ts';
 import { statePath } from '../../../binlogsvr/store/directory.ts';
-import type { AppendValue } from '../../../binlogsvr/values.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
-import { BALLOT_BYTE, damageEntry } from '../../unit/binlogsvr/log-store-support.ts';
+import { BALLOT_BYTE, damageEntry } from '../../unit/binlogsvr/store/log-store-support.ts';
 
 /** Three nodes over real gRPC and files. A bit of a value on node 2 flips, while the others have lost what they know to be chosen. */
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';

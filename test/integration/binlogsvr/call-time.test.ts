@@ -1,8 +1,8 @@
 import { promisify } from 'node:util';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { registerRpc } from '../../../binlogsvr/api/rpc-server.ts';
 import type { NodeServices } from '../../../binlogsvr/node-services.ts';
-import { registerRpc } from '../../../binlogsvr/rpc-server.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 
 const SECURITY = { clusterSecret: 'a secret of the cluster', tls: null };

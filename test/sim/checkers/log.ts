@@ -1,7 +1,7 @@
-import { stateToJson } from '../../../binlogsvr/state-machine.ts';
-import type { Applied, ReplicatedState } from '../../../binlogsvr/state-types.ts';
-import type { LogValue } from '../../../binlogsvr/values.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { stateToJson } from '../../../binlogsvr/state/state-machine.ts';
+import type { Applied, ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
+import type { LogValue } from '../../../binlogsvr/state/values.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Check, checkOf } from './check.ts';
 
 const check: Check = checkOf('log');

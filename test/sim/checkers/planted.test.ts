@@ -1,7 +1,7 @@
 /** A canary ends at the first checker that notices it. That those behind it bite is shown here, by damage planted in a world that went well. */
 import { expect, it } from 'vitest';
 import { reasonOf } from '../../../base/errors.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { FullWorld } from '../full-world.ts';
 import type { Engine } from '../mysqld/engine.ts';
 import type { SimNode } from '../node.ts';

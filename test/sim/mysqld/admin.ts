@@ -1,9 +1,9 @@
-import { KILL_PROCEDURES } from '../../../agent/kill-procedures.ts';
-import type { Channel, MysqldAdmin, Probe, Row, Waiter } from '../../../agent/mysqld-admin.ts';
+import { KILL_PROCEDURES } from '../../../agent/mysqld/kill-procedures.ts';
+import type { Channel, MysqldAdmin, Probe, Row, Waiter } from '../../../agent/mysqld/mysqld-admin.ts';
 import { BATCH_USER } from '../../../base/accounts.ts';
 import { withDeadline } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { SimProcess } from '../process.ts';
 import { Connection } from './connection.ts';
 import type { ScriptedMysqld } from './mysqld.ts';
@@ -117,7 +117,7 @@ async function runOn(lane: Lane, statements: readonly string[], deadlineMs: numb
   }
 }
 
-/** One connection, one question at a time: agent/host/mysqld-lane.ts. */
+/** One connection, one question at a time: agent/host/admin-connection.ts. */
 class Lane {
   readonly #agent: SimProcess;
   readonly #find: () => ScriptedMysqld | null;

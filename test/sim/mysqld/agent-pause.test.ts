@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { startAgent } from '../../../agent/agent.ts';
 import type { AgentStore } from '../../../agent/context.ts';
-import type { MysqldAdmin } from '../../../agent/mysqld-admin.ts';
+import type { MysqldAdmin } from '../../../agent/mysqld/mysqld-admin.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { silentLogger } from '../../../base/ports.ts';

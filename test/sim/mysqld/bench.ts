@@ -1,7 +1,7 @@
 import { epochOf } from '../../../base/brands.ts';
-import { EventSplitter } from '../../../binlogsvr/event-splitter.ts';
-import type { GtidSet } from '../../../mysql/gtid-set.ts';
-import { encodeAck } from '../../../mysql/semi-sync.ts';
+import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
+import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { encodeAck } from '../../../mysql/protocol/semi-sync.ts';
 import { DumpReader } from '../../../sync/dump-reader.ts';
 import type { SourceConnection } from '../../../sync/source-connection.ts';
 import { MemoryLog } from '../../support/memory-log.ts';

@@ -7,8 +7,8 @@ import {
   eventCrc,
   parseEventHeader,
   parseGtidEvent,
-} from '../../../mysql/binlog-event.ts';
-import { formatGtid, uuidToBytes } from '../../../mysql/gtid.ts';
+} from '../../../mysql/binlog/binlog-event.ts';
+import { formatGtid, uuidToBytes } from '../../../mysql/gtid/gtid.ts';
 import { encodeLenenc, u16le, u32le, u64le } from '../../../mysql/lenenc.ts';
 
 /** What a transaction of the simulated engine does: each key gets this value. */

@@ -1,7 +1,7 @@
-import { EventSplitter } from '../../../binlogsvr/event-splitter.ts';
-import { EVENT_FLAG_IN_USE, EVENT_TYPE, encodeEvent, encodePreviousGtids } from '../../../mysql/binlog-event.ts';
-import { BINLOG_MAGIC, BinlogFileScanner } from '../../../mysql/binlog-file.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
+import { EVENT_FLAG_IN_USE, EVENT_TYPE, encodeEvent, encodePreviousGtids } from '../../../mysql/binlog/binlog-event.ts';
+import { BINLOG_MAGIC, BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { u64le } from '../../../mysql/lenenc.ts';
 import {
   decodeTransaction,
@@ -13,7 +13,7 @@ import {
 } from './binlog-bytes.ts';
 import { BinlogFile, type MysqldDisk, nameOf } from './disk.ts';
 
-/** Of the first event, behind the magic: see agent/host/tail-cutter.ts. */
+/** Of the first event, behind the magic: see agent/host/datadir/binlog-truncator.ts. */
 const FLAGS_OFFSET = 4 + 17;
 
 /** The binlog of one running mysqld: real bytes on the simulated disk. Every method is one write of the server. */

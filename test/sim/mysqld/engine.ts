@@ -1,4 +1,4 @@
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { LoggedTransaction, Writes } from './binlog-bytes.ts';
 
 /** InnoDB flushes the redo log at least this often, by itself. */

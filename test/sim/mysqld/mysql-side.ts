@@ -4,8 +4,8 @@ import { DEFAULT_FLOW } from '../../../base/flow-policy.ts';
 import type { Prng } from '../../../base/prng.ts';
 import type { LeaseTimes } from '../../../base/topology.ts';
 import type { Waiting } from '../../../binlogsvr/dump/feed.ts';
-import type { LogSource } from '../../../binlogsvr/log-source.ts';
-import { appendStoreOf } from '../../../cli/internal/append-store.ts';
+import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
+import { appendStoreOf } from '../../../sync/append-store.ts';
 import { DEFAULT_GROUP_COMMIT_MS } from '../../../sync/group-commit.ts';
 import { Sync } from '../../../sync/sync.ts';
 import { addressOf } from '../addresses.ts';
@@ -34,7 +34,7 @@ export type MysqlSideOptions = Readonly<{
 
 /**
  * The MySQL half of a node, around its binlogsvr: the production agent as a supervised process of its own, the production
- * sync inside binlogsvr's process (as cli/internal/binlogsvr.ts has it), and a scripted mysqld, which outlives both.
+ * sync inside binlogsvr's process (as node/main/binlogsvr.ts has it), and a scripted mysqld, which outlives both.
  * Made before the node is powered.
  */
 export class MysqlSide {

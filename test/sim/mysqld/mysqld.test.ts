@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import { planCut } from '../../../agent/tail-cut.ts';
-import { findTail } from '../../../agent/tail-scan.ts';
-import { BinlogFileScanner } from '../../../mysql/binlog-file.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { planCut } from '../../../agent/recovery/binlog-truncation.ts';
+import { findTail } from '../../../agent/recovery/tail-scan.ts';
+import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { ATTACH, Bench, Stream } from './bench.ts';
 import { LostConnection } from './client.ts';
 import { reaches } from './semi-sync.ts';

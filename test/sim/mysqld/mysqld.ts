@@ -1,5 +1,5 @@
-import type { LogSource } from '../../../binlogsvr/log-source.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { Kernel } from '../kernel.ts';
 import type { SimProcess } from '../process.ts';
 import type { Writes } from './binlog-bytes.ts';

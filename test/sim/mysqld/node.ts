@@ -1,9 +1,9 @@
-import type { MysqldExit, MysqldProcess } from '../../../agent/mysqld-host.ts';
-import type { MysqldServer } from '../../../agent/mysqld-server.ts';
+import type { MysqldExit, MysqldProcess } from '../../../agent/mysqld/mysqld-host.ts';
+import type { MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Prng } from '../../../base/prng.ts';
-import type { LogSource } from '../../../binlogsvr/log-source.ts';
-import { uuidFromBytes } from '../../../mysql/gtid.ts';
+import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
+import { uuidFromBytes } from '../../../mysql/gtid/gtid.ts';
 import type { ConnectSource } from '../../../sync/source-connection.ts';
 import type { Kernel } from '../kernel.ts';
 import type { SimProcess } from '../process.ts';

@@ -1,10 +1,10 @@
 import { LinkedAbort } from '../../../base/async.ts';
 import { reasonOf } from '../../../base/errors.ts';
 import { silentLogger } from '../../../base/ports.ts';
+import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
 import { DumpFeed, type Waiting } from '../../../binlogsvr/dump/feed.ts';
-import { EventSplitter } from '../../../binlogsvr/event-splitter.ts';
-import type { LogSource } from '../../../binlogsvr/log-source.ts';
-import { TransactionAssembler } from '../../../mysql/transaction-stream.ts';
+import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
+import { TransactionAssembler } from '../../../mysql/binlog/transaction-stream.ts';
 import { decodeTransaction, INSERTED_KEY, type LoggedTransaction } from './binlog-bytes.ts';
 import type { ScriptedMysqld } from './mysqld.ts';
 

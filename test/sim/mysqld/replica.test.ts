@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { DETACH_STATEMENTS } from '../../../agent/replica-channel.ts';
+import { DETACH_STATEMENTS } from '../../../agent/mysqld/replica-channel.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { DumpReader } from '../../../sync/dump-reader.ts';
 import { ATTACH, Bench } from './bench.ts';
 

@@ -1,14 +1,14 @@
-import { type BinlogIndex, binlogPath } from '../../../agent/binlog-index.ts';
-import type { MysqldAdmin } from '../../../agent/mysqld-admin.ts';
-import type { MysqldExit, MysqldProcess } from '../../../agent/mysqld-host.ts';
-import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../../agent/mysqld-server.ts';
-import { ignoredSettings } from '../../../agent/persisted-settings.ts';
-import type { CutPlan } from '../../../agent/tail-cut.ts';
+import type { MysqldAdmin } from '../../../agent/mysqld/mysqld-admin.ts';
+import type { MysqldExit, MysqldProcess } from '../../../agent/mysqld/mysqld-host.ts';
+import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
+import { ignoredSettings } from '../../../agent/mysqld/persisted-settings.ts';
+import { type BinlogIndex, binlogPath } from '../../../agent/recovery/binlog-index.ts';
+import type { CutPlan } from '../../../agent/recovery/binlog-truncation.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { EventSplitter } from '../../../binlogsvr/event-splitter.ts';
-import { EVENT_FLAG_IN_USE } from '../../../mysql/binlog-event.ts';
-import { BinlogFileScanner } from '../../../mysql/binlog-file.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
+import { EVENT_FLAG_IN_USE } from '../../../mysql/binlog/binlog-event.ts';
+import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { SimProcess } from '../process.ts';
 import { SimAdmin } from './admin.ts';
 import { type CutTransaction, decodeTransaction } from './binlog-bytes.ts';
@@ -147,7 +147,7 @@ export class SimMysqldServer implements MysqldServer {
     yield bytes;
   }
 
-  /** The steps of agent/host/tail-cutter.ts, each of which may be the last. */
+  /** The steps of agent/host/datadir/binlog-truncator.ts, each of which may be the last. */
   async #perform(plan: CutPlan): Promise<void> {
     const { disk } = this.#node;
     try {
@@ -189,7 +189,7 @@ export class SimMysqldServer implements MysqldServer {
     });
   }
 
-  /** The steps of agent/host/unsynced-binlog.ts, each of which may be the last. */
+  /** The steps of agent/host/datadir/unsynced-binlog.ts, each of which may be the last. */
   async #discard(serverUuid: string | null): Promise<void> {
     const { disk } = this.#node;
     await this.#write('write auto.cnf', () => {

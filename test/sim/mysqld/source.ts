@@ -7,10 +7,10 @@ import {
   isGtidEvent,
   parseEventHeader,
   parseGtidEvent,
-} from '../../../mysql/binlog-event.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
-import { encodeErr } from '../../../mysql/result.ts';
-import { parseAck } from '../../../mysql/semi-sync.ts';
+} from '../../../mysql/binlog/binlog-event.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { encodeErr } from '../../../mysql/protocol/result.ts';
+import { parseAck } from '../../../mysql/protocol/semi-sync.ts';
 import type { DumpRequest, SourceConnection } from '../../../sync/source-connection.ts';
 import type { Connection } from './connection.ts';
 import type { ScriptedMysqld } from './mysqld.ts';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type Action, decide, type Observation, REFUSALS_MAX } from '../../../agent/decide.ts';
 import { kindOfApplierError } from '../../../agent/host/applier-errors.ts';
-import { attach } from '../../../agent/recovery.ts';
+import { attach } from '../../../agent/recovery/recovery.ts';
 import { composeReport } from '../../../agent/report.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { BASELINE_STAGGER_MS, type Observation } from '../../../agent/decide.ts';
-import { relate } from '../../../agent/mysqld-watch.ts';
-import { mayMove, move } from '../../../agent/roles.ts';
+import { relate } from '../../../agent/mysqld/mysqld-watch.ts';
+import { mayMove, move } from '../../../agent/roles/roles.ts';
 import { InvariantError } from '../../../base/invariant.ts';
 import type { AgentRole } from '../../../proto/binlogsvr-types.ts';
 import {

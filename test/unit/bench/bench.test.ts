@@ -4,16 +4,16 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { barChart } from '../../../bench/chart.ts';
-import { between, histogramIn, quantile } from '../../../bench/histogram-text.ts';
-import type { Machine } from '../../../bench/machine.ts';
-import { type Cell, cellsOf, median, type Pass, type Plan, passesLeft, summarise } from '../../../bench/matrix.ts';
-import { cpuBetween, cpuSeconds } from '../../../bench/proc-usage.ts';
-import { report, writeIntoPage } from '../../../bench/report.ts';
-import { SlowFsync } from '../../../bench/slow-fsync.ts';
-import { parseSysbench } from '../../../bench/sysbench.ts';
-import { targetPlan } from '../../../bench/target-plan.ts';
-import { judge, TARGET_NAMES, TARGETS } from '../../../bench/targets.ts';
+import { barChart } from '../../bench/chart.ts';
+import { between, histogramIn, quantile } from '../../bench/histogram-text.ts';
+import type { Machine } from '../../bench/machine.ts';
+import { type Cell, cellsOf, median, type Pass, type Plan, passesLeft, summarise } from '../../bench/matrix.ts';
+import { cpuBetween, cpuSeconds } from '../../bench/proc-usage.ts';
+import { report, writeIntoPage } from '../../bench/report.ts';
+import { SlowFsync } from '../../bench/slow-fsync.ts';
+import { parseSysbench } from '../../bench/sysbench.ts';
+import { targetPlan } from '../../bench/target-plan.ts';
+import { judge, TARGET_NAMES, TARGETS } from '../../bench/targets.ts';
 
 /** As sysbench 1.0.20 prints it. */
 const OUTPUT = `
@@ -170,7 +170,7 @@ describe('the report', () => {
     writeFileSync(file, page);
     for (const tps of [123_456, 654_321]) {
       const passes = [pass('phxsql', 1, [cell(tps)]), pass('semi-sync', 1, [cell(100)])];
-      writeIntoPage({ plan: PLAN, machine: {} as Machine, passes }, docs);
+      writeIntoPage({ plan: PLAN, machine: {} as Machine, passes }, docs, docs);
     }
     const written = readFileSync(file, 'utf8');
     expect(written).toContain('654,321/s');

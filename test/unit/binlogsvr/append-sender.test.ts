@@ -4,7 +4,7 @@ import { epochOf, instanceId, makeBallot, type NodeId, nodeId } from '../../../b
 import { STEADY_APPENDS } from '../../../binlogsvr/append-rhythm.ts';
 import { AppendSender, BUNDLE_BYTES_MAX, BUNDLE_PAUSES } from '../../../binlogsvr/append-sender.ts';
 import type { Message } from '../../../binlogsvr/paxos/types.ts';
-import { encodeValue } from '../../../binlogsvr/value-codec.ts';
+import { encodeValue } from '../../../binlogsvr/state/value-codec.ts';
 import { appendOf, VirtualClock } from './replica-world.ts';
 
 const PAUSE_MS = 5;

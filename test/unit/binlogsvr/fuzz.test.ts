@@ -2,9 +2,12 @@ import { expect, it } from 'vitest';
 import { type Ballot, epochOf, instanceId, nodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { invariant } from '../../../base/invariant.ts';
-import { answerQuery } from '../../../binlogsvr/dump-queries.ts';
-import { EventSplitter } from '../../../binlogsvr/event-splitter.ts';
-import { apply, initialState, stateFromJson, stateToJson } from '../../../binlogsvr/state-machine.ts';
+import { answerQuery } from '../../../binlogsvr/dump/dump-queries.ts';
+import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
+import { apply, initialState, stateFromJson, stateToJson } from '../../../binlogsvr/state/state-machine.ts';
+import { decodeValue, encodeValue } from '../../../binlogsvr/state/value-codec.ts';
+import { peekLeaseKey } from '../../../binlogsvr/state/value-peek.ts';
+import type { LogValue } from '../../../binlogsvr/state/values.ts';
 import { decodeIdentity, encodeIdentity } from '../../../binlogsvr/store/identity.ts';
 import { BLOCK_INSTANCES, decodeBlock, encodeBlock } from '../../../binlogsvr/store/index-format.ts';
 import { emptyCheckpoint, Ledger } from '../../../binlogsvr/store/ledger.ts';
@@ -15,19 +18,16 @@ import {
   decodeLegacyBlock,
   encodeLogKey,
   RECORD_CLASS,
-} from '../../../binlogsvr/store/legacy-records.ts';
+} from '../../../binlogsvr/store/migration/legacy-records.ts';
 import { GroupReplay } from '../../../binlogsvr/store/replay.ts';
 import { type Content, encodeGroup, groupBytes, KIND, parseSegment } from '../../../binlogsvr/store/segment-format.ts';
 import { FIRST_PLACE } from '../../../binlogsvr/store/segment-writer.ts';
-import { decodeValue, encodeValue } from '../../../binlogsvr/value-codec.ts';
-import { peekLeaseKey } from '../../../binlogsvr/value-peek.ts';
-import type { LogValue } from '../../../binlogsvr/values.ts';
-import { parseNodeConfig } from '../../../cli/config.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { parseNodeConfig } from '../../../node/config/config.ts';
 import { fuzz, MUTATIONS, SEED } from '../../fuzz/run.ts';
 import type { FuzzTarget } from '../../fuzz/target.ts';
 import { encodeCheckpoint, encodeEntry, encodeJournal, encodeLegacyBlock } from '../../support/legacy-store.ts';
-import { decodeMessages, encodeMessage, MESSAGES } from './peer-messages.ts';
+import { decodeMessages, encodeMessage, MESSAGES } from './peers/peer-messages.ts';
 
 const GTID = '3e11fa47-71ca-11e1-9e33-c80aa9429562:7';
 const event = Buffer.alloc(40, 1);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type InstanceId, instanceId, monoMs } from '../../../base/brands.ts';
 import { PROPOSE_WAITERS_MAX, Proposals } from '../../../binlogsvr/proposals.ts';
-import type { Applied } from '../../../binlogsvr/state-types.ts';
+import type { Applied } from '../../../binlogsvr/state/state-types.ts';
 
 function appliedAt(instance: InstanceId): Applied {
   return { instance, value: { kind: 'noop' }, accepted: true, code: null, reason: '', transactions: [] };

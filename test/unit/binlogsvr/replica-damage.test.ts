@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
 import { instanceId, nodeId } from '../../../base/brands.ts';
-import { DumpStream } from '../../../binlogsvr/dump-stream.ts';
-import { fromWire, toWire, type WireMessage } from '../../../binlogsvr/peer-codec.ts';
-import type { PeerMessage } from '../../../binlogsvr/peer-transport.ts';
-import { TailComparison } from '../../../binlogsvr/tail-compare.ts';
-import { REPAIRS_MAX } from '../../../binlogsvr/value-repair.ts';
-import { GtidSet } from '../../../mysql/gtid-set.ts';
-import { accepted, B1 } from './log-store-values.ts';
+import { TailComparison } from '../../../binlogsvr/api/tail-compare.ts';
+import { DumpStream } from '../../../binlogsvr/dump/dump-stream.ts';
+import { REPAIRS_MAX } from '../../../binlogsvr/log/value-repair.ts';
+import { fromWire, toWire, type WireMessage } from '../../../binlogsvr/peers/peer-codec.ts';
+import type { PeerMessage } from '../../../binlogsvr/peers/peer-transport.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { crcOf, UUID, World } from './replica-world.ts';
+import { accepted, B1 } from './store/log-store-values.ts';
 
 /** Ten appends, applied by all; then node 2 restarts with a flipped byte where the seventh value is, and nothing in memory. */
 async function damaged(): Promise<{ world: World; at: number }> {

@@ -4,19 +4,19 @@ import { type InstanceId, type MonoMs, monoMs, type NodeId, nodeId } from '../..
 import { type Clock, silentLogger } from '../../../base/ports.ts';
 import { Prng } from '../../../base/prng.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
-import { LeaseService } from '../../../binlogsvr/lease-service.ts';
+import { LeaseService } from '../../../binlogsvr/election/lease-service.ts';
+import { DEFAULT_PURGE, type PurgePolicy } from '../../../binlogsvr/log/purge-policy.ts';
 import type {
   PeerHandler,
   PeerHello,
   PeerLink,
   PeerMessage,
   PeerTransport,
-} from '../../../binlogsvr/peer-transport.ts';
-import { DEFAULT_PURGE, type PurgePolicy } from '../../../binlogsvr/purge-policy.ts';
-import { Replica } from '../../../binlogsvr/replica.ts';
-import type { Applied } from '../../../binlogsvr/state-types.ts';
-import { decodeValue } from '../../../binlogsvr/value-codec.ts';
-import type { AppendValue, LogValue } from '../../../binlogsvr/values.ts';
+} from '../../../binlogsvr/peers/peer-transport.ts';
+import { Replica } from '../../../binlogsvr/replicated-log.ts';
+import type { Applied } from '../../../binlogsvr/state/state-types.ts';
+import { decodeValue } from '../../../binlogsvr/state/value-codec.ts';
+import type { AppendValue, LogValue } from '../../../binlogsvr/state/values.ts';
 import { MemoryDisk, MemoryLogStore } from '../../support/memory-store.ts';
 
 const STEP_MS = 5;

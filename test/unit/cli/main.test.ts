@@ -18,10 +18,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Command } from 'commander';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
-import { planCluster } from '../../../cli/cluster-dir.ts';
-import { ENTRY, version } from '../../../cli/entry.ts';
+import { planCluster } from '../../../cli/local/cluster-dir.ts';
 import { buildProgram } from '../../../cli/program.ts';
-import { Arena, until } from './fake/events.ts';
+import { ENTRY, version } from '../../../node/entry.ts';
+import { Arena, until } from '../node/process/fake/events.ts';
 
 const BIN = fileURLToPath(new URL('../../../bin/phxsql.js', import.meta.url));
 /** A Node too old for us, if this machine has one. */

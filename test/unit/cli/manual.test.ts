@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import { parseNodeConfig } from '../../../cli/config.ts';
-import { environmentName, withEnvironment } from '../../../cli/config-env.ts';
-import { shownSettings, strayVariables } from '../../../cli/config-shown.ts';
 import { cliManual } from '../../../cli/manual/cli-md.ts';
 import { configManual, exampleConfig } from '../../../cli/manual/config-md.ts';
 import { tables } from '../../../cli/manual/settings.ts';
 import { buildProgram } from '../../../cli/program.ts';
+import { parseNodeConfig } from '../../../node/config/config.ts';
+import { environmentName, withEnvironment } from '../../../node/config/config-env.ts';
+import { shownSettings, strayVariables } from '../../../node/config/config-shown.ts';
 
 const read = (path: string): string => readFileSync(new URL(`../../../${path}`, import.meta.url), 'utf8');
 const files = { secret: () => 's'.repeat(40), readFile: () => '' };

@@ -3,8 +3,8 @@ import { readFileSync } from 'node:fs';
 import { afterEach, it } from 'vitest';
 import type { NodeId } from '../../../base/brands.ts';
 import type { NodePids } from '../../../base/ipc.ts';
-import { NO_PIDS } from '../../../cli/pids-file.ts';
 import { RunningTarget } from '../../../cli/running-target.ts';
+import { NO_PIDS } from '../../../node/process/pids-file.ts';
 import { eventually } from '../../support/wait.ts';
 
 const processes: ChildProcess[] = [];

@@ -8,8 +8,8 @@ import { PodDisruptionBudget } from 'kubernetes-models/policy/v1';
 import { Service } from 'kubernetes-models/v1';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
-import { DEFAULT_PORTS } from '../../../cli/config-schema.ts';
-import { findProgram } from '../../../cli/launcher.ts';
+import { DEFAULT_PORTS } from '../../../node/config/config-schema.ts';
+import { findProgram } from '../../../node/process/launcher.ts';
 
 const deploy = new URL('../../../deploy/', import.meta.url).pathname;
 const read = (name: string): string => readFileSync(join(deploy, name), 'utf8');
@@ -155,6 +155,6 @@ describe('the systemd unit', () => {
     const unit = read('phxsql@.service');
     expect(unit).toMatch(/^KillMode=mixed$/m);
     const seconds = Number(/^TimeoutStopSec=(\d+)$/m.exec(unit)?.[1]);
-    expect(seconds * 1000).toBeGreaterThan(35_000); // cli/manager.ts, NODE_STOP_MS
+    expect(seconds * 1000).toBeGreaterThan(35_000); // cli/local/manager.ts, NODE_STOP_MS
   });
 });

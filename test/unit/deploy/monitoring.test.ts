@@ -5,9 +5,9 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, it } from 'vitest';
 import { parse } from 'yaml';
-import { findProgram } from '../../../cli/launcher.ts';
-import { METRIC_NAMES, metricOf } from '../../../cli/metrics/catalogue.ts';
-import { answer, routesOf } from '../../../cli/monitor/routes.ts';
+import { METRIC_NAMES, metricOf } from '../../../node/metrics/catalogue.ts';
+import { answer, routesOf } from '../../../node/monitor/routes.ts';
+import { findProgram } from '../../../node/process/launcher.ts';
 
 const DEPLOY = fileURLToPath(new URL('../../../deploy', import.meta.url));
 const read = (...path: string[]): string => readFileSync(join(DEPLOY, ...path), 'utf8');

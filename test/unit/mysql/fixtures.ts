@@ -2,9 +2,9 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { PhxError } from '../../../base/errors.ts';
-import { PacketReader } from '../../../mysql/packet.ts';
-import { isEof } from '../../../mysql/result.ts';
-import { parseDumpPacket } from '../../../mysql/semi-sync.ts';
+import { PacketReader } from '../../../mysql/protocol/packet.ts';
+import { isEof } from '../../../mysql/protocol/result.ts';
+import { parseDumpPacket } from '../../../mysql/protocol/semi-sync.ts';
 
 /** Recorded from a real mysqld by test/support/record-fixtures.ts. */
 const DIR = join(import.meta.dirname, '../../../mysql/testdata');

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { encodeBinlogDump } from '../../../mysql/command.ts';
+import { encodeBinlogDump } from '../../../mysql/protocol/command.ts';
 import { mysqlTargets } from '../../fuzz/mysql-targets.ts';
 import { fuzz, MUTATIONS, SEED } from '../../fuzz/run.ts';
 import { BINLOGS, DUMPS, eventsOf, expected, fixture, packetsOf, STREAMS } from './fixtures.ts';

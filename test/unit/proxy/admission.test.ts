@@ -1,8 +1,8 @@
 import { connect } from 'node:net';
 import { describe, expect, it } from 'vitest';
-import { CAPABILITY } from '../../../mysql/capabilities.ts';
-import { encodePacket } from '../../../mysql/packet.ts';
-import { parseErr } from '../../../mysql/result.ts';
+import { CAPABILITY } from '../../../mysql/protocol/capabilities.ts';
+import { encodePacket } from '../../../mysql/protocol/packet.ts';
+import { parseErr } from '../../../mysql/protocol/result.ts';
 import { encodeProxyHeader, parseProxyHeader } from '../../../proxy/proxy-header.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';

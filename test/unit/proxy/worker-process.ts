@@ -1,9 +1,9 @@
 import { silentLogger } from '../../../base/ports.ts';
-import { fastClock } from '../../../proxy/fast-clock.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../../proxy/limits.ts';
+import { fastClock } from '../../../proxy/relay/fast-clock.ts';
+import type { ToProxy } from '../../../proxy/routing/view.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
-import type { ToProxy } from '../../../proxy/view.ts';
 import { startProxyWorker } from '../../../proxy/worker.ts';
 import { nodes } from './fakes.ts';
 

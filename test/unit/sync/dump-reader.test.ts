@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { PhxError } from '../../../base/errors.ts';
-import { encodeHeartbeat, encodeRotate, eventCrc, parseEventHeader } from '../../../mysql/binlog-event.ts';
+import { encodeHeartbeat, encodeRotate, eventCrc, parseEventHeader } from '../../../mysql/binlog/binlog-event.ts';
 import { DumpReader } from '../../../sync/dump-reader.ts';
 import { SyncMeters } from '../../../sync/meters.ts';
 import { encodeFormatDescription, encodeTransaction } from '../../sim/mysqld/binlog-bytes.ts';

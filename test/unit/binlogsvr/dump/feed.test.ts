@@ -2,8 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
 import { BATCH_BYTES_MAX } from '../../../../binlogsvr/dump/batcher.ts';
 import { type DumpFeed, FEED_EVERY_MS, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
-import { batchHoles, markerUuid } from '../../../../mysql/batch-gtids.ts';
-import { GtidSet } from '../../../../mysql/gtid-set.ts';
+import { batchHoles, markerUuid } from '../../../../mysql/gtid/batch-gtids.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { without } from '../../../script/steps.ts';
 import { batchesIn, RowLog, range, type Shape, type Unit, UUID, unitsOf } from './row-log.ts';
 

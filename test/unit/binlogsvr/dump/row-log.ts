@@ -8,9 +8,9 @@ import {
   isGtidEvent,
   parseEventHeader,
   parseGtidEvent,
-} from '../../../../mysql/binlog-event.ts';
-import { uuidToBytes } from '../../../../mysql/gtid.ts';
-import { GtidSet } from '../../../../mysql/gtid-set.ts';
+} from '../../../../mysql/binlog/binlog-event.ts';
+import { uuidToBytes } from '../../../../mysql/gtid/gtid.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { encodeLenenc, u16le, u32le, u64le } from '../../../../mysql/lenenc.ts';
 import { encodeFormatDescription, placed } from '../../../sim/mysqld/binlog-bytes.ts';
 import { HandClock } from '../../../support/hand-clock.ts';

@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { parseErr } from '../../../../mysql/result.ts';
-import { encodeQueryFor } from '../../../../mysql/statement.ts';
+import { parseErr } from '../../../../mysql/protocol/result.ts';
+import { encodeQueryFor } from '../../../../mysql/protocol/statement.ts';
 import { encodeProxyHeader, parseProxyHeader } from '../../../../proxy/proxy-header.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS, type SplitSettings } from '../../../../proxy/split/split-port.ts';

@@ -1,17 +1,17 @@
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
-import { CAPABILITY } from '../../../../mysql/capabilities.ts';
-import { COMMAND } from '../../../../mysql/command.ts';
+import { encodeLenencBytes } from '../../../../mysql/lenenc.ts';
+import { CAPABILITY } from '../../../../mysql/protocol/capabilities.ts';
+import { COMMAND } from '../../../../mysql/protocol/command.ts';
 import {
   encodeHandshake,
   type HandshakeResponse,
   isSslRequest,
   parseHandshakeResponse,
-} from '../../../../mysql/handshake.ts';
-import { encodeLenencBytes } from '../../../../mysql/lenenc.ts';
-import { encodePacket, PacketReader } from '../../../../mysql/packet.ts';
-import { encodeErr, encodeOk, encodeResultSet } from '../../../../mysql/result.ts';
-import { queryTextAt } from '../../../../mysql/statement.ts';
+} from '../../../../mysql/protocol/handshake.ts';
+import { encodePacket, PacketReader } from '../../../../mysql/protocol/packet.ts';
+import { encodeErr, encodeOk, encodeResultSet } from '../../../../mysql/protocol/result.ts';
+import { queryTextAt } from '../../../../mysql/protocol/statement.ts';
 import { FakeBackend } from '../fakes.ts';
 
 /** It would compress; the port never asks it to. */

@@ -1,7 +1,7 @@
 import { type Connection, createConnection } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
-import { COMMAND } from '../../../../mysql/command.ts';
 import { u32le } from '../../../../mysql/lenenc.ts';
+import { COMMAND } from '../../../../mysql/protocol/command.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
 import { RawSession } from '../../../e2e/proxy/raw-session.ts';

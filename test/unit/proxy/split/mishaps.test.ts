@@ -1,9 +1,9 @@
 import { type Connection, createConnection } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
-import { COMMAND } from '../../../../mysql/command.ts';
-import { encodePacket } from '../../../../mysql/packet.ts';
-import { encodeResultSet } from '../../../../mysql/result.ts';
-import { encodeQueryFor, encodeStatementCommand } from '../../../../mysql/statement.ts';
+import { COMMAND } from '../../../../mysql/protocol/command.ts';
+import { encodePacket } from '../../../../mysql/protocol/packet.ts';
+import { encodeResultSet } from '../../../../mysql/protocol/result.ts';
+import { encodeQueryFor, encodeStatementCommand } from '../../../../mysql/protocol/statement.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
 import type { ProxyWorkerOptions } from '../../../../proxy/worker.ts';

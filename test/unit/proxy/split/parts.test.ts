@@ -2,8 +2,8 @@ import { describe, expect, it } from 'vitest';
 import type { MonoMs } from '../../../../base/brands.ts';
 import { Prng } from '../../../../base/prng.ts';
 import { ByteQueue } from '../../../../mysql/byte-queue.ts';
-import { GtidSet } from '../../../../mysql/gtid-set.ts';
-import { Access } from '../../../../proxy/split/access.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import { Access } from '../../../../proxy/split/login/access.ts';
 import { RateLimits } from '../../../../proxy/split/rate-limit.ts';
 import { Watermark } from '../../../../proxy/split/watermark.ts';
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
 import { encodeLenencBytes } from '../../../../mysql/lenenc.ts';
-import { encodePacket, PACKET_PAYLOAD_MAX, PacketReader } from '../../../../mysql/packet.ts';
-import { encodeEof, encodeErr } from '../../../../mysql/result.ts';
-import type { TrackedOk } from '../../../../mysql/session-track.ts';
+import { encodePacket, PACKET_PAYLOAD_MAX, PacketReader } from '../../../../mysql/protocol/packet.ts';
+import { encodeEof, encodeErr } from '../../../../mysql/protocol/result.ts';
+import type { TrackedOk } from '../../../../mysql/protocol/session-track.ts';
 import { Reply, type ReplyShape } from '../../../../proxy/split/reply.ts';
 
 const COLUMN = Buffer.from('\x03def column');

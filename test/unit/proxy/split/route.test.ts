@@ -1,13 +1,13 @@
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { describe, expect, it } from 'vitest';
 import { monoMs } from '../../../../base/brands.ts';
-import { encodeErr } from '../../../../mysql/result.ts';
-import { fastClock } from '../../../../proxy/fast-clock.ts';
+import { encodeErr } from '../../../../mysql/protocol/result.ts';
+import { fastClock } from '../../../../proxy/relay/fast-clock.ts';
 import { COMMAND_BYTES_MAX } from '../../../../proxy/split/channel.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../../proxy/split/host.ts';
-import { TOKENS_MAX } from '../../../../proxy/split/lexer.ts';
 import { STATEMENT_TEXT_BYTES_MAX } from '../../../../proxy/split/prepared.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
+import { TOKENS_MAX } from '../../../../proxy/split/sql/lexer.ts';
 import type { ProxyWorkerOptions } from '../../../../proxy/worker.ts';
 import { TestWorker, until } from '../fakes.ts';
 import { FakeMysqld, type Script } from './fake-mysqld.ts';

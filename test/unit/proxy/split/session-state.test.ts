@@ -1,8 +1,8 @@
 import { describe, expect, it } from 'vitest';
-import type { SessionChange, TrackedOk } from '../../../../mysql/session-track.ts';
-import { classify } from '../../../../proxy/split/classify.ts';
-import { DEFAULT_TEXT_MODE } from '../../../../proxy/split/lexer.ts';
+import type { SessionChange, TrackedOk } from '../../../../mysql/protocol/session-track.ts';
 import { SessionState } from '../../../../proxy/split/session-state.ts';
+import { classify } from '../../../../proxy/split/sql/classify.ts';
+import { DEFAULT_TEXT_MODE } from '../../../../proxy/split/sql/lexer.ts';
 
 type Change = SessionChange extends infer T ? (T extends unknown ? Omit<T, 'raw'> : never) : never;
 

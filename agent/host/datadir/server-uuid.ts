@@ -1,0 +1,23 @@
+import { ruleHolds } from '../../../base/rules.ts';
+import { readIfThere, writeDurably } from './durable-file.ts';
+
+const OWNER = /^# This server_uuid belongs to node (\d+)\.$/m;
+const UUID = /^\s*server[-_]uuid\s*=\s*([0-9a-f-]{36})\s*$/im;
+
+export function writeServerUuid(autoCnf: string, uuid: string, owner?: number): Promise<void> {
+  const comment = owner === undefined ? '' : `# This server_uuid belongs to node ${owner}.\n`;
+  return writeDurably(autoCnf, `${comment}[auto]\nserver-uuid=${uuid}\n`, 0o640);
+}
+
+/**
+ * Notes in auto.cnf which node it belongs to, and replaces one that was copied from another node. Two servers with one server_uuid can
+ * give a number two contents. Only a binlog shows that (docs/SCHEDULES.md 10), and an unsynced master may lose the end of its binlog.
+ */
+export async function claimServerUuid(autoCnf: string, node: number, freshUuid: () => string): Promise<void> {
+  const text = (await readIfThere(autoCnf)) ?? '';
+  const owner = OWNER.exec(text)?.[1];
+  if (owner === String(node)) return;
+  const isCopied = owner !== undefined && ruleHolds('copied-uuid-is-replaced');
+  const kept = isCopied ? undefined : UUID.exec(text)?.[1];
+  await writeServerUuid(autoCnf, kept ?? freshUuid(), node);
+}

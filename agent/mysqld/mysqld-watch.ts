@@ -1,0 +1,358 @@
+import type { MonoMs } from '../../base/brands.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { ruleHolds } from '../../base/rules.ts';
+import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { XaView } from '../../proto/binlogsvr-types.ts';
+import type { MysqldFacts, Relation } from '../decide.ts';
+import { XaJudge, xaDifference } from '../roles/xa.ts';
+import { type Channel, type MysqldAdmin, type Probe, sqlErrno } from './mysqld-admin.ts';
+
+const PROBE_EVERY_MS = 200;
+/** While nobody writes. A renewal rests on an answer that is at most a second old (health.ts). */
+const PROBE_CALM_MS = 400;
+/** While somebody waits for the next answer (an election, a promotion). */
+const PROBE_HURRIED_MS = 20;
+/** Without an answer to a probe for so long a master is pinged: before its renewals stop (health.ts). */
+const OVERDUE_MS = 600;
+/**
+ * For so long pings stand in for probes. mysqld's status is a sum over all sessions: with hundreds of them
+ * waiting for a core that has taken more than a lease, while every client was served. The next master would have the same load.
+ */
+export const BUSY_MS_MAX = 30_000;
+const LOGIN_MS_MAX = 500;
+const ER_SERVER_SHUTDOWN = 1053;
+
+/** What the watch should look at beside the probe; the agent sets it with the role. */
+export type WatchMode = Readonly<{
+  channel: boolean;
+  pings: boolean;
+  logins: boolean;
+  hurried: boolean;
+  calm: boolean;
+}>;
+
+type Watched = {
+  readonly pid: number;
+  condemned: boolean;
+  shuttingDown: boolean;
+  openedFor: number;
+  unsynced: boolean;
+  /** To a probe; to a probe or a ping. */
+  lastAnswer: MonoMs;
+  lastHeard: MonoMs;
+  probe: Probe | null;
+  channel: Channel | null;
+  waitingSince: MonoMs | null;
+  loginBlockedSince: MonoMs | null;
+  /** GTIDs it no longer counts as executed. */
+  lost: string;
+  /** When what it has executed last changed, or the wait for that began anew. */
+  advancedAt: MonoMs;
+  /** What moves while commits get through, and when it last did. */
+  progress: string;
+  progressAt: MonoMs;
+  /** Attached again behind a refusal, so many times with the same set executed. */
+  refused: Readonly<{ at: string; times: number }>;
+  /** What it had executed when it was first attached; null before. A hole that opens after that comes from a batch. */
+  attachedWith: GtidSet | null;
+  readonly xa: XaJudge;
+};
+
+/** Probes the mysqld that runs, again and again, and remembers what follows from the answers together. */
+export class MysqldWatch {
+  readonly #admin: MysqldAdmin;
+  readonly #clock: Clock;
+  readonly #log: Logger;
+  readonly #changed: () => void;
+  #watched: Watched | null = null;
+  #mode: WatchMode = { channel: false, pings: false, logins: false, hurried: false, calm: false };
+  #cancelTimer: () => void = () => {};
+  #cancelPing: () => void = () => {};
+  #probing: Promise<Probe | null> | null = null;
+  #quiet = false;
+  #closed = false;
+  readonly #relate = relater();
+
+  constructor(options: Readonly<{ admin: MysqldAdmin; clock: Clock; log: Logger; changed: () => void }>) {
+    this.#admin = options.admin;
+    this.#clock = options.clock;
+    this.#log = options.log;
+    this.#changed = options.changed;
+  }
+
+  /** `pid` runs; it was started just now, or is adopted. */
+  begin(pid: number, openedFor: number): void {
+    const now = this.#clock.now();
+    this.#watched = {
+      pid,
+      condemned: false,
+      shuttingDown: false,
+      openedFor,
+      unsynced: false,
+      lastAnswer: now,
+      lastHeard: now,
+      probe: null,
+      channel: null,
+      waitingSince: null,
+      loginBlockedSince: null,
+      lost: '',
+      advancedAt: now,
+      progress: '',
+      progressAt: now,
+      refused: { at: '', times: 0 },
+      attachedWith: null,
+      xa: new XaJudge(),
+    };
+    this.#quiet = false;
+    this.#schedule(0);
+  }
+
+  /** It ended. */
+  end(): void {
+    this.#watched = null;
+    this.#cancelTimer();
+    this.#cancelPing();
+    this.#admin.reset();
+  }
+
+  close(): void {
+    this.#closed = true;
+    this.end();
+  }
+
+  /** It is going to be killed: nothing it says counts any more. */
+  condemn(): void {
+    if (this.#watched !== null) this.#watched.condemned = true;
+  }
+
+  /** Something was done about a mysqld that does not get on: it gets its time again. */
+  excuse(): void {
+    if (this.#watched !== null) this.#watched.advancedAt = this.#clock.now();
+  }
+
+  /** The applier is about to try once more what it refused. */
+  triesAgain(): void {
+    const watched = this.#watched;
+    if (watched === null || watched.probe === null) return;
+    watched.refused = { at: watched.probe.gtidExecuted, times: this.refusals + 1 };
+  }
+
+  /** How often it was refused where it is now: it gets no further. */
+  get refusals(): number {
+    const { refused, probe } = this.#watched ?? {};
+    return refused !== undefined && refused.at === probe?.gtidExecuted ? refused.times : 0;
+  }
+
+  /** The log has judged the holes in this set. Those that are left are XA PREPAREs that it will send again. */
+  holesJudged(gtidExecuted: string): void {
+    if (this.#watched !== null) this.#watched.attachedWith ??= GtidSet.parse(gtidExecuted);
+  }
+
+  opened(epoch: number): void {
+    if (this.#watched !== null) this.#watched.openedFor = epoch;
+  }
+
+  setUnsynced(unsynced: boolean): void {
+    if (this.#watched !== null) this.#watched.unsynced = unsynced;
+  }
+
+  /** The mysqld that runs is marked as an unsynced master, so it need not sync its commits. */
+  get unsynced(): boolean {
+    return this.#watched?.unsynced ?? false;
+  }
+
+  tune(mode: WatchMode): void {
+    const hurry = (mode.hurried && !this.#mode.hurried) || (this.#mode.calm && !mode.calm);
+    this.#mode = mode;
+    if (hurry) this.#schedule(0);
+  }
+
+  /** The epoch the mysqld that runs was opened for writes in since its binlog file began; 0: none. */
+  get openedFor(): number {
+    return this.#watched?.openedFor ?? 0;
+  }
+
+  get pid(): number | null {
+    return this.#watched?.pid ?? null;
+  }
+
+  get probe(): Probe | null {
+    return this.#watched?.probe ?? null;
+  }
+
+  get channel(): Channel | null {
+    return this.#watched?.channel ?? null;
+  }
+
+  get silentMs(): number {
+    if (this.#watched === null) return 0;
+    return this.#clock.now() - (this.#mode.pings ? this.#watched.lastHeard : this.#watched.lastAnswer);
+  }
+
+  /** How long commits have been waiting while nothing was acked or, by `appendSeq`, appended. */
+  stuckMs(appendSeq: number): number {
+    const watched = this.#watched;
+    if (watched === null || watched.probe === null) return 0;
+    const progress = `${watched.probe.semiSync.acked} ${appendSeq}`;
+    if (progress !== watched.progress || watched.probe.semiSync.waiting === 0) {
+      watched.progress = progress;
+      watched.progressAt = this.#clock.now();
+    }
+    return this.#clock.now() - watched.progressAt;
+  }
+
+  /** `storeSet` and `xa` as the store had them at `storeSetAsOf`. */
+  facts(storeSet: string | null, storeSetAsOf: number, xa?: XaView | null): MysqldFacts {
+    const watched = this.#watched;
+    if (watched === null) return { state: 'none' };
+    const now = this.#clock.now();
+    const { probe } = watched;
+    const { relation, extra } =
+      probe === null || storeSet === null ? UNKNOWN : this.#relate(probe.gtidExecuted, storeSet);
+    const judged = probe !== null && storeSetAsOf >= probe.answeredAt;
+    if (judged && relation !== 'extra' && probe.superReadOnly) watched.xa.look(xaDifference(probe, xa), now);
+    return {
+      state: 'running',
+      pid: watched.pid,
+      condemned: watched.condemned,
+      shuttingDown: watched.shuttingDown,
+      probe,
+      channel: watched.channel,
+      silentMs: this.silentMs,
+      relation,
+      extra,
+      judged,
+      waitingMs: watched.waitingSince === null ? 0 : Math.max(1, now - watched.waitingSince),
+      loginBlockedMs: watched.loginBlockedSince === null ? 0 : now - watched.loginBlockedSince,
+      openedFor: watched.openedFor,
+      lost: watched.lost,
+      refusals: this.refusals,
+      stalledMs: relation === 'behind' ? now - watched.advancedAt : 0,
+      xa: watched.xa.verdict,
+    };
+  }
+
+  /** A probe that begins now (or is about to): null when it is not answered. */
+  async probeNow(): Promise<Probe | null> {
+    if (this.#probing !== null) await this.#probing;
+    return await this.#probe();
+  }
+
+  #schedule(ms: number): void {
+    this.#cancelTimer();
+    if (this.#closed) return;
+    this.#cancelTimer = this.#clock.after(ms, () => void this.#probe());
+  }
+
+  #pauseMs(): number {
+    if (this.#mode.hurried) return PROBE_HURRIED_MS;
+    const waits = (this.#watched?.probe?.semiSync.waiting ?? 0) > 0;
+    return this.#mode.calm && !waits ? PROBE_CALM_MS : PROBE_EVERY_MS;
+  }
+
+  #probe(): Promise<Probe | null> {
+    this.#probing ??= this.#ask().finally(() => {
+      this.#probing = null;
+      if (this.#watched !== null) this.#schedule(this.#pauseMs());
+    });
+    return this.#probing;
+  }
+
+  async #ask(): Promise<Probe | null> {
+    const watched = this.#watched;
+    if (watched === null) return null;
+    const wasUnsynced = watched.unsynced;
+    try {
+      const [answer, channel] = await Promise.all([
+        this.#admin.probe(),
+        this.#mode.channel ? this.#admin.channel().catch(() => watched.channel) : null,
+      ]);
+      // The marker may have come or gone while the probe was under way.
+      const judged = wasUnsynced || watched.unsynced ? answer : pinSyncBinlog(answer);
+      const probe = withBatchHoles(judged, watched.attachedWith);
+      watched.lost ||= lostBetween(watched.probe?.gtidExecuted ?? '', probe.gtidExecuted);
+      if (watched.probe?.gtidExecuted !== probe.gtidExecuted) watched.advancedAt = this.#clock.now();
+      watched.probe = probe;
+      watched.channel = channel;
+      watched.lastAnswer = this.#clock.now();
+      watched.lastHeard = watched.lastAnswer;
+      this.#pingIn(OVERDUE_MS, watched);
+      watched.waitingSince = probe.semiSync.waiting > 0 ? (watched.waitingSince ?? probe.answeredAt) : null;
+      this.#quiet = false;
+      if (this.#mode.logins && probe.semiSync.waiting > 0) void this.#tryLogin(watched);
+      else watched.loginBlockedSince = null;
+      if (watched === this.#watched) this.#changed();
+      return probe;
+    } catch (error) {
+      watched.shuttingDown ||= sqlErrno(error) === ER_SERVER_SHUTDOWN;
+      if (!this.#quiet && watched === this.#watched) {
+        this.#quiet = true; // once per silence
+        this.#log.warn('mysqld does not answer a probe', { mysqld: watched.pid, reason: reasonOf(error) });
+      }
+      if (watched === this.#watched) this.#changed();
+      return null;
+    }
+  }
+
+  #pingIn(ms: number, watched: Watched): void {
+    if (watched !== this.#watched) return;
+    this.#cancelPing();
+    if (!this.#mode.pings || this.#clock.now() - watched.lastAnswer > BUSY_MS_MAX) return;
+    this.#cancelPing = this.#clock.after(ms, () => {
+      this.#pingIn(PROBE_EVERY_MS, watched);
+      this.#admin.ping().then(
+        () => {
+          watched.lastHeard = this.#clock.now();
+        },
+        () => {}, // the silence goes on, and is judged
+      );
+    });
+  }
+
+  async #tryLogin(watched: Watched): Promise<void> {
+    const began = this.#clock.now();
+    if (await this.#admin.canLogIn(LOGIN_MS_MAX)) watched.loginBlockedSince = null;
+    else watched.loginBlockedSince ??= began;
+  }
+}
+
+/** A mysqld without the marker of an unsynced master has to sync its binlog at each commit. */
+function pinSyncBinlog(probe: Probe): Probe {
+  const { syncBinlog = 1, pinned } = probe;
+  if (syncBinlog === 1) return probe;
+  return { ...probe, pinned: `${pinned === '' ? '' : `${pinned}, `}sync_binlog is ${syncBinlog}, must be 1` };
+}
+
+/** The members of a committed batch count as executed at once, before the agent has added them to gtid_executed. */
+function withBatchHoles(probe: Probe, attachedWith: GtidSet | null): Probe {
+  if (attachedWith === null) return probe;
+  const listed = GtidSet.parse(probe.gtidExecuted);
+  const holes = batchHoles(listed, ruleHolds('only-new-holes-are-batches') ? attachedWith : GtidSet.EMPTY);
+  if (holes.isEmpty) return probe;
+  return { ...probe, gtidExecuted: listed.union(holes).toString(), batchHoles: holes.toString() };
+}
+
+const UNKNOWN: Readonly<{ relation: Relation; extra: string }> = { relation: 'unknown', extra: '' };
+
+/** Compares two sets, parsing again only what changed. */
+function relater(): (executed: string, store: string) => Readonly<{ relation: Relation; extra: string }> {
+  let last = { executed: '', store: '', result: { relation: 'equal' as Relation, extra: '' } };
+  return (executed, store) => {
+    if (executed !== last.executed || store !== last.store) last = { executed, store, result: relate(executed, store) };
+    return last.result;
+  };
+}
+
+/** A set only grows while its server runs, unless somebody resets it (RESET BINARY LOGS AND GTIDS). */
+function lostBetween(before: string, after: string): string {
+  return before === after || before === '' ? '' : GtidSet.parse(before).subtract(GtidSet.parse(after)).toString();
+}
+
+export function relate(executed: string, store: string): Readonly<{ relation: Relation; extra: string }> {
+  const ours = GtidSet.parse(executed);
+  const theirs = GtidSet.parse(store);
+  if (!ours.isSubsetOf(theirs)) return { relation: 'extra', extra: ours.subtract(theirs).toString() };
+  return { relation: theirs.isSubsetOf(ours) ? 'equal' : 'behind', extra: '' };
+}

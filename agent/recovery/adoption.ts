@@ -1,0 +1,142 @@
+import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
+import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES, TIME_ZONE_TABLES, WRITES_ON_MYSQL } from '../mysqld/accounts.ts';
+import type { Row } from '../mysqld/mysqld-admin.ts';
+
+/**
+ * May an existing server become node 1 of a cluster? Pure: judged by what was read from its files and, started by us on a
+ * socket nobody else knows, from itself. Each fault says what to do, so that all of them can be mended at once.
+ */
+export type Fault = Readonly<{ what: string; todo: string }>;
+
+export type ServerFacts = Readonly<{
+  /** @@gtid_executed as it started. */
+  gtidExecuted: string;
+  /** What its last binlog says has been executed; part of the above unless it lost something. */
+  inBinlog: 'all' | 'missing';
+  foreignTables: readonly Readonly<{ name: string; engine: string }>[];
+  preparedXa: number;
+  /** Replication channels it is configured with. */
+  channels: readonly string[];
+}>;
+
+/** Longer lists are cut. */
+const NAMED_MAX = 10;
+
+export const GTID_TODO =
+  'turn GTIDs on while it runs: enforce_gtid_consistency=ON; gtid_mode=OFF_PERMISSIVE, ON_PERMISSIVE, ON, one after the other; ' +
+  'FLUSH BINARY LOGS; then one write, and stop it again';
+
+export function serverFaults(facts: ServerFacts): readonly Fault[] {
+  const faults: Fault[] = [];
+  if (facts.gtidExecuted === '') faults.push({ what: 'gtid_mode was OFF: no transaction has a GTID', todo: GTID_TODO });
+  if (facts.inBinlog === 'missing') {
+    faults.push({
+      what: 'its binlog holds transactions gtid_executed lacks',
+      todo: 'start it with its own configuration, stop it in order, try again',
+    });
+  }
+  if (facts.foreignTables.length > 0) {
+    const named = facts.foreignTables.slice(0, NAMED_MAX).map(({ name, engine }) => `${name} (${engine})`);
+    const more = facts.foreignTables.length > NAMED_MAX ? ` and ${facts.foreignTables.length - NAMED_MAX} more` : '';
+    faults.push({
+      what: `tables that are not InnoDB: ${named.join(', ')}${more}`,
+      todo: 'ALTER TABLE … ENGINE=InnoDB each of them, or drop them',
+    });
+  }
+  if (facts.preparedXa > 0) {
+    faults.push({
+      what: `${facts.preparedXa} prepared XA transactions`,
+      todo: 'XA COMMIT or XA ROLLBACK each (XA RECOVER)',
+    });
+  }
+  if (facts.channels.length > 0) {
+    const names = facts.channels.map((name) => (name === '' ? 'the default one' : name));
+    faults.push({ what: `it replicates from another server (channel ${names.join(', ')})`, todo: 'RESET REPLICA ALL' });
+  }
+  return faults;
+}
+
+/** `running`: our server. Another series would upgrade the data for good, a newer one cannot be gone back from. */
+export function versionFault(data: string, running: string): Fault | null {
+  const [theirs = [], ours = []] = [data, running].map((text) =>
+    text.split('.').map((part) => Number.parseInt(part, 10)),
+  );
+  const sameSeries = theirs[0] === ours[0] && theirs[1] === ours[1];
+  if (sameSeries && (theirs[2] ?? 0) <= (ours[2] ?? 0)) return null;
+  return {
+    what: `its data is of MySQL ${data}, the server found here is ${running}`,
+    todo: 'name a server of its own series by PHXSQL_MYSQLD, or upgrade it by its own means first',
+  };
+}
+
+/** A privilege some account holds: on `*.*`, `mysql.*` or a table there. EXCEPTED: held on `*.*`, and not on `mysql.*`. */
+export type Grant = Readonly<{ grantee: string; privilege: string; on: string }>;
+
+const EXCEPTED = 'not mysql.*';
+
+/** With partial_revokes=ON a grant on `my%` is one on a schema of that name. */
+const GRANTS_SQL = `SELECT GRANTEE AS grantee, PRIVILEGE_TYPE AS privilege, '*.*' AS place FROM information_schema.USER_PRIVILEGES
+  UNION SELECT GRANTEE, PRIVILEGE_TYPE, 'mysql.*' FROM information_schema.SCHEMA_PRIVILEGES WHERE TABLE_SCHEMA = 'mysql'
+  UNION SELECT GRANTEE, PRIVILEGE_TYPE, CONCAT('mysql.\`', TABLE_NAME, '\`')
+    FROM information_schema.TABLE_PRIVILEGES WHERE TABLE_SCHEMA = 'mysql'
+  UNION SELECT GRANTEE, PRIVILEGE_TYPE, CONCAT('mysql.\`', TABLE_NAME, '\`')
+    FROM information_schema.COLUMN_PRIVILEGES WHERE TABLE_SCHEMA = 'mysql'
+  UNION SELECT CONCAT('''', u.user, '''@''', u.host, ''''), r.privilege, '${EXCEPTED}' FROM mysql.user AS u,
+    JSON_TABLE(u.User_attributes, '$.Restrictions[*]' COLUMNS (place VARCHAR(64) PATH '$.Database',
+      NESTED PATH '$.Privileges[*]' COLUMNS (privilege VARCHAR(64) PATH '$'))) AS r WHERE r.place = 'mysql'`;
+
+/** Held, it needs to be no more than what the clients' root of a cluster may do: the rest would go around the log. */
+const HARMLESS: ReadonlySet<string> = new Set([
+  ...ROOT_PRIVILEGES,
+  ...ROOT_DYNAMIC_PRIVILEGES,
+  'USAGE',
+  'GRANT OPTION',
+]);
+const HARMLESS_WRITES: ReadonlySet<string> = new Set(
+  TIME_ZONE_TABLES.flatMap((table) => ['INSERT', 'DROP'].map((privilege) => `${privilege} mysql.\`${table}\``)),
+);
+/** Those of the server itself and ours. */
+const SPARED = ['mysql.sys', 'mysql.session', 'mysql.infoschema', ...Object.values(INTERNAL_ACCOUNTS)];
+
+/** `taken`: what goes around the log, in words. */
+export type Curb = Readonly<{ grantee: string; taken: readonly string[]; statements: readonly string[] }>;
+
+/** `query` is of an account that sees those of all others. */
+export async function findCurbs(query: (sql: string) => Promise<readonly Row[]>): Promise<readonly Curb[]> {
+  const rows = await query(GRANTS_SQL);
+  return curbs(
+    rows.map((row) => ({
+      grantee: String(row['grantee']),
+      privilege: String(row['privilege']).toUpperCase(),
+      on: String(row['place']),
+    })),
+  );
+}
+
+/** What is to be taken from accounts, so that none can bypass the log. */
+export function curbs(grants: readonly Grant[]): readonly Curb[] {
+  const others = grants.filter(({ grantee }) => !SPARED.some((user) => grantee.startsWith(`'${user}'@`)));
+  return [...Map.groupBy(others, ({ grantee }) => grantee)].flatMap(([grantee, held]) => {
+    const of = (on: string): readonly string[] => held.flatMap((each) => (each.on === on ? [each.privilege] : []));
+    const excepted = of(EXCEPTED);
+    const taken = of('*.*').filter((privilege) => !HARMLESS.has(privilege));
+    const places = new Set(held.map(({ on }) => on).filter((on) => on !== '*.*' && on !== EXCEPTED));
+    // Schema mysql is excepted from what is held on *.* only once nothing is granted on the schema itself: that comes last.
+    const writes = [...places, '*.*'].flatMap((on) => {
+      const found = of(on).filter(
+        (privilege) =>
+          WRITES_ON_MYSQL.includes(privilege) &&
+          !(on === '*.*' ? excepted.includes(privilege) : HARMLESS_WRITES.has(`${privilege} ${on}`)),
+      );
+      return found.length === 0
+        ? []
+        : [`REVOKE ${found.join(', ')} ON ${on === '*.*' ? 'mysql.*' : on} FROM ${grantee}`];
+    });
+    const statements = [
+      ...(taken.length === 0 ? [] : [`REVOKE ${taken.join(', ')} ON *.* FROM ${grantee}`]),
+      ...writes,
+    ];
+    if (statements.length === 0) return [];
+    return [{ grantee, taken: [...taken, ...(writes.length === 0 ? [] : ['writes on schema mysql'])], statements }];
+  });
+}

@@ -1,0 +1,213 @@
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import { ruleHolds } from '../../base/rules.ts';
+import type { Applying } from '../../proto/binlogsvr-types.ts';
+import { type AsideContext, endSessions, isServing, openEpoch } from '../context.ts';
+import { passwordStatements } from '../mysqld/accounts.ts';
+import { ApplierGuard, BLOCKERS_SQL, blockersIn } from './applier-guard.ts';
+import { applyingIn, PROGRESS_SQL } from './applier-progress.ts';
+import { CONNECTIONS_SQL, Connections } from './connections.ts';
+import { EVENTS_DONE, EVENTS_SQL, eventStatements, eventStates, showEvent } from './event-states.ts';
+import { SLOW_TABLES_SQL, slowTablesIn } from './slow-tables.ts';
+import { UNLOGGED_SQL, unloggedIn } from './unlogged.ts';
+
+/** While it is behind by this, an applier is looked at so often: what it executes, and who is in its way. */
+const BEHIND_MS_MIN = 300;
+const APPLIER_EVERY_MS = 400;
+const APPLIER_MS_MAX = 2_000;
+/** A look at all tables; after one that took long, much later. */
+const TABLES_EVERY_MS = 30_000;
+const TABLES_MS_MAX = 5_000;
+const TABLES_SLOW_MS = 1_000;
+const TABLES_SELDOM_MS = 3_600_000;
+const CERTIFICATE_EVERY_MS = 2_000;
+const CERTIFICATE_MS_MAX = 5_000;
+/** What was executed at one look is on disk by the next: a slave's InnoDB syncs every second. */
+const NOTE_EVERY_MS = 20_000;
+const SESSIONS_EVERY_MS = 10_000;
+const SESSIONS_MS_MAX = 2_000;
+/** Each statement of them waits for its ack. */
+const EVENT_MS_MAX = 5_000;
+const EVENTS_RETRY_MS = 1_000;
+
+/** Background work on a running mysqld that no guarantee depends on. */
+export class Chores {
+  readonly #context: AsideContext;
+  readonly #guard: ApplierGuard;
+  #applierAt = Number.NEGATIVE_INFINITY;
+  #applying: Applying | null = null;
+  #tablesDue: number;
+  #slowTables = '';
+  #noteDue: number;
+  #executed: Readonly<{ pid: number; gtids: string }> = { pid: 0, gtids: '' };
+  /** The last note, with the mysqld that it is about. */
+  #noted = '';
+  #sessionsAt = Number.NEGATIVE_INFINITY;
+  /** What this mysqld says, and what its data says for good. */
+  #unloggedFound = '';
+  #unlogged = '';
+  readonly #connections = new Connections();
+  #refused = '';
+  /** The epoch in which the accounts were given the passwords of the secret that comes. */
+  #passwordsOf = 0;
+  #passwordsDue: number;
+  #certificateDue: number;
+  /** Which mysqld has read which certificate. A process of ours that begins cannot know, and has it read once more. */
+  #certificateRead = '';
+  /** The epoch whose events are as they should be, and when that is tried again. */
+  #eventsOf = 0;
+  #eventsDue: number;
+
+  constructor(context: AsideContext) {
+    this.#context = context;
+    this.#guard = new ApplierGuard(context.options.killBlockersAfterMs ?? 0);
+    this.#tablesDue = context.clock.now();
+    this.#noteDue = this.#tablesDue;
+    this.#eventsDue = this.#tablesDue;
+    this.#certificateDue = this.#tablesDue;
+    this.#passwordsDue = this.#tablesDue;
+  }
+
+  /** What was found, in words. All nodes have the master's tables: only it speaks of them. */
+  get warnings(): readonly string[] {
+    const tables = this.#context.role() === 'master' ? this.#slowTables : '';
+    return [tables, this.#unlogged, this.#refused].filter((warning) => warning !== '');
+  }
+
+  /** What the applier executes, as last seen; null unless it is behind. */
+  get applying(): Applying | null {
+    return this.#behind ? this.#applying : null;
+  }
+
+  /** What is to be done now; null: nothing. */
+  due(): (() => Promise<void>) | null {
+    const now = this.#context.clock.now();
+    if (!this.#behind) this.#applying = null;
+    else if (now - this.#applierAt >= APPLIER_EVERY_MS) {
+      this.#applierAt = now;
+      return () => this.#lookAtApplier();
+    }
+    const epoch = openEpoch(this.#context);
+    if (epoch !== 0 && epoch !== this.#eventsOf && now >= this.#eventsDue) return () => this.#startEvents(epoch);
+    const replacing = (this.#context.options.security.otherSecrets ?? []).length > 0;
+    if (replacing && epoch !== 0 && epoch !== this.#passwordsOf && now >= this.#passwordsDue)
+      return () => this.#setPasswords(epoch);
+    if (epoch !== 0 && now >= this.#tablesDue) return () => this.#lookAtTables();
+    if (!isServing(this.#context)) return null;
+    if (now - this.#sessionsAt >= SESSIONS_EVERY_MS) return () => this.#lookAtSessions();
+    if (now >= this.#noteDue && this.#mayForgetGtids) return () => this.#note();
+    if (now >= this.#certificateDue) return () => this.#lookAtCertificate();
+    return null;
+  }
+
+  get #behind(): boolean {
+    const { role, views } = this.#context;
+    return role() === 'replica' && (views.view?.lagMs ?? 0) >= BEHIND_MS_MIN;
+  }
+
+  /** Nobody waits for a learner, or a node that is never elected: it may be kept waiting. */
+  get #guarded(): boolean {
+    const { options, views } = this.#context;
+    const seat = views.view?.membership;
+    return (options.killBlockersAfterMs ?? 0) > 0 && seat?.kind === 'voter' && seat.election !== 'never';
+  }
+
+  /** The event scheduler of a master runs from its promotion on; this is what it has to run. */
+  async #startEvents(epoch: number): Promise<void> {
+    const { admin, clock, log, views } = this.#context;
+    this.#eventsDue = clock.now() + EVENTS_RETRY_MS;
+    const [rows = []] = await admin.aside([EVENTS_SQL], EVENT_MS_MAX);
+    const events = eventStates(rows, views.view?.disabledEvents ?? []);
+    for (const event of events) {
+      if (openEpoch(this.#context) !== epoch) return;
+      try {
+        const shown = (await admin.aside(showEvent(event), EVENT_MS_MAX)).at(-1)?.[0];
+        const statements = eventStatements(event, shown);
+        if (statements.length > 0) await admin.aside(statements, EVENT_MS_MAX);
+      } catch (error) {
+        // What mysqld itself refuses it will refuse again: its definer may be gone.
+        if (error instanceof PhxError) throw error;
+        log.warn('an event cannot be given its state', { event: event.name, reason: reasonOf(error) });
+      }
+    }
+    if (events.length > 0) await admin.aside(EVENTS_DONE, EVENT_MS_MAX);
+    this.#eventsOf = epoch;
+    if (events.length > 0) log.info('events are as they were on the last master', { epoch, events: events.length });
+  }
+
+  /** A replica forgets the GTIDs of XA PREPAREs. An unsynced master forgets those of statements that change nothing in InnoDB. */
+  get #mayForgetGtids(): boolean {
+    const { views, watch } = this.#context;
+    return (views.view?.xa?.last ?? '') !== '' || (watch.unsynced && ruleHolds('master-saves-its-gtids'));
+  }
+
+  async #note(): Promise<void> {
+    const { clock, server, watch } = this.#context;
+    this.#noteDue = clock.now() + NOTE_EVERY_MS;
+    const before = this.#executed;
+    this.#executed = { pid: watch.pid ?? 0, gtids: watch.probe?.gtidExecuted ?? '' };
+    const note = `${before.pid} ${before.gtids}`;
+    if (before.gtids === '' || before.pid !== this.#executed.pid || note === this.#noted) return;
+    await server.note?.(before.gtids);
+    this.#noted = note;
+  }
+
+  async #lookAtSessions(): Promise<void> {
+    const { admin, clock, log, server } = this.#context;
+    this.#sessionsAt = clock.now();
+    const [rows = [], connections = []] = await admin.aside([UNLOGGED_SQL, CONNECTIONS_SQL], SESSIONS_MS_MAX);
+    const refused = this.#connections.look(connections);
+    if (refused !== '' && this.#refused === '') log.warn('clients are refused', { reason: refused });
+    this.#refused = refused;
+    const found = unloggedIn(rows);
+    if (found !== '' && found !== this.#unloggedFound) {
+      log.event('recovery', 'writes may have gone around the log', { found });
+      await server.unlogged?.write(found);
+    }
+    this.#unloggedFound = found;
+    // A mysqld that was started again has forgotten, its data has not.
+    const kept = (await server.unlogged?.read()) ?? found;
+    const remedy = server.unlogged === undefined ? '' : `; if they are equal, remove ${server.unlogged.file}`;
+    this.#unlogged = kept === '' ? '' : `${kept}${remedy}`;
+  }
+
+  /** Everybody accepts both meanwhile, so nothing depends on when this is done. */
+  async #setPasswords(epoch: number): Promise<void> {
+    const { admin, clock, log, options } = this.#context;
+    this.#passwordsDue = clock.now() + EVENTS_RETRY_MS;
+    for (const statement of passwordStatements(options.security)) await admin.aside([statement], EVENT_MS_MAX);
+    this.#passwordsOf = epoch;
+    log.info("the cluster's accounts have the passwords of the secret that comes", { epoch });
+  }
+
+  /** Certificates are rotated while mysqld runs; sessions there are keep theirs. */
+  async #lookAtCertificate(): Promise<void> {
+    const { admin, clock, log, server } = this.#context;
+    this.#certificateDue = clock.now() + CERTIFICATE_EVERY_MS;
+    const stamp = (await server.certificateStamp?.()) ?? '';
+    const read = `${server.processes.current()?.pid} ${stamp}`;
+    if (stamp === '' || read === this.#certificateRead) return;
+    // One that does not fit is refused, and what was there before stays in use.
+    await admin.aside(['ALTER INSTANCE RELOAD TLS'], CERTIFICATE_MS_MAX);
+    if (this.#certificateRead !== '') log.info('mysqld has read its certificate again');
+    this.#certificateRead = read;
+  }
+
+  async #lookAtApplier(): Promise<void> {
+    const { admin, clock } = this.#context;
+    const [progress = [], ...blockers] = await admin.aside([PROGRESS_SQL, ...BLOCKERS_SQL], APPLIER_MS_MAX);
+    this.#applying = applyingIn(progress);
+    if (!this.#guarded) return;
+    const inTheWay = this.#guard.look(blockersIn(blockers), clock.now());
+    await endSessions(this.#context, inTheWay, 'kills a session that keeps the applier waiting');
+  }
+
+  async #lookAtTables(): Promise<void> {
+    const { admin, clock } = this.#context;
+    const began = clock.now();
+    this.#tablesDue = began + TABLES_SELDOM_MS; // if it fails
+    const [rows = []] = await admin.aside([SLOW_TABLES_SQL], TABLES_MS_MAX);
+    this.#slowTables = slowTablesIn(rows);
+    const took = clock.now() - began;
+    this.#tablesDue = clock.now() + (took < TABLES_SLOW_MS ? TABLES_EVERY_MS : TABLES_SELDOM_MS);
+  }
+}

@@ -1,0 +1,34 @@
+import type { Row } from '../mysqld/mysqld-admin.ts';
+
+/** Named in the warning; the rest is counted. */
+const NAMED_MAX = 5;
+const COUNTED_MAX = 1_000;
+const EXECUTION_MS_MAX = 4_000;
+
+/** Tables of users without a primary key, and without a unique one that could take its place. */
+export const SLOW_TABLES_SQL = `SELECT /*+ MAX_EXECUTION_TIME(${EXECUTION_MS_MAX}) */ CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) AS name
+  FROM information_schema.TABLES t
+ WHERE t.TABLE_TYPE = 'BASE TABLE' AND t.TABLE_SCHEMA NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema')
+   AND NOT EXISTS (
+     SELECT 1 FROM information_schema.STATISTICS s
+      WHERE s.TABLE_SCHEMA = t.TABLE_SCHEMA AND s.TABLE_NAME = t.TABLE_NAME AND s.NON_UNIQUE = 0
+      GROUP BY s.INDEX_NAME HAVING SUM(s.NULLABLE = 'YES') = 0)
+ ORDER BY t.TABLE_SCHEMA, t.TABLE_NAME LIMIT ${COUNTED_MAX}`;
+
+/** ALTER TABLE is logged as a statement, and each node numbers its rows in the order they happen to lie there (MySQL bug 117241). */
+const KEY_REMEDY =
+  'ALTER TABLE … ADD PRIMARY KEY of columns it has; never ADD … AUTO_INCREMENT, which numbers the rows differently on each node. ' +
+  'For that CREATE TABLE new LIKE t, add the key there and, while nobody writes to t, INSERT INTO new (…) SELECT … FROM t, then RENAME TABLE t TO old, new TO t';
+
+const KEYLESS = 'without a primary key';
+/** Null: the warning is about something else. */
+export const keyRemedy = (warning: string): string | null => (warning.startsWith(KEYLESS) ? KEY_REMEDY : null);
+
+/** The warning about them; '' if there are none. A slave finds each row they change by reading the whole table. */
+export function slowTablesIn(rows: readonly Row[]): string {
+  if (rows.length === 0) return '';
+  const names = rows.slice(0, NAMED_MAX).map((row) => String(row['name']));
+  const more = rows.length - names.length;
+  const rest = more === 0 ? '' : ` and ${rows.length === COUNTED_MAX ? `at least ${more}` : more} more`;
+  return `${KEYLESS}: ${names.join(', ')}${rest}; slaves execute changes of many rows there slowly, and a failover waits for them; phxsql doctor tells how to give them one`;
+}

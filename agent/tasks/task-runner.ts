@@ -1,0 +1,73 @@
+import { reasonOf } from '../../base/errors.ts';
+import type { AsideContext } from '../context.ts';
+import { UnsyncedUpkeep } from '../recovery/unsynced-upkeep.ts';
+import { BatchedApply } from './batched-apply.ts';
+import { Chores } from './housekeeping.ts';
+import { Guards } from './safety-checks.ts';
+
+/**
+ * What the agent does for mysqld beside the steps of its role, one thing at a time, on a connection of its own: nothing of it may
+ * hold those steps up, and what fails is done again. What the guarantees need comes first.
+ */
+export class Aside {
+  readonly chores: Chores;
+  readonly batchedApply: BatchedApply;
+  readonly #guards: Guards;
+  readonly #unsynced: UnsyncedUpkeep;
+  readonly #log: AsideContext['log'];
+  readonly #watch: AsideContext['watch'];
+  #busy = false;
+  /** Why a guard failed last; '' once one has not. */
+  #unguarded = '';
+
+  constructor(context: AsideContext) {
+    this.#guards = new Guards(context);
+    this.#unsynced = new UnsyncedUpkeep(context);
+    this.chores = new Chores(context);
+    this.batchedApply = new BatchedApply(context);
+    this.#log = context.log;
+    this.#watch = context.watch;
+  }
+
+  /** mysqld answered a probe. */
+  look(): void {
+    if (this.#busy) return;
+    const batchWork = this.batchedApply.due();
+    if (batchWork === null) {
+      this.#startNext();
+      return;
+    }
+    // Under load there are holes after every probe, so the other work follows it and does not wait for a turn of its own.
+    this.#busy = true;
+    void batchWork()
+      .catch((error: unknown) => this.#log.debug('holes of batches are still open', { reason: reasonOf(error) }))
+      .then(() => {
+        this.#busy = false;
+        if (this.#watch.probe !== null) this.#startNext();
+      });
+  }
+
+  #startNext(): void {
+    const guard = this.#guards.due();
+    const work = guard ?? this.chores.due() ?? this.#unsynced.due();
+    if (work === null) return;
+    this.#busy = true;
+    work()
+      .then(() => {
+        if (guard !== null) this.#unguarded = '';
+      })
+      .catch((error: unknown) => {
+        if (guard === null) this.#log.debug('chore not done', { reason: reasonOf(error) });
+        else this.#warn(reasonOf(error));
+      })
+      .finally(() => {
+        this.#busy = false;
+      });
+  }
+
+  /** It is tried again at once: the same reason is told once. */
+  #warn(reason: string): void {
+    if (reason !== this.#unguarded) this.#log.warn('what a guarantee needs of mysqld is not done', { reason });
+    this.#unguarded = reason;
+  }
+}

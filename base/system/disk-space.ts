@@ -1,0 +1,40 @@
+import { stat, statfs } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { PhxError } from '../errors.ts';
+
+const MIB = 1024 * 1024;
+
+/** Of the file system of `path`: what an ordinary user may still write, and its size. */
+export async function diskSpace(path: string): Promise<Readonly<{ freeBytes: number; sizeBytes: number }>> {
+  const { bavail, blocks, bsize } = await statfs(path);
+  return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
+}
+
+/** Bytes an ordinary user may still write to the file system of `path`, or of its nearest existing parent. */
+export async function freeDiskBytes(path: string): Promise<number> {
+  for (let at = path; ; at = dirname(at)) {
+    try {
+      return (await diskSpace(at)).freeBytes;
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || dirname(at) === at) throw error;
+    }
+  }
+}
+
+/** A path on each disk a node has: its data_dir, and its log store where that is mounted on one of its own. */
+export async function disksUnder(dataDir: string): Promise<readonly string[]> {
+  const store = join(dataDir, 'store');
+  const [data, log] = await Promise.all([dataDir, store].map((path) => stat(path).catch(() => null)));
+  return !log || log.dev === data?.dev ? [dataDir] : [dataDir, store];
+}
+
+/** Throws DISK_TOO_SMALL unless `neededBytes` are free where `path` is or would be. `purpose` completes "for …". */
+export async function requireFreeDisk(path: string, neededBytes: number, purpose: string): Promise<void> {
+  const free = await freeDiskBytes(path);
+  if (free >= neededBytes) return;
+  throw new PhxError(
+    'DISK_TOO_SMALL',
+    `check disk of ${path}: ${Math.floor(free / MIB)} MiB free, ${Math.ceil(neededBytes / MIB)} MiB needed for ${purpose}`,
+    { hint: 'free some space there, or choose a directory on a larger disk' },
+  );
+}

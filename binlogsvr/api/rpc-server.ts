@@ -1,0 +1,247 @@
+import type {
+  MethodDefinition,
+  Server,
+  ServerDuplexStream,
+  ServerReadableStream,
+  ServerUnaryCall,
+  ServerWritableStream,
+  ServiceDefinition,
+  ServiceError,
+  sendUnaryData,
+} from '@grpc/grpc-js';
+import { nodeId } from '../../base/brands.ts';
+import { PhxError } from '../../base/errors.ts';
+import { mysqldServerId } from '../../base/server-ids.ts';
+import type { Security } from '../../base/topology.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type {
+  AgentReport,
+  HoldReply,
+  HoldRequest,
+  LeaseReply,
+  MemberChange,
+  TailTransaction,
+  View,
+} from '../../proto/binlogsvr-types.ts';
+import type { Answer, Question } from '../../proto/request-stream.ts';
+import { type Callers, type IncomingCall, objectionTo, serviceClass } from '../../proto/rpc-channel.ts';
+import { toServiceError } from '../../proto/rpc-errors.ts';
+import type { NodeServices } from '../node-services.ts';
+import type { Replica } from '../replicated-log.ts';
+import type { StoreName } from '../state/store-name.ts';
+import { prefixHoles } from './prefix-holes.ts';
+import { converse } from './request-stream-server.ts';
+import { mayLackGtidsOfRotation } from './rotation-check.ts';
+import { TailComparison } from './tail-compare.ts';
+import { SUBSCRIBERS_MAX, type ViewFeed } from './view-feed.ts';
+
+/** However long its client would wait. Not of a switchover, whose successor may need minutes to catch up or to restart. */
+const CALL_MS_MAX = 30_000;
+/** Of the time a caller waits; the rest is for the way back. */
+const ANSWERED_BY = 0.95;
+/** Batches of a tail comparison waiting to be compared; beyond it the stream is not read. */
+const COMPARE_BATCHES_MAX = 8;
+
+type Unary<Request> = ServerUnaryCall<Request, unknown>;
+
+/** What the process around binlogsvr does for people. */
+export type NodeTools = Readonly<{
+  /** As NodeToolClient. */
+  events: (since: number, max: number) => Promise<readonly string[]>;
+  logLevel: (level: string, process: string) => void;
+  /** Notes it where the next process finds it, and ends this one once the answer is out. */
+  forceQuorum: (lost: readonly StoreName[]) => void;
+  hold: (request: HoldRequest) => Promise<HoldReply>;
+  endHold: (id: number) => boolean;
+  noteVerify: (text: string, facts: Readonly<Record<string, unknown>>) => void;
+}>;
+
+/**
+ * The services of proto/binlogsvr.proto. Every call shows the cluster's secret and, with TLS, a certificate: what this node's agent
+ * says only its own, what changes the cluster an administrator's.
+ */
+export function registerRpc(
+  server: Server,
+  services: NodeServices,
+  security: Security,
+  self: number,
+  tools: NodeTools | null,
+): void {
+  const { replica, lease } = services;
+  const unary =
+    <Request, Reply>(callers: Callers, answer: (request: Request, timeoutMs: number) => Promise<Reply> | Reply) =>
+    (call: Unary<Request>, done: sendUnaryData<unknown>): void => {
+      const objection = objectionTo(call, security, callers, self);
+      if (objection !== null) {
+        done(toServiceError(objection));
+        return;
+      }
+      Promise.try(() => answer(call.request, timeLeft(call.getDeadline()))).then(
+        (reply) => done(null, reply),
+        (error: unknown) => done(toServiceError(error)),
+      );
+    };
+  const streaming =
+    <Call extends IncomingCall & { emit(event: 'error', error: Partial<ServiceError>): boolean }>(
+      callers: Callers,
+      serve: (call: Call) => void,
+    ) =>
+    (call: Call): void => {
+      const objection = objectionTo(call, security, callers, self);
+      if (objection === null) serve(call);
+      else call.emit('error', toServiceError(objection));
+    };
+  const { service } = serviceClass('binlogsvr.proto', 'Binlogsvr');
+  const subscribe = service['Subscribe'] as MethodDefinition<unknown, View>;
+  const views = { ...subscribe, responseSerialize: onceInARow(subscribe.responseSerialize) };
+  server.addService({ ...service, Subscribe: views } as ServiceDefinition, {
+    baseline: unary('own node', ({ gtidSet }: { gtidSet: string }, ms) => lease.baseline(gtidSet, ms)),
+    stand: unary('own node', ({ gtidExecuted, basedOnEpoch }: { gtidExecuted: string; basedOnEpoch: number }, ms) =>
+      lease.stand(gtidExecuted, basedOnEpoch, ms),
+    ),
+    renew: unary('own node', ({ epoch }: { epoch: number }, ms) => lease.renew(epoch, ms)),
+    fence: unary('own node', ({ epoch, release }: { epoch: number; release: boolean }, ms) =>
+      lease.fence(epoch, release, ms),
+    ),
+    transfer: unary('own node', ({ epoch, to }: { epoch: number; to: number }, ms) => services.transfer(epoch, to, ms)),
+    barrier: unary('members', ({ timeoutMs }: { timeoutMs: number }, ms) =>
+      services.barrier(timeoutMs > 0 ? Math.min(timeoutMs, ms) : ms),
+    ),
+    report: unary('own node', (report: AgentReport) => services.report(report)),
+    forgottenXa: unary('own node', async ({ gtidExecuted }: { gtidExecuted: string }) => {
+      const executed = GtidSet.parse(gtidExecuted);
+      if (await mayLackGtidsOfRotation(replica, executed, mysqldServerId(nodeId(self)))) {
+        throw new PhxError(
+          'DIVERGED',
+          'mysqld may have crashed while it rotated its binlog, and may hold more than it lists',
+        );
+      }
+      return { gtidSet: (await prefixHoles(replica, executed)).toString() };
+    }),
+    lease: unary('members', (): LeaseReply => services.leaseReply()),
+    ask: streaming('members', (call: ServerDuplexStream<Question, Answer>) => {
+      const stranger = objectionTo(call, security, 'own node', self);
+      const own = (): void => {
+        if (stranger !== null) throw stranger;
+      };
+      converse(call, {
+        report: (report) => {
+          own();
+          return services.report(report);
+        },
+        renew: ({ epoch }, ms) => {
+          own();
+          return lease.renew(epoch, Math.min(CALL_MS_MAX, ms * ANSWERED_BY));
+        },
+        lease: () => services.leaseReply(),
+      });
+    }),
+    compareTail: (
+      call: ServerReadableStream<{ transactions: TailTransaction[] }, unknown>,
+      done: sendUnaryData<unknown>,
+    ): void => {
+      const objection = objectionTo(call, security, 'own node', self);
+      if (objection === null) serveComparison(call, done, replica);
+      else done(toServiceError(objection));
+    },
+    subscribe: streaming('members', (call: ServerWritableStream<object, View>) => serveViews(call, services.feed)),
+  });
+  server.addService(serviceClass('binlogsvr.proto', 'Admin').service, {
+    status: unary('members', () => services.status()),
+    events: unary('members', async ({ since, max }: { since: number; max: number }) => ({
+      lines: await toolsOf(tools).events(since, max),
+    })),
+    forceQuorum: unary(
+      'administrators',
+      ({ lost, configVersion }: { lost: readonly StoreName[]; configVersion: number }) => {
+        const refusal = services.forceRefusal(lost, configVersion);
+        if (refusal === '') toolsOf(tools).forceQuorum(lost);
+        return { refusal };
+      },
+    ),
+    logLevel: unary('administrators', ({ level, process }: { level: string; process: string }) => {
+      toolsOf(tools).logLevel(level, process);
+      return {};
+    }),
+    hold: unary('administrators', (request: HoldRequest) => toolsOf(tools).hold(request)),
+    endHold: unary('administrators', ({ id }: { id: number }) => ({ held: toolsOf(tools).endHold(id) })),
+    noteVerify: unary('administrators', ({ text, factsJson }: { text: string; factsJson: string }) => {
+      toolsOf(tools).noteVerify(text, JSON.parse(factsJson) as Record<string, unknown>);
+      return {};
+    }),
+    finalizeUpgrade: unary('administrators', (_: object, ms) => services.finalizeUpgrade(ms)),
+    switchover: unary('administrators', ({ to, timeoutMs }: { to: number; timeoutMs: number }) =>
+      services.switchover(to, timeoutMs),
+    ),
+    changeMember: unary('administrators', (change: MemberChange, ms) => services.changeMember(change, ms)),
+  });
+}
+
+function toolsOf(tools: NodeTools | null): NodeTools {
+  if (tools === null) throw new PhxError('UNAVAILABLE', 'this binlogsvr runs without the tools of a node');
+  return tools;
+}
+
+/** One view goes to all subscribers: it is encoded for the first of them. */
+function onceInARow<T, R>(encode: (value: T) => R): (value: T) => R {
+  let last: Readonly<{ value: T; encoded: R }> | null = null;
+  return (value) => {
+    if (last?.value !== value) last = { value, encoded: encode(value) };
+    return last.encoded;
+  };
+}
+
+function serveViews(call: ServerWritableStream<object, View>, feed: ViewFeed): void {
+  if (feed.size >= SUBSCRIBERS_MAX) {
+    call.emit('error', toServiceError(new PhxError('BUSY', `subscribe: ${SUBSCRIBERS_MAX} streams are open already`)));
+    return;
+  }
+  const { ready, remove } = feed.add({ push: (view) => call.write(view) });
+  call.on('drain', ready);
+  call.on('cancelled', remove);
+  call.on('error', remove);
+  call.on('close', remove);
+}
+
+function serveComparison(
+  call: ServerReadableStream<{ transactions: TailTransaction[] }, unknown>,
+  done: sendUnaryData<unknown>,
+  replica: Replica,
+): void {
+  const comparison = new TailComparison(replica);
+  let waiting = 0;
+  let finished = false;
+  let work: Promise<void> = Promise.resolve();
+  const finish = (error: unknown): void => {
+    if (finished) return;
+    finished = true;
+    if (error === null) done(null, comparison.result);
+    else done(toServiceError(error));
+  };
+  call.on('data', ({ transactions }: { transactions: TailTransaction[] }) => {
+    waiting += 1;
+    if (waiting >= COMPARE_BATCHES_MAX) call.pause();
+    work = work.then(async () => {
+      for (const transaction of transactions) {
+        if (finished) return;
+        if (!(await comparison.next(transaction))) finish(null);
+      }
+      waiting -= 1;
+      if (waiting < COMPARE_BATCHES_MAX) call.resume();
+    });
+    work.catch(finish);
+  });
+  call.on('end', () => {
+    work.then(() => finish(null), finish);
+  });
+  call.on('cancelled', () => {
+    finished = true;
+  });
+}
+
+/** Milliseconds until a gRPC deadline (wall clock), within CALL_MS_MAX. */
+function timeLeft(deadline: Date | number): number {
+  const at = typeof deadline === 'number' ? deadline : deadline.getTime();
+  const left = Number.isFinite(at) ? at - Date.now() : CALL_MS_MAX;
+  return Math.min(CALL_MS_MAX, Math.max(0, left * ANSWERED_BY));
+}

@@ -1,0 +1,133 @@
+import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type {
+  AgentReport,
+  MemberStatus,
+  MembershipView,
+  SyncStatus,
+  View,
+  XaView,
+} from '../../proto/binlogsvr-types.ts';
+import { memberStatus } from '../state/membership.ts';
+import type { ReplicatedState } from '../state/state-types.ts';
+import { knowsAllXa } from '../state/unresolved-xa.ts';
+import type { Member } from '../state/values.ts';
+
+/** A report older than this says nothing: the agent is gone or stuck (it reports every 200 ms). */
+export const AGENT_REPORT_STALE_MS = 1000;
+
+/** Everything a view is made of. Times are of this node's monotonic clock. */
+export type ViewFacts = Readonly<{
+  node: number;
+  state: ReplicatedState;
+  chosenIndex: number;
+  leading: boolean;
+  quorum: boolean;
+  mayVote: boolean;
+  votingReason: string;
+  takeoverInMs: number;
+  leaseRemainingMs: number;
+  report: Readonly<{ report: AgentReport; atMs: number }> | null;
+  sync: SyncStatus | null;
+  lagMs: number;
+  needsClone: string;
+  purged?: GtidSet;
+  membership?: MembershipView;
+  nowMs: number;
+}>;
+
+export function buildView(facts: ViewFacts): View {
+  const { state, report } = facts;
+  return {
+    node: facts.node,
+    epoch: state.epoch,
+    master: state.master,
+    open: state.open,
+    renewal: state.renewal,
+    appliedIndex: state.appliedIndex,
+    chosenIndex: facts.chosenIndex,
+    appendSeq: state.appendSeq,
+    gtidSet: state.gtidSet.toString(),
+    baseline: state.baseline !== null,
+    membership: facts.membership ?? null,
+    members: membersOf(state.members),
+    configVersion: state.configVersion,
+    voting: facts.mayVote,
+    votingReason: facts.votingReason,
+    takeoverDue: state.open && facts.takeoverInMs <= 0,
+    takeoverInMs: state.open ? Math.max(0, facts.takeoverInMs) : 0,
+    leaseRemainingMs: facts.leaseRemainingMs,
+    leader: facts.leading,
+    agent: report?.report ?? null,
+    agentAlive: report !== null && facts.nowMs - report.atMs < AGENT_REPORT_STALE_MS,
+    sync: facts.sync,
+    quorum: facts.quorum,
+    lagMs: facts.lagMs,
+    needsClone: facts.needsClone,
+    purged: facts.purged?.toString() ?? '',
+    xa: xaOf(state.xa),
+    disabledEvents: state.disabledEvents,
+  };
+}
+
+/**
+ * Whether they differ in something somebody may be waiting for: such a change is pushed at once. The rest (how far the log is)
+ * changes with every append and is pushed at a bounded rate.
+ */
+export function differsUrgently(a: View, b: View): boolean {
+  return (
+    a.epoch !== b.epoch ||
+    a.master !== b.master ||
+    a.open !== b.open ||
+    a.baseline !== b.baseline ||
+    a.voting !== b.voting ||
+    a.votingReason !== b.votingReason ||
+    a.takeoverDue !== b.takeoverDue ||
+    a.leaseRemainingMs > 0 !== b.leaseRemainingMs > 0 ||
+    a.leader !== b.leader ||
+    a.agentAlive !== b.agentAlive ||
+    a.quorum !== b.quorum ||
+    a.needsClone !== b.needsClone ||
+    a.configVersion !== b.configVersion ||
+    differ(a.membership ?? null, b.membership ?? null, 'standInMs') ||
+    (a.membership?.standInMs ?? 0) > 0 !== (b.membership?.standInMs ?? 0) > 0 ||
+    differ(a.agent, b.agent, 'gtidExecuted') ||
+    differ(a.sync, b.sync, 'ackedTransactions', 'ackedMs', 'appends', 'repeatedAcks', 'delayMs')
+  );
+}
+
+/**
+ * Whether the binlog, or what this node's mysqld has executed of it, got further. What else may differ then are times and counts, and
+ * renewals of the lease: two a second, for which nobody waits.
+ */
+export function differsInProgress(a: View, b: View): boolean {
+  return a.appendSeq !== b.appendSeq || a.agent?.gtidExecuted !== b.agent?.gtidExecuted || a.purged !== b.purged;
+}
+
+/** In any field but these. */
+function differ<T extends object>(a: T | null, b: T | null, ...but: readonly (keyof T)[]): boolean {
+  if (a === b) return false;
+  if (a === null || b === null) return true;
+  const keys = Object.keys(a) as (keyof T)[];
+  if (keys.length !== Object.keys(b).length) return true;
+  return keys.some((key) => !but.includes(key) && !sameJson(a[key], b[key]));
+}
+
+function sameJson(a: unknown, b: unknown): boolean {
+  return a === b || (typeof a === 'object' && JSON.stringify(a) === JSON.stringify(b));
+}
+
+const lists = new WeakMap<readonly Member[], readonly MemberStatus[]>();
+
+/** The same list again and again: views are made with every append. */
+function membersOf(members: readonly Member[]): readonly MemberStatus[] {
+  let list = lists.get(members);
+  if (list === undefined) {
+    list = members.map(memberStatus);
+    lists.set(members, list);
+  }
+  return list;
+}
+
+function xaOf(xa: ReplicatedState['xa']): XaView {
+  return { prepared: xa.prepared, last: xa.last, complete: knowsAllXa(xa) };
+}

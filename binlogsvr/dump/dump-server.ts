@@ -1,0 +1,82 @@
+import { createServer, type Server, type Socket } from 'node:net';
+import type { SecureContext } from 'node:tls';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import type { LogSource } from '../log/log-source.ts';
+import { type DumpAccount, DumpSession } from './dump-session.ts';
+import { DumpPlaces } from './dump-slots.ts';
+import type { Waiting } from './feed.ts';
+import type { RowTotals } from './row-totals.ts';
+
+export type DumpServerOptions = Readonly<{
+  host: string;
+  port: number;
+  /** Server id and uuid of the store as a source: other than any mysqld's of the cluster. */
+  serverId: number;
+  serverUuid: string;
+  /** Of the node's own mysqld, which always has a place. */
+  ownServerId: number;
+  /** Announced version; replicas adapt to it. */
+  serverVersion: string;
+  /** What its mysqld is started with, by the names of system variables. */
+  settings?: Readonly<Record<string, string>>;
+  account: DumpAccount;
+  /** What it shows clients that ask for TLS; null or absent: it is not offered. */
+  tls?: Readonly<{ context: SecureContext }> | null;
+  source: LogSource;
+  /** Who waits for the node's own mysqld. Absent: it is sent no batches. */
+  waiting?: () => Waiting;
+  /** What is sent is counted there. */
+  totals?: RowTotals;
+  clock: Clock;
+  log: Logger;
+}>;
+
+export interface DumpServer extends AsyncDisposable {
+  readonly port: number;
+  close(): Promise<void>;
+}
+
+/**
+ * A MySQL endpoint that plays the source for the local mysqld and for any MySQL replication client (invariant I7).
+ * @throws PhxError PORT_IN_USE
+ */
+export async function startDumpServer(options: DumpServerOptions): Promise<DumpServer> {
+  const places = new DumpPlaces<DumpSession>();
+  let connectionId = 0;
+  const server: Server = createServer({ noDelay: true }, (socket: Socket) => {
+    connectionId += 1;
+    const session = new DumpSession(socket, connectionId, options, places);
+    places.come(session);
+    session
+      .run()
+      .catch((error: unknown) =>
+        options.log.info('dump client left', { client: session.name, reason: reasonOf(error) }),
+      )
+      .finally(() => places.leave(session));
+  });
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', (error: NodeJS.ErrnoException) => {
+      reject(
+        error.code === 'EADDRINUSE'
+          ? new PhxError('PORT_IN_USE', `listen on dump port ${options.host}:${options.port}: in use`)
+          : error,
+      );
+    });
+    server.listen(options.port, options.host, resolve);
+  });
+  const address = server.address();
+  let closing: Promise<void> | undefined;
+  const close = (): Promise<void> => {
+    closing ??= new Promise((resolve) => {
+      server.close(() => resolve());
+      places.closeAll();
+    });
+    return closing;
+  };
+  return {
+    port: typeof address === 'object' && address !== null ? address.port : options.port,
+    close,
+    [Symbol.asyncDispose]: close,
+  };
+}

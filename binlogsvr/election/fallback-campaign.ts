@@ -1,0 +1,58 @@
+import { reasonOf } from '../../base/errors.ts';
+import type { Random } from '../../base/ports.ts';
+import { type ReplacerPort, waitingStore } from '../members/store-replacer.ts';
+
+/** Nobody leads for so long, and as much again at random. */
+const VACANT_MS = 3000;
+const LEAD_MS = 2000;
+
+export type VacancyPort = Pick<
+  ReplacerPort,
+  'self' | 'state' | 'storeOf' | 'peerChosen' | 'chosenUpTo' | 'leading' | 'log'
+> &
+  Readonly<{
+    random: Random;
+    /** Enough acceptors are connected. */
+    quorum: () => boolean;
+    /** Why this node may not vote, or null. */
+    voteless: () => string | null;
+    takeoverInMs: () => number;
+    /** @throws PhxError LEASE_RUNS, NO_QUORUM, TIMEOUT */
+    lead: (timeoutMs: number) => Promise<void>;
+  }>;
+
+/**
+ * The only node that may become master has lost its store, say: it is elected once the log has bound its fresh one, and the log
+ * binds it once somebody leads; but of the others, a witness or members that are never elected, nobody leads by itself. So after
+ * a while any voter does, as proposer and no more.
+ *
+ *   a fresh store waits, no lease runs, nobody leads ──3 to 6 s──► lead() ──► store-replacer.ts binds the store
+ *
+ * A proposer that is there already binds the store sooner than that. So whoever is deposed by this would not have done it.
+ */
+export class Vacancy {
+  readonly #p: VacancyPort;
+  #due: number | null = null;
+
+  constructor(port: VacancyPort) {
+    this.#p = port;
+  }
+
+  tick(now: number): void {
+    if (!this.#isVacant()) {
+      this.#due = null;
+      return;
+    }
+    const { random, log, lead } = this.#p;
+    this.#due ??= now + VACANT_MS + random.below(VACANT_MS);
+    if (now < this.#due) return;
+    this.#due = null;
+    log.info('leads, as nobody else does and a fresh store waits to be bound');
+    lead(LEAD_MS).catch((error: unknown) => log.info('does not lead either', { reason: reasonOf(error) }));
+  }
+
+  #isVacant(): boolean {
+    const { leading, voteless, takeoverInMs, quorum } = this.#p;
+    return !leading() && voteless() === null && takeoverInMs() === 0 && quorum() && waitingStore(this.#p) !== null;
+  }
+}

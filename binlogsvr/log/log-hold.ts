@@ -1,0 +1,119 @@
+import type { InstanceId } from '../../base/brands.ts';
+import { PhxError } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { ReplicatedState } from '../state/state-types.ts';
+import type { LogSource } from './log-source.ts';
+
+/** Nobody needs longer: who wants to look again holds again. */
+export const HOLD_MS_MAX = 15_000;
+
+export type LogHoldOptions = Readonly<{
+  source: LogSource;
+  clock: Clock;
+  /** As ReplicaEvents.onChange. */
+  onChange: (listener: () => void) => () => void;
+}>;
+
+type Hold = Readonly<{ id: number; epoch: number; at: InstanceId; ended: Promise<void>; end: () => void }>;
+
+/**
+ * The log as a node's MySQL is to see it: for a moment, and only because `phxsql verify` asked, it ends at a given place. Nothing of
+ * what decides knows about it: a hold makes a reader late, as a slow network would. It ends when it is told to, when its time
+ * is over, and at once when its epoch is (a slave that is held could not execute what it needs to be elected).
+ *
+ *   free ──hold(epoch, at, ms)──► held ──end(id) | ms over | epoch closed──► free
+ */
+export class LogHold implements LogSource {
+  readonly #options: LogHoldOptions;
+  #hold: Hold | null = null;
+  #ids = 0;
+
+  constructor(options: LogHoldOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * `appendSeq`: accepted appends up to `at`. Resolves to the name of the hold.
+   * @throws PhxError BUSY if one is held already or the log has gone on; WRONG_EPOCH if the epoch is over
+   */
+  hold(where: Readonly<{ epoch: number; at: InstanceId; appendSeq: number }>, ms: number): number {
+    const { clock, onChange } = this.#options;
+    if (this.#hold !== null) throw new PhxError('BUSY', 'hold the log: another one holds it');
+    if (!this.#isCurrent(where.epoch)) throw new PhxError('WRONG_EPOCH', `hold the log: epoch ${where.epoch} is over`);
+    // What came behind that place may have been sent already.
+    if (this.state.appendSeq > where.appendSeq) throw new PhxError('BUSY', 'hold the log: it has gone on');
+    const { promise: ended, resolve } = Promise.withResolvers<void>();
+    const stop = [
+      clock.after(Math.min(ms, HOLD_MS_MAX), () => hold.end()),
+      onChange(() => {
+        if (!this.#isCurrent(where.epoch)) hold.end();
+      }),
+    ];
+    this.#ids += 1;
+    const hold: Hold = {
+      ...{ id: this.#ids, epoch: where.epoch, at: where.at, ended },
+      end: () => {
+        if (this.#hold !== hold) return;
+        this.#hold = null;
+        for (const each of stop) each();
+        resolve();
+      },
+    };
+    this.#hold = hold;
+    return hold.id;
+  }
+
+  /** True: it was held until now. */
+  end(id: number): boolean {
+    if (this.#hold?.id !== id) return false;
+    const held = this.#isCurrent(this.#hold.epoch);
+    this.#hold.end();
+    return held;
+  }
+
+  #isCurrent(epoch: number): boolean {
+    return this.state.open && this.state.epoch === epoch;
+  }
+
+  // --- LogSource ---
+
+  get state(): ReplicatedState {
+    return this.#options.source.state;
+  }
+
+  async readLog(...[from, maxBytes]: Parameters<LogSource['readLog']>): ReturnType<LogSource['readLog']> {
+    const entries = await this.#options.source.readLog(from, maxBytes);
+    const at = this.#hold?.at;
+    return at === undefined ? entries : entries.filter(({ instance }) => instance <= at);
+  }
+
+  async waitApplied(beyond: InstanceId, signal: AbortSignal): Promise<void> {
+    while (this.#hold !== null && beyond >= this.#hold.at) await unless(signal, this.#hold.ended);
+    return this.#options.source.waitApplied(beyond, signal);
+  }
+
+  formatDescriptionOf(file: NonNullable<ReplicatedState['file']>): Promise<Uint8Array> {
+    return this.#options.source.formatDescriptionOf(file);
+  }
+
+  sampleFor(set: GtidSet | null): Promise<Readonly<{ state: ReplicatedState }>> {
+    return this.#options.source.sampleFor(set);
+  }
+
+  sampleWhile(holds: (state: ReplicatedState) => boolean): Promise<ReplicatedState | null> {
+    return this.#options.source.sampleWhile(holds);
+  }
+}
+
+function unless(signal: AbortSignal, work: Promise<void>): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => reject(new PhxError('CANCELLED', 'wait cancelled'));
+    if (signal.aborted) return onAbort();
+    signal.addEventListener('abort', onAbort, { once: true });
+    void work.then(() => {
+      signal.removeEventListener('abort', onAbort);
+      resolve();
+    });
+  });
+}

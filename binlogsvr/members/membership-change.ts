@@ -1,0 +1,105 @@
+import { instanceId } from '../../base/brands.ts';
+import { PhxError } from '../../base/errors.ts';
+import { ruleHolds } from '../../base/rules.ts';
+import { judgeMembership, votersOf } from '../state/membership.ts';
+import type { Applied, ReplicatedState } from '../state/state-types.ts';
+import type { StoreName } from '../state/store-name.ts';
+import type { LogValue, Member, MembershipValue } from '../state/values.ts';
+import { withoutLost } from './force-quorum.ts';
+import { askUntil, type ReplacerPort } from './store-replacer.ts';
+
+/** The pipeline is held at most twice this long before the change is proposed. */
+const HOLD_MS = 400;
+
+export type VoterChangePort = Omit<ReplacerPort, 'propose'> &
+  Readonly<{
+    /** Proposes past the hold: its slot, or null. */
+    proposeNow: ReplacerPort['propose'];
+    /** Proposes past the hold and tells what became of it. */
+    submit: (value: LogValue, deadline: number) => Promise<Applied>;
+    /** On the way to lead, or to lead again. */
+    campaigning: () => boolean;
+    /** Voters that do not count any more. */
+    lost: readonly StoreName[];
+  }>;
+
+/**
+ * Makes one change of the voters without stalling appends for long: first what can be known without holding anything,
+ * then nothing new is proposed until the change is applied (docs/SCHEDULES.md 5), and it is proposed only when a majority
+ * of the voters there will be has everything, so that they can go on at once.
+ *
+ * It is made when a majority of the new voters has on disk that it was chosen. Before that those who know may be the very ones
+ * that leave: once they are switched off, and one of the others loses its store, nobody is left who could say so. This node
+ * knows when it leads again: under new voters a promise counts only from who holds the change (Proposer.onPromise), durably (Outbox).
+ */
+export class VoterChange {
+  readonly #p: VoterChangePort;
+
+  constructor(port: VoterChangePort) {
+    this.#p = port;
+  }
+
+  /** @throws PhxError MEMBER_REFUSED, NOT_SUCCESSOR, NOT_LEADER, BUSY: nothing was done; TIMEOUT: unknown, or not known to enough */
+  async make(build: (state: ReplicatedState) => LogValue, deadline: number): Promise<Applied> {
+    const { clock, conditions, leading, chosenUpTo, inFlight, hold } = this.#p;
+    const until = (ms: number): number => Math.min(deadline, clock.now() + ms);
+    const value = build(this.#p.state());
+    const voters = this.#votersAfter(value);
+    this.#assertWorking(voters);
+    let applied: Applied;
+    hold(true);
+    try {
+      await conditions.wait(() => inFlight() === 0 || !leading(), until(HOLD_MS));
+      if (leading() && inFlight() > 0) throw new PhxError('BUSY', 'what is under way did not end in time: ask again');
+      const upTo = chosenUpTo();
+      const lacking = (): readonly Member[] => voters.filter((each) => !this.#holds(each, upTo));
+      const holders = (): number => voters.length - lacking().length;
+      await askUntil(this.#p, lacking, () => holders() * 2 > voters.length || !leading(), until(HOLD_MS));
+      if (!leading()) throw new PhxError('NOT_LEADER', 'this node ceased to lead before the change was proposed');
+      if (holders() * 2 <= voters.length) {
+        throw new PhxError('BUSY', `only ${holders()} of the ${voters.length} voters there would be have caught up`);
+      }
+      applied = await this.#p.submit(value, deadline);
+    } finally {
+      hold(false);
+    }
+    if (applied.accepted && ruleHolds('change-known-to-majority')) await this.#known(deadline);
+    return applied;
+  }
+
+  async #known(deadline: number): Promise<void> {
+    const { conditions, leading, campaigning } = this.#p;
+    await conditions.wait(() => leading() || !campaigning(), deadline);
+    if (leading()) return;
+    throw new PhxError(
+      'TIMEOUT',
+      'the change is in the log, but a majority of the voters there are now has not said so',
+      {
+        hint: 'ask again, before a node is stopped',
+      },
+    );
+  }
+
+  /** What the apply rule would refuse is refused before anything is held. */
+  #votersAfter(value: LogValue): readonly Member[] {
+    const state = this.#p.state();
+    const verdict = judgeMembership(state, instanceId(state.appliedIndex + 1), value as MembershipValue);
+    if ('code' in verdict) throw new PhxError(verdict.code, verdict.reason);
+    return withoutLost(votersOf(verdict.change.members ?? state.members), this.#p.lost);
+  }
+
+  #assertWorking(voters: readonly Member[]): void {
+    const up = voters.filter((each) => this.#isUp(each));
+    if (up.length * 2 > voters.length) return;
+    const reason = `of the ${voters.length} voters there would be only ${up.length} are connected: no working majority`;
+    throw new PhxError('MEMBER_REFUSED', reason);
+  }
+
+  #isUp({ node, storeId }: Member): boolean {
+    return node === this.#p.self || this.#p.storeOf(node) === storeId;
+  }
+
+  #holds(member: Member, upTo: number): boolean {
+    return this.#isUp(member) && (member.node === this.#p.self || this.#p.peerChosen(member.node) >= upTo);
+  }
+}

@@ -1,0 +1,159 @@
+import type { MonoMs, NodeId } from '../../base/brands.ts';
+import { PhxError } from '../../base/errors.ts';
+import { ruleHolds } from '../../base/rules.ts';
+import { beginLife, type Life, type StorePosition, stillHas, writerOf } from '../store/incarnations.ts';
+import type { LogStore } from '../store/store-port.ts';
+import { DEFAULT_PACE, type UpkeepPace } from '../upkeep-pace.ts';
+import type { Floors, PeerHello } from './peer-transport.ts';
+
+const META = 'peer-floors';
+/** Stores remembered per node: an old one may come back long after it was replaced. */
+const STORES_PER_NODE_MAX = 4;
+
+type Floor = {
+  /** The newest record the store confirmed to be on disk, and the process that wrote it (0: not known). */
+  seq: number;
+  life: number;
+  /** The process that said hello last: while it lives its store cannot have gone back. */
+  incarnation: number;
+  /** What `life` is of the records it confirms from now on: `incarnation`, or 0 if its build does not tell. */
+  writes: number;
+};
+
+/**
+ * How far each peer's store once confirmed to be on disk. A store that comes back without that record has forgotten what it voted for
+ * (restored snapshot, lost writes) and must not be counted again (docs/SCHEDULES.md 6).
+ */
+export class PeerFloors implements Floors {
+  /** Of this process. */
+  readonly incarnation: number;
+  /** Of this node's own store, this process's the last. */
+  readonly lives: readonly Life[];
+  readonly #store: LogStore;
+  readonly #floors: Map<NodeId, Map<string, Floor>>;
+  readonly #saveEveryMs: number;
+  #dirty = false;
+  /** This node's own store went back; rejects once that is on disk. */
+  #forgotten: Promise<never> | null = null;
+  #savedAt = 0;
+  #saving: Promise<void> | null = null;
+
+  private constructor(
+    store: LogStore,
+    incarnation: number,
+    lives: readonly Life[],
+    floors: Map<NodeId, Map<string, Floor>>,
+    saveEveryMs: number,
+  ) {
+    this.#store = store;
+    this.incarnation = incarnation;
+    this.lives = lives;
+    this.#floors = floors;
+    this.#saveEveryMs = saveEveryMs;
+  }
+
+  /** Begins the life of this process with the store, on disk when it resolves. */
+  static async load(
+    store: LogStore,
+    incarnation: number,
+    { floorsMs }: UpkeepPace = DEFAULT_PACE,
+  ): Promise<PeerFloors> {
+    const lives = await beginLife(store, incarnation);
+    const json = await store.getMeta(META);
+    const saved = json === null ? [] : (JSON.parse(json) as [NodeId, [string, number, number?][]][]);
+    const floorOf = (seq: number, life = 0): Floor => ({ seq, life, incarnation: 0, writes: 0 });
+    const floors = saved.map(
+      ([node, stores]) => [node, new Map(stores.map(([id, seq, life]) => [id, floorOf(seq, life)]))] as const,
+    );
+    return new PeerFloors(store, incarnation, lives, new Map(floors), floorsMs);
+  }
+
+  wentBack({ node, storeId, incarnation, durableSeq, lives }: PeerHello): StorePosition | null {
+    const floor = this.#floors.get(node)?.get(storeId);
+    if (floor === undefined || floor.incarnation === incarnation || !ruleHolds('store-that-went-back-is-refused'))
+      return null;
+    const { seq, life } = floor;
+    const known = ruleHolds('records-have-their-life') ? (lives ?? []) : [];
+    return stillHas(known, durableSeq, { seq, life }) ? null : { seq, life };
+  }
+
+  /**
+   * If this node's own store went back it does not know what it has voted for. It is marked as one that forgot, and the
+   * process ends: the next one sets the store aside, learns, and votes again once the log has replaced the old store.
+   */
+  refused(by: NodeId, seen: StorePosition): void {
+    const { durableSeq } = this.#store;
+    if (stillHas(this.lives, durableSeq, seen) || this.#forgotten !== null) return;
+    const reason =
+      durableSeq < seen.seq
+        ? `this store went back: node ${by} has seen its record ${seen.seq}, the newest one is ${durableSeq}`
+        : `this store went back: node ${by} has seen another record ${seen.seq} of it`;
+    this.#forgotten = this.#store.markForgotten(reason).then(() => {
+      throw new PhxError('AMNESIA', reason, {
+        hint: 'nothing to do: the node joins again as a learner, and then votes again',
+      });
+    });
+    this.#forgotten.catch(() => {});
+  }
+
+  /** Why that store must be refused, or null; notes what it says. */
+  check(hello: PeerHello): string | null {
+    const { node, storeId, durableSeq } = hello;
+    const seen = this.wentBack(hello);
+    if (seen === null) {
+      this.#note(hello);
+      return null;
+    }
+    const now = durableSeq < seen.seq ? `has ${durableSeq}` : 'has another one';
+    return `store ${storeId} of node ${node} went back: it confirmed record ${seen.seq} and now ${now}`;
+  }
+
+  /** A message of that store confirmed `seq`. */
+  confirmed(node: NodeId, storeId: string, seq: number): void {
+    const floor = this.#floors.get(node)?.get(storeId);
+    if (floor !== undefined && seq > floor.seq) {
+      floor.seq = seq;
+      floor.life = floor.writes;
+      this.#dirty = true;
+    }
+  }
+
+  /** Rejects with AMNESIA once this node's own store is known to have gone back. */
+  async tick(now: MonoMs): Promise<void> {
+    if (this.#forgotten !== null) await this.#forgotten;
+    if (now - this.#savedAt < this.#saveEveryMs) return;
+    this.#savedAt = now;
+    await this.save();
+  }
+
+  save(): Promise<void> {
+    if (this.#saving !== null) return this.#saving;
+    if (!this.#dirty) return Promise.resolve();
+    this.#dirty = false;
+    const json = JSON.stringify(
+      [...this.#floors].map(([node, stores]) => [node, [...stores].map(([id, { seq, life }]) => [id, seq, life])]),
+    );
+    this.#saving = this.#store.putMeta(META, json).finally(() => {
+      this.#saving = null;
+    });
+    return this.#saving;
+  }
+
+  #note({ node, storeId, durableSeq, incarnation, lives }: PeerHello): void {
+    let stores = this.#floors.get(node);
+    if (stores === undefined) {
+      stores = new Map();
+      this.#floors.set(node, stores);
+    }
+    const before = stores.get(storeId);
+    stores.delete(storeId);
+    const writes = lives === undefined ? 0 : incarnation;
+    const { seq, life } =
+      before !== undefined && before.seq >= durableSeq
+        ? before
+        : { seq: durableSeq, life: writerOf(lives ?? [], durableSeq) };
+    stores.set(storeId, { seq, life, incarnation, writes });
+    if (stores.size > STORES_PER_NODE_MAX) stores.delete(stores.keys().next().value as string);
+    this.#dirty = true;
+  }
+}

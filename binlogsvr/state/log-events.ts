@@ -1,0 +1,59 @@
+import type { EventKind } from '../../base/journal.ts';
+import { kindOf } from './membership.ts';
+import type { Applied, ReplicatedState } from './state-types.ts';
+
+export type LogEvent = Readonly<{ kind: EventKind; what: string; facts: Readonly<Record<string, unknown>> }>;
+
+/**
+ * What an applied value means to people, or null: nothing they would look for. All nodes say the same of an instance, so that who puts
+ * their journals together needs it once. `state`: after the value.
+ */
+export function logEvent({ instance, value, accepted }: Applied, state: ReplicatedState): LogEvent | null {
+  if (!accepted) return null;
+  const election = (what: string, epoch: number): LogEvent => ({ kind: 'election', what, facts: { instance, epoch } });
+  const member = (what: string, node: number): LogEvent => ({
+    kind: 'member',
+    what,
+    facts: { instance, about: node, configVersion: state.configVersion },
+  });
+  switch (value.kind) {
+    case 'baseline':
+      return member(`node ${value.node} founded the cluster`, value.node);
+    case 'elect':
+      return election(`node ${value.node} was elected for epoch ${state.epoch}`, state.epoch);
+    case 'transfer':
+      return election(`epoch ${value.epoch} was handed over to node ${value.to}: epoch ${state.epoch}`, state.epoch);
+    case 'fence': {
+      const by = value.release ? 'given back by its master' : `closed by node ${value.by}: its lease was over`;
+      return election(`epoch ${value.epoch} of node ${state.master} was ${by}`, value.epoch);
+    }
+    case 'addMember':
+      return member(`node ${value.member.node} votes, as a ${kindOf(value.member)}`, value.member.node);
+    case 'addLearner':
+      return member(`node ${value.member.node} follows, as a learner`, value.member.node);
+    case 'removeMember':
+      return member(`node ${value.node} was removed`, value.node);
+    case 'replaceMember':
+      return member(`node ${value.member.node} took the seat of node ${value.node}`, value.member.node);
+    case 'setElection':
+      return member(`the election rule of node ${value.node} is ${value.election}`, value.node);
+    case 'setMaintenance':
+      return member(
+        `node ${value.node} is ${value.on ? '' : 'not '}in maintenance${value.on ? '' : ' any more'}`,
+        value.node,
+      );
+    case 'replaceStore':
+      return member(`node ${value.node} votes again, with a new store`, value.node);
+    case 'finalizeUpgrade':
+      return member(`the upgrade to MySQL ${value.mysqlSeries} was finalized`, 0);
+    case 'allowBatches':
+      return member('every member supports batched apply, so replicas are sent batches from now on', 0);
+    case 'noop':
+    case 'append':
+    case 'renew':
+      return null;
+    default:
+      value satisfies never;
+      return null;
+  }
+}

@@ -1,0 +1,111 @@
+import type { Clock } from '../../base/ports.ts';
+import { ruleHolds } from '../../base/rules.ts';
+import type { LogMeters } from '../meters.ts';
+import type { AcceptorRecord, Envelope } from '../paxos/types.ts';
+import { afterBatch, FLIGHT_START, type FlightBound } from './inflight-limit.ts';
+import type { LogStore } from './store-port.ts';
+
+/**
+ * When a write begins if none is under way.
+ *
+ * - 'now': before the caller goes on, so that its remaining work overlaps the write.
+ * - 'after this frame': in a microtask, so that the messages of one frame share a write.
+ * - 'after sending': at the end of the event loop's turn, when HTTP/2 has put this turn's messages on the wire.
+ */
+export type WriteStart = 'now' | 'after this frame' | 'after sending';
+
+/**
+ * Group fsync: one synced write at a time carries everything that waits. What rests on a write leaves when it is done.
+ *
+ *   add ──► pending ──(nothing under way)──► store.write ──► done(after, count) ──► pending again ...
+ *
+ * The queue is bounded by the core's windows: it hands out no record beyond them.
+ */
+export class StoreWriter {
+  readonly #store: LogStore;
+  readonly #done: (after: readonly Envelope[], upTo: number) => void;
+  readonly #failed: (error: unknown) => void;
+  readonly #clock: Clock;
+  readonly #flight: (bytesMax: number) => void;
+  readonly #meters: LogMeters | undefined;
+  #bound: FlightBound = FLIGHT_START;
+  #records: AcceptorRecord[] = [];
+  #after: Envelope[] = [];
+  #written = 0;
+  #used = false;
+  #running: Promise<void> | null = null;
+  #stopped = false;
+
+  constructor(
+    store: LogStore,
+    done: (after: readonly Envelope[], upTo: number) => void,
+    failed: (error: unknown) => void,
+    clock: Clock,
+    /** So many bytes of bulk may be under way from now on. */
+    flight: (bytesMax: number) => void,
+    meters?: LogMeters,
+  ) {
+    this.#store = store;
+    this.#done = done;
+    this.#failed = failed;
+    this.#clock = clock;
+    this.#flight = flight;
+    this.#meters = meters;
+  }
+
+  /** A record was handed to the store since the start. */
+  get used(): boolean {
+    return this.#used;
+  }
+
+  add(records: readonly AcceptorRecord[], after: readonly Envelope[], start: WriteStart): void {
+    if (this.#stopped || (records.length === 0 && after.length === 0)) return;
+    if (records.length > 0) this.#used = true;
+    for (const record of records) this.#records.push(record);
+    for (const envelope of after) this.#after.push(envelope);
+    this.#running ??= this.#run(start);
+  }
+
+  /** Waits for the write under way; what was added after it is dropped, as after a crash. */
+  async stop(): Promise<void> {
+    this.#stopped = true;
+    await this.#running;
+  }
+
+  async #run(start: WriteStart): Promise<void> {
+    if (start === 'after sending') await new Promise<void>((resolve) => this.#clock.soon(resolve));
+    // Without a write to wait for, `done` would be called from within add().
+    else if (start !== 'now' || this.#records.length === 0 || !ruleHolds('ack-after-fsync')) await null;
+    while ((this.#records.length > 0 || this.#after.length > 0) && !this.#stopped) {
+      const records = this.#records;
+      const after = this.#after;
+      this.#records = [];
+      this.#after = [];
+      if (records.length > 0) {
+        try {
+          const began = this.#clock.now();
+          const write = this.#store.write(records);
+          if (!ruleHolds('ack-after-fsync')) this.#done(after.splice(0), this.#written + records.length);
+          await write;
+          this.#measured(records, this.#clock.now() - began);
+        } catch (error) {
+          this.#stopped = true;
+          this.#failed(error);
+          break;
+        }
+        this.#written += records.length;
+      }
+      this.#done(after, this.#written);
+    }
+    this.#running = null;
+  }
+
+  #measured(records: readonly AcceptorRecord[], ms: number): void {
+    let bytes = 0;
+    for (const record of records) if (record.kind === 'accepted') bytes += record.entry.value.length;
+    this.#meters?.wrote(bytes, ms);
+    const before = this.#bound.bytesMax;
+    this.#bound = afterBatch(this.#bound, { bytes, ms });
+    if (this.#bound.bytesMax !== before) this.#flight(this.#bound.bytesMax);
+  }
+}

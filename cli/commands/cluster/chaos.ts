@@ -1,0 +1,69 @@
+import { readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { PhxError } from '../../../base/errors.ts';
+import { runChaos } from '../../../chaos/run/run.ts';
+import { kindsOf } from '../../../chaos/run/schedule.ts';
+import { type Summary, summarize, summaryText } from '../../../chaos/run/summary.ts';
+import { readNodeConfig } from '../../../node/config/config.ts';
+import { version } from '../../../node/entry.ts';
+import { absoluteDir, configFileOf, existingCluster, passwordFileOf } from '../../local/cluster-dir.ts';
+import { print, printJson, say } from '../../output.ts';
+import { RunningTarget } from '../../running-target.ts';
+import { sourceOf } from '../observe/status.ts';
+import type { ChaosOptions } from './program-chaos.ts';
+
+const MINUTES_MAX = 24 * 60;
+const EXIT_FOUND = 1;
+
+/** `phxsql chaos`: exits 0 if nothing was found, 1 if something was. */
+export async function chaos(flags: ChaosOptions): Promise<void> {
+  if (flags.check !== undefined) {
+    const summary = await summarize(flags.check);
+    return await end(flags, summary, summaryText(summary));
+  }
+  const kinds = kindsOf(flags.faults);
+  if (flags.minutes < 1 || flags.minutes > MINUTES_MAX) {
+    throw new PhxError('CONFIG_INVALID', `plan chaos: --minutes ${flags.minutes} is not 1 to ${MINUTES_MAX}`);
+  }
+  const { passwordFile, dir } = testCluster(flags);
+  const out = resolve(flags.out ?? `phxsql-chaos-${flags.seed}-${new Date().toISOString().replace(/[:.]/g, '-')}`);
+  const stop = new AbortController();
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => stop.abort());
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {}); // the terminal is gone: SIGHUP follows
+  const password = readFileSync(passwordFile, 'utf8').trimEnd();
+  await using target = new RunningTarget('running cluster', sourceOf(flags), { user: 'root', password }, dir);
+  await target.view();
+  const summary = await runChaos({
+    ...{ target, kinds, seed: flags.seed, durationMs: flags.minutes * 60_000, out, commit: version() },
+    say,
+    signal: stop.signal,
+  });
+  await target[Symbol.asyncDispose]();
+  await end(flags, summary, `${summaryText(summary)}\nseed ${flags.seed}; ${join(out, 'report.html')}`);
+}
+
+async function end({ json }: ChaosOptions, summary: Summary, text: string): Promise<never> {
+  await (json ? printJson(summary) : print(text));
+  process.exit(summary.ok ? 0 : EXIT_FOUND);
+}
+
+/**
+ * Chaos kills servers and drops a database: only where the configuration says that this is what the cluster is for.
+ * @throws PhxError CONFIG_INVALID
+ */
+export function testCluster(
+  flags: Pick<ChaosOptions, 'dir' | 'config'>,
+): Readonly<{ passwordFile: string; dir: string | null }> {
+  const dir = absoluteDir(flags.dir);
+  const files =
+    flags.config === undefined ? existingCluster(dir).nodes.map(({ id }) => configFileOf(dir, id)) : [flags.config];
+  const configs = files.map((file) => readNodeConfig(file));
+  const unmarked = configs.filter(({ chaosAllowed }) => !chaosAllowed).map(({ file }) => file);
+  if (unmarked.length > 0) {
+    throw new PhxError('CONFIG_INVALID', `chaos: not marked as a test cluster: ${unmarked.join(', ')}`, {
+      hint: 'in the configuration of a cluster that may lose its processes and its database phxsql_chaos: [chaos] with allow = true',
+    });
+  }
+  if (flags.config === undefined) return { passwordFile: passwordFileOf(dir), dir };
+  return { passwordFile: configs[0]!.rootPasswordFile, dir: null };
+}

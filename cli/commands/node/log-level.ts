@@ -1,0 +1,32 @@
+import { PhxError } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import type { LogLevel } from '../../../node/log-level.ts';
+import { NodeClients } from '../../../node/status/node-clients.ts';
+import { print, printJson } from '../../output.ts';
+import type { LogLevelOptions } from '../observe/program-observe.ts';
+import { sourceOf } from '../observe/status.ts';
+
+const ASK_MS = 3_000;
+
+/** `phxsql log level`: exits 1 if a node could not be told. */
+export async function setLogLevel(level: LogLevel, flags: LogLevelOptions): Promise<void> {
+  await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
+  if (flags.node !== undefined && clients.get(flags.node) === undefined) {
+    const known = clients.nodes.map(({ id }) => id).join(', ');
+    throw new PhxError('CONFIG_INVALID', `set log level: the cluster has nodes ${known}`);
+  }
+  const answers = await clients.each(async (client, node) => {
+    if (flags.node !== undefined && node.id !== flags.node) return false;
+    await client.logLevel(level, flags.process ?? '', ASK_MS);
+    return true;
+  });
+  const whose = flags.process ?? 'all processes';
+  const told = answers
+    .filter((answer) => 'error' in answer || answer.value)
+    .map((answer) => ({ node: answer.node, ...('error' in answer ? { error: answer.error } : { level }) }));
+  if (flags.json) await printJson(told);
+  for (const { node, ...answer } of flags.json ? [] : told) {
+    await print(`node ${node}: ${'error' in answer ? answer.error : `${whose} log ${level}`}`);
+  }
+  process.exit(told.some((answer) => 'error' in answer) ? 1 : 0);
+}

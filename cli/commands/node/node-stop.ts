@@ -1,0 +1,95 @@
+import type { NodeId } from '../../../base/brands.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { readNodeConfig } from '../../../node/config/config.ts';
+import { readLivePids } from '../../../node/process/pids-file.ts';
+import { markOf, unitOf } from '../../../node/process/processes.ts';
+import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
+import { absoluteDir, existingCluster, withStopped, writeCluster } from '../../local/cluster-dir.ts';
+import { NODE_STOP_MS } from '../../local/manager.ts';
+import { askNodeToStop, startNode } from '../../local/node-start.ts';
+import { notBack, restartRefusal } from '../../local/restart-plan.ts';
+import { lockMembers, requireManager } from '../../member/one-machine.ts';
+import { report } from '../../output.ts';
+import { sourceOf } from '../observe/status.ts';
+import { requireAgreement, until } from './node-restart.ts';
+import type { NodeStopOptions } from './program-operate.ts';
+import { makeWay } from './switchover.ts';
+
+const ASK_MS_MAX = 5_000;
+
+/** `phxsql node stop`: refused where the others would be no majority, unless forced. */
+export async function stopNode(which: number | undefined, flags: NodeStopOptions): Promise<void> {
+  const { source, node, dir } = nodeOf(which, flags, 'stop');
+  const unit = unitOf(readLivePids(dir).supervisor ?? 0);
+  if (unit !== null) {
+    throw new PhxError('MEMBER_REFUSED', `stop node ${node}: systemd runs it and would start it again`, {
+      hint: `systemctl stop ${unit}`,
+    });
+  }
+  const owner = flags.config === undefined ? null : markOf(readLivePids(dir).supervisor ?? 0);
+  if (owner !== null && owner !== dir) {
+    throw new PhxError(
+      'MEMBER_REFUSED',
+      `stop node ${node}: it belongs to the cluster in ${owner}, which would start it again`,
+      {
+        hint: `phxsql node stop ${node} --dir ${owner}`,
+      },
+    );
+  }
+  const collector = new StatusCollector(source, systemClock);
+  const looked = await collector.look(ASK_MS_MAX);
+  const refusal = restartRefusal(node, looked.replies);
+  if (refusal !== null && !flags.force) {
+    throw new PhxError('MEMBER_REFUSED', `stop node ${node}: ${refusal}`, { hint: '--force stops it all the same' });
+  }
+  if (refusal === null) await makeWay(source, collector, looked, node, 'stop');
+  if (flags.config === undefined) await mark(flags, node, true);
+  else askNodeToStop(dir);
+  await until(Math.max(NODE_STOP_MS, flags.timeout * 1000), async () =>
+    readLivePids(dir).supervisor === null ? null : `stop node ${node}: it still runs`,
+  );
+  await report(flags.json, { node, stopped: true }, `node ${node} is stopped`);
+  process.exit(0);
+}
+
+/** `phxsql node start`: returns when it is healthy. */
+export async function startStopped(which: number | undefined, flags: NodeStopOptions): Promise<void> {
+  const { source, node } = nodeOf(which, flags, 'start');
+  const collector = new StatusCollector(source, systemClock);
+  requireAgreement(node, flags, (await collector.ask(ASK_MS_MAX)).replies);
+  const check = flags.config === undefined ? () => {} : startNode(readNodeConfig(flags.config)).check;
+  if (flags.config === undefined) await mark(flags, node, false);
+  await until(flags.timeout * 1000, async () => {
+    check();
+    const why = notBack(await collector.look(), node);
+    return why === null ? null : `start node ${node}: not healthy yet: ${why}`;
+  });
+  await report(flags.json, { node, stopped: false }, `node ${node} is up`);
+  process.exit(0);
+}
+
+/** The manager of the directory does it. */
+async function mark(flags: NodeStopOptions, node: number, stopped: boolean): Promise<void> {
+  const dir = absoluteDir(flags.dir);
+  await using _lock = await lockMembers(dir);
+  requireManager(dir);
+  writeCluster(dir, withStopped(existingCluster(dir), node, stopped));
+}
+
+function nodeOf(
+  which: number | undefined,
+  flags: NodeStopOptions,
+  what: string,
+): Readonly<{ source: StatusSource; node: number; dir: string }> {
+  const source = sourceOf(flags);
+  const node = which ?? source.self;
+  if (node === undefined) throw new PhxError('CONFIG_INVALID', `${what} node: none was named`);
+  const dir = source.nodeDirs.get(node as NodeId);
+  if (dir === undefined) {
+    throw new PhxError('CONFIG_INVALID', `${what} node ${node}: it does not run on this machine`, {
+      hint: `run phxsql node ${what} there, with --config and its configuration`,
+    });
+  }
+  return { source, node, dir };
+}

@@ -1,0 +1,156 @@
+import { existsSync, mkdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { PhxError } from '../../../base/errors.ts';
+import type { Logger } from '../../../base/ports.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { rpcAddress } from '../../../base/topology.ts';
+import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
+import { ReloadedFile } from '../../../node/config/reloaded-file.ts';
+import { ENTRY } from '../../../node/entry.ts';
+import { writeAtomically } from '../../../node/files.ts';
+import { findMysqld } from '../../../node/install/mysql-provision.ts';
+import { bannerOf, takesProxyHeaders } from '../../../node/install/mysqld-probe.ts';
+import { JournalFile } from '../../../node/journal/journal-file.ts';
+import { rotateLogs } from '../../../node/log-rotation.ts';
+import { createLogger } from '../../../node/logger.ts';
+import { mysqlFileOfNode, readMysqlInstall } from '../../../node/node-dir.ts';
+import { DirLock } from '../../../node/process/dir-lock.ts';
+import { checkMounts, checkOwnName } from '../../../node/process/host-checks.ts';
+import type { Command } from '../../../node/process/launcher.ts';
+import { readLivePids } from '../../../node/process/pids-file.ts';
+import { BINLOGSVR_RUNTIME, SMALL_RUNTIME } from '../../../node/process/runtime.ts';
+import { onStopSignals } from '../../../node/process/signals.ts';
+import { type ProxyFeed, Supervisor } from '../../../node/process/supervisor.ts';
+import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
+import { ClusterWatch } from '../../../proxy/routing/cluster-watch.ts';
+import type { FromProxy, ToProxy } from '../../../proxy/routing/view.ts';
+import { newPassword } from '../../local/cluster-dir.ts';
+import { endAllOf } from '../../local/manager.ts';
+
+/** `phxsql node`: runs one node until it is told to stop. */
+export async function runNode(file: string): Promise<void> {
+  const config = readNodeConfig(file);
+  const journal = new JournalFile(config.dataDir, 'supervisor', config.node, systemClock);
+  const log = createLogger('supervisor', config.node, 1, journal);
+  const stopRequest = Promise.withResolvers<string>();
+  const kill: { now: () => void } = { now: () => process.exit(1) };
+  const reloaded = new ReloadedFile(config.file, log);
+  const reload: { now: () => void } = { now: () => {} };
+  onStopSignals(
+    stopRequest.resolve,
+    () => kill.now(),
+    () => reload.now(),
+  );
+
+  refuseAsRoot(config);
+  mkdirSync(join(config.dataDir, 'run'), { recursive: true, mode: 0o700 });
+  await using lock = await DirLock.take(config.dataDir, () => readLivePids(config.dataDir).supervisor);
+  // We hold the lock, so whatever still runs here lost its supervisor: no second mysqld beside it.
+  await endAllOf(config.dataDir, systemClock);
+  const witness = config.join?.kind === 'witness';
+  if (!witness) checkMounts(config.dataDir);
+  if (!witness) await checkOwnName({ host: config.self.host, listen: config.listen });
+  if (!witness) await provideMysql(config, log);
+  if (!witness && config.proxy.sendsHeader) await requireProxyHeaders(config);
+  if (config.join === null) provideRootPassword(config);
+  delete process.env.PHXSQL_ROOT_PASSWORD; // from here on it is the file's: no child carries it
+
+  const supervisor = new Supervisor({
+    nodeDir: config.dataDir,
+    config,
+    binlogsvr: componentOf('binlogsvr', config, BINLOGSVR_RUNTIME),
+    agent: witness ? null : componentOf('agent', config),
+    proxies: Array.from({ length: config.proxy.workers }, () => componentOf('proxy', config)),
+    monitor: componentOf('monitor', config),
+    startFeed: (deliver) => startFeed(config, log, deliver),
+    clock: systemClock,
+    log,
+  });
+  kill.now = () => void supervisor.killAll();
+  log.event('node', 'node starts', { node: config.node, cluster: config.cluster, dataDir: config.dataDir });
+  reload.now = () => {
+    const changed = reloaded.reload();
+    if (changed !== null) supervisor.reload(changed);
+  };
+  supervisor.start();
+  rotateLogs(join(config.dataDir, 'log'), systemClock, log, join(config.dataDir, 'store'));
+  const signal = await stopRequest.promise;
+  log.event('node', 'asked to stop', { signal });
+  await supervisor.stop();
+  await endAllOf(config.dataDir, systemClock);
+  await lock.release();
+  process.exit(0);
+}
+
+function componentOf(name: string, config: NodeConfig, { flags, env } = SMALL_RUNTIME): Command {
+  return {
+    file: process.execPath,
+    args: [...flags, ENTRY, 'internal', name, '--config', config.file],
+    env: { ...process.env, ...env },
+  };
+}
+
+function startFeed(config: NodeConfig, log: Logger, deliver: (view: object) => void): ProxyFeed {
+  const watch = new ClusterWatch({
+    nodes: config.nodes,
+    self: config.self,
+    connect: (node) => {
+      const host = node.id === config.node ? config.local : node.host;
+      return createBinlogsvrClient(rpcAddress({ host, rpc: node.rpc }), config.security, node.id);
+    },
+    lease: config.lease,
+    clock: systemClock,
+    log,
+  });
+  watch.onView(deliver);
+  return {
+    answer: async (question): Promise<ToProxy | null> => {
+      const { kind, ticket } = question as FromProxy;
+      return kind === 'confirm' ? { kind: 'confirmed', ticket, ...(await watch.confirmEpoch()) } : null;
+    },
+    [Symbol.asyncDispose]: () => watch.close(),
+  };
+}
+
+/** Its files would be root's then, and the node that runs as their owner could not go on. */
+function refuseAsRoot({ node, dataDir, file }: NodeConfig): void {
+  const store = statSync(join(dataDir, 'store'), { throwIfNoEntry: false });
+  if (process.getuid?.() !== 0 || store === undefined || store.uid === 0) return;
+  throw new PhxError(
+    'CONFIG_INVALID',
+    `start node ${node}: ${dataDir} belongs to user ${store.uid}, and this is root`,
+    {
+      hint: `systemctl start phxsql@node, or as that user: setpriv --reuid ${store.uid} --clear-groups phxsql node --config ${file}`,
+    },
+  );
+}
+
+/** The MySQL server the agent will run: what `cluster start` found, else what this machine has. */
+async function provideMysql(config: NodeConfig, log: Logger): Promise<void> {
+  if (config.mysqlInstallFile !== null) {
+    readMysqlInstall(config); // refused here, not by each component
+    return;
+  }
+  const install = await findMysqld({ env: process.env, progress: (line) => log.info(line) });
+  writeAtomically(mysqlFileOfNode(config), `${JSON.stringify(install, null, 2)}\n`, 'durable');
+}
+
+/** Refused here, or every client would hear "packets out of order". Throws CONFIG_INVALID. */
+async function requireProxyHeaders(config: NodeConfig): Promise<void> {
+  const banner = await bannerOf(readMysqlInstall(config));
+  if (takesProxyHeaders(banner)) return;
+  throw new PhxError(
+    'CONFIG_INVALID',
+    `proxy.send_proxy_protocol: this MySQL server takes no PROXY headers: ${banner}`,
+    {
+      hint: 'leave send_proxy_protocol out; only Percona Server, with proxy_protocol_networks, can be told the addresses of clients',
+    },
+  );
+}
+
+/** Only the cluster's first master uses it. On several machines give each the same file, or know that one's counts. */
+function provideRootPassword({ rootPasswordFile, dataDir }: NodeConfig): void {
+  if (existsSync(rootPasswordFile) || rootPasswordFile !== join(dataDir, 'root.password')) return;
+  const given = process.env.PHXSQL_ROOT_PASSWORD;
+  writeAtomically(rootPasswordFile, `${given === undefined || given === '' ? newPassword() : given}\n`, 'durable');
+}

@@ -1,0 +1,27 @@
+import { PhxError } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { rpcAddress } from '../../../base/topology.ts';
+import { StatusCollector } from '../../../node/status/status-collector.ts';
+import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
+import { print, printJson } from '../../output.ts';
+import { sourceOf } from '../observe/status.ts';
+import type { FinalizeOptions } from './program-operate.ts';
+
+const FINALIZE_MS_MAX = 10_000;
+
+/** `phxsql upgrade finalize`: exits 1 if it was refused. @throws PhxError NO_MASTER */
+export async function finalizeUpgrade(flags: FinalizeOptions): Promise<void> {
+  const source = sourceOf(flags);
+  const { master, nodes } = await new StatusCollector(source, systemClock).collect(FINALIZE_MS_MAX);
+  const rpc = nodes.find(({ id }) => id === master)?.rpc;
+  if (rpc === undefined) {
+    throw new PhxError('NO_MASTER', 'finalize upgrade: there is no master', {
+      hint: 'phxsql status says what each node waits for',
+    });
+  }
+  const client = createBinlogsvrClient(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, master);
+  const { accepted, reason } = await client.finalizeUpgrade(FINALIZE_MS_MAX);
+  if (flags.json) await printJson({ finalized: accepted, reason });
+  else await print(accepted ? `finalized: ${reason}` : `not finalized: ${reason}`);
+  process.exit(accepted ? 0 : 1);
+}

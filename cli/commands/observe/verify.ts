@@ -1,0 +1,87 @@
+import { join } from 'node:path';
+import { PhxError } from '../../../base/errors.ts';
+import { oneLine } from '../../../base/one-line.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { readNodeConfig } from '../../../node/config/config.ts';
+import { StatusCollector } from '../../../node/status/status-collector.ts';
+import { absoluteDir } from '../../local/cluster-dir.ts';
+import { RemoteMembers } from '../../member/access.ts';
+import { maintained } from '../../member/goals.ts';
+import { reach } from '../../member/reach.ts';
+import { print, printJson, say as sayLines } from '../../output.ts';
+import { type Progress, ProgressFile } from '../../verify/progress.ts';
+import { Readers } from '../../verify/readers.ts';
+import { remedies, remedy } from '../../verify/remedy.ts';
+import { differenceText, Verification, type VerifyResult } from '../../verify/run.ts';
+import type { VerifyFlags } from './program-verify.ts';
+import { sourceOf } from './status.ts';
+
+/** Names of tables, keys of rows: users gave them. */
+const say = (line: string): void => sayLines(oneLine(line));
+
+const ISOLATE_MS_MAX = 120_000;
+const EXIT_INCOMPLETE = 3;
+
+/** `phxsql verify`: exits 1 on a difference, 3 if nothing differs but not all nodes could be compared. */
+export async function verify(flags: VerifyFlags): Promise<void> {
+  if (flags.load < 1 || flags.load > 100) {
+    throw new PhxError('CONFIG_INVALID', `verify: --load ${flags.load} is not between 1 and 100`);
+  }
+  const source = sourceOf(flags);
+  const only = flags.table ?? '';
+  const where = flags.config === undefined ? absoluteDir(flags.dir) : readNodeConfig(flags.config).dataDir;
+  const file = new ProgressFile(join(where, 'verify.json'));
+  if (flags.restart) file.remove();
+  const before = file.read(source.cluster, only);
+  if (before !== null) {
+    const at = before.current === null ? '' : `, ${before.current.table} under way`;
+    say(
+      `goes on where it stopped: ${before.done.length} tables, ${before.rows} rows are compared${at} (--restart begins anew)`,
+    );
+  }
+  const began = systemClock.now();
+  const collector = new StatusCollector(source, systemClock);
+  await using readers = new Readers(source, collector, systemClock);
+  await using access = new RemoteMembers(source, systemClock);
+  const verification = new Verification({
+    ...{ only, load: flags.load, clock: systemClock, readers, file, say },
+    progress: before ?? anew(source.cluster, only),
+    isolate: async (node) => {
+      if (flags.reportOnly) return;
+      const goal = maintained(node, true, `phxsql maintenance on ${node}`);
+      try {
+        await reach(goal, { access, clock: systemClock, deadline: systemClock.now() + ISOLATE_MS_MAX, say });
+      } catch (error) {
+        // The rest is compared all the same.
+        if (!(error instanceof PhxError) || error.code !== 'MEMBER_REFUSED') throw error;
+        say(`node ${node} stays in service: ${error.message}`);
+        return;
+      }
+      say(`node ${node} is out of service (maintenance): ${remedy(node)}`);
+    },
+  });
+  const result = await verification.run();
+  file.remove();
+  const tookMs = Math.round(systemClock.now() - began);
+  const heldMsMax = Math.round(result.heldMsMax);
+  if (flags.json) await printJson({ ...result, leftOut: Object.fromEntries(result.leftOut), heldMsMax, tookMs });
+  else await print(resultText(result, tookMs));
+  process.exit(result.differences.length > 0 ? 1 : result.leftOut.size > 0 ? EXIT_INCOMPLETE : 0);
+}
+
+const anew = (cluster: string, only: string): Progress => ({
+  ...{ version: 1, cluster, only, began: new Date().toISOString() },
+  ...{ done: [], current: null, rows: 0, chunks: 0, differences: [] },
+});
+
+export function resultText(result: VerifyResult, tookMs: number): string {
+  const { tables, rows, chunks, nodes, snapshots, differences, leftOut } = result;
+  const amount = `${tables} tables, ${rows} rows in ${chunks} chunks at ${snapshots} snapshots, in ${(tookMs / 1000).toFixed(1)} s`;
+  const wait = `commits waited ${Math.round(result.heldMsMax)} ms at the most`;
+  const lines = [`compared nodes ${nodes.join(', ')}: ${amount}; ${wait}`];
+  for (const [node, why] of leftOut) lines.push(`node ${node} was not compared, or not all the time: it ${why}`);
+  lines.push(...differences.map(differenceText));
+  lines.push(...remedies(differences));
+  if (differences.length === 0) lines.push('no difference');
+  return lines.map(oneLine).join('\n');
+}

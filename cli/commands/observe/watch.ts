@@ -1,0 +1,19 @@
+import { delay } from '../../../base/async.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { StatusCollector } from '../../../node/status/status-collector.ts';
+import { LiveView } from '../../live-view.ts';
+import type { WatchOptions } from './program-observe.ts';
+import { sourceOf } from './status.ts';
+
+/** `phxsql watch`: until Ctrl-C; on a terminal a table in place, else a line for each change. */
+export async function watch(flags: WatchOptions): Promise<void> {
+  const collector = new StatusCollector(sourceOf(flags), systemClock);
+  const view = new LiveView(process.stdout);
+  process.stdout.on('error', () => process.exit(0)); // whoever read it has seen enough
+  for (;;) {
+    const status = await collector.collect();
+    if (flags.json) process.stdout.write(`${JSON.stringify(status)}\n`);
+    else view.show(status);
+    await delay(systemClock, flags.interval);
+  }
+}

@@ -1,0 +1,107 @@
+import { readFileSync, rmSync } from 'node:fs';
+import { type Connection, createConnection } from 'mysql2/promise';
+import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { readNodeConfig } from '../../../node/config/config.ts';
+import { readReplicaPassword, replicaPasswordFileOf } from '../../../node/config/replica-password.ts';
+import { readSecret } from '../../../node/config/secret-file.ts';
+import { writeAtomically } from '../../../node/files.ts';
+import { mysqlTls } from '../../../node/status/mysql-tls.ts';
+import { StatusCollector } from '../../../node/status/status-collector.ts';
+import { absoluteDir, newPassword, passwordFileOf } from '../../local/cluster-dir.ts';
+import { print, printJson, report } from '../../output.ts';
+import { sourceOf } from '../observe/status.ts';
+import type { AdminSetOptions, ReplicaSetOptions, ReplicaShowOptions } from './program-account.ts';
+
+const PASSWORD_LENGTH_MIN = 8;
+const CONNECT_MS_MAX = 15_000;
+const LOOK_MS = 3_000;
+
+/**
+ * `phxsql account admin set`: another password for root@'%', said through a read-write port, so in the log like all else. The file is
+ * written first under another name: whichever of the two passwords counts after a crash is in one of them.
+ */
+export async function setAdmin(flags: AdminSetOptions): Promise<void> {
+  const source = sourceOf(flags);
+  const file = rootPasswordFileOf(flags);
+  const old = readSecret(file).trim();
+  const next = flags.passwordFile === undefined ? newPassword() : given(flags.passwordFile);
+  const { tls } = source.security;
+  const collector = new StatusCollector(source, systemClock);
+  const { nodes } = await collector.ask(LOOK_MS);
+  await collector.close();
+  const faults: string[] = [];
+  for (const { host, rw } of nodes) {
+    let connection: Connection;
+    try {
+      connection = await createConnection({
+        ...{ host, port: rw, user: 'root', password: old, connectTimeout: CONNECT_MS_MAX },
+        ...(tls === null ? {} : mysqlTls(tls, host, rw)),
+      });
+    } catch (error) {
+      faults.push(`${host}:${rw}: ${reasonOf(error)}`);
+      continue;
+    }
+    try {
+      writeAtomically(`${file}.next`, `${next}\n`, 'durable');
+      await connection.query("ALTER USER 'root'@'%' IDENTIFIED BY ?", [next]);
+    } catch (error) {
+      // Without the error itself, which may hold the statement.
+      throw new PhxError('UNAVAILABLE', `set the password of root: ${reasonOf(error).slice(0, 100)}`, {
+        hint: `which one counts now a login tells: the new one is in ${file}.next`,
+      });
+    } finally {
+      connection.destroy();
+    }
+    writeAtomically(file, `${next}\n`, 'durable');
+    rmSync(`${file}.next`, { force: true });
+    await report(flags.json, { file }, `root has another password: it is in ${file}`);
+    process.exit(0);
+  }
+  throw new PhxError('UNAVAILABLE', `set the password of root: ${faults.join('; ')}`, {
+    hint: `the one that counts now has to be in ${file}`,
+  });
+}
+
+const rootPasswordFileOf = (flags: Readonly<{ dir: string; config?: string }>): string =>
+  flags.config === undefined ? passwordFileOf(absoluteDir(flags.dir)) : readNodeConfig(flags.config).rootPasswordFile;
+
+/** From a file or, '-', from stdin: argv is read by everybody on the machine. @throws PhxError CONFIG_INVALID */
+function given(file: string): string {
+  const text = (file === '-' ? readFileSync(0, 'utf8') : readSecret(file)).replace(/\r?\n$/, '');
+  if (text.length < PASSWORD_LENGTH_MIN || text.includes('\n')) {
+    throw new PhxError(
+      'CONFIG_INVALID',
+      `read password ${file}: one line of at least ${PASSWORD_LENGTH_MIN} characters is wanted`,
+    );
+  }
+  return text;
+}
+
+/** `phxsql account replica set`: nodes read the file at each login. */
+export async function setReplica(flags: ReplicaSetOptions): Promise<void> {
+  sourceOf(flags); // there is such a cluster
+  const file = replicaPasswordFileOf(rootPasswordFileOf(flags));
+  const next = flags.passwordFile === undefined ? newPassword() : given(flags.passwordFile);
+  writeAtomically(file, `${next}\n`, 'durable');
+  await report(flags.json, { file }, `followers have a password of their own: it is in ${file}`);
+}
+
+/** `phxsql account replica show` */
+export async function showReplica(flags: ReplicaShowOptions): Promise<void> {
+  const source = sourceOf(flags);
+  const collector = new StatusCollector(source, systemClock);
+  const { nodes } = await collector.ask(LOOK_MS);
+  await collector.close();
+  const account = {
+    user: INTERNAL_ACCOUNTS.replica,
+    password:
+      readReplicaPassword(replicaPasswordFileOf(rootPasswordFileOf(flags))) ??
+      internalPassword(source.security.clusterSecret, 'replica'),
+    dump: nodes.map(({ host, dump }) => `${host}:${dump}`),
+  };
+  if (flags.json) await printJson(account);
+  else await print(`user      ${account.user}\npassword  ${account.password}\ndump      ${account.dump.join(', ')}`);
+  process.exit(0);
+}

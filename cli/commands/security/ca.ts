@@ -1,0 +1,186 @@
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { join, resolve } from 'node:path';
+import { delay } from '../../../base/async.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { writeAtomically } from '../../../node/files.ts';
+import { DAY_MS } from '../../../node/pki/authority.ts';
+import { adminRequest, issueInto, mysqlRequest, nodeRequest, readAuthority } from '../../../node/pki/certificates.ts';
+import { adminFileOf, caDirOf, caFileOf, mysqlCertificateOf, nodeFileOf } from '../../../node/pki/paths.ts';
+import { StatusCollector } from '../../../node/status/status-collector.ts';
+import type { CertificateStatus } from '../../../proto/binlogsvr-types.ts';
+import { certificatesIn } from '../../../proto/tls-files.ts';
+import { beginAuthority, daysWithAuthority, finishAuthority, renew } from '../../local/certificate-rotation.ts';
+import { copyShared, knownServiceNames } from '../../local/cluster-certificates.ts';
+import { absoluteDir, type Cluster, existingCluster, nodeDirOf, statusSourceOf } from '../../local/cluster-dir.ts';
+import { managerOf } from '../../local/manager.ts';
+import { report, say } from '../../output.ts';
+import { columns } from '../../status-text.ts';
+import type { CaOptions, IssueOptions, RotateOptions } from './program-ca.ts';
+
+const LOOK_MS = 500;
+
+type Shown = Readonly<{
+  file: string;
+  subject: string;
+  names: string;
+  serial: string;
+  notAfter: string;
+  daysLeft: number;
+}>;
+
+/** `phxsql ca show` */
+export async function showCertificates(flags: CaOptions): Promise<void> {
+  const { dir, cluster } = await clusterOf(flags);
+  const now = systemClock.wall();
+  const files = [
+    caFileOf(caDirOf(dir)),
+    adminFileOf(caDirOf(dir)),
+    ...cluster.nodes.flatMap(({ id }) => [nodeFileOf(nodeDirOf(dir, id)), mysqlCertificateOf(nodeDirOf(dir, id))]),
+  ];
+  const shown = files.filter((file) => existsSync(file)).flatMap((file) => describe(file, now));
+  const text = (flags.json ?? false) ? JSON.stringify(shown, null, 2) : table(shown, dir);
+  process.stdout.write(`${text}\n`);
+}
+
+function describe(file: string, nowMs: number): readonly Shown[] {
+  return certificatesIn(readFileSync(file, 'utf8')).map(({ subject, subjectAltName, serialNumber, validTo }) => ({
+    file,
+    subject: subject.replace(/^CN=/, ''),
+    names: (subjectAltName ?? '').replaceAll('DNS:', '').replaceAll('IP Address:', '').replaceAll('URI:', ''),
+    serial: serialNumber,
+    notAfter: new Date(validTo).toISOString(),
+    daysLeft: Math.floor((Date.parse(validTo) - nowMs) / DAY_MS),
+  }));
+}
+
+function table(shown: readonly Shown[], dir: string): string {
+  const rows = shown.map(({ file, subject, daysLeft, names }) => [
+    file.slice(dir.length + 1),
+    subject,
+    daysLeft < 0 ? 'ended' : `${daysLeft} days`,
+    names,
+  ]);
+  return columns([['file', 'of', 'ends in', 'names'], ...rows]).join('\n');
+}
+
+/** `phxsql ca issue` */
+export async function issueCertificates(flags: IssueOptions): Promise<void> {
+  const { dir, cluster } = await clusterOf(flags);
+  const { node, host, admin, out } = flags;
+  if (
+    out === undefined ||
+    (node === undefined) === (admin === undefined) ||
+    (node !== undefined && host === undefined)
+  ) {
+    throw new PhxError(
+      'CONFIG_INVALID',
+      'issue certificates: give --out DIR, and --node ID with --host HOST, or --admin',
+    );
+  }
+  const caDir = caDirOf(dir);
+  const authority = await readAuthority(caDir);
+  const now = systemClock.wall();
+  const target = resolve(out);
+  mkdirSync(target, { recursive: true, mode: 0o700 });
+  writeAtomically(caFileOf(target), readFileSync(caFileOf(caDir), 'utf8'), 'durable');
+  const files: string[] = [caFileOf(target)];
+  const issue = async (file: string, request: Parameters<typeof issueInto>[2]): Promise<void> => {
+    await issueInto(authority, file, request, now);
+    files.push(file);
+  };
+  if (node === undefined || host === undefined) await issue(adminFileOf(target), adminRequest(cluster.name));
+  else {
+    const hosts = [host, ...cluster.nodes.map((known) => known.host)];
+    await issue(nodeFileOf(target), nodeRequest(cluster.name, node, host));
+    await issue(mysqlCertificateOf(target), mysqlRequest(node, hosts, knownServiceNames(caDir)));
+  }
+  await report(flags.json, { written: files }, `wrote ${files.join(', ')}`);
+}
+
+/** `phxsql ca rotate` */
+export async function rotateCertificates(flags: RotateOptions): Promise<void> {
+  const { dir, cluster } = await clusterOf(flags);
+  const now = systemClock.wall();
+  const copied = existsSync(join(caDirOf(dir), 'secret'));
+  const copy = (): readonly string[] =>
+    copied ? cluster.nodes.flatMap(({ id }) => copyShared(caDirOf(dir), nodeDirOf(dir, id))) : [];
+  if (copied) {
+    if (flags.finish) finishAuthority(dir, cluster);
+    else if (flags.authority) await beginAuthority(dir, cluster, now);
+    const written = flags.finish || flags.authority ? copy() : await renew(dir, cluster, now);
+    await report(flags.json, { written }, written.map((file) => `wrote ${file}`).join('\n'));
+    say('copy them to their hosts; phxsql status warns of what is not used');
+    tellOfAuthority(dir, now);
+    return;
+  }
+  const end = systemClock.now() + flags.timeout * 1000;
+  if (flags.authority) {
+    await beginAuthority(dir, cluster, now);
+    await used(dir, cluster, end, 'trust the new authority');
+  }
+  const written = await renew(dir, cluster, now);
+  await used(dir, cluster, end, 'use their new certificates');
+  if (flags.authority) {
+    finishAuthority(dir, cluster);
+    await used(dir, cluster, end, 'trust the new authority only');
+  }
+  await report(flags.json, { written }, `issued ${written.length} certificates`);
+  tellOfAuthority(dir, now);
+}
+
+function tellOfAuthority(dir: string, nowMs: number): void {
+  const days = daysWithAuthority(dir, nowMs);
+  if (days === null) return;
+  const end = days < 0 ? 'has ended' : `ends in ${days} days`;
+  say(`the authority ${end}, and with it what it issued: phxsql ca rotate --authority makes another`);
+}
+
+/** Waits until every running node says it uses what lies in its directory. Throws TIMEOUT. */
+async function used(dir: string, cluster: Cluster, end: number, what: string): Promise<void> {
+  if (managerOf(dir) === null) {
+    say(`the cluster does not run: its nodes ${what} when they start`);
+    return;
+  }
+  const trusts = certificatesIn(readFileSync(caFileOf(caDirOf(dir)), 'utf8')).map(({ serialNumber }) => serialNumber);
+  for (;;) {
+    // Connections of its own each time: they are made with what is there now.
+    const collector = new StatusCollector(statusSourceOf(dir, cluster), systemClock);
+    const { replies } = await collector.ask();
+    await collector.close();
+    const behind = cluster.nodes.filter(({ id }) => {
+      const reply = replies.get(id);
+      if (reply === undefined || 'error' in reply) return true;
+      const certificates = reply.status.certificates ?? [];
+      return certificates.length === 0 || !certificates.every((each) => isCurrent(each, nodeDirOf(dir, id), trusts));
+    });
+    if (behind.length === 0) {
+      say(`all nodes ${what}`);
+      return;
+    }
+    if (systemClock.now() >= end) {
+      const ids = behind.map(({ id }) => id).join(', ');
+      throw new PhxError('TIMEOUT', `rotate certificates: node ${ids} does not yet ${what}`, {
+        hint: 'is it running? the files are in place; phxsql ca rotate can be given again',
+      });
+    }
+    await delay(systemClock, LOOK_MS);
+  }
+}
+
+function isCurrent(
+  { use, serial, trusts, problem }: CertificateStatus,
+  nodeDir: string,
+  wanted: readonly string[],
+): boolean {
+  const file = use === 'node' ? nodeFileOf(nodeDir) : mysqlCertificateOf(nodeDir);
+  const [own] = certificatesIn(readFileSync(file, 'utf8'));
+  return problem === '' && own?.serialNumber === serial && trusts.join() === wanted.join();
+}
+
+async function clusterOf({ dir: where }: CaOptions): Promise<Readonly<{ dir: string; cluster: Cluster }>> {
+  const dir = absoluteDir(where);
+  const cluster = existingCluster(dir);
+  await readAuthority(caDirOf(dir)); // says what is missing
+  return { dir, cluster };
+}

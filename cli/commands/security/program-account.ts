@@ -1,0 +1,65 @@
+import type { Command } from 'commander';
+import { DEFAULT_DIR } from '../../program-flags.ts';
+
+type Where = Readonly<{ dir: string; config?: string }>;
+export type AdminSetOptions = Where & Readonly<{ passwordFile?: string; json?: true }>;
+export type ReplicaSetOptions = AdminSetOptions;
+export type ReplicaShowOptions = Where & Readonly<{ json?: true }>;
+
+export function addAccountCommands(program: Command): void {
+  const account = program.command('account').description('accounts people and programs come with');
+  const where = (command: Command): Command =>
+    command
+      .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
+      .option('--config <file>', 'or the configuration of one of its nodes');
+  where(
+    account
+      .command('admin')
+      .description("root@'%', the owner of the data")
+      .command('set')
+      .description('another password, in the log and in the file root.password'),
+  )
+    .option('--password-file <file>', 'the new one (mode 0600), - for stdin (default: a generated one)')
+    .option('--json', 'print where the new one is as JSON')
+    .addHelpText(
+      'after',
+      `
+The password that counts now is read from that file, too. On several hosts copy it to the others.
+
+Examples:
+  phxsql account admin set
+  phxsql account admin set --password-file - < new-password
+`,
+    )
+    .action(async (flags: AdminSetOptions) => (await import('./account.ts')).setAdmin(flags));
+  const replica = account.command('replica').description('with which followers and CDC read the log at a dump port');
+  where(replica.command('set').description('a password of their own for followers, in the file replica.password'))
+    .option('--password-file <file>', 'it (mode 0600), - for stdin (default: a generated one)')
+    .option('--json', 'print where it is as JSON')
+    .addHelpText(
+      'after',
+      `
+It is good at once at the nodes that find it beside their root.password: all of a cluster on one machine; on several hosts copy it to the
+others. It outlives phxsql secret rotate. The one that follows from the secret stays good, too: nodes use it themselves.
+
+Examples:
+  phxsql account replica set
+  phxsql account replica set --password-file - < new-password
+`,
+    )
+    .action(async (flags: ReplicaSetOptions) => (await import('./account.ts')).setReplica(flags));
+  where(replica.command('show').description('its name, its password, and where it is good'))
+    .option('--json', 'as JSON')
+    .addHelpText(
+      'after',
+      `
+Without one of their own (account replica set) the password follows from the cluster's secret; phxsql secret rotate gives it another one.
+No mysqld knows the account.
+
+Examples:
+  phxsql account replica show
+  phxsql account replica show --json | jq -r .dump[0]
+`,
+    )
+    .action(async (flags: ReplicaShowOptions) => (await import('./account.ts')).showReplica(flags));
+}

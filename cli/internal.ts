@@ -1,0 +1,29 @@
+import { givenConfig, heedConfig } from '../node/config/live-config.ts';
+
+const GIVEN_MS_MAX = 2_000;
+
+/**
+ * What supervisors and `cluster start --detach` run, for nobody to type: `internal NAME`. The commands people use are not even loaded.
+ * What follows says whose process it is, for who looks at a list of processes.
+ */
+const PROCESSES: Readonly<Record<string, (of: string) => Promise<void>>> = {
+  binlogsvr: async () => (await import('../node/main/binlogsvr.ts')).runBinlogsvr(),
+  agent: async () => (await import('../node/main/agent.ts')).runAgent(),
+  monitor: async () => (await import('../node/main/monitor.ts')).runMonitor(),
+  proxy: async () => (await import('../node/main/proxy.ts')).runProxy(),
+  manager: async (dir) => (await import('./local/manager-main.ts')).runManager(dir),
+};
+
+export async function startInternal([name = '', flag = '', of = '']: readonly string[]): Promise<void> {
+  if (flag === '--config') readUnlessGiven(of);
+  await PROCESSES[name]?.(of);
+}
+
+/** A supervisor of an older build, under which this one was installed, says nothing: its components read the file themselves. */
+function readUnlessGiven(file: string): void {
+  const timer = setTimeout(async () => {
+    const { readNodeConfig } = await import('../node/config/config.ts');
+    heedConfig(readNodeConfig(file));
+  }, GIVEN_MS_MAX);
+  void givenConfig().then(() => clearTimeout(timer));
+}

@@ -1,0 +1,97 @@
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { writeAtomically } from '../../node/files.ts';
+import type { Authority, Request } from '../../node/pki/authority.ts';
+import {
+  adminRequest,
+  issueInto,
+  mysqlRequest,
+  nodeRequest,
+  provideAuthority,
+  provideCertificate,
+} from '../../node/pki/certificates.ts';
+import { adminFileOf, caDirOf, caFileOf, hasAuthority, mysqlCertificateOf, nodeFileOf } from '../../node/pki/paths.ts';
+import { type Cluster, nodeDirOf } from './cluster-dir.ts';
+
+export type ProvideOptions = Readonly<{
+  /** Names clients dial beside the hosts; those given before stay. */
+  serviceNames?: readonly string[];
+  /** Also what is still good is issued anew. */
+  all?: boolean;
+}>;
+
+/**
+ * The certificates of all nodes of a cluster whose directories are DIR/node-N. Makes what is missing, and issues anew what ends soon;
+ * the files it wrote. None without an authority. A directory that is to be copied to a host (it has a ca.pem of its own) gets all
+ * that a host needs.
+ */
+export async function provideClusterCertificates(
+  dir: string,
+  cluster: Cluster,
+  nowMs: number,
+  options: ProvideOptions = {},
+): Promise<readonly string[]> {
+  const caDir = caDirOf(dir);
+  if (!hasAuthority(caDir)) return [];
+  const { name, nodes } = cluster;
+  const authority = await provideAuthority(caDir, name, nowMs);
+  const hosts = nodes.map(({ host }) => host);
+  const serviceNames = keepNames(caDir, options.serviceNames ?? []);
+  const written: string[] = [];
+  const provide = async (file: string, request: Request): Promise<void> => {
+    if (await issueIfNeeded(authority, file, request, nowMs, options.all ?? false)) written.push(file);
+  };
+  await provide(adminFileOf(caDir), adminRequest(name));
+  for (const { id, host } of nodes) {
+    const nodeDir = nodeDirOf(dir, id);
+    mkdirSync(nodeDir, { recursive: true, mode: 0o700 });
+    await provide(nodeFileOf(nodeDir), nodeRequest(name, id, host));
+    await provide(mysqlCertificateOf(nodeDir), mysqlRequest(id, hosts, serviceNames));
+    if (existsSync(caFileOf(nodeDir))) written.push(...copyShared(caDir, nodeDir));
+  }
+  return written;
+}
+
+/** What every host has: whom to trust, and an administrator. */
+export function copyShared(caDir: string, nodeDir: string): readonly string[] {
+  const copies = [
+    { from: caFileOf(caDir), to: caFileOf(nodeDir) },
+    { from: adminFileOf(caDir), to: adminFileOf(nodeDir) },
+  ];
+  return copies.flatMap(({ from, to }) => {
+    const text = readFileSync(from, 'utf8');
+    if (existsSync(to) && readFileSync(to, 'utf8') === text) return [];
+    writeAtomically(to, text, 'durable');
+    return [to];
+  });
+}
+
+async function issueIfNeeded(
+  authority: Authority,
+  file: string,
+  request: Request,
+  nowMs: number,
+  always: boolean,
+): Promise<boolean> {
+  if (!always) return provideCertificate(authority, file, request, nowMs);
+  await issueInto(authority, file, request, nowMs);
+  return true;
+}
+
+const serviceNamesFile = (caDir: string): string => join(caDir, 'service-names');
+
+/** Names once given stay, so that a certificate that is issued anew has them all. */
+export function knownServiceNames(caDir: string): readonly string[] {
+  const file = serviceNamesFile(caDir);
+  return existsSync(file)
+    ? readFileSync(file, 'utf8')
+        .split('\n')
+        .filter((name) => name !== '')
+    : [];
+}
+
+function keepNames(caDir: string, given: readonly string[]): readonly string[] {
+  const names = [...new Set([...knownServiceNames(caDir), ...given])];
+  if (given.length > 0) writeAtomically(serviceNamesFile(caDir), `${names.join('\n')}\n`, 'durable');
+  return names;
+}

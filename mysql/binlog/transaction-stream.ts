@@ -1,0 +1,187 @@
+import { crc32 } from 'node:zlib';
+import { PhxError } from '../../base/errors.ts';
+import { formatGtid } from '../gtid/gtid.ts';
+import {
+  CHECKSUM_CRC32,
+  checkEventCrc,
+  EVENT_FLAG_IGNORABLE,
+  EVENT_TYPE,
+  isGtidEvent,
+  parseFormatDescription,
+  parseGtidEvent,
+  parseRotate,
+} from './binlog-event.ts';
+import { type XaStep, xaStepOf } from './xa.ts';
+
+export const DEFAULT_CHUNK_BYTES = 1024 * 1024;
+
+export type StreamItem =
+  /** The events that follow are of this file. `formatDescription` is its event, checksum included, as it was sent. */
+  | Readonly<{ kind: 'file'; name: string; formatDescription: Uint8Array; tellsXa: true }>
+  /** A transaction (first and last) or a chunk of it; `crc` is the CRC-32 of the whole transaction at `last`, else 0. */
+  | Readonly<{
+      kind: 'part';
+      gtid: string;
+      first: boolean;
+      last: boolean;
+      crc: number;
+      events: Uint8Array;
+      /** What the transaction does to an XA transaction; at `last`, and only if it does. */
+      xa?: XaStep;
+    }>;
+
+type Open = {
+  readonly gtid: string;
+  /** Bytes to come according to the GTID event. */
+  bytesLeft: number;
+  /** Of the chunks that were handed back. */
+  crc: number;
+  first: boolean;
+  /** The chunk that is being collected, in its final size, and how much of it is there. */
+  chunk: Buffer;
+  filled: number;
+  xa: XaStep | null;
+};
+
+/**
+ * Cuts a stream of binlog events into transactions.
+ *
+ *              rotate (name)      format description ► file
+ *   start ───────────────► named ─────────────────────────► between ◄────────────┐
+ *                            ▲              rotate              │ gtid event     │ the length it announced
+ *                            └──────────────────────────────────┤                │ is reached ► part (last)
+ *                                                               └──► inside ─────┘
+ *                                                                      └ a chunk is full ► part
+ *
+ * The GTID event says how long its transaction is, so the end is known without looking at what the events mean; the
+ * events must add up to that length exactly. Every event's checksum is verified before any of it is handed back.
+ * Memory: one chunk and one event. After an error the stream must be dropped.
+ */
+export class TransactionAssembler {
+  readonly #chunkBytes: number;
+  #name: string | null = null;
+  #described = false;
+  #open: Open | null = null;
+  #commitUs = 0;
+
+  constructor(options: Readonly<{ chunkBytes?: number }> = {}) {
+    this.#chunkBytes = options.chunkBytes ?? DEFAULT_CHUNK_BYTES;
+  }
+
+  /** Whether a transaction has begun and not ended. */
+  get inTransaction(): boolean {
+    return this.#open !== null;
+  }
+
+  /** When the server began to write the newest transaction to its binlog, microseconds since the epoch; 0 if unknown. */
+  get commitUs(): number {
+    return this.#commitUs;
+  }
+
+  /** The file the stream is in, or null before the first rotate event. */
+  get file(): string | null {
+    return this.#name;
+  }
+
+  /**
+   * Takes one whole event, with checksum. It may be a view of a socket's buffer: what is kept or handed back is a copy.
+   * Throws BINLOG_CORRUPT.
+   */
+  push(event: Uint8Array): StreamItem[] {
+    const { type, flags, logPos } = checkEventCrc(event);
+    if (type === EVENT_TYPE.HEARTBEAT || type === EVENT_TYPE.HEARTBEAT_V2) return [];
+    if (this.#open !== null) {
+      if (isGtidEvent(type) || type === EVENT_TYPE.ROTATE || type === EVENT_TYPE.FORMAT_DESCRIPTION) {
+        throw corrupt(`event of type ${type} inside ${this.#open.gtid}, ${this.#open.bytesLeft} bytes before its end`);
+      }
+      return this.#add(this.#open, event);
+    }
+    if (isGtidEvent(type)) return this.#begin(event);
+    switch (type) {
+      case EVENT_TYPE.ROTATE:
+        this.#name = parseRotate(event).file;
+        this.#described = false;
+        return [];
+      case EVENT_TYPE.FORMAT_DESCRIPTION:
+        return [this.#describe(event)];
+      case EVENT_TYPE.PREVIOUS_GTIDS:
+      case EVENT_TYPE.STOP:
+        return [];
+      default:
+        if ((flags & EVENT_FLAG_IGNORABLE) !== 0) return [];
+        throw corrupt(`event of type ${type} ending at ${logPos} belongs to no transaction`);
+    }
+  }
+
+  #describe(event: Uint8Array): StreamItem {
+    if (this.#name === null) throw corrupt('a format description before any rotate event');
+    if (parseFormatDescription(event).checksum !== CHECKSUM_CRC32) {
+      throw corrupt(`${this.#name} is written without checksums`, 'binlog_checksum must be CRC32');
+    }
+    this.#described = true;
+    return { kind: 'file', name: this.#name, formatDescription: Buffer.from(event), tellsXa: true };
+  }
+
+  #begin(event: Uint8Array): StreamItem[] {
+    const { gtid, transactionLength, immediateCommitUs } = parseGtidEvent(event);
+    if (gtid === null) throw corrupt('a transaction without GTID', 'gtid_mode must be ON');
+    if (!this.#described) throw corrupt(`${formatGtid(gtid)} comes before any format description`);
+    if (transactionLength < event.length) {
+      throw corrupt(
+        `${formatGtid(gtid)} announces ${transactionLength} bytes, its first event has ${event.length}`,
+        'the source must be MySQL 8.0.26 or later',
+      );
+    }
+    const open: Open = {
+      gtid: formatGtid(gtid),
+      bytesLeft: transactionLength,
+      crc: 0,
+      first: true,
+      chunk: Buffer.allocUnsafe(Math.min(transactionLength, this.#chunkBytes)),
+      filled: 0,
+      xa: null,
+    };
+    this.#open = open;
+    this.#commitUs = immediateCommitUs;
+    return this.#add(open, event);
+  }
+
+  #add(open: Open, event: Uint8Array): StreamItem[] {
+    if (event.length > open.bytesLeft) {
+      throw corrupt(`${open.gtid} ends ${event.length - open.bytesLeft} bytes beyond the length it announced`);
+    }
+    open.xa ??= xaStepOf(event);
+    const items: StreamItem[] = [];
+    for (let from = 0; from < event.length; ) {
+      if (open.filled === open.chunk.length) {
+        items.push(partOf(open, false));
+        open.first = false;
+        open.chunk = Buffer.allocUnsafe(Math.min(open.bytesLeft, this.#chunkBytes));
+        open.filled = 0;
+      }
+      const count = Math.min(event.length - from, open.chunk.length - open.filled);
+      open.chunk.set(count === event.length ? event : event.subarray(from, from + count), open.filled);
+      open.filled += count;
+      open.bytesLeft -= count;
+      from += count;
+    }
+    if (open.bytesLeft === 0) {
+      items.push(partOf(open, true));
+      this.#open = null;
+    }
+    return items;
+  }
+}
+
+/** Hands back the chunk, which is full, and adds it to the transaction's checksum. */
+function partOf(open: Open, last: boolean): StreamItem {
+  const { gtid, first, chunk: events, xa } = open;
+  open.crc = crc32(events, open.crc);
+  const crc = last ? open.crc : 0;
+  if (last && xa !== null) return { kind: 'part', gtid, first, last, crc, events, xa };
+  return { kind: 'part', gtid, first, last, crc, events };
+}
+
+function corrupt(message: string, hint?: string): PhxError {
+  return new PhxError('BINLOG_CORRUPT', `read binlog stream: ${message}`, hint === undefined ? {} : { hint });
+}

@@ -1,0 +1,138 @@
+import { ByteReader } from '../byte-reader.ts';
+import { encodeLenenc, encodeLenencBytes } from '../lenenc.ts';
+import { SERVER_STATUS } from './capabilities.ts';
+
+/** What an OK packet says has changed in the session (WL#4797, WL#6128, WL#6885); `raw` is its bytes as they came. */
+export type SessionChange = Readonly<{ raw: Buffer }> &
+  (
+    | Readonly<{ kind: 'variable'; name: string; value: string }>
+    | Readonly<{ kind: 'schema'; name: string }>
+    /** Something changed, whatever it is. */
+    | Readonly<{ kind: 'state' }>
+    | Readonly<{ kind: 'gtids'; text: string }>
+    /** Statements that would bring the transaction's characteristics about; '' = none. */
+    | Readonly<{ kind: 'characteristics'; statements: string }>
+    /** Eight characters; the last one is L while tables are locked. */
+    | Readonly<{ kind: 'transaction'; state: string }>
+    | Readonly<{ kind: 'other' }>
+  );
+
+/** An OK packet of a connection with SESSION_TRACK. */
+export type TrackedOk = Readonly<{
+  marker: 0x00 | 0xfe;
+  /** Affected rows and insert id as they came: 64 bits each. */
+  counts: Buffer;
+  status: number;
+  warnings: number;
+  info: Buffer;
+  changes: readonly SessionChange[];
+}>;
+
+const NO_INFO = Buffer.alloc(0);
+
+const TYPE = { VARIABLE: 0, SCHEMA: 1, STATE: 2, GTIDS: 3, CHARACTERISTICS: 4, TRANSACTION: 5 } as const;
+
+/** (00 or fe) | affected rows lenenc | insert id lenenc | status u16 | warnings u16 | [info lenenc | [changes lenenc]] */
+export function parseTrackedOk(payload: Uint8Array): TrackedOk {
+  const reader = new ByteReader(payload, 'OK packet');
+  const marker = reader.u8();
+  if (marker !== 0x00 && marker !== 0xfe) throw reader.bad(`begins with ${marker}`);
+  const from = reader.offset;
+  skipLenenc(reader);
+  skipLenenc(reader);
+  const counts = Buffer.from(payload.subarray(from, reader.offset));
+  const status = reader.u16();
+  const warnings = reader.u16();
+  const info = reader.remaining > 0 ? reader.lenencBytes() : NO_INFO;
+  const changed = (status & SERVER_STATUS.SESSION_STATE_CHANGED) !== 0 && reader.remaining > 0;
+  const changes = changed ? parseChanges(reader.lenencBytes()) : [];
+  if (reader.remaining > 0) throw reader.bad(`${reader.remaining} bytes too many`);
+  return { marker, counts, status, warnings, info, changes };
+}
+
+/** A 64-bit count: its value does not matter here. */
+function skipLenenc(reader: ByteReader): void {
+  const first = reader.u8();
+  if (first < 0xfb) return;
+  if (first === 0xfb || first === 0xff) throw reader.bad(`${first} is no count`);
+  reader.skip(first === 0xfc ? 2 : first === 0xfd ? 3 : 8);
+}
+
+function parseChanges(bytes: Buffer): SessionChange[] {
+  const reader = new ByteReader(bytes, 'session changes');
+  const changes: SessionChange[] = [];
+  while (reader.remaining > 0) {
+    const from = reader.offset;
+    const type = reader.u8();
+    const data = new ByteReader(reader.lenencBytes(), 'session change');
+    const raw = bytes.subarray(from, reader.offset);
+    const text = (): string => data.lenencBytes().toString('utf8');
+    switch (type) {
+      case TYPE.VARIABLE:
+        // One entry may name several.
+        while (data.remaining > 0) changes.push({ kind: 'variable', name: text(), value: text(), raw });
+        break;
+      case TYPE.SCHEMA:
+        changes.push({ kind: 'schema', name: text(), raw });
+        break;
+      case TYPE.STATE:
+        changes.push({ kind: 'state', raw });
+        break;
+      case TYPE.GTIDS: {
+        const encoding = data.u8();
+        if (encoding !== 0) throw data.bad(`GTIDs in encoding ${encoding}`);
+        changes.push({ kind: 'gtids', text: text(), raw });
+        break;
+      }
+      case TYPE.CHARACTERISTICS:
+        changes.push({ kind: 'characteristics', statements: text(), raw });
+        break;
+      case TYPE.TRANSACTION:
+        changes.push({ kind: 'transaction', state: text(), raw });
+        break;
+      default:
+        changes.push({ kind: 'other', raw });
+    }
+  }
+  return changes;
+}
+
+/**
+ * For a client with SESSION_TRACK (`tracks`) or without, which then hears of no changes. A packet with a change always
+ * has an info, be it empty.
+ */
+export function encodeTrackedOk(ok: TrackedOk, tracks: boolean): Buffer {
+  const told = tracks && ok.changes.length > 0;
+  const status = told
+    ? ok.status | SERVER_STATUS.SESSION_STATE_CHANGED
+    : ok.status & ~SERVER_STATUS.SESSION_STATE_CHANGED;
+  const head = Buffer.allocUnsafe(ok.counts.length + 5);
+  head[0] = ok.marker;
+  head.set(ok.counts, 1);
+  head.writeUInt16LE(status, head.length - 4);
+  head.writeUInt16LE(ok.warnings, head.length - 2);
+  if (!told && ok.info.length === 0) return head;
+  if (!told) return Buffer.concat([head, tracks ? encodeLenencBytes(ok.info) : ok.info]);
+  const entries: Buffer[] = [];
+  for (const { raw } of ok.changes) if (entries.at(-1) !== raw) entries.push(raw);
+  const total = entries.reduce((sum, entry) => sum + entry.length, 0);
+  return Buffer.concat([head, encodeLenencBytes(ok.info), encodeLenenc(total), ...entries]);
+}
+
+/**
+ * What is asked of a session whose changes are to be known. The settings behind those change nothing: named, they are told too,
+ * and without them nobody can say how the session reads SQL text. Where sessions begin with autocommit off, their status says it is on
+ * until it was on once (MySQL's bug 66884): the value it goes back to is read before anything is set. Needs no privilege; checked on 9.7.4.
+ */
+export const TRACK_EVERYTHING =
+  "SET SESSION session_track_gtids='ALL_GTIDS', session_track_system_variables='*', session_track_state_change=ON, " +
+  "session_track_schema=ON, session_track_transaction_info='CHARACTERISTICS', " +
+  'sql_mode=@@SESSION.sql_mode, character_set_client=@@SESSION.character_set_client, ' +
+  'character_set_connection=@@SESSION.character_set_connection, collation_connection=@@SESSION.collation_connection, ' +
+  'autocommit=1, autocommit=@@SESSION.autocommit';
+
+/**
+ * What is asked of a session that only reads. Tracking all variables would put the new statement_id into every answer,
+ * which costs the server and its reader time for nothing.
+ */
+export const TRACK_GTIDS = "SET SESSION session_track_gtids='ALL_GTIDS', autocommit=1, autocommit=@@SESSION.autocommit";

@@ -1,0 +1,135 @@
+import { ByteReader } from '../byte-reader.ts';
+import { u32le } from '../lenenc.ts';
+import { COMMAND } from './command.ts';
+
+/** Layouts of the commands of prepared statements, and of query attributes (WL#12542), as far as a middleman needs them. */
+
+/** PARAMETER_COUNT_AVAILABLE of COM_STMT_EXECUTE's flags: there are parameters, if only query attributes. */
+const PARAMETER_COUNT_AVAILABLE = 0x08;
+/** MySQL's own bound. */
+const PARAMETERS_MAX = 65_535;
+
+export type ExecuteLayout = Readonly<{
+  statementId: number;
+  /** It asks for a cursor: rows come by COM_STMT_FETCH. */
+  cursor: boolean;
+  /** Where the byte "types follow" stands; null if there are no parameters. */
+  typesFlagAt: number | null;
+  /** The types that follow it; null if the server is to know them from an earlier execution. */
+  types: Buffer | null;
+}>;
+
+/**
+ * 17 | id u32 | flags u8 | iterations u32 | [parameter count lenenc] | [null bitmap | types flag u8 | [types] | values]
+ * `parameters` is what the prepared statement has; `attributes` whether QUERY_ATTRIBUTES was negotiated. Of a long command the
+ * beginning is enough as long as it holds the types. Throws MYSQL_PROTOCOL.
+ */
+export function parseExecute(payload: Uint8Array, parameters: number, attributes: boolean): ExecuteLayout {
+  const reader = new ByteReader(payload, 'COM_STMT_EXECUTE');
+  if (reader.u8() !== COMMAND.STMT_EXECUTE) throw reader.bad('it is another command');
+  const statementId = reader.u32();
+  const flags = reader.u8();
+  const cursor = (flags & 0x07) !== 0;
+  reader.skip(4);
+  let count = parameters;
+  if (attributes && (parameters > 0 || (flags & PARAMETER_COUNT_AVAILABLE) !== 0)) count = reader.lenenc();
+  if (count === 0) return { statementId, cursor, typesFlagAt: null, types: null };
+  if (count > PARAMETERS_MAX) throw reader.bad(`${count} parameters`);
+  reader.skip((count + 7) >> 3);
+  const typesFlagAt = reader.offset;
+  const follow = reader.u8();
+  if (follow > 1) throw reader.bad(`${follow} where 0 or 1 says whether types follow`);
+  if (follow === 0) return { statementId, cursor, typesFlagAt, types: null };
+  const from = reader.offset;
+  for (let i = 0; i < count; i += 1) {
+    reader.skip(2);
+    if (attributes) reader.lenencBytes();
+  }
+  return { statementId, cursor, typesFlagAt, types: Buffer.from(payload.subarray(from, reader.offset)) };
+}
+
+/** The command for another server: its statement id, and `types` put in if that one has not heard them. */
+export function rewriteExecute(payload: Buffer, layout: ExecuteLayout, id: number, types: Buffer | null): Buffer {
+  if (types === null || layout.types !== null || layout.typesFlagAt === null) return withStatementId(payload, id);
+  const at = layout.typesFlagAt;
+  return withStatementId(
+    Buffer.concat([payload.subarray(0, at), Buffer.from([1]), types, payload.subarray(at + 1)]),
+    id,
+  );
+}
+
+/** Of COM_STMT_EXECUTE, _FETCH, _RESET, _CLOSE, _SEND_LONG_DATA: the id after the first byte. */
+export function statementIdOf(payload: Uint8Array): number {
+  const reader = new ByteReader(payload, 'statement command');
+  reader.skip(1);
+  return reader.u32();
+}
+
+/** A copy with another id. */
+export function withStatementId(payload: Uint8Array, id: number): Buffer {
+  const copy = Buffer.from(payload);
+  copy.writeUInt32LE(id, 1);
+  return copy;
+}
+
+/** 19 | id u32, and the like. */
+export function encodeStatementCommand(command: number, id: number): Buffer {
+  return Buffer.concat([Buffer.from([command]), u32le(id)]);
+}
+
+export type Prepared = Readonly<{ statementId: number; columns: number; parameters: number }>;
+
+/** 00 | id u32 | columns u16 | parameters u16 | ... */
+export function parsePrepared(payload: Uint8Array): Prepared {
+  const reader = new ByteReader(payload, 'answer to COM_STMT_PREPARE');
+  if (reader.u8() !== 0) throw reader.bad('it is no OK');
+  return { statementId: reader.u32(), columns: reader.u16(), parameters: reader.u16() };
+}
+
+/** Bytes of a binary value whose length follows from its type; -1: a length goes first (lenenc); -2: one byte of length. */
+const VALUE_BYTES: ReadonlyMap<number, number> = new Map([
+  ...([0x01, 0xf4] as const).map((type) => [type, 1] as const), // TINY, BOOL
+  ...([0x02, 0x0d] as const).map((type) => [type, 2] as const), // SHORT, YEAR
+  ...([0x03, 0x04, 0x09] as const).map((type) => [type, 4] as const), // LONG, FLOAT, INT24
+  ...([0x05, 0x08] as const).map((type) => [type, 8] as const), // DOUBLE, LONGLONG
+  [0x06, 0], // NULL
+  ...([0x07, 0x0a, 0x0b, 0x0c] as const).map((type) => [type, -2] as const), // TIMESTAMP, DATE, TIME, DATETIME
+  ...([0x00, 0x0f, 0x10, 0xf2, 0xf5, 0xf6, 0xf7, 0xf8, 0xf9, 0xfa, 0xfb, 0xfc, 0xfd, 0xfe, 0xff] as const).map(
+    (type) => [type, -1] as const,
+  ),
+]);
+
+/**
+ * Where the SQL text of a COM_QUERY begins. With QUERY_ATTRIBUTES it is behind
+ *   parameter count lenenc | set count lenenc (1) | [null bitmap | types flag u8 (1) | (type u16, name lenenc)* | values]
+ * Throws MYSQL_PROTOCOL.
+ */
+export function queryTextAt(payload: Uint8Array, attributes: boolean): number {
+  if (!attributes) return 1;
+  const reader = new ByteReader(payload, 'query attributes');
+  reader.skip(1);
+  const count = reader.lenenc();
+  reader.lenenc();
+  if (count === 0) return reader.offset;
+  if (count > PARAMETERS_MAX) throw reader.bad(`${count} attributes`);
+  const nulls = reader.bytes((count + 7) >> 3);
+  if (reader.u8() !== 1) throw reader.bad('attributes without types');
+  const types: number[] = [];
+  for (let i = 0; i < count; i += 1) {
+    types.push(reader.u16() & 0xff);
+    reader.lenencBytes();
+  }
+  types.forEach((type, i) => {
+    if (((nulls[i >> 3]! >> (i & 7)) & 1) === 1) return;
+    const bytes = VALUE_BYTES.get(type);
+    if (bytes === undefined) throw reader.bad(`attribute of type ${type}`);
+    if (bytes === -1) reader.lenencBytes();
+    else reader.skip(bytes === -2 ? reader.u8() : bytes);
+  });
+  return reader.offset;
+}
+
+/** COM_QUERY without attributes, on a connection that has them negotiated or not. */
+export function encodeQueryFor(sql: string, attributes: boolean): Buffer {
+  return Buffer.concat([Buffer.from(attributes ? [COMMAND.QUERY, 0, 1] : [COMMAND.QUERY]), Buffer.from(sql)]);
+}

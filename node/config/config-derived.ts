@@ -1,0 +1,33 @@
+import { availableParallelism } from 'node:os';
+import { join } from 'node:path';
+import { DEFAULT_LEASE, isLoopback } from '../../base/topology.ts';
+import type { ConfigFile } from './config-schema.ts';
+
+/** The smallest time others may wait that is safe for a lease under the worst allowed clock drift. */
+export const takeoverMsMin = (leaseMs: number): number => Math.ceil((leaseMs * 11) / 10 + 100);
+
+export const defaultWorkers = (cores: number): number => Math.max(1, Math.min(4, Math.floor(cores / 2)));
+
+/** With the settings whose default follows from others, or from this machine. What a node runs with, and `config show` shows. */
+export type DerivedConfig = ReturnType<typeof withDerived>;
+export function withDerived(file: ConfigFile) {
+  const { lease, proxy, nodes, node } = file;
+  const host = nodes.find(({ id }) => id === node)?.host ?? 'localhost';
+  const leaseMs = lease.lease_ms ?? DEFAULT_LEASE.leaseMs;
+  const renewMs = Math.max(1, Math.floor((leaseMs * DEFAULT_LEASE.renewMs) / DEFAULT_LEASE.leaseMs));
+  return {
+    ...file,
+    listen: file.listen ?? (isLoopback(host) ? host : '0.0.0.0'),
+    root_password_file: file.root_password_file ?? join(file.data_dir, 'root.password'),
+    lease: {
+      lease_ms: leaseMs,
+      renew_ms: lease.renew_ms ?? renewMs,
+      takeover_ms: lease.takeover_ms ?? takeoverMsMin(leaseMs),
+    },
+    proxy: {
+      ...proxy,
+      workers: proxy.workers ?? defaultWorkers(availableParallelism()),
+      max_connections_per_address: proxy.max_connections_per_address ?? proxy.max_connections,
+    },
+  };
+}

@@ -1,0 +1,78 @@
+import { isDeepStrictEqual } from 'node:util';
+import { reasonOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/ports.ts';
+import { type NodeConfig, nodeConfigOf, readSettings, type Settings } from './config.ts';
+import { type ShownSetting, shownSettings } from './config-shown.ts';
+
+/** Settings that are looked at each time they are needed, so that another value counts from the next time on. */
+export const RELOADED: ReadonlySet<string> = new Set([
+  ...['flow.max_candidate_lag_ms', 'flow.max_delay_ms', 'log.keep_hours', 'log.keep_gib', 'log.cap_gib'],
+  ...['proxy.rw_wait_ms', 'proxy.ro_wait_ms', 'proxy.ro_max_lag_ms', 'proxy.handshake_ms', 'proxy.max_waiting'],
+  ...['proxy.max_connections', 'proxy.max_connections_per_address', 'proxy.max_logins_per_address'],
+  ...['split.max_connections', 'split.slave_wait_ms', 'split.max_slave_lag_ms'],
+  ...['recovery.reprovision', 'recovery.diverged_data', 'recovery.clone_max_mib_per_s'],
+  ...['hooks.on_promote', 'hooks.on_demote', 'hooks.on_failover', 'hooks.on_node_down', 'hooks.timeout_ms'],
+  'chaos.allow',
+]);
+
+/** What changed: `taken` counts from now on, `waiting` once the node is started again. */
+export type Reload = Readonly<{ taken: readonly string[]; waiting: readonly string[] }>;
+
+/** Pure. Both as `phxsql config show` has them. */
+export function reloadOf(before: readonly ShownSetting[], after: readonly ShownSetting[]): Reload {
+  const [old, now] = [before, after].map((list) => new Map(list.map(({ name, value }) => [name, value])));
+  // A default that follows from another setting goes with that one.
+  const said = [...before, ...after].filter(({ from }) => from !== 'default');
+  const names = [...new Set(said.map(({ name }) => name))];
+  const changed = names.filter((name) => !isDeepStrictEqual(old?.get(name), now?.get(name)));
+  return {
+    taken: changed.filter((name) => RELOADED.has(name)),
+    waiting: changed.filter((name) => !RELOADED.has(name)),
+  };
+}
+
+/** Pure. As the node was started, but for those settings that are looked at each time. */
+function withReloaded(started: Settings, now: Settings): Settings {
+  const result: Record<string, unknown> = { ...started };
+  for (const name of RELOADED) {
+    const [table = '', key = ''] = name.split('.');
+    const { [key]: _, ...rest } = (result[table] ?? {}) as Settings;
+    const given = ((now[table] ?? {}) as Settings)[key];
+    result[table] = given === undefined ? rest : { ...rest, [key]: given };
+  }
+  return result;
+}
+
+/** What a node runs with, and what its file says when it is asked to read that again (SIGHUP). */
+export class ReloadedFile {
+  readonly #file: string;
+  readonly #log: Logger;
+  /** In use: what was not taken at one reload is named at the next one, too. */
+  #settings: Settings;
+
+  constructor(file: string, log: Logger) {
+    this.#file = file;
+    this.#log = log;
+    this.#settings = readSettings(file);
+  }
+
+  /**
+   * What the node runs with from now on: a process of it that dies is started again with that, and so without what waits for the next
+   * start of the node. Null: the file is faulty, nothing changes.
+   */
+  reload(): NodeConfig | null {
+    try {
+      const said = readSettings(this.#file);
+      nodeConfigOf(said, this.#file); // all of it has to be right
+      const settings = withReloaded(this.#settings, said);
+      const config = nodeConfigOf(settings, this.#file);
+      const { taken, waiting } = reloadOf(shownSettings(this.#settings, process.env), shownSettings(said, process.env));
+      this.#log.event('node', 'configuration read again', { taken, takenWithNextStart: waiting });
+      this.#settings = settings;
+      return config;
+    } catch (error) {
+      this.#log.event('node', 'configuration not read again: it stays as it was', { reason: reasonOf(error) });
+      return null;
+    }
+  }
+}

@@ -1,0 +1,77 @@
+import { readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { PhxError } from '../../base/errors.ts';
+import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { type UnpackOptions, unpackFromApt } from './apt-unpack.ts';
+import { debianArch, probeFolder } from './mysqld-probe.ts';
+
+const PACKAGES = ['mysql-server-core', 'mysql-client-core'];
+/** 66 MB of packages, 60 MB of lists, 410 MB unpacked. */
+const PROVISION_BYTES_MIN = 900 * 1024 * 1024;
+
+/** Of an unpacked tree only this is of use; the rest (perl, manuals, locales) is removed. */
+const TOOLS_KEPT: ReadonlySet<string> = new Set([
+  ...[
+    'mysql',
+    'mysqladmin',
+    'mysqlbinlog',
+    'mysqlcheck',
+    'mysqldump',
+    'mysqlimport',
+    'mysqlslap',
+    'mysql_tzinfo_to_sql',
+    'ibd2sdi',
+    'innochecksum',
+  ],
+]);
+const FOLDERS_DROPPED = ['doc', 'man', 'perl', 'perl5', 'locale', 'lintian', 'bug', 'info'].map((name) =>
+  join('usr', 'share', name),
+);
+
+/** MySQL as cacheDir/mysql-<version>-<arch> (apt-unpack.ts has the drawing, and what is thrown). */
+export async function provisionFromApt(options: UnpackOptions): Promise<MysqlInstall> {
+  const { cacheDir, progress } = options;
+  const arch = debianArch(options.arch).debian;
+  return unpackFromApt(
+    {
+      what: 'MySQL 8.0.26 or newer',
+      packages: PACKAGES,
+      bytesMin: PROVISION_BYTES_MIN,
+      find: () => findCached(cacheDir, arch, progress),
+      complete: async (unpacked) => {
+        await prune(unpacked);
+        const { version } = await probeFolder(unpacked, 'cache');
+        return `mysql-${version}-${arch}`;
+      },
+    },
+    options,
+  );
+}
+
+/** The newest usable tree of the cache; one that is damaged is passed over and in the end replaced. */
+async function findCached(
+  cacheDir: string,
+  arch: string,
+  progress: (line: string) => void,
+): Promise<MysqlInstall | null> {
+  const names = await readdir(cacheDir).catch(() => []);
+  const trees = names.filter((name) => name.startsWith('mysql-') && name.endsWith(`-${arch}`));
+  trees.sort((a, b) => b.localeCompare(a, 'en', { numeric: true }));
+  for (const tree of trees) {
+    try {
+      return await probeFolder(join(cacheDir, tree), 'cache');
+    } catch (error) {
+      if (!(error instanceof PhxError) || error.code !== 'MYSQL_UNSUITABLE') throw error;
+      progress(`passing over ${join(cacheDir, tree)}: ${error.message}`);
+    }
+  }
+  return null;
+}
+
+async function prune(root: string): Promise<void> {
+  const bin = join(root, 'usr', 'bin');
+  for (const name of await readdir(bin).catch(() => [])) {
+    if (!TOOLS_KEPT.has(name)) await rm(join(bin, name), { recursive: true, force: true });
+  }
+  for (const folder of FOLDERS_DROPPED) await rm(join(root, folder), { recursive: true, force: true });
+}

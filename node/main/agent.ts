@@ -1,0 +1,79 @@
+import { startAgent } from '../../agent/agent.ts';
+import { readAdopted } from '../../agent/host/datadir/adopted-file.ts';
+import { LocalCloneHost } from '../../agent/host/datadir/local-clone.ts';
+import { IpcMysqldHost, parentChannel } from '../../agent/host/ipc-host.ts';
+import { LocalMysqld } from '../../agent/host/local-mysqld.ts';
+import { mayRunUnsynced } from '../../agent/recovery/unsynced-master.ts';
+import { noDurations } from '../../agent/timeline.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import { systemRandom } from '../../base/system/system-random.ts';
+import { rpcAddress } from '../../base/topology.ts';
+import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
+import { givenConfig, LiveConfig } from '../config/live-config.ts';
+import { JournalFile } from '../journal/journal-file.ts';
+import { createLogger } from '../logger.ts';
+import { agentSamples } from '../metrics/of-agent.ts';
+import { eventSamples } from '../metrics/of-journal.ts';
+import { readMysqlInstall } from '../node-dir.ts';
+import { STOP_MS } from '../process/stop-times.ts';
+import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
+
+/** The owner of the node's mysqld, which the supervisor runs for it. */
+export async function runAgent(): Promise<void> {
+  dieWithSupervisor();
+  const durations = noDurations();
+  let journal: JournalFile | null = null;
+  answerSupervisor('agent', () => [...agentSamples(durations), ...eventSamples('agent', journal)]);
+  const config = await givenConfig();
+  const { self, nodes, dataDir, security, lease, listen, local } = config;
+  journal = new JournalFile(dataDir, 'agent', config.node, systemClock);
+  const log = createLogger('agent', config.node, 1, journal);
+  const live = new LiveConfig(config);
+  const clock = systemClock;
+  const client = createBinlogsvrClient(rpcAddress({ host: local, rpc: self.rpc }), security, self.id);
+  const mysqlInstall = readMysqlInstall(config);
+  const host = await IpcMysqldHost.connect({ channel: parentChannel(), clock, log });
+  const adopted = await readAdopted(dataDir);
+  const agent = await startAgent({
+    self,
+    nodes,
+    foundingSet: adopted?.gtidSet ?? '',
+    client,
+    dumpHost: local,
+    server: new LocalMysqld({
+      self,
+      listen,
+      dataDir,
+      templateDir: config.mysqlTemplateDir,
+      mysqlInstall,
+      host,
+      security,
+      rootPasswordFile: config.rootPasswordFile,
+      userMysqldSettings: config.mysqld,
+      clock,
+      log,
+    }),
+    security,
+    lease,
+    killBlockersAfterMs: config.flow.killBlockersAfterMs,
+    batchApply: config.replication.batchApply,
+    syncMaster: config.replication.syncMaster || !mayRunUnsynced(mysqlInstall.version),
+    clock,
+    random: systemRandom,
+    log,
+    durations,
+    reprovision: {
+      policy: live.part(({ recovery }) => recovery),
+      host: new LocalCloneHost({
+        self,
+        nodes,
+        dataDir,
+        mysqlVersion: mysqlInstall.version,
+        security,
+        store: client,
+        clock,
+      }),
+    },
+  });
+  onStop(STOP_MS.agent, log, () => agent.shutdown());
+}

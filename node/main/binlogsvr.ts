@@ -1,0 +1,199 @@
+import { createHash } from 'node:crypto';
+import { readAdopted } from '../../agent/host/datadir/adopted-file.ts';
+import { normaliseSettingName } from '../../agent/mysqld/mysql-settings.ts';
+import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { ToBinlogsvr } from '../../base/ipc.ts';
+import { dumpServerId, mysqldServerId, syncServerId } from '../../base/server-ids.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import { systemRandom } from '../../base/system/system-random.ts';
+import { startBinlogsvr } from '../../binlogsvr/binlogsvr.ts';
+import { startDumpServer } from '../../binlogsvr/dump/dump-server.ts';
+import { LogHold } from '../../binlogsvr/log/log-hold.ts';
+import { certificateStatus, mysqlCertificateFiles } from '../../proto/tls-files.ts';
+import { AppendGate } from '../../sync/append-gate.ts';
+import { appendStoreOf } from '../../sync/append-store.ts';
+import { mysqldSource } from '../../sync/mysqld-source.ts';
+import { Sync } from '../../sync/sync.ts';
+import { configChecksum } from '../config/config-checksum.ts';
+import { givenConfig, LiveConfig } from '../config/live-config.ts';
+import { readReplicaPassword, replicaPasswordFileOf } from '../config/replica-password.ts';
+import { version } from '../entry.ts';
+import { JournalFile, readJournal } from '../journal/journal-file.ts';
+import { askForLevel } from '../log-level.ts';
+import { createLogger } from '../logger.ts';
+import type { Sample } from '../metrics/measures.ts';
+import { binlogsvrSamples } from '../metrics/of-binlogsvr.ts';
+import { eventSamples } from '../metrics/of-journal.ts';
+import { readMysqlInstall } from '../node-dir.ts';
+import { DIED_OF } from '../process/child.ts';
+import { STOP_MS } from '../process/stop-times.ts';
+import { watchCertificates } from './certificate-watch.ts';
+import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './component.ts';
+import { LoneFounder } from './lone-bootstrap.ts';
+import { readLostVoters, writeLostVoters } from './lost-voters.ts';
+import { VerifyHolds } from './verify-holds.ts';
+
+/** Until the answer to a call is surely out. */
+const ANSWER_MS = 200;
+/** Within it a member has dialled a node that is back, however it was unreachable before (binlogsvr/peers/peers.ts). */
+const MEMBERS_CALL_MS = 8_000;
+/** Of one answer. */
+const EVENTS_MAX = 10_000;
+
+/**
+ * The store of a node with what stands on both sides of it, in one process so that an append costs no RPC:
+ *
+ *    local mysqld ──binlog──► sync ──► replica of the log ──► dump server ──► mysqlds that follow, CDC
+ */
+export async function runBinlogsvr(): Promise<void> {
+  dieWithSupervisor();
+  let samples: () => readonly Sample[] = () => [];
+  const questions = answerSupervisor('binlogsvr', () => samples());
+  const config = await givenConfig();
+  const { cluster, node, self, security, lease, dataDir, listen } = config;
+  // An adopted server founds its cluster alone: an empty node beside it must never be the first to speak.
+  const adopted = (await readAdopted(dataDir)) !== null;
+  const nodes = adopted ? [self] : config.nodes;
+  const founder = new LoneFounder({
+    dataDir,
+    alone: config.join === null && nodes.length === 1,
+    adopted,
+    until: config.foundUntil,
+    wallMs: systemClock.wall(),
+  });
+  const journal = new JournalFile(dataDir, 'binlogsvr', node, systemClock);
+  const log = createLogger('binlogsvr', node, 1, journal);
+  const live = new LiveConfig(config);
+  const clock = systemClock;
+  watchSupervisor(questions, clock, log);
+  const witness = config.join?.kind === 'witness';
+  let holds: VerifyHolds | null = null;
+  const binlogsvr = await startBinlogsvr({
+    cluster,
+    self,
+    listen,
+    nodes,
+    dataDir,
+    security,
+    lease,
+    purge: live.part((now) => now.log),
+    join: config.join !== null || founder.joins,
+    ...(founder.listens ? { listenMs: MEMBERS_CALL_MS } : {}),
+    clock,
+    random: systemRandom,
+    log,
+    configChecksum: Buffer.from(configChecksum(config), 'hex'),
+    version: version(),
+    mysqlVersion: witness ? '' : readMysqlInstall(config).version,
+    suspectStore: process.env[DIED_OF] !== undefined,
+    waitForStore: true,
+    lost: readLostVoters(dataDir),
+    tools: {
+      events: async (since, max) =>
+        (await readJournal(dataDir, since, Math.min(max, EVENTS_MAX))).map((entry) => JSON.stringify(entry)),
+      logLevel: askForLevel,
+      hold: async (request) => {
+        if (holds === null) throw new PhxError('BUSY', 'hold: this node is about to start');
+        return holds.hold(request);
+      },
+      endHold: (id) => holds?.end(id) ?? false,
+      noteVerify: (text, facts) => log.event('verify', text, facts),
+      forceQuorum: (lost) => {
+        writeLostVoters(dataDir, lost);
+        log.event('member', 'voters are given up for lost: this process begins anew without them', { lost });
+        clock.after(ANSWER_MS, () => process.exit(1));
+      },
+    },
+    onFatal: (error) => {
+      // An acceptor that cannot remember must not answer.
+      log.error('the store failed: this process ends', { reason: String(error) });
+      process.exit(1);
+    },
+  });
+  binlogsvr.replica.events.onChange(() => founder.look(binlogsvr.replica.state.baseline !== null));
+  process.on('message', (message: ToBinlogsvr) => {
+    if (message.kind === 'pids') binlogsvr.setPids(JSON.stringify(message.pids));
+  });
+
+  watchCertificates(() => certificateStatus(security.tls, clock.wall()), clock, log);
+
+  const { replica } = binlogsvr;
+  const held = new LogHold({ source: replica, clock, onChange: (listener) => replica.events.onChange(listener) });
+  const gate = new AppendGate(appendStoreOf(replica), clock);
+  holds = new VerifyHolds(held, gate);
+
+  const account = (name: 'sync' | 'replica') => ({
+    user: INTERNAL_ACCOUNTS[name],
+    password: internalPassword(security.clusterSecret, name),
+    others: otherPasswords(security, name),
+  });
+  const followersOwn = (): readonly string[] => {
+    try {
+      const password = readReplicaPassword(replicaPasswordFileOf(config.rootPasswordFile));
+      return password === null ? [] : [password];
+    } catch (error) {
+      log.warn('the password followers were given is not taken', { reason: reasonOf(error) });
+      return [];
+    }
+  };
+  const sync = new Sync({
+    serverId: syncServerId(node),
+    replicaUuid: uuidOf(`${cluster} sync ${node}`),
+    connect: mysqldSource(account('sync')),
+    pid: process.pid,
+    store: gate,
+    flow: { policy: live.part(({ flow }) => flow), candidateLagMs: binlogsvr.candidateLagMs },
+    groupCommitMs: config.replication.groupCommitMs,
+    clock,
+    log,
+    onStatus: binlogsvr.setSyncStatus,
+  });
+  binlogsvr.setSyncStatus(sync.status);
+  binlogsvr.onReport(({ attachEpoch, mysqlSocket }) => sync.aim({ epoch: attachEpoch, socketPath: mysqlSocket }));
+
+  samples = () => [
+    ...binlogsvrSamples(binlogsvr, witness ? null : sync, clock.now(), lease.takeoverMs),
+    ...eventSamples('binlogsvr', journal),
+  ];
+
+  const dump = witness
+    ? null
+    : await startDumpServer({
+        host: listen,
+        port: self.dump,
+        serverId: dumpServerId(node),
+        ownServerId: mysqldServerId(node),
+        serverUuid: uuidOf(`${cluster} dump ${node}`),
+        serverVersion: readMysqlInstall(config).version,
+        settings: Object.fromEntries(
+          Object.entries(config.mysqld).map(([name, value]) => [normaliseSettingName(name), String(value)]),
+        ),
+        account: {
+          ...account('replica'),
+          // Read at each login: what was set a moment ago is good.
+          get others(): readonly string[] {
+            return [...otherPasswords(security, 'replica'), ...followersOwn()];
+          },
+        },
+        tls: security.tls === null ? null : mysqlCertificateFiles(security.tls),
+        source: held,
+        totals: binlogsvr.rowTotals,
+        waiting: binlogsvr.waiting,
+        clock,
+        log,
+      });
+  onStop(STOP_MS.binlogsvr, log, async () => {
+    await sync.close();
+    await dump?.close();
+    await binlogsvr.close();
+  });
+}
+
+/** The same for the same name, whoever asks: a restart is not another server. */
+function uuidOf(name: string): string {
+  const hex = createHash('sha256').update(name).digest('hex');
+  return [hex.slice(0, 8), hex.slice(8, 12), `5${hex.slice(13, 16)}`, `8${hex.slice(17, 20)}`, hex.slice(20, 32)].join(
+    '-',
+  );
+}

@@ -1,0 +1,104 @@
+import { reasonOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/ports.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import { rpcAddress } from '../../base/topology.ts';
+import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
+import { certificateFiles, mysqlCertificateFiles } from '../../proto/tls-files.ts';
+import { givenConfig, LiveConfig } from '../config/live-config.ts';
+import { parseSecret, readSecret } from '../config/secret-file.ts';
+import { version } from '../entry.ts';
+import { JournalFile } from '../journal/journal-file.ts';
+import { createLogger } from '../logger.ts';
+import { HttpServer } from '../monitor/http-server.ts';
+import { Monitor } from '../monitor/monitor.ts';
+import type { ToMonitor } from '../monitor/news.ts';
+import { answer, routesOf } from '../monitor/routes.ts';
+import { STOP_MS } from '../process/stop-times.ts';
+import { StatusCollector } from '../status/status-collector.ts';
+import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
+
+const SWITCHOVER_MS = 10_000;
+
+/** What the node says over HTTP, and its hooks: alone these with `[http] enabled = false`. */
+export async function runMonitor(): Promise<void> {
+  dieWithSupervisor();
+  answerSupervisor('monitor');
+  const config = await givenConfig();
+  const { self, nodes, security, http, listen, local } = config;
+  const log = createLogger(
+    'monitor',
+    config.node,
+    1,
+    new JournalFile(config.dataDir, 'monitor', config.node, systemClock),
+  );
+  const live = new LiveConfig(config);
+  const clock = systemClock;
+  const own = createBinlogsvrClient(rpcAddress({ host: local, rpc: self.rpc }), security, self.id);
+  const source = { cluster: config.cluster, nodes, security, nodeDirs: new Map([[config.node, config.dataDir]]) };
+  const collector = new StatusCollector({ ...source, self: config.node }, clock);
+  const certificate = security.tls === null ? null : certificateFiles(security.tls);
+  // Browsers compare names: of the node's certificates the one for clients has them all.
+  const mysqlCertificate = security.tls === null ? null : mysqlCertificateFiles(security.tls);
+  const shown = mysqlCertificate ?? certificate;
+  const monitor = new Monitor({
+    config: { ...config, hooks: live.part(({ hooks }) => hooks) },
+    version: version(),
+    certificatesExpireAt: () => ({
+      ...(certificate === null ? {} : { node: certificate.facts.notAfterMs }),
+      ...(mysqlCertificate === null ? {} : { mysql: mysqlCertificate.facts.notAfterMs }),
+    }),
+    ask: (question) => void process.send?.(question, undefined, undefined, () => {}),
+    ownStatus: (timeoutMs) => own.status(timeoutMs),
+    collector,
+    clock,
+    log,
+  });
+  // What came meanwhile has waited for this listener.
+  process.on('message', (message: ToMonitor) => monitor.heard(message));
+  const admin = { ...source, security: config.adminSecurity, self: config.node };
+  const serve = async (): Promise<HttpServer> => {
+    const routes = routesOf(monitor, http.tls ? 'https' : 'http', {
+      token: tokenIn(http.tokenFile, log),
+      handOver: async (to) => {
+        const { requestSwitchover } = await import('../status/request-switchover.ts');
+        const asked = new StatusCollector(admin, clock);
+        try {
+          return await requestSwitchover(admin, asked, to, SWITCHOVER_MS, (line) => log.info(line));
+        } finally {
+          await asked.close();
+        }
+      },
+    });
+    const server = new HttpServer({
+      host: listen,
+      port: self.http,
+      tls: http.tls ? shown : null,
+      answer: (question) => answer(routes, question),
+      log,
+    });
+    const port = await server.listen();
+    log.info('monitor listens', { host: listen, http: port, tls: http.tls });
+    return server;
+  };
+  const server = http.enabled ? await serve() : null;
+  monitor.start();
+  onStop(STOP_MS.monitor, log, async () => {
+    await monitor.close();
+    await server?.close();
+    await collector.close();
+    await own[Symbol.asyncDispose]();
+  });
+}
+
+/** Load balancers and Prometheus need none: without it the monitor still answers those. */
+function tokenIn(file: string | null, log: Logger): string | null {
+  if (file === null) return null;
+  try {
+    return parseSecret(readSecret(file), file).clusterSecret;
+  } catch (error) {
+    log.event('node', 'nothing can be changed over HTTP: [http] token_file cannot be used', {
+      reason: reasonOf(error),
+    });
+    return null;
+  }
+}

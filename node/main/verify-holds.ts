@@ -1,0 +1,46 @@
+import { instanceId } from '../../base/brands.ts';
+import { PhxError } from '../../base/errors.ts';
+import type { LogHold } from '../../binlogsvr/log/log-hold.ts';
+import type { HoldReply, HoldRequest } from '../../proto/binlogsvr-types.ts';
+import type { AppendGate } from '../../sync/append-gate.ts';
+
+/** Names of the two kinds are told apart by their sign. */
+export class VerifyHolds {
+  readonly #log: LogHold;
+  readonly #appends: AppendGate;
+  /** Accepted appends when they were held: an append whose outcome was unknown then may have come late. */
+  #heldAt = -1;
+
+  constructor(log: LogHold, appends: AppendGate) {
+    this.#log = log;
+    this.#appends = appends;
+  }
+
+  /** @throws PhxError BUSY, WRONG_EPOCH, CONFIG_INVALID */
+  async hold(request: HoldRequest): Promise<HoldReply> {
+    switch (request.what) {
+      case 'appends': {
+        const id = await this.#appends.close(request.ms);
+        this.#heldAt = this.#log.state.appendSeq;
+        return this.#reply(-id);
+      }
+      case 'dump': {
+        const { epoch, appendSeq, index, ms } = request;
+        return this.#reply(this.#log.hold({ epoch, appendSeq, at: instanceId(index) }, ms));
+      }
+      default:
+        request satisfies never;
+        throw new PhxError('CONFIG_INVALID', 'hold: of appends and dump one is wanted');
+    }
+  }
+
+  end(id: number): boolean {
+    if (id > 0) return this.#log.end(id);
+    return this.#appends.open(-id) && this.#log.state.appendSeq === this.#heldAt;
+  }
+
+  #reply(id: number): HoldReply {
+    const { epoch, appliedIndex, appendSeq, gtidSet } = this.#log.state;
+    return { id, epoch, index: appliedIndex, appendSeq, gtidSet: gtidSet.toString() };
+  }
+}

@@ -1,0 +1,58 @@
+import type { HealthFacts } from '../monitor/health.ts';
+import { primary, replica } from '../monitor/health.ts';
+import { residentBytes } from '../process/processes.ts';
+import { flag, type Sample } from './measures.ts';
+
+export type NodeFacts = HealthFacts &
+  Readonly<{
+    cluster: string;
+    version: string;
+    /** That of data_dir, and that of the log store if it has its own; none while one of them cannot be asked. */
+    disks: readonly Readonly<{ path: string; freeBytes: number; sizeBytes: number }>[];
+    /** Wall ms by what each is shown to: other nodes, clients of MySQL. None without TLS. */
+    certificatesExpireAt: Readonly<Record<string, number>>;
+  }>;
+
+/** What the monitor knows of its node beside what the processes themselves have counted. */
+export function nodeSamples(facts: NodeFacts): readonly Sample[] {
+  const { news, view, self, status, disks, cluster, version, certificatesExpireAt } = facts;
+  const processes = (news?.processes ?? []).filter(({ name }) => name !== 'mysqld');
+  const mysqld = news?.processes.find(({ name }) => name === 'mysqld');
+  const mysql = typeof status === 'string' ? '' : (status.view.agent?.mysqlVersion ?? '');
+  return [
+    { name: 'phxsql_build_info', labels: { version, mysql, cluster, node: String(self) }, value: 1 },
+    ...processes.flatMap(({ name, pid, starts }): Sample[] => [
+      { name: 'phxsql_process_up', labels: { process: name }, value: flag(pid !== null) },
+      { name: 'phxsql_process_starts_total', labels: { process: name }, value: starts },
+    ]),
+    ...(mysqld === undefined ? [] : mysqldSamples(mysqld)),
+    { name: 'phxsql_is_master', value: flag(primary(facts).well) },
+    { name: 'phxsql_is_replica', value: flag(replica(facts, Number.POSITIVE_INFINITY).well) },
+    { name: 'phxsql_has_master', value: flag((view?.master ?? null) !== null) },
+    ...disks.flatMap(diskSamples),
+    ...Object.entries(certificatesExpireAt).map(
+      ([use, at]): Sample => ({
+        name: 'phxsql_certificate_expiry_timestamp_seconds',
+        labels: { use },
+        value: at / 1000,
+      }),
+    ),
+  ];
+}
+
+function mysqldSamples({ pid, starts }: Readonly<{ pid: number | null; starts: number }>): readonly Sample[] {
+  const bytes = pid === null ? null : residentBytes(pid);
+  return [
+    { name: 'phxsql_mysqld_up', value: flag(pid !== null) },
+    { name: 'phxsql_mysqld_starts_total', value: starts },
+    ...(bytes === null ? [] : [{ name: 'phxsql_mysqld_resident_memory_bytes', value: bytes } as const]),
+  ];
+}
+
+function diskSamples({ path, freeBytes, sizeBytes }: NodeFacts['disks'][number]): readonly Sample[] {
+  const labels = { path };
+  return [
+    { name: 'phxsql_disk_free_bytes', labels, value: freeBytes },
+    { name: 'phxsql_disk_size_bytes', labels, value: sizeBytes },
+  ];
+}

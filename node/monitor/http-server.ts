@@ -1,0 +1,169 @@
+import {
+  createServer,
+  type IncomingMessage,
+  type RequestListener,
+  type Server,
+  type ServerOptions,
+  type ServerResponse,
+} from 'node:http';
+import { createServer as createTlsServer } from 'node:https';
+import type { Socket } from 'node:net';
+import { Crowds } from '../../base/connections-by-subnet.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/ports.ts';
+import type { CertificateFiles } from '../../proto/tls-files.ts';
+import { type Answer, json, type Question } from './answer.ts';
+
+/** Bounds of what strangers can make this process hold. */
+const CONNECTIONS_MAX = 256;
+const HEADER_BYTES_MAX = 8 * 1024;
+const BODY_BYTES_MAX = 4 * 1024;
+const HEADERS_MS_MAX = 5_000;
+const REQUEST_MS_MAX = 10_000;
+const KEEPALIVE_MS = 5_000;
+/** An answer that its client does not read is given up after this. */
+const UNREAD_MS = 10_000;
+const TLS_HANDSHAKE_MS = 5_000;
+
+/** The page is all there is: nothing of anybody else's, and nobody may frame it. */
+const HEADERS = {
+  'cache-control': 'no-store',
+  'content-security-policy':
+    "default-src 'none'; style-src 'self'; script-src 'self'; connect-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+  'referrer-policy': 'no-referrer',
+  'x-content-type-options': 'nosniff',
+} as const;
+
+export type HttpOptions = Readonly<{
+  host: string;
+  port: number;
+  tls: Pick<CertificateFiles, 'identity' | 'onChange'> | null;
+  answer: (question: Question) => Promise<Answer>;
+  log: Logger;
+}>;
+
+/** Certificates are rotated while it runs. */
+function createRotatingServer(
+  tls: NonNullable<HttpOptions['tls']>,
+  bounds: ServerOptions,
+  listener: RequestListener,
+): Server {
+  const server = createTlsServer({ ...bounds, ...tls.identity, handshakeTimeout: TLS_HANDSHAKE_MS }, listener);
+  tls.onChange(() => server.setSecureContext(tls.identity));
+  return server;
+}
+
+/** One listener; what it says is decided elsewhere (routes.ts). */
+export class HttpServer implements AsyncDisposable {
+  readonly #options: HttpOptions;
+  readonly #server: Server;
+  readonly #guests = new Crowds<Readonly<{ address: string; socket: Socket }>>();
+
+  constructor(options: HttpOptions) {
+    this.#options = options;
+    const bounds = {
+      maxHeaderSize: HEADER_BYTES_MAX,
+      headersTimeout: HEADERS_MS_MAX,
+      requestTimeout: REQUEST_MS_MAX,
+      keepAliveTimeout: KEEPALIVE_MS,
+      connectionsCheckingInterval: 1_000,
+    };
+    const listener = (request: IncomingMessage, response: ServerResponse): void => void this.#serve(request, response);
+    this.#server =
+      options.tls === null ? createServer(bounds, listener) : createRotatingServer(options.tls, bounds, listener);
+    this.#server.on('connection', (socket: Socket) => this.#receive(socket));
+  }
+
+  /** The oldest of the largest crowd makes room, so that nobody keeps out who asks whether this node is healthy. */
+  #receive(socket: Socket): void {
+    if (this.#guests.size >= CONNECTIONS_MAX) {
+      const [oldest] = this.#guests.largest;
+      if (oldest !== undefined) this.#guests.delete(oldest);
+      oldest?.socket.destroy();
+    }
+    const guest = { address: socket.remoteAddress ?? '', socket };
+    this.#guests.add(guest);
+    socket.once('close', () => this.#guests.delete(guest));
+  }
+
+  /** The port it got. @throws PhxError PORT_IN_USE */
+  listen(): Promise<number> {
+    const { host, port, log } = this.#options;
+    return new Promise((resolve, reject) => {
+      this.#server.once('error', (cause) =>
+        reject(
+          new PhxError('PORT_IN_USE', `listen on ${host}:${port} (HTTP): ${cause.message}`, {
+            cause,
+            hint: 'end the program that holds the port, or give this node another `http` in [[nodes]]',
+          }),
+        ),
+      );
+      this.#server.listen({ host, port }, () => {
+        this.#server.removeAllListeners('error');
+        this.#server.on('error', (error) => log.error('accept failed', { reason: error.message }));
+        const address = this.#server.address();
+        resolve(typeof address === 'object' && address !== null ? address.port : port);
+      });
+    });
+  }
+
+  async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    let answer: Answer;
+    try {
+      answer = await this.#answer(request);
+    } catch (error) {
+      this.#options.log.error('request failed', { path: request.url, reason: reasonOf(error) });
+      answer = json(500, { reason: 'it failed: the log of the monitor says why' });
+    }
+    const body = typeof answer.body === 'string' ? Buffer.from(answer.body) : answer.body;
+    response.setTimeout(UNREAD_MS);
+    response.writeHead(answer.code, {
+      ...HEADERS,
+      ...answer.headers,
+      'content-type': answer.type,
+      'content-length': body.length,
+    });
+    response.end(request.method === 'HEAD' ? undefined : body);
+  }
+
+  async #answer(request: IncomingMessage): Promise<Answer> {
+    // Taken as it was sent: nothing is decoded or resolved, so that a path is exactly one we know or none.
+    const [path = '', query = ''] = (request.url ?? '').split('?', 2);
+    const body = await bodyOf(request);
+    if (body === null) return json(413, { reason: `more than ${BODY_BYTES_MAX} bytes` }, { connection: 'close' });
+    return this.#options.answer({
+      method: request.method ?? '',
+      path,
+      query: new URLSearchParams(query),
+      authorization: request.headers.authorization,
+      body,
+    });
+  }
+
+  close(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#server.close(() => resolve());
+      this.#server.closeAllConnections();
+    });
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+/** Null: it is too long. */
+async function bodyOf(request: IncomingMessage): Promise<string | null> {
+  if (request.method === 'GET' || request.method === 'HEAD') {
+    request.resume();
+    return '';
+  }
+  const chunks: Buffer[] = [];
+  let bytes = 0;
+  for await (const chunk of request as AsyncIterable<Buffer>) {
+    bytes += chunk.length;
+    if (bytes > BODY_BYTES_MAX) return null;
+    chunks.push(chunk);
+  }
+  return Buffer.concat(chunks).toString();
+}

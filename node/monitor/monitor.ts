@@ -1,0 +1,251 @@
+import { withDeadline } from '../../base/async.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { diskSpace, disksUnder } from '../../base/system/disk-space.ts';
+import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
+import type { ProxyView } from '../../proxy/routing/view.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { decodeEntry } from '../journal/entry.ts';
+import { readJournal } from '../journal/journal-file.ts';
+import { type MergedEntry, mergeJournals } from '../journal/merge.ts';
+import { isMeasureAnswer, type MeasureQuestion, type Sample } from '../metrics/measures.ts';
+import { nodeSamples } from '../metrics/of-node.ts';
+import type { ClusterStatus } from '../status/status.ts';
+import type { StatusCollector } from '../status/status-collector.ts';
+import type { HealthFacts } from './health.ts';
+import { History, type HistoryPoint, SAMPLE_MS } from './history.ts';
+import { HookRunner } from './hook-runner.ts';
+import { HOOKS_BEGIN, hookCalls, nodesDown } from './hooks.ts';
+import { Measuring } from './measuring.ts';
+import type { NodeNews, ToMonitor } from './news.ts';
+
+/** Answers of binlogsvr are used again for so long: many may ask, it has better things to do. */
+const OWN_STATUS_MS = 200;
+const CLUSTER_MS = 500;
+/** A master whose lease nobody confirms for that long is none any more to its hooks. */
+const DOUBT_MS = 1_000;
+/** What a load balancer waits for before it has an answer of some kind. */
+const OWN_STATUS_TIMEOUT_MS = 700;
+const CLUSTER_TIMEOUT_MS = 1_000;
+const DISK_MS = 200;
+/** What the page shows of the journals. */
+const EVENTS_MS = 2_000;
+const EVENTS_SINCE_MS = 86_400_000;
+const EVENTS_MAX = 300;
+
+export type MonitorOptions = Readonly<{
+  config: NodeConfig;
+  version: string;
+  /** As in NodeFacts. */
+  certificatesExpireAt: () => Readonly<Record<string, number>>;
+  /** To the supervisor. */
+  ask: (question: MeasureQuestion) => void;
+  /** This node's binlogsvr. */
+  ownStatus: (timeoutMs: number) => Promise<NodeStatus>;
+  collector: Pick<StatusCollector, 'look' | 'each'>;
+  clock: Clock;
+  log: Logger;
+}>;
+
+/**
+ * What a node tells the world about itself. A process of its own, so that neither a restart of binlogsvr takes it down nor its clients
+ * take time of anybody's event loop:
+ *
+ *   supervisor ──views, pids, what the processes counted──► monitor ──HTTP──► load balancers, Prometheus, people
+ *   binlogsvr of every node ◄──────────── status ──────────────┘
+ */
+export class Monitor {
+  readonly #o: MonitorOptions;
+  readonly #measuring: Measuring;
+  #news: NodeNews | null = null;
+  #view: ProxyView | null = null;
+  #heardAt: number;
+  #disksAsked: Promise<readonly Disk[]> | null = null;
+  readonly #own: Cached<NodeStatus | string>;
+  readonly #cluster: Cached<Look>;
+  readonly #events: Cached<readonly MergedEntry[]>;
+  readonly #history = new History();
+  readonly #runner: HookRunner;
+  #hooks = HOOKS_BEGIN;
+  /** Why a node does not answer, '' if it does. */
+  #down: ReadonlyMap<number, string> = new Map();
+  #cancelSample: () => void = () => {};
+  #cancelDoubt: () => void = () => {};
+
+  constructor(options: MonitorOptions) {
+    this.#o = options;
+    const { clock, ownStatus, collector } = options;
+    this.#measuring = new Measuring(options.ask, clock);
+    this.#heardAt = clock.now();
+    const { cluster, node, hooks } = options.config;
+    this.#runner = new HookRunner({ hooks, cluster, node, clock, log: options.log });
+    const own = async (): Promise<NodeStatus | string> => {
+      try {
+        const asked = ownStatus(OWN_STATUS_TIMEOUT_MS);
+        return await withDeadline(clock, OWN_STATUS_TIMEOUT_MS, 'status', asked);
+      } catch (error) {
+        if (!(error instanceof PhxError)) throw error;
+        return reasonOf(error);
+      }
+    };
+    this.#own = new Cached(own, OWN_STATUS_MS, clock);
+    this.#cluster = new Cached(() => collector.look(CLUSTER_TIMEOUT_MS), CLUSTER_MS, clock);
+    this.#events = new Cached(() => this.#journals(), EVENTS_MS, clock);
+  }
+
+  /** Everything the supervisor says, its question whether this process lives included. */
+  heard(message: ToMonitor | Readonly<{ kind: 'alive' }>): void {
+    this.#heardAt = this.#o.clock.now();
+    if (isMeasureAnswer(message)) this.#measuring.answered(message);
+    else if (message.kind === 'view') this.#seen(message.view);
+    else if (message.kind === 'node') this.#news = message;
+  }
+
+  #seen(view: ProxyView): void {
+    this.#view = view;
+    this.#callHooks(view);
+    this.#cancelDoubt();
+    // Cut off from the others this node never hears who is master next: by then an address it moved here has to be gone.
+    const doubtful = this.#hooks.role === 'master' && view.master === null;
+    if (!doubtful) return;
+    this.#cancelDoubt = this.#o.clock.after(DOUBT_MS, () =>
+      this.#callHooks({ ...view, elected: 0, reason: 'its lease is not confirmed any more' }),
+    );
+  }
+
+  #callHooks(view: Parameters<typeof hookCalls>[1]): void {
+    const { state, calls } = hookCalls(this.#hooks, view, this.#o.config.node);
+    this.#hooks = state;
+    this.#runner.call(calls);
+  }
+
+  async facts(): Promise<HealthFacts> {
+    const { config, clock } = this.#o;
+    const status = await this.#own.get();
+    const now = clock.now();
+    return {
+      self: config.node,
+      witness: config.join?.kind === 'witness',
+      now,
+      wall: clock.wall(),
+      silentMs: now - this.#heardAt,
+      news: this.#news,
+      view: this.#view,
+      status,
+    };
+  }
+
+  async cluster(): Promise<ClusterStatus> {
+    return (await this.#cluster.get()).status;
+  }
+
+  /** Looks at the cluster every few seconds from now on, for the page. */
+  start(): void {
+    const { clock, log } = this.#o;
+    this.#cluster
+      .get()
+      .then(({ status, replies }) => {
+        this.#history.sample(clock.wall(), status, replies);
+        const down = new Map(
+          status.nodes.map(({ id, reachable, reason }) => [id, reachable ? '' : reason || 'silent']),
+        );
+        this.#runner.call(nodesDown(this.#down, down, status.master === this.#o.config.node));
+        // Only the master's node tells: what happens while there is none that answers is told by the next one.
+        if (status.master !== null && down.get(status.master) === '') this.#down = down;
+      })
+      .catch((error: unknown) => log.warn('cannot look at the cluster', { reason: reasonOf(error) }));
+    this.#cancelSample = clock.after(SAMPLE_MS, () => this.start());
+  }
+
+  /** With its node: that is master no more, whatever was heard last. Its hooks may end. */
+  async close(): Promise<void> {
+    this.#cancelSample();
+    this.#cancelDoubt();
+    this.#callHooks({ epoch: this.#hooks.epoch, elected: 0, master: null, reason: 'the node stops' });
+    await this.#runner.close();
+  }
+
+  get history(): readonly HistoryPoint[] {
+    return this.#history.points;
+  }
+
+  /** The newest of what happened, of all nodes that answer. */
+  events(): Promise<readonly MergedEntry[]> {
+    return this.#events.get();
+  }
+
+  async #journals(): Promise<readonly MergedEntry[]> {
+    const { config, clock, collector } = this.#o;
+    const since = clock.wall() - EVENTS_SINCE_MS;
+    const others = await collector.each(async (client) => {
+      const lines = await client.events(since, EVENTS_MAX, CLUSTER_TIMEOUT_MS);
+      return lines.map(decodeEntry).filter((entry) => entry !== null);
+    });
+    const own = await readJournal(config.dataDir, since, EVENTS_MAX);
+    const merged = mergeJournals([...others, own]).slice(-EVENTS_MAX);
+    // Whoever may look at the page need not see what users said, or their hooks.
+    return merged.map(({ facts: { statement: _, output: __, ...facts }, ...entry }) => ({ ...entry, facts }));
+  }
+
+  async samples(): Promise<readonly Sample[]> {
+    const { config, version, certificatesExpireAt } = this.#o;
+    const up = (this.#news?.processes ?? []).filter(({ name, pid }) => pid !== null && name !== 'mysqld');
+    const [counted, facts, disks] = await Promise.all([
+      this.#measuring.samples(up.length + 1), // and the supervisor
+      this.facts(),
+      this.#disks(),
+    ]);
+    const node = { cluster: config.cluster, version, disks, certificatesExpireAt: certificatesExpireAt() };
+    return [...counted, ...nodeSamples({ ...facts, ...node })];
+  }
+
+  /** A disk that hangs costs one thread, not all of them. */
+  async #disks(): Promise<readonly Disk[]> {
+    const { config, clock } = this.#o;
+    this.#disksAsked ??= disksOf(config.dataDir).finally(() => {
+      this.#disksAsked = null;
+    });
+    return withDeadline(clock, DISK_MS, 'disks', this.#disksAsked).catch(() => []);
+  }
+}
+
+type Look = Awaited<ReturnType<StatusCollector['look']>>;
+type Disk = Readonly<{ path: string; freeBytes: number; sizeBytes: number }>;
+
+async function disksOf(dataDir: string): Promise<readonly Disk[]> {
+  const disks: Disk[] = [];
+  for (const path of await disksUnder(dataDir)) disks.push({ path, ...(await diskSpace(path)) });
+  return disks;
+}
+
+/** One question under way at a time, its answer good for a while. */
+class Cached<T> {
+  readonly #make: () => Promise<T>;
+  readonly #ms: number;
+  readonly #clock: Clock;
+  #running: Promise<T> | null = null;
+  #last: Readonly<{ value: T; at: number }> | null = null;
+
+  constructor(make: () => Promise<T>, ms: number, clock: Clock) {
+    this.#make = make;
+    this.#ms = ms;
+    this.#clock = clock;
+  }
+
+  get(): Promise<T> {
+    const last = this.#last;
+    if (last !== null && this.#clock.now() - last.at < this.#ms) return Promise.resolve(last.value);
+    this.#running ??= this.#ask();
+    return this.#running;
+  }
+
+  async #ask(): Promise<T> {
+    try {
+      const value = await this.#make();
+      this.#last = { value, at: this.#clock.now() };
+      return value;
+    } finally {
+      this.#running = null;
+    }
+  }
+}

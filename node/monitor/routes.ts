@@ -1,0 +1,124 @@
+import { InvariantError } from '../../base/invariant.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { ClusterStatus } from '../status/status.ts';
+import { type Answer, json, type Question } from './answer.ts';
+import { patroniCluster } from './cluster-json.ts';
+import { parseDurationMs } from './duration.ts';
+import { type HealthFacts, health, LAG_MS_DEFAULT, primary, readOnly, ready, replica, type Verdict } from './health.ts';
+import type { Monitor } from './monitor.ts';
+import { pageFiles } from './page-files.ts';
+import { type SwitchoverAction, switchoverAnswer } from './switchover-action.ts';
+
+const SWITCHOVER = '/switchover';
+
+type Handler = (question: Question) => Promise<Answer>;
+export type Routes = Readonly<Record<string, Handler>>;
+
+const READ_ONLY: SwitchoverAction = {
+  token: null,
+  handOver: async () => {
+    throw new InvariantError('a switchover without a token');
+  },
+};
+
+/** Every path there is, each exactly as it is written here. */
+export function routesOf(
+  monitor: Pick<Monitor, 'facts' | 'cluster' | 'samples' | 'history' | 'events'>,
+  scheme: 'http' | 'https' = 'http',
+  action: SwitchoverAction = READ_ONLY,
+): Routes {
+  const check =
+    (judge: (facts: HealthFacts, question: Question) => Verdict): Handler =>
+    async (question) => {
+      const facts = await monitor.facts();
+      return verdictOf(facts, judge(facts, question));
+    };
+  const lagged =
+    (judge: (facts: HealthFacts, lagMsMax: number) => Verdict): Handler =>
+    async ({ query }) => {
+      const lagMsMax = lagOf(query);
+      if (lagMsMax === null) return json(400, { reason: `lag=${query.get('lag')}: write lag=500ms, lag=2s or lag=1m` });
+      const facts = await monitor.facts();
+      return verdictOf(facts, judge(facts, lagMsMax));
+    };
+  const page = Object.fromEntries(Object.entries(pageFiles()).map(([path, file]) => [path, async () => file]));
+  const toPrimary = check(primary);
+  const toReady = check(ready);
+  const toLive = check(({ silentMs }) => ({ well: true, reason: silentMs > 5000 ? 'the supervisor is silent' : '' }));
+  return {
+    '/primary': toPrimary,
+    '/master': toPrimary,
+    '/leader': toPrimary,
+    '/read-write': toPrimary,
+    '/replica': lagged(replica),
+    '/read-only': lagged(readOnly),
+    '/health': check(health),
+    '/ready': toReady,
+    '/readiness': toReady,
+    '/live': toLive,
+    '/liveness': toLive,
+    ...page,
+    '/page-data': async () => {
+      const status = await monitor.cluster();
+      const { self } = await monitor.facts();
+      return json(200, { self, status, gaps: gapsOf(status), actions: action.token !== null });
+    },
+    '/history': async () => json(200, monitor.history),
+    '/events': async () => json(200, await monitor.events()),
+    [SWITCHOVER]: (question) => switchoverAnswer(question, action),
+    '/cluster': async () => json(200, patroniCluster(await monitor.cluster(), scheme)),
+    '/status': async () => json(200, await monitor.cluster()),
+    '/metrics': async () => {
+      // Loaded when it is first asked for: many a node is never scraped.
+      const { registryOf } = await import('../metrics/exposition.ts');
+      const registry = registryOf(await monitor.samples());
+      return { code: 200, type: registry.contentType, body: await registry.metrics() };
+    },
+  };
+}
+
+/** GET and HEAD of a known path; everything else is refused by what it is. */
+export async function answer(routes: Routes, question: Question): Promise<Answer> {
+  const handler = Object.hasOwn(routes, question.path) ? routes[question.path] : undefined;
+  if (handler === undefined) return json(404, { reason: 'no such path', paths: Object.keys(routes) });
+  const allowed = question.path === SWITCHOVER ? ['POST'] : ['GET', 'HEAD'];
+  if (!allowed.includes(question.method)) {
+    return json(405, { reason: `${question.path} takes ${allowed.join(' and ')}` }, { allow: allowed.join(', ') });
+  }
+  return handler(question);
+}
+
+/** Of each MySQL: how many transactions of the log it lacks. */
+function gapsOf({ gtid, nodes }: ClusterStatus): Readonly<Record<string, number>> {
+  const log = GtidSet.parse(gtid);
+  return Object.fromEntries(
+    nodes.flatMap(({ id, gtidExecuted }) =>
+      gtidExecuted === null ? [] : [[String(id), log.subtract(GtidSet.parse(gtidExecuted)).count()] as const],
+    ),
+  );
+}
+
+function verdictOf(facts: HealthFacts, { well, reason }: Verdict): Answer {
+  const { self, view, status } = facts;
+  const said = typeof status === 'string' ? null : status.view;
+  return json(well ? 200 : 503, {
+    node: self,
+    role: roleOf(facts),
+    state: said?.agent?.role ?? 'unknown',
+    reason,
+    epoch: view?.epoch ?? 0,
+    master: view?.master?.node ?? null,
+    lag_ms: typeof status === 'string' ? null : Math.round(status.lagMs),
+  });
+}
+
+function roleOf(facts: HealthFacts): 'primary' | 'replica' | 'witness' | 'none' {
+  if (facts.witness) return 'witness';
+  if (primary(facts).well) return 'primary';
+  return replica(facts, Number.POSITIVE_INFINITY).well ? 'replica' : 'none';
+}
+
+function lagOf(query: URLSearchParams): number | null {
+  const text = query.get('lag');
+  return text === null ? LAG_MS_DEFAULT : parseDurationMs(text);
+}

@@ -1,0 +1,104 @@
+import { X509Certificate } from 'node:crypto';
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { isIP } from 'node:net';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import { adminUri, nodeUri } from '../../proto/identity.ts';
+import { readSecret } from '../config/secret-file.ts';
+import { writeAtomically } from '../files.ts';
+import { type Authority, createAuthority, DAY_MS, issue, LEAF_DAYS, loadAuthority, type Request } from './authority.ts';
+import { caFileOf, caKeyFileOf, hasAuthority } from './paths.ts';
+
+/** What is good for less than this is issued anew whenever somebody looks. */
+export const RENEW_DAYS = 90;
+
+/** How a machine calls itself. */
+const OWN_NAMES = ['localhost', '127.0.0.1', '::1'];
+
+export const nodeRequest = (cluster: string, node: number, host: string): Request => ({
+  commonName: `phxsql node ${node}`,
+  names: unique([host, ...OWN_NAMES]),
+  uri: nodeUri(cluster, node),
+  client: true,
+  days: LEAF_DAYS,
+});
+
+/**
+ * RW and RO ports pass TLS through, so a client that dialled any host, or a service name, may face any node's mysqld: each has all
+ * names, and VERIFY_IDENTITY holds whoever is master.
+ */
+export const mysqlRequest = (node: number, hosts: readonly string[], serviceNames: readonly string[]): Request => ({
+  commonName: `phxsql mysql ${node}`,
+  names: unique([...hosts, ...serviceNames, ...OWN_NAMES]),
+  uri: null,
+  client: false,
+  days: LEAF_DAYS,
+});
+
+export const adminRequest = (cluster: string): Request => ({
+  commonName: 'phxsql admin',
+  names: [],
+  uri: adminUri(cluster),
+  client: true,
+  days: LEAF_DAYS,
+});
+
+/** The authority in `caDir`, made if there is none. Throws CONFIG_INVALID. */
+export async function provideAuthority(caDir: string, cluster: string, nowMs: number): Promise<Authority> {
+  if (!hasAuthority(caDir)) {
+    mkdirSync(caDir, { recursive: true, mode: 0o700 });
+    const { certificate, key } = await createAuthority(cluster, nowMs);
+    // The certificate last: with it the authority is there.
+    writeAtomically(caKeyFileOf(caDir), key, 'durable');
+    writeAtomically(caFileOf(caDir), certificate, 'durable');
+  }
+  return readAuthority(caDir);
+}
+
+/** Of several certificates in ca.pem the first is the one that issues. Throws CONFIG_INVALID. */
+export async function readAuthority(caDir: string): Promise<Authority> {
+  let certificate: string;
+  try {
+    certificate = readFileSync(caFileOf(caDir), 'utf8');
+  } catch (error) {
+    throw new PhxError('CONFIG_INVALID', `read certificate authority in ${caDir}: ${reasonOf(error)}`, {
+      cause: error,
+      hint: 'only the machine on which the cluster was made has it; phxsql ca issue runs there',
+    });
+  }
+  return loadAuthority({ certificate, key: readSecret(caKeyFileOf(caDir)) }, caDir);
+}
+
+/** True if the certificate had to be issued: there was none, another authority's, one for less names, or one that ends soon. */
+export async function provideCertificate(
+  authority: Authority,
+  file: string,
+  request: Request,
+  nowMs: number,
+): Promise<boolean> {
+  if (existsSync(file) && serves(readFileSync(file, 'utf8'), authority, request, nowMs)) return false;
+  await issueInto(authority, file, request, nowMs);
+  return true;
+}
+
+export async function issueInto(authority: Authority, file: string, request: Request, nowMs: number): Promise<void> {
+  writeAtomically(file, await issue(authority, request, nowMs), 'durable');
+}
+
+function serves(pem: string, authority: Authority, { names, uri }: Request, nowMs: number): boolean {
+  let certificate: X509Certificate;
+  try {
+    certificate = new X509Certificate(pem.slice(pem.indexOf('-----BEGIN CERTIFICATE-----')));
+  } catch {
+    return false;
+  }
+  const issuer = new X509Certificate(authority.certificate.toString('pem'));
+  if (!certificate.verify(issuer.publicKey)) return false;
+  if (Date.parse(certificate.validTo) < nowMs + RENEW_DAYS * DAY_MS) return false;
+  const certified = (certificate.subjectAltName ?? '').split(', ');
+  if (uri !== null && !certified.includes(`URI:${uri}`)) return false;
+  return names.every((name) =>
+    isIP(name) === 0 ? certified.includes(`DNS:${name}`) : certificate.checkIP(name) !== undefined,
+  );
+}
+
+const unique = (names: readonly string[]): readonly string[] => [...new Set(names)];

@@ -1,0 +1,260 @@
+import { mkdirSync } from 'node:fs';
+import { join } from 'node:path';
+import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/ipc.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import type { NodeConfig } from '../config/config.ts';
+import type { ConfigMessage } from '../config/live-config.ts';
+import { heedLevel, isLevelMessage, type LevelMessage } from '../log-level.ts';
+import { isMeasureAnswer, isMeasureQuestion, type MeasureAnswer } from '../metrics/measures.ts';
+import { ProcessMeasures } from '../metrics/of-process.ts';
+import { needsMonitor } from '../monitor/hooks.ts';
+import type { NodeNews, ToMonitor } from '../monitor/news.ts';
+import { Child } from './child.ts';
+import type { Command } from './launcher.ts';
+import { Launcher } from './launcher.ts';
+import { COMPONENT_PATIENCE, PROXY_PATIENCE } from './liveness.ts';
+import { MysqldChild } from './mysqld-child.ts';
+import { allPids, writePids } from './pids-file.ts';
+import { STOP_MS } from './stop-times.ts';
+
+/**
+ * Parent of all processes of a node. It does nothing but start, restart, stop and pass messages on, so that it neither
+ * blocks nor dies; when it dies all the same, the kernel kills every child (launcher.ts).
+ *
+ *    supervisor ─┬─ binlogsvr  (sync inside)      restarted at once, then with back-off
+ *                ├─ agent                         restarted; mysqld stays (a witness has neither)
+ *                ├─ proxy worker × N              restarted, gets the last view
+ *                ├─ monitor                       restarted, gets the same; asks all of them what they have counted
+ *                └─ mysqld                        started and ended only by word of the agent
+ *
+ * A component that does not answer any more, though it runs, is killed and started again (liveness.ts).
+ */
+export type SupervisorOptions = Readonly<{
+  nodeDir: string;
+  /** What every component is given. */
+  config: NodeConfig;
+  binlogsvr: Command;
+  /** Null: a witness, which has no MySQL. */
+  agent: Command | null;
+  proxies: readonly Command[];
+  /** Started once it has something to do (monitor/hooks.ts). */
+  monitor: Command;
+  /** Follows the cluster's views for the proxy workers; called once, `deliver` with each new view. */
+  startFeed: (deliver: (view: object) => void) => ProxyFeed;
+  clock: Clock;
+  log: Logger;
+  launcher?: Launcher;
+  /** How often each component is asked whether it lives. Default: liveness.ts. */
+  askEveryMs?: number;
+}>;
+
+/** What the supervisor has for its proxy workers: their views, and an answer to what they ask; null: it was no question. */
+export interface ProxyFeed extends AsyncDisposable {
+  answer(question: unknown): Promise<Readonly<Record<string, unknown>> | null>;
+}
+
+/**
+ * The monitor loads while mysqld starts, not beside what has to start that; no later than this, so that a node without a majority says
+ * how it is.
+ */
+export const MONITOR_LATEST_MS = 5000;
+
+/** What is to happen beside the usual when a component is up, or says something. */
+type Hears = Readonly<{ up?: (child: Child) => unknown; message?: (message: unknown, child: Child) => unknown }>;
+
+export class Supervisor {
+  readonly #options: SupervisorOptions;
+  readonly #binlogsvr: Child;
+  readonly #agent: Child | null;
+  readonly #proxies: readonly Child[];
+  readonly #monitor: Child;
+  readonly #mysqld: MysqldChild;
+  readonly #measures = new ProcessMeasures('supervisor');
+  #config: NodeConfig;
+  #feed: ProxyFeed | null = null;
+  #lastView: object | null = null;
+  /** How much who logs, newest last, by whom it is meant for. */
+  readonly #levels = new Map<string, LevelMessage>();
+  #monitorBegun = false;
+  #stopping: Promise<void> | undefined;
+
+  constructor(options: SupervisorOptions) {
+    this.#options = options;
+    this.#config = options.config;
+    const { clock, log, nodeDir } = options;
+    mkdirSync(join(nodeDir, 'log'), { recursive: true });
+    const launcher = options.launcher ?? new Launcher(nodeDir, log);
+    const logFile = (name: string): string => join(nodeDir, 'log', `${name}.log`);
+    const common = { launcher, clock, log };
+    const asked = options.askEveryMs === undefined ? {} : { askEveryMs: options.askEveryMs };
+    this.#mysqld = new MysqldChild({ ...common, changed: () => this.#mysqldChanged() });
+    const component = (name: string, command: Command, hears: Hears = {}, patience = COMPONENT_PATIENCE): Child => {
+      const child: Child = new Child({
+        ...{ ...common, ...asked, name, command, patience, logFile: logFile(name) },
+        events: {
+          up: () => {
+            child.send({ kind: 'config', config: this.#config } satisfies ConfigMessage);
+            this.#pidsChanged();
+            for (const level of this.#levels.values()) child.send(level);
+            hears.up?.(child);
+          },
+          down: () => this.#pidsChanged(),
+          message: (message) => void (this.#counted(message) || hears.message?.(message, child)),
+        },
+      });
+      return child;
+    };
+    const lastView = (child: Child): void => {
+      if (this.#lastView !== null) child.send({ kind: 'view', view: this.#lastView });
+    };
+    this.#binlogsvr = component('binlogsvr', options.binlogsvr, {
+      message: (message) => isLevelMessage(message) && this.#setLevel(message),
+    });
+    const tellMysqld = (agent: Child): boolean => agent.send(this.#mysqld.state());
+    const fromAgent = (message: unknown): void => this.#fromAgent(message as FromAgent);
+    this.#agent =
+      options.agent === null ? null : component('agent', options.agent, { up: tellMysqld, message: fromAgent });
+    this.#proxies = options.proxies.map((command, i) => {
+      const name = options.proxies.length === 1 ? 'proxy' : `proxy-${i + 1}`;
+      const fromProxy = (message: unknown, child: Child): Promise<void> => this.#fromProxy(child, message);
+      return component(name, command, { up: lastView, message: fromProxy }, PROXY_PATIENCE);
+    });
+    const fromMonitor = (message: unknown): void => this.#fromMonitor(message);
+    this.#monitor = component('monitor', options.monitor, { up: lastView, message: fromMonitor });
+  }
+
+  start(): void {
+    this.#binlogsvr.start();
+    this.#agent?.start();
+    for (const proxy of this.#proxies) proxy.start();
+    this.#feed = this.#options.startFeed((view) => {
+      this.#lastView = view;
+      for (const proxy of this.#proxies) proxy.send({ kind: 'view', view });
+      this.#monitor.send({ kind: 'view', view });
+    });
+    if (this.#agent === null) this.#beginMonitor();
+    else this.#options.clock.after(MONITOR_LATEST_MS, () => this.#beginMonitor());
+  }
+
+  /** Once; from then on it is started again like the others. */
+  #beginMonitor(): void {
+    if (this.#monitorBegun || !needsMonitor(this.#config)) return;
+    this.#monitorBegun = true;
+    this.#monitor.start();
+  }
+
+  pids(): NodePids {
+    return {
+      supervisor: process.pid,
+      mysqld: this.#mysqld.pid,
+      binlogsvr: this.#binlogsvr.pid,
+      agent: this.#agent?.pid ?? null,
+      sync: this.#binlogsvr.pid,
+      monitor: this.#monitor.pid ?? null,
+      proxy: this.#proxies.map((proxy) => proxy.pid).filter((pid) => pid !== null),
+    };
+  }
+
+  /** The configuration is another one. */
+  reload(config: NodeConfig): void {
+    this.#config = config;
+    for (const child of this.#components()) child.send({ kind: 'config', config } satisfies ConfigMessage);
+    this.#beginMonitor();
+  }
+
+  /** The agent first (it gives its epoch back and ends mysqld while everything it needs still runs), binlogsvr and the monitor last. */
+  stop(): Promise<void> {
+    this.#stopping ??= this.#stopInOrder();
+    return this.#stopping;
+  }
+
+  /** Everything at once. */
+  async killAll(): Promise<void> {
+    this.#options.log.warn('killing all processes of the node', { pids: allPids(this.pids()) });
+    await Promise.all([...this.#components(), this.#mysqld].map((child) => child.kill()));
+  }
+
+  async #stopInOrder(): Promise<void> {
+    const { log } = this.#options;
+    log.info('stopping');
+    await this.#agent?.stop(STOP_MS.agent);
+    if (this.#mysqld.pid !== null) log.warn('mysqld outlived the agent: killed', { child: this.#mysqld.pid });
+    await this.#mysqld.kill();
+    await Promise.all(this.#proxies.map((proxy) => proxy.stop(STOP_MS.proxy)));
+    await this.#feed?.[Symbol.asyncDispose]();
+    await Promise.all([this.#binlogsvr.stop(STOP_MS.binlogsvr), this.#monitor.stop(STOP_MS.monitor)]);
+    log.info('stopped');
+  }
+
+  #components(): readonly Child[] {
+    const all = [this.#binlogsvr, this.#agent, ...this.#proxies, this.#monitor];
+    return all.filter((child) => child !== null);
+  }
+
+  /** What a child has counted goes to the monitor. True: it was that. */
+  #counted(message: unknown): boolean {
+    if (!isMeasureAnswer(message)) return false;
+    this.#monitor.send(message);
+    return true;
+  }
+
+  #fromMonitor(message: unknown): void {
+    if (!isMeasureQuestion(message)) return;
+    const own = { process: 'supervisor', samples: this.#measures.samples() };
+    const answer: MeasureAnswer = { kind: 'measures', round: message.round, ...own };
+    this.#monitor.send(answer);
+    for (const child of this.#components()) child.send(message);
+  }
+
+  #setLevel(message: LevelMessage): void {
+    this.#options.log.info('log level set', { to: message.level, of: message.process });
+    if (message.process === '') this.#levels.clear();
+    this.#levels.delete(message.process);
+    this.#levels.set(message.process, message);
+    heedLevel(message);
+    for (const child of this.#components()) child.send(message);
+  }
+
+  #fromAgent(message: FromAgent): void {
+    switch (message.kind) {
+      case 'startMysqld':
+        if (this.#stopping === undefined) this.#mysqld.start(message);
+        break;
+      case 'signalMysqld':
+        this.#mysqld.signal(message.pid, message.signal);
+        break;
+      default:
+        this.#options.log.warn('message of the agent not understood', { message });
+    }
+  }
+
+  #news(pids: NodePids): NodeNews {
+    const mysqld = { name: 'mysqld', pid: this.#mysqld.pid, starts: this.#mysqld.starts };
+    const components = this.#components().map(({ name, pid, starts }) => ({ name, pid, starts }));
+    return { kind: 'node', pids, processes: [...components, ...(this.#agent === null ? [] : [mysqld])] };
+  }
+
+  async #fromProxy(proxy: Child, message: unknown): Promise<void> {
+    const { pid } = proxy;
+    const answer = (await this.#feed?.answer(message)) ?? null;
+    if (answer !== null && proxy.pid === pid) proxy.send(answer);
+  }
+
+  #mysqldChanged(): void {
+    this.#agent?.send(this.#mysqld.state());
+    this.#pidsChanged();
+    if (this.#mysqld.pid !== null) this.#beginMonitor();
+  }
+
+  #pidsChanged(): void {
+    const pids = this.pids();
+    this.#binlogsvr.send({ kind: 'pids', pids } satisfies ToBinlogsvr);
+    this.#monitor.send(this.#news(pids) satisfies ToMonitor);
+    try {
+      writePids(this.#options.nodeDir, pids);
+    } catch (error) {
+      // A full disk must not end the node from here: binlogsvr and the agent decide that.
+      this.#options.log.warn('process ids not written', { reason: String(error) });
+    }
+  }
+}

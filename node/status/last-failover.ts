@@ -1,0 +1,101 @@
+import type { NodeId } from '../../base/brands.ts';
+import { oneLine } from '../../base/one-line.ts';
+import type { TurnAccount } from '../../proto/binlogsvr-types.ts';
+import type { Reply } from './status.ts';
+
+/** What the nodes tell of the last change of master; each by its own clock. */
+export type LastFailover = Readonly<{
+  /** The epoch that began with it. */
+  epoch: number;
+  kind: TurnAccount['kind'];
+  /** 0: nobody remembers. */
+  from: number;
+  to: number;
+  /** From the first mark to the first write as the next master counts it; null: nobody wrote yet, or it is not known. */
+  toFirstWriteMs: number | null;
+  accounts: readonly NodeAccount[];
+}>;
+
+export type NodeAccount = Readonly<{
+  node: number;
+  side: TurnAccount['side'];
+  /** Its first mark, ISO 8601, by that node's wall clock. */
+  beganAt: string;
+  /** Milliseconds since then. */
+  ms: Readonly<Record<string, number>>;
+  end: string;
+}>;
+
+/** Since when the master serves writes, and why it is the one; by its own account. */
+export type Mastership = Readonly<{
+  /** ISO 8601, by its wall clock. */
+  since: string;
+  why: string;
+}>;
+
+/** Pure: of the master of `epoch`. Null: its agent was restarted since, and nobody else tells. */
+export function mastershipOf(epoch: number, replies: ReadonlyMap<NodeId, Reply>): Mastership | null {
+  const last = lastFailover(replies);
+  const next = last?.accounts.find(({ side }) => side === 'next');
+  if (last === null || last.epoch !== epoch || next === undefined) return null;
+  const since = new Date(Date.parse(next.beganAt) + (next.ms['promoted'] ?? 0)).toISOString();
+  return { since, why: whyMaster(last, next) };
+}
+
+function whyMaster({ kind, from, to, accounts }: LastFailover, next: NodeAccount): string {
+  if (from === 0) return 'elected';
+  if (kind === 'switchover') return `switchover from node ${from}`;
+  if (from === to) return 'elected again';
+  if ('expired' in next.ms) return `node ${from} was lost`;
+  const died = accounts.some(({ side, ms }) => side === 'former' && 'mysqld gone' in ms);
+  return died ? `mysqld of node ${from} ended` : `node ${from} stepped down`;
+}
+
+/** Pure: the newest epoch anybody tells of, with every account of it; null: nothing is told. Undone hand-overs do not count. */
+export function lastFailover(replies: ReadonlyMap<NodeId, Reply>): LastFailover | null {
+  const told: { node: number; turn: TurnAccount }[] = [];
+  for (const [node, reply] of replies) {
+    if (!('status' in reply)) continue;
+    for (const turn of reply.status.turns ?? []) {
+      if (!turn.marks.some(({ name }) => name === 'undone')) told.push({ node, turn });
+    }
+  }
+  const epoch = Math.max(0, ...told.map(({ turn }) => turn.epoch));
+  const of = told.filter(({ turn }) => turn.epoch === epoch);
+  const [first] = of;
+  if (first === undefined) return null;
+  const side = (which: TurnAccount['side']) => of.filter(({ turn }) => turn.side === which).at(-1);
+  const next = side('next');
+  return {
+    epoch,
+    kind: (next ?? first).turn.kind,
+    from: side('former')?.node ?? next?.turn.after ?? 0,
+    to: next?.node ?? 0,
+    toFirstWriteMs: next?.turn.marks.find(({ name }) => name === 'first write')?.ms ?? null,
+    accounts: [side('former'), next].filter((each) => each !== undefined).map(({ node, turn }) => account(node, turn)),
+  };
+}
+
+function account(node: number, { side, atWall, marks, end }: TurnAccount): NodeAccount {
+  const ms = Object.fromEntries(marks.map((mark) => [mark.name, mark.ms]));
+  return { node, side, beganAt: new Date(atWall).toISOString(), ms, end };
+}
+
+export function lastFailoverText(last: LastFailover | null): string {
+  if (last === null) return 'no node remembers a change of master (they were all restarted since)';
+  const { epoch, kind, from, to, accounts } = last;
+  const nodes = `${to === 0 ? 'a node that does not tell' : `node ${to}`}${from === 0 ? '' : ` after node ${from}`}`;
+  return [
+    `last change of master: ${nodes}, epoch ${epoch}, ${kind}`,
+    ...accounts.flatMap(({ node, side, beganAt, ms, end }) => [
+      '',
+      `  node ${node}, ${side === 'former' ? 'the former master' : 'the next master'}: ${end}`,
+      `    ${beganAt} by its clock, then`,
+      ...Object.entries(ms).map(([name, at]) => `    ${String(at).padStart(6)} ms  ${name}`),
+    ]),
+    '',
+    'Each node counts from its own first mark; how far their wall clocks are apart nobody knows.',
+  ]
+    .map(oneLine)
+    .join('\n');
+}

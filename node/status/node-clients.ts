@@ -1,0 +1,53 @@
+import type { NodeId } from '../../base/brands.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+import { type NodeAddress, rpcAddress } from '../../base/topology.ts';
+import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
+import { StatusCollector, type StatusSource } from './status-collector.ts';
+
+type Client = ReturnType<typeof createBinlogsvrClient>;
+export type Answered<T> = Readonly<{ node: NodeId } & ({ value: T } | { error: string })>;
+
+/** One client per member, for commands that ask several nodes more than their status. */
+export class NodeClients implements AsyncDisposable {
+  readonly nodes: readonly NodeAddress[];
+  readonly #clients: ReadonlyMap<NodeId, Client>;
+
+  private constructor(nodes: readonly NodeAddress[], clients: ReadonlyMap<NodeId, Client>) {
+    this.nodes = nodes;
+    this.#clients = clients;
+  }
+
+  /** Of the members by the log, as far as anybody answers; else of those that are configured. */
+  static async open(source: StatusSource, clock: Clock, timeoutMs: number): Promise<NodeClients> {
+    const collector = new StatusCollector(source, clock);
+    const { nodes } = await collector.ask(timeoutMs);
+    await collector.close();
+    const clients = nodes.map((node): [NodeId, Client] => [
+      node.id,
+      createBinlogsvrClient(rpcAddress(node), source.security),
+    ]);
+    return new NodeClients(nodes, new Map(clients));
+  }
+
+  get(node: number): Client | undefined {
+    return this.#clients.get(node as NodeId);
+  }
+
+  /** All at once; who does not answer says why. */
+  each<T>(ask: (client: Client, node: NodeAddress) => Promise<T>): Promise<readonly Answered<T>[]> {
+    return Promise.all(
+      this.nodes.map(async (node): Promise<Answered<T>> => {
+        try {
+          return { node: node.id, value: await ask(this.#clients.get(node.id) as Client, node) };
+        } catch (error) {
+          return { node: node.id, error: reasonOf(error) };
+        }
+      }),
+    );
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await Promise.all([...this.#clients.values()].map((client) => client[Symbol.asyncDispose]()));
+  }
+}

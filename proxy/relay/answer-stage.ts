@@ -1,0 +1,133 @@
+import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
+import { COMMAND } from '../../mysql/protocol/command.ts';
+
+/** Of a packet's payload what has to be seen: as far as the status of an OK can be. */
+export const SEEN_BYTES = 1 + 9 + 9 + 2;
+
+const [OK, FILE, END, ERR] = [0x00, 0xfb, 0xfe, 0xff];
+const FULL = 0xff_ffff;
+const EOF_BYTES_MAX = 9;
+
+/** Where the answer to a command begins. Not listed: nothing is said of that session any more. */
+const BEGINS: Readonly<Record<number, Stage>> = {
+  [COMMAND.INIT_DB]: 'first',
+  [COMMAND.QUERY]: 'first',
+  [COMMAND.PROCESS_INFO]: 'first',
+  [COMMAND.PROCESS_KILL]: 'first',
+  [COMMAND.PING]: 'first',
+  [COMMAND.STMT_EXECUTE]: 'first',
+  [COMMAND.STMT_RESET]: 'first',
+  [COMMAND.SET_OPTION]: 'packet',
+  [COMMAND.RESET_CONNECTION]: 'first',
+  [COMMAND.STATISTICS]: 'packet',
+  [COMMAND.STMT_PREPARE]: 'prepared',
+  [COMMAND.STMT_FETCH]: 'rows',
+  [COMMAND.FIELD_LIST]: 'rows',
+  [COMMAND.CHANGE_USER]: 'login',
+};
+
+type Stage = 'login' | 'idle' | 'first' | 'file' | 'columns' | 'rows' | 'prepared' | 'packet' | 'unclear';
+
+/**
+ * Whether a client waits for something, told by how each packet begins:
+ *
+ *   login ─OK─► idle ─command─► first ─OK, ERR─► idle      (where it says 'more results': first again)
+ *                                 ├─count─► columns ─► rows ─EOF, OK, ERR─► idle
+ *                                 └─a file is wanted─► file ─► first
+ *                               prepared ─counts─► columns ─► idle
+ *
+ * unclear, and for good: the client sends a command before it has the answer to the last one, or leaves; the server speaks unasked, or
+ * says that the connection is over (SQLSTATE 08...), to which there is nothing to add.
+ */
+export class AnswerStage {
+  /** The client has not negotiated DEPRECATE_EOF: an EOF stands behind columns too. */
+  eofPackets = false;
+  #stage: Stage = 'login';
+  /** Packets of columns still to come, with their EOFs. */
+  #columnsLeft = 0;
+  #rowsFollow = false;
+
+  /** Everything the client has asked for was answered. */
+  get idle(): boolean {
+    return this.#stage === 'idle';
+  }
+
+  /** Rows of a result are under way: mysqld itself may say at any of them that there will be no more. */
+  get inRows(): boolean {
+    return this.#stage === 'rows';
+  }
+
+  /** Until a packet begins with this or more there is nothing to be told. */
+  get quietBelow(): number {
+    return this.inRows ? END : 0;
+  }
+
+  /** What the client sends is a file, no commands. */
+  get takesFile(): boolean {
+    return this.#stage === 'file';
+  }
+
+  command(type: number): void {
+    if (type === COMMAND.STMT_CLOSE || type === COMMAND.STMT_SEND_LONG_DATA) return; // not answered
+    this.#stage = this.idle ? (BEGINS[type] ?? 'unclear') : 'unclear';
+  }
+
+  /** A packet of the server: of its `length` bytes as many as SEEN_BYTES lie in `bytes` from `at` on. */
+  answer(bytes: Buffer, at: number, length: number): void {
+    const marker = length === 0 ? OK : bytes[at]!;
+    const stage = this.#stage;
+    if (stage === 'login') {
+      if (marker === OK) this.#stage = 'idle';
+    } else if (stage === 'columns') {
+      this.#columnsLeft -= 1;
+      if (this.#columnsLeft === 0) this.#columnsEnd(bytes, at);
+    } else if (stage === 'packet') this.#stage = 'idle';
+    else if (stage === 'idle' || stage === 'unclear') this.#stage = 'unclear';
+    else if (marker === ERR) this.#stage = endsConnection(bytes, at) ? 'unclear' : 'idle';
+    else if (stage === 'rows') {
+      if (marker < END) return;
+      // Else a row that begins with a value of 16 MiB and more.
+      if (length < (this.eofPackets ? EOF_BYTES_MAX : FULL))
+        this.#done(this.eofPackets ? eofStatus(bytes, at) : okStatus(bytes, at));
+    } else if (stage === 'prepared') {
+      const [columns, parameters] = [bytes.readUInt16LE(at + 5), bytes.readUInt16LE(at + 7)];
+      const lists = (columns > 0 ? 1 : 0) + (parameters > 0 ? 1 : 0);
+      this.#columns(columns + parameters + (this.eofPackets ? lists : 0), false);
+    } else if (marker === OK) this.#done(okStatus(bytes, at));
+    else if (marker === FILE) this.#stage = 'file';
+    else this.#columns(lenencAt(bytes, at) + (this.eofPackets ? 1 : 0), true);
+  }
+
+  #columns(packets: number, rowsFollow: boolean): void {
+    this.#columnsLeft = packets;
+    this.#rowsFollow = rowsFollow;
+    this.#stage = packets === 0 ? 'idle' : 'columns';
+  }
+
+  #columnsEnd(bytes: Buffer, at: number): void {
+    // A cursor's rows do not follow: they are fetched.
+    const cursor = this.eofPackets && (eofStatus(bytes, at) & SERVER_STATUS.CURSOR_EXISTS) !== 0;
+    this.#stage = this.#rowsFollow && !cursor ? 'rows' : 'idle';
+  }
+
+  #done(status: number): void {
+    this.#stage = (status & SERVER_STATUS.MORE_RESULTS) === 0 ? 'idle' : 'first';
+  }
+}
+
+/** ff | number u16 | # | SQLSTATE */
+const endsConnection = (bytes: Buffer, at: number): boolean => bytes.toString('latin1', at + 3, at + 6) === '#08';
+
+/** fe | warnings u16 | status u16 */
+const eofStatus = (bytes: Buffer, at: number): number => bytes.readUInt16LE(at + 3);
+
+/** 00 or fe | affected rows | insert id | status u16 */
+function okStatus(bytes: Buffer, at: number): number {
+  const id = at + 1 + lenencBytes(bytes[at + 1]!);
+  return bytes.readUInt16LE(id + lenencBytes(bytes[id]!));
+}
+
+const lenencBytes = (first: number): number => (first < 0xfb ? 1 : first === 0xfc ? 3 : first === 0xfd ? 4 : 9);
+
+/** Of a number of columns: at most 4096. */
+const lenencAt = (bytes: Buffer, at: number): number => (bytes[at]! < 0xfb ? bytes[at]! : bytes.readUInt16LE(at + 1));

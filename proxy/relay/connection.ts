@@ -1,0 +1,406 @@
+import { connect } from 'node:net';
+import type { MonoMs } from '../../base/brands.ts';
+import { invariant } from '../../base/invariant.ts';
+import type { Clock } from '../../base/ports.ts';
+import type { Admitted } from '../admission.ts';
+import { encodeRefusal, type RefusalCode } from '../client-error.ts';
+import type { ProxyLimits } from '../limits.ts';
+import type { Logins } from '../logins.ts';
+import { lookup } from '../lookup.ts';
+import { headerFor } from '../proxy-header.ts';
+import type { LeaseGuard } from '../routing/lease-guard.ts';
+import type { ReadConfirmer } from '../routing/read-confirmer.ts';
+import type { Route } from '../routing/router.ts';
+import type { Backend } from '../routing/view.ts';
+import { Leaving } from './lingering-close.ts';
+import { Splice } from './splice.ts';
+import { Wire, type WireOwner } from './wire.ts';
+
+/**
+ * One client connection, from the moment it was admitted to its end.
+ *
+ *            ┌─ target ──────────────┐           first bytes
+ *   waiting ─┤                       ▼ ┌─ of the server ─► spliced ─┐ server ended
+ *    ▲  │    └────────────────► opening ─┤                  │        ▼
+ *    │  └─ deadline: ERR ─► closing      │                  │     closing ─► closed
+ *    └─── not reachable, epoch over ─────┘                  └─ cut, client gone ─► closed
+ *
+ * A MySQL server speaks first, so until its first bytes the client has seen nothing and another server may be tried; what
+ * the client sent too early is kept and sent behind. From then on bytes pass unread (splice.ts).
+ */
+export type ConnectionState = 'waiting' | 'opening' | 'spliced' | 'closing' | 'closed';
+
+const NEXT: Readonly<Record<ConnectionState, readonly ConnectionState[]>> = {
+  waiting: ['opening', 'closing', 'closed'],
+  opening: ['waiting', 'spliced', 'closing', 'closed'],
+  spliced: ['closing', 'closed'],
+  closing: ['closed'],
+  closed: [],
+};
+
+/** What a client may send before its server has spoken; more stays in the kernel. */
+const EARLY_BYTES_MAX = 16 * 1024;
+/** Between two tries to reach a backend that is said to be up. */
+const RETRY_MS = 100;
+/** A read-only connection leaves a slave that accepts but does not greet this long, if there is another. */
+const READ_GREETING_MS = 1000;
+const KEEPALIVE_MS = 30_000;
+
+/** What a connection asks of its port (port.ts). */
+export interface ConnectionHost {
+  readonly kind: 'rw' | 'ro';
+  readonly clock: Clock;
+  readonly limits: ProxyLimits;
+  readonly guard: LeaseGuard;
+  readonly logins: Logins;
+  /** Set where what a master said is held back until a majority has confirmed its epoch. */
+  readonly confirmer: ReadConfirmer | null;
+  /** Servers are told whom they speak with (PROXY protocol). */
+  readonly sendsHeader: boolean;
+  /** All connections of a worker read into it; what stays is copied before the event loop turns. */
+  readonly readBuffer: Buffer;
+  route(avoid: ReadonlySet<number>): Route;
+  /** Lists a connection that has nowhere to go now, to be told by retry(); false when too many wait already. */
+  startWait(connection: ProxyConnection): boolean;
+  readonly waiting: number;
+  /** Closes a wire soon, when there is nothing more urgent. */
+  discard(wire: Wire): void;
+  /** After each change of `connection.state`. */
+  moved(connection: ProxyConnection, from: ConnectionState): void;
+}
+
+export class ProxyConnection implements WireOwner {
+  readonly #client: Wire;
+  readonly #admitted: Admitted;
+  readonly #host: ConnectionHost;
+  readonly #acceptedAt: MonoMs;
+  #state: ConnectionState = 'waiting';
+  #backend: Wire | null = null;
+  #target: Backend | null = null;
+  #epoch = 0;
+  #guarded = false;
+  #connected = false;
+  #early: Buffer[] = [];
+  #earlyBytes = 0;
+  #splice: Splice | null = null;
+  #leaving: Leaving | null = null;
+  #reason = '';
+  /** Read-only: slaves tried in vain since the last pause. */
+  readonly #avoid = new Set<number>();
+  #wasCut = false;
+  /** It is one of those of its address that have not logged in. */
+  #loggingIn = false;
+  /** Set while it waits for one of these to be over. */
+  #cancelTurn: (() => void) | null = null;
+  #cancelDeadline: () => void;
+  #cancelTimer: () => void = () => {};
+
+  constructor(admitted: Admitted, host: ConnectionHost) {
+    this.#admitted = admitted;
+    this.#host = host;
+    this.#acceptedAt = host.clock.now();
+    this.#cancelDeadline = host.clock.after(this.#waitMs, () => this.#onDeadline());
+    this.#client = new Wire(admitted.socket);
+    this.#client.owner = this;
+    this.#client.start(host.readBuffer);
+    if (admitted.early !== null) this.#keepEarly(admitted.early);
+    this.#tryOpen();
+  }
+
+  get state(): ConnectionState {
+    return this.#state;
+  }
+
+  /** Where it is connected or connecting to, 0 = nowhere. */
+  get node(): number {
+    return this.#target?.node ?? 0;
+  }
+
+  /** The epoch its target was chosen under. */
+  get epoch(): number {
+    return this.#epoch;
+  }
+
+  get acceptedAt(): MonoMs {
+    return this.#acceptedAt;
+  }
+
+  /** What the client has sent and was sent. */
+  get bytes(): Readonly<{ fromClient: number; toClient: number }> {
+    return { fromClient: this.#client.bytesRead, toClient: this.#client.bytesWritten };
+  }
+
+  /** It goes to a master, for as long as that is one. */
+  get guarded(): boolean {
+    return this.#guarded;
+  }
+
+  /** Its session was ended by cut(). */
+  get wasCut(): boolean {
+    return this.#wasCut;
+  }
+
+  /** Something changed: look again for a target. */
+  retry(): void {
+    if (this.#state === 'waiting') this.#tryOpen();
+  }
+
+  /**
+   * The server this session talks to may no longer be talked to. The client gets `farewell` (an error packet) where that is
+   * possible (idle, plain text), else it only sees its connection closed; nothing queued is waited for.
+   */
+  cut(reason: string, farewell: Buffer | null): void {
+    if (this.#state === 'opening') this.#openFailed(reason);
+    else if (this.#state === 'spliced') {
+      this.#wasCut = true;
+      this.#splice?.farewell(farewell);
+      // Clients first, and only their direction: of thousands of sessions each waits for the ones before it.
+      this.#client.end();
+      this.#finish();
+    }
+  }
+
+  /** Without a word, whatever its state. */
+  close(): void {
+    this.#finish();
+  }
+
+  get #waitMs(): number {
+    const { limits, kind } = this.#host;
+    return kind === 'rw' ? limits.writeWaitMs : limits.readWaitMs;
+  }
+
+  #move(to: ConnectionState): void {
+    invariant(NEXT[this.#state].includes(to), `proxy connection ${this.#state} -> ${to}`);
+    this.#cancelTimer();
+    const from = this.#state;
+    this.#state = to;
+    this.#host.moved(this, from);
+  }
+
+  // --- finding a server
+
+  #tryOpen(): void {
+    const route = this.#host.route(this.#avoid);
+    this.#endTurn();
+    if (route.kind === 'target') {
+      if (this.#beginLogin()) this.#open(route);
+      else this.#wait(this.#host.logins.refusal(this.#admitted.source.address), false);
+      return;
+    }
+    // All slaves were tried in vain: a pause, then all over again. The failed try is the more telling reason.
+    const pause = this.#avoid.size > 0;
+    this.#avoid.clear();
+    this.#wait(pause ? this.#reason : route.reason, pause);
+  }
+
+  /** Mysqld has only so many connections for those who have not logged in: an address beyond its share waits for itself. */
+  #beginLogin(): boolean {
+    const { address } = this.#admitted.source;
+    this.#loggingIn = this.#host.logins.begin(address);
+    if (!this.#loggingIn) this.#cancelTurn = this.#host.logins.wait(address, () => this.retry());
+    return this.#loggingIn;
+  }
+
+  #endLogin(): void {
+    if (!this.#loggingIn) return;
+    this.#loggingIn = false;
+    this.#host.logins.end(this.#admitted.source.address);
+  }
+
+  #endTurn(): void {
+    this.#cancelTurn?.();
+    this.#cancelTurn = null;
+  }
+
+  /** Until the next view, or with `pause` for a moment. */
+  #wait(reason: string, pause: boolean): void {
+    const { clock, limits } = this.#host;
+    this.#reason = reason;
+    if (!this.#host.startWait(this)) {
+      this.#refuse('TOO_MANY_WAITING', `${limits.waitingMax} connections wait already: ${reason}`);
+      return;
+    }
+    this.#cancelTimer();
+    // The more wait, the less often each tries: at most about a thousand attempts a second, whatever the number.
+    if (pause) this.#cancelTimer = clock.after(RETRY_MS + this.#host.waiting, () => this.#tryOpen());
+  }
+
+  #open({ target, epoch, guarded }: Extract<Route, { kind: 'target' }>): void {
+    const { clock, limits, readBuffer, kind, sendsHeader } = this.#host;
+    this.#target = target;
+    this.#epoch = epoch;
+    this.#guarded = guarded;
+    this.#connected = false;
+    this.#move('opening');
+    const socket = connect({
+      host: target.host,
+      port: target.port,
+      lookup,
+      noDelay: true,
+      keepAlive: true,
+      keepAliveInitialDelay: KEEPALIVE_MS,
+      allowHalfOpen: true,
+    });
+    socket.pause(); // the wire reads it
+    const backend = new Wire(socket);
+    backend.owner = this;
+    this.#backend = backend;
+    socket.on('connect', () => {
+      if (this.#backend !== backend || this.#state !== 'opening') return;
+      this.#connected = true;
+      this.#cancelTimer();
+      if (kind === 'ro') this.#cancelTimer = clock.after(READ_GREETING_MS, () => this.#onSlowGreeting(target));
+      backend.start(readBuffer);
+      if (sendsHeader) backend.write(headerFor(this.#admitted.source, socket));
+    });
+    socket.on('error', (error) => this.#backendGone(backend, error.message));
+    this.#cancelTimer = clock.after(limits.backendConnectMs, () => {
+      this.#openFailed(`mysqld of node ${target.node} does not answer at ${target.host}:${target.port}`);
+    });
+  }
+
+  #backendGone(backend: Wire, reason: string): void {
+    if (this.#backend !== backend) return;
+    if (this.#state === 'opening') this.#openFailed(`mysqld of node ${this.node}: ${reason}`);
+    else if (this.#state === 'spliced') this.#serverEnded(null);
+  }
+
+  /** A server that is merely slow is worth waiting for, unless another one may be quicker. */
+  #onSlowGreeting(target: Backend): void {
+    const others = new Set(this.#avoid).add(target.node);
+    if (this.#host.route(others).kind === 'target') this.#openFailed(`mysqld of node ${target.node} does not greet`);
+  }
+
+  #openFailed(reason: string): void {
+    const node = this.node;
+    this.#dropBackend();
+    this.#move('waiting'); // while `node` still tells the registry where it was
+    this.#target = null;
+    if (this.#host.kind === 'ro') {
+      this.#reason = reason;
+      this.#avoid.add(node);
+      this.#tryOpen();
+    } else {
+      this.#wait(reason, true);
+    }
+  }
+
+  #onDeadline(): void {
+    const { clock, limits, kind } = this.#host;
+    const waitedMs = Math.round(clock.now() - this.#acceptedAt);
+    if (this.#state === 'opening' && this.#connected) {
+      const leftMs = limits.greetingMs - waitedMs;
+      if (leftMs > 0) {
+        this.#cancelDeadline = clock.after(leftMs, () => this.#onDeadline());
+        return;
+      }
+      this.#refuse(
+        'BACKEND_DOWN',
+        `mysqld of node ${this.node} accepted the connection but did not greet in ${waitedMs} ms`,
+      );
+      return;
+    }
+    if (this.#state !== 'waiting' && this.#state !== 'opening') return;
+    if (this.#cancelTurn !== null) {
+      this.#refuse('TOO_MANY_CONNECTIONS', this.#reason);
+      return;
+    }
+    const what = kind === 'rw' ? 'no master' : 'no healthy slave';
+    this.#refuse(kind === 'rw' ? 'NO_MASTER' : 'NO_SLAVE', `${what} within ${waitedMs} ms: ${this.#reason}`);
+  }
+
+  /** Says why and closes; only before the client has seen anything. */
+  #refuse(code: RefusalCode, reason: string): void {
+    this.#dropBackend();
+    this.#leave(encodeRefusal(code, reason));
+  }
+
+  // --- bytes
+
+  onBytes(wire: Wire, length: number): void {
+    const { readBuffer } = this.#host;
+    if (wire === this.#client) this.#keepEarly(Buffer.from(readBuffer.subarray(0, length)));
+    else if (wire === this.#backend && this.#state === 'opening') this.#begin(wire).onBytes(wire, length);
+  }
+
+  #keepEarly(bytes: Buffer): void {
+    this.#early.push(bytes);
+    this.#earlyBytes += bytes.length;
+    if (this.#earlyBytes > EARLY_BYTES_MAX) this.#client.pause();
+  }
+
+  onReadEnd(wire: Wire, reason: string): void {
+    // Before the greeting there is nothing to answer: a client that closes has left.
+    if (wire === this.#client) this.#finish();
+    else this.#backendGone(wire, reason === '' ? 'it closed the connection without a word' : reason);
+  }
+
+  onDrained(): void {}
+
+  #begin(backend: Wire): Splice {
+    const { clock, limits, guard, confirmer, readBuffer } = this.#host;
+    this.#move('spliced');
+    this.#cancelDeadline();
+    const splice = new Splice({
+      client: this.#client,
+      server: backend,
+      early: this.#early,
+      node: this.node,
+      lease: this.#guarded ? { guard, confirmer, epoch: this.#epoch } : null,
+      readBuffer,
+      clock,
+      handshakeMs: limits.handshakeMs,
+      loggedIn: () => {
+        this.#endLogin();
+        this.#admitted.loggedIn();
+      },
+      over: () => this.#finish(),
+      ended: (last) => this.#serverEnded(last),
+      cut: (reason, farewell) => this.cut(reason, farewell),
+    });
+    this.#early = [];
+    this.#splice = splice;
+    return splice;
+  }
+
+  /** mysqld closed or died, and everything it had sent is with the client's wire: then the client sees the end of the stream. */
+  #serverEnded(last: Buffer | null): void {
+    if (this.#state !== 'spliced') return; // it is leaving already
+    this.#splice?.close(); // its time-outs too: the client may linger for longer
+    this.#dropBackend();
+    this.#leave(last);
+  }
+
+  #leave(last: Buffer | null): void {
+    this.#move('closing');
+    this.#early = [];
+    this.#leaving = new Leaving(this.#client, this.#host.clock, last, () => this.#finish());
+  }
+
+  #dropBackend(): void {
+    const backend = this.#backend;
+    this.#backend = null;
+    backend?.destroy();
+    this.#endLogin();
+  }
+
+  /** Closes both sides. Idempotent. */
+  #finish(): void {
+    if (this.#state === 'closed') return;
+    this.#move('closed');
+    this.#cancelDeadline();
+    this.#splice?.close();
+    this.#leaving?.end();
+    this.#early = [];
+    for (const wire of this.#backend === null ? [this.#client] : [this.#client, this.#backend]) {
+      wire.abandon(); // no byte passes from here on
+      if (this.#wasCut) this.#host.discard(wire);
+      else wire.destroy();
+    }
+    this.#backend = null;
+    this.#endTurn();
+    this.#endLogin();
+    this.#admitted.leave();
+  }
+}

@@ -1,0 +1,70 @@
+import type { Clock } from '../../base/ports.ts';
+import type { Wire, WireOwner } from './wire.ts';
+
+/** How long a client may take to read what was queued for it, and to stop sending. */
+const FLUSH_MS = 30_000;
+/** After our last byte was taken by the kernel: how long a client that sends nothing has to close its side. */
+const LINGER_MS = 1000;
+
+/**
+ * The end of a client's connection: what is queued goes out, then our direction is closed, then what it still sends is read and
+ * dropped. Unread bytes would turn our close into a reset, and the client might never see the last packet.
+ *
+ *   flushing ──kernel has all──► lingering ──it closed, or was silent for LINGER_MS──► over
+ *      └───────────────FLUSH_MS in all────────────┴────────────────────────────────────▲
+ */
+export class Leaving implements WireOwner {
+  readonly #wire: Wire;
+  readonly #clock: Clock;
+  readonly #over: () => void;
+  #heard = false;
+  #done = false;
+  #cancelFlush: () => void;
+  #cancelLinger: () => void = () => {};
+
+  /** `last`: a packet behind what is queued. `over`: once the wire is destroyed. */
+  constructor(wire: Wire, clock: Clock, last: Buffer | null, over: () => void) {
+    this.#wire = wire;
+    this.#clock = clock;
+    this.#over = over;
+    this.#cancelFlush = clock.after(FLUSH_MS, () => this.end());
+    wire.owner = this;
+    if (last !== null) wire.write(last);
+    wire.resume();
+    wire.end(() => this.#linger());
+  }
+
+  onBytes(): void {
+    this.#heard = true;
+  }
+
+  onReadEnd(_wire: Wire, reason: string): void {
+    // It closed its side: the rest of what is queued is still for it. A connection that is lost takes nothing.
+    if (reason !== '' || !this.#wire.queued) this.end();
+  }
+
+  onDrained(): void {}
+
+  /** Now. */
+  end(): void {
+    if (this.#done) return;
+    this.#done = true;
+    this.#cancelFlush();
+    this.#cancelLinger();
+    this.#wire.destroy();
+    this.#over();
+  }
+
+  #linger(): void {
+    if (this.#done) return;
+    if (this.#wire.readEnded) {
+      this.end();
+      return;
+    }
+    this.#heard = false;
+    this.#cancelLinger = this.#clock.after(LINGER_MS, () => {
+      if (this.#heard) this.#linger();
+      else this.end();
+    });
+  }
+}

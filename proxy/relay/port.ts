@@ -1,0 +1,276 @@
+import type { MonoMs } from '../../base/brands.ts';
+import { Histogram, type HistogramCounts, SECONDS } from '../../base/histogram.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { Admission, type Admitted } from '../admission.ts';
+import { encodeSessionOver } from '../client-error.ts';
+import type { ProxyLimits } from '../limits.ts';
+import type { Logins } from '../logins.ts';
+import type { Networks } from '../networks.ts';
+import type { LeaseGuard } from '../routing/lease-guard.ts';
+import type { ReadConfirmer } from '../routing/read-confirmer.ts';
+import { lateSlaves, type Route, routeRead, routeWrite } from '../routing/router.ts';
+import { NO_VIEW, type ProxyView } from '../routing/view.ts';
+import { type ConnectionHost, type ConnectionState, ProxyConnection } from './connection.ts';
+import type { Wire } from './wire.ts';
+
+/** Cutting many sessions, only those reached within this time are told why: an error packet doubles the cost of a close. */
+const FAREWELL_MS = 80;
+/** So long beyond the bound: a hiccup ends no session. */
+const LATE_MS = 3000;
+const DISCARD_SLICE = 200;
+
+export type PortStats = Readonly<{
+  /** Connections now, in whatever state. */
+  connections: number;
+  waiting: number;
+  /** Connections with a server, by node. */
+  sessions: Readonly<Record<number, number>>;
+  accepted: number;
+  refused: number;
+  /** Sessions, by the node they were with. */
+  cut: Readonly<Record<number, number>>;
+  /** Of all clients since the start. */
+  bytes: Readonly<{ fromClients: number; toClients: number }>;
+  /** Seconds from accept until a server spoke. */
+  opened: HistogramCounts;
+}>;
+
+export type PortOptions = Readonly<{
+  kind: 'rw' | 'ro';
+  guard: LeaseGuard;
+  /** Of all ports of the worker. */
+  logins: Logins;
+  confirmer: ReadConfirmer | null;
+  readBuffer: Buffer;
+  limits: ProxyLimits;
+  /** Who sends a PROXY header first, and is believed. */
+  headersFrom: Networks;
+  sendsHeader: boolean;
+  /** A read-only connection goes to the master where there is no slave to go to. */
+  masterServesReads: boolean;
+  clock: Clock;
+  log: Logger;
+}>;
+
+/** One listener and its connections. */
+export class ProxyPort implements ConnectionHost {
+  readonly kind: 'rw' | 'ro';
+  readonly clock: Clock;
+  readonly limits: ProxyLimits;
+  readonly guard: LeaseGuard;
+  readonly logins: Logins;
+  readonly confirmer: ReadConfirmer | null;
+  readonly readBuffer: Buffer;
+  readonly sendsHeader: boolean;
+  readonly #masterServesReads: boolean;
+  readonly #log: Logger;
+  readonly #admission: Admission;
+  readonly #connections = new Set<ProxyConnection>();
+  /** In the order they came. */
+  readonly #waiting = new Set<ProxyConnection>();
+  /** Opening or spliced, by the node they go to: the registry views are checked against. */
+  readonly #sessions = new Map<number, Set<ProxyConnection>>();
+  /** At most two per session that was cut. */
+  readonly #discarded: Wire[] = [];
+  #view: ProxyView = NO_VIEW;
+  #refused = 0;
+  readonly #cut: Record<number, number> = {};
+  /** Since when a slave has been beyond the bound, and another one not. */
+  #lateSince: ReadonlyMap<number, MonoMs> = new Map();
+  /** Of connections that are closed. */
+  #bytesRead = 0;
+  #bytesWritten = 0;
+  readonly #opened = new Histogram(SECONDS);
+
+  constructor(options: PortOptions) {
+    this.kind = options.kind;
+    this.clock = options.clock;
+    this.limits = options.limits;
+    this.guard = options.guard;
+    this.logins = options.logins;
+    this.confirmer = options.confirmer;
+    this.readBuffer = options.readBuffer;
+    this.sendsHeader = options.sendsHeader;
+    this.#masterServesReads = options.masterServesReads;
+    this.#log = options.log;
+    const { kind: port, limits, headersFrom, clock, log } = options;
+    this.#admission = new Admission({
+      port,
+      limits,
+      headersFrom,
+      clock,
+      log,
+      admit: (client) => this.#admit(client),
+    });
+  }
+
+  /** Binds; the port number it got. Rejects with PORT_IN_USE. */
+  listen(host: string, port: number): Promise<number> {
+    return this.#admission.listen(host, port);
+  }
+
+  /** Ends sessions the new view forbids, then lets those that wait look again. */
+  setView(view: ProxyView): void {
+    const before = this.#view;
+    this.#view = view;
+    if (view.epoch !== before.epoch || view.closedEpoch !== before.closedEpoch) this.#cutFormerMasters();
+    if (this.kind === 'ro') {
+      this.#cutLostSlaves();
+      this.#cutLateSlaves();
+    }
+    for (const connection of [...this.#waiting]) connection.retry();
+  }
+
+  #cutFormerMasters(): void {
+    const { epoch, closedEpoch, reason } = this.#view;
+    for (const sessions of this.#sessions.values()) {
+      const over = [...sessions].filter(
+        (session) => session.guarded && (session.epoch !== epoch || session.epoch <= closedEpoch),
+      );
+      const why = closedEpoch >= epoch ? reason : `epoch ${epoch} began`;
+      this.#cutAll(over, over.length === 0 ? '' : `node ${over[0]?.node} is no longer master: ${why}`);
+    }
+  }
+
+  #cutLostSlaves(): void {
+    const { elected, epoch, lostSlaves } = this.#view;
+    // Its mysqld takes writes now or soon; what is connected here was promised a read-only one.
+    const promised = [...(this.#sessions.get(elected) ?? [])].filter((session) => !session.guarded);
+    this.#cutAll(promised, `node ${elected} becomes master (epoch ${epoch})`);
+    for (const { node, reason } of lostSlaves) {
+      const attached = [...(this.#sessions.get(node) ?? [])].filter((session) => !session.guarded);
+      this.#cutAll(attached, `node ${node} is no healthy slave any more: ${reason}`);
+    }
+  }
+
+  /** Sessions of a pool never connect anew by themselves. */
+  #cutLateSlaves(): void {
+    const { lagMsMax } = this.limits;
+    const now = this.clock.now();
+    const late = lateSlaves(this.#view, lagMsMax);
+    this.#lateSince = new Map(late.map(({ node }) => [node, this.#lateSince.get(node) ?? now]));
+    for (const { node, lagMs } of late) {
+      if (now - (this.#lateSince.get(node) ?? now) < LATE_MS) continue;
+      const attached = [...(this.#sessions.get(node) ?? [])].filter((session) => !session.guarded);
+      this.#cutAll(attached, `node ${node} is ${(lagMs / 1000).toFixed(1)} s behind (bound ${lagMsMax / 1000} s)`);
+    }
+  }
+
+  /** All sessions with a master: the lease bound passed long ago and nobody said a word. */
+  cutGuarded(reason: string): void {
+    for (const sessions of this.#sessions.values()) {
+      this.#cutAll(
+        [...sessions].filter((session) => session.guarded),
+        reason,
+      );
+    }
+  }
+
+  #cutAll(targets: readonly ProxyConnection[], reason: string): void {
+    if (targets.length === 0) return;
+    const farewell = encodeSessionOver(reason);
+    const startedAt = this.clock.now();
+    for (const session of targets) {
+      const inTime = this.clock.now() - startedAt < FAREWELL_MS;
+      session.cut(reason, inTime ? farewell : null);
+    }
+    const tookMs = Math.round(this.clock.now() - startedAt);
+    this.#log.info('sessions cut', { port: this.kind, sessions: targets.length, reason, tookMs });
+  }
+
+  discard(wire: Wire): void {
+    this.#discarded.push(wire);
+    if (this.#discarded.length === 1) setImmediate(() => this.#destroyDiscarded());
+  }
+
+  /** In slices, so that clients which come back meanwhile are served. */
+  #destroyDiscarded(): void {
+    for (const wire of this.#discarded.splice(0, DISCARD_SLICE)) wire.destroy();
+    if (this.#discarded.length > 0) setImmediate(() => this.#destroyDiscarded());
+  }
+
+  // --- ConnectionHost
+
+  route(avoid: ReadonlySet<number>): Route {
+    const write = (): Route => routeWrite(this.#view, this.clock.now(), this.clock.wall());
+    if (this.kind === 'rw') return write();
+    const sessionsOf = (node: number): number => this.#sessions.get(node)?.size ?? 0;
+    const read = routeRead(this.#view, this.limits.lagMsMax, sessionsOf, avoid);
+    if (read.kind === 'target' || !this.#masterServesReads) return read;
+    const last = write();
+    return last.kind === 'target' && !avoid.has(last.target.node) ? last : read;
+  }
+
+  get waiting(): number {
+    return this.#waiting.size;
+  }
+
+  startWait(connection: ProxyConnection): boolean {
+    if (!this.#waiting.has(connection) && this.#waiting.size >= this.limits.waitingMax) return false;
+    this.#waiting.add(connection);
+    return true;
+  }
+
+  moved(connection: ProxyConnection, from: ConnectionState): void {
+    const { state } = connection;
+    if (from === 'waiting') this.#waiting.delete(connection);
+    if (state === 'spliced') this.#opened.observe((this.clock.now() - connection.acceptedAt) / 1000);
+    if (state === 'opening') {
+      let sessions = this.#sessions.get(connection.node);
+      if (sessions === undefined) {
+        sessions = new Set();
+        this.#sessions.set(connection.node, sessions);
+      }
+      sessions.add(connection);
+    } else if (from === 'opening' && state !== 'spliced') {
+      this.#forget(connection);
+    } else if (from === 'spliced') {
+      this.#forget(connection);
+    }
+    if (state === 'closing' && from !== 'spliced') this.#refused += 1;
+    if (state === 'closed') {
+      this.#connections.delete(connection);
+      if (connection.wasCut) this.#cut[connection.node] = (this.#cut[connection.node] ?? 0) + 1;
+      this.#bytesRead += connection.bytes.fromClient;
+      this.#bytesWritten += connection.bytes.toClient;
+    }
+  }
+
+  #forget(connection: ProxyConnection): void {
+    this.#sessions.get(connection.node)?.delete(connection);
+  }
+
+  #admit(client: Admitted): () => void {
+    const connection = new ProxyConnection(client, this);
+    if (connection.state !== 'closed') this.#connections.add(connection);
+    return () => connection.close();
+  }
+
+  get stats(): PortStats {
+    const sessions: Record<number, number> = {};
+    for (const [node, set] of this.#sessions) if (set.size > 0) sessions[node] = set.size;
+    const live = [...this.#connections].map(({ bytes }) => bytes);
+    const { connections, accepted, refused } = this.#admission.stats;
+    return {
+      connections,
+      waiting: this.#waiting.size,
+      sessions,
+      accepted,
+      refused: refused + this.#refused,
+      cut: { ...this.#cut },
+      bytes: {
+        fromClients: live.reduce((sum, { fromClient }) => sum + fromClient, this.#bytesRead),
+        toClients: live.reduce((sum, { toClient }) => sum + toClient, this.#bytesWritten),
+      },
+      opened: this.#opened.counted,
+    };
+  }
+
+  /** Stops listening and ends every connection. */
+  close(): Promise<void> {
+    const closed = this.#admission.close();
+    for (const connection of [...this.#connections]) connection.close();
+    for (const wire of this.#discarded.splice(0)) wire.destroy();
+    return closed;
+  }
+}

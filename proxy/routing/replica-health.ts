@@ -1,0 +1,60 @@
+import type { MonoMs } from '../../base/brands.ts';
+import type { View } from '../../proto/binlogsvr-types.ts';
+import type { ClusterKnown, MasterViewTimes, NodeKnown } from './master-view.ts';
+import type { LostSlave, SlaveBackend } from './view.ts';
+
+/** Which nodes are healthy slaves at a moment, and which have not been for so long that sessions on them are over. */
+
+/** Its agent says so, and binlogsvr has heard from that agent; nobody has taken it out of service. */
+export const servesReads = ({ agent, agentAlive, membership }: View): boolean =>
+  agent !== null && agentAlive && agent.servingReads && agent.role !== 'master' && !membership?.maintenance;
+
+export function isFresh(times: MasterViewTimes, node: NodeKnown, now: MonoMs): boolean {
+  return node.view !== null && now <= freshUntil(times, node);
+}
+
+function freshUntil(times: MasterViewTimes, { viewAt, lostAt }: NodeKnown): number {
+  return lostAt === null ? viewAt + times.silentMs : lostAt + times.streamLostMs;
+}
+
+export function slavesOf(known: ClusterKnown, now: MonoMs): readonly SlaveBackend[] {
+  const slaves: SlaveBackend[] = [];
+  for (const node of known.nodes) {
+    const { address, view } = node;
+    if (view === null || address.mysql === 0 || !isFresh(known.times, node, now)) continue;
+    if (!servesReads(view) || isElected(known, node)) continue;
+    const behindMs = node.behind === null ? 0 : now - node.behind.since;
+    slaves.push({
+      node: address.id,
+      host: address.host,
+      port: address.mysql,
+      lagMs: Math.max(view.lagMs, behindMs),
+      local: address.id === known.self,
+    });
+  }
+  return slaves;
+}
+
+/** A hiccup (an agent restarted, a stream that broke) ends no session; a slave that is stopped, frozen, diverged or copied anew does. */
+export function lostSlavesOf(known: ClusterKnown, now: MonoMs): readonly LostSlave[] {
+  const { times } = known;
+  const lost: LostSlave[] = [];
+  for (const node of known.nodes) {
+    if (node.view === null || node.servedAt === null || isElected(known, node)) continue;
+    const healthyAt = servesReads(node.view) ? freshUntil(times, node) : node.servedAt;
+    if (now - healthyAt > times.slaveLostMs) lost.push({ node: node.address.id, reason: whyLost(times, node, now) });
+  }
+  return lost;
+}
+
+const isElected = ({ closed, elected }: ClusterKnown, { address }: NodeKnown): boolean =>
+  !closed && address.id === elected;
+
+function whyLost(times: MasterViewTimes, node: NodeKnown, now: MonoMs): string {
+  if (!isFresh(times, node, now) || node.view === null) return 'no word from it';
+  const { agent, agentAlive, membership } = node.view;
+  if (membership?.maintenance) return 'it is in maintenance';
+  if (agent === null || !agentAlive) return 'its agent says nothing';
+  if (agent.role !== 'replica') return `it is ${agent.role}`;
+  return agent.sqlRunning ? 'its MySQL does not answer' : 'it does not replicate';
+}

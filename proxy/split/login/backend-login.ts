@@ -1,0 +1,136 @@
+import { constants, publicEncrypt } from 'node:crypto';
+import {
+  AUTH_PLUGIN,
+  clearPassword,
+  FAST_AUTH_OK,
+  FULL_AUTH,
+  maskPassword,
+  REQUEST_PUBLIC_KEY,
+  scrambleCachingSha2,
+  scrambleNative,
+} from '../../../mysql/protocol/auth.ts';
+import {
+  encodeHandshakeResponse,
+  type Handshake,
+  isAuthMoreData,
+  isAuthSwitch,
+  parseAuthMoreData,
+  parseAuthSwitch,
+} from '../../../mysql/protocol/handshake.ts';
+import { isErr, isOk } from '../../../mysql/protocol/result.ts';
+import type { Credentials } from './credentials.ts';
+
+export type BackendLoginOptions = Readonly<{
+  greeting: Handshake;
+  credentials: Credentials;
+  database: string;
+  capabilities: number;
+  charset: number;
+  attributes: Readonly<Record<string, string>>;
+  /** TLS: the password may go as it is. */
+  secure: boolean;
+}>;
+
+export type BackendLoginStep =
+  | Readonly<{ kind: 'send'; payload: Buffer }>
+  | Readonly<{ kind: 'wait' }>
+  | Readonly<{ kind: 'ok' }>
+  | Readonly<{ kind: 'refused'; err: Buffer }>
+  | Readonly<{ kind: 'unable'; why: string }>;
+
+const PACKET_BYTES_MAX = 0x4000_0000;
+const NATIVE_PLUGINS = { SHA256: 'sha256_password', CLEAR: 'mysql_clear_password' } as const;
+/** How sha256_password asks for the key; caching_sha2_password has another number. */
+const SHA256_REQUEST_PUBLIC_KEY = 1;
+
+/** The client's side of a login, with the password at hand: any plugin that goes by a password. Pure. */
+export class BackendLogin {
+  readonly #options: BackendLoginOptions;
+  #plugin: string;
+  #nonce: Uint8Array;
+
+  constructor(options: BackendLoginOptions) {
+    this.#options = options;
+    this.#plugin = options.greeting.authPlugin;
+    this.#nonce = options.greeting.scramble;
+  }
+
+  /** The handshake response. */
+  first(): Buffer {
+    const { credentials, database, capabilities, charset, attributes } = this.#options;
+    const native = this.#plugin === AUTH_PLUGIN.NATIVE;
+    if (!native) this.#plugin = AUTH_PLUGIN.CACHING_SHA2;
+    return encodeHandshakeResponse({
+      user: credentials.user,
+      authResponse: this.#scramble(),
+      plugin: this.#plugin,
+      ...(database === '' ? {} : { database }),
+      attributes,
+      capabilities,
+      charset,
+      maxPacket: PACKET_BYTES_MAX,
+    });
+  }
+
+  /** Throws MYSQL_PROTOCOL. */
+  next(payload: Buffer): BackendLoginStep {
+    if (isErr(payload)) return { kind: 'refused', err: Buffer.from(payload) };
+    if (isOk(payload)) return { kind: 'ok' };
+    if (isAuthSwitch(payload)) {
+      const { plugin, scramble } = parseAuthSwitch(payload);
+      this.#plugin = plugin;
+      this.#nonce = Buffer.from(scramble);
+      return this.#answerSwitch();
+    }
+    if (isAuthMoreData(payload)) return this.#more(parseAuthMoreData(payload));
+    const what = payload[0] === 0x02 ? 'a second factor' : `packet ${payload.subarray(0, 4).toString('hex')}`;
+    return { kind: 'unable', why: `the server asks for ${what}, which this port cannot give` };
+  }
+
+  #scramble(): Buffer {
+    const { password } = this.#options.credentials;
+    return this.#plugin === AUTH_PLUGIN.NATIVE
+      ? scrambleNative(password, this.#nonce)
+      : scrambleCachingSha2(password, this.#nonce);
+  }
+
+  #answerSwitch(): BackendLoginStep {
+    const { secure, credentials } = this.#options;
+    switch (this.#plugin) {
+      case AUTH_PLUGIN.CACHING_SHA2:
+      case AUTH_PLUGIN.NATIVE:
+        return { kind: 'send', payload: this.#scramble() };
+      case NATIVE_PLUGINS.SHA256:
+        if (secure || credentials.password.length === 0) {
+          return { kind: 'send', payload: clearPassword(credentials.password) };
+        }
+        return { kind: 'send', payload: Buffer.from([SHA256_REQUEST_PUBLIC_KEY]) };
+      case NATIVE_PLUGINS.CLEAR:
+        if (secure) return { kind: 'send', payload: clearPassword(credentials.password) };
+        return {
+          kind: 'unable',
+          why: `${this.#plugin} sends passwords in the clear, and there is no TLS to the server`,
+        };
+      default:
+        return { kind: 'unable', why: `the account's plugin ${this.#plugin.slice(0, 64)} does not go by a password` };
+    }
+  }
+
+  #more(data: Buffer): BackendLoginStep {
+    const { secure, credentials } = this.#options;
+    if (data.length === 1 && data[0] === FAST_AUTH_OK) return { kind: 'wait' };
+    if (data.length === 1 && data[0] === FULL_AUTH) {
+      if (secure) return { kind: 'send', payload: clearPassword(credentials.password) };
+      return { kind: 'send', payload: Buffer.from([REQUEST_PUBLIC_KEY]) };
+    }
+    try {
+      const key = { key: data.toString('latin1'), padding: constants.RSA_PKCS1_OAEP_PADDING };
+      return {
+        kind: 'send',
+        payload: publicEncrypt(key, maskPassword(clearPassword(credentials.password), this.#nonce)),
+      };
+    } catch {
+      return { kind: 'unable', why: 'the server sent a public key that is none' };
+    }
+  }
+}

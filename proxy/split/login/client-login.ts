@@ -1,0 +1,91 @@
+import {
+  AUTH_PLUGIN,
+  FAST_AUTH_OK,
+  FULL_AUTH,
+  maskPassword,
+  REQUEST_PUBLIC_KEY,
+} from '../../../mysql/protocol/auth.ts';
+import { encodeAuthMoreData, encodeAuthSwitch } from '../../../mysql/protocol/handshake.ts';
+
+/** What the exchange needs of its surroundings. */
+export type ClientLoginOptions = Readonly<{
+  user: string;
+  /** 20 bytes, of the handshake or the auth switch. */
+  nonce: Buffer;
+  /** Nobody else reads the connection: TLS. */
+  secure: boolean;
+  recall: (nonce: Uint8Array, response: Uint8Array) => Buffer | null;
+  rsa: Readonly<{
+    publicKeyPem: () => Promise<string>;
+    /** RSA-OAEP; null if it is not for our key. */
+    decrypt: (bytes: Uint8Array) => Promise<Buffer | null>;
+  }>;
+}>;
+
+export type LoginStep =
+  | Readonly<{ kind: 'send'; payload: Buffer }>
+  /** `last` is to be sent once nothing else is in the way of it: "fast auth ok" goes before the server's OK. */
+  | Readonly<{ kind: 'password'; password: Buffer; last: Buffer | null }>
+  | Readonly<{ kind: 'refused'; why: string }>;
+
+/**
+ * The server's side of caching_sha2_password towards a client: it always ends with the password itself, which this port needs for the
+ * session's second server and for the next master. Manual: 8.4.1.2; source: sql/auth/sha2_password.cc.
+ *
+ *   response ─ of another plugin ─► switch ─┐
+ *      │                                    ▼
+ *      ├─ empty ─► password ''          response
+ *      ├─ known (CredentialCache) ─► fast ok, password
+ *      └─ else ─► full ─┬─ TLS: password ─────────────────────────► password
+ *                       └─ "key, please" ─► key ─► RSA(password) ─► password
+ */
+export class ClientLogin {
+  readonly #options: ClientLoginOptions;
+  #stage: 'response' | 'full' | 'encrypted' = 'response';
+
+  constructor(options: ClientLoginOptions) {
+    this.#options = options;
+  }
+
+  /** With what came in the handshake response or COM_CHANGE_USER. */
+  begin(plugin: string, response: Uint8Array): LoginStep {
+    const { nonce } = this.#options;
+    if (plugin !== '' && plugin !== AUTH_PLUGIN.CACHING_SHA2) {
+      return { kind: 'send', payload: encodeAuthSwitch({ plugin: AUTH_PLUGIN.CACHING_SHA2, scramble: nonce }) };
+    }
+    return this.#respond(response);
+  }
+
+  /** With the client's next packet. */
+  async next(payload: Buffer): Promise<LoginStep> {
+    const { nonce, secure, rsa } = this.#options;
+    if (this.#stage === 'response') return this.#respond(payload);
+    if (secure) return this.#clear(payload);
+    if (this.#stage === 'full' && payload.length === 1 && payload[0] === REQUEST_PUBLIC_KEY) {
+      this.#stage = 'encrypted';
+      return { kind: 'send', payload: encodeAuthMoreData(Buffer.from(await rsa.publicKeyPem())) };
+    }
+    const masked = await rsa.decrypt(payload);
+    if (masked === null)
+      return { kind: 'refused', why: 'the password did not come encrypted with the key of this port' };
+    return this.#clear(maskPassword(masked, nonce));
+  }
+
+  #respond(response: Uint8Array): LoginStep {
+    const { nonce, recall } = this.#options;
+    if (response.length === 0 || (response.length === 1 && response[0] === 0)) {
+      return { kind: 'password', password: Buffer.alloc(0), last: null };
+    }
+    const password = recall(nonce, response);
+    if (password !== null) return { kind: 'password', password, last: encodeAuthMoreData(FAST_AUTH_OK) };
+    this.#stage = 'full';
+    return { kind: 'send', payload: encodeAuthMoreData(FULL_AUTH) };
+  }
+
+  /** The clear password ends with a NUL. */
+  #clear(bytes: Buffer): LoginStep {
+    const end = bytes.indexOf(0);
+    if (end < 0 || end !== bytes.length - 1) return { kind: 'refused', why: 'the password has no end, or one inside' };
+    return { kind: 'password', password: Buffer.from(bytes.subarray(0, end)), last: null };
+  }
+}

@@ -1,0 +1,49 @@
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import type { DelayAnswer, DelayCommand } from '../../chaos/docker/delay-proxy.ts';
+import { median } from '../matrix.ts';
+
+const PINGS = 21;
+/** Where nodes are dialled, and where they listen when the proxy stands in between. */
+const FRONT = '127.0.0.1';
+export const BEHIND = '127.0.0.2';
+
+/** The delay proxy of the chaos suite in front of ports of this machine. */
+export class WideArea implements Disposable {
+  readonly #proxy = fork(new URL('../../chaos/docker/delay-proxy.ts', import.meta.url));
+
+  /** Who dials `port` reaches who listens there at BEHIND. */
+  async lead(port: number): Promise<void> {
+    await this.#open(port, port);
+  }
+
+  /** Resolves to the round trip that there is then, in ms: timers count whole milliseconds, and the proxy takes its own time. */
+  async setRoundTrip(ms: number): Promise<number> {
+    this.#proxy.send({ delay: ms / 2 } satisfies DelayCommand);
+    await using echo = createServer({ noDelay: true }, (socket) => socket.pipe(socket)).listen(0, BEHIND);
+    await once(echo, 'listening');
+    const port = await this.#open((echo.address() as AddressInfo).port, 0);
+    const socket = connect({ host: FRONT, port, noDelay: true });
+    const times: number[] = [];
+    while (times.length < PINGS) {
+      const began = performance.now();
+      socket.write('.');
+      await once(socket, 'data');
+      times.push(performance.now() - began);
+    }
+    socket.end();
+    return median(times);
+  }
+
+  [Symbol.dispose](): void {
+    this.#proxy.kill();
+  }
+
+  async #open(port: number, listenPort: number): Promise<number> {
+    const command: DelayCommand = { open: '', listenHost: FRONT, listenPort, host: BEHIND, port, from: 0, to: 0 };
+    this.#proxy.send(command);
+    const [answer] = (await once(this.#proxy, 'message')) as [DelayAnswer];
+    return answer.port;
+  }
+}

@@ -1,0 +1,88 @@
+import { execFileSync } from 'node:child_process';
+import { closeSync, fdatasyncSync, mkdtempSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { cpus, release, tmpdir, totalmem } from 'node:os';
+import { join } from 'node:path';
+import { testMysqlInstall } from '../support/mysqld.ts';
+
+export type Machine = Readonly<{
+  cpu: string;
+  cores: number;
+  memoryGiB: number;
+  kernel: string;
+  fileSystem: string;
+  /** 4 KiB appended and fdatasynced, one after the other: per second. */
+  fsyncsPerSecond: number;
+  node: string;
+  mysql: string;
+  sysbench: string;
+  haproxy: string;
+  commit: string;
+  at: string;
+}>;
+
+const FSYNC_MS = 1000;
+
+export function machine(): Machine {
+  const cores = cpus();
+  return {
+    cpu: cores[0]?.model ?? 'unknown',
+    cores: cores.length,
+    memoryGiB: Math.round(totalmem() / 2 ** 30),
+    kernel: release(),
+    fileSystem: fileSystemOf(tmpdir()),
+    fsyncsPerSecond: fsyncRate(),
+    node: process.version,
+    mysql: testMysqlInstall().version,
+    sysbench: firstLine('sysbench', ['--version']),
+    haproxy: firstLine('haproxy', ['-v']),
+    commit: commitNow(),
+    at: new Date().toISOString(),
+  };
+}
+
+export function commitNow(): string {
+  const commit = firstLine('git', ['rev-parse', '--short', 'HEAD']);
+  return firstLine('git', ['status', '--porcelain', '--untracked-files=no']) === '' ? commit : `${commit} and changes`;
+}
+
+/** fdatasyncs per second of this machine's temporary directory: what any commit costs at least. */
+export function fsyncRate(ms = FSYNC_MS): number {
+  const dir = mkdtempSync(join(tmpdir(), 'phx-fsync-'));
+  try {
+    const fd = openSync(join(dir, 'file'), 'w');
+    const block = Buffer.alloc(4096, 1);
+    const began = performance.now();
+    let count = 0;
+    while (performance.now() - began < ms) {
+      writeSync(fd, block);
+      fdatasyncSync(fd);
+      count += 1;
+    }
+    const seconds = (performance.now() - began) / 1000;
+    closeSync(fd);
+    return Math.round(count / seconds);
+  } finally {
+    rmSync(dir, { recursive: true, force: true });
+  }
+}
+
+function fileSystemOf(path: string): string {
+  return firstLine('stat', ['--file-system', '--format=%T', path]);
+}
+
+function firstLine(file: string, args: readonly string[]): string {
+  try {
+    return (
+      execFileSync(file, args, { encoding: 'utf8', stdio: ['ignore', 'pipe', 'ignore'] })
+        .split('\n')[0]
+        ?.trim() ?? ''
+    );
+  } catch {
+    return ''; // not installed: said as nothing
+  }
+}
+
+/** The load of the last minute: a machine that does other work measures that too. */
+export function loadAverage(): number {
+  return Number(readFileSync('/proc/loadavg', 'utf8').split(' ')[0]);
+}

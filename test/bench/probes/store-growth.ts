@@ -1,0 +1,102 @@
+/**
+ * Whether the store gets dearer as it grows:
+ *
+ *   npm run bench:store [-- --entries 1000000 --bytes 100 --batch 64]     CPU time per entry at 1,000, 10,000, … entries
+ *   npm run bench:store -- --entries 20000 --bytes 1048576 --batch 4      20 GB of store
+ *
+ * Entries are written as an acceptor writes them, so many per synced write, and the applied state is saved along. Each time the number of
+ * entries has grown tenfold, and at the end: what an entry of the last part cost, how many times its bytes were written, how long the
+ * store takes to open, and how fast a part of it is read.
+ */
+import { readFileSync } from 'node:fs';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { instanceId, makeBallot, nodeId } from '../../../base/brands.ts';
+import { silentLogger } from '../../../base/ports.ts';
+import { Prng } from '../../../base/prng.ts';
+import type { AcceptorRecord } from '../../../binlogsvr/paxos/types.ts';
+import { SegmentLogStore } from '../../../binlogsvr/store/log-store.ts';
+import type { OpenReport } from '../../../binlogsvr/store/store-port.ts';
+
+const { values: flags } = parseArgs({
+  options: {
+    entries: { type: 'string', default: '1000000' },
+    bytes: { type: 'string', default: '100' },
+    batch: { type: 'string', default: '64' },
+  },
+});
+const entries = Number(flags.entries);
+const batch = Number(flags.batch);
+const value = new Prng(1).bytes(Number(flags.bytes));
+const ballot = makeBallot(1, nodeId(1));
+const READ_BYTES = 4 * 1024 * 1024;
+const READ_MIB = 256;
+const MiB = 1024 * 1024;
+
+const dir = await mkdtemp(join(tmpdir(), 'phxsql-store-'));
+const open = (): Promise<{ store: SegmentLogStore; report: OpenReport }> =>
+  SegmentLogStore.open({ dir, cluster: 'bench', node: nodeId(1), log: silentLogger, clockWall: () => 0 });
+
+let { store } = await open();
+let last = 0;
+
+async function write(count: number): Promise<void> {
+  const records = Array.from(
+    { length: count },
+    (_, i): AcceptorRecord => ({ kind: 'accepted', entry: { instance: instanceId(last + i + 1), ballot, value } }),
+  );
+  await store.write(records);
+  last += count;
+  if (last % 1024 < count) await store.saveState({ appliedIndex: instanceId(last), json: '{}' }, []);
+}
+
+/** By all threads of this process, LevelDB's among them (proc(5)). */
+const bytesWritten = (): number => Number(/^wchar: (\d+)/m.exec(readFileSync('/proc/self/io', 'utf8'))?.[1]);
+
+/** Reads from the middle on, as a peer that catches up does; MiB per second. */
+async function read(): Promise<number> {
+  const began = performance.now();
+  let bytes = 0;
+  for (let from = Math.max(1, Math.floor(last / 2)); from <= last && bytes < READ_MIB * MiB; ) {
+    const found = await store.read(instanceId(from), READ_BYTES);
+    for (const entry of found) bytes += entry.value.length;
+    from += found.length;
+  }
+  return bytes / MiB / ((performance.now() - began) / 1000);
+}
+
+try {
+  console.log('     entries   GiB  CPU us/entry  us/entry  open ms  read MiB/s  RSS MiB  times written');
+  for (let target = Math.min(1000, entries); ; target = Math.min(entries, target * 10)) {
+    const from = last;
+    const began = performance.now();
+    const cpu = process.cpuUsage();
+    const written = bytesWritten();
+    while (last < target) await write(Math.min(batch, target - last));
+    const { user, system } = process.cpuUsage(cpu);
+    const us = ((performance.now() - began) * 1000) / (last - from);
+    const rss = process.memoryUsage.rss() / MiB;
+    await store.close();
+    const times = (bytesWritten() - written) / ((last - from) * value.length);
+    const opening = performance.now();
+    ({ store } = await open());
+    const openMs = performance.now() - opening;
+    const cells = [
+      last.toLocaleString('en-US'),
+      ((last * value.length) / 1024 ** 3).toFixed(2),
+      ((user + system) / (last - from)).toFixed(1),
+      us.toFixed(1),
+      openMs.toFixed(0),
+      (await read()).toFixed(0),
+      rss.toFixed(0),
+      times.toFixed(1),
+    ];
+    console.log(cells.map((cell, i) => cell.padStart([12, 6, 14, 10, 9, 12, 9, 15][i] ?? 0)).join(''));
+    if (target === entries) break;
+  }
+} finally {
+  await store.close();
+  await rm(dir, { recursive: true, force: true });
+}

@@ -1,0 +1,84 @@
+import { randomUUID } from 'node:crypto';
+import { freePort } from '../../support/mysqld.ts';
+import { eventually } from '../../support/wait.ts';
+import { PeerMysqld } from './peer-mysqld.ts';
+import { ACCOUNT, ACCOUNT_STATEMENTS, type Rig, type RunningRig } from './rig.ts';
+import { caughtUp } from './semi-sync.ts';
+
+const MEMBERS = 3;
+const JOIN_MS_MAX = 120_000;
+
+export type Group = Readonly<{
+  /** The first is the primary. */
+  servers: readonly PeerMysqld[];
+  rig: RunningRig;
+}>;
+
+export const groupReplication: Rig = {
+  name: 'group-replication',
+  title: 'Group Replication trio',
+  mayLose:
+    'acknowledged commits, if the primary does not come back: a majority has received them into memory, not onto disk',
+  up: async ({ env }) => (await startGroup(env)).rig,
+};
+
+/** A mysqld that may be of a group: as root, statements in order. */
+export type GroupServer = Pick<PeerMysqld, 'query'>;
+
+/** Option file lines of the member whose group communication listens at `local`, one of `seeds` (`host:port`). */
+export function groupSettings(name: string, local: string, seeds: readonly string[]): readonly string[] {
+  return [
+    'plugin_load_add=group_replication.so',
+    `group_replication_group_name=${name}`,
+    `group_replication_local_address=${local}`,
+    `group_replication_group_seeds=${seeds.join(',')}`,
+    'group_replication_start_on_boot=OFF',
+    'group_replication_recovery_get_public_key=ON',
+    `disabled_storage_engines=MyISAM,BLACKHOLE,FEDERATED,ARCHIVE,MEMORY`,
+  ];
+}
+
+/** Fresh servers become a group, the first its primary; resolves when all are online. */
+export async function formGroup(servers: readonly GroupServer[]): Promise<void> {
+  for (const [i, server] of servers.entries()) {
+    await server.query(
+      'SET SQL_LOG_BIN=0',
+      "CREATE USER repl@'%' IDENTIFIED BY 'repl'",
+      "GRANT REPLICATION SLAVE, CONNECTION_ADMIN, BACKUP_ADMIN, GROUP_REPLICATION_STREAM ON *.* TO repl@'%'",
+      'SET SQL_LOG_BIN=1',
+      "CHANGE REPLICATION SOURCE TO SOURCE_USER='repl', SOURCE_PASSWORD='repl' FOR CHANNEL 'group_replication_recovery'",
+      ...(i === 0 ? ['SET GLOBAL group_replication_bootstrap_group=ON'] : []),
+      'START GROUP_REPLICATION',
+      'SET GLOBAL group_replication_bootstrap_group=OFF',
+    );
+  }
+  await eventually('all members are online', JOIN_MS_MAX, async () => {
+    const [row] = await servers[0]!.query<{ n: number }>(
+      "SELECT COUNT(*) AS n FROM performance_schema.replication_group_members WHERE MEMBER_STATE='ONLINE'",
+    );
+    return row?.n === servers.length;
+  });
+}
+
+/** Single primary, all else as the server has it by default. */
+export async function startGroup(env: NodeJS.ProcessEnv = {}): Promise<Group> {
+  const name = randomUUID();
+  const ports: number[] = [];
+  while (ports.length < MEMBERS) ports.push(await freePort());
+  const seeds = ports.map((port) => `127.0.0.1:${port}`);
+  const servers = await Promise.all(
+    seeds.map((local, i) => PeerMysqld.start(i + 1, groupSettings(name, local, seeds), env)),
+  );
+  await formGroup(servers);
+  const [primary, ...secondaries] = servers as [PeerMysqld, ...PeerMysqld[]];
+  await primary.query(...ACCOUNT_STATEMENTS);
+  const rig: RunningRig = {
+    endpoint: { host: '127.0.0.1', port: primary.port, ...ACCOUNT },
+    processes: async () => servers.map(({ pid }, i) => ({ role: i === 0 ? 'mysqld master' : 'mysqld replicas', pid })),
+    catchUp: () => caughtUp(primary, secondaries),
+    down: async () => {
+      await Promise.all(servers.map((server) => server.remove()));
+    },
+  };
+  return { servers, rig };
+}

@@ -1,0 +1,113 @@
+import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { access, constants } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { runCommand } from '../../../base/system/run-command.ts';
+import { unpackFromApt } from '../../../node/install/apt-unpack.ts';
+import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
+import { debianArch } from '../../../node/install/mysqld-probe.ts';
+import { freePort } from '../../support/mysqld.ts';
+import { type Forwarder, startForwarder } from './forwarder.ts';
+import { groupReplication } from './group-replication.ts';
+import type { Rig, RunningRig } from './rig.ts';
+
+/** Packages of 60 MB, lists of 60 MB, and what is unpacked. */
+const BYTES_MIN = 600 * 1024 * 1024;
+
+type Router = Readonly<{ version: string; argv: readonly string[]; env: NodeJS.ProcessEnv }>;
+
+/** MySQL Router with a static route to the primary: no metadata cache, which would only cost it. */
+export const mysqlRouter: Rig = {
+  name: 'gr-router',
+  title: 'MySQL Router → Group Replication',
+  mayLose: groupReplication.mayLose,
+  up: async (options): Promise<RunningRig> => {
+    const group = await groupReplication.up(options);
+    const router = await startRouter(group.endpoint.port, options.env);
+    return {
+      endpoint: { ...group.endpoint, port: router.port },
+      processes: async () => [...(await group.processes()), { role: 'mysqlrouter', pid: router.pid }],
+      catchUp: group.catchUp,
+      down: async () => {
+        router.end();
+        await group.down();
+      },
+    };
+  },
+};
+
+/** With a static route to the MySQL server at `target`. */
+export async function startRouter(target: number, env: NodeJS.ProcessEnv = {}): Promise<Forwarder> {
+  const router = await findRouter((line) => console.log(`[provision] ${line}`));
+  const dir = mkdtempSync(join(tmpdir(), 'phx-bench-router-'));
+  const port = await freePort();
+  const file = join(dir, 'router.conf');
+  writeFileSync(
+    file,
+    [
+      '[DEFAULT]',
+      ...(process.getuid?.() === 0 ? ['user=root'] : []),
+      `logging_folder=${dir}`,
+      `runtime_folder=${dir}`,
+      `data_folder=${dir}`,
+      `plugin_folder=${pluginFolder(router)}`,
+      '[logger]',
+      'level=WARNING',
+      '[routing:primary]',
+      'bind_address=127.0.0.1',
+      `bind_port=${port}`,
+      `destinations=127.0.0.1:${target}`,
+      'routing_strategy=first-available',
+      'protocol=classic',
+      'client_ssl_mode=PASSTHROUGH',
+      'max_connections=1024',
+      '',
+    ].join('\n'),
+  );
+  const child = await startForwarder([...router.argv, '-c', file], port, { ...router.env, ...env });
+  const end = (): void => {
+    child.kill('SIGKILL');
+    rmSync(dir, { recursive: true, force: true });
+  };
+  return { port, pid: child.pid ?? 0, end };
+}
+
+const pluginFolder = ({ argv }: Router): string => {
+  const program = argv.at(-1) as string;
+  const root = program.slice(0, -'/usr/bin/mysqlrouter'.length);
+  return join(root, 'usr', 'lib', 'mysqlrouter', 'plugin');
+};
+
+/** From Debian's packages, unpacked beside the server's. */
+export async function findRouter(progress: (line: string) => void): Promise<Router> {
+  const cacheDir = defaultCacheDir(process.env);
+  const { debian } = debianArch();
+  return unpackFromApt<Router>(
+    {
+      what: 'MySQL Router',
+      packages: ['mysql-router'],
+      bytesMin: BYTES_MIN,
+      find: async () => {
+        const name = readdirSync(cacheDir).find((each) => each.startsWith('router-') && each.endsWith(`-${debian}`));
+        return name === undefined ? null : await probeRouter(join(cacheDir, name));
+      },
+      complete: async (unpacked) => `router-${(await probeRouter(unpacked)).version}-${debian}`,
+    },
+    { cacheDir, progress, env: process.env },
+  );
+}
+
+/** It runs with the loader and the libraries that came along, as mysqld does. */
+async function probeRouter(root: string): Promise<Router> {
+  const { loader, triplet } = debianArch();
+  const lib = join(root, 'usr', 'lib', triplet);
+  const folders = [lib, join(root, 'usr', 'lib', 'mysql-router'), join(root, 'usr', 'lib', 'mysqlrouter', 'plugin')];
+  const program = join(root, 'usr', 'bin', 'mysqlrouter');
+  await access(program, constants.X_OK);
+  const argv = [join(lib, loader), '--library-path', folders.join(':'), program];
+  const env = { ...process.env, ROUTER_HOME: root };
+  const { code, stdout, stderr } = await runCommand([...argv, '--version'], { env, timeoutMs: 20_000 });
+  const version = /Ver (\d+\.\d+\.\d+)/.exec(stdout)?.[1];
+  if (code !== 0 || version === undefined) throw new Error(`mysqlrouter --version: ${code} ${stdout} ${stderr}`);
+  return { version, argv, env };
+}

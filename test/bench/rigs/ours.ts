@@ -1,0 +1,148 @@
+import { once } from 'node:events';
+import { type AddressInfo, createServer } from 'node:net';
+import type { Connection, RowDataPacket } from 'mysql2/promise';
+import { MachineTarget } from '../../chaos/machine-target.ts';
+import { kill, type Status, TestCluster } from '../../support/cluster.ts';
+import { eventually } from '../../support/wait.ts';
+import { ACCOUNT, ACCOUNT_STATEMENTS, CATCH_UP_MS_MAX, type Rig, type RigProcess, type RunningRig } from './rig.ts';
+
+const CATCH_UP_POLL_MS = 10;
+
+/** As `npx phxsql cluster start` makes it, with every default; clients use the master's node's read-write port. */
+export const ours: Rig = {
+  name: 'phxsql',
+  title: 'PhxSQL',
+  mayLose: 'nothing while a majority of the disks lives',
+  up: ({ env, settings }) => startOurs({ startEnv: env, ...(settings === '' ? {} : { config: settings }) }),
+};
+
+export async function startOurs(
+  options?: Parameters<typeof TestCluster.start>[0],
+): Promise<RunningRig & Readonly<{ cluster: TestCluster }>> {
+  const cluster = await TestCluster.start(options);
+  const down = downAtInterrupt(cluster);
+  const { rw, split } = await cluster.master();
+  for (const statement of ACCOUNT_STATEMENTS) await cluster.sql(rw, statement);
+  await cluster.healthy();
+  return {
+    cluster,
+    endpoint: { ...rw, ...ACCOUNT },
+    ...(split === null ? {} : { split: { ...split, ...ACCOUNT } }),
+    processes: async () => processesOf(await cluster.status()),
+    catchUp: () => caughtUp(cluster),
+    withReplicaStopped: (write) => withReplicaStopped(cluster, write),
+    failing: { start: async () => new BorrowedTarget(cluster), port: 'rw' },
+    down,
+  };
+}
+
+/** Does faults to a cluster that its rig takes down. */
+class BorrowedTarget extends MachineTarget {
+  protected override async destroyCluster(): Promise<void> {}
+}
+
+const started: (() => Promise<void>)[] = [];
+
+/** A cluster runs in the background, where Ctrl-C does not reach it. The result destroys it, once. */
+function downAtInterrupt(cluster: TestCluster): () => Promise<void> {
+  let destroyed: Promise<void> | undefined;
+  const down = (): Promise<void> => {
+    destroyed ??= cluster.destroy();
+    return destroyed;
+  };
+  if (started.push(down) === 1) {
+    process.once('SIGINT', () => void Promise.allSettled(started.map((each) => each())).then(() => process.exit(130)));
+  }
+  return down;
+}
+
+export function processesOf({ nodes, master }: Status): readonly RigProcess[] {
+  return nodes.flatMap(({ id, pids }) => {
+    const side = id === master ? 'master' : 'replicas';
+    const named: readonly (readonly [string, number | null])[] = [
+      ['mysqld', pids.mysqld],
+      ['binlogsvr', pids.binlogsvr],
+      ['agent', pids.agent],
+      ['supervisor', pids.supervisor],
+      ['monitor', pids.monitor],
+      ...pids.proxy.map((pid) => ['proxy', pid] as const),
+    ];
+    return named.flatMap(([role, pid]) => (pid === null ? [] : [{ role: `${role} ${side}`, pid }]));
+  });
+}
+
+/** How often a stopped replica is asked whether it runs again, which is how exactly its start is known. */
+const START_POLL_MS = 2;
+
+async function caughtUp(cluster: TestCluster): Promise<number> {
+  const gtids = await executedByMaster(cluster);
+  const replicas = await Promise.all((await cluster.slaves()).map(({ id }) => cluster.admin(id)));
+  try {
+    return await timeToExecute(replicas, gtids);
+  } finally {
+    for (const replica of replicas) replica.destroy();
+  }
+}
+
+async function executedByMaster(cluster: TestCluster): Promise<string> {
+  const { id } = await cluster.master();
+  const [row] = await cluster.adminQuery<{ gtids: string }>(id, 'SELECT @@GLOBAL.gtid_executed AS gtids');
+  return row?.gtids ?? '';
+}
+
+/** It polls, because a session that waits for a GTID would pause the batches of the next run. */
+async function timeToExecute(replicas: readonly Connection[], gtids: string): Promise<number> {
+  const began = performance.now();
+  const hasAll = async (replica: Connection): Promise<boolean> => {
+    const sql = `SELECT GTID_SUBSET('${gtids}', @@GLOBAL.gtid_executed) AS done`;
+    return (await replica.query<(RowDataPacket & { done: number })[]>(sql))[0][0]?.done === 1;
+  };
+  await Promise.all(
+    replicas.map((replica) =>
+      eventually('a replica catches up', CATCH_UP_MS_MAX, () => hasAll(replica), CATCH_UP_POLL_MS),
+    ),
+  );
+  return Math.round(performance.now() - began);
+}
+
+/**
+ * An agent starts a stopped replica again at once, so the replica is sent to a port that serves nothing instead. It is
+ * stopped when the backlog is written, and its agent then attaches it to the log in the usual way.
+ */
+async function withReplicaStopped(cluster: TestCluster, write: () => Promise<void>): Promise<number> {
+  const [first, second] = await cluster.slaves();
+  if (first === undefined || second === undefined) throw new Error('The cluster has fewer than two replicas.');
+  const [stopped, other] = await Promise.all([cluster.admin(first.id), cluster.admin(second.id)]);
+  const nowhere = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');
+  try {
+    await once(nowhere, 'listening');
+    const { port } = nowhere.address() as AddressInfo;
+    // The agent must not see the moment in between.
+    kill(first.pids.agent, 'SIGSTOP');
+    await stopped
+      .query(
+        `STOP REPLICA; CHANGE REPLICATION SOURCE TO SOURCE_PORT = ${port}; START REPLICA USER = 'nobody' PASSWORD = ''`,
+      )
+      .finally(() => kill(first.pids.agent, 'SIGCONT'));
+    await write();
+    const gtids = await executedByMaster(cluster);
+    await timeToExecute([other], gtids);
+    if ((await sourcePortOf(stopped)) !== port) throw new Error('The replica did not stay away from the log.');
+    await stopped.query('STOP REPLICA');
+    const attached = async (): Promise<boolean> => ![port, null].includes(await sourcePortOf(stopped));
+    await eventually('the replica runs again', CATCH_UP_MS_MAX, attached, START_POLL_MS);
+    return await timeToExecute([stopped], gtids);
+  } finally {
+    nowhere.close();
+    for (const connection of [stopped, other]) connection.destroy();
+  }
+}
+
+/** The port that a replica replicates from, or null while its applier is stopped. */
+async function sourcePortOf(replica: Connection): Promise<number | null> {
+  const [rows] = await replica.query<(RowDataPacket & { port: number })[]>(
+    `SELECT PORT AS port FROM performance_schema.replication_connection_configuration
+       JOIN performance_schema.replication_applier_status USING (CHANNEL_NAME) WHERE SERVICE_STATE = 'ON'`,
+  );
+  return rows[0]?.port ?? null;
+}

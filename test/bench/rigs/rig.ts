@@ -1,0 +1,59 @@
+import type { ChaosTarget, PortKind } from '../../../chaos/run/target.ts';
+
+/** sysbench's tables: how many there are, and the rows of each. */
+export type Tables = Readonly<{ count: number; rows: number }>;
+
+/** How faults are done to a set-up. Each of its nodes gets a client at `port`. */
+export type FailingRig = Readonly<{ start: () => Promise<ChaosTarget & AsyncDisposable>; port: PortKind }>;
+
+/** Where clients of a configuration connect. The account may do everything in database sbtest. */
+export type Endpoint = Readonly<{ host: string; port: number; user: string; password: string }>;
+
+/** A process whose CPU time and memory are counted; several may have the same role and are added up. */
+export type RigProcess = Readonly<{ role: string; pid: number }>;
+
+/** A configuration that is compared: how it is brought up, and what its users have to know of it. */
+export type Rig = Readonly<{
+  name: string;
+  title: string;
+  /** What an acknowledged commit rests on, and what is lost at worst if every node loses its power at once. */
+  mayLose: string;
+  /** In a fresh directory, with an empty database sbtest. */
+  up: (options: UpOptions) => Promise<RunningRig>;
+}>;
+
+export type UpOptions = Readonly<{
+  /** Variables for every process that has files to sync. */
+  env: NodeJS.ProcessEnv;
+  /** TOML tables for the nodes of PhxSQL. The peers ignore them. */
+  settings: string;
+}>;
+
+export type RunningRig = Readonly<{
+  endpoint: Endpoint;
+  /** The statement-aware port. */
+  split?: Endpoint;
+  /** Its tables and how they are loaded, if they are not the usual ones. */
+  tables?: Tables;
+  prepare?: () => Promise<void>;
+  processes: () => Promise<readonly RigProcess[]>;
+  /** Resolves when every replica has executed what the master has; the milliseconds that took. */
+  catchUp: () => Promise<number>;
+  /**
+   * Stops one replica while `write` runs and until the other has caught up. Returns the milliseconds from its start
+   * until it has fetched and executed everything.
+   */
+  withReplicaStopped?: (write: () => Promise<void>) => Promise<number>;
+  /** Present if the set-up finds a new master by itself. */
+  failing?: FailingRig;
+  down: () => Promise<void>;
+}>;
+
+export const DATABASE = 'sbtest';
+export const ACCOUNT = { user: 'sb', password: 'sysbench password' } as const;
+export const ACCOUNT_STATEMENTS = [
+  `CREATE DATABASE ${DATABASE}`,
+  `CREATE USER ${ACCOUNT.user}@'%' IDENTIFIED BY '${ACCOUNT.password}'`,
+  `GRANT ALL ON ${DATABASE}.* TO ${ACCOUNT.user}@'%'`,
+] as const;
+export const CATCH_UP_MS_MAX = 180_000;

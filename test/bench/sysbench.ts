@@ -1,0 +1,145 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+import { dyingWithUs } from '../../base/system/run-command.ts';
+import { runToEnd } from '../support/cluster.ts';
+import { DATABASE, type Endpoint, type Tables } from './rigs/rig.ts';
+
+export const WORKLOADS = [
+  'oltp_point_select',
+  'oltp_read_only',
+  'oltp_insert',
+  'oltp_update_index',
+  'oltp_write_only',
+  'oltp_read_write',
+] as const;
+export type Workload = (typeof WORKLOADS)[number];
+
+/** Four tables of 20,000 rows fit into the smallest buffer pool: what is compared is the commit, not the disk's reads. */
+export const USUAL_TABLES: Tables = { count: 4, rows: 20_000 };
+/** About 85 MiB of rows. */
+export const LARGE_TABLE: Tables = { count: 1, rows: 400_000 };
+
+const MARGIN_MS = 60_000;
+
+export type SysbenchResult = Readonly<{
+  transactions: number;
+  seconds: number;
+  /** Deadlocks and duplicate keys, which sysbench repeats. */
+  ignoredErrors: number;
+  tps: number;
+  latencyMs: Readonly<{ avg: number; p95: number; p99: number; max: number }>;
+}>;
+
+export async function prepare(endpoint: Endpoint, tables: Tables = USUAL_TABLES): Promise<void> {
+  const args = ['oltp_read_write', ...optionsOf(endpoint, tables), `--threads=${tables.count}`, 'prepare'];
+  await runToEnd('sysbench', args, 10 * MARGIN_MS);
+}
+
+export async function measure(
+  endpoint: Endpoint,
+  workload: Workload,
+  threads: number,
+  seconds: number,
+  tables: Tables = USUAL_TABLES,
+): Promise<SysbenchResult> {
+  const args = [
+    workload,
+    ...optionsOf(endpoint, tables),
+    `--threads=${threads}`,
+    `--time=${seconds}`,
+    '--percentile=99',
+    '--histogram=on',
+    'run',
+  ];
+  return parseSysbench(await runToEnd('sysbench', args, seconds * 1000 + MARGIN_MS));
+}
+
+/** Runs a fixed number of transactions, on rows that are spread evenly over the tables. */
+export async function runEvents(
+  endpoint: Endpoint,
+  workload: string,
+  tables: Tables,
+  threads: number,
+  events: number,
+): Promise<SysbenchResult> {
+  const load = [`--threads=${threads}`, `--events=${events}`, '--time=0', '--rand-type=uniform', '--percentile=99'];
+  return parseSysbench(
+    await runToEnd('sysbench', [workload, ...optionsOf(endpoint, tables), ...load, 'run'], 10 * MARGIN_MS),
+  );
+}
+
+/** Runs for `seconds` and yields the rate of each interval when it ends. Throws if sysbench fails. */
+export async function* intervalRates(
+  endpoint: Endpoint,
+  workload: Workload,
+  threads: number,
+  seconds: number,
+  intervalSeconds: number,
+): AsyncGenerator<Readonly<{ second: number; tps: number }>> {
+  const load = [`--threads=${threads}`, `--time=${seconds}`, `--report-interval=${intervalSeconds}`];
+  const [file, ...args] = dyingWithUs(['sysbench', workload, ...optionsOf(endpoint, USUAL_TABLES), ...load, 'run']);
+  const child = spawn(file as string, args, { stdio: ['ignore', 'pipe', 'inherit'] });
+  const closed = once(child, 'close');
+  let fatal = '';
+  try {
+    for await (const line of createInterface(child.stdout)) {
+      const match = /^\[ (\d+)s \] thds: \d+ tps: ([\d.]+)/.exec(line);
+      if (match !== null) yield { second: Number(match[1]), tps: Number(match[2]) };
+      else if (line.startsWith('FATAL')) fatal ||= line;
+    }
+    const [code] = await closed;
+    if (code !== 0) throw new Error(`sysbench exited with ${code}: ${fatal}`);
+  } finally {
+    child.kill();
+  }
+}
+
+function optionsOf({ host, port, user, password }: Endpoint, { count, rows }: Tables): string[] {
+  return [
+    `--mysql-host=${host}`,
+    `--mysql-port=${port}`,
+    `--mysql-user=${user}`,
+    `--mysql-password=${password}`,
+    `--mysql-db=${DATABASE}`,
+    `--tables=${count}`,
+    `--table-size=${rows}`,
+  ];
+}
+
+/** What sysbench 1.0 prints, with its latency histogram. @throws Error if it is something else */
+export function parseSysbench(text: string): SysbenchResult {
+  const number = (what: string, pattern: RegExp): number => {
+    const value = Number(pattern.exec(text)?.[1] ?? Number.NaN);
+    if (Number.isNaN(value)) throw new Error(`sysbench printed no ${what}: ${text.slice(-2000)}`);
+    return value;
+  };
+  const transactions = number('transactions', /^\s*transactions:\s+(\d+)/m);
+  const seconds = number('total time', /^\s*total time:\s+([\d.]+)s/m);
+  const histogram = [...text.matchAll(/^\s*([\d.]+) \|\**\s+(\d+)$/gm)].map(
+    (match) => [Number(match[1]), Number(match[2])] as const,
+  );
+  return {
+    transactions,
+    seconds,
+    ignoredErrors: number('errors', /^\s*ignored errors:\s+(\d+)/m),
+    tps: transactions / seconds,
+    latencyMs: {
+      avg: number('average latency', /^\s*avg:\s+([\d.]+)/m),
+      p95: percentile(histogram, 0.95),
+      p99: number('99th percentile', /^\s*99th percentile:\s+([\d.]+)/m),
+      max: number('longest latency', /^\s*max:\s+([\d.]+)/m),
+    },
+  };
+}
+
+/** `histogram`: upper bound of each bucket, and how many fell into it. */
+function percentile(histogram: readonly (readonly [number, number])[], q: number): number {
+  const total = histogram.reduce((sum, [, count]) => sum + count, 0);
+  let seen = 0;
+  for (const [bound, count] of histogram) {
+    seen += count;
+    if (seen >= total * q) return bound;
+  }
+  return Number.NaN;
+}

@@ -1,0 +1,79 @@
+import { expect, test } from 'vitest';
+import { HEALTH_AGE_MS_MAX } from '../../../../agent/health.ts';
+import type { MysqldAdmin } from '../../../../agent/mysqld/mysqld-admin.ts';
+import { BUSY_MS_MAX, MysqldWatch } from '../../../../agent/mysqld/mysqld-watch.ts';
+import { watchMode } from '../../../../agent/mysqld/watch-mode.ts';
+import { silentLogger } from '../../../../base/ports.ts';
+import type { AgentRole } from '../../../../proto/binlogsvr-types.ts';
+import { HandClock } from '../../../support/hand-clock.ts';
+import { probe, view } from '../decide-cases.ts';
+
+/** A watch of a mysqld that has answered everything for a while. */
+async function watching(role: AgentRole) {
+  const clock = new HandClock();
+  const mysqld = { probes: true, pings: true, pinged: 0, answer: probe() };
+  const answer = <T>(does: boolean, value: T): Promise<T> =>
+    does ? Promise.resolve(value) : Promise.reject(new Error('no answer'));
+  const admin: Pick<MysqldAdmin, 'probe' | 'channel' | 'ping'> = {
+    probe: () => answer(mysqld.probes, mysqld.answer),
+    channel: async () => null,
+    ping: () => {
+      mysqld.pinged += 1;
+      return answer(mysqld.pings, undefined);
+    },
+  };
+  const watch = new MysqldWatch({ admin: admin as MysqldAdmin, clock, log: silentLogger, changed: () => {} });
+  watch.begin(1, 0);
+  watch.tune(watchMode(role, view(), 5, true));
+  await clock.pass(4000);
+  /** The longest silence within the next `ms`. */
+  const silence = async (ms: number): Promise<number> => {
+    let longest = 0;
+    for (let passed = 0; passed < ms; passed += 100) {
+      await clock.pass(100);
+      longest = Math.max(longest, watch.silentMs);
+    }
+    return longest;
+  };
+  return { mysqld, watch, silence };
+}
+
+test('a master that answers its probes is not pinged', async () => {
+  const { mysqld } = await watching('master');
+  expect(mysqld.pinged).toBe(0);
+});
+
+test('a master too busy for its probes is not silent while it answers pings, for a bounded time', async () => {
+  const { mysqld, silence } = await watching('master');
+  mysqld.probes = false;
+  expect(await silence(BUSY_MS_MAX)).toBeLessThan(HEALTH_AGE_MS_MAX);
+  expect(await silence(4000)).toBeGreaterThan(3000);
+});
+
+test('a master that answers nothing is silent from its last answer on', async () => {
+  const { mysqld, silence } = await watching('master');
+  Object.assign(mysqld, { probes: false, pings: false });
+  expect(await silence(3000)).toBeGreaterThanOrEqual(3000);
+});
+
+test('pings count for a master only: nobody stands for election on an old probe', async () => {
+  const { mysqld, watch, silence } = await watching('master');
+  mysqld.probes = false;
+  await silence(2000);
+  watch.tune(watchMode('replica', view(), 0, true));
+  expect(watch.silentMs).toBeGreaterThanOrEqual(2000);
+});
+
+test('a probe of a mysqld that is open for writes says nothing of XA transactions: none counts as gone', async () => {
+  const { mysqld, watch, silence } = await watching('master');
+  const { gtidExecuted } = mysqld.answer;
+  const gtid = `${gtidExecuted.split(':')[0]}:1`;
+  const log = { prepared: [{ xid: 'x', gtid }], last: gtid, complete: true };
+  const judged = async (superReadOnly: boolean) => {
+    mysqld.answer = probe({ superReadOnly });
+    await silence(500);
+    return watch.facts(gtidExecuted, Number.POSITIVE_INFINITY, log);
+  };
+  expect(await judged(false)).toMatchObject({ xa: { difference: null } });
+  expect(await judged(true)).toMatchObject({ xa: { difference: { kind: 'gone' } } });
+});

@@ -1,0 +1,376 @@
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { Reprovisioner } from '../../../../agent/recovery/reclone.ts';
+import { DEFAULT_REPROVISION, type ReprovisionKind } from '../../../../agent/recovery/reclone-plan.ts';
+import { EndedAtStart, recover, settle } from '../../../../agent/recovery/recovery.ts';
+import { switchOff } from '../../../../base/rules.ts';
+import { agentOf, type ScriptedAgent } from '../../../script/scripted-agent.ts';
+import { ScriptedCloneHost } from '../../../script/scripted-clone.ts';
+import { logged, T } from '../../../script/scripted-mysqld.ts';
+import { mastered } from '../../../script/steps.ts';
+import type { World } from '../../binlogsvr/replica-world.ts';
+
+const LOGGED = [1, 2].map(T);
+
+/** Three nodes whose log holds T1 and T2; the MySQL of node 3 holds T1 and T9. */
+class Scene {
+  readonly world: World;
+  readonly agent: ScriptedAgent;
+  readonly host: ScriptedCloneHost;
+  #life: Reprovisioner;
+
+  private constructor(world: World) {
+    this.world = world;
+    this.agent = agentOf(world, 3);
+    this.host = new ScriptedCloneHost(this.agent.mysqld, this.agent.context.clock);
+    this.#life = this.#born();
+  }
+
+  static async begin(): Promise<Scene> {
+    const world = await mastered();
+    const { epoch } = world.at(1).state;
+    for (const [follows, transaction] of LOGGED.entries()) {
+      const value = { kind: 'append', epoch, follows, items: [logged(transaction)] } as const;
+      const { instance } = await world.done(world.at(1).propose(value, 'data', 2000));
+      await world.until('all know it', () => world.allApplied(instance));
+    }
+    const scene = new Scene(world);
+    for (const n of [1, 9]) scene.agent.mysqld.write(T(n));
+    const { pid } = await scene.agent.mysqld.start();
+    scene.agent.context.watch.begin(pid, 0);
+    await world.done(scene.agent.context.watch.probeNow());
+    scene.agent.context.become('failed', 'diverged');
+    return scene;
+  }
+
+  get facts() {
+    return this.#life.facts(this.agent.context.clock.now());
+  }
+
+  get base(): string {
+    return this.#life.base;
+  }
+
+  run(kind: ReprovisionKind = 'diverged'): Promise<string> {
+    return this.world.done(
+      this.#life.run(this.agent.context, kind, 'T9 is in no log').then(
+        () => 'copied',
+        (error: Error) => error.message,
+      ),
+    );
+  }
+
+  /** As the agent does it when nothing is under way any more. */
+  async comeBack(): Promise<void> {
+    const { context } = this.agent;
+    await this.world.done(recover(context, 'mysqld does not run', false));
+    await this.world.done(settle(context, 'compares'));
+    await this.world.done(this.#life.settled(context));
+  }
+
+  /** What the agent says after an end of mysqld at its start. */
+  async startFailed(signal: string | null = null): Promise<string> {
+    const exit = { pid: 7, code: signal === null ? 1 : null, signal };
+    const error = new EndedAtStart('error.log', exit);
+    return (await this.world.done(this.#life.startFailed(this.agent.context, error))).message;
+  }
+
+  /** The next agent of the node. */
+  async reborn(): Promise<void> {
+    this.host.dieBehind = 0;
+    this.#life = this.#born();
+    await this.#life.load();
+  }
+
+  #born(): Reprovisioner {
+    return new Reprovisioner({ host: this.host, policy: DEFAULT_REPROVISION });
+  }
+}
+
+describe('a node that diverged', () => {
+  test('is set aside, copied, and follows the log again', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, [T(1)]);
+    expect(await scene.run()).toBe('copied');
+    expect([...scene.host.aside.values()]).toEqual([[T(1).gtid, T(9).gtid]]);
+    expect([...scene.agent.mysqld.committed]).toEqual([T(1).gtid]);
+    // Until it is a replica, the log behind the copy is kept.
+    expect(scene.base).not.toBe('');
+    expect(scene.facts.underWay).toBe(false);
+    await scene.comeBack();
+    expect(scene.agent.context.role()).toBe('replica');
+    expect(scene.host.journal).toBeNull();
+    expect(scene.base).toBe('');
+  });
+
+  test('is what somebody made of it who asked for new data: it replicates no more', async () => {
+    const scene = await Scene.begin();
+    const { context } = scene.agent;
+    let unwanted = true;
+    Object.assign(context.server, { unwanted: async () => unwanted });
+    const attached = (): Promise<unknown> =>
+      scene.world.done(settle(context, 'compares').catch((error: unknown) => error));
+    expect(await attached()).toMatchObject({ cure: 'reprovision', message: expect.stringMatching(/--new-data/) });
+    // With the data goes what was asked of it.
+    scene.host.offer(2, LOGGED);
+    expect(await scene.run()).toBe('copied');
+    unwanted = false;
+    await scene.comeBack();
+    expect(context.role()).toBe('replica');
+  });
+
+  test('ends well wherever the agent died, with its old data set aside once', async () => {
+    const whole = await Scene.begin();
+    whole.host.offer(2, LOGGED);
+    await whole.run();
+    await whole.comeBack();
+    for (let n = 1; n <= whole.host.done.length; n += 1) {
+      const scene = await Scene.begin();
+      scene.host.offer(2, LOGGED);
+      scene.host.dieBehind = n;
+      await scene.run();
+      if (!scene.host.dead) await scene.comeBack().catch(() => {});
+      expect(scene.host.dead).toBe(true);
+      const at = whole.host.done[n - 1] as string;
+      await scene.reborn();
+      // Half of a copy is never started as if it were a whole one.
+      if (scene.facts.underWay) expect(await scene.run(), at).toBe('copied');
+      if (scene.agent.context.role() !== 'replica') await scene.comeBack();
+      expect(scene.agent.context.role(), at).toBe('replica');
+      expect([...scene.agent.mysqld.committed], at).toEqual(LOGGED.map(({ gtid }) => gtid));
+      expect([...scene.host.aside.values()], at).toEqual([[T(1).gtid, T(9).gtid]]);
+      expect(scene.host.journal, at).toBeNull();
+    }
+  });
+
+  test('its donor dies: said, and after a pause another one is asked', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(1, [T(1)], { role: 'master', servingReads: false, servingWrites: true });
+    scene.host.offer(2, LOGGED);
+    scene.host.copies.set(102, () => new Promise(() => {}));
+    const copying = scene.run();
+    await scene.world.until('copies', () => scene.host.done.includes('clone'));
+    scene.host.lose(2);
+    expect(await copying).toBe('clone from node 2: its donor is gone');
+    expect(scene.facts).toEqual({
+      mode: 'auto',
+      underWay: true,
+      retryInMs: 1000,
+      said: 'copy 1 failed: clone from node 2: its donor is gone',
+    });
+    expect(await scene.run()).toBe('copied');
+    await scene.comeBack();
+    expect([...scene.agent.mysqld.committed]).toEqual([T(1).gtid]);
+  });
+
+  test('its donor is started again in the middle: the copy is begun again', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    scene.host.copies.set(102, () => new Promise(() => {}));
+    const copying = scene.run();
+    await scene.world.until('copies', () => scene.host.done.includes('clone'));
+    scene.host.offer(2, LOGGED, { mysqldPid: 77 });
+    expect(await copying).toBe('clone from node 2: the mysqld of its donor ended');
+    expect(await scene.run()).toBe('copied');
+  });
+
+  test('a copy from a master that hangs is given up', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(1, LOGGED, { role: 'master', servingReads: false, servingWrites: true });
+    scene.host.copies.set(101, () => new Promise(() => {}));
+    scene.host.shown = { stage: 'FILE COPY', doneBytes: 5, estimateBytes: 10 };
+    const began = scene.world.clock.now();
+    expect(await scene.run()).toMatch(/nothing moved for \d+ s \(FILE COPY\)/);
+    expect(scene.world.clock.now() - began).toBeLessThan(20_000);
+    expect(scene.agent.mysqld.child).toBeNull();
+  });
+
+  test('MySQL refuses the copy: in its words', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    scene.host.copies.set(102, () => Promise.reject(new Error('Clone Donor Error: 3873')));
+    expect(await scene.run()).toBe('clone from node 2: Clone Donor Error: 3873');
+    expect(scene.facts.retryInMs).toBe(1000);
+    await scene.run();
+    expect(scene.facts).toMatchObject({ retryInMs: 5000, said: expect.stringMatching(/^copy 2 failed/) });
+  });
+
+  test('another node is being copied and one alone has the data: it waits, and goes on once there are two', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(1, LOGGED, { role: 'master', servingReads: false, servingWrites: true });
+    scene.host.offer(2, LOGGED, { role: 'recovering', servingReads: false, gtidExecuted: '', cloneBase: T(1).gtid });
+    expect(await scene.run()).toMatch(/stays as it is until node 2 has its copy/);
+    expect(scene.host.done).toEqual([]);
+    expect(scene.agent.mysqld.child).not.toBeNull();
+    scene.host.offer(2, LOGGED);
+    expect(await scene.run()).toBe('copied');
+  });
+
+  test('two that begin at once see each other, and withdraw with their data as it was', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(1, LOGGED, { role: 'master', servingReads: false, servingWrites: true });
+    const write = scene.host.writeJournal.bind(scene.host);
+    scene.host.writeJournal = async (journal) => {
+      await write(journal);
+      scene.host.offer(2, LOGGED, { role: 'recovering', servingReads: false, cloneBase: T(1).gtid });
+    };
+    expect(await scene.run()).toMatch(/stays as it is until node 2 has its copy/);
+    expect(scene.host.done).toEqual(['journal aside', 'journal gone']);
+    expect(scene.facts.underWay).toBe(false);
+    expect(scene.agent.mysqld.child).not.toBeNull();
+  });
+
+  test('without one-copy-at-a-time both are without data while the only one that has it is read', async () => {
+    onTestFinished(switchOff('one-copy-at-a-time'));
+    const scene = await Scene.begin();
+    scene.host.offer(1, LOGGED, { role: 'master', servingReads: false, servingWrites: true });
+    scene.host.offer(2, LOGGED, { role: 'recovering', servingReads: false, cloneBase: T(1).gtid });
+    expect(await scene.run()).toBe('copied');
+  });
+
+  test('power was cut before its data was erased, and nobody else has it any more: it is kept', async () => {
+    const scene = await Scene.begin();
+    const journal = { version: 1, step: 'aside', reason: 'T9 is in no log', aside: null, donor: 0, base: T(1).gtid };
+    scene.host.journal = JSON.stringify({ ...journal, attempts: 0 });
+    await scene.reborn();
+    for (const node of [1, 2]) scene.host.lose(node);
+    expect(await scene.run()).toMatch(/^T9 is in no log; its data stays as it is, because nobody else is known/);
+    expect(scene.host.done).toEqual(['journal gone']);
+    expect([...scene.agent.mysqld.committed]).toEqual([T(1).gtid, T(9).gtid]);
+    expect(scene.facts.underWay).toBe(false);
+    scene.host.offer(2, LOGGED);
+    expect(await scene.run()).toBe('copied');
+  });
+
+  test('the only other copy is lost just before its data is erased: it is kept', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    scene.host.facts = { bytes: 100, freeBytes: 100, asideBytes: null };
+    const write = scene.host.writeJournal.bind(scene.host);
+    scene.host.writeJournal = async (journal) => {
+      await write(journal);
+      scene.host.lose(2);
+    };
+    expect(await scene.run('behind')).toMatch(/its data stays as it is/);
+    expect(scene.host.done).toEqual(['journal aside', 'journal gone']);
+  });
+
+  test('half of its data is erased when power is cut: the rest is never started', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    scene.host.facts = { bytes: 100, freeBytes: 100, asideBytes: null };
+    scene.host.erase = async () => {
+      throw new Error('power cut');
+    };
+    expect(await scene.run('behind')).toBe('power cut');
+    await scene.reborn();
+    scene.host.lose(2);
+    expect(await scene.run()).toMatch(/^has no data yet/);
+    expect(scene.facts.underWay).toBe(true);
+  });
+
+  test('no room for both: nothing is touched', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    scene.host.facts = { bytes: 100, freeBytes: 100, asideBytes: null };
+    expect(await scene.run()).toMatch(/T9 is in no log; no room to set the diverged data aside/);
+    expect(scene.host.done).toEqual([]);
+    expect(scene.agent.mysqld.child).not.toBeNull();
+  });
+
+  test('no majority: nothing is touched', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    scene.world.kill(1);
+    scene.world.kill(2);
+    expect(await scene.run()).toMatch(/nobody else is known to have it: no majority answers/);
+    expect(scene.host.done).toEqual([]);
+  });
+
+  test('mysqld does not start with the copy: after three times it is made again', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    expect(await scene.run()).toBe('copied');
+    for (const underWay of [false, false, true]) {
+      await scene.startFailed();
+      expect(scene.facts.underWay).toBe(underWay);
+    }
+    expect(await scene.run()).toBe('copied');
+    await scene.comeBack();
+    expect(scene.host.journal).toBeNull();
+  });
+
+  test('mysqld does not start with what the node had, but with an empty data directory: after three times it is taken anew', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    for (const underWay of [false, false, true]) {
+      // Whoever kills it says nothing about the data.
+      for (const signal of ['SIGKILL', 'SIGKILL', 'SIGKILL']) await scene.startFailed(signal);
+      expect(await scene.startFailed()).toBe('mysqld ended while it started (status 1); see error.log');
+      expect(scene.facts.underWay).toBe(underWay);
+    }
+    expect(scene.host.journal).toMatch(/does not start with this data directory, 3 times in a row/);
+    expect(await scene.run()).toBe('copied');
+    expect([...scene.host.aside.values()]).toEqual([[T(1).gtid, T(9).gtid]]);
+    await scene.comeBack();
+    expect(scene.host.journal).toBeNull();
+  });
+
+  test('it does not start with an empty one either, or nobody else has the data: kept, tried again, and said', async () => {
+    const scene = await Scene.begin();
+    const thrice = async (): Promise<string> => {
+      for (let n = 1; n < 3; n += 1) await scene.startFailed();
+      return await scene.startFailed();
+    };
+    scene.host.offer(2, LOGGED);
+    scene.agent.mysqld.refusesEmpty = 'nor does it start with an empty data directory';
+    expect(await thrice()).toMatch(/; nor does it start with an empty data directory$/);
+    expect(await scene.startFailed()).toMatch(/; nor does it/); // until it is tried again
+    scene.agent.mysqld.refusesEmpty = '';
+    scene.world.kill(1);
+    scene.world.kill(2);
+    await scene.startFailed();
+    expect(await scene.startFailed()).toMatch(/its data stays as it is, because nobody else is known to have it/);
+    expect([scene.facts.underWay, scene.host.done]).toEqual([false, []]);
+  });
+
+  test('the copy itself turns out to be unfit: another one', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    scene.host.copies.set(102, async () => [T(1)]);
+    expect(await scene.run()).toBe('copied');
+    await expect(scene.comeBack()).rejects.toThrow(/lacks what that had executed/);
+    scene.agent.context.become('failed', 'the copy is unfit');
+    scene.host.offer(2, LOGGED);
+    expect(await scene.run()).toBe('copied');
+    await scene.comeBack();
+    expect(scene.host.aside.size).toBe(1);
+  });
+
+  test('copies of a slave turn out to be unfit again and again: from the master instead', async () => {
+    const scene = await Scene.begin();
+    const donors: number[] = [];
+    const copy = async (): Promise<void> => {
+      scene.host.offer(2, LOGGED);
+      scene.host.copies.set(102, async () => {
+        donors.push(2);
+        return [T(1)];
+      });
+      scene.host.offer(1, LOGGED, { role: 'master', servingWrites: true });
+      scene.host.copies.set(101, async () => {
+        donors.push(1);
+        return LOGGED;
+      });
+      expect(await scene.run()).toBe('copied');
+    };
+    await copy();
+    for (let n = 0; n < 5 && donors.at(-1) !== 1; n += 1) {
+      await expect(scene.comeBack()).rejects.toThrow(/lacks what that had executed/);
+      scene.agent.context.become('failed', 'the copy is unfit');
+      await copy();
+    }
+    expect(donors.at(-1)).toBe(1);
+    expect(donors.length).toBeLessThan(5);
+    await scene.comeBack();
+    expect(scene.agent.context.role()).toBe('replica');
+  });
+});

@@ -1,0 +1,98 @@
+import { beforeEach, expect, test } from 'vitest';
+import type { AsideContext } from '../../../../agent/context.ts';
+import type { Row } from '../../../../agent/mysqld/mysqld-admin.ts';
+import { Aside } from '../../../../agent/tasks/task-runner.ts';
+import { silentLogger } from '../../../../base/ports.ts';
+import { HandClock } from '../../../support/hand-clock.ts';
+
+const STRANGER = { id: 77, user: 'repl', host: '10.0.0.9:1234' };
+
+let clock: HandClock;
+let said: string[];
+let told: string[];
+let probe: { superReadOnly: boolean; flushes: boolean; semiSync: { clients: number } };
+let newest: string;
+let strangers: Row[];
+let failure: string;
+let aside: Aside;
+
+/** A master of epoch 3 whose events are to be looked at, among other chores. */
+beforeEach(() => {
+  clock = new HandClock();
+  said = [];
+  told = [];
+  probe = { superReadOnly: false, flushes: true, semiSync: { clients: 1 } };
+  newest = 'binlog.000007';
+  strangers = [];
+  failure = '';
+  const context = {
+    clock,
+    role: () => 'master',
+    options: { self: { id: 1 }, security: {} },
+    views: { view: { open: true, master: 1, epoch: 3, lagMs: 0 } },
+    watch: { probe, pid: 5, condemn: () => told.push('condemned') },
+    server: { binlog: { index: async () => ({ lines: [newest] }) }, processes: { current: () => null } },
+    admin: {
+      aside: async (statements: readonly string[]) => {
+        said.push(...statements);
+        if (failure !== '') throw new Error(failure);
+        return statements.map((each) => (each.includes('Binlog Dump') ? strangers : []));
+      },
+    },
+    log: {
+      ...silentLogger,
+      warn: (_: string, facts: { reason: string }) => told.push(`warning: ${facts.reason}`),
+      debug: (_: string, facts: { reason: string }) => told.push(`debug: ${facts.reason}`),
+    },
+  };
+  aside = new Aside(context as unknown as AsideContext);
+});
+
+/** One probe, and what follows of it. */
+async function look(): Promise<readonly string[]> {
+  said = [];
+  aside.look();
+  await clock.pass(200);
+  return said;
+}
+
+test('what the guarantees need is done before any chore, and as soon as it is seen', async () => {
+  probe.flushes = false;
+  expect(await look()).toContain('SET GLOBAL innodb_flush_log_at_trx_commit = 1');
+  probe.flushes = true;
+  strangers = [STRANGER];
+  expect(await look()).toEqual([expect.stringContaining('Binlog Dump'), 'KILL CONNECTION 77']);
+  newest = 'binlog.999500';
+  await look();
+  expect(told).toEqual(['condemned']);
+  expect((await look()).join()).toMatch(/event/i);
+});
+
+test('replicas at mysqld itself are looked for every 10 s, and every 500 ms while more than sync ack', async () => {
+  const looks = async (ms: number): Promise<number> => {
+    let count = 0;
+    for (let passed = 0; passed < ms; passed += 200) if ((await look()).join().includes('Binlog Dump')) count += 1;
+    return count;
+  };
+  expect(await looks(20_000)).toBe(2);
+  probe.semiSync.clients = 2;
+  expect(await looks(6_000)).toBe(10);
+});
+
+test('a guard that fails is a warning, once until one succeeds; a chore that fails is not', async () => {
+  probe.flushes = false;
+  failure = 'mysqld hangs';
+  for (let i = 0; i < 3; i += 1) await look();
+  expect(told).toEqual(['warning: mysqld hangs']);
+  failure = '';
+  await look();
+  failure = 'mysqld hangs';
+  await look();
+  expect(told).toEqual(['warning: mysqld hangs', 'warning: mysqld hangs']);
+  failure = '';
+  probe.flushes = true;
+  for (let i = 0; i < 2; i += 1) await look(); // replicas, binlog
+  failure = 'no such table';
+  await look();
+  expect(told.at(-1)).toBe('debug: no such table');
+});

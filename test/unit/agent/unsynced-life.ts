@@ -1,9 +1,0 @@
-// Child of unsynced-binlog.test.ts. It does to DIR/mysql what recovery does with the binlog of an unsynced master.
-import { exists } from '../../../agent/host/durable-file.ts';
-import { nodePaths } from '../../../agent/host/node-paths.ts';
-import { deleteDiscarded, discardBinlog } from '../../../agent/host/unsynced-binlog.ts';
-
-const [dir = '', serverUuid = ''] = process.argv.slice(2);
-const paths = nodePaths(dir);
-if (await exists(paths.unsynced)) await discardBinlog(paths, serverUuid);
-await deleteDiscarded(paths);

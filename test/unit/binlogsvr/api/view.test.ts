@@ -1,0 +1,149 @@
+import { expect, test } from 'vitest';
+import { epochOf, monoMs, nodeId } from '../../../../base/brands.ts';
+import type { Clock } from '../../../../base/ports.ts';
+import { buildView, differsUrgently, type ViewFacts } from '../../../../binlogsvr/api/view.ts';
+import { PROGRESS_MS, ViewFeed } from '../../../../binlogsvr/api/view-feed.ts';
+import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import type { MembershipView, SyncStatus, View } from '../../../../proto/binlogsvr-types.ts';
+import { replicaReport } from '../../../support/agent-report.ts';
+import { UUID } from '../replica-world.ts';
+
+const REPORT = replicaReport();
+
+const MEMBERSHIP: MembershipView = {
+  kind: 'voter',
+  election: 'neutral',
+  standRefusal: '',
+  standInMs: 500,
+  handOverTo: 0,
+};
+const SYNC: SyncStatus = {
+  state: 'attached',
+  epoch: 3,
+  reason: '',
+  ackedTransactions: 1,
+  appends: 1,
+  pid: 1,
+  spareReady: true,
+  repeatedAcks: 0,
+};
+
+const open = { ...initialState(), epoch: epochOf(3), master: nodeId(2), open: true, renewal: 7 };
+const FACTS: ViewFacts = {
+  node: 1,
+  state: open,
+  chosenIndex: 0,
+  leading: false,
+  quorum: true,
+  mayVote: true,
+  votingReason: '',
+  takeoverInMs: 100,
+  leaseRemainingMs: 0,
+  report: { report: REPORT, atMs: 1000 },
+  sync: null,
+  lagMs: 0,
+  needsClone: '',
+  nowMs: 1500,
+};
+
+test('a view of the facts', () => {
+  const view = buildView(FACTS);
+  expect(view).toMatchObject({
+    node: 1,
+    epoch: 3,
+    master: 2,
+    open: true,
+    renewal: 7,
+    takeoverDue: false,
+    agentAlive: true,
+  });
+  expect(buildView({ ...FACTS, takeoverInMs: 0 }).takeoverDue).toBe(true);
+  expect(buildView({ ...FACTS, nowMs: 2000 }).agentAlive).toBe(false);
+  expect(buildView({ ...FACTS, report: null })).toMatchObject({ agent: null, agentAlive: false });
+  const closed = buildView({ ...FACTS, state: { ...open, open: false }, takeoverInMs: 0 });
+  expect(closed).toMatchObject({ open: false, takeoverDue: false });
+});
+
+test('progress of the log is not urgent, everything else is', () => {
+  const urgently = (facts: Partial<ViewFacts>): boolean =>
+    differsUrgently(buildView({ ...FACTS, ...facts }), buildView(FACTS));
+  const further = { ...open, appendSeq: 9, gtidSet: GtidSet.parse(`${UUID}:1-9`) };
+  const executed = { report: { ...REPORT, gtidExecuted: `${UUID}:1-9` }, atMs: 1000 };
+  expect(urgently({ state: further, report: executed, chosenIndex: 9, lagMs: 3 })).toBe(false);
+  expect(urgently({ state: { ...open, open: false } })).toBe(true);
+  expect(urgently({ leading: true })).toBe(true);
+  expect(urgently({ report: null })).toBe(true);
+  expect(urgently({ report: { report: { ...REPORT, warnings: ['a'] }, atMs: 1000 } })).toBe(true);
+  expect(urgently({ report: { report: { ...REPORT }, atMs: 1000 } })).toBe(false);
+  expect(urgently({ membership: MEMBERSHIP })).toBe(true);
+  expect(urgently({ sync: SYNC })).toBe(true);
+  const waiting = buildView({ ...FACTS, sync: SYNC, membership: MEMBERSHIP });
+  const later: Partial<View> = { sync: { ...SYNC, appends: 7 }, membership: { ...MEMBERSHIP, standInMs: 400 } };
+  expect(differsUrgently({ ...waiting, ...later }, waiting)).toBe(false);
+  expect(differsUrgently({ ...waiting, membership: { ...MEMBERSHIP, standInMs: 0 } }, waiting)).toBe(true);
+  expect(differsUrgently({ ...waiting, membership: { ...MEMBERSHIP, takesOver: 4 } }, waiting)).toBe(true);
+  expect(differsUrgently({ ...waiting, sync: { ...SYNC, spareReady: false } }, waiting)).toBe(true);
+});
+
+test('subscribers get it at once, what is urgent in the same turn, and slow ones only the newest', async () => {
+  let now = 0;
+  const timers: { at: number; fire: () => void }[] = [];
+  const clock: Clock = {
+    now: () => monoMs(now),
+    wall: () => now,
+    after: (ms, fire) => {
+      const timer = { at: now + ms, fire };
+      timers.push(timer);
+      return () => timers.splice(timers.indexOf(timer), 1);
+    },
+    soon: (fire) => void setImmediate(fire),
+  };
+  const advance = (ms: number): void => {
+    now += ms;
+    for (const timer of timers.filter((t) => t.at <= now)) {
+      timers.splice(timers.indexOf(timer), 1);
+      timer.fire();
+    }
+  };
+  const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+  let facts = FACTS;
+  const feed = new ViewFeed(clock, () => buildView(facts));
+  const quick: View[] = [];
+  const slow: View[] = [];
+  feed.add({ push: (view) => quick.push(view) > 0 });
+  const { ready, remove } = feed.add({ push: (view) => slow.push(view) < 0 });
+  expect([quick.length, slow.length]).toEqual([1, 1]);
+  feed.touch();
+  await turn();
+  const afterFirst = quick.length;
+  for (const epoch of [4, 5]) {
+    facts = { ...facts, state: { ...facts.state, epoch: epochOf(epoch) } };
+    feed.touch();
+  }
+  await turn();
+  expect(quick.length).toBe(afterFirst + 1);
+  expect(quick.at(-1)?.epoch).toBe(5);
+  expect(slow.length).toBe(1);
+  ready();
+  expect(slow.at(-1)?.epoch).toBe(5);
+  // Mere progress: soon, not at once.
+  facts = { ...facts, state: { ...facts.state, appendSeq: 1 } };
+  feed.touch();
+  await turn();
+  const before = quick.length;
+  advance(PROGRESS_MS);
+  expect(quick.length).toBe(before + 1);
+  expect(quick.at(-1)?.appendSeq).toBe(1);
+  // Times and counts go with the heartbeat.
+  facts = { ...facts, lagMs: facts.lagMs + 1 };
+  feed.touch();
+  await turn();
+  advance(PROGRESS_MS);
+  expect(quick.length).toBe(before + 1);
+  advance(500);
+  expect(quick.length).toBe(before + 2);
+  expect(quick.at(-1)?.lagMs).toBe(facts.lagMs);
+  remove();
+  feed.close();
+});

@@ -1,0 +1,133 @@
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { connect, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
+import { epochOf } from '../../../../base/brands.ts';
+import { PhxError } from '../../../../base/errors.ts';
+import { silentLogger } from '../../../../base/ports.ts';
+import { systemClock } from '../../../../base/system/system-clock.ts';
+import { type DumpServer, startDumpServer } from '../../../../binlogsvr/dump/dump-server.ts';
+import { DUMP_CLIENTS_MAX } from '../../../../binlogsvr/dump/dump-slots.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import { encodeBinlogDumpGtid } from '../../../../mysql/protocol/command.ts';
+import { encodePacket } from '../../../../mysql/protocol/packet.ts';
+import { isErr, parseErr } from '../../../../mysql/protocol/result.ts';
+import { MemoryLog } from '../../../support/memory-log.ts';
+import { RawMysql } from '../../../support/raw-mysql.ts';
+
+const OWN = 1001;
+const account = { user: 'phxsql_repl', password: 'p' };
+const recorded = readFileSync(join(import.meta.dirname, '../../../../mysql/testdata/binlog.000001'));
+const formatDescription = recorded.subarray(4, 4 + recorded.readUInt32LE(13));
+
+describe('the dump port', () => {
+  let server: DumpServer;
+  const clients: RawMysql[] = [];
+  const silent: Socket[] = [];
+
+  let log: MemoryLog;
+
+  beforeEach(async () => {
+    log = MemoryLog.elected();
+    const file = { kind: 'file', name: 'binlog.000001', formatDescription } as const;
+    log.apply({ kind: 'append', epoch: epochOf(1), follows: 0, items: [file] });
+    server = await startDumpServer({
+      ...{ host: '127.0.0.1', port: 0, serverId: 9, serverUuid: 'u', serverVersion: '9.7.0', ownServerId: OWN },
+      ...{ account, source: log, clock: systemClock, log: silentLogger },
+    });
+  });
+  afterEach(async () => {
+    for (const client of clients.splice(0)) client.close();
+    for (const socket of silent.splice(0)) socket.destroy();
+    await server.close();
+  });
+
+  const at = (localAddress = '127.0.0.1') => ({ host: '127.0.0.1', port: server.port, localAddress });
+  const say = async (count: number, from?: string): Promise<void> => {
+    for (let i = 0; i < count; i += 1) {
+      const socket = connect(at(from)).on('error', () => {});
+      silent.push(socket);
+      await once(socket, 'data'); // greeted
+    }
+  };
+  const logIn = async (from?: string): Promise<RawMysql> => {
+    const client = await RawMysql.open(at(from), account.user, account.password);
+    clients.push(client);
+    return client;
+  };
+  /** The error it hears; 0: events come. */
+  const dump = async (client: RawMysql, serverId: number, uuid = ''): Promise<number> => {
+    await client.run(`SET @source_binlog_checksum = 'CRC32', @replica_uuid = '${uuid}'`);
+    client.send(encodeBinlogDumpGtid({ flags: 0, serverId, file: '', position: 4, gtidSet: GtidSet.EMPTY.encode() }));
+    const answer = await client.next();
+    return isErr(answer) ? parseErr(answer).errno : 0;
+  };
+
+  test("lets the node's own mysqld in past connections that never say who they are", async () => {
+    await say(DUMP_CLIENTS_MAX);
+    expect(await dump(await logIn(), OWN)).toBe(0);
+  });
+
+  test('who comes in crowds pushes out its own', async () => {
+    await say(1);
+    await say(DUMP_CLIENTS_MAX * 2, '127.0.0.2');
+    const closed = (): number => silent.filter((socket) => socket.closed).length;
+    await vi.waitUntil(() => closed() === 1 + DUMP_CLIENTS_MAX);
+    expect(silent[0]?.closed).toBe(false);
+  });
+
+  test('has a place for it beside as many clients as it serves, and none for one more of those', async () => {
+    for (let i = 0; i < DUMP_CLIENTS_MAX; i += 1) expect(await dump(await logIn(), 5000 + i)).toBe(0);
+    expect(await dump(await logIn(), 6000)).toBe(1040);
+    expect(await dump(await logIn(), OWN)).toBe(0);
+  });
+
+  test('a follower that comes again takes the place it had: nobody may have noticed that its link is dead', async () => {
+    for (let i = 0; i <= DUMP_CLIENTS_MAX; i += 1) expect(await dump(await logIn(), 5000)).toBe(0);
+    for (let i = 0; i <= DUMP_CLIENTS_MAX; i += 1) expect(await dump(await logIn(), 5000 + i, 'its uuid')).toBe(0);
+  });
+
+  test('who dumps without a name is no one that came again', async () => {
+    for (let i = 0; i < DUMP_CLIENTS_MAX; i += 1) expect(await dump(await logIn(), 0)).toBe(0);
+    expect(await dump(await logIn(), 0)).toBe(1040);
+  });
+
+  test('ends without an error, after which no follower comes again, when what failed will pass', async () => {
+    vi.spyOn(log, 'readLog').mockRejectedValue(new PhxError('STORE_CORRUPT', 'its record is damaged'));
+    await expect(dump(await logIn(), 5000)).rejects.toThrow('closed the connection');
+    vi.spyOn(log, 'readLog').mockRejectedValue(new PhxError('PURGED', 'it is gone'));
+    expect(await dump(await logIn(), 5000)).toBe(1236);
+  });
+
+  /** Greeted; it does not close when the server does. */
+  const stubborn = async (): Promise<Socket> => {
+    const socket = connect({ ...at(), allowHalfOpen: true }).on('error', () => {});
+    silent.push(socket);
+    await once(socket, 'data');
+    return socket;
+  };
+
+  test('closes on who was refused and goes on sending', async () => {
+    const socket = await stubborn();
+    socket.write(encodePacket(Buffer.alloc(100), 1)); // no login
+    await once(socket, 'end');
+    const more = (): void => {
+      while (socket.writable && socket.write(Buffer.alloc(64 * 1024, 1)));
+    };
+    socket.on('drain', more);
+    more();
+    await vi.waitUntil(() => socket.closed, 10_000);
+  });
+
+  test('closes on who announces a long login and sends it', async () => {
+    const socket = await stubborn();
+    socket.write(encodePacket(Buffer.alloc(4_000_000), 1).subarray(0, 3_999_999));
+    await vi.waitUntil(() => socket.closed, 5000);
+  });
+
+  test('nor do clients keep it out that are logged in and ask for nothing', async () => {
+    for (let i = 0; i < DUMP_CLIENTS_MAX; i += 1) await logIn();
+    expect(await dump(await logIn(), OWN)).toBe(0);
+  });
+});

@@ -1,0 +1,86 @@
+import { describe, expect, test } from 'vitest';
+import { frameEvent } from '../../../../binlogsvr/dump/event-frame.ts';
+import { type EventSocket, EventWriter, GATHER_BYTES } from '../../../../binlogsvr/dump/event-writer.ts';
+
+/** A socket that remembers what it was given, and has room until told otherwise. */
+class FakeSocket implements EventSocket {
+  readonly written: Buffer[] = [];
+  room = true;
+  drain = Promise.withResolvers<void>();
+  write(piece: Buffer): boolean {
+    this.written.push(piece);
+    return this.room;
+  }
+  cork(): void {}
+  uncork(): void {}
+  drained(): Promise<void> {
+    return this.drain.promise;
+  }
+}
+
+const writerOn = (socket: FakeSocket): EventWriter => new EventWriter(socket, 250);
+
+const event = (bytes: number, fill: number): Buffer => Buffer.alloc(bytes, fill);
+
+/** What the same events are one by one. */
+function framed(events: readonly Buffer[]): Buffer {
+  let sequence = 250;
+  return Buffer.concat(
+    events.flatMap((each) => {
+      const { packets, next } = frameEvent(each, sequence);
+      sequence = next;
+      return packets;
+    }),
+  );
+}
+
+describe('what a replica is sent', () => {
+  test('small events leave in one piece, and not before they are told to', async () => {
+    const socket = new FakeSocket();
+    const writer = writerOn(socket);
+    const events = [event(80, 1), event(60, 2), event(300, 3), event(31, 4)];
+    await writer.push(events);
+    await writer.push(events);
+    expect(socket.written).toEqual([]);
+    expect(writer.holds).toBe(true);
+    await writer.flush();
+    expect(socket.written).toHaveLength(1);
+    expect(Buffer.concat(socket.written).equals(framed([...events, ...events]))).toBe(true);
+    expect(writer.holds).toBe(false);
+    expect(writer.sequence).toBe((250 + 8) & 0xff);
+  });
+
+  test('large events are not copied, the order stays', async () => {
+    const socket = new FakeSocket();
+    const events = [event(80, 1), event(GATHER_BYTES, 2), event(31, 3)];
+    const writer = writerOn(socket);
+    await writer.push(events);
+    await writer.flush();
+    expect(Buffer.concat(socket.written).equals(framed(events))).toBe(true);
+    expect(socket.written.some((piece) => piece.buffer === events[1]?.buffer)).toBe(true);
+  });
+
+  test('much is not held back', async () => {
+    const socket = new FakeSocket();
+    const writer = writerOn(socket);
+    for (let i = 0; i < 100; i += 1) await writer.push([event(1024, i)]);
+    expect(Buffer.concat(socket.written).length).toBeGreaterThan(100 * 1024 - GATHER_BYTES);
+  });
+
+  test('a replica that does not read is waited for, until it leaves', async () => {
+    const socket = new FakeSocket();
+    socket.room = false;
+    const writer = writerOn(socket);
+    await writer.push([event(80, 1)]);
+    const flushed = writer.flush();
+    const first = await Promise.race([flushed.then(() => 'done'), Promise.resolve('waits')]);
+    expect(first).toBe('waits');
+    socket.drain.resolve();
+    await flushed;
+    socket.drain = Promise.withResolvers();
+    await writer.push([event(80, 1)]);
+    const second = writer.flush();
+    socket.drain.reject(new Error('the replica left'));
+    await expect(second).rejects.toThrow('the replica left');
+  });
+});

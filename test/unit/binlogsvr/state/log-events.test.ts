@@ -1,0 +1,45 @@
+import { expect, it } from 'vitest';
+import { epochOf, instanceId, nodeId } from '../../../../base/brands.ts';
+import { logEvent } from '../../../../binlogsvr/state/log-events.ts';
+import type { Applied, ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
+import type { LogValue } from '../../../../binlogsvr/state/values.ts';
+
+const state = { epoch: 5, master: 2, configVersion: 3 } as ReplicatedState;
+const of = (value: LogValue, accepted = true) => {
+  const applied: Applied = { instance: instanceId(9), value, accepted, code: null, reason: '', transactions: [] };
+  return logEvent(applied, state);
+};
+
+const fence = (release: boolean): LogValue => ({
+  kind: 'fence',
+  epoch: epochOf(5),
+  basedOnRenewal: 1,
+  by: nodeId(3),
+  release,
+});
+
+it.each<[string, LogValue, string]>([
+  ['given back', fence(true), 'epoch 5 of node 2 was given back by its master'],
+  ['closed', fence(false), 'epoch 5 of node 2 was closed by node 3: its lease was over'],
+  [
+    'handed over',
+    { kind: 'transfer', epoch: epochOf(4), to: nodeId(2), executedUpTo: instanceId(1) },
+    'epoch 4 was handed over to node 2: epoch 5',
+  ],
+  ['removed', { kind: 'removeMember', node: nodeId(3), configVersion: 2 }, 'node 3 was removed'],
+  [
+    'rule',
+    { kind: 'setElection', node: nodeId(3), election: 'never', configVersion: 2 },
+    'the election rule of node 3 is never',
+  ],
+])('%s', (_, value, what) => {
+  const event = of(value);
+  expect(event?.what).toBe(what);
+  expect(event?.facts['instance']).toBe(9);
+});
+
+it('says nothing of what was refused, nor of what happens all the time', () => {
+  expect(of(fence(true), false)).toBeNull();
+  expect(of({ kind: 'renew', epoch: epochOf(5), renewal: 1 })).toBeNull();
+  expect(of({ kind: 'noop' })).toBeNull();
+});

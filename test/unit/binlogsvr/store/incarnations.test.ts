@@ -1,0 +1,131 @@
+import { expect, test } from 'vitest';
+import { instanceId, nodeId } from '../../../../base/brands.ts';
+import { Prng } from '../../../../base/prng.ts';
+import type { PeerHello } from '../../../../binlogsvr/peers/peer-transport.ts';
+import { PeerFloors } from '../../../../binlogsvr/peers/peer-watermarks.ts';
+import { beginLife, LIVES_MAX, stillHas, writerOf } from '../../../../binlogsvr/store/incarnations.ts';
+import type { LogStore } from '../../../../binlogsvr/store/store-port.ts';
+import { MemoryDisk, MemoryLogStore } from '../../../support/memory-store.ts';
+
+/** As much of a store as lives need; `records` holds who wrote each, so that a twin can compare contents. */
+class TinyStore {
+  records: number[] = [];
+  json: string | null = null;
+
+  get durableSeq(): number {
+    return this.records.length;
+  }
+
+  getMeta(): Promise<string | null> {
+    return Promise.resolve(this.json);
+  }
+
+  putMeta(_key: string, value: string): Promise<void> {
+    this.json = value;
+    return Promise.resolve();
+  }
+
+  begin(incarnation: number) {
+    return beginLife(this as unknown as LogStore, incarnation);
+  }
+}
+
+test('a store is told from an older image of itself that has gone on (the drawing above Life)', async () => {
+  const store = new TinyStore();
+  await store.begin(10);
+  store.records.push(10, 10, 10, 10, 10);
+  await store.begin(11);
+  store.records.push(11, 11, 11);
+  const image = { records: [...store.records], json: store.json };
+  store.records.push(11, 11, 11, 11);
+  const seen = { seq: 10, life: 11 };
+  expect(stillHas(await store.begin(12), store.durableSeq, seen)).toBe(true);
+  Object.assign(store, image);
+  const lives = await store.begin(13);
+  expect(stillHas(lives, store.durableSeq, seen)).toBe(false); // fewer records
+  store.records.push(13, 13, 13);
+  expect(stillHas(lives, store.durableSeq, seen)).toBe(false); // as many, of another content
+  expect([0, 1, 5, 6, 8, 9].map((seq) => writerOf(lives, seq))).toEqual([0, 10, 10, 11, 11, 13]);
+  expect(stillHas(lives, store.durableSeq, { seq: 8, life: 11 })).toBe(true);
+  expect(stillHas(lives, store.durableSeq, { ...seen, life: 0 })).toBe(true); // of a version that told numbers only
+});
+
+test('lives that wrote nothing, and the oldest beyond the bound, are forgotten', async () => {
+  const store = new TinyStore();
+  for (let i = 1; i <= 10; i += 1) await store.begin(i);
+  store.records.push(10);
+  expect(await store.begin(11)).toEqual([
+    { incarnation: 10, firstSeq: 1 },
+    { incarnation: 11, firstSeq: 2 },
+  ]);
+  for (let i = 12; i < 12 + 2 * LIVES_MAX; i += 1) {
+    store.records.push(i);
+    expect((await store.begin(i)).length).toBeLessThanOrEqual(LIVES_MAX);
+  }
+  const lives = await store.begin(999);
+  expect(writerOf(lives, 1)).toBe(0);
+  expect(stillHas(lives, store.durableSeq, { seq: 1, life: 10 })).toBe(true); // nobody knows any more
+});
+
+test('seeded histories: exactly what is not in the store any more is missed', async () => {
+  for (let seed = 1; seed <= 300; seed += 1) {
+    const random = new Prng(seed);
+    const store = new TinyStore();
+    const images: { records: number[]; json: string | null }[] = [];
+    let life = 1;
+    let lives = await store.begin(life);
+    const seen: { seq: number; life: number }[] = [];
+    for (let step = 0; step < 40; step += 1) {
+      const kind = random.below(10);
+      if (kind < 6) {
+        for (let n = random.below(3); n >= 0; n -= 1) store.records.push(life);
+        seen.push({ seq: store.durableSeq, life: writerOf(lives, store.durableSeq) });
+      } else if (kind === 6) images.push({ records: [...store.records], json: store.json });
+      else {
+        const image = kind === 7 ? images.at(random.below(images.length + 1)) : undefined;
+        if (image !== undefined) Object.assign(store, { records: [...image.records], json: image.json });
+        life += 1;
+        lives = await store.begin(life);
+      }
+      for (const each of seen) {
+        const isThere = store.records[each.seq - 1] === each.life;
+        expect(stillHas(lives, store.durableSeq, each), `seed ${seed} step ${step} ${JSON.stringify(each)}`).toBe(
+          isThere,
+        );
+      }
+    }
+  }
+});
+
+test('a peer refuses a store that went back and has gone on, also after a restart of its own', async () => {
+  const open = async (disk: MemoryDisk, node: number) =>
+    (await MemoryLogStore.open({ disk, cluster: 'test', node: nodeId(node), storeId: `s${node}`, clockWall: () => 0 }))
+      .store;
+  const disk = new MemoryDisk();
+  const store = await open(disk, 1);
+  const floors = await PeerFloors.load(store, 100);
+  const hello = (incarnation: number, durableSeq: number, lives: PeerHello['lives']): PeerHello => ({
+    ...{ node: nodeId(2), storeId: 's2', incarnation, durableSeq, chosenUpTo: instanceId(0), empty: false },
+    ...{ founders: [], leaseAge: null, ...(lives === undefined ? {} : { lives }) },
+  });
+  const first = { incarnation: 7, firstSeq: 1 };
+  expect(floors.check(hello(7, 8, [first]))).toBeNull();
+  floors.confirmed(nodeId(2), 's2', 10);
+  await floors.save();
+  await store.close();
+  const again = await PeerFloors.load(await open(disk, 1), 101);
+  for (const each of [floors, again]) {
+    const back = hello(8, 11, [first, { incarnation: 8, firstSeq: 9 }]);
+    expect(each.wentBack(back)).toEqual({ seq: 10, life: 7 });
+    expect(each.check(back)).toContain('confirmed record 10 and now has another one');
+    expect(each.check(hello(8, 9, [first, { incarnation: 8, firstSeq: 9 }]))).toContain('and now has 9');
+    expect(each.check(hello(8, 11, [first, { incarnation: 8, firstSeq: 11 }]))).toBeNull();
+  }
+
+  // The store that hears of it marks itself as one that forgot; what it still has is no reason to.
+  const own = await PeerFloors.load(await open(new MemoryDisk(), 2), 8);
+  own.refused(nodeId(1), { seq: 0, life: 0 });
+  await own.tick(0 as never);
+  own.refused(nodeId(1), { seq: 10, life: 7 });
+  await expect(own.tick(0 as never)).rejects.toMatchObject({ code: 'AMNESIA' });
+});

@@ -1,0 +1,124 @@
+import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { initHosts } from '../../../../../cli/commands/cluster/init-hosts.ts';
+import type { HostsOptions } from '../../../../../cli/commands/cluster/program-init.ts';
+import { readNodeConfig } from '../../../../../node/config/config.ts';
+import { certificatesIn } from '../../../../../proto/tls-files.ts';
+
+let out: string;
+beforeEach(() => {
+  out = mkdtempSync(join(tmpdir(), 'phxsql-hosts-'));
+  vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+});
+afterEach(() => {
+  vi.restoreAllMocks();
+  rmSync(out, { recursive: true, force: true });
+});
+
+const init = (hosts: readonly string[], more: Partial<HostsOptions> = {}): Promise<void> =>
+  initHosts({ hosts, out, cluster: 'prod', dataDir: '/var/lib/phxsql', serviceName: [], ...more });
+const config = (node: number) => readNodeConfig(join(out, `node-${node}`, 'node.toml'));
+const text = (node: number, file: string): string => readFileSync(join(out, `node-${node}`, file), 'utf8');
+const everything = (): Record<string, string> =>
+  Object.fromEntries(
+    readdirSync(out, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => [join(parentPath, name), readFileSync(join(parentPath, name), 'utf8')]),
+  );
+
+test('each host gets all it needs, for its owner only, and nothing of the authority', async () => {
+  await init(['db1', 'db2', 'db3'], { serviceName: ['db.example.com'] });
+  for (const node of [1, 2, 3]) {
+    const files = readdirSync(join(out, `node-${node}`)).toSorted();
+    expect(files).toEqual(['admin.pem', 'ca.pem', 'mysql.pem', 'node.pem', 'node.toml', 'root.password', 'secret']);
+    for (const file of files) expect(statSync(join(out, `node-${node}`, file)).mode & 0o777, file).toBe(0o600);
+    const {
+      self,
+      nodes,
+      join: joins,
+      listen,
+      local,
+      dataDir,
+      security,
+      adminSecurity,
+      mysqlInstallFile,
+    } = config(node);
+    expect({
+      self: self.host,
+      // Containers publish it.
+      split: self.split,
+      nodes: nodes.map(({ host }) => host),
+      joins,
+      listen,
+      local,
+      dataDir,
+      mysqlInstallFile,
+    }).toEqual({
+      ...{
+        self: `db${node}`,
+        split: 54323,
+        nodes: ['db1', 'db2', 'db3'],
+        joins: null,
+        listen: '0.0.0.0',
+        local: '127.0.0.1',
+      },
+      ...{ dataDir: '/var/lib/phxsql', mysqlInstallFile: null },
+    });
+    expect(security.clusterSecret).toBe(config(1).security.clusterSecret);
+    expect(security.tls?.cluster).toBe('prod');
+    expect(adminSecurity.tls?.cert).toBe(join(out, `node-${node}`, 'admin.pem'));
+    expect(text(node, 'root.password')).toBe(text(1, 'root.password'));
+  }
+});
+
+test('given again it changes nothing; with one host more it makes a newcomer, whose name all mysqlds have', async () => {
+  await init(['db1', 'db2', 'db3'], { serviceName: ['db.example.com'] });
+  const before = everything();
+  await init(['db1', 'db2', 'db3']);
+  expect(everything()).toEqual(before);
+  const said = vi.mocked(process.stderr.write).mock;
+  expect(said.lastCall?.[0]).not.toContain('once more');
+  await initHosts({ hosts: ['db4', 'db1'], out, dataDir: '/var/lib/phxsql', serviceName: [] });
+  expect(said.lastCall?.[0]).toBe(
+    [
+      ...[1, 2, 3, 4].map((node) => `${out}/node-${node}: for db${node}\n`),
+      ...[1, 2, 3].map((node) => `copy ${out}/node-${node}/mysql.pem to db${node} once more\n`),
+    ].join(''),
+  );
+  expect(config(4)).toMatchObject({ cluster: 'prod', join: { kind: 'voter' }, self: { host: 'db4' } });
+  expect(text(1, 'node.toml')).toBe(before[join(out, 'node-1', 'node.toml')]);
+  for (const node of [1, 2, 3, 4]) {
+    const [mysql] = certificatesIn(text(node, 'mysql.pem'));
+    for (const name of ['db1', 'db4', 'db.example.com']) expect(mysql?.checkHost(name), `node ${node}`).toBe(name);
+  }
+});
+
+test("root's password comes from a file; an empty one is none", async () => {
+  const file = join(out, 'given');
+  writeFileSync(file, 'of the owner\n');
+  await init(['db1'], { rootPasswordFile: file });
+  expect(text(1, 'root.password')).toBe('of the owner\n');
+  rmSync(out, { recursive: true });
+  await init(['db1'], { rootPasswordFile: '/dev/null' });
+  expect(text(1, 'root.password').length).toBeGreaterThan(20);
+});
+
+test('another cluster, a host no node can have, or settings that are none, are refused', async () => {
+  await expect(init(['db1', 'fd00::2'])).rejects.toThrow(/host fd00::2: .*give it a name/);
+  await init(['db1']);
+  await expect(init(['db1'], { cluster: 'other' })).rejects.toThrow(/is of cluster prod, not other/);
+  const settings = join(out, 'settings.toml');
+  writeFileSync(settings, '[proxy]\nworker = 1\n');
+  await expect(init(['db1'], { settings })).rejects.toThrow(/did you mean workers/);
+});
+
+test('a host alone may found its cluster for a week: later its disk may be a new one, and others members', async () => {
+  await init(['db1']);
+  const week = Date.now() + 7 * 86_400_000;
+  const { foundUntil } = config(1);
+  expect(Math.abs(Date.parse(foundUntil ?? '') - week)).toBeLessThanOrEqual(86_400_000);
+  await init(['db2']);
+  expect([config(1).foundUntil, config(2).foundUntil]).toEqual([foundUntil, null]);
+});

@@ -1,0 +1,129 @@
+import { once } from 'node:events';
+import { mkdirSync, mkdtempDisposableSync, rmdirSync, symlinkSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { slowTablesIn } from '../../../../../agent/tasks/slow-tables.ts';
+import { disksUnder } from '../../../../../base/system/disk-space.ts';
+import { type Answer, judgeCluster } from '../../../../../cli/doctor/judge-cluster.ts';
+import { judgeDisk, judgeSpace } from '../../../../../cli/doctor/local.ts';
+import { judgePorts } from '../../../../../cli/doctor/ports.ts';
+import type { MemberStatus, NodeStatus } from '../../../../../proto/binlogsvr-types.ts';
+
+const member = (node: number, more: Partial<MemberStatus> = {}) => ({ node, kind: 'voter', ...more }) as MemberStatus;
+const three = [1, 2, 3].map((node) => member(node));
+
+function up(node: number, more: object = {}, view: object = {}): Answer {
+  const agent = { servingWrites: node === 1, warnings: [], pinned: '', mysqlVersion: '9.7.4' };
+  const status = {
+    view: { node, epoch: 4, open: true, master: 1, voting: true, votingReason: '', needsClone: '', agent, ...view },
+    ...{ peers: [], version: '1.0.0', wallMs: 1000, ...more },
+  } as unknown as NodeStatus;
+  return { node, reply: { status }, askedAt: 990, answeredAt: 1010 };
+}
+const down = (node: number): Answer => ({ node, reply: { error: 'refused' }, askedAt: 0, answeredAt: 0 });
+
+const bad = (answers: readonly Answer[], members = three) =>
+  judgeCluster(answers, members)
+    .filter(({ level }) => level !== 'ok')
+    .map(({ level, check, node, remedy }) => {
+      expect(remedy).not.toBe('');
+      return `${level} ${check} ${node}`;
+    });
+
+describe('the disk', () => {
+  const GIB = 1024 ** 3;
+  it.each([
+    ['ok', 10, 100],
+    ['warning', 9.9, 100],
+    ['warning', 1, 100],
+    ['error', 0.99, 100],
+    ['error', 0.99, 2], // a small one: half of it is free
+  ])('%s: %d of %d GiB are free', (level, free, size) => {
+    const finding = judgeSpace(2, '/d', free * GIB, size * GIB);
+    expect(finding).toMatchObject({ level, check: 'disk', node: 2 });
+    expect(finding.remedy === '').toBe(level === 'ok');
+    expect(finding.what).toContain(`${free.toFixed(1)} GiB (${Math.round((100 * free) / size)} %) free under /d`);
+  });
+
+  it('the log store has another one where that is mounted', async () => {
+    using dir = mkdtempDisposableSync(join(tmpdir(), 'phx-disks-'));
+    const store = join(dir.path, 'store');
+    expect(await disksUnder(dir.path)).toEqual([dir.path]);
+    mkdirSync(store);
+    expect(await disksUnder(dir.path)).toEqual([dir.path]);
+    rmdirSync(store);
+    symlinkSync('/proc', store); // another file system
+    expect(await disksUnder(dir.path)).toEqual([dir.path, store]);
+  });
+
+  it('that cannot be looked at is an error', async () => {
+    expect(await judgeDisk(2, '/none')).toMatchObject({ level: 'error', what: expect.stringContaining('ENOENT') });
+  });
+});
+
+describe('ports', () => {
+  it('that nobody listens at are named with who needs them', async () => {
+    const server = createServer().listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const { port } = server.address() as AddressInfo;
+    const free = createServer().listen(0, '127.0.0.1');
+    await once(free, 'listening');
+    const closed = (free.address() as AddressInfo).port;
+    free.close();
+    await once(free, 'close');
+    const at = { id: 2, host: '127.0.0.1', rw: port, ro: port, dump: port, mysql: closed, http: port };
+    expect(await judgePorts(at, 'voter', true)).toMatchObject([
+      { level: 'warning', check: 'ports', node: 2, what: `mysql 127.0.0.1:${closed} cannot be reached: ECONNREFUSED` },
+    ]);
+    const split = await judgePorts({ ...at, mysql: port, split: closed }, 'voter', true);
+    expect(split).toMatchObject([{ what: `split 127.0.0.1:${closed} cannot be reached: ECONNREFUSED` }]);
+    expect(await judgePorts({ ...at, dump: closed }, 'witness', true)).toMatchObject([{ level: 'ok' }]);
+    // From another host: for clients it may well be closed.
+    expect(await judgePorts({ ...at, mysql: port, ro: closed }, 'voter', false)).toMatchObject([
+      { level: 'ok', what: expect.stringContaining(`; not open to this host: ro ${closed}`) },
+    ]);
+    expect(await judgePorts(at, 'voter', false)).toMatchObject([{ level: 'warning' }]);
+    server.close();
+  });
+});
+
+describe('doctor', () => {
+  it('finds nothing where nothing is', () => expect(bad([up(1), up(2), up(3)])).toEqual([]));
+
+  it('says how many more may fail', () => {
+    expect(bad([up(1), up(2), down(3)])).toEqual(['error reachable 3', 'warning voters 0']);
+    expect(bad([up(1), down(2), down(3)])).toContain('error voters 0');
+    expect(bad([up(1), up(2)], three.slice(0, 2))).toEqual(['warning voters 0', 'warning voters 0']);
+  });
+
+  it('counts learners for no majority, and names who is in maintenance', () => {
+    const members = [...three, member(4, { kind: 'learner' }), member(5, { kind: 'learner' })];
+    expect(bad([up(1), up(2), up(3), down(4), down(5)], members)).toEqual(['error reachable 4', 'error reachable 5']);
+    expect(bad([up(1), up(2), up(3)], [...three.slice(0, 2), member(3, { maintenance: true })])).toEqual([
+      'warning maintenance 3',
+    ]);
+  });
+
+  it('compares clocks, as far as the time of the question allows', () => {
+    expect(bad([up(1), up(2, { wallMs: 3000 }), up(3, { wallMs: -2000 })])).toEqual(['warning time 2']);
+    expect(bad([up(1), up(2, { wallMs: 1 }), up(3, { wallMs: 2010 })])).toEqual([]);
+  });
+
+  it('finds versions that differ, no master, settings that were changed, peers that are cut off', () => {
+    expect(bad([up(1), up(2, { version: '1.1.0' }), up(3)])).toEqual(['warning versions 0']);
+    expect(bad([up(1, {}, { open: false }), up(2), up(3)])).toEqual(['error master 0']);
+    const agent = { servingWrites: false, warnings: ['t has no primary key'], pinned: 'sync_binlog is 0' };
+    expect(bad([up(1), up(2, {}, { agent }), up(3)])).toEqual(['warning mysql 2', 'error settings 2']);
+    expect(bad([up(1, { peers: [{ node: 3, connected: false, reason: '' }] }), up(2), up(3)])).toEqual([
+      'warning peers 1',
+    ]);
+  });
+
+  it('tells no one to number rows by ALTER TABLE: each node would do it in its own order', () => {
+    const agent = { servingWrites: false, warnings: [slowTablesIn([{ name: 'd.t' }])], pinned: '' };
+    const [finding] = judgeCluster([up(1), up(2, {}, { agent }), up(3)], []).filter(({ check }) => check === 'mysql');
+    expect(finding?.remedy).toMatch(/never ADD … AUTO_INCREMENT.*CREATE TABLE new LIKE t/);
+  });
+});

@@ -1,0 +1,80 @@
+import { mkdtempDisposableSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { silentLogger } from '../../../../base/ports.ts';
+import { readNodeConfig } from '../../../../node/config/config.ts';
+import { settingTables } from '../../../../node/config/config-schema.ts';
+import { heedConfig, LiveConfig } from '../../../../node/config/live-config.ts';
+import { RELOADED, ReloadedFile, reloadOf } from '../../../../node/config/reloaded-file.ts';
+
+const BASE = 'cluster = "c"\nnode = 1\ndata_dir = "d"\nsecret_file = "s"\n[[nodes]]\nid = 1\nhost = "127.0.0.1"\n';
+
+function file() {
+  const dir = mkdtempDisposableSync(join(tmpdir(), 'phx-live-'));
+  const path = join(dir.path, 'node.toml');
+  writeFileSync(join(dir.path, 's'), 's'.repeat(40), { mode: 0o600 });
+  const write = (text: string): void => writeFileSync(path, `${BASE}${text}`);
+  write('');
+  return { path, write, [Symbol.dispose]: () => dir.remove() };
+}
+
+describe('a configuration that is read again', () => {
+  it('names settings there are', () => {
+    const all = new Set(settingTables().flatMap(([table, keys]) => keys.map((key) => `${table}.${key}`)));
+    expect([...RELOADED].filter((name) => !all.has(name))).toEqual([]);
+  });
+
+  it('is seen by whoever looks again, and by nobody else', () => {
+    using config = file();
+    const live = new LiveConfig(readNodeConfig(config.path));
+    const limits = live.part(({ proxy }) => ({ ...proxy.limits, greetingMs: 7 }));
+    const { waitingMax } = limits;
+    config.write('[proxy]\nmax_waiting = 12\n');
+    expect(limits.waitingMax).toBe(waitingMax);
+    heedConfig(readNodeConfig(config.path));
+    expect(limits.waitingMax).toBe(12);
+    expect({ ...limits }).toMatchObject({ waitingMax: 12, greetingMs: 7 });
+    expect(() => Object.assign(limits, { waitingMax: 3 })).toThrow(TypeError);
+  });
+
+  it('that is faulty changes nothing', () => {
+    using config = file();
+    const told: [string, object][] = [];
+    const log = {
+      ...silentLogger,
+      event: (_: string, what: string, facts: object = {}) => void told.push([what, facts]),
+    };
+    const reloaded = new ReloadedFile(config.path, log);
+    config.write('[proxy]\nmax_waitings = 12\n');
+    expect(reloaded.reload()).toBeNull();
+    expect(JSON.stringify(told)).toContain('did you mean max_waiting?');
+  });
+
+  it('says what it took, and at each reload what still waits for a start', () => {
+    using config = file();
+    const told: object[] = [];
+    const log = { ...silentLogger, event: (_: string, __: string, facts: object = {}) => void told.push(facts) };
+    const reloaded = new ReloadedFile(config.path, log);
+    const started = readNodeConfig(config.path).lease;
+    config.write('[proxy]\nmax_waiting = 12\n[lease]\nlease_ms = 4000\n');
+    const running = reloaded.reload();
+    expect(running?.proxy.limits.waitingMax).toBe(12);
+    // A process that dies before the node is started anew goes on with what the others have.
+    expect(running?.lease).toEqual(started);
+    expect(reloaded.reload()?.lease).toEqual(started);
+    expect(told).toEqual([
+      { taken: ['proxy.max_waiting'], takenWithNextStart: ['lease.lease_ms'] },
+      { taken: [], takenWithNextStart: ['lease.lease_ms'] },
+    ]);
+  });
+
+  it('tells a setting that is gone from one that is as it was', () => {
+    const setting = (name: string, value: unknown) => ({ name, value, from: 'file' });
+    expect(reloadOf([setting('hooks.on_demote', '/x')], [])).toEqual({ taken: ['hooks.on_demote'], waiting: [] });
+    expect(reloadOf([setting('nodes[1].host', ['a'])], [setting('nodes[1].host', ['a'])])).toEqual({
+      taken: [],
+      waiting: [],
+    });
+  });
+});

@@ -1,0 +1,38 @@
+import { mkdtempDisposableSync, openSync, readFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, it } from 'vitest';
+import { askForLevel, heedLevel, isLevelMessage, isMeant, startLevel } from '../../../node/log-level.ts';
+import { createLogger } from '../../../node/logger.ts';
+
+describe('log level', () => {
+  it('changes what a running logger writes, of the process that is meant', () => {
+    using dir = mkdtempDisposableSync(join(tmpdir(), 'phxsql-level-'));
+    const file = join(dir.path, 'log');
+    const log = createLogger('agent', 1, openSync(file, 'w'));
+    const words = (): readonly string[] =>
+      [...readFileSync(file, 'utf8').matchAll(/"msg":"(\w+)"/g)].map(([, w]) => w ?? '');
+    log.debug('unsaid');
+    heedLevel({ kind: 'logLevel', level: 'debug', process: 'proxy' });
+    log.debug('unsaid');
+    heedLevel({ kind: 'logLevel', level: 'debug', process: 'agent' });
+    log.debug('said');
+    heedLevel({ kind: 'logLevel', level: 'error', process: '' });
+    log.warn('unsaid');
+    log.error('loud');
+    expect(words()).toEqual(['said', 'loud']);
+  });
+
+  it('is meant for one process, all of a kind, or all', () => {
+    expect(isMeant('', 'agent')).toBe(true);
+    expect(isMeant('proxy', 'proxy-2')).toBe(true);
+    expect(isMeant('proxy-1', 'proxy-2')).toBe(false);
+    expect(isMeant('agent', 'binlogsvr')).toBe(false);
+  });
+
+  it('is refused when there is no such level', () => {
+    expect(() => askForLevel('loud', '')).toThrow(/'loud' is none of debug, info, warn, error/);
+    expect(() => startLevel({ PHXSQL_LOG_LEVEL: 'verbose' })).toThrow(/PHXSQL_LOG_LEVEL/);
+    expect(isLevelMessage({ kind: 'logLevel', level: 'loud', process: '' })).toBe(false);
+  });
+});

@@ -1,0 +1,176 @@
+import { describe, expect, it } from 'vitest';
+import { monoMs } from '../../../../base/brands.ts';
+import { parseDurationMs } from '../../../../node/monitor/duration.ts';
+import {
+  type HealthFacts,
+  health,
+  primary,
+  readOnly,
+  ready,
+  replica,
+  SILENT_MS_MAX,
+} from '../../../../node/monitor/health.ts';
+import type { NodeStatus } from '../../../../proto/binlogsvr-types.ts';
+import { NO_VIEW } from '../../../../proxy/routing/view.ts';
+
+const NOW = 10_000;
+const WALL = 1_700_000_000_000;
+const slave = (node: number, lagMs = 0) => ({ node, host: 'h', port: 1, lagMs, local: node === 1 });
+const masterView = (node: number) => ({
+  ...NO_VIEW,
+  epoch: 4,
+  elected: node,
+  master: { node, host: 'h', port: 1 },
+  readUntil: monoMs(NOW + 1000),
+  readUntilWall: WALL + 1000,
+  slaves: [1, 2, 3].filter((each) => each !== node).map((each) => slave(each)),
+});
+
+type Agent = Partial<NonNullable<NodeStatus['view']['agent']>>;
+function status(agent: Agent | null, more: object = {}, lagMs = 0): NodeStatus {
+  const view = { voting: true, votingReason: '', agentAlive: agent !== null, agent, ...more };
+  return { view, lagMs } as unknown as NodeStatus;
+}
+const asMaster = status({ role: 'master', servingWrites: true, servingReads: false, reason: '' });
+const asSlave = (lagMs = 0) =>
+  status({ role: 'replica', servingWrites: false, servingReads: true, reason: '' }, {}, lagMs);
+
+const running = (down: readonly string[] = []) => ({
+  kind: 'node' as const,
+  pids: {} as never,
+  processes: ['binlogsvr', 'agent', 'proxy', 'monitor', 'mysqld'].map((name) => ({
+    name,
+    pid: down.includes(name) ? null : 1,
+    starts: 1,
+  })),
+});
+
+const facts = (more: Partial<HealthFacts>): HealthFacts => ({
+  self: 1,
+  witness: false,
+  now: NOW,
+  wall: WALL,
+  silentMs: 300,
+  news: running(),
+  view: masterView(1),
+  status: asMaster,
+  ...more,
+});
+const ofSlave = (more: Partial<HealthFacts> = {}) => facts({ view: masterView(2), status: asSlave(), ...more });
+
+describe('/primary', () => {
+  it('is the node whose lease is confirmed, and no other', () => {
+    expect(primary(facts({})).well).toBe(true);
+    expect(primary(ofSlave())).toEqual({ well: false, reason: 'node 2 is the master' });
+  });
+
+  it('ends with the lease, by either clock', () => {
+    expect(primary(facts({ now: NOW + 1001 })).well).toBe(false);
+    expect(primary(facts({ wall: WALL + 1001 })).well).toBe(false);
+  });
+
+  it('says why there is none', () => {
+    expect(primary(facts({ view: { ...NO_VIEW, reason: 'waiting for an election' } }))).toEqual({
+      well: false,
+      reason: 'waiting for an election',
+    });
+    expect(primary(facts({ view: null })).well).toBe(false);
+  });
+
+  it('is nobody while the supervisor is silent', () => {
+    expect(primary(facts({ silentMs: SILENT_MS_MAX + 1 })).reason).toContain('silent');
+  });
+});
+
+describe('/replica', () => {
+  it('is a healthy slave within the lag that is asked for', () => {
+    expect(replica(ofSlave({ status: asSlave(400) }), 500).well).toBe(true);
+    expect(replica(ofSlave({ status: asSlave(501) }), 500)).toEqual({
+      well: false,
+      reason: '501 ms behind, 500 allowed',
+    });
+  });
+
+  it('counts what others know of its lag, from a second on', () => {
+    const view = { ...masterView(2), slaves: [slave(1, 7000)] };
+    expect(replica(ofSlave({ view }), 5000).well).toBe(false);
+    // Below a second that number may be old.
+    expect(replica(ofSlave({ view: { ...view, slaves: [slave(1, 900)] } }), 500).well).toBe(true);
+  });
+
+  it('is not the master, not one whose lag nobody knows, not one that is out of rotation', () => {
+    expect(replica(facts({}), 1000).reason).toBe('it is the master');
+    expect(replica(ofSlave({ status: 'no answer' }), 1000).well).toBe(false);
+    const recovering = status({ role: 'recovering', servingReads: false, servingWrites: false, reason: 'cuts' });
+    const view = { ...masterView(2), slaves: [] };
+    expect(replica(ofSlave({ view, status: recovering }), 1000)).toEqual({ well: false, reason: 'recovering: cuts' });
+    expect(replica(ofSlave({ witness: true }), 1000).well).toBe(false);
+  });
+
+  it('/read-only takes the master, too', () => {
+    expect(readOnly(facts({}), 1000).well).toBe(true);
+    expect(readOnly(ofSlave(), 1000).well).toBe(true);
+    expect(readOnly(ofSlave({ status: asSlave(2000) }), 1000).well).toBe(false);
+  });
+});
+
+describe('/health and /ready', () => {
+  it('are the same for a node in its role', () => {
+    for (const each of [facts({}), ofSlave()]) {
+      expect(health(each).well).toBe(true);
+      expect(ready(each).well).toBe(true);
+    }
+  });
+
+  it('name what does not run', () => {
+    expect(health(facts({ news: running(['mysqld', 'agent']) })).reason).toBe('not running: agent, mysqld');
+    expect(health(facts({ news: null })).well).toBe(false);
+  });
+
+  it('a restart of the log store alone is no ill health of a node that serves', () => {
+    expect(health(facts({ status: 'connection refused' })).well).toBe(true);
+    expect(ready(facts({ status: 'connection refused' })).well).toBe(false);
+    expect(health(facts({ status: 'connection refused', view: NO_VIEW })).well).toBe(false);
+  });
+
+  it('a node that is healthy and does not vote is not ready, unless it is a learner', () => {
+    const agent = { role: 'replica' as const, servingReads: true, servingWrites: false, reason: '' };
+    const voteless = { voting: false, votingReason: 'its store forgot' };
+    expect(ready(ofSlave({ status: status(agent, voteless) })).reason).toBe('does not vote: its store forgot');
+    expect(ready(ofSlave({ status: status(agent, { ...voteless, membership: { kind: 'learner' } }) })).well).toBe(true);
+  });
+
+  it('a witness has no agent to ask', () => {
+    const witness = facts({ witness: true, status: status(null), view: masterView(2) });
+    expect(health(witness).well).toBe(true);
+    expect(ready(witness).well).toBe(true);
+  });
+
+  it('a node that is removed is not ready', () => {
+    const view = { ...masterView(2), closed: 'this node was removed from the cluster' };
+    expect(ready(ofSlave({ view })).reason).toContain('removed');
+  });
+
+  it('an agent that fell silent or waits is told in its own words', () => {
+    const silent = status({ role: 'replica', servingReads: true, servingWrites: false, reason: '' });
+    expect(health(ofSlave({ status: { ...silent, view: { ...silent.view, agentAlive: false } } })).reason).toContain(
+      'does not report',
+    );
+    const failed = status({ role: 'failed', servingReads: false, servingWrites: false, reason: 'the disk is full' });
+    expect(health(ofSlave({ status: failed })).reason).toBe('failed: the disk is full');
+  });
+});
+
+describe('lag', () => {
+  it.each([
+    ['500ms', 500],
+    ['2s', 2000],
+    ['1.5s', 1500],
+    ['1m', 60_000],
+    ['250', 250],
+    ['0', 0],
+  ])('%s', (text, ms) => expect(parseDurationMs(text)).toBe(ms));
+  it.each(['', '-1s', '1h', 'ms', '1 s', '1e9s', 'Infinity'])("'%s' is none", (text) =>
+    expect(parseDurationMs(text)).toBeNull(),
+  );
+});

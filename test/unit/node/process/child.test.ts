@@ -1,0 +1,64 @@
+import { mkdtempDisposableSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, it } from 'vitest';
+import { silentLogger } from '../../../../base/ports.ts';
+import { Child } from '../../../../node/process/child.ts';
+import { Launcher } from '../../../../node/process/launcher.ts';
+import { MysqldChild } from '../../../../node/process/mysqld-child.ts';
+import { HandClock } from '../../../support/hand-clock.ts';
+
+/** No memory for a fork, so many times: Node throws that. */
+class PoorLauncher extends Launcher {
+  refusals = 0;
+  override spawn(...args: Parameters<Launcher['spawn']>): ReturnType<Launcher['spawn']> {
+    this.refusals -= 1;
+    if (this.refusals >= 0) throw new Error('spawn ENOMEM');
+    return super.spawn(...args);
+  }
+}
+
+const command = { file: process.execPath, args: ['-e', 'setInterval(() => {}, 1e6)'] };
+
+function arrange(logFile: string, refusals: number) {
+  const dir = mkdtempDisposableSync(join(tmpdir(), 'phxsql-child-'));
+  const launcher = new PoorLauncher(dir.path, silentLogger);
+  launcher.refusals = refusals;
+  const common = { launcher, clock: new HandClock(), log: silentLogger };
+  return { ...common, common, logFile: join(dir.path, logFile), [Symbol.dispose]: () => dir.remove() };
+}
+/** Below what is no folder: it cannot be opened, as on a disk that went read-only. */
+const NO_PLACE = '/dev/null/x.log';
+
+it('a process there was no memory for is started again, and whoever starts it lives', async () => {
+  using at = arrange('x.log', 2);
+  const child = new Child({ ...at.common, name: 'x', command, logFile: at.logFile });
+  child.start();
+  expect([child.pid, child.starts]).toEqual([null, 0]);
+  await at.clock.pass(0);
+  expect(child.starts).toBe(0);
+  await at.clock.pass(100);
+  expect(child.starts).toBe(1);
+  await child.kill();
+});
+
+it('a process whose log cannot be opened runs without', async () => {
+  using at = arrange('', 0);
+  const child = new Child({ ...at.common, name: 'x', command, logFile: NO_PLACE });
+  child.start();
+  expect(child.pid).not.toBeNull();
+  await child.kill();
+});
+
+it('a mysqld there was no memory for is told as one that ended at once, and can be asked for again', async () => {
+  using at = arrange('', 1);
+  const told: unknown[] = [];
+  const mysqld: MysqldChild = new MysqldChild({ ...at.common, changed: () => void told.push(mysqld.state()) });
+  const request = { kind: 'startMysqld', ...command, cwd: '/', logFile: NO_PLACE } as const;
+  mysqld.start(request);
+  expect(told).toEqual([{ kind: 'mysqld', pid: null, startedAt: null, exit: { pid: 0, code: 127, signal: null } }]);
+  mysqld.start(request);
+  expect(told.at(-1)).toMatchObject({ pid: mysqld.pid, exit: null });
+  expect(mysqld.pid).not.toBeNull();
+  await mysqld.kill();
+});

@@ -1,0 +1,71 @@
+import { status } from '@grpc/grpc-js';
+import { expect, test } from 'vitest';
+import type { LeaseReply } from '../../../proto/binlogsvr-types.ts';
+import { type Answer, Conversation, type Question } from '../../../proto/request-stream.ts';
+
+/** The streams that were opened, and what was written to each. */
+function server() {
+  const streams: { asked: Question[]; emit: (event: string, value?: unknown) => void }[] = [];
+  const talk = new Conversation('there:1', () => {
+    const listeners = new Map<string, (value: never) => void>();
+    const asked: Question[] = [];
+    streams.push({ asked, emit: (event, value) => listeners.get(event)?.(value as never) });
+    return {
+      write: (question) => asked.push(question) > 0,
+      cancel: () => {},
+      on: (event: string, listener: (value: never) => void) => listeners.set(event, listener),
+    };
+  });
+  return { talk, streams };
+}
+
+const lease = (remainingMs: number): LeaseReply => ({ node: 1, epoch: 1, remainingMs });
+const answer = (question: Question | undefined, more: Partial<Answer>): Answer => ({
+  number: question?.number ?? 0,
+  code: '',
+  reason: '',
+  ...more,
+});
+
+test('answers find their questions in any order, refusals too', async () => {
+  const { talk, streams } = server();
+  const asked = [talk.ask('lease', {}, 1000), talk.ask('lease', {}, 1000), talk.ask('renew', { epoch: 3 }, 1000)];
+  const settled = Promise.allSettled(asked);
+  expect(streams).toHaveLength(1);
+  const [{ asked: questions, emit }] = streams as [(typeof streams)[0]];
+  expect(questions[2]).toMatchObject({ renew: { epoch: 3 }, timeoutMs: 1000 });
+  emit('data', answer(questions[2], { code: 'WRONG_EPOCH', reason: 'over' }));
+  emit('data', answer(questions[1], { lease: lease(2) }));
+  emit('data', answer(questions[0], { lease: lease(1) }));
+  expect(await settled).toMatchObject([
+    { value: { remainingMs: 1 } },
+    { value: { remainingMs: 2 } },
+    { reason: { code: 'WRONG_EPOCH', message: 'renew at there:1: over' } },
+  ]);
+});
+
+test("a question nobody answers ends by itself, and its late answer is nobody else's", async () => {
+  const { talk, streams } = server();
+  await expect(talk.ask('lease', {}, 10)).rejects.toMatchObject({ code: 'TIMEOUT' });
+  const next = talk.ask('lease', {}, 1000);
+  const [first, second] = streams[0]?.asked ?? [];
+  streams[0]?.emit('data', answer(first, { lease: lease(1) }));
+  streams[0]?.emit('data', answer(second, { lease: lease(2) }));
+  expect(await next).toMatchObject({ remainingMs: 2 });
+});
+
+test('a stream that breaks fails what waits, and the next question opens another one', async () => {
+  const { talk, streams } = server();
+  const lost = talk.ask('lease', {}, 1000);
+  streams[0]?.emit('error', Object.assign(new Error('gone'), { code: status.UNAVAILABLE }));
+  await expect(lost).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+  const next = talk.ask('lease', {}, 1000);
+  streams[0]?.emit('end'); // of the old one
+  streams[1]?.emit('data', answer(streams[1]?.asked[0], { lease: lease(5) }));
+  expect(await next).toMatchObject({ remainingMs: 5 });
+  expect(talk.isOld).toBe(false);
+  const old = talk.ask('lease', {}, 1000);
+  streams[1]?.emit('error', Object.assign(new Error('no such method'), { code: status.UNIMPLEMENTED }));
+  await expect(old).rejects.toMatchObject({ code: 'UNAVAILABLE' });
+  expect(talk.isOld).toBe(true);
+});

@@ -1,0 +1,232 @@
+import { describe, expect, it } from 'vitest';
+import { encodePacket } from '../../../../mysql/protocol/packet.ts';
+import type { ProxyLimits } from '../../../../proxy/limits.ts';
+import { ReadConfirmer, type ReadHolder } from '../../../../proxy/routing/read-confirmer.ts';
+import { HandClock } from '../../../support/hand-clock.ts';
+import { type Client, FakeBackend, GREETING, LOGIN, OK, TestWorker, until } from '../fakes.ts';
+
+const QUERY = encodePacket(Buffer.from('\x03select 1'), 0);
+const result = (text: string): Buffer => encodePacket(Buffer.from(text), 1);
+
+/** A worker that asks; what it asked, and the server's answers, are the test's to give. */
+async function start(leaseMs = 60_000, limits: Partial<ProxyLimits> = {}) {
+  const asked: number[] = [];
+  const server = { say: (_bytes: Buffer): void => {}, queries: 0 };
+  const backend = await FakeBackend.start((socket) => {
+    server.say = (bytes) => void socket.write(bytes);
+    socket.once('data', () => {
+      socket.write(OK);
+      socket.on('data', () => {
+        server.queries += 1;
+      });
+    });
+  });
+  const proxy = await TestWorker.start(limits, { confirm: (ticket) => asked.push(ticket) });
+  proxy.master(1, backend.port, 4, leaseMs);
+  const answer = (epoch: number, reason = ''): void => proxy.worker.confirmed(asked.at(-1) ?? 0, { epoch, reason });
+  // What the proxy has read and holds back shows nowhere: what was there before this went through it was read before.
+  const slave = await FakeBackend.start((socket) => socket.on('data', (chunk) => socket.write(chunk)), OK);
+  proxy.slaves({ node: 2, port: slave.port });
+  const turn = async (): Promise<void> => {
+    for (let i = 0; i < 3; i += 1) {
+      using client = proxy.ro();
+      client.socket.write(LOGIN);
+      await client.read(OK.length + LOGIN.length);
+    }
+  };
+  const dispose = async (): Promise<void> => {
+    await proxy[Symbol.asyncDispose]();
+    await backend[Symbol.asyncDispose]();
+    await slave[Symbol.asyncDispose]();
+  };
+  return { turn, asked, server, backend, proxy, answer, [Symbol.asyncDispose]: dispose };
+}
+
+type Started = Awaited<ReturnType<typeof start>>;
+
+/** Greeting and OK are held back like all else. */
+async function login({ asked, proxy, answer }: Started): Promise<Client> {
+  const client = proxy.rw();
+  const before = asked.length;
+  await until(() => asked.length === before + 1, 'the question for the greeting');
+  expect(client.received.length).toBe(0);
+  answer(4);
+  await client.read(GREETING.length);
+  client.socket.write(LOGIN);
+  await until(() => asked.length === before + 2, 'the question for the login');
+  answer(4);
+  await client.read(GREETING.length + OK.length);
+  client.received = Buffer.alloc(0);
+  return client;
+}
+
+async function ask(started: Started, client: Client, answer: Buffer): Promise<void> {
+  const { server, asked } = started;
+  const queries = server.queries;
+  client.socket.write(QUERY);
+  await until(() => server.queries === queries + 1, 'the query to be there');
+  const before = asked.length;
+  server.say(answer);
+  await until(() => asked.length > before, 'the question');
+}
+
+describe('fresh_reads = "quorum"', () => {
+  it('holds a result until a majority has confirmed the epoch', async () => {
+    await using started = await start();
+    using client = await login(started);
+    await ask(started, client, result('fresh'));
+    expect(client.received.length).toBe(0);
+    started.answer(4);
+    expect(await client.read(9)).toEqual(result('fresh'));
+  });
+
+  it('never sends one that was read in an epoch that is over, though the lease bound runs and nobody said a word', async () => {
+    await using started = await start();
+    using client = await login(started);
+    await ask(started, client, result('stale'));
+    started.answer(5);
+    await client.end();
+    expect(client.received.includes('stale')).toBe(false);
+    expect(started.proxy.worker.stats.rw).toMatchObject({ connections: 0, cut: { 1: 1 } });
+  });
+
+  it('does not take an answer for what was read after its question', async () => {
+    await using started = await start();
+    using client = await login(started);
+    await ask(started, client, result('first'));
+    started.server.say(result('second'));
+    const server = [...started.backend.sockets][0];
+    await until(() => server?.writableLength === 0, 'the second part to be under way');
+    await started.turn();
+    const questions = started.asked.length;
+    started.answer(4);
+    expect(await client.read(9)).toEqual(result('first'));
+    await until(() => started.asked.length === questions + 1, 'a question for the second part');
+    expect(client.received.length).toBe(9);
+    started.answer(5);
+    await client.end();
+    expect(client.received.includes('second')).toBe(false);
+  });
+
+  it('asks again while no majority answers, and sends nothing meanwhile', async () => {
+    await using started = await start();
+    using client = await login(started);
+    await ask(started, client, result('fresh'));
+    for (let i = 0; i < 3; i += 1) {
+      const questions = started.asked.length;
+      started.answer(0, 'no majority answered');
+      await until(() => started.asked.length === questions + 1, 'the question again');
+      expect(client.received.length).toBe(0);
+    }
+    started.answer(4);
+    await client.read(9);
+  });
+
+  it('a client that is not greeted, as no majority answers, hears why', async () => {
+    await using started = await start(60_000, { handshakeMs: 200 });
+    using client = started.proxy.rw();
+    await client.end();
+    expect(client.error).toMatchObject({
+      sequence: 0,
+      errno: 1053,
+      text: 'phxsql: no majority confirms the master within handshake_ms = 200',
+    });
+  });
+
+  it('a server that ends behind a held result: the result, then the end', async () => {
+    await using started = await start();
+    using client = await login(started);
+    await ask(started, client, result('last words'));
+    for (const socket of started.backend.sockets) socket.end();
+    await started.turn();
+    expect(client.ended).toBe(false);
+    started.answer(4);
+    await client.end();
+    expect(client.received).toEqual(result('last words'));
+  });
+
+  it('a session that is cut while its result is held sends nothing of it', async () => {
+    await using started = await start();
+    using client = await login(started);
+    await ask(started, client, result('stale'));
+    started.proxy.fenced(4);
+    started.answer(4);
+    await client.end();
+    expect(client.received.includes('stale')).toBe(false);
+  });
+
+  it('a result of 20 MiB passes, whole and in order, and no more than a little of it is held', async () => {
+    await using started = await start();
+    using client = await login(started);
+    client.socket.removeAllListeners('data');
+    let seen = 0;
+    client.socket.on('data', (chunk: Buffer) => {
+      for (let at = 0; at < chunk.length; at += 4096) expect(chunk[at]).toBe(((seen + at) >> 16) & 0xff);
+      seen += chunk.length;
+    });
+    const big = Buffer.alloc(20 * 1024 * 1024);
+    for (let at = 0; at < big.length; at += 65536) big.fill((at >> 16) & 0xff, at, at + 65536);
+    await ask(started, client, big);
+    let answered = started.asked.length - 1;
+    await until(() => {
+      if (started.asked.length > answered) {
+        answered = started.asked.length;
+        started.answer(4);
+      }
+      return seen === big.length;
+    }, 'all of it');
+    expect(started.asked.length).toBeGreaterThan(40);
+  });
+});
+
+describe('ReadConfirmer', () => {
+  const holderOf = (tickets: number[]): ReadHolder & { released: number[] } => {
+    const released: number[] = [];
+    return {
+      released,
+      confirmed: (ticket) => {
+        released.push(...tickets.filter((held) => held <= ticket));
+        tickets.splice(0, tickets.length, ...tickets.filter((held) => held > ticket));
+        return tickets.length > 0;
+      },
+    };
+  };
+
+  it('one question serves all sessions, the next one all that read meanwhile', async () => {
+    const clock = new HandClock();
+    const asked: number[] = [];
+    const confirmer = new ReadConfirmer(clock, (ticket) => asked.push(ticket));
+    const tickets: number[][] = [[], [], []];
+    const holders = tickets.map(holderOf);
+    const hold = (i: number): void => void tickets[i]?.push(confirmer.hold(holders[i] as ReadHolder));
+    hold(0);
+    hold(1);
+    await clock.pass(0);
+    expect(asked).toEqual([1]);
+    hold(0);
+    hold(2);
+    await clock.pass(0);
+    expect(asked).toEqual([1]); // one at a time
+    confirmer.answered(1, { epoch: 4, reason: '' });
+    expect(holders.map(({ released }) => released)).toEqual([[1], [1], []]);
+    await clock.pass(0);
+    expect(asked).toEqual([1, 2]);
+    confirmer.answered(1, { epoch: 4, reason: '' }); // late, doubled
+    expect(holders[2]?.released).toEqual([]);
+    confirmer.answered(2, { epoch: 4, reason: '' });
+    expect(holders.map(({ released }) => released)).toEqual([[1, 2], [1], [2]]);
+    await clock.pass(1000);
+    expect(asked).toEqual([1, 2]);
+  });
+
+  it('who is over is not waited for', async () => {
+    const clock = new HandClock();
+    const asked: number[] = [];
+    const confirmer = new ReadConfirmer(clock, (ticket) => asked.push(ticket));
+    const holder = holderOf([1]);
+    confirmer.hold(holder);
+    confirmer.forget(holder);
+    await clock.pass(0);
+    expect(asked).toEqual([]);
+  });
+});

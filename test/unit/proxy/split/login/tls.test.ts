@@ -1,0 +1,91 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createSecureContext, type SecureContext } from 'node:tls';
+import { createConnection } from 'mysql2/promise';
+import { expect, it } from 'vitest';
+import { createAuthority, issue, loadAuthority } from '../../../../../node/pki/authority.ts';
+import { mysqlRequest } from '../../../../../node/pki/certificates.ts';
+import { CertificateFiles } from '../../../../../proto/tls-files.ts';
+import { DEFAULT_SPLIT_LIMITS } from '../../../../../proxy/split/host.ts';
+import { makeSelfSigned } from '../../../../../proxy/split/login/self-signed.ts';
+import { DEFAULT_SPLIT_SETTINGS } from '../../../../../proxy/split/split-port.ts';
+import { TestWorker } from '../../fakes.ts';
+import { FakeMysqld } from '../fake-mysqld.ts';
+
+/** One machine's certificate and what it trusts: here the same. */
+class Pem implements Disposable {
+  readonly #dir = mkdtempSync(join(tmpdir(), 'phx-split-tls-'));
+  readonly #file = join(this.#dir, 'all.pem');
+  cert = '';
+  files!: CertificateFiles;
+
+  static async make(): Promise<Pem> {
+    const pem = new Pem();
+    await pem.rotate();
+    return pem;
+  }
+
+  async rotate(): Promise<void> {
+    const { cert, key } = await makeSelfSigned('test', Date.now());
+    this.cert = cert;
+    writeFileSync(this.#file, `${cert}\n${key}`);
+    this.files ??= new CertificateFiles({ ca: this.#file, cert: this.#file, key: this.#file });
+    this.files.look();
+  }
+
+  [Symbol.dispose](): void {
+    rmSync(this.#dir, { recursive: true });
+  }
+}
+
+it('certificates and authorities that are rotated are in use at once, towards clients and servers', async () => {
+  using pem = await Pem.make();
+  await using server = await FakeMysqld.start('first', undefined, () => pem.files.context);
+  const settings = { ...DEFAULT_SPLIT_SETTINGS, certificate: () => pem.files.context, serverCa: () => pem.files.ca };
+  await using proxy = await TestWorker.start(
+    {},
+    { split: { limits: { ...DEFAULT_SPLIT_LIMITS, writeWaitMs: 500 }, settings } },
+  );
+  proxy.master(1, server.port, 1);
+  proxy.set({ master: { node: 1, host: '0.0.0.0', port: server.port } }); // no address of loopback: with TLS
+  const dial = async (ca: string): Promise<void> => {
+    const { split: port } = proxy.worker.ports;
+    const connection = await createConnection({ host: '127.0.0.1', port, user: 'app', password: 'pw', ssl: { ca } });
+    await connection.query('SELECT name');
+    await connection.end();
+  };
+  const before = pem.cert;
+  await dial(before);
+  await pem.rotate();
+  await dial(pem.cert);
+  await expect(dial(before)).rejects.toThrow(/certificate/);
+  expect(server.logins).toHaveLength(2);
+});
+
+it("with the company's authority a server has to be the one that was dialled, before any password is sent", async () => {
+  const company = await createAuthority('company', Date.now());
+  const authority = await loadAuthority(company, 'here');
+  let context: SecureContext;
+  const certify = async (name: string): Promise<void> => {
+    const pem = await issue(authority, { ...mysqlRequest(1, [], []), names: [name] }, Date.now());
+    context = createSecureContext({ cert: pem, key: pem });
+  };
+  await using server = await FakeMysqld.start('first', undefined, () => context);
+  const ca = Buffer.from(company.certificate);
+  const settings = { ...DEFAULT_SPLIT_SETTINGS, serverCa: () => ca, serverNames: true };
+  await using proxy = await TestWorker.start(
+    {},
+    { split: { limits: { ...DEFAULT_SPLIT_LIMITS, writeWaitMs: 500 }, settings } },
+  );
+  proxy.master(1, server.port, 1);
+  proxy.set({ master: { node: 1, host: '0.0.0.0', port: server.port } });
+  const at = { host: '127.0.0.1', port: proxy.worker.ports.split!, user: 'app', password: 'pw' };
+  const ssl = { rejectUnauthorized: false };
+  await certify('other.example');
+  await expect(createConnection({ ...at, ssl })).rejects.toThrow(/altnames/);
+  expect(server.logins).toEqual([]);
+  await certify('0.0.0.0');
+  (await createConnection({ ...at, ssl })).destroy();
+  expect(server.logins).toHaveLength(1);
+});

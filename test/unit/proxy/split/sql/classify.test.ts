@@ -1,0 +1,270 @@
+import { describe, expect, it } from 'vitest';
+import { classify } from '../../../../../proxy/split/sql/classify.ts';
+import { DEFAULT_TEXT_MODE, lex, type TextMode, TOKENS_MAX } from '../../../../../proxy/split/sql/lexer.ts';
+
+const judge = (sql: string | Buffer, mode: Partial<TextMode> = {}, known: readonly string[] = []) =>
+  classify(Buffer.from(sql), { ...DEFAULT_TEXT_MODE, ...mode }, new Set(known));
+
+describe('what a slave may run', () => {
+  it.each([
+    'SELECT 1',
+    'select * from t where a = ?',
+    '  /* where is it */ SELECT a FROM t -- the end',
+    'SELECT a FROM t # FOR UPDATE',
+    'SELECT \'FOR UPDATE\', "INTO", `into` FROM t',
+    "SELECT 'it''s', 'a\\'b; DELETE FROM t' FROM t",
+    'SELECT COUNT(*), MAX(a), IF(a, b, c), REPLACE(a, b, c), INSERT(a, 1, 2, b), LEFT (a, 3) FROM t',
+    '(SELECT a FROM t) UNION ALL (SELECT b FROM u) ORDER BY 1 LIMIT 3',
+    'WITH RECURSIVE c (n) AS (SELECT 1 UNION SELECT n + 1 FROM c), d (m) AS (SELECT 2) SELECT * FROM c, d',
+    'SELECT ROW_NUMBER() OVER (PARTITION BY a) FROM t',
+    'SELECT a FROM t USE INDEX FOR ORDER BY (i) WHERE a IN (1, 2) AND EXISTS (SELECT 1 FROM u)',
+    'SELECT SUBSTRING(a FROM 1 FOR 2), CAST(a AS DATETIME(6)), TRIM(BOTH FROM a) FROM t',
+    'SELECT MATCH (a) AGAINST (? IN BOOLEAN MODE) FROM t',
+    'SELECT /*+ MAX_EXECUTION_TIME(100) */ SQL_NO_CACHE a FROM db.t AS x JOIN (SELECT 1) y (z) ON x.a = y.z',
+    'SELECT a FROM t WHERE a > ANY (SELECT b FROM u)',
+    "SELECT j.* FROM t, JSON_TABLE(t.a, '$[*]' COLUMNS (id INT PATH '$.id', n CHAR(10) PATH '$.n')) j",
+    'SELECT 5--1, a FROM t;',
+    'TABLE t ORDER BY a LIMIT 3',
+    'SELECT `select`.`update` FROM `select`',
+    "SELECT _utf8mb4'ä', N'x', X'4D', 1e5, .5, 0x1F FROM tä",
+    'SELECT a -- comment\n FROM t',
+    'SELECT information_schema FROM t',
+    'SELECT 1.5, .5e3, 1e5, 1E-5, 0x1F, a.b FROM 2020_t WHERE c = 1.5',
+  ])('%s', (sql) => {
+    expect(judge(sql)).toMatchObject({ route: 'read', replayable: true, cost: 'read', pins: '', fragile: '' });
+  });
+});
+
+describe('what goes to the master, and leaves nothing', () => {
+  it.each([
+    ['SELECT a FROM t FOR UPDATE', 'write'],
+    ['SELECT a FROM t FOR/**/SHARE NOWAIT', 'write'],
+    ['SELECT a FROM t LOCK IN SHARE MODE', 'write'],
+    ["SELECT a INTO OUTFILE 'x' FROM t", 'write'],
+    ['SELECT SQL_CALC_FOUND_ROWS a FROM t', 'write'],
+    ['SELECT @@version_comment', 'read'],
+    ['SELECT @@session.sql_mode, a FROM t', 'read'],
+    ['SELECT LAST_INSERT_ID()', 'read'],
+    ['SELECT CONNECTION_ID ( )', 'read'],
+    ['SELECT SLEEP(1)', 'read'],
+    ['SELECT * FROM information_schema.tables', 'read'],
+    ['SELECT * FROM `performance_schema`.threads', 'read'],
+    ['INSERT INTO t (a, b) VALUES (1, NOW())', 'write'],
+    ['INSERT IGNORE INTO db.`t` (a) SELECT a FROM u', 'write'],
+    ['INSERT t(a) VALUES (1) ON DUPLICATE KEY UPDATE a = VALUES(a)', 'write'],
+    ['REPLACE INTO t VALUES (1)', 'write'],
+    ['UPDATE t SET a = COALESCE(a, 1)', 'write'],
+    ['WITH c AS (SELECT 1) DELETE FROM t', 'write'],
+    ['CREATE TABLE t (id INT PRIMARY KEY, v VARCHAR(10), KEY k (v))', 'write'],
+    ['ALTER TABLE t ADD INDEX i (a)', 'write'],
+    ['SHOW TABLES', 'none'],
+    ['EXPLAIN SELECT 1', 'none'],
+    ['BEGIN', 'none'],
+    ['SET NAMES utf8mb4', 'none'],
+    ['SET TRANSACTION ISOLATION LEVEL READ COMMITTED', 'none'],
+    ['USE d', 'none'],
+    ['LOCK TABLES t READ', 'none'],
+    ['', 'none'],
+    [' ; ', 'none'],
+    ['/*!40101 SET NAMES utf8 */;', 'write'],
+    ['SELECT 1; SELECT 2', 'write'],
+    ["SELECT 'a", 'write'],
+    ["SELECT EXTRACTVALUE(a, '//b[$@j]') FROM t", 'read'],
+    ["SELECT UPDATEXML(a, '/b', 'c') FROM t", 'read'],
+    ['SELECT FOUND_ROWS(), LAST_INSERT_ID()', 'read'],
+    ['SHOW WARNINGS WHERE f = 1', 'none', 'follow'],
+  ])('%s', (sql, cost, route = 'master') => {
+    const statement = judge(sql);
+    expect(statement).toMatchObject({ route, replayable: false, cost });
+    if (sql !== "SELECT 'a") expect(statement).toMatchObject({ pins: '', fragile: '' });
+  });
+});
+
+describe('what a session carries from there on', () => {
+  it.each([
+    ['SET @a = 1', '', 'user variables'],
+    ['SELECT @a', '', 'user variables'],
+    ['SELECT a INTO @a FROM t', '', 'user variables'],
+    ["SELECT @'a b' := 1", '', 'user variables'],
+    ['INSERT INTO t VALUES (@a)', '', 'user variables'],
+    ['CREATE TEMPORARY TABLE t (a INT)', 'temporary tables', 'temporary tables'],
+    ["SELECT GET_LOCK('a', 1)", '', 'user locks'],
+    ["PREPARE s FROM 'SELECT 1'", '', 'statements prepared by SQL'],
+    ['SET ROLE r', 'SET ROLE', 'SET ROLE'],
+    ['HANDLER t OPEN', '', 'an open HANDLER'],
+    ["XA START 'a'", 'an XA transaction', 'an XA transaction'],
+    ['CALL p(1)', 'a stored procedure was called', 'a stored procedure was called'],
+    ['FLUSH TABLES WITH READ LOCK', 'FLUSH with a lock', 'FLUSH with a lock'],
+    ['SELECT f(1)', 'the function F, which may not only read', 'the function F, which may not only read'],
+    ['SELECT `count`(1)', 'the function COUNT, which may not only read', 'the function COUNT, which may not only read'],
+    ['SELECT d.f (1)', 'the function F, which may not only read', 'the function F, which may not only read'],
+    ['DO f(1)', 'the function F, which may not only read', 'the function F, which may not only read'],
+    [
+      'INSERT INTO t (a) VALUES (f(1))',
+      'the function F, which may not only read',
+      'the function F, which may not only read',
+    ],
+    ['GIBBERISH', 'a statement this port cannot read', 'a statement this port cannot read'],
+    ['INSERT INTO t VALUES (1); CREATE TEMPORARY TABLE u (a INT)', 'temporary tables', 'temporary tables'],
+    ['/*!50000 CREATE TEMPORARY TABLE u (a INT) */', 'temporary tables', 'temporary tables'],
+    ["CREATE TABLE t AS SELECT GET_LOCK('a', 1)", '', 'user locks'],
+    [
+      'CREATE TABLE t AS SELECT f(1)',
+      'the function F, which may not only read',
+      'the function F, which may not only read',
+    ],
+    ["SHOW TABLES WHERE GET_LOCK('a', 1)", '', 'user locks'],
+    ["KILL GET_LOCK('a', 1)", '', 'user locks'],
+    ['SHOW TABLES WHERE f(1)', 'the function F, which may not only read', 'the function F, which may not only read'],
+  ])('%s', (sql, pins, fragile) => {
+    expect(judge(sql)).toMatchObject({ route: 'master', pins, fragile });
+  });
+});
+
+describe('what depends on more than the words', () => {
+  it('asks where the statement before ran', () => {
+    for (const sql of [
+      'SHOW WARNINGS',
+      'SHOW COUNT(*) ERRORS',
+      'SELECT FOUND_ROWS()',
+      'SELECT ROW_COUNT()',
+      'SELECT @@warning_count',
+    ])
+      expect(judge(sql).route, sql).toBe('follow');
+  });
+
+  it('what asks for more beside it has no server that knows both', () => {
+    for (const sql of [
+      'SELECT FOUND_ROWS(), @a',
+      'SELECT ROW_COUNT(), f(1)',
+      'SET @n = ROW_COUNT()',
+      'CALL p(FOUND_ROWS())',
+    ])
+      expect(judge(sql), sql).toMatchObject({ route: 'master', follows: true });
+    expect(judge('INSERT INTO t VALUES (1); SELECT ROW_COUNT()').follows).toBe(false);
+    expect(judge('SELECT ROW_COUNT(); INSERT INTO t VALUES (1)').follows).toBe(true);
+  });
+
+  it('keywords behind numbers', () => {
+    // To MySQL 1.5 and 1e5 end where the keyword begins; 5INTO is one name.
+    for (const number of ['1.5', '.5', '1e5', '1E+5', '1.5e-5', '10.25']) {
+      expect(judge(`SELECT a FROM t WHERE a = ${number}FOR UPDATE`).route, number).toBe('master');
+      expect(judge(`SELECT ${number}INTO OUTFILE 'x'`).route, number).toBe('master');
+      expect(judge(`SELECT a FROM t WHERE a > ${number} ORDER BY 1`).route, number).toBe('read');
+    }
+  });
+
+  it('what runs statements one by one may have done some of them', () => {
+    for (const sql of ['CALL p()', 'EXECUTE s', 'SELECT 1; SELECT 2', '/*!50000 SELECT 1 */'])
+      expect(judge(sql).stepwise, sql).toBe(true);
+    for (const sql of ['SELECT f(1)', 'GIBBERISH', 'INSERT INTO t VALUES (f(1))'])
+      expect(judge(sql).stepwise, sql).toBe(false);
+  });
+
+  it('only new rows certainly wait for locked ones; what looks for rows may not see those, or pass over them', () => {
+    for (const sql of [
+      'INSERT INTO t VALUES (1)',
+      'INSERT INTO t (a) VALUES (1) ON DUPLICATE KEY UPDATE a = 2',
+      'REPLACE t SET a = 1',
+    ])
+      expect(judge(sql).locksRows, sql).toBe(true);
+    for (const sql of [
+      'UPDATE t SET a = 1',
+      'DELETE FROM t',
+      'INSERT INTO t SELECT a FROM u',
+      'REPLACE INTO t TABLE u',
+      'WITH c AS (TABLE u) DELETE FROM t',
+    ])
+      expect(judge(sql).locksRows, sql).toBe(false);
+  });
+
+  it('of too many tokens the first ones count, if nothing but rows can follow', () => {
+    const many = (sql: string, several = false) =>
+      classify(Buffer.from(`${sql}${', (1)'.repeat(TOKENS_MAX)}`), DEFAULT_TEXT_MODE, new Set(), several);
+    expect(many('INSERT INTO t VALUES (1)')).toMatchObject({ route: 'master', cost: 'write', pins: '', fragile: '' });
+    expect(many('/* a */ INSERT INTO t VALUES (LAST_INSERT_ID())')).toMatchObject({ pins: '', usesInsertId: true });
+    expect(many('INSERT INTO t VALUES (f(1))').pins).toContain('the function F');
+    expect(many('INSERT INTO t VALUES (1)', true).pins).toContain('tokens');
+    expect(many('SET a = 1').pins).toContain('tokens');
+  });
+
+  it('hints', () => {
+    expect(judge('/*phxsql:master*/ SELECT 1')).toMatchObject({ route: 'master', replayable: true });
+    expect(judge('SELECT /* phxsql:slave */ f(1)')).toMatchObject({ route: 'read', pins: '' });
+    expect(judge('/*phxsql:slave*/ SELECT a FROM t FOR UPDATE').route).toBe('master');
+    expect(judge('/*phxsql:slave*/ DELETE FROM t').route).toBe('master');
+    expect(judge('/*phxsql:slave*/ SELECT 1; DELETE FROM t').route).toBe('master');
+    expect(judge("SELECT '/*phxsql:slave*/', f(1)").route).toBe('master');
+  });
+
+  it('stored functions that are said to read', () => {
+    expect(judge('SELECT f(1)', {}, ['F']).route).toBe('read');
+    expect(judge('SELECT d.f(1)', {}, ['F']).route).toBe('master');
+    expect(judge('SELECT d.f(1)', {}, ['D.F']).route).toBe('read');
+  });
+
+  it('sql_mode decides what a backslash hides', () => {
+    const escaped = "SELECT 'a\\' FOR UPDATE -- '";
+    expect(judge(escaped, { backslashEscapes: false }).cost).toBe('write');
+    expect(judge(escaped).route).toBe('read'); // all of it is one string
+    const both = "SELECT 'a\\'' FOR UPDATE -- '";
+    expect(judge(both)).toMatchObject({ route: 'master', cost: 'write', pins: '' });
+    expect(judge('SELECT "a\\" FROM t FOR UPDATE -- "', { ansiQuotes: true })).toMatchObject({
+      route: 'master',
+      pins: '',
+    });
+  });
+
+  it('character sets whose characters hold quotes, or blanks', () => {
+    const text = Buffer.concat([Buffer.from("SELECT '"), Buffer.from([0x81, 0x5c]), Buffer.from("' FROM t")]);
+    expect(judge(text, { charset: 'other' }).route).toBe('master');
+    expect(judge('SELECT 1', { charset: 'other' }).route).toBe('read');
+    const blank = Buffer.concat([Buffer.from('SELECT a FROM t FOR'), Buffer.from([0xa0]), Buffer.from('UPDATE')]);
+    expect(judge(blank, { charset: 'single' }).route).toBe('master');
+    expect(judge(Buffer.from("SELECT 'ä'", 'latin1'), { charset: 'single' }).route).toBe('read');
+  });
+
+  it('no letter becomes one of a keyword', () => {
+    // In capitals ß would be SS: COMPRESS( is a function of MySQL's, this is not.
+    expect(judge('SELECT COMPREß(1)').pins).not.toBe('');
+  });
+
+  it('session_track_*, and LAST_INSERT_ID', () => {
+    expect(judge('SET session_track_gtids = OFF').setsTracking).toBe(true);
+    expect(judge('SET @@SESSION.`session_track_gtids` = OFF').setsTracking).toBe(true);
+    expect(judge('INSERT INTO t VALUES (LAST_INSERT_ID())').usesInsertId).toBe(true);
+    expect(judge('SELECT @@identity').usesInsertId).toBe(true);
+  });
+});
+
+describe('the lexer', () => {
+  const words = (sql: string): string[] =>
+    lex(Buffer.from(sql), DEFAULT_TEXT_MODE).tokens.map((token) => ('text' in token ? token.text : token.kind));
+
+  it('knows comments', () => {
+    expect(words('a--b')).toEqual(['A', '-', '-', 'B']);
+    expect(words('a-- b\nc#d\ne/*f*/g')).toEqual(['A', 'C', 'E', 'G']);
+    expect(words('a/* b /* c */ d')).toEqual(['A', 'D']);
+    expect(words('a--')).toEqual(['A']);
+    expect(words('/*!80000 a*/b')).toEqual(['A', 'B']);
+  });
+
+  it('knows quotes and variables', () => {
+    expect(words("'a''b' \"c\"\"d\" `e``f` @g @'h' @@i @@GLOBAL.j @k.l")).toEqual([
+      'string',
+      'C""D',
+      'E``F',
+      'userVariable',
+      'userVariable',
+      'I',
+      'J',
+      'userVariable',
+    ]);
+  });
+
+  it('says where another reading is possible', () => {
+    for (const sql of ["'a", '`a', '/* a', '$$a$$', '/*!1*/', 'a\0b', '@@`a`'])
+      expect(lex(Buffer.from(sql), DEFAULT_TEXT_MODE).doubt, sql).not.toBe('');
+    expect(lex(Buffer.from('a,'.repeat(20_000)), DEFAULT_TEXT_MODE).doubt).toContain('tokens');
+  });
+});
