@@ -4,18 +4,10 @@ import { adviceOf, PhxError, reasonOf } from '../base/errors.ts';
 import { InvariantError, unreachable } from '../base/invariant.ts';
 import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
 import { Lasting } from './condition-timer.ts';
-import {
-  type Agent,
-  type AgentContext,
-  type AgentOptions,
-  type Cure,
-  Doubt,
-  type Exposure,
-  NotYet,
-  Unfit,
-} from './context.ts';
+import type { Agent, AgentContext, AgentOptions, Exposure } from './context.ts';
 import { type Action, decide, type Observation } from './decide.ts';
 import { DiskProbe } from './disk-probe.ts';
+import { type Cure, Doubt, NotYet, Unfit } from './errors.ts';
 import { healthOf } from './health.ts';
 import { Rest, retryMs } from './loop-timer.ts';
 import { describeExit, type MysqldExit } from './mysqld/mysqld-host.ts';

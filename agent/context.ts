@@ -4,7 +4,7 @@ import type { AgentReport, AgentRole, BinlogsvrClient } from '../proto/binlogsvr
 import type { MysqldAdmin } from './mysqld/mysqld-admin.ts';
 import type { MysqldServer } from './mysqld/mysqld-server.ts';
 import type { MysqldWatch } from './mysqld/mysqld-watch.ts';
-import type { ReprovisionOptions } from './recovery/reclone.ts';
+import type { ReprovisionOptions } from './recovery/clone-host.ts';
 import type { Durations, Timeline } from './timeline.ts';
 import type { ViewKeeper } from './view-keeper.ts';
 
@@ -106,35 +106,6 @@ export async function endSessions(
     const connection = Number(id);
     log.event('session', why, { connection, ...who });
     await admin.aside([`KILL CONNECTION ${connection}`], KILL_MS_MAX);
-  }
-}
-
-/** A step cannot be done yet, for the reason in its message; the agent asks again in a moment. */
-export class NotYet extends Error {
-  override readonly name = 'NotYet';
-}
-
-/** mysqld cannot be trusted to do what was asked: only SIGKILL and recovery are left. */
-export class Doubt extends Error {
-  override readonly name = 'Doubt';
-  constructor(reason: string, cause?: unknown) {
-    super(reason, cause === undefined ? undefined : { cause });
-  }
-}
-
-/**
- * What makes an unfit node fit again: its data taken anew from another node (only while another is known to have it: who has
- * the wrong secret knows of nobody); or a person.
- */
-export type Cure = 'reprovision' | 'person';
-
-/** This node cannot serve until somebody has acted. */
-export class Unfit extends Error {
-  override readonly name = 'Unfit';
-  readonly cure: Cure;
-  constructor(reason: string, cure: Cure = 'person') {
-    super(reason);
-    this.cure = cure;
   }
 }
 

@@ -2,9 +2,9 @@ import { unreachable } from '../base/invariant.ts';
 import { ruleHolds } from '../base/rules.ts';
 import type { LeaseTimes } from '../base/topology.ts';
 import type { AgentRole, View } from '../proto/binlogsvr-types.ts';
-import type { Cure } from './context.ts';
+import type { Cure } from './errors.ts';
 import type { Channel, Probe } from './mysqld/mysqld-admin.ts';
-import { relate } from './mysqld/mysqld-watch.ts';
+import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
 import type { ReprovisionFacts, ReprovisionKind } from './recovery/reclone-plan.ts';
 import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict, xaUnlogged } from './roles/xa.ts';
 
@@ -32,44 +32,6 @@ export const REFUSALS_MAX = 6;
 export const BASELINE_STAGGER_MS = 200;
 /** An older probe says nothing about now: it may not carry a decision to stand. */
 export const PROBE_AGE_MS_MAX = 1_000;
-
-/** How the GTIDs mysqld has executed stand to those in the local store. */
-export type Relation = 'equal' | 'behind' | 'extra' | 'unknown';
-
-export type MysqldFacts =
-  | Readonly<{ state: 'none' }>
-  | Readonly<{
-      state: 'running';
-      pid: number;
-      /** Killing it has begun: it is never trusted again, whatever it answers. */
-      condemned: boolean;
-      /** It has said that it shuts down (SHUTDOWN, SIGTERM), which cannot be taken back; absent: no. */
-      shuttingDown?: boolean;
-      /** The last answer of this very process. */
-      probe: Probe | null;
-      channel: Channel | null;
-      /** Milliseconds since the last answer, of a master also to a ping (since the start, if there was none). */
-      silentMs: number;
-      relation: Relation;
-      /** The GTIDs behind `relation: 'extra'`, else ''. */
-      extra: string;
-      /** The store's set was asked for after the probe: what looks extra is extra (a view may lag behind a probe). */
-      judged: boolean;
-      /** How long commits have been waiting for an ack, without a pause. */
-      waitingMs: number;
-      /** How long new logins have been failing while the open connections answer. */
-      loginBlockedMs: number;
-      /** GTIDs it does not count as executed any more; '' or absent: none. */
-      lost?: string;
-      /** How often the channel was attached again because of what it refuses (Channel.refusal), with no transaction executed since. 0 or absent: never. */
-      refusals?: number;
-      /** It lacks something of the log: how long it has executed nothing. 0 or absent: it lacks nothing, or gets on. */
-      stalledMs?: number;
-      /** XA transactions prepared here and not in the log, or the other way round; absent: none. */
-      xa?: XaVerdict;
-      /** Epoch this process was opened for writes in, by the mark on disk; 0 = none. */
-      openedFor: number;
-    }>;
 
 export type Observation = Readonly<{
   self: number;

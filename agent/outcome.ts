@@ -1,5 +1,5 @@
 import type { Logger } from '../base/ports.ts';
-import { NotYet } from './context.ts';
+import { NotYet } from './errors.ts';
 
 /** A refusal is an answer of the log, not a failure: the view will show why. @throws NotYet if it may be asked again */
 export function heed(

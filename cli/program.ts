@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { version } from '../node/entry.ts';
+import type { StartOptions } from './commands/cluster/cluster-start.ts';
 import { addChaosCommand } from './commands/cluster/program-chaos.ts';
 import { addConfigCommands } from './commands/cluster/program-config.ts';
 import { addInitCommand } from './commands/cluster/program-init.ts';
@@ -13,6 +14,7 @@ import {
 } from './commands/node/program-operate.ts';
 import { addObserveCommands } from './commands/observe/program-observe.ts';
 import { addVerifyCommand } from './commands/observe/program-verify.ts';
+import type { StatusOptions } from './commands/observe/status.ts';
 import { addAccountCommands } from './commands/security/program-account.ts';
 import { addCaCommands } from './commands/security/program-ca.ts';
 import { addSecretCommands } from './commands/security/program-secret.ts';
@@ -176,21 +178,3 @@ Examples:
     )
     .action(async (flags: StatusOptions) => (await import('./commands/observe/status.ts')).showStatus(flags));
 }
-
-export type StartOptions = Readonly<{
-  nodes?: number;
-  dir: string;
-  detach?: true;
-  portOffset?: number;
-  settings?: string;
-  timeout: number;
-  json?: true;
-}>;
-
-export type StatusOptions = Readonly<{
-  json?: true;
-  lastFailover?: true;
-  dir: string;
-  config?: string;
-  timeout?: number;
-}>;

@@ -4,6 +4,34 @@ import type { CutPlan } from '../recovery/binlog-truncation.ts';
 import type { MysqldAdmin } from './mysqld-admin.ts';
 import type { MysqldExit, MysqldProcess } from './mysqld-host.ts';
 
+/** The binlog as it lies on disk. It is cut or discarded only while no mysqld runs. */
+export interface LocalBinlog {
+  /** Where tails that were cut off are kept. */
+  readonly cutDir: string;
+  index(): Promise<BinlogIndex>;
+  /** The file of one index line in pieces, each valid until the next is asked for. Throws BINLOG_CORRUPT if it is not there. */
+  read(index: BinlogIndex, line: string): AsyncIterable<Buffer>;
+  /** A server_uuid nobody has had. */
+  freshUuid(): string;
+  /** Cuts: a plan that is not on disk yet (binlog-truncation.ts). */
+  cut(plan: CutPlan): Promise<void>;
+  /** Finishes a cut that was begun and not ended. True if there was one. */
+  finishCut(): Promise<boolean>;
+  /** What cuts of this data directory took away since the last forgetRemoved. Throws if the note cannot be read. */
+  removed(): Promise<GtidSet>;
+  forgetRemoved(): Promise<void>;
+
+  /** Whether the durable marker of an unsynced master is there (recovery/unsynced-master.ts). */
+  isUnsynced(): Promise<boolean>;
+  markUnsynced(): Promise<void>;
+  /** Removes the marker. */
+  markSynced(): Promise<void>;
+  /** Syncs the file that mysqld is writing. */
+  syncNewest(): Promise<void>;
+  /** Gives the server `serverUuid` unless that is null, takes all binlog files away, and then removes the marker. */
+  discard(serverUuid: string | null): Promise<void>;
+}
+
 /**
  * All that the agent touches of its node: mysqld's connections, its processes, its files. The agent decides, this does;
  * the real one is host/local-mysqld.ts, a simulator has another. What fails is rejected, as PhxError where somebody can act
@@ -82,32 +110,4 @@ export interface MysqldProcesses {
   kill(pid: number): void;
   /** Pids of whoever holds the lock mysqld holds for as long as it may write to the data directory. */
   lockHolders(): Promise<readonly number[]>;
-}
-
-/** The binlog as it lies on disk. It is cut or discarded only while no mysqld runs. */
-export interface LocalBinlog {
-  /** Where tails that were cut off are kept. */
-  readonly cutDir: string;
-  index(): Promise<BinlogIndex>;
-  /** The file of one index line in pieces, each valid until the next is asked for. Throws BINLOG_CORRUPT if it is not there. */
-  read(index: BinlogIndex, line: string): AsyncIterable<Buffer>;
-  /** A server_uuid nobody has had. */
-  freshUuid(): string;
-  /** Cuts: a plan that is not on disk yet (binlog-truncation.ts). */
-  cut(plan: CutPlan): Promise<void>;
-  /** Finishes a cut that was begun and not ended. True if there was one. */
-  finishCut(): Promise<boolean>;
-  /** What cuts of this data directory took away since the last forgetRemoved. Throws if the note cannot be read. */
-  removed(): Promise<GtidSet>;
-  forgetRemoved(): Promise<void>;
-
-  /** Whether the durable marker of an unsynced master is there (recovery/unsynced-master.ts). */
-  isUnsynced(): Promise<boolean>;
-  markUnsynced(): Promise<void>;
-  /** Removes the marker. */
-  markSynced(): Promise<void>;
-  /** Syncs the file that mysqld is writing. */
-  syncNewest(): Promise<void>;
-  /** Gives the server `serverUuid` unless that is null, takes all binlog files away, and then removes the marker. */
-  discard(serverUuid: string | null): Promise<void>;
 }

@@ -5,9 +5,46 @@ import { ruleHolds } from '../../base/rules.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { XaView } from '../../proto/binlogsvr-types.ts';
-import type { MysqldFacts, Relation } from '../decide.ts';
-import { XaJudge, xaDifference } from '../roles/xa.ts';
+import { XaJudge, type XaVerdict, xaDifference } from '../roles/xa.ts';
 import { type Channel, type MysqldAdmin, type Probe, sqlErrno } from './mysqld-admin.ts';
+
+/** How the GTIDs mysqld has executed stand to those in the local store. */
+export type Relation = 'equal' | 'behind' | 'extra' | 'unknown';
+
+export type MysqldFacts =
+  | Readonly<{ state: 'none' }>
+  | Readonly<{
+      state: 'running';
+      pid: number;
+      /** Killing it has begun: it is never trusted again, whatever it answers. */
+      condemned: boolean;
+      /** It has said that it shuts down (SHUTDOWN, SIGTERM), which cannot be taken back; absent: no. */
+      shuttingDown?: boolean;
+      /** The last answer of this very process. */
+      probe: Probe | null;
+      channel: Channel | null;
+      /** Milliseconds since the last answer, of a master also to a ping (since the start, if there was none). */
+      silentMs: number;
+      relation: Relation;
+      /** The GTIDs behind `relation: 'extra'`, else ''. */
+      extra: string;
+      /** The store's set was asked for after the probe: what looks extra is extra (a view may lag behind a probe). */
+      judged: boolean;
+      /** How long commits have been waiting for an ack, without a pause. */
+      waitingMs: number;
+      /** How long new logins have been failing while the open connections answer. */
+      loginBlockedMs: number;
+      /** GTIDs it does not count as executed any more; '' or absent: none. */
+      lost?: string;
+      /** How often the channel was attached again because of what it refuses (Channel.refusal), with no transaction executed since. 0 or absent: never. */
+      refusals?: number;
+      /** It lacks something of the log: how long it has executed nothing. 0 or absent: it lacks nothing, or gets on. */
+      stalledMs?: number;
+      /** XA transactions prepared here and not in the log, or the other way round; absent: none. */
+      xa?: XaVerdict;
+      /** Epoch this process was opened for writes in, by the mark on disk; 0 = none. */
+      openedFor: number;
+    }>;
 
 const PROBE_EVERY_MS = 200;
 /** While nobody writes. A renewal rests on an answer that is at most a second old (health.ts). */

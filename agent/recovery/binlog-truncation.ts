@@ -1,7 +1,28 @@
 import { join } from 'node:path';
 import { ruleHolds } from '../../base/rules.ts';
+import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { BinlogIndex } from './binlog-index.ts';
-import type { Tail } from './tail-scan.ts';
+
+/**
+ * Where the local binlog and the store part.
+ *
+ *   binlog.000007   binlog.000008          binlog.000009
+ *   [t1 t2 t3]      [t4 │ t5 t6]           [t7]
+ *                       ▲ first transaction the store does not hold with this checksum: all from here on goes
+ */
+export type Tail =
+  | Readonly<{ held: true; transactions: number }>
+  | Readonly<{
+      held: false;
+      /** Index into the index's lines, and the offset in that file, of the first byte to go. */
+      line: number;
+      offset: number;
+      /** Complete transactions from there on (across files), and the first of them; '' if there is none. */
+      transactions: number;
+      firstGtid: string;
+      gtids: GtidSet;
+      reason: string;
+    }>;
 
 /**
  * Cutting the binlog is a plan on disk, so that a crash at any step is followed by the same steps again:

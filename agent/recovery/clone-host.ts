@@ -1,5 +1,7 @@
 import type { NodeLook } from './clone-donor.ts';
-import type { CloneProgress, DataFacts, ReprovisionJournal } from './reclone-plan.ts';
+import type { CloneProgress, DataFacts, ReprovisionJournal, ReprovisionPolicy } from './reclone-plan.ts';
+
+export type ReprovisionOptions = Readonly<{ host: CloneHost; policy: ReprovisionPolicy }>;
 
 export type CloneSource = Readonly<{ host: string; port: number; maxMiBPerS: number }>;
 

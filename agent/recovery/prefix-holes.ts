@@ -2,7 +2,8 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { type AgentContext, Doubt, NotYet, Unfit } from '../context.ts';
+import type { AgentContext } from '../context.ts';
+import { Doubt, NotYet, Unfit } from '../errors.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';
 import { sqlText } from '../mysqld/sql-text.ts';
 

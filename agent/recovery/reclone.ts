@@ -4,9 +4,10 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
-import { type AgentContext, NotYet, Unfit } from '../context.ts';
+import type { AgentContext } from '../context.ts';
+import { NotYet, Unfit } from '../errors.ts';
 import { chooseDonor, type Donor, type DonorChoice } from './clone-donor.ts';
-import type { CloneHost } from './clone-host.ts';
+import type { CloneHost, ReprovisionOptions } from './clone-host.ts';
 import { killAndReap } from './kill-and-reap.ts';
 import {
   type CloneProgress,
@@ -39,8 +40,6 @@ const STARTS_MAX = 3;
 const STATEMENT_MS_MAX = 5_000;
 const USER_SCHEMAS = `SELECT COUNT(*) AS \`schemas\` FROM information_schema.schemata
   WHERE schema_name NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`;
-
-export type ReprovisionOptions = Readonly<{ host: CloneHost; policy: ReprovisionPolicy }>;
 
 /** Takes this node's data anew from another node, by the plan of reclone-plan.ts. Runs as one action of the agent. */
 export class Reprovisioner {

@@ -3,16 +3,17 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { TailReply, TailTransaction, View } from '../../proto/binlogsvr-types.ts';
-import { type AgentContext, Doubt, NotYet, Unfit } from '../context.ts';
+import type { AgentContext } from '../context.ts';
+import { Doubt, NotYet, Unfit } from '../errors.ts';
 import { describeExit, type MysqldExit, type MysqldProcess } from '../mysqld/mysqld-host.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { attachStatements } from '../mysqld/replica-channel.ts';
 import { xaDifference } from '../roles/xa.ts';
 import { storeSetOf } from '../store-set.ts';
-import { planCut } from './binlog-truncation.ts';
+import { planCut, type Tail } from './binlog-truncation.ts';
 import { killAndReap } from './kill-and-reap.ts';
 import { closePrefixHoles } from './prefix-holes.ts';
-import { findTail, type Tail } from './tail-scan.ts';
+import { findTail } from './tail-scan.ts';
 import { discardUnsyncedBinlog, resumeSyncing } from './unsynced-master.ts';
 
 /** mysqld does not run with this data directory, at least not now. */

@@ -6,6 +6,7 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { TailTransaction } from '../../proto/binlogsvr-types.ts';
 import type { LocalBinlog } from '../mysqld/mysqld-server.ts';
 import type { BinlogIndex } from './binlog-index.ts';
+import type { Tail } from './binlog-truncation.ts';
 
 /** Transactions compared in one call: bounds the memory a long binlog file takes here. */
 const COMPARE_BATCH = 4096;
@@ -14,27 +15,6 @@ const COMPARE_BATCH = 4096;
 export interface TailComparer {
   compareTail(transactions: Iterable<TailTransaction>): Promise<{ matching: number; reason: string }>;
 }
-
-/**
- * Where the local binlog and the store part.
- *
- *   binlog.000007   binlog.000008          binlog.000009
- *   [t1 t2 t3]      [t4 │ t5 t6]           [t7]
- *                       ▲ first transaction the store does not hold with this checksum: all from here on goes
- */
-export type Tail =
-  | Readonly<{ held: true; transactions: number }>
-  | Readonly<{
-      held: false;
-      /** Index into the index's lines, and the offset in that file, of the first byte to go. */
-      line: number;
-      offset: number;
-      /** Complete transactions from there on (across files), and the first of them; '' if there is none. */
-      transactions: number;
-      firstGtid: string;
-      gtids: GtidSet;
-      reason: string;
-    }>;
 
 /**
  * Reads the local binlog backwards, file by file, until one all of whose transactions the store holds: the log holds a

@@ -2,7 +2,8 @@ import { withDeadline } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { atLeast, parseMysqlVersion } from '../../base/mysql-install.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { type AgentContext, Doubt } from '../context.ts';
+import type { AgentContext } from '../context.ts';
+import { Doubt } from '../errors.ts';
 import { FLUSH_EACH_COMMIT, FRESH_FILE } from '../mysqld/replica-channel.ts';
 
 /*

@@ -1,8 +1,9 @@
 import { delay, unlessAborted } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { type AgentContext, Doubt } from '../context.ts';
+import type { AgentContext } from '../context.ts';
 import { syncAttached } from '../decide.ts';
+import { Doubt } from '../errors.ts';
 import { makeAccounts, missingAccounts } from '../mysqld/accounts.ts';
 import { SEMI_SYNC } from '../mysqld/mysql-settings.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';

@@ -1,7 +1,8 @@
 import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { type AgentContext, Doubt } from '../context.ts';
+import type { AgentContext } from '../context.ts';
+import { Doubt } from '../errors.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { follow, probeOf, quiesce, releaseEpoch, within } from './demotion.ts';

@@ -1,36 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import type { SecureContext } from 'node:tls';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { Clock, Logger } from '../../base/ports.ts';
-import type { LogSource } from '../log/log-source.ts';
-import { type DumpAccount, DumpSession } from './dump-session.ts';
+import { type DumpServerOptions, DumpSession } from './dump-session.ts';
 import { DumpPlaces } from './dump-slots.ts';
-import type { Waiting } from './feed.ts';
-import type { RowTotals } from './row-totals.ts';
-
-export type DumpServerOptions = Readonly<{
-  host: string;
-  port: number;
-  /** Server id and uuid of the store as a source: other than any mysqld's of the cluster. */
-  serverId: number;
-  serverUuid: string;
-  /** Of the node's own mysqld, which always has a place. */
-  ownServerId: number;
-  /** Announced version; replicas adapt to it. */
-  serverVersion: string;
-  /** What its mysqld is started with, by the names of system variables. */
-  settings?: Readonly<Record<string, string>>;
-  account: DumpAccount;
-  /** What it shows clients that ask for TLS; null or absent: it is not offered. */
-  tls?: Readonly<{ context: SecureContext }> | null;
-  source: LogSource;
-  /** Who waits for the node's own mysqld. Absent: it is sent no batches. */
-  waiting?: () => Waiting;
-  /** What is sent is counted there. */
-  totals?: RowTotals;
-  clock: Clock;
-  log: Logger;
-}>;
 
 export interface DumpServer extends AsyncDisposable {
   readonly port: number;

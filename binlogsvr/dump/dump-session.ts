@@ -5,6 +5,7 @@ import { type SecureContext, TLSSocket } from 'node:tls';
 import { BATCH_USER } from '../../base/accounts.ts';
 import { LinkedAbort } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
 import { encodeHeartbeat } from '../../mysql/binlog/binlog-event.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { AUTH_PLUGIN, FAST_AUTH_OK, verifyCachingSha2 } from '../../mysql/protocol/auth.ts';
@@ -26,12 +27,37 @@ import {
 } from '../../mysql/protocol/handshake.ts';
 import { encodePacket, PacketReader } from '../../mysql/protocol/packet.ts';
 import { encodeEof, encodeErr, encodeOk, encodeResultSet } from '../../mysql/protocol/result.ts';
+import type { LogSource } from '../log/log-source.ts';
 import { answerQuery, type DumpFacts } from './dump-queries.ts';
-import type { DumpServerOptions } from './dump-server.ts';
 import type { DumpPlaces } from './dump-slots.ts';
 import { type DumpStart, dumpFileName, endPosition, purgedOf } from './dump-stream.ts';
 import { EventWriter } from './event-writer.ts';
-import { DumpFeed } from './feed.ts';
+import { DumpFeed, type Waiting } from './feed.ts';
+import type { RowTotals } from './row-totals.ts';
+
+export type DumpServerOptions = Readonly<{
+  host: string;
+  port: number;
+  /** Server id and uuid of the store as a source: other than any mysqld's of the cluster. */
+  serverId: number;
+  serverUuid: string;
+  /** Of the node's own mysqld, which always has a place. */
+  ownServerId: number;
+  /** Announced version; replicas adapt to it. */
+  serverVersion: string;
+  /** What its mysqld is started with, by the names of system variables. */
+  settings?: Readonly<Record<string, string>>;
+  account: DumpAccount;
+  /** What it shows clients that ask for TLS; null or absent: it is not offered. */
+  tls?: Readonly<{ context: SecureContext }> | null;
+  source: LogSource;
+  /** Who waits for the node's own mysqld. Absent: it is sent no batches. */
+  waiting?: () => Waiting;
+  /** What is sent is counted there. */
+  totals?: RowTotals;
+  clock: Clock;
+  log: Logger;
+}>;
 
 /** `others` are accepted, too: the cluster's secret is being replaced. */
 export type DumpAccount = Readonly<{ user: string; password: string; others?: readonly string[] }>;

@@ -1,6 +1,7 @@
 import type { NodeId } from '../../base/brands.ts';
 import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
-import { type ClusterStatus, membersIn, type NodeState, type Reply } from '../../node/status/status.ts';
+import type { Reply } from '../../node/status/reply.ts';
+import { type ClusterStatus, membersIn, type NodeState } from '../../node/status/status.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 
 /** The status together with what each node said (StatusCollector.look). */

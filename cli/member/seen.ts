@@ -1,6 +1,7 @@
 import type { NodeId } from '../../base/brands.ts';
 import type { NodeAddress } from '../../base/topology.ts';
-import { membersIn, type Reply } from '../../node/status/status.ts';
+import type { Reply } from '../../node/status/reply.ts';
+import { membersIn } from '../../node/status/status.ts';
 import type { MemberStatus, NodeStatus } from '../../proto/binlogsvr-types.ts';
 
 /** What one round of questions showed of the members. Pure from here on. */

@@ -1,7 +1,7 @@
 import { accessSync, constants, statSync } from 'node:fs';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { HOOK_NAMES } from '../monitor/hooks.ts';
 import type { NodeConfig } from './config.ts';
+import { HOOK_NAMES } from './hook-names.ts';
 import { parseSecret, readSecret } from './secret-file.ts';
 
 /** What is wrong with the files a node starts without, and then misses: its hooks, and the token of its HTTP port. */

@@ -13,10 +13,10 @@ import type { ElectionRule, MemberKind } from '../../proto/binlogsvr-types.ts';
 import type { ProxyLimits } from '../../proxy/limits.ts';
 import type { SplitLimits } from '../../proxy/split/host.ts';
 import type { SplitSettings } from '../../proxy/split/split-port.ts';
-import type { HookName } from '../monitor/hooks.ts';
 import { type DerivedConfig, takeoverMsMin, withDerived } from './config-derived.ts';
 import { withEnvironment } from './config-env.ts';
 import { type ConfigFile, fileSchema, GiB, HOUR_MS, namesAt } from './config-schema.ts';
+import type { HookName } from './hook-names.ts';
 import { nearest } from './nearest.ts';
 import { parseSecret, readSecret, readText } from './secret-file.ts';
 

@@ -1,5 +1,6 @@
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { ClusterStatus, Reply } from '../status/status.ts';
+import type { Reply } from '../status/reply.ts';
+import type { ClusterStatus } from '../status/status.ts';
 
 /** How often the cluster is looked at, and for how long that is remembered. */
 export const SAMPLE_MS = 5_000;

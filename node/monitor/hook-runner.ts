@@ -1,7 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import type { HookCall, HookName } from './hooks.ts';
+import type { HookName } from '../config/hook-names.ts';
+import type { HookCall } from './hooks.ts';
 
 /** Calls that wait for the one before; more are dropped, and said so. */
 const WAITING_MAX = 16;

@@ -1,8 +1,6 @@
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { NodeConfig } from '../config/config.ts';
-
-export const HOOK_NAMES = ['on_promote', 'on_demote', 'on_failover', 'on_node_down'] as const;
-export type HookName = (typeof HOOK_NAMES)[number];
+import { HOOK_NAMES, type HookName } from '../config/hook-names.ts';
 
 /** Pure: whether a node has something for its monitor to do: somebody may ask it over HTTP, or there are hooks to call. */
 export function needsMonitor({ http, hooks }: Pick<NodeConfig, 'http' | 'hooks'>): boolean {

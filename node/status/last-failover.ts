@@ -1,7 +1,7 @@
 import type { NodeId } from '../../base/brands.ts';
 import { oneLine } from '../../base/one-line.ts';
 import type { TurnAccount } from '../../proto/binlogsvr-types.ts';
-import type { Reply } from './status.ts';
+import type { Reply } from './reply.ts';
 
 /** What the nodes tell of the last change of master; each by its own clock. */
 export type LastFailover = Readonly<{

@@ -7,7 +7,8 @@ import { type NodeAddress, rpcAddress, type Security } from '../../base/topology
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import { readLivePids } from '../process/pids-file.ts';
-import { type ClusterNodes, type ClusterStatus, membersIn, mergeStatus, type Reply } from './status.ts';
+import type { Reply } from './reply.ts';
+import { type ClusterNodes, type ClusterStatus, membersIn, mergeStatus } from './status.ts';
 
 /** A node that has not answered by then counts as down. */
 export const STATUS_TIMEOUT_MS = 1000;

@@ -4,6 +4,7 @@ import type { NodeAddress } from '../../base/topology.ts';
 import type { CertificateStatus, MemberStatus, NodeStatus, PurgeStatus, View } from '../../proto/binlogsvr-types.ts';
 import { NO_PIDS } from '../process/pids-file.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
+import type { Reply } from './reply.ts';
 
 /**
  * The state of the cluster as `phxsql status --json` prints it. Others script against the names. What nobody could be asked
@@ -65,9 +66,6 @@ export type NodeState = Readonly<{
   log: PurgeStatus | null;
   pids: NodePids;
 }>;
-
-/** What a node answered, or why it did not. */
-export type Reply = Readonly<{ status: NodeStatus } | { error: string }>;
 
 export type ClusterNodes = Readonly<{ cluster: string; nodes: readonly NodeAddress[] }>;
 

@@ -4,10 +4,10 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { LeaseTimes, NodeAddress } from '../../base/topology.ts';
 import type { BinlogsvrClient, View } from '../../proto/binlogsvr-types.ts';
 import { sameAddress } from '../../proto/member-nodes.ts';
+import type { ClusterKnown } from './cluster-knowledge.ts';
 import { EpochConfirmer } from './epoch-confirmer.ts';
 import {
   type ClusterEvent,
-  type ClusterKnown,
   initialKnown,
   learn,
   leaseHolderOf,

@@ -1,6 +1,6 @@
 import type { MonoMs } from '../../base/brands.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
-import type { ClusterKnown, MasterViewTimes, NodeKnown } from './master-view.ts';
+import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
 import type { LostSlave, SlaveBackend } from './view.ts';
 
 /** Which nodes are healthy slaves at a moment, and which have not been for so long that sessions on them are over. */

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
-import { type AgentContext, Doubt } from '../../agent/context.ts';
+import type { AgentContext } from '../../agent/context.ts';
 import { decide } from '../../agent/decide.ts';
+import { Doubt } from '../../agent/errors.ts';
 import { handOver } from '../../agent/roles/switchover.ts';
 import { epochOf, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';

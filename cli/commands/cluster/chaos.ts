@@ -9,8 +9,18 @@ import { version } from '../../../node/entry.ts';
 import { absoluteDir, configFileOf, existingCluster, passwordFileOf } from '../../local/cluster-dir.ts';
 import { print, printJson, say } from '../../output.ts';
 import { RunningTarget } from '../../running-target.ts';
-import { sourceOf } from '../observe/status.ts';
-import type { ChaosOptions } from './program-chaos.ts';
+import { sourceOf } from '../../status-source.ts';
+
+export type ChaosOptions = Readonly<{
+  minutes: number;
+  seed: number;
+  faults: string;
+  out?: string;
+  check?: string;
+  json?: true;
+  dir: string;
+  config?: string;
+}>;
 
 const MINUTES_MAX = 24 * 60;
 const EXIT_FOUND = 1;

@@ -20,8 +20,18 @@ import { checkNodeCount, type PreparedCluster, prepareCluster } from '../../loca
 import { Manager } from '../../local/manager.ts';
 import { lastLine } from '../../local/node-start.ts';
 import { say } from '../../output.ts';
-import type { StartOptions } from '../../program.ts';
+
 import { isReady, statusLine } from '../../status-text.ts';
+
+export type StartOptions = Readonly<{
+  nodes?: number;
+  dir: string;
+  detach?: true;
+  portOffset?: number;
+  settings?: string;
+  timeout: number;
+  json?: true;
+}>;
 
 const POLL_MS = 500;
 

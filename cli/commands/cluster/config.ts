@@ -10,7 +10,10 @@ import { exampleConfig } from '../../manual/config-md.ts';
 import { print, printJson, say } from '../../output.ts';
 import { columns } from '../../status-text.ts';
 import { restartNodes } from '../node/node-restart.ts';
-import type { ApplyOptions, ConfigOptions } from './program-config.ts';
+
+export type ConfigOptions = Readonly<{ dir: string; config?: string; json?: true }>;
+
+export type ApplyOptions = ConfigOptions & Readonly<{ timeout: number }>;
 
 /** The files to look at: the one that is named, or those of all nodes in the directory. */
 function filesOf(flags: ConfigOptions): readonly string[] {

@@ -16,7 +16,17 @@ import { copyShared, provideClusterCertificates } from '../../local/cluster-cert
 import { newPassword, nodeDirOf, parseCluster, writeCluster } from '../../local/cluster-dir.ts';
 import { parseSettings } from '../../local/shared-settings.ts';
 import { report } from '../../output.ts';
-import type { HostsOptions } from './program-init.ts';
+
+export type HostsOptions = Readonly<{
+  hosts: readonly string[];
+  out: string;
+  cluster?: string;
+  dataDir: string;
+  serviceName: readonly string[];
+  rootPasswordFile?: string;
+  settings?: string;
+  json?: true;
+}>;
 
 /**
  * `phxsql init --hosts`: for each host a directory with all it needs, to be copied there. Given again it makes what is missing, issues

@@ -31,7 +31,15 @@ import {
 } from '../../local/cluster-dir.ts';
 import { managerOf } from '../../local/manager.ts';
 import { report, say } from '../../output.ts';
-import type { InitOptions } from './program-init.ts';
+
+export type InitOptions = Readonly<{
+  datadir: string;
+  binlogIndex?: string;
+  dir: string;
+  config?: string;
+  portOffset?: number;
+  json?: true;
+}>;
 
 /** `phxsql init --adopt`: an existing server becomes node 1 of a cluster of its own, without a dump. */
 export async function init(flags: InitOptions): Promise<void> {

@@ -1,16 +1,6 @@
 import { type Command, Option } from 'commander';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
-
-export type ChaosOptions = Readonly<{
-  minutes: number;
-  seed: number;
-  faults: string;
-  out?: string;
-  check?: string;
-  json?: true;
-  dir: string;
-  config?: string;
-}>;
+import type { ChaosOptions } from './chaos.ts';
 
 const SEEDS = 1_000_000;
 

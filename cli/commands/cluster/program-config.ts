@@ -1,8 +1,6 @@
 import type { Command } from 'commander';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
-
-export type ConfigOptions = Readonly<{ dir: string; config?: string; json?: true }>;
-export type ApplyOptions = ConfigOptions & Readonly<{ timeout: number }>;
+import type { ApplyOptions, ConfigOptions } from './config.ts';
 
 export function addConfigCommands(program: Command): void {
   const config = program.command('config').description('the configuration of nodes: check, show, apply');

@@ -1,25 +1,7 @@
 import type { Command } from 'commander';
 import { DEFAULT_DIR, portOffset } from '../../program-flags.ts';
-
-export type InitOptions = Readonly<{
-  datadir: string;
-  binlogIndex?: string;
-  dir: string;
-  config?: string;
-  portOffset?: number;
-  json?: true;
-}>;
-
-export type HostsOptions = Readonly<{
-  hosts: readonly string[];
-  out: string;
-  cluster?: string;
-  dataDir: string;
-  serviceName: readonly string[];
-  rootPasswordFile?: string;
-  settings?: string;
-  json?: true;
-}>;
+import type { InitOptions } from './init.ts';
+import type { HostsOptions } from './init-hosts.ts';
 
 type Flags = Omit<InitOptions, 'datadir'> &
   Omit<HostsOptions, 'hosts' | 'out'> &

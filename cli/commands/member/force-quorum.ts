@@ -4,7 +4,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { SURVIVORS_MAX } from '../../../binlogsvr/members/force-quorum.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
-import type { Reply } from '../../../node/status/status.ts';
+import type { Reply } from '../../../node/status/reply.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import type { MemberStatus } from '../../../proto/binlogsvr-types.ts';
 import { absoluteDir, existingCluster } from '../../local/cluster-dir.ts';
@@ -15,8 +15,16 @@ import { dropNode, lockMembers } from '../../member/one-machine.ts';
 import { reach } from '../../member/reach.ts';
 import { type Seen, statusIn } from '../../member/seen.ts';
 import { print, printJson, say } from '../../output.ts';
-import type { ForceOptions } from '../node/program-operate.ts';
-import { sourceOf } from '../observe/status.ts';
+
+import { sourceOf } from '../../status-source.ts';
+
+export type ForceOptions = Readonly<{
+  othersAreLostForEver?: true;
+  json?: true;
+  timeout: number;
+  dir: string;
+  config?: string;
+}>;
 
 const ASK_MS = 3_000;
 const POLL_MS = 300;

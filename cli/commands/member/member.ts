@@ -2,6 +2,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { type JoinConfig, type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import type { StatusSource } from '../../../node/status/status-collector.ts';
+import type { ElectionRule, MemberKind } from '../../../proto/binlogsvr-types.ts';
 import { absoluteDir, existingCluster, nodeDirOf } from '../../local/cluster-dir.ts';
 import { askNodeToStop, startNode } from '../../local/node-start.ts';
 import { RemoteMembers } from '../../member/access.ts';
@@ -21,8 +22,17 @@ import { beginNode, dropNode, lockMembers, requireManager } from '../../member/o
 import { type Goal, type MemberAccess, type ReachOptions, reach } from '../../member/reach.ts';
 import { memberIn, type Seen } from '../../member/seen.ts';
 import { say } from '../../output.ts';
-import { sourceOf } from '../observe/status.ts';
-import type { AddOptions, MemberOptions, RemoveOptions, ReplaceOptions, SetOptions } from './program-member.ts';
+import { sourceOf } from '../../status-source.ts';
+
+export type MemberOptions = Readonly<{ dir: string; config?: string; json?: true; timeout: number }>;
+
+export type AddOptions = MemberOptions & Readonly<{ kind?: MemberKind; election?: ElectionRule }>;
+
+export type ReplaceOptions = AddOptions & Readonly<{ by?: number }>;
+
+export type SetOptions = MemberOptions & Readonly<{ election: ElectionRule }>;
+
+export type RemoveOptions = MemberOptions & Readonly<{ deleteData?: true }>;
 
 /** `phxsql member list` */
 export async function memberListed(flags: MemberOptions): Promise<void> {

@@ -1,12 +1,6 @@
 import { type Command, Option } from 'commander';
-import type { ElectionRule, MemberKind } from '../../../proto/binlogsvr-types.ts';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
-
-export type MemberOptions = Readonly<{ dir: string; config?: string; json?: true; timeout: number }>;
-export type AddOptions = MemberOptions & Readonly<{ kind?: MemberKind; election?: ElectionRule }>;
-export type ReplaceOptions = AddOptions & Readonly<{ by?: number }>;
-export type SetOptions = MemberOptions & Readonly<{ election: ElectionRule }>;
-export type RemoveOptions = MemberOptions & Readonly<{ deleteData?: true }>;
+import type { AddOptions, MemberOptions, RemoveOptions, ReplaceOptions, SetOptions } from './member.ts';
 
 export function addMemberCommands(program: Command): void {
   const member = program.command('member').description('who belongs to the cluster: add, remove, replace nodes');

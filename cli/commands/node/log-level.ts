@@ -3,8 +3,9 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import type { LogLevel } from '../../../node/log-level.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import { print, printJson } from '../../output.ts';
-import type { LogLevelOptions } from '../observe/program-observe.ts';
-import { sourceOf } from '../observe/status.ts';
+import { sourceOf, type Where } from '../../status-source.ts';
+
+export type LogLevelOptions = Where & Readonly<{ json?: true; node?: number; process?: string }>;
 
 const ASK_MS = 3_000;
 

@@ -10,16 +10,25 @@ import { configChecksum } from '../../../node/config/config-checksum.ts';
 import { readConfigOfNode } from '../../../node/config/config-of-node.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { identify, isAlive, type ProcessId, signalProcess, unitOf } from '../../../node/process/processes.ts';
-import type { Reply } from '../../../node/status/status.ts';
+import type { Reply } from '../../../node/status/reply.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';
 import { NODE_STOP_MS } from '../../local/manager.ts';
 import { type StartedNode, startNode } from '../../local/node-start.ts';
 import { agreementRefusal, nextToRestart, notBack, restartRefusal } from '../../local/restart-plan.ts';
 import { report, say } from '../../output.ts';
-import { sourceOf } from '../observe/status.ts';
-import type { RestartOptions } from './program-operate.ts';
+import { sourceOf } from '../../status-source.ts';
+
 import { makeWay } from './switchover.ts';
+
+export type RestartOptions = Readonly<{
+  all?: true;
+  newData?: true;
+  json?: true;
+  timeout: number;
+  dir: string;
+  config?: string;
+}>;
 
 const POLL_MS = 200;
 /** A busy machine may take longer to answer than `phxsql status` waits. */

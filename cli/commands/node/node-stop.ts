@@ -11,10 +11,12 @@ import { askNodeToStop, startNode } from '../../local/node-start.ts';
 import { notBack, restartRefusal } from '../../local/restart-plan.ts';
 import { lockMembers, requireManager } from '../../member/one-machine.ts';
 import { report } from '../../output.ts';
-import { sourceOf } from '../observe/status.ts';
+import { sourceOf } from '../../status-source.ts';
 import { requireAgreement, until } from './node-restart.ts';
-import type { NodeStopOptions } from './program-operate.ts';
+
 import { makeWay } from './switchover.ts';
+
+export type NodeStopOptions = Readonly<{ force?: true; json?: true; timeout: number; dir: string; config?: string }>;
 
 const ASK_MS_MAX = 5_000;
 

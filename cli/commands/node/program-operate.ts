@@ -1,7 +1,10 @@
 import type { Command } from 'commander';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
-
-export type SwitchoverOptions = Readonly<{ json?: true; timeout: number; dir: string; config?: string }>;
+import type { ForceOptions } from '../member/force-quorum.ts';
+import type { RestartOptions } from './node-restart.ts';
+import type { NodeStopOptions } from './node-stop.ts';
+import type { SwitchoverOptions } from './switchover.ts';
+import type { FinalizeOptions } from './upgrade.ts';
 
 export function addSwitchoverCommand(program: Command): void {
   program
@@ -32,15 +35,6 @@ Examples:
       (await import('./switchover.ts')).switchover(node ?? 0, flags),
     );
 }
-
-export type RestartOptions = Readonly<{
-  all?: true;
-  newData?: true;
-  json?: true;
-  timeout: number;
-  dir: string;
-  config?: string;
-}>;
 
 /** `node` is the command it belongs to; that has --config, too. */
 export function addRestartCommand(node: Command): void {
@@ -77,8 +71,6 @@ Examples:
     });
 }
 
-export type NodeStopOptions = Readonly<{ force?: true; json?: true; timeout: number; dir: string; config?: string }>;
-
 export function addStartStopCommands(node: Command): void {
   const where = (command: Command): Command =>
     command
@@ -109,14 +101,6 @@ Examples:
     );
 }
 
-export type ForceOptions = Readonly<{
-  othersAreLostForEver?: true;
-  json?: true;
-  timeout: number;
-  dir: string;
-  config?: string;
-}>;
-
 export function addForceCommand(program: Command): void {
   program
     .command('force-quorum')
@@ -145,8 +129,6 @@ Example:
       (await import('../member/force-quorum.ts')).forceQuorum(survivors, flags),
     );
 }
-
-export type FinalizeOptions = Readonly<{ json?: true; dir: string; config?: string }>;
 
 export function addUpgradeCommand(program: Command): void {
   program

@@ -5,8 +5,9 @@ import { requestSwitchover, type SwitchoverResult } from '../../../node/status/r
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { lastOlderSeries } from '../../local/restart-plan.ts';
 import { say } from '../../output.ts';
-import { sourceOf } from '../observe/status.ts';
-import type { SwitchoverOptions } from './program-operate.ts';
+import { sourceOf } from '../../status-source.ts';
+
+export type SwitchoverOptions = Readonly<{ json?: true; timeout: number; dir: string; config?: string }>;
 
 const EXIT_UNKNOWN = 3;
 

@@ -4,8 +4,9 @@ import { rpcAddress } from '../../../base/topology.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { print, printJson } from '../../output.ts';
-import { sourceOf } from '../observe/status.ts';
-import type { FinalizeOptions } from './program-operate.ts';
+import { sourceOf } from '../../status-source.ts';
+
+export type FinalizeOptions = Readonly<{ json?: true; dir: string; config?: string }>;
 
 const FINALIZE_MS_MAX = 10_000;
 

@@ -2,14 +2,16 @@ import { oneLine } from '../../../base/one-line.ts';
 import { disksUnder } from '../../../base/system/disk-space.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
-import { membersIn, type Reply } from '../../../node/status/status.ts';
+import type { Reply } from '../../../node/status/reply.ts';
+import { membersIn } from '../../../node/status/status.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { type Answer, judgeCluster } from '../../doctor/judge-cluster.ts';
 import { judgeDisk, judgeMysql, judgePrograms } from '../../doctor/local.ts';
 import { judgePorts } from '../../doctor/ports.ts';
 import { type Paint, paintFor, print, printJson } from '../../output.ts';
-import type { DoctorOptions } from './program-observe.ts';
-import { sourceOf } from './status.ts';
+import { sourceOf, type Where } from '../../status-source.ts';
+
+export type DoctorOptions = Where & Readonly<{ json?: true; all?: true }>;
 
 const ASK_MS = 3_000;
 

@@ -10,8 +10,10 @@ import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { StatusSource } from '../../../node/status/status-collector.ts';
 import { entryText } from '../../event-text.ts';
 import { paintFor, print, printJson, say } from '../../output.ts';
-import type { EventsOptions } from './program-observe.ts';
-import { sourceOf } from './status.ts';
+import { sourceOf, type Where } from '../../status-source.ts';
+
+export type EventsOptions = Where &
+  Readonly<{ json?: true; follow?: true; since: number; max: number; node?: number; kind?: readonly EventKind[] }>;
 
 const ASK_MS = 3_000;
 const FOLLOW_MS = 500;

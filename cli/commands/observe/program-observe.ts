@@ -1,15 +1,12 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { EVENT_KINDS, type EventKind } from '../../../base/journal.ts';
+import { EVENT_KINDS } from '../../../base/journal.ts';
 import { isLevel, LOG_LEVELS, type LogLevel } from '../../../node/log-level.ts';
 import { atLeastOne, DEFAULT_DIR, integer, seconds } from '../../program-flags.ts';
-
-type Where = Readonly<{ dir: string; config?: string }>;
-export type EventsOptions = Where &
-  Readonly<{ json?: true; follow?: true; since: number; max: number; node?: number; kind?: readonly EventKind[] }>;
-export type WatchOptions = Where & Readonly<{ json?: true; interval: number }>;
-export type QuorumOptions = Where & Readonly<{ json?: true }>;
-export type DoctorOptions = Where & Readonly<{ json?: true; all?: true }>;
-export type LogLevelOptions = Where & Readonly<{ json?: true; node?: number; process?: string }>;
+import type { LogLevelOptions } from '../node/log-level.ts';
+import type { DoctorOptions } from './doctor.ts';
+import type { EventsOptions } from './events.ts';
+import type { QuorumOptions } from './quorum-read.ts';
+import type { WatchOptions } from './watch.ts';
 
 const where = (command: Command): Command =>
   command

@@ -1,15 +1,6 @@
 import type { Command } from 'commander';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
-
-export type VerifyFlags = Readonly<{
-  table?: string;
-  load: number;
-  restart?: true;
-  reportOnly?: true;
-  json?: true;
-  dir: string;
-  config?: string;
-}>;
+import type { VerifyFlags } from './verify.ts';
 
 export function addVerifyCommand(program: Command): void {
   program

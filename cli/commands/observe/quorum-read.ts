@@ -4,9 +4,10 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { NodeStatus, View } from '../../../proto/binlogsvr-types.ts';
 import { print, printJson } from '../../output.ts';
+import { sourceOf, type Where } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';
-import type { QuorumOptions } from './program-observe.ts';
-import { sourceOf } from './status.ts';
+
+export type QuorumOptions = Where & Readonly<{ json?: true }>;
 
 const ASK_MS = 1_000;
 const BARRIER_MS = 3_000;

@@ -1,13 +1,19 @@
-import type { NodeId } from '../../../base/brands.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { readNodeConfig } from '../../../node/config/config.ts';
 import { lastFailover, lastFailoverText } from '../../../node/status/last-failover.ts';
-import type { Reply } from '../../../node/status/status.ts';
-import { STATUS_TIMEOUT_MS, StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
-import { absoluteDir, existingCluster, statusSourceOf } from '../../local/cluster-dir.ts';
+import type { Reply } from '../../../node/status/reply.ts';
+import { STATUS_TIMEOUT_MS, StatusCollector } from '../../../node/status/status-collector.ts';
 import { paintFor } from '../../output.ts';
-import type { StatusOptions } from '../../program.ts';
+import { sourceOf } from '../../status-source.ts';
+
 import { statusText } from '../../status-text.ts';
+
+export type StatusOptions = Readonly<{
+  json?: true;
+  lastFailover?: true;
+  dir: string;
+  config?: string;
+  timeout?: number;
+}>;
 
 /** The whole command answers within 2 s, so what a busy machine took to start it is taken from the nodes' time. */
 const ASKING_ENDS_MS = 1700;
@@ -42,15 +48,4 @@ async function showLastFailover(collector: StatusCollector, timeoutMs: number, j
   const text = json ? JSON.stringify(last, null, 2) : lastFailoverText(last);
   await new Promise<void>((resolve) => process.stdout.write(`${text}\n`, () => resolve()));
   process.exit(last === null ? 1 : 0);
-}
-
-/** Whom to ask: a cluster on this machine, or the nodes a configuration names. */
-export function sourceOf(flags: Readonly<{ dir: string; config?: string }>): StatusSource {
-  if (flags.config === undefined) {
-    const dir = absoluteDir(flags.dir);
-    return statusSourceOf(dir, existingCluster(dir));
-  }
-  const config = readNodeConfig(flags.config);
-  const nodeDirs = new Map<NodeId, string>([[config.node, config.dataDir]]);
-  return { cluster: config.cluster, nodes: config.nodes, security: config.adminSecurity, nodeDirs, self: config.node };
 }

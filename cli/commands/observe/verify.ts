@@ -9,12 +9,21 @@ import { RemoteMembers } from '../../member/access.ts';
 import { maintained } from '../../member/goals.ts';
 import { reach } from '../../member/reach.ts';
 import { print, printJson, say as sayLines } from '../../output.ts';
+import { sourceOf } from '../../status-source.ts';
 import { type Progress, ProgressFile } from '../../verify/progress.ts';
 import { Readers } from '../../verify/readers.ts';
 import { remedies, remedy } from '../../verify/remedy.ts';
 import { differenceText, Verification, type VerifyResult } from '../../verify/run.ts';
-import type { VerifyFlags } from './program-verify.ts';
-import { sourceOf } from './status.ts';
+
+export type VerifyFlags = Readonly<{
+  table?: string;
+  load: number;
+  restart?: true;
+  reportOnly?: true;
+  json?: true;
+  dir: string;
+  config?: string;
+}>;
 
 /** Names of tables, keys of rows: users gave them. */
 const say = (line: string): void => sayLines(oneLine(line));

@@ -2,8 +2,9 @@ import { delay } from '../../../base/async.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { LiveView } from '../../live-view.ts';
-import type { WatchOptions } from './program-observe.ts';
-import { sourceOf } from './status.ts';
+import { sourceOf, type Where } from '../../status-source.ts';
+
+export type WatchOptions = Where & Readonly<{ json?: true; interval: number }>;
 
 /** `phxsql watch`: until Ctrl-C; on a terminal a table in place, else a line for each change. */
 export async function watch(flags: WatchOptions): Promise<void> {

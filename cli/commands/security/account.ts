@@ -11,8 +11,13 @@ import { mysqlTls } from '../../../node/status/mysql-tls.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { absoluteDir, newPassword, passwordFileOf } from '../../local/cluster-dir.ts';
 import { print, printJson, report } from '../../output.ts';
-import { sourceOf } from '../observe/status.ts';
-import type { AdminSetOptions, ReplicaSetOptions, ReplicaShowOptions } from './program-account.ts';
+import { sourceOf, type Where } from '../../status-source.ts';
+
+export type AdminSetOptions = Where & Readonly<{ passwordFile?: string; json?: true }>;
+
+export type ReplicaSetOptions = AdminSetOptions;
+
+export type ReplicaShowOptions = Where & Readonly<{ json?: true }>;
 
 const PASSWORD_LENGTH_MIN = 8;
 const CONNECT_MS_MAX = 15_000;

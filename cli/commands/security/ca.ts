@@ -16,7 +16,12 @@ import { absoluteDir, type Cluster, existingCluster, nodeDirOf, statusSourceOf }
 import { managerOf } from '../../local/manager.ts';
 import { report, say } from '../../output.ts';
 import { columns } from '../../status-text.ts';
-import type { CaOptions, IssueOptions, RotateOptions } from './program-ca.ts';
+
+export type CaOptions = Readonly<{ dir: string; json?: true }>;
+
+export type IssueOptions = CaOptions & Readonly<{ node?: number; host?: string; admin?: true; out?: string }>;
+
+export type RotateOptions = CaOptions & Readonly<{ authority?: true; finish?: true; timeout: number }>;
 
 const LOOK_MS = 500;
 

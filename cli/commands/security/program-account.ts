@@ -1,10 +1,6 @@
 import type { Command } from 'commander';
 import { DEFAULT_DIR } from '../../program-flags.ts';
-
-type Where = Readonly<{ dir: string; config?: string }>;
-export type AdminSetOptions = Where & Readonly<{ passwordFile?: string; json?: true }>;
-export type ReplicaSetOptions = AdminSetOptions;
-export type ReplicaShowOptions = Where & Readonly<{ json?: true }>;
+import type { AdminSetOptions, ReplicaSetOptions, ReplicaShowOptions } from './account.ts';
 
 export function addAccountCommands(program: Command): void {
   const account = program.command('account').description('accounts people and programs come with');

@@ -1,9 +1,6 @@
 import type { Command } from 'commander';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
-
-export type CaOptions = Readonly<{ dir: string; json?: true }>;
-export type IssueOptions = CaOptions & Readonly<{ node?: number; host?: string; admin?: true; out?: string }>;
-export type RotateOptions = CaOptions & Readonly<{ authority?: true; finish?: true; timeout: number }>;
+import type { CaOptions, IssueOptions, RotateOptions } from './ca.ts';
 
 export function addCaCommands(program: Command): void {
   const ca = program.command('ca').description("the cluster's own certificate authority");

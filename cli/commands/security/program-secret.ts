@@ -1,7 +1,6 @@
 import type { Command } from 'commander';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
-
-export type SecretOptions = Readonly<{ json?: true; dir: string; timeout: number }>;
+import type { SecretOptions } from './secret.ts';
 
 export function addSecretCommands(program: Command): void {
   program

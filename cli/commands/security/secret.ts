@@ -22,7 +22,8 @@ import {
 } from '../../local/cluster-dir.ts';
 import { report, say } from '../../output.ts';
 import { isReady, statusLine } from '../../status-text.ts';
-import type { SecretOptions } from './program-secret.ts';
+
+export type SecretOptions = Readonly<{ json?: true; dir: string; timeout: number }>;
 
 const LOOK_MS = 500;
 const LOOK_MS_MAX = 5000;

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { HOOK_NAMES } from '../../../node/monitor/hooks.ts';
+import { HOOK_NAMES } from '../../../node/config/hook-names.ts';
 import { allPids } from '../../../node/process/pids-file.ts';
 import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
 import { HAPROXY, Haproxy } from '../../support/haproxy.ts';

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { type Action, decide, type MysqldFacts, type Observation } from '../../../agent/decide.ts';
+import { type Action, decide, type Observation } from '../../../agent/decide.ts';
 import type { Channel, Probe } from '../../../agent/mysqld/mysqld-admin.ts';
+import type { MysqldFacts } from '../../../agent/mysqld/mysqld-watch.ts';
 import { monoMs } from '../../../base/brands.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
 import type { MembershipView, SyncStatus, View } from '../../../proto/binlogsvr-types.ts';

@@ -1,4 +1,5 @@
-import type { MysqldFacts, Observation } from '../../../agent/decide.ts';
+import type { Observation } from '../../../agent/decide.ts';
+import type { MysqldFacts } from '../../../agent/mysqld/mysqld-watch.ts';
 import { asMaster, channel, closed, observe, running, table, writable } from './decide-cases.ts';
 
 table('a master that something is brought in to', [

@@ -1,5 +1,5 @@
-import type { MysqldFacts } from '../../../agent/decide.ts';
 import type { Probe } from '../../../agent/mysqld/mysqld-admin.ts';
+import type { MysqldFacts } from '../../../agent/mysqld/mysqld-watch.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
 import { asMaster, closed, observe, probe, type Running, running, SET, seat, table, view } from './decide-cases.ts';
 

@@ -1,7 +1,8 @@
 import { expect, it } from 'vitest';
 import { HISTORY_MS, History, SAMPLE_MS } from '../../../../node/monitor/history.ts';
 import { switchoverAnswer } from '../../../../node/monitor/switchover-action.ts';
-import type { ClusterStatus, Reply } from '../../../../node/status/status.ts';
+import type { Reply } from '../../../../node/status/reply.ts';
+import type { ClusterStatus } from '../../../../node/status/status.ts';
 
 const UUID = 'd2fe2c88-ed1c-11f1-a67e-02fc00000001';
 const status = (transactions: number, master = 1): ClusterStatus =>

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
 import { lastFailover, lastFailoverText, mastershipOf } from '../../../../node/status/last-failover.ts';
-import type { Reply } from '../../../../node/status/status.ts';
+import type { Reply } from '../../../../node/status/reply.ts';
 import type { NodeStatus, TurnAccount } from '../../../../proto/binlogsvr-types.ts';
 
 const turn = (epoch: number, side: TurnAccount['side'], marks: Readonly<Record<string, number>>): TurnAccount => ({

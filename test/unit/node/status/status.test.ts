@@ -9,7 +9,8 @@ import { planCluster } from '../../../../cli/local/cluster-dir.ts';
 import { plain } from '../../../../cli/output.ts';
 import { isReady, statusLine, statusText } from '../../../../cli/status-text.ts';
 import { NO_PIDS } from '../../../../node/process/pids-file.ts';
-import { mergeStatus, type Reply } from '../../../../node/status/status.ts';
+import type { Reply } from '../../../../node/status/reply.ts';
+import { mergeStatus } from '../../../../node/status/status.ts';
 import type {
   AgentReport,
   MemberKind,

@@ -2,8 +2,8 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import type { HostsOptions } from '../../../../../cli/commands/cluster/init-hosts.ts';
 import { initHosts } from '../../../../../cli/commands/cluster/init-hosts.ts';
-import type { HostsOptions } from '../../../../../cli/commands/cluster/program-init.ts';
 import { readNodeConfig } from '../../../../../node/config/config.ts';
 import { certificatesIn } from '../../../../../proto/tls-files.ts';
 

@@ -1,0 +1,3 @@
+export const HOOK_NAMES = ['on_promote', 'on_demote', 'on_failover', 'on_node_down'] as const;
+
+export type HookName = (typeof HOOK_NAMES)[number];
