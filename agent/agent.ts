@@ -3,18 +3,18 @@ import type { MonoMs } from '../base/brands.ts';
 import { adviceOf, PhxError, reasonOf } from '../base/errors.ts';
 import { InvariantError, unreachable } from '../base/invariant.ts';
 import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
-import { Lasting } from './condition-timer.ts';
+import { ConditionTimer } from './condition-timer.ts';
 import type { Agent, AgentContext, AgentOptions, Exposure } from './context.ts';
 import { type Action, decide, type Observation } from './decide.ts';
 import { DiskProbe } from './disk-probe.ts';
-import { type Cure, Doubt, NotYet, Unfit } from './errors.ts';
+import { MysqldUnsafeError, NeedsRepairError, type Remedy, RetryLaterError } from './errors.ts';
 import { healthOf } from './health.ts';
-import { Rest, retryMs } from './loop-timer.ts';
+import { LoopTimer, retryMs } from './loop-timer.ts';
 import { describeExit, type MysqldExit } from './mysqld/mysqld-host.ts';
 import { MysqldWatch } from './mysqld/mysqld-watch.ts';
 import { watchMode } from './mysqld/watch-mode.ts';
 import { heed } from './outcome.ts';
-import { Reprovisioner } from './recovery/reclone.ts';
+import { Recloner } from './recovery/reclone.ts';
 import { EndedAtStart, openForReads, recover, settle, takeOffline } from './recovery/recovery.ts';
 import { ReportedGtids } from './recovery/reported-gtids.ts';
 import { composeReport, sameExposure } from './report.ts';
@@ -28,7 +28,7 @@ import { handOver } from './roles/switchover.ts';
 import { TakeOver } from './roles/take-over.ts';
 import { storeSetOf } from './store-set.ts';
 import { SuspendDetector } from './suspend-detector.ts';
-import { Aside } from './tasks/task-runner.ts';
+import { TaskRunner } from './tasks/task-runner.ts';
 import { Timeline } from './timeline.ts';
 import { ViewKeeper } from './view-keeper.ts';
 
@@ -60,17 +60,17 @@ class AgentRunner implements Agent {
   readonly #keeper: LeaseKeeper;
   readonly #disk: DiskProbe;
   readonly #suspend: SuspendDetector;
-  readonly #rest: Rest;
+  readonly #rest: LoopTimer;
   readonly #takeOver = new TakeOver();
   readonly #incarnation: number;
   readonly #index: number;
-  readonly #reprovisioner: Reprovisioner | null;
-  readonly #aside: Aside;
+  readonly #recloner: Recloner | null;
+  readonly #aside: TaskRunner;
   #role: AgentRole = 'stopped';
   #reason = 'starts';
   #exposure: Exposure = { servingWrites: false, attachEpoch: 0, reachable: true };
   #failure = '';
-  #cure: Cure = 'person';
+  #cure: Remedy = 'person';
   #masterEpoch = 0;
   /** Until then a proxy may take this node for the master. */
   #trustedUntil: number;
@@ -78,8 +78,8 @@ class AgentRunner implements Agent {
   /** The last order to hand over: carried out, or why it was undone. */
   #handedOver = { id: 0, undone: '' };
   #attachedAt: MonoMs;
-  readonly #emptyLog: Lasting;
-  readonly #wanted: Lasting;
+  readonly #emptyLog: ConditionTimer;
+  readonly #wanted: ConditionTimer;
   readonly #reported = new ReportedGtids();
   /** What SET PERSIST left behind in the datadir. */
   #ignored = '';
@@ -95,9 +95,9 @@ class AgentRunner implements Agent {
     const { clock, log, client, lease, server } = options;
     const { admin } = server;
     this.#options = options;
-    this.#rest = new Rest(clock);
-    this.#emptyLog = new Lasting(clock);
-    this.#wanted = new Lasting(clock);
+    this.#rest = new LoopTimer(clock);
+    this.#emptyLog = new ConditionTimer(clock);
+    this.#wanted = new ConditionTimer(clock);
     const watch = new MysqldWatch({ admin, clock, log, changed: () => this.#onProbe() });
     const views = new ViewKeeper({
       client,
@@ -121,7 +121,7 @@ class AgentRunner implements Agent {
       say: (reason) => this.#say(reason),
       expose: (exposure) => this.#expose(exposure),
     };
-    this.#aside = new Aside(this.#context);
+    this.#aside = new TaskRunner(this.#context);
     this.#disk = new DiskProbe(
       () => server.probeDisk(),
       clock,
@@ -136,7 +136,7 @@ class AgentRunner implements Agent {
       health: () => healthOf(watch, this.#disk, views.view),
       lost: (epoch, reason) => this.#onLost(epoch, reason),
     });
-    this.#reprovisioner = options.reprovision === undefined ? null : new Reprovisioner(options.reprovision);
+    this.#recloner = options.reprovision === undefined ? null : new Recloner(options.reprovision);
     this.#incarnation = clock.wall();
     this.#index = standTurn(options, null);
     this.#attachedAt = clock.now();
@@ -148,7 +148,7 @@ class AgentRunner implements Agent {
   async adopt(): Promise<void> {
     const { server, watch, log } = this.#context;
     try {
-      await this.#reprovisioner?.load();
+      await this.#recloner?.load();
     } catch (error) {
       this.#failure = reasonOf(error);
       this.#become('failed', this.#failure);
@@ -173,7 +173,7 @@ class AgentRunner implements Agent {
   }
 
   report(): AgentReport {
-    const copyBase = this.#reprovisioner?.base ?? '';
+    const copyBase = this.#recloner?.base ?? '';
     const { watch, clock } = this.#context;
     if (copyBase !== '') this.#reported.forget();
     return composeReport(this.#context, {
@@ -188,7 +188,7 @@ class AgentRunner implements Agent {
       undoneId: this.#handedOver.undone === '' ? 0 : this.#handedOver.id,
       undoneReason: this.#handedOver.undone,
       turns: this.#context.timeline.accounts,
-      mysqlVersion: this.#reprovisioner?.mysqlVersion ?? '',
+      mysqlVersion: this.#recloner?.mysqlVersion ?? '',
       cloneBase: copyBase,
       warnings: this.#aside.chores.warnings,
       applying: this.#aside.chores.applying,
@@ -222,7 +222,7 @@ class AgentRunner implements Agent {
   async #endLoop(): Promise<void> {
     this.#stopping = true;
     this.#action.abort();
-    this.#rest.rouse(true);
+    this.#rest.wake(true);
     // An action that hangs on mysqld ends by its own deadlines; one that starts mysqld may take as long as that takes.
     const timer = new AbortController();
     await Promise.race([this.#running, delay(this.#options.clock, STOP_ACTION_MS_MAX, timer.signal).catch(() => {})]);
@@ -255,7 +255,7 @@ class AgentRunner implements Agent {
         await this.#rest.sleep(SETTLE_MS);
       } catch (error) {
         if (error instanceof InvariantError) throw error;
-        const told = error instanceof EndedAtStart && (await this.#reprovisioner?.startFailed(this.#context, error));
+        const told = error instanceof EndedAtStart && (await this.#recloner?.startFailed(this.#context, error));
         await this.#onFailure(action, told || error);
       }
     }
@@ -280,13 +280,13 @@ class AgentRunner implements Agent {
       suspended: this.#suspend.look(),
       failure: this.#failure,
       cure: this.#cure,
-      ...(this.#reprovisioner === null ? {} : { reprovision: this.#reprovisioner.facts(now) }),
+      ...(this.#recloner === null ? {} : { reprovision: this.#recloner.facts(now) }),
       trustedMs: Math.max(0, this.#trustedUntil - now),
       attachedMs: now - this.#attachedAt,
       emptyLogMs: this.#emptyLog.look(view !== null && !view.baseline && this.#role === 'replica'),
       wantedMs: this.#wanted.look(view?.baseline === true && (!view.open || (view.membership?.takesOver ?? 0) !== 0)),
       turn: standTurn(this.#options, view),
-      foundingSet: this.#options.foundingSet ?? '',
+      bootstrapSet: this.#options.bootstrapSet ?? '',
       index: this.#index,
       lease: this.#options.lease,
     };
@@ -307,7 +307,7 @@ class AgentRunner implements Agent {
         return;
       case 'settle':
         await settle(context, action.reason);
-        await this.#reprovisioner?.settled(context);
+        await this.#recloner?.settled(context);
         this.#attachedAt = context.clock.now();
         return;
       case 'openForReads':
@@ -355,9 +355,9 @@ class AgentRunner implements Agent {
       }
       case 'reprovision':
         this.#leave();
-        return await this.#reprovisioner?.run(context, action.kind, action.reason);
+        return await this.#recloner?.run(context, action.kind, action.reason);
       case 'fail':
-        throw new Unfit(action.reason, action.cure);
+        throw new NeedsRepairError(action.reason, action.cure);
       default:
         return unreachable(action);
     }
@@ -373,7 +373,7 @@ class AgentRunner implements Agent {
 
   #onProbe(): void {
     if (!this.#stopping) this.#aside.look();
-    this.#rest.rouse();
+    this.#rest.wake();
     if (this.#takeOver.epoch !== 0) void this.#context.views.push(); // the master waits for how far mysqld is
   }
 
@@ -413,9 +413,9 @@ class AgentRunner implements Agent {
     const { watch, log } = this.#context;
     if (this.#stopping) return;
     const reason = adviceOf(error);
-    if (error instanceof NotYet || error instanceof GivenUp) log.info(`${action.do}: not yet`, { reason });
+    if (error instanceof RetryLaterError || error instanceof GivenUp) log.info(`${action.do}: not yet`, { reason });
     else log.warn(`${action.do} failed`, { reason, ...(error instanceof PhxError ? { code: error.code } : {}) });
-    if (error instanceof Doubt) {
+    if (error instanceof MysqldUnsafeError) {
       watch.condemn();
       return; // killed in the next turn, without waiting
     }
@@ -423,7 +423,7 @@ class AgentRunner implements Agent {
       this.#leave();
       this.#become('recovering', `gave up its epoch: ${reason}`);
       await this.#expose({ servingWrites: false, attachEpoch: 0 });
-    } else if (error instanceof Unfit) {
+    } else if (error instanceof NeedsRepairError) {
       this.#failure = reason;
       this.#cure = error.cure;
       this.#leave();
@@ -472,7 +472,7 @@ class AgentRunner implements Agent {
     if (view?.baseline && !view.open && this.#role === 'replica') this.#context.timeline.closed();
     else if (view?.open && view.master !== this.#options.self.id && this.#takeOver.epoch === 0)
       this.#context.timeline.open(view.takeoverDue, this.#options.lease.takeoverMs);
-    this.#rest.rouse(true);
+    this.#rest.wake(true);
   }
 
   #onLost(epoch: number, reason: string): void {
@@ -490,6 +490,6 @@ class AgentRunner implements Agent {
     this.#keeper.drop();
     this.#stoodUpon = -1;
     this.#action.abort();
-    this.#rest.rouse(true);
+    this.#rest.wake(true);
   }
 }

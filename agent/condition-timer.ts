@@ -1,7 +1,7 @@
 import type { Clock } from '../base/ports.ts';
 
 /** How long something has been so, by looking at it again and again. */
-export class Lasting {
+export class ConditionTimer {
   readonly #clock: Clock;
   #since: number | null = null;
 

@@ -4,7 +4,7 @@ import type { AgentReport, AgentRole, BinlogsvrClient } from '../proto/binlogsvr
 import type { MysqldAdmin } from './mysqld/mysqld-admin.ts';
 import type { MysqldServer } from './mysqld/mysqld-server.ts';
 import type { MysqldWatch } from './mysqld/mysqld-watch.ts';
-import type { ReprovisionOptions } from './recovery/clone-host.ts';
+import type { RecloneOptions } from './recovery/clone-host.ts';
 import type { Durations, Timeline } from './timeline.ts';
 import type { ViewKeeper } from './view-keeper.ts';
 
@@ -27,7 +27,7 @@ export type AgentOptions = Readonly<{
   self: NodeAddress;
   nodes: readonly NodeAddress[];
   /** The GTIDs a cluster founded by this node begins with: those of an adopted server. Default: none, a fresh server's. */
-  foundingSet?: string;
+  bootstrapSet?: string;
   client: AgentStore;
   server: MysqldServer;
   security: Security;
@@ -46,7 +46,7 @@ export type AgentOptions = Readonly<{
   /** The node's mysqld asks the dump server for batches. Absent: no. */
   batchApply?: boolean;
   /** Absent: a node whose data has to be replaced says so and waits. */
-  reprovision?: ReprovisionOptions;
+  reprovision?: RecloneOptions;
 }>;
 
 /** What the outside may do with this node's mysqld; goes into every report. */
@@ -79,7 +79,7 @@ export type AgentContext = Readonly<{
 }>;
 
 /** All that works on mysqld aside (task-runner.ts) needs. */
-export type AsideContext = Pick<
+export type TaskContext = Pick<
   AgentContext,
   'admin' | 'clock' | 'log' | 'options' | 'role' | 'server' | 'views' | 'watch'
 >;
@@ -88,7 +88,7 @@ export type AsideContext = Pick<
 export const isServing = ({ role }: Pick<AgentContext, 'role'>): boolean => role() === 'master' || role() === 'replica';
 
 /** The epoch this node is master of, open for writes; 0: none. */
-export function openEpoch({ role, views, options, watch }: AsideContext): number {
+export function openEpoch({ role, views, options, watch }: TaskContext): number {
   const { view } = views;
   if (role() !== 'master' || view === null || !view.open || view.master !== options.self.id) return 0;
   return watch.probe?.superReadOnly === false ? view.epoch : 0;

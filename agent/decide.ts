@@ -2,10 +2,10 @@ import { unreachable } from '../base/invariant.ts';
 import { ruleHolds } from '../base/rules.ts';
 import type { LeaseTimes } from '../base/topology.ts';
 import type { AgentRole, View } from '../proto/binlogsvr-types.ts';
-import type { Cure } from './errors.ts';
+import type { Remedy } from './errors.ts';
 import type { Channel, Probe } from './mysqld/mysqld-admin.ts';
 import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
-import type { ReprovisionFacts, ReprovisionKind } from './recovery/reclone-plan.ts';
+import type { RecloneFacts, RecloneKind } from './recovery/reclone-plan.ts';
 import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict, xaUnlogged } from './roles/xa.ts';
 
 /**
@@ -54,9 +54,9 @@ export type Observation = Readonly<{
   suspended: boolean;
   /** Why role failed, and who can end that. */
   failure: string;
-  cure?: Cure;
+  cure?: Remedy;
   /** Absent: this agent does not replace its node's data. */
-  reprovision?: ReprovisionFacts;
+  reprovision?: RecloneFacts;
   /**
    * How long a proxy that hears of nothing newer may still take this node for the master: one takeover from when it left the
    * role, or from when this agent began, who does not know what its predecessor was.
@@ -70,7 +70,7 @@ export type Observation = Readonly<{
   /** How many nodes stand before this one (campaign-turn.ts); absent: none. */
   turn?: number;
   /** What a cluster founded by this node begins with: '', or what an adopted server had executed. */
-  foundingSet: string;
+  bootstrapSet: string;
   /** This node's place among the configured ones, from 0. */
   index: number;
   lease: LeaseTimes;
@@ -101,9 +101,9 @@ export type Action =
   | Readonly<{ do: 'demote'; epoch: number; release: boolean; reason: string }>
   /** A planned switchover: mysqld is closed, `to` is made master. */
   | Readonly<{ do: 'handOver'; id: number; epoch: number; to: number }>
-  | Readonly<{ do: 'fail'; reason: string; cure: Cure }>
+  | Readonly<{ do: 'fail'; reason: string; cure: Remedy }>
   /** Take the data anew from another node, or go on with that. */
-  | Readonly<{ do: 'reprovision'; kind: ReprovisionKind; reason: string }>;
+  | Readonly<{ do: 'reprovision'; kind: RecloneKind; reason: string }>;
 
 const wait = (reason: string): Action => ({ do: 'wait', reason });
 const kill = (reason: string, suspects = false): Action => ({ do: 'recover', reason, suspects });
@@ -327,7 +327,7 @@ function divergence({ lost, channel, refusals = 0 }: Running): string | null {
 
 function decideBaseline(o: Observation, probe: Probe, view: View): Action {
   if (!view.voting) return wait(`the log is empty; ${view.votingReason}`);
-  const wanted = o.foundingSet;
+  const wanted = o.bootstrapSet;
   if (relate(probe.gtidExecuted, wanted).relation !== 'equal' && ruleHolds('founder-is-empty')) {
     if (wanted === '') {
       return wait('the log is empty but this mysqld holds transactions: only an empty one can found a cluster');
@@ -404,7 +404,7 @@ function decideFailed(o: Observation): Action {
 }
 
 /** The node's own data is of no use to the cluster. */
-function replaceData({ reprovision }: Observation, kind: ReprovisionKind, reason: string): Action {
+function replaceData({ reprovision }: Observation, kind: RecloneKind, reason: string): Action {
   if (reprovision === undefined) return wait(`${reason}; it has to be cloned from another node`);
   const { mode, underWay, retryInMs, said } = reprovision;
   if (mode === 'off' && !underWay)

@@ -15,11 +15,11 @@ export function retryMs(failures: number, starts: boolean): number {
  * How the agent's loop rests between two looks: until its time is over or it is roused. After a failure only *news* (an exit, a turn
  * of the view, a stop) ends the rest early: the agent's own questions are answered all the time.
  */
-export class Rest {
+export class LoopTimer {
   readonly #clock: Clock;
   #wake: (() => void) | null = null;
   /** Roused since the last rest ended. */
-  #roused = false;
+  #woken = false;
   #news = false;
   #onlyNews = false;
 
@@ -27,15 +27,15 @@ export class Rest {
     this.#clock = clock;
   }
 
-  rouse(news = false): void {
-    this.#roused = true;
+  wake(news = false): void {
+    this.#woken = true;
     this.#news ||= news;
     if (news || !this.#onlyNews) this.#wake?.();
   }
 
   /** At once if somebody roused meanwhile. */
   async sleep(ms: number): Promise<void> {
-    await this.#until(ms, this.#roused);
+    await this.#until(ms, this.#woken);
   }
 
   /** After a failure. */
@@ -56,7 +56,7 @@ export class Rest {
         this.#wake = wake;
       });
     }
-    this.#roused = false;
+    this.#woken = false;
     this.#news = false;
     this.#wake = null;
   }

@@ -1,7 +1,7 @@
 import type { Logger } from '../base/ports.ts';
-import { NotYet } from './errors.ts';
+import { RetryLaterError } from './errors.ts';
 
-/** A refusal is an answer of the log, not a failure: the view will show why. @throws NotYet if it may be asked again */
+/** A refusal is an answer of the log, not a failure: the view will show why. @throws RetryLaterError if it may be asked again */
 export function heed(
   log: Logger,
   what: string,
@@ -9,5 +9,6 @@ export function heed(
 ): void {
   if (outcome.accepted) return;
   log.info(`${what} refused`, { code: outcome.code, reason: outcome.reason });
-  if (outcome.code !== 'WRONG_EPOCH' && outcome.code !== 'NOT_EXECUTED') throw new NotYet(`${what}: ${outcome.reason}`);
+  if (outcome.code !== 'WRONG_EPOCH' && outcome.code !== 'NOT_EXECUTED')
+    throw new RetryLaterError(`${what}: ${outcome.reason}`);
 }

@@ -20,7 +20,7 @@ export function networkOf(address: string): string {
 }
 
 /** Guests by the network they come from: where there is no room for all, who comes in crowds should push out its own. */
-export class Crowds<T extends Readonly<{ address: string }>> {
+export class ConnectionsBySubnet<T extends Readonly<{ address: string }>> {
   readonly #networks = new Map<string, Set<T>>();
   #size = 0;
 

@@ -16,7 +16,7 @@ import type { PurgePolicy } from './log/purge-policy.ts';
 import type { LogMeters } from './meters.ts';
 import { NodeServices } from './node-services.ts';
 import { GrpcPeers } from './peers/peers.ts';
-import type { Replica } from './replicated-log.ts';
+import type { ReplicatedLog } from './replicated-log.ts';
 import type { StoreName } from './state/store-name.ts';
 import type { PeerAddress } from './state/values.ts';
 import { SegmentLogStore } from './store/log-store.ts';
@@ -65,7 +65,7 @@ export type BinlogsvrOptions = Readonly<{
 }>;
 
 export type Binlogsvr = Readonly<{
-  replica: Replica;
+  replica: ReplicatedLog;
   agentReport: () => AgentReport | null;
   setSyncStatus: (status: SyncStatus) => void;
   /** A NodePids (base/ipc.ts) as JSON. */

@@ -3,7 +3,7 @@ import type { Progress, SuccessorAsk, SuccessorSays } from './peers/peer-transpo
 import type { Applied, ReplicatedState } from './state/state-types.ts';
 
 /** Who wants to hear of a replica: each on*() returns the way to hear no more. */
-export class ReplicaEvents {
+export class LogListeners {
   readonly #applied = new Set<(applied: Applied, state: ReplicatedState) => void>();
   readonly #installed = new Set<(state: ReplicatedState) => void>();
   readonly #change = new Set<() => void>();

@@ -10,7 +10,7 @@ import type { LogStore, OpenReport } from './store/store-port.ts';
 import type { UpkeepPace } from './upkeep-pace.ts';
 
 /** What a Replica stands on. */
-export type ReplicaOptions = Readonly<{
+export type ReplicatedLogOptions = Readonly<{
   self: NodeId;
   /** All configured nodes, self included. */
   nodes: readonly NodeId[];

@@ -21,19 +21,19 @@ import { buildView } from './api/view.ts';
 import { ViewFeed } from './api/view-feed.ts';
 import type { Waiting } from './dump/feed.ts';
 import { RowTotals } from './dump/row-totals.ts';
-import { Standing } from './election/candidacy.ts';
+import { Candidacy } from './election/candidacy.ts';
 import { Candidates, candidacy } from './election/candidates.ts';
-import { CatchUp } from './election/catch-up-estimator.ts';
+import { CatchUpEstimator } from './election/catch-up-estimator.ts';
 import { flowStatus } from './election/flow-status.ts';
 import { LeaseService } from './election/lease-service.ts';
 import { seriesObjection } from './election/mysql-series.ts';
 import { Succession } from './election/succession.ts';
-import { HandOver } from './election/switchover.ts';
+import { Switchover } from './election/switchover.ts';
 import { CloneHold } from './log/clone-hold.ts';
-import type { ReplicaOptions } from './log-options.ts';
+import type { ReplicatedLogOptions } from './log-options.ts';
 import { forceRefusal } from './members/force-quorum.ts';
 import { LogMeters } from './meters.ts';
-import { Replica } from './replicated-log.ts';
+import { ReplicatedLog } from './replicated-log.ts';
 import { logEvent } from './state/log-events.ts';
 import { memberStatus } from './state/membership.ts';
 import type { ReplicatedState } from './state/state-types.ts';
@@ -42,7 +42,7 @@ import { type StoreName, sameStore } from './state/store-name.ts';
 /** A replica that is further behind serves its readers best by catching up, and batches do that fastest. */
 const READERS_LAG_MS_MAX = 700;
 
-type Metered = ReplicaOptions & Readonly<{ meters: LogMeters }>;
+type Metered = ReplicatedLogOptions & Readonly<{ meters: LogMeters }>;
 
 /** What the process around it knows for status. */
 export type ProcessFacts = Readonly<{
@@ -58,25 +58,25 @@ export type ProcessFacts = Readonly<{
  * all that. The gRPC shell (binlogsvr.ts) and the simulator put their own transport, store and calls around it.
  */
 export class NodeServices {
-  readonly replica: Replica;
+  readonly replica: ReplicatedLog;
   readonly lease: LeaseService;
   readonly feed: ViewFeed;
   /** The dump server counts into it what it sends to mysqld. */
   readonly rowTotals = new RowTotals();
   readonly meters: LogMeters;
-  readonly #node: ReplicaOptions['self'];
-  readonly #runs: ReplicaOptions['runs'];
+  readonly #node: ReplicatedLogOptions['self'];
+  readonly #runs: ReplicatedLogOptions['runs'];
   readonly #takeoverMs: number;
   readonly #clock: Clock;
   readonly #process: ProcessFacts;
   readonly #startedAt: number;
   readonly #tracker: ExecutedTracker;
-  readonly #standing: Standing;
+  readonly #standing: Candidacy;
   readonly #succession: Succession;
-  readonly #handOver: HandOver;
+  readonly #handOver: Switchover;
   readonly #cloneHold: CloneHold;
   readonly #candidates: Candidates;
-  readonly #catchUp = new CatchUp();
+  readonly #catchUp = new CatchUpEstimator();
   readonly #preparedXa: PreparedXaWatch;
   #catchUpMs: number | null = null;
   readonly #reportListeners = new Set<(report: AgentReport) => void>();
@@ -87,7 +87,7 @@ export class NodeServices {
   #turns: NonNullable<AgentReport['turns']> = [];
   #pidsJson = '';
 
-  private constructor(replica: Replica, options: Metered, process: ProcessFacts, startedAt: number) {
+  private constructor(replica: ReplicatedLog, options: Metered, process: ProcessFacts, startedAt: number) {
     const { clock, self, transport, log, meters } = options;
     this.replica = replica;
     this.meters = meters;
@@ -99,7 +99,7 @@ export class NodeServices {
     this.#startedAt = startedAt;
     this.lease = new LeaseService(replica, self, clock, () => this.#standing.wantedMs);
     this.#tracker = new ExecutedTracker(replica.state, clock.now());
-    this.#standing = new Standing(clock);
+    this.#standing = new Candidacy(clock);
     const state = (): ReplicatedState => replica.state;
     const agent = (): AgentReport | null => (this.view().agentAlive ? this.agentReport : null);
     this.#succession = new Succession({
@@ -112,7 +112,7 @@ export class NodeServices {
       lagMs: () => this.#lagMs(),
       changed: () => this.feed.touch(),
     });
-    this.#handOver = new HandOver({
+    this.#handOver = new Switchover({
       self,
       clock,
       log,
@@ -168,10 +168,10 @@ export class NodeServices {
     });
   }
 
-  static async open(options: ReplicaOptions, process: ProcessFacts): Promise<NodeServices> {
+  static async open(options: ReplicatedLogOptions, process: ProcessFacts): Promise<NodeServices> {
     const startedAt = options.clock.now();
     const metered = { ...options, meters: new LogMeters() };
-    return new NodeServices(await Replica.open(metered), metered, process, startedAt);
+    return new NodeServices(await ReplicatedLog.open(metered), metered, process, startedAt);
   }
 
   view(): View {

@@ -25,7 +25,7 @@ export type BarrierPort = Readonly<{
 }>;
 
 /** Quorum barriers: wait until everything chosen anywhere before the call is applied here, without disturbing a leader. */
-export class Barriers {
+export class ReadBarriers {
   readonly #p: BarrierPort;
   readonly #queries = new Map<number, QuorumQuery>();
   #id: number;

@@ -8,11 +8,11 @@ import { Campaigner } from './election/campaigner.ts';
 import { Leases } from './election/leases.ts';
 import { InOrder } from './in-order.ts';
 import { AppliedLog, type LogEntry, type LogFile } from './log/applied-log.ts';
-import { LogKeeping } from './log/log-retention.ts';
+import { LogRetention } from './log/log-retention.ts';
 import type { LogSource } from './log/log-source.ts';
 import { StateSaver } from './log/state-saver.ts';
-import { ReplicaEvents } from './log-listeners.ts';
-import type { ReplicaOptions } from './log-options.ts';
+import { LogListeners } from './log-listeners.ts';
+import type { ReplicatedLogOptions } from './log-options.ts';
 import { newestState } from './members/config-state.ts';
 import { Membership } from './members/membership-service.ts';
 import { Removal } from './members/removal.ts';
@@ -20,11 +20,11 @@ import { Voting } from './members/voting.ts';
 import { Outbox } from './outbox.ts';
 import { PaxosNode } from './paxos/node.ts';
 import { CHOSEN_BALLOT, type Chosen, type Effects, type Envelope, type Input } from './paxos/types.ts';
-import { PeerBook } from './peers/peer-registry.ts';
+import { PeerRegistry } from './peers/peer-registry.ts';
 import type { PeerHandler, PeerHello, PeerMessage } from './peers/peer-transport.ts';
-import { PeerFloors } from './peers/peer-watermarks.ts';
+import { PeerWatermarks } from './peers/peer-watermarks.ts';
 import { type Lane, Proposals } from './proposals.ts';
-import { Barriers } from './read-barriers.ts';
+import { ReadBarriers } from './read-barriers.ts';
 import { LOG_VERSION } from './state/log-version.ts';
 import { apply } from './state/state-machine.ts';
 import type { Applied, ReplicatedState } from './state/state-types.ts';
@@ -55,14 +55,14 @@ function writeStartOf(input: Input, { chosen }: Effects): WriteStart {
  *                                └─────┼────── persisted ◄─────┘
  *                                      └──► chosen ──► state machine ──► proposals, listeners, waiters
  */
-export class Replica implements LogSource, PeerHandler {
-  readonly #o: ReplicaOptions;
+export class ReplicatedLog implements LogSource, PeerHandler {
+  readonly #o: ReplicatedLogOptions;
   readonly self: Member;
   /** Changes of who belongs to the cluster. */
   readonly membership: Membership;
   readonly #core: PaxosNode;
   readonly #voting: Voting;
-  readonly floors: PeerFloors;
+  readonly floors: PeerWatermarks;
   readonly removal = new Removal(this);
   readonly #writer: StoreWriter;
   readonly #saver: StateSaver;
@@ -70,22 +70,22 @@ export class Replica implements LogSource, PeerHandler {
   readonly #proposals: Proposals;
   readonly #conditions = new Conditions();
   readonly #campaigner: Campaigner;
-  readonly #barriers: Barriers;
-  readonly keeping: LogKeeping;
+  readonly #barriers: ReadBarriers;
+  readonly keeping: LogRetention;
   readonly #leases: Leases;
-  readonly #peers = new PeerBook();
+  readonly #peers = new PeerRegistry();
   readonly #appends: AppendSender;
   readonly #outbox: Outbox;
-  readonly events = new ReplicaEvents();
+  readonly events = new LogListeners();
   readonly sampleWhile: LogSource['sampleWhile'] = (holds) => this.#applied.sampleWhile(holds, this.#state);
-  readonly onApplied: ReplicaEvents['onApplied'] = (listener) => this.events.onApplied(listener);
+  readonly onApplied: LogListeners['onApplied'] = (listener) => this.events.onApplied(listener);
   /** A listener may make the core step again: applying stays in order. */
   readonly #applying = new InOrder<Chosen>((chosen) => this.#apply(chosen));
   #state: ReplicatedState;
   #stopped = false;
   #cancelTick: () => void = () => {};
 
-  private constructor(options: ReplicaOptions, voting: Voting, floors: PeerFloors, state: ReplicatedState) {
+  private constructor(options: ReplicatedLogOptions, voting: Voting, floors: PeerWatermarks, state: ReplicatedState) {
     const { self, store, report, clock, log, random, lease, transport, meters } = options;
     this.#o = options;
     this.self = { node: self, storeId: report.identity.storeId };
@@ -147,7 +147,7 @@ export class Replica implements LogSource, PeerHandler {
       campaign: () => this.#step({ kind: 'campaign' }),
       giveUp: () => this.#step({ kind: 'giveUp' }),
     });
-    this.#barriers = new Barriers(
+    this.#barriers = new ReadBarriers(
       {
         ...shared,
         voting,
@@ -157,7 +157,7 @@ export class Replica implements LogSource, PeerHandler {
       },
       random.below(2 ** 31) * 1024,
     );
-    this.keeping = new LogKeeping({
+    this.keeping = new LogRetention({
       ...shared,
       transport,
       incarnation: floors.incarnation,
@@ -192,13 +192,13 @@ export class Replica implements LogSource, PeerHandler {
   }
 
   /** Ready at once: it waits for no peer. Until a majority is met it only answers. */
-  static async open(options: ReplicaOptions): Promise<Replica> {
+  static async open(options: ReplicatedLogOptions): Promise<ReplicatedLog> {
     const { store, report } = options;
     const state = await newestState(store, report);
     const self = { node: options.self, storeId: report.identity.storeId };
     const voting = await Voting.load({ ...options, self }, state);
-    const floors = await PeerFloors.load(store, 1 + options.random.below(2 ** 31), options.pace);
-    const replica = new Replica(options, voting, floors, state);
+    const floors = await PeerWatermarks.load(store, 1 + options.random.below(2 ** 31), options.pace);
+    const replica = new ReplicatedLog(options, voting, floors, state);
     options.transport.start(replica);
     options.transport.roster(state);
     replica.#start();

@@ -19,7 +19,7 @@ import type {
   TailTransaction,
   View,
 } from './binlogsvr-types.ts';
-import { type Answered, type AskCall, type Asked, Conversation } from './request-stream.ts';
+import { type Answered, type AskCall, type Asked, RequestStream } from './request-stream.ts';
 import { authMetadata, channelCredentials, clientOptions, serviceClass } from './rpc-channel.ts';
 import { fromServiceError } from './rpc-errors.ts';
 
@@ -57,7 +57,7 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
   readonly #binlogsvr: Raw;
   readonly #admin: Raw;
   readonly #metadata: Metadata;
-  readonly #conversation: Conversation;
+  readonly #conversation: RequestStream;
   #closed = false;
 
   constructor(address: string, security: Security, node: number | null) {
@@ -72,7 +72,7 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     this.#admin = new Admin(address, credentials, shared) as unknown as Raw;
     this.#metadata = authMetadata(security);
     const ask = binlogsvr['ask'] as (metadata: Metadata) => AskCall;
-    this.#conversation = new Conversation(address, () => ask.call(binlogsvr, this.#metadata));
+    this.#conversation = new RequestStream(address, () => ask.call(binlogsvr, this.#metadata));
   }
 
   baseline(gtidSet: string, timeoutMs: number): Promise<Outcome> {

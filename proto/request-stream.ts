@@ -24,7 +24,7 @@ type Waiting = Readonly<{ what: keyof Asked; settle: (answer: Answer) => void; f
  * Questions that are put again and again, on one stream: a call of its own costs both ends three times as much, which was most of what a
  * node did that nobody uses. The stream is opened with a question, and again after it broke.
  */
-export class Conversation {
+export class RequestStream {
   readonly #address: string;
   readonly #open: () => AskCall;
   readonly #waiting = new Map<number, Waiting>();

@@ -1,5 +1,5 @@
 import { createServer, type Server, type Socket } from 'node:net';
-import { Crowds, plainAddress } from '../base/connections-by-subnet.ts';
+import { ConnectionsBySubnet, plainAddress } from '../base/connections-by-subnet.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import { AddressCount } from './address-count.ts';
@@ -7,7 +7,7 @@ import { encodeRefusal, type RefusalCode } from './client-error.ts';
 import type { AdmissionLimits } from './limits.ts';
 import type { Networks } from './networks.ts';
 import { type HeaderSource, parseProxyHeader } from './proxy-header.ts';
-import { Leaving } from './relay/lingering-close.ts';
+import { LingeringClose } from './relay/lingering-close.ts';
 import { Wire } from './relay/wire.ts';
 
 const BACKLOG = 4096;
@@ -55,9 +55,9 @@ export class Admission {
   readonly #server: Server;
   readonly #counts = new AddressCount();
   /** Admitted, and not logged in. */
-  readonly #strangers = new Crowds<Stranger>();
+  readonly #strangers = new ConnectionsBySubnet<Stranger>();
   readonly #heads = new Set<Socket>();
-  readonly #refusing = new Set<Leaving>();
+  readonly #refusing = new Set<LingeringClose>();
   #admitted = 0;
   #accepted = 0;
   #refused = 0;
@@ -216,7 +216,7 @@ export class Admission {
     }
     const wire = new Wire(socket);
     wire.start(REFUSED_BYTES);
-    const leaving: Leaving = new Leaving(wire, this.#options.clock, encodeRefusal(code, reason), () => {
+    const leaving: LingeringClose = new LingeringClose(wire, this.#options.clock, encodeRefusal(code, reason), () => {
       this.#refusing.delete(leaving);
     });
     this.#refusing.add(leaving);

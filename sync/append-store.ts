@@ -1,6 +1,6 @@
 import { epochOf } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
-import type { Replica } from '../binlogsvr/replicated-log.ts';
+import type { ReplicatedLog } from '../binlogsvr/replicated-log.ts';
 import type { AppendStore, StoreState } from './ports.ts';
 
 const LEAD_MS = 2000;
@@ -8,7 +8,7 @@ const LEAD_MS = 2000;
 const APPEND_MS = 24 * 3600 * 1000;
 
 /** sync's store is the replica of the same process. */
-export function appendStoreOf(replica: Replica): AppendStore {
+export function appendStoreOf(replica: ReplicatedLog): AppendStore {
   let last: Promise<unknown> = Promise.resolve();
   const check = (epoch: number): void => {
     const { state } = replica;

@@ -15,7 +15,7 @@ export type MysqlLogin = Readonly<{ socket: string; user: string; password: stri
  * waits for its ack nobody can log in, so what is open already must not be given up lightly (docs/SCHEDULES.md 13). A
  * statement that misses its deadline keeps the lane busy until it ends; `destroy` gives it up.
  */
-export class MysqldLane {
+export class AdminConnection {
   readonly #login: MysqlLogin;
   readonly #clock: Clock;
   #connection: Connection | null = null;

@@ -13,7 +13,7 @@ import {
   sqlErrno,
   type Waiter,
 } from '../mysqld/mysqld-admin.ts';
-import { isAtConnectionLimit, MysqldLane, type MysqlLogin } from './admin-connection.ts';
+import { AdminConnection, isAtConnectionLimit, type MysqlLogin } from './admin-connection.ts';
 import { kindOfApplierError } from './applier-errors.ts';
 
 /** A probe answers within a few ms; one that takes this long counts as no answer. */
@@ -88,11 +88,11 @@ const WAITERS_SQL = `SELECT PROCESSLIST_USER AS user, PROCESSLIST_HOST AS host, 
 export class SqlMysqldAdmin implements MysqldAdmin {
   readonly #login: MysqlLogin;
   readonly #clock: Clock;
-  readonly #probes: readonly [MysqldLane, MysqldLane];
-  readonly #ping: MysqldLane;
-  readonly #channel: MysqldLane;
-  readonly #work: MysqldLane;
-  readonly #aside: MysqldLane;
+  readonly #probes: readonly [AdminConnection, AdminConnection];
+  readonly #ping: AdminConnection;
+  readonly #channel: AdminConnection;
+  readonly #work: AdminConnection;
+  readonly #aside: AdminConnection;
   readonly #log: Logger;
   #spareNotBefore = 0;
   /** What appliers complain of, as it was logged. */
@@ -102,11 +102,11 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     this.#login = login;
     this.#clock = clock;
     this.#log = log;
-    this.#probes = [new MysqldLane(login, clock), new MysqldLane(login, clock)];
-    this.#ping = new MysqldLane(login, clock);
-    this.#channel = new MysqldLane(login, clock);
-    this.#work = new MysqldLane(login, clock);
-    this.#aside = new MysqldLane(login, clock);
+    this.#probes = [new AdminConnection(login, clock), new AdminConnection(login, clock)];
+    this.#ping = new AdminConnection(login, clock);
+    this.#channel = new AdminConnection(login, clock);
+    this.#work = new AdminConnection(login, clock);
+    this.#aside = new AdminConnection(login, clock);
   }
 
   async connect(): Promise<void> {
@@ -242,7 +242,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
 
   /** On `lane`, for which the one connection mysqld keeps for administrators may have to be had. */
   async #firstIn(
-    lane: MysqldLane,
+    lane: AdminConnection,
     statements: readonly string[],
     deadlineMs: number,
   ): Promise<readonly (readonly Row[])[]> {
@@ -259,7 +259,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
 
   /** On `lane`, or on any that is open if mysqld has no connection left for it. */
   async #run(
-    lane: MysqldLane,
+    lane: AdminConnection,
     statements: readonly string[],
     deadlineMs: number,
   ): Promise<readonly (readonly Row[])[]> {
@@ -279,7 +279,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   }
 
   async canLogIn(deadlineMs: number): Promise<boolean> {
-    const lane = new MysqldLane(this.#login, this.#clock);
+    const lane = new AdminConnection(this.#login, this.#clock);
     try {
       await lane.connect(deadlineMs);
       return true;

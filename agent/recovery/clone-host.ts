@@ -1,7 +1,7 @@
 import type { NodeLook } from './clone-donor.ts';
-import type { CloneProgress, DataFacts, ReprovisionJournal, ReprovisionPolicy } from './reclone-plan.ts';
+import type { CloneProgress, DataFacts, RecloneJournal, ReclonePolicy } from './reclone-plan.ts';
 
-export type ReprovisionOptions = Readonly<{ host: CloneHost; policy: ReprovisionPolicy }>;
+export type RecloneOptions = Readonly<{ host: CloneHost; policy: ReclonePolicy }>;
 
 export type CloneSource = Readonly<{ host: string; port: number; maxMiBPerS: number }>;
 
@@ -14,9 +14,9 @@ export interface CloneHost {
   readonly mysqlVersion: string;
 
   /** Null if nothing is under way. @throws PhxError STORE_CORRUPT */
-  readJournal(): Promise<ReprovisionJournal | null>;
+  readJournal(): Promise<RecloneJournal | null>;
   /** On disk when it resolves. */
-  writeJournal(journal: ReprovisionJournal): Promise<void>;
+  writeJournal(journal: RecloneJournal): Promise<void>;
   removeJournal(): Promise<void>;
 
   /** The three of these are only used while no mysqld runs, but for `measure`. */

@@ -3,7 +3,7 @@ import { ruleHolds } from '../../base/rules.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AgentContext } from '../context.ts';
-import { Doubt, NotYet, Unfit } from '../errors.ts';
+import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../errors.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';
 import { sqlText } from '../mysqld/sql-text.ts';
 
@@ -29,8 +29,9 @@ export async function closePrefixHoles(context: AgentContext, probe: Probe): Pro
   } catch (error) {
     // The node will be found to lack purged transactions, and cloned.
     if (error instanceof PhxError && error.code === 'PURGED') return false;
-    if (error instanceof PhxError && error.code === 'DIVERGED') throw new Unfit(error.message, 'reprovision');
-    throw new NotYet(`asks the log whether gtid_executed has holes: ${reasonOf(error)}`);
+    if (error instanceof PhxError && error.code === 'DIVERGED')
+      throw new NeedsRepairError(error.message, 'reprovision');
+    throw new RetryLaterError(`asks the log whether gtid_executed has holes: ${reasonOf(error)}`);
   }
   if (holes === '') return false;
   // A GTID that an applier holds just now cannot be added. None holds a member of a batch, and stopping it could wait for a long DDL.
@@ -38,7 +39,7 @@ export async function closePrefixHoles(context: AgentContext, probe: Probe): Pro
   try {
     await admin.work([...stop, addToExecuted(holes, probe)], CLOSE_MS_MAX);
   } catch (error) {
-    throw new Doubt(`close the holes in gtid_executed: ${reasonOf(error)}`, error);
+    throw new MysqldUnsafeError(`close the holes in gtid_executed: ${reasonOf(error)}`, error);
   }
   log.info('closed holes in gtid_executed: mysqld has these transactions but did not list them', { holes });
   return true;

@@ -15,11 +15,11 @@ import type { Donor } from './clone-donor.ts';
  *
  * From `clone` on what lies in the data directory is a copy under way and nothing else: begun again, it is thrown away.
  */
-export type ReprovisionStep = 'aside' | 'clone' | 'settle';
+export type RecloneStep = 'aside' | 'clone' | 'settle';
 
-export type ReprovisionJournal = Readonly<{
+export type RecloneJournal = Readonly<{
   version: 1;
-  step: ReprovisionStep;
+  step: RecloneStep;
   /** Why the data has to be replaced, in words. */
   reason: string;
   /** The folder the old data directory is renamed to, beside it; null: it is erased. */
@@ -32,9 +32,9 @@ export type ReprovisionJournal = Readonly<{
 }>;
 
 /** empty: nothing was ever written to it; behind: all it holds is in the log, but the log no longer holds what comes next. */
-export type ReprovisionKind = 'empty' | 'behind' | 'diverged';
+export type RecloneKind = 'empty' | 'behind' | 'diverged';
 
-export type ReprovisionPolicy = Readonly<{
+export type ReclonePolicy = Readonly<{
   /** off: a node that needs new data says so and waits. */
   mode: 'auto' | 'off';
   /** What becomes of data that is not in the log. */
@@ -43,7 +43,7 @@ export type ReprovisionPolicy = Readonly<{
   cloneMaxMiBPerS: number;
 }>;
 
-export const DEFAULT_REPROVISION: ReprovisionPolicy = {
+export const DEFAULT_RECLONE_POLICY: ReclonePolicy = {
   mode: 'auto',
   divergedData: 'set-aside',
   // About what a gigabit network carries: the donor goes on serving.
@@ -51,8 +51,8 @@ export const DEFAULT_REPROVISION: ReprovisionPolicy = {
 };
 
 /** What the decision knows (decide.ts); null where this agent cannot re-provision at all. */
-export type ReprovisionFacts = Readonly<{
-  mode: ReprovisionPolicy['mode'];
+export type RecloneFacts = Readonly<{
+  mode: ReclonePolicy['mode'];
   /** Begun and not complete: nothing else may be done with the data directory. */
   underWay: boolean;
   /** Not to be tried before; 0 = now. */
@@ -79,8 +79,8 @@ export type Disposal = Readonly<{ do: 'set-aside' | 'erase' }> | Readonly<{ do: 
  * log does not: it is kept only while that costs nothing.
  */
 export function dispose(
-  kind: ReprovisionKind,
-  divergedData: ReprovisionPolicy['divergedData'],
+  kind: RecloneKind,
+  divergedData: ReclonePolicy['divergedData'],
   { bytes, freeBytes, asideBytes }: DataFacts,
 ): Disposal {
   if (bytes === 0 || divergedData === 'erase' || kind === 'empty') return { do: 'erase' };

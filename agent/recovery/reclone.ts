@@ -5,9 +5,9 @@ import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import type { AgentContext } from '../context.ts';
-import { NotYet, Unfit } from '../errors.ts';
+import { NeedsRepairError, RetryLaterError } from '../errors.ts';
 import { chooseDonor, type Donor, type DonorChoice } from './clone-donor.ts';
-import type { CloneHost, ReprovisionOptions } from './clone-host.ts';
+import type { CloneHost, RecloneOptions } from './clone-host.ts';
 import { killAndReap } from './kill-and-reap.ts';
 import {
   type CloneProgress,
@@ -15,10 +15,10 @@ import {
   dispose,
   pauseAfter,
   progressKey,
-  type ReprovisionFacts,
-  type ReprovisionJournal,
-  type ReprovisionKind,
-  type ReprovisionPolicy,
+  type RecloneFacts,
+  type RecloneJournal,
+  type RecloneKind,
+  type ReclonePolicy,
   stallMs,
 } from './reclone-plan.ts';
 import { type EndedAtStart, startMysqld, takeDown } from './recovery.ts';
@@ -42,12 +42,12 @@ const USER_SCHEMAS = `SELECT COUNT(*) AS \`schemas\` FROM information_schema.sch
   WHERE schema_name NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`;
 
 /** Takes this node's data anew from another node, by the plan of reclone-plan.ts. Runs as one action of the agent. */
-export class Reprovisioner {
+export class Recloner {
   readonly #host: CloneHost;
-  readonly #policy: ReprovisionPolicy;
+  readonly #policy: ReclonePolicy;
   /** For its turn, after another node's copy. */
   #waitsSince: MonoMs | null = null;
-  #journal: ReprovisionJournal | null = null;
+  #journal: RecloneJournal | null = null;
   readonly #failures = new Map<number, number>();
   #said = '';
   #notBefore = 0;
@@ -56,7 +56,7 @@ export class Reprovisioner {
   /** Why the data is kept all the same, '' if nobody asked yet. */
   #kept = '';
 
-  constructor({ host, policy }: ReprovisionOptions) {
+  constructor({ host, policy }: RecloneOptions) {
     this.#host = host;
     this.#policy = policy;
   }
@@ -66,7 +66,7 @@ export class Reprovisioner {
     this.#journal = await this.#host.readJournal();
   }
 
-  facts(now: number): ReprovisionFacts {
+  facts(now: number): RecloneFacts {
     return {
       mode: this.#policy.mode,
       underWay: this.#journal !== null && this.#journal.step !== 'settle',
@@ -84,8 +84,8 @@ export class Reprovisioner {
     return this.#journal?.base ?? '';
   }
 
-  /** Begins, or goes on with what was begun. Throws NotYet with the reason; `facts` then say when to come again. */
-  async run(context: AgentContext, kind: ReprovisionKind, reason: string): Promise<void> {
+  /** Begins, or goes on with what was begun. Throws RetryLaterError with the reason; `facts` then say when to come again. */
+  async run(context: AgentContext, kind: RecloneKind, reason: string): Promise<void> {
     const { clock, log } = context;
     try {
       if (this.#journal === null) await this.#begin(context, kind, reason);
@@ -95,7 +95,7 @@ export class Reprovisioner {
         await this.#again(`the copy from node ${this.#journal.donor}: ${reason}`);
       }
       if (this.#journal?.step === 'aside') await this.#clear(context, this.#journal);
-      await this.#copy(context, this.#journal as ReprovisionJournal);
+      await this.#copy(context, this.#journal as RecloneJournal);
       this.#said = '';
     } catch (error) {
       const text = reasonOf(error);
@@ -106,7 +106,7 @@ export class Reprovisioner {
       this.#said = failed > 0 ? `copy ${failed} failed: ${text}` : text;
       if (this.#said !== before)
         log.event('reprovision', 're-provisioning: not yet', { reason: text, failed, pauseMs });
-      throw error instanceof NotYet || error instanceof CopyFailed ? new NotYet(text) : error;
+      throw error instanceof RetryLaterError || error instanceof CopyFailed ? new RetryLaterError(text) : error;
     }
   }
 
@@ -120,7 +120,7 @@ export class Reprovisioner {
     // What the donor held prepared, mysqld rolled back at its start, its GTIDs too: the log sends it (agent/roles/xa.ts).
     const prepared = GtidSet.of(...(context.views.view?.xa?.prepared ?? []).map(({ gtid }) => gtid));
     if (!GtidSet.parse(journal.base).subtract(prepared).isSubsetOf(executed)) {
-      throw new Unfit(`the copy from node ${journal.donor} lacks what that had executed`, 'reprovision');
+      throw new NeedsRepairError(`the copy from node ${journal.donor} lacks what that had executed`, 'reprovision');
     }
     await this.#host.removeJournal();
     this.#journal = null;
@@ -144,7 +144,7 @@ export class Reprovisioner {
         await this.#again(`mysqld does not start with the copy from node ${journal.donor}`);
       }
     }
-    return this.#kept === '' ? error : new NotYet(`${error.message}; ${this.#kept}`);
+    return this.#kept === '' ? error : new RetryLaterError(`${error.message}; ${this.#kept}`);
   }
 
   /**
@@ -166,14 +166,14 @@ export class Reprovisioner {
     }
   }
 
-  async #begin(context: AgentContext, suspected: ReprovisionKind, reason: string): Promise<void> {
+  async #begin(context: AgentContext, suspected: RecloneKind, reason: string): Promise<void> {
     const { log, clock, views } = context;
     const kind = suspected === 'behind' && (await isEmpty(context)) ? 'empty' : suspected;
     const { donor, soleWith } = await this.#findAnother(context, reason, kind !== 'empty');
     if (kind !== 'empty') this.#takeTurns(clock.now(), reason, soleWith);
     const facts = await this.#host.measure();
     const disposal = dispose(kind, this.#policy.divergedData, facts);
-    if (disposal.do === 'refuse') throw new NotYet(`${reason}; ${disposal.reason}`);
+    if (disposal.do === 'refuse') throw new RetryLaterError(`${reason}; ${disposal.reason}`);
     const aside = disposal.do === 'set-aside' ? `set-aside-${stamp(clock.wall())}` : null;
     // With a base others see that this data is going. Who began at the same time sees it too, or is seen: whoever sees one withdraws.
     const base = donor?.gtidExecuted ?? '';
@@ -191,18 +191,18 @@ export class Reprovisioner {
     log.event('reprovision', 're-provisioning this node', { kind, reason, donor: donor?.node, aside, ...facts });
   }
 
-  /** Two nodes that replace their data at once leave the cluster with one copy, and nobody to take over. @throws NotYet */
+  /** Two nodes that replace their data at once leave the cluster with one copy, and nobody to take over. @throws RetryLaterError */
   #takeTurns(now: MonoMs, reason: string, other: number): void {
     if (other === 0 || !ruleHolds('one-copy-at-a-time')) return;
     this.#waitsSince ??= now;
     // The other one may never get there: its disk too small, its person away.
     if (now - this.#waitsSince > TURN_MS_MAX) return;
-    throw new NotYet(
+    throw new RetryLaterError(
       `${reason}; its data stays as it is until node ${other} has its copy: only one node has all of it`,
     );
   }
 
-  async #clear(context: AgentContext, journal: ReprovisionJournal): Promise<void> {
+  async #clear(context: AgentContext, journal: RecloneJournal): Promise<void> {
     await takeDown(context, `re-provisions: ${journal.reason}`);
     if (journal.aside === null) {
       try {
@@ -230,20 +230,21 @@ export class Reprovisioner {
     this.#journal = null;
   }
 
-  async #copy(context: AgentContext, begun: ReprovisionJournal): Promise<void> {
+  async #copy(context: AgentContext, begun: RecloneJournal): Promise<void> {
     const { server, views, clock, log } = context;
     const { donor, refusal } = await this.#findDonor(context, false);
-    if (donor === null) throw new NotYet(`has no data yet (${begun.reason}); nobody to copy it from: ${refusal}`);
+    if (donor === null)
+      throw new RetryLaterError(`has no data yet (${begun.reason}); nobody to copy it from: ${refusal}`);
     const attempts = begun.attempts + 1;
     const what = `copies its data from node ${donor.node} (attempt ${attempts}): ${begun.reason}`;
     await takeDown(context, what);
     await this.#write({ ...begun, donor: donor.node, base: donor.gtidExecuted, attempts });
     // With this report the log behind the base is kept here; before it, some may have been purged.
     const view = await views.refresh().catch((error: unknown) => {
-      throw new NotYet(`waits for binlogsvr to keep the log: ${reasonOf(error)}`);
+      throw new RetryLaterError(`waits for binlogsvr to keep the log: ${reasonOf(error)}`);
     });
     if (!GtidSet.parse(view.purged ?? '').isSubsetOf(GtidSet.parse(donor.gtidExecuted))) {
-      throw new NotYet(`node ${donor.node} lacks what the log no longer holds by now`);
+      throw new RetryLaterError(`node ${donor.node} lacks what the log no longer holds by now`);
     }
     await this.#host.erase();
     await server.ensureDatadir(() => context.say(`creates a fresh data directory; ${what}`));
@@ -253,7 +254,7 @@ export class Reprovisioner {
     try {
       await this.#clone(context, donor, mysqld.pid);
     } catch (error) {
-      throw error instanceof NotYet
+      throw error instanceof RetryLaterError
         ? error
         : new CopyFailed(donor.node, `clone from node ${donor.node}: ${reasonOf(error)}`);
     } finally {
@@ -288,7 +289,7 @@ export class Reprovisioner {
     const donorCheck = new DonorCheck(this.#host, donor, began);
     while (outcome() === null) {
       await delay(clock, POLL_MS);
-      if (context.stopping()) throw new NotYet('the node is being stopped');
+      if (context.stopping()) throw new RetryLaterError('the node is being stopped');
       if (outcome() !== null) break;
       const seen = await withDeadline(clock, LOOK_MS, 'clone progress', this.#host.progress()).catch(() => null);
       const now = clock.now();
@@ -314,11 +315,11 @@ export class Reprovisioner {
     while (server.processes.current()?.pid === pid && clock.now() < until) await delay(clock, POLL_MS);
   }
 
-  /** What is here may be replaced only while somebody else has it. @throws NotYet */
+  /** What is here may be replaced only while somebody else has it. @throws RetryLaterError */
   async #findAnother(context: AgentContext, reason: string, holdsData: boolean): Promise<DonorChoice> {
     const choice = await this.#findDonor(context, holdsData);
     if (choice.donor !== null || !ruleHolds('never-the-last-copy')) return choice;
-    throw new NotYet(
+    throw new RetryLaterError(
       `${reason}; its data stays as it is, because nobody else is known to have it: ${choice.refusal}; bring one of those nodes back, or restore a backup`,
     );
   }
@@ -345,7 +346,7 @@ export class Reprovisioner {
   }
 
   async #again(reason: string): Promise<void> {
-    const journal = this.#journal as ReprovisionJournal;
+    const journal = this.#journal as RecloneJournal;
     await this.#write({ ...journal, step: 'clone', reason });
   }
 
@@ -355,7 +356,7 @@ export class Reprovisioner {
     return [...this.#failures.values()].reduce((sum, each) => sum + each, 0);
   }
 
-  async #write(journal: ReprovisionJournal): Promise<void> {
+  async #write(journal: RecloneJournal): Promise<void> {
     await this.#host.writeJournal(journal);
     this.#journal = journal;
   }

@@ -4,7 +4,7 @@ import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { TailReply, TailTransaction, View } from '../../proto/binlogsvr-types.ts';
 import type { AgentContext } from '../context.ts';
-import { Doubt, NotYet, Unfit } from '../errors.ts';
+import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../errors.ts';
 import { describeExit, type MysqldExit, type MysqldProcess } from '../mysqld/mysqld-host.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { attachStatements } from '../mysqld/replica-channel.ts';
@@ -17,7 +17,7 @@ import { findTail } from './tail-scan.ts';
 import { discardUnsyncedBinlog, resumeSyncing } from './unsynced-master.ts';
 
 /** mysqld does not run with this data directory, at least not now. */
-export class EndedAtStart extends NotYet {
+export class EndedAtStart extends RetryLaterError {
   /** Nobody stopped or killed it. */
   readonly byItself: boolean;
 
@@ -47,7 +47,7 @@ const WAITERS_MS_MAX = 500;
  *                  settle ◄── answers ◄── start mysqld, read-only, offline, no channel ◄── discard an unsynced binlog
  *
  * Runs before every start of mysqld, whatever the node was before. Each step can be repeated; a step that cannot be
- * done yet throws NotYet, and the whole runs again.
+ * done yet throws RetryLaterError, and the whole runs again.
  */
 export async function recover(
   context: AgentContext,
@@ -129,7 +129,9 @@ async function cutTail(context: AgentContext): Promise<void> {
     compareTail: async (transactions: Iterable<TailTransaction>): Promise<TailReply> => {
       const reply = await options.client.compareTail(transactions, COMPARE_MS_MAX);
       if (reply.appliedIndex < settledAt && ruleHolds('cut-by-the-settled-log')) {
-        throw new NotYet(`binlogsvr is at ${reply.appliedIndex} again and was at ${settledAt}: it was restarted`);
+        throw new RetryLaterError(
+          `binlogsvr is at ${reply.appliedIndex} again and was at ${settledAt}: it was restarted`,
+        );
       }
       return reply;
     },
@@ -139,9 +141,10 @@ async function cutTail(context: AgentContext): Promise<void> {
       return await findTail(await binlog.index(), binlog, store);
     } catch (error) {
       if (error instanceof PhxError && (error.code === 'BINLOG_ENCRYPTED' || error.code === 'BINLOG_CORRUPT')) {
-        throw new Unfit(`cannot judge the local binlog: ${error.message}`, 'reprovision');
+        throw new NeedsRepairError(`cannot judge the local binlog: ${error.message}`, 'reprovision');
       }
-      if (error instanceof PhxError && error.retryable) throw new NotYet(`compares the local binlog: ${error.message}`);
+      if (error instanceof PhxError && error.retryable)
+        throw new RetryLaterError(`compares the local binlog: ${error.message}`);
       throw error;
     }
   };
@@ -175,9 +178,9 @@ async function settleLog(context: AgentContext, tail: Extract<Tail, { held: fals
     const outcome = await options.client.fence(view.epoch, true, FENCE_MS_MAX);
     // Where the log closed it otherwise the next barrier shows that.
     if (outcome.accepted) return Math.max(view.appliedIndex, outcome.instance);
-    throw new NotYet(`${what}; closing epoch ${view.epoch}: ${outcome.reason}`);
+    throw new RetryLaterError(`${what}; closing epoch ${view.epoch}: ${outcome.reason}`);
   } catch (error) {
-    if (error instanceof PhxError) throw new NotYet(`${what}; waits for a majority: ${error.message}`);
+    if (error instanceof PhxError) throw new RetryLaterError(`${what}; waits for a majority: ${error.message}`);
     throw error;
   }
 }
@@ -188,7 +191,7 @@ export async function startMysqld(context: AgentContext, logsReplicated = false)
   const began = clock.now();
   await server.configure({ logsReplicated });
   log.info('starting mysqld', { nodes: options.nodes.length, port: options.self.mysql });
-  if (context.stopping()) throw new NotYet('the node is being stopped');
+  if (context.stopping()) throw new RetryLaterError('the node is being stopped');
   context.say('starts mysqld');
   const exits: MysqldExit[] = [];
   const noMore = server.processes.onExit((exit) => exits.push(exit));
@@ -206,7 +209,7 @@ async function untilItAnswers(context: AgentContext, { pid }: MysqldProcess, exi
   const { server, admin, clock } = context;
   const began = clock.now();
   for (;;) {
-    if (context.stopping()) throw new NotYet('the node is being stopped');
+    if (context.stopping()) throw new RetryLaterError('the node is being stopped');
     if (server.processes.current()?.pid !== pid) {
       const exit = exits.find((each) => each.pid === pid);
       throw new EndedAtStart(server.errorLog, exit, await server.complaint?.());
@@ -216,7 +219,7 @@ async function untilItAnswers(context: AgentContext, { pid }: MysqldProcess, exi
     } catch (error) {
       admin.reset();
       if (error instanceof PhxError && error.code === 'MYSQL_AUTH') {
-        throw new Unfit(`${error.message}: is this the data directory of another cluster?`, 'reprovision');
+        throw new NeedsRepairError(`${error.message}: is this the data directory of another cluster?`, 'reprovision');
       }
     }
     context.say(`mysqld has been starting for ${Math.round((clock.now() - began) / 1000)} s`);
@@ -232,13 +235,13 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
   const { options, views, watch, log } = context;
   if (context.role() !== 'replica') context.become('recovering', reason);
   const probe = await watch.probeNow();
-  if (probe === null) throw new NotYet('mysqld does not answer');
-  if (probe.semiSync.waiting > 0) throw new Doubt('commits wait for an ack');
+  if (probe === null) throw new RetryLaterError('mysqld does not answer');
+  if (probe.semiSync.waiting > 0) throw new MysqldUnsafeError('commits wait for an ack');
   if (await context.server.unwanted?.()) {
-    throw new Unfit('somebody asked for new data (node restart --new-data)', 'reprovision');
+    throw new NeedsRepairError('somebody asked for new data (node restart --new-data)', 'reprovision');
   }
   let view = await views.refresh().catch((error: unknown) => {
-    throw new NotYet(`compares mysqld with the store: ${reasonOf(error)}`);
+    throw new RetryLaterError(`compares mysqld with the store: ${reasonOf(error)}`);
   });
   let { relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view));
   if (relation === 'extra' && ruleHolds('extra-behind-barrier')) {
@@ -248,17 +251,17 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
     try {
       view = await options.client.barrier(BARRIER_MS_MAX);
     } catch (error) {
-      throw new NotYet(
+      throw new RetryLaterError(
         `mysqld has executed ${extra}, which this store does not know; waits for a majority: ${reasonOf(error)}`,
       );
     }
     ({ relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view)));
   }
   if (relation === 'extra') {
-    throw new Unfit(`mysqld has executed transactions that are not in the log: ${extra}`, 'reprovision');
+    throw new NeedsRepairError(`mysqld has executed transactions that are not in the log: ${extra}`, 'reprovision');
   }
   const ofXa = xaDifference(probe, view.xa);
-  if (ofXa !== null && ruleHolds('xa-prepared-as-logged')) throw new NotYet(`looks once more: ${ofXa.words}`);
+  if (ofXa !== null && ruleHolds('xa-prepared-as-logged')) throw new RetryLaterError(`looks once more: ${ofXa.words}`);
   await checkRolledBack(context, probe.gtidExecuted);
   const closed = relation === 'behind' && (await closePrefixHoles(context, probe));
   watch.holesJudged(probe.gtidExecuted);
@@ -279,7 +282,7 @@ async function checkRolledBack({ server }: AgentContext, gtidExecuted: string): 
   if (removed.count() === 0) return;
   const kept = removed.intersect(GtidSet.parse(gtidExecuted));
   if (kept.count() > 0 && ruleHolds('cut-is-rolled-back')) {
-    throw new Unfit(
+    throw new NeedsRepairError(
       `mysqld has executed ${kept} with another content than the log: cut from its binlog, and there all the same`,
       'reprovision',
     );
@@ -307,7 +310,9 @@ export async function attach({ admin, options, watch }: AgentContext): Promise<v
   if (channel?.refusal) watch.triesAgain();
   const { logsReplicated = false, semiSync } = watch.probe ?? {};
   if (logsReplicated && semiSync?.on === true) {
-    throw new Doubt('mysqld logs what it replicates and would wait for acks of that: it has to be started anew');
+    throw new MysqldUnsafeError(
+      'mysqld logs what it replicates and would wait for acks of that: it has to be started anew',
+    );
   }
   await admin
     .work(
@@ -326,6 +331,6 @@ export async function attach({ admin, options, watch }: AgentContext): Promise<v
 
 export function asDoubt(what: string): (error: unknown) => never {
   return (error) => {
-    throw new Doubt(`${what}: ${reasonOf(error)}`, error);
+    throw new MysqldUnsafeError(`${what}: ${reasonOf(error)}`, error);
   };
 }

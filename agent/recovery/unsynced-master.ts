@@ -3,7 +3,7 @@ import { reasonOf } from '../../base/errors.ts';
 import { atLeast, parseMysqlVersion } from '../../base/mysql-install.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { AgentContext } from '../context.ts';
-import { Doubt } from '../errors.ts';
+import { MysqldUnsafeError } from '../errors.ts';
 import { FLUSH_EACH_COMMIT, FRESH_FILE } from '../mysqld/replica-channel.ts';
 
 /*
@@ -56,7 +56,7 @@ export async function stopSyncing({ admin }: AgentContext): Promise<void> {
   try {
     await admin.work(STOP_SYNCING, STATEMENT_MS_MAX);
   } catch (error) {
-    throw new Doubt(`stop syncing each commit: ${reasonOf(error)}`, error);
+    throw new MysqldUnsafeError(`stop syncing each commit: ${reasonOf(error)}`, error);
   }
 }
 
@@ -76,7 +76,7 @@ export async function resumeSyncing({ admin, server, watch, clock }: AgentContex
     // After a crash during a rotation only the binlog has all GTIDs (binlogsvr/api/rotation-check.ts), so the marker must be gone by now.
     if (syncs) await admin.work(FRESH_FILE, STATEMENT_MS_MAX);
   } catch (error) {
-    throw new Doubt(`sync what the former master wrote: ${reasonOf(error)}`, error);
+    throw new MysqldUnsafeError(`sync what the former master wrote: ${reasonOf(error)}`, error);
   }
   watch.setUnsynced(false);
 }

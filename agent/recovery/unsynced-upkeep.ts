@@ -1,4 +1,4 @@
-import { type AsideContext, openEpoch } from '../context.ts';
+import { openEpoch, type TaskContext } from '../context.ts';
 
 const SYNC_EVERY_MS = 1_000;
 
@@ -7,11 +7,11 @@ const SYNC_EVERY_MS = 1_000;
  * it rotates, and all commits wait for that. This keeps the wait short.
  */
 export class UnsyncedUpkeep {
-  readonly #context: AsideContext;
+  readonly #context: TaskContext;
   #syncDue = 0;
   #syncedAt = '';
 
-  constructor(context: AsideContext) {
+  constructor(context: TaskContext) {
     this.#context = context;
   }
 

@@ -3,7 +3,7 @@ import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { AgentContext } from '../context.ts';
-import { Doubt } from '../errors.ts';
+import { MysqldUnsafeError } from '../errors.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { FRESH_FILE } from '../mysqld/replica-channel.ts';
@@ -19,7 +19,7 @@ const FRESH_FILE_MS_MAX = 5_000;
 
 /**
  * Out of the master's role without killing mysqld, which only works while nothing waits. Each step that does not go well
- * throws Doubt, and the caller kills instead: no SQL can be relied on while commits wait (docs/SCHEDULES.md 9.5, 15).
+ * throws MysqldUnsafeError, and the caller kills instead: no SQL can be relied on while commits wait (docs/SCHEDULES.md 9.5, 15).
  *
  *   RW ports closed ─► sessions closed, none can be opened ─► super_read_only on ─► nothing waits
  *     ─► release: the epoch closed, by now nobody can read here either (docs/SCHEDULES.md 7)
@@ -48,7 +48,8 @@ export async function follow(context: AgentContext): Promise<void> {
   const probe = await probeOf(context);
   const view = await views.refresh().catch(asDoubt('compare mysqld with the store'));
   const { relation, extra } = relate(probe.gtidExecuted, view.gtidSet);
-  if (relation === 'extra') throw new Doubt(`mysqld has executed transactions the store does not know: ${extra}`);
+  if (relation === 'extra')
+    throw new MysqldUnsafeError(`mysqld has executed transactions the store does not know: ${extra}`);
   // A master's set has no holes. If this agent adopted the master, nothing has said so yet.
   watch.holesJudged(probe.gtidExecuted);
   await attach(context);
@@ -56,7 +57,7 @@ export async function follow(context: AgentContext): Promise<void> {
 }
 
 /**
- * Nobody can write or read any more and no commit waits; throws Doubt if that cannot be had within the bounds.
+ * Nobody can write or read any more and no commit waits; throws MysqldUnsafeError if that cannot be had within the bounds.
  * `drainMs` 0: what waits now waits for ever, because the epoch takes no more appends.
  */
 export async function quiesce(
@@ -66,7 +67,7 @@ export async function quiesce(
 ): Promise<Probe> {
   const { admin, clock } = context;
   if (drainMs === 0 && (await probeOf(context)).semiSync.waiting > 0)
-    throw new Doubt('commits wait that no log will take');
+    throw new MysqldUnsafeError('commits wait that no log will take');
   // Events write, too. (And 9.7.4 spins in its scheduler thread if a SHUTDOWN finds it running here: ten seconds lost.)
   await killSessions(
     context,
@@ -88,7 +89,7 @@ export async function quiesce(
   for (;;) {
     const probe = await probeOf(context);
     if (probe.semiSync.waiting === 0) return probe;
-    if (clock.now() >= end) throw new Doubt(`${probe.semiSync.waiting} commits still wait for an ack`);
+    if (clock.now() >= end) throw new MysqldUnsafeError(`${probe.semiSync.waiting} commits still wait for an ack`);
     await delay(clock, DRAIN_POLL_MS);
   }
 }
@@ -141,7 +142,7 @@ export async function releaseEpoch({ options, log }: AgentContext, epoch: number
 
 export async function probeOf({ watch }: AgentContext): Promise<Probe> {
   const probe = await watch.probeNow();
-  if (probe === null) throw new Doubt('mysqld does not answer');
+  if (probe === null) throw new MysqldUnsafeError('mysqld does not answer');
   return probe;
 }
 

@@ -3,7 +3,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { AgentContext } from '../context.ts';
 import { syncAttached } from '../decide.ts';
-import { Doubt } from '../errors.ts';
+import { MysqldUnsafeError } from '../errors.ts';
 import { makeAccounts, missingAccounts } from '../mysqld/accounts.ts';
 import { SEMI_SYNC } from '../mysqld/mysql-settings.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';
@@ -73,7 +73,7 @@ export async function promote(
     const xa =
       views.view === null ? null : (xaUnlogged(probe, views.view) ?? xaDifference(probe, views.view.xa)?.words ?? null);
     if (xa !== null && ruleHolds('promote-logs-xa')) throw new GivenUp(xa);
-    if (probe.semiSync.waiting > 0) throw new Doubt('commits wait on a mysqld that is not open yet');
+    if (probe.semiSync.waiting > 0) throw new MysqldUnsafeError('commits wait on a mysqld that is not open yet');
     context.say(`elected for epoch ${epoch}; waits for sync to attach`);
     await waitForSync(context, epoch, signal);
     timeline.next.mark('synced');
@@ -116,9 +116,9 @@ export async function openForWrites(context: AgentContext, epoch: number, signal
     // What makes accounts waits for acks, which nobody gives any more once the epoch is over.
     await unlessAborted(signal, 'the epoch ended, or mysqld did', open(context));
   } catch (error) {
-    throw new Doubt(`open mysqld for writes: ${reasonOf(error)}`, error);
+    throw new MysqldUnsafeError(`open mysqld for writes: ${reasonOf(error)}`, error);
   }
-  if (signal.aborted) throw new Doubt(`epoch ${epoch} ended while mysqld was being opened`);
+  if (signal.aborted) throw new MysqldUnsafeError(`epoch ${epoch} ended while mysqld was being opened`);
   context.become('master', `master of epoch ${epoch}`);
   const told = context.expose({ servingWrites: true, attachEpoch: epoch });
   await watch.probeNow();

@@ -2,7 +2,7 @@ import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { AgentContext } from '../context.ts';
-import { Doubt } from '../errors.ts';
+import { MysqldUnsafeError } from '../errors.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { follow, probeOf, quiesce, releaseEpoch, within } from './demotion.ts';
@@ -20,7 +20,7 @@ const DRAIN_POLL_MS = 5;
 const TRANSFER_MS_MAX = 4_000;
 const OPEN_MS_MAX = 5_000;
 
-export type HandOverOrder = Readonly<{ id: number; epoch: number; to: number }>;
+export type SwitchoverOrder = Readonly<{ id: number; epoch: number; to: number }>;
 
 /** '' if the epoch is over; else why the hand-over was undone and this node goes on as master. */
 export type HandedOver = string;
@@ -33,9 +33,9 @@ export type HandedOver = string;
  *     │          │ refused                             └─unknown───► release: of the two the log takes one ─► replica
  *     └─ failed ─┴─► undone: open again, master as before
  *
- * From the moment a transfer may be in the log there is no way back (docs/SCHEDULES.md 7, 8, 15). @throws Doubt: kill
+ * From the moment a transfer may be in the log there is no way back (docs/SCHEDULES.md 7, 8, 15). @throws MysqldUnsafeError: kill
  */
-export async function handOver(context: AgentContext, order: HandOverOrder): Promise<HandedOver> {
+export async function handOver(context: AgentContext, order: SwitchoverOrder): Promise<HandedOver> {
   const { log, options, clock, timeline, admin } = context;
   const { epoch, to } = order;
   timeline.former.mark('asked');
@@ -90,11 +90,11 @@ async function drained(context: AgentContext, probe: Probe): Promise<void> {
 }
 
 /** Nothing was proposed: mysqld is opened again, and the lease was renewed all the while. */
-async function undo(context: AgentContext, { epoch, to, id }: HandOverOrder, reason: string): Promise<HandedOver> {
+async function undo(context: AgentContext, { epoch, to, id }: SwitchoverOrder, reason: string): Promise<HandedOver> {
   const { admin, watch, views, options, log, timeline } = context;
   log.event('switchover', 'hand-over undone', { epoch, to, id, reason });
   const { view } = views;
-  if (watch.pid === null) throw new Doubt(`mysqld ended while it was being handed over: ${reason}`);
+  if (watch.pid === null) throw new MysqldUnsafeError(`mysqld ended while it was being handed over: ${reason}`);
   if (view !== null && !(view.open && view.epoch === epoch && view.master === options.self.id)) {
     // Lost meanwhile, in another way: a commit that kept mysqld from being closed waits for ever now, and all behind it.
     await quiesce(context, 0);
@@ -106,7 +106,7 @@ async function undo(context: AgentContext, { epoch, to, id }: HandOverOrder, rea
     const { writes, clients } = OPEN_STATEMENTS;
     await admin.work(['SET SESSION lock_wait_timeout = DEFAULT', ...writes, ...clients], OPEN_MS_MAX);
   } catch (error) {
-    throw new Doubt(`open mysqld again: ${reasonOf(error)}`, error);
+    throw new MysqldUnsafeError(`open mysqld again: ${reasonOf(error)}`, error);
   }
   await watch.probeNow();
   context.become('master', `master of epoch ${epoch}`);

@@ -1,6 +1,6 @@
 import { reasonOf } from '../../base/errors.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { AsideContext } from '../context.ts';
+import type { TaskContext } from '../context.ts';
 import { type Probe, sqlErrno } from '../mysqld/mysqld-admin.ts';
 import { askForBatches } from '../mysqld/replica-channel.ts';
 import { addToExecuted } from '../recovery/prefix-holes.ts';
@@ -31,14 +31,14 @@ export function closeBatchHoles(probe: Probe): readonly string[] {
  * gtid_executed, and looks whether sessions wait for GTIDs. After an applier error it asks for batches again once that stretch is done.
  */
 export class BatchedApply {
-  readonly #context: AsideContext;
+  readonly #context: TaskContext;
   /** The mysqld process that the following fields are about. */
   #pid = 0;
   readonly #readers = new WaitingReaders();
   /** Where mysqld and the log were when the channel was first seen without batches. */
   #unbatched: Readonly<{ executed: number; log: GtidSet }> | null = null;
 
-  constructor(context: AsideContext) {
+  constructor(context: TaskContext) {
     this.#context = context;
   }
 

@@ -1,7 +1,7 @@
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { Applying } from '../../proto/binlogsvr-types.ts';
-import { type AsideContext, endSessions, isServing, openEpoch } from '../context.ts';
+import { endSessions, isServing, openEpoch, type TaskContext } from '../context.ts';
 import { passwordStatements } from '../mysqld/accounts.ts';
 import { ApplierGuard, BLOCKERS_SQL, blockersIn } from './applier-guard.ts';
 import { applyingIn, PROGRESS_SQL } from './applier-progress.ts';
@@ -30,8 +30,8 @@ const EVENT_MS_MAX = 5_000;
 const EVENTS_RETRY_MS = 1_000;
 
 /** Background work on a running mysqld that no guarantee depends on. */
-export class Chores {
-  readonly #context: AsideContext;
+export class Housekeeping {
+  readonly #context: TaskContext;
   readonly #guard: ApplierGuard;
   #applierAt = Number.NEGATIVE_INFINITY;
   #applying: Applying | null = null;
@@ -57,7 +57,7 @@ export class Chores {
   #eventsOf = 0;
   #eventsDue: number;
 
-  constructor(context: AsideContext) {
+  constructor(context: TaskContext) {
     this.#context = context;
     this.#guard = new ApplierGuard(context.options.killBlockersAfterMs ?? 0);
     this.#tablesDue = context.clock.now();

@@ -1,5 +1,5 @@
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
-import { type AsideContext, endSessions, isServing, openEpoch } from '../context.ts';
+import { endSessions, isServing, openEpoch, type TaskContext } from '../context.ts';
 import { FLUSH_EACH_COMMIT } from '../mysqld/replica-channel.ts';
 import { namesRunOut } from './binlog-numbers.ts';
 
@@ -21,12 +21,12 @@ const STRANGERS_SQL = `SELECT PROCESSLIST_ID AS id, PROCESSLIST_USER AS user, PR
  * Keeps a mysqld that runs from acknowledging what no majority has, or what its own disk may lose (I1). A pinned setting that somebody
  * changed is another matter: it ends the mastership (mysql-settings.ts).
  */
-export class Guards {
-  readonly #context: AsideContext;
+export class SafetyChecks {
+  readonly #context: TaskContext;
   #replicasAt = Number.NEGATIVE_INFINITY;
   #binlogDue: number;
 
-  constructor(context: AsideContext) {
+  constructor(context: TaskContext) {
     this.#context = context;
     this.#binlogDue = context.clock.now();
   }

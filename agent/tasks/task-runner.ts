@@ -1,29 +1,29 @@
 import { reasonOf } from '../../base/errors.ts';
-import type { AsideContext } from '../context.ts';
+import type { TaskContext } from '../context.ts';
 import { UnsyncedUpkeep } from '../recovery/unsynced-upkeep.ts';
 import { BatchedApply } from './batched-apply.ts';
-import { Chores } from './housekeeping.ts';
-import { Guards } from './safety-checks.ts';
+import { Housekeeping } from './housekeeping.ts';
+import { SafetyChecks } from './safety-checks.ts';
 
 /**
  * What the agent does for mysqld beside the steps of its role, one thing at a time, on a connection of its own: nothing of it may
  * hold those steps up, and what fails is done again. What the guarantees need comes first.
  */
-export class Aside {
-  readonly chores: Chores;
+export class TaskRunner {
+  readonly chores: Housekeeping;
   readonly batchedApply: BatchedApply;
-  readonly #guards: Guards;
+  readonly #guards: SafetyChecks;
   readonly #unsynced: UnsyncedUpkeep;
-  readonly #log: AsideContext['log'];
-  readonly #watch: AsideContext['watch'];
+  readonly #log: TaskContext['log'];
+  readonly #watch: TaskContext['watch'];
   #busy = false;
   /** Why a guard failed last; '' once one has not. */
   #unguarded = '';
 
-  constructor(context: AsideContext) {
-    this.#guards = new Guards(context);
+  constructor(context: TaskContext) {
+    this.#guards = new SafetyChecks(context);
     this.#unsynced = new UnsyncedUpkeep(context);
-    this.chores = new Chores(context);
+    this.chores = new Housekeeping(context);
     this.batchedApply = new BatchedApply(context);
     this.#log = context.log;
     this.#watch = context.watch;

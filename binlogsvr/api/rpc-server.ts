@@ -27,7 +27,7 @@ import type { Answer, Question } from '../../proto/request-stream.ts';
 import { type Callers, type IncomingCall, objectionTo, serviceClass } from '../../proto/rpc-channel.ts';
 import { toServiceError } from '../../proto/rpc-errors.ts';
 import type { NodeServices } from '../node-services.ts';
-import type { Replica } from '../replicated-log.ts';
+import type { ReplicatedLog } from '../replicated-log.ts';
 import type { StoreName } from '../state/store-name.ts';
 import { prefixHoles } from './prefix-holes.ts';
 import { converse } from './request-stream-server.ts';
@@ -206,7 +206,7 @@ function serveViews(call: ServerWritableStream<object, View>, feed: ViewFeed): v
 function serveComparison(
   call: ServerReadableStream<{ transactions: TailTransaction[] }, unknown>,
   done: sendUnaryData<unknown>,
-  replica: Replica,
+  replica: ReplicatedLog,
 ): void {
   const comparison = new TailComparison(replica);
   let waiting = 0;

@@ -1,7 +1,7 @@
 import { createServer, type Server, type Socket } from 'node:net';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { type DumpServerOptions, DumpSession } from './dump-session.ts';
-import { DumpPlaces } from './dump-slots.ts';
+import { DumpSlots } from './dump-slots.ts';
 
 export interface DumpServer extends AsyncDisposable {
   readonly port: number;
@@ -13,7 +13,7 @@ export interface DumpServer extends AsyncDisposable {
  * @throws PhxError PORT_IN_USE
  */
 export async function startDumpServer(options: DumpServerOptions): Promise<DumpServer> {
-  const places = new DumpPlaces<DumpSession>();
+  const places = new DumpSlots<DumpSession>();
   let connectionId = 0;
   const server: Server = createServer({ noDelay: true }, (socket: Socket) => {
     connectionId += 1;

@@ -29,7 +29,7 @@ import { encodePacket, PacketReader } from '../../mysql/protocol/packet.ts';
 import { encodeEof, encodeErr, encodeOk, encodeResultSet } from '../../mysql/protocol/result.ts';
 import type { LogSource } from '../log/log-source.ts';
 import { answerQuery, type DumpFacts } from './dump-queries.ts';
-import type { DumpPlaces } from './dump-slots.ts';
+import type { DumpSlots } from './dump-slots.ts';
 import { type DumpStart, dumpFileName, endPosition, purgedOf } from './dump-stream.ts';
 import { EventWriter } from './event-writer.ts';
 import { DumpFeed, type Waiting } from './feed.ts';
@@ -98,7 +98,7 @@ export class DumpSession {
   readonly address: string;
   readonly #id: number;
   readonly #options: DumpServerOptions;
-  readonly #places: DumpPlaces<DumpSession>;
+  readonly #places: DumpSlots<DumpSession>;
   readonly #reader = new PacketReader({ maxPayloadBytes: COMMAND_BYTES_MAX });
   readonly #gone = new AbortController();
   readonly #variables = new Map<string, string>();
@@ -106,7 +106,7 @@ export class DumpSession {
   #inputMax = LOGIN_INPUT_BYTES_MAX;
   #user = '';
 
-  constructor(socket: Socket, id: number, options: DumpServerOptions, places: DumpPlaces<DumpSession>) {
+  constructor(socket: Socket, id: number, options: DumpServerOptions, places: DumpSlots<DumpSession>) {
     this.#socket = socket;
     this.#id = id;
     this.#options = options;

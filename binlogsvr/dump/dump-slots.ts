@@ -1,4 +1,4 @@
-import { Crowds } from '../../base/connections-by-subnet.ts';
+import { ConnectionsBySubnet } from '../../base/connections-by-subnet.ts';
 
 /** Replicas and CDC clients that are served at once; as many more may be about to log in, and as many about to say what they want. */
 export const DUMP_CLIENTS_MAX = 64;
@@ -13,9 +13,9 @@ type Guest = Readonly<{ address: string; close: () => void }>;
  *   come ──► stranger ──► logged in ──► dumps, or is refused: all places are taken
  *                └─────────────┴── one too many: room is made
  */
-export class DumpPlaces<T extends Guest> {
-  readonly #strangers = new Crowds<T>();
-  readonly #loggedIn = new Crowds<T>();
+export class DumpSlots<T extends Guest> {
+  readonly #strangers = new ConnectionsBySubnet<T>();
+  readonly #loggedIn = new ConnectionsBySubnet<T>();
   /** With the name each follows under. */
   readonly #dumping = new Map<T, string>();
 
@@ -54,7 +54,7 @@ export class DumpPlaces<T extends Guest> {
 }
 
 /** The oldest of the largest crowd makes room: what is alive has gone on by then. */
-function enter<T extends Guest>(guests: Crowds<T>, guest: T): void {
+function enter<T extends Guest>(guests: ConnectionsBySubnet<T>, guest: T): void {
   if (guests.size >= DUMP_CLIENTS_MAX) {
     const [oldest] = guests.largest;
     if (oldest !== undefined) guests.delete(oldest);

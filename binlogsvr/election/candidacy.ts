@@ -9,7 +9,7 @@ export const PREFER_MS = 1000;
 /** After a hand-over began this node does not stand for so long. */
 const LEAVE_MS = 10_000;
 
-export type StandingFacts = Readonly<{
+export type CandidacyFacts = Readonly<{
   self: NodeId;
   state: ReplicatedState;
   /** Until the lease of the open epoch may be taken over. */
@@ -25,7 +25,7 @@ export type StandingFacts = Readonly<{
 }>;
 
 /** What this node may do in an election, for its agent: whether it may stand, and how long it leaves that to others. */
-export class Standing {
+export class Candidacy {
   readonly #clock: Clock;
   /** Since when a new master is wanted, by this node's clock. */
   #wantedSince: number | null = null;
@@ -40,7 +40,7 @@ export class Standing {
     return this.#wantedSince === null ? 0 : this.#clock.now() - this.#wantedSince;
   }
 
-  view(facts: StandingFacts): MembershipView {
+  view(facts: CandidacyFacts): MembershipView {
     const { self, state } = facts;
     const now = this.#clock.now();
     const wanted = !state.open || facts.takeoverInMs <= 0;
@@ -70,7 +70,7 @@ export class Standing {
     if (this.#handOver?.id === id) this.#handOver = { ...this.#handOver, id: 0 };
   }
 
-  #refusal({ self, state, seriesObjection }: StandingFacts, now: number): string {
+  #refusal({ self, state, seriesObjection }: CandidacyFacts, now: number): string {
     const seat = memberAt(state, self);
     if (state.baseline !== null && seat === undefined) return 'this node is not a member of the cluster';
     if (seat !== undefined && !isElectable(seat)) {
@@ -82,7 +82,7 @@ export class Standing {
     return lately ? `it hands over to node ${leaving.to}` : '';
   }
 
-  #othersPreferred({ self, state, isUp }: StandingFacts): boolean {
+  #othersPreferred({ self, state, isUp }: CandidacyFacts): boolean {
     const seat = memberAt(state, self);
     if (seat === undefined || electionOf(seat) === 'prefer') return false;
     const preferred = state.members.some(

@@ -16,7 +16,7 @@ type Point = Readonly<{ gtid: string; rows: number; ms: number }>;
  * two busy appliers, that was never too short (test/unit/binlogsvr/election/catch-up-estimator.test.ts). What came behind it meanwhile takes as long as
  * it has been waiting. Pure: no clock.
  */
-export class CatchUp {
+export class CatchUpEstimator {
   /** Of the transaction that is being executed, ever more rows. */
   #looks: Point[] = [];
 

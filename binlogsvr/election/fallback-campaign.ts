@@ -6,7 +6,7 @@ import { type ReplacerPort, waitingStore } from '../members/store-replacer.ts';
 const VACANT_MS = 3000;
 const LEAD_MS = 2000;
 
-export type VacancyPort = Pick<
+export type FallbackCampaignPort = Pick<
   ReplacerPort,
   'self' | 'state' | 'storeOf' | 'peerChosen' | 'chosenUpTo' | 'leading' | 'log'
 > &
@@ -30,11 +30,11 @@ export type VacancyPort = Pick<
  *
  * A proposer that is there already binds the store sooner than that. So whoever is deposed by this would not have done it.
  */
-export class Vacancy {
-  readonly #p: VacancyPort;
+export class FallbackCampaign {
+  readonly #p: FallbackCampaignPort;
   #due: number | null = null;
 
-  constructor(port: VacancyPort) {
+  constructor(port: FallbackCampaignPort) {
     this.#p = port;
   }
 

@@ -4,7 +4,7 @@ import type { Clock } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Outcome } from '../../proto/binlogsvr-types.ts';
-import type { Replica } from '../replicated-log.ts';
+import type { ReplicatedLog } from '../replicated-log.ts';
 import { LOG_VERSION, logVersionObjection } from '../state/log-version.ts';
 import { isElectable, memberAt, unelectable } from '../state/membership.ts';
 import type { Applied } from '../state/state-types.ts';
@@ -16,14 +16,14 @@ import { seriesObjection } from './mysql-series.ts';
  * more be, changed by the request; it throws where the outcome is unknown (TIMEOUT, UNAVAILABLE).
  */
 export class LeaseService {
-  readonly #replica: Replica;
+  readonly #replica: ReplicatedLog;
   readonly #self: NodeId;
   readonly #clock: Clock;
   readonly #wantedMs: () => number;
   #renewing: Readonly<{ epoch: number; outcome: Promise<Outcome> }> | null = null;
 
   /** `wantedMs`: for how long a new master has been wanted. */
-  constructor(replica: Replica, self: NodeId, clock: Clock, wantedMs: () => number = () => 0) {
+  constructor(replica: ReplicatedLog, self: NodeId, clock: Clock, wantedMs: () => number = () => 0) {
     this.#replica = replica;
     this.#self = self;
     this.#clock = clock;

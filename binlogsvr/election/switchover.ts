@@ -15,12 +15,12 @@ const READY_SHARE = 0.5;
 const END_MS = 10_000;
 
 /** The order to the agent of this node, as its view shows it. */
-export interface HandOverOrders {
+export interface SwitchoverOrders {
   handOver(to: NodeId, epoch: number, id: number): void;
   withdraw(id: number): void;
 }
 
-export type HandOverPort = Readonly<{
+export type SwitchoverPort = Readonly<{
   self: NodeId;
   clock: Clock;
   log: Logger;
@@ -30,7 +30,7 @@ export type HandOverPort = Readonly<{
   peer: (node: NodeId, storeId: string) => Readonly<{ connected: boolean; chosenUpTo: number }>;
   agent: () => AgentReport | null;
   succession: Succession;
-  orders: HandOverOrders;
+  orders: SwitchoverOrders;
 }>;
 
 /**
@@ -40,12 +40,12 @@ export type HandOverPort = Readonly<{
  *   choose ─► agreed, close behind ─► order ──► agent: closes, Transfer ──► another epoch
  *                 └─ refused, late: nothing was done    └─ undone: the master goes on
  */
-export class HandOver {
-  readonly #p: HandOverPort;
+export class Switchover {
+  readonly #p: SwitchoverPort;
   #busy = '';
   #lastId = 0;
 
-  constructor(port: HandOverPort) {
+  constructor(port: SwitchoverPort) {
     this.#p = port;
   }
 

@@ -11,7 +11,7 @@ export const HOLD_MS_MAX = 15_000;
 export type LogHoldOptions = Readonly<{
   source: LogSource;
   clock: Clock;
-  /** As ReplicaEvents.onChange. */
+  /** As LogListeners.onChange. */
   onChange: (listener: () => void) => () => void;
 }>;
 

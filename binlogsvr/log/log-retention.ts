@@ -1,7 +1,7 @@
 import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Conditions } from '../conditions.ts';
-import type { ReplicaOptions } from '../log-options.ts';
+import type { ReplicatedLogOptions } from '../log-options.ts';
 import type { Voting } from '../members/voting.ts';
 import type { Entry, Holding } from '../paxos/types.ts';
 import type { Needs, PeerTransport, Recall, Recalled, SnapshotAsk, SnapshotPiece } from '../peers/peer-transport.ts';
@@ -15,7 +15,7 @@ import { Purger } from './purger.ts';
 import { Snapshots } from './snapshots.ts';
 import { ValueRepair } from './value-repair.ts';
 
-export type LogKeepingPort = Readonly<{
+export type LogRetentionPort = Readonly<{
   self: NodeId;
   /** Of this process. */
   incarnation: number;
@@ -24,7 +24,7 @@ export type LogKeepingPort = Readonly<{
   conditions: Conditions;
   store: LogStore;
   transport: PeerTransport;
-  upkeep: Pick<ReplicaOptions, 'purge' | 'pace' | 'freeBytes'>;
+  upkeep: Pick<ReplicatedLogOptions, 'purge' | 'pace' | 'freeBytes'>;
   state: () => ReplicatedState;
   applied: () => AppliedLog;
   appliedIndex: () => InstanceId;
@@ -50,13 +50,13 @@ export type LogKeepingPort = Readonly<{
  *                         └──► purged here: a snapshot, then the values behind it (Snapshots)
  *   a value is bad here ────► from a peer, once it is proven (ValueRepair)
  */
-export class LogKeeping {
+export class LogRetention {
   readonly server: LogServer;
   readonly repairs: ValueRepair;
   readonly snapshots: Snapshots;
   readonly purger: Purger;
 
-  constructor(port: LogKeepingPort) {
+  constructor(port: LogRetentionPort) {
     const { transport, applied } = port;
     this.snapshots = new Snapshots(port);
     this.server = new LogServer({

@@ -17,11 +17,11 @@ import { withoutLost } from './force-quorum.ts';
  * be confirmed, whatever was wiped in between. Whoever says that the own list is confirmed therefore says that all of it was
  * bound to it; one of them may have lost its store since, and will never say so itself again. A store bound to no list, or to another, learns until the log replaces it.
  */
-export type Founding =
+export type Bootstrap =
   | Readonly<{ kind: 'unbound' }>
   | Readonly<{ kind: 'bound' | 'confirmed'; founders: readonly Member[] }>;
 
-export type FoundingFacts = Readonly<{
+export type BootstrapFacts = Readonly<{
   self: Member;
   /** All configured nodes, self included. */
   nodes: readonly NodeId[];
@@ -40,9 +40,9 @@ export type FoundingFacts = Readonly<{
   met: ReadonlyMap<NodeId, PeerHello>;
 }>;
 
-export type FoundingStep = Readonly<{
+export type BootstrapStep = Readonly<{
   /** To write down, synced, before anything else; null = nothing to do. */
-  next: Founding | null;
+  next: Bootstrap | null;
   /** What it waits for; '' when confirmed. */
   reason: string;
 }>;
@@ -52,7 +52,7 @@ const JOINS = 'joining: waiting for the cluster to take this node in';
 const REJOINS =
   'the store is empty: waiting for the members of its cluster to call; to found a new cluster instead, empty data_dir and let found_until in the configuration be a day to come';
 
-export function decideFounding(founding: Founding, facts: FoundingFacts): FoundingStep {
+export function decideBootstrap(founding: Bootstrap, facts: BootstrapFacts): BootstrapStep {
   if (founding.kind === 'confirmed') return { next: null, reason: '' };
   if (founding.kind === 'unbound' && facts.forgot) {
     return { next: null, reason: 'store was begun after damage: learning until replaced in the log' };
@@ -107,8 +107,8 @@ export type Electorate = Readonly<{
 /** Who counts as an acceptor now: by the log once it says, before that by the founding. */
 export function electorate(
   state: ReplicatedState,
-  founding: Founding,
-  foundingReason: string,
+  founding: Bootstrap,
+  bootstrapReason: string,
   self: Member,
   nodes: readonly NodeId[],
   lost: readonly StoreName[] = [],
@@ -119,7 +119,7 @@ export function electorate(
   }
   if (founding.kind === 'confirmed') return { members: founding.founders, mayVote: true, reason: '' };
   const members = founding.kind === 'bound' ? founding.founders : nodes.map((node) => ({ node, storeId: '' }));
-  return { members, mayVote: false, reason: foundingReason };
+  return { members, mayVote: false, reason: bootstrapReason };
 }
 
 /** '' if the log names this store as an acceptor. */
@@ -135,14 +135,14 @@ function whyVoteless(state: ReplicatedState, self: Member): string {
   return votes(seat) ? '' : 'a learner: follows the log without a vote';
 }
 
-export const FOUNDING_META = 'founding';
+export const BOOTSTRAP_META = 'founding';
 
-export function foundingToJson(founding: Founding): string {
+export function bootstrapToJson(founding: Bootstrap): string {
   return JSON.stringify(founding);
 }
 
-export function foundingFromJson(json: string | null): Founding {
-  return json === null ? { kind: 'unbound' } : (JSON.parse(json) as Founding);
+export function bootstrapFromJson(json: string | null): Bootstrap {
+  return json === null ? { kind: 'unbound' } : (JSON.parse(json) as Bootstrap);
 }
 
 const belong = (nodes: readonly NodeId[]): string =>

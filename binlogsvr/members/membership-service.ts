@@ -1,7 +1,7 @@
 import { instanceId, type NodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MemberOutcome } from '../../proto/binlogsvr-types.ts';
-import { Vacancy, type VacancyPort } from '../election/fallback-campaign.ts';
+import { FallbackCampaign, type FallbackCampaignPort } from '../election/fallback-campaign.ts';
 import { seriesToFinalize } from '../election/mysql-series.ts';
 import { chooseSuccessor } from '../election/successor.ts';
 import type { PeerHello, Software } from '../peers/peer-transport.ts';
@@ -21,14 +21,14 @@ const ADMIT_EVERY_MS = 500;
 const ADMIT_MS = 2000;
 
 export type MembershipPort = VoterChangePort &
-  VacancyPort &
+  FallbackCampaignPort &
   Readonly<{
     /** Of every connected peer. */
     hellos: () => readonly PeerHello[];
   }>;
 
 /** Begins to end this node's mastership in favour of `to`. It is over when the open epoch is not its own any more. */
-export type HandOver = (to: NodeId, timeoutMs: number) => Promise<void>;
+export type Switchover = (to: NodeId, timeoutMs: number) => Promise<void>;
 
 /**
  * Changes of who belongs to the cluster, made by whoever is the proposer, one at a time. What must never be is the apply
@@ -41,14 +41,14 @@ export class Membership {
   readonly #p: MembershipPort;
   readonly #change: VoterChange;
   readonly #replacer: StoreReplacer;
-  readonly #vacancy: Vacancy;
+  readonly #vacancy: FallbackCampaign;
   /** What is under way, in words. */
   #busy = '';
   #admitAt = 0;
   #allowBatchesAt = 0;
   /** Why the log would refuse who wants to join, as last said. */
   readonly #unfit = new Map<NodeId, string>();
-  #handOver: HandOver | null = null;
+  #handOver: Switchover | null = null;
 
   constructor(members: MembershipPort) {
     const submit: MembershipPort['submit'] = async (value, deadline) => {
@@ -59,11 +59,11 @@ export class Membership {
     this.#p = port;
     this.#change = new VoterChange(port);
     this.#replacer = new StoreReplacer({ ...port, propose: port.proposeNow });
-    this.#vacancy = new Vacancy(port);
+    this.#vacancy = new FallbackCampaign(port);
   }
 
   /** How a master that is asked to remove itself hands over; without one it refuses. */
-  set handOver(handOver: HandOver) {
+  set handOver(handOver: Switchover) {
     this.#handOver = handOver;
   }
 

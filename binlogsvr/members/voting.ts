@@ -9,13 +9,13 @@ import type { Member, PeerAddress } from '../state/values.ts';
 import { META_AMNESIAC } from '../store/identity.ts';
 import type { LogStore } from '../store/store-port.ts';
 import {
-  decideFounding,
+  BOOTSTRAP_META,
+  type Bootstrap,
+  bootstrapFromJson,
+  bootstrapToJson,
+  decideBootstrap,
   type Electorate,
   electorate,
-  FOUNDING_META,
-  type Founding,
-  foundingFromJson,
-  foundingToJson,
 } from './bootstrap.ts';
 import { saveConfigState } from './config-state.ts';
 import { VOTER_SETS_META, VoterSets } from './voter-sets.ts';
@@ -63,7 +63,7 @@ export class Voting {
   readonly #met = new Map<NodeId, PeerHello>();
   readonly #sets: VoterSets;
   readonly #lost: readonly StoreName[];
-  #founding: Founding;
+  #founding: Bootstrap;
   #reason = 'founding: not begun';
   #electorate: Electorate;
   #port: VotingPort | null = null;
@@ -76,7 +76,7 @@ export class Voting {
 
   private constructor(
     options: VotingOptions,
-    founding: Founding,
+    founding: Bootstrap,
     forgot: string | null,
     sets: VoterSets,
     state: ReplicatedState,
@@ -97,7 +97,7 @@ export class Voting {
 
   static async load(options: VotingOptions, state: ReplicatedState): Promise<Voting> {
     const { store } = options;
-    const founding = foundingFromJson(await store.getMeta(FOUNDING_META));
+    const founding = bootstrapFromJson(await store.getMeta(BOOTSTRAP_META));
     const sets = VoterSets.from(await store.getMeta(VOTER_SETS_META), state);
     return new Voting(options, founding, await store.getMeta(META_AMNESIAC), sets, state);
   }
@@ -280,7 +280,7 @@ export class Voting {
   #found(): void {
     const port = this.#port;
     if (port === null || this.#writing || port.state().baseline !== null || this.#founding.kind === 'confirmed') return;
-    const { next, reason } = decideFounding(this.#founding, {
+    const { next, reason } = decideBootstrap(this.#founding, {
       self: this.#self,
       nodes: this.#nodes,
       empty: port.empty(),
@@ -296,7 +296,7 @@ export class Voting {
     }
     if (next === null) return;
     this.#writing = true;
-    this.#store.putMeta(FOUNDING_META, foundingToJson(next)).then(() => {
+    this.#store.putMeta(BOOTSTRAP_META, bootstrapToJson(next)).then(() => {
       this.#writing = false;
       this.#founding = next;
       this.#log.info(`founding ${next.kind}`, { members: this.founders });

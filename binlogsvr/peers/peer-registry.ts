@@ -2,7 +2,7 @@ import type { NodeId } from '../../base/brands.ts';
 import type { PeerHello } from './peer-transport.ts';
 
 /** Peers with a stream, by their last hello, and how far the store of that hello said it is. */
-export class PeerBook {
+export class PeerRegistry {
   readonly #up = new Map<NodeId, PeerHello>();
   /** Kept when a peer goes away, for status. */
   readonly #chosen = new Map<NodeId, number>();

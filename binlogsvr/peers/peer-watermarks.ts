@@ -24,7 +24,7 @@ type Floor = {
  * How far each peer's store once confirmed to be on disk. A store that comes back without that record has forgotten what it voted for
  * (restored snapshot, lost writes) and must not be counted again (docs/SCHEDULES.md 6).
  */
-export class PeerFloors implements Floors {
+export class PeerWatermarks implements Floors {
   /** Of this process. */
   readonly incarnation: number;
   /** Of this node's own store, this process's the last. */
@@ -57,7 +57,7 @@ export class PeerFloors implements Floors {
     store: LogStore,
     incarnation: number,
     { floorsMs }: UpkeepPace = DEFAULT_PACE,
-  ): Promise<PeerFloors> {
+  ): Promise<PeerWatermarks> {
     const lives = await beginLife(store, incarnation);
     const json = await store.getMeta(META);
     const saved = json === null ? [] : (JSON.parse(json) as [NodeId, [string, number, number?][]][]);
@@ -65,7 +65,7 @@ export class PeerFloors implements Floors {
     const floors = saved.map(
       ([node, stores]) => [node, new Map(stores.map(([id, seq, life]) => [id, floorOf(seq, life)]))] as const,
     );
-    return new PeerFloors(store, incarnation, lives, new Map(floors), floorsMs);
+    return new PeerWatermarks(store, incarnation, lives, new Map(floors), floorsMs);
   }
 
   wentBack({ node, storeId, incarnation, durableSeq, lives }: PeerHello): StorePosition | null {

@@ -11,9 +11,9 @@ const RECENT_MAX = 8;
 
 /** A synced write: bytes of values, and how long it took. */
 export type SyncedBatch = Readonly<{ bytes: number; ms: number }>;
-export type FlightBound = Readonly<{ bytesMax: number; recent: readonly SyncedBatch[] }>;
+export type InflightLimit = Readonly<{ bytesMax: number; recent: readonly SyncedBatch[] }>;
 
-export const FLIGHT_START: FlightBound = { bytesMax: FLIGHT_BYTES_MAX, recent: [] };
+export const FLIGHT_START: InflightLimit = { bytesMax: FLIGHT_BYTES_MAX, recent: [] };
 
 /**
  * How many bytes of bulk may be under way, so that what the disk still has to sync takes about QUEUE_MS: measured bytes per
@@ -22,7 +22,7 @@ export const FLIGHT_START: FlightBound = { bytesMax: FLIGHT_BYTES_MAX, recent: [
  * A batch counts if it is a fair part of the bound, or took so long that a renewal behind it would have waited. The bound
  * follows only a change that matters, down at once and up by doubling: one fast batch must not undo what slow ones showed.
  */
-export function afterBatch({ bytesMax, recent }: FlightBound, batch: SyncedBatch): FlightBound {
+export function afterBatch({ bytesMax, recent }: InflightLimit, batch: SyncedBatch): InflightLimit {
   const telling = batch.bytes >= BULK_BYTES && (batch.bytes * 4 >= bytesMax || batch.ms * 2 > QUEUE_MS);
   if (!telling) return { bytesMax, recent };
   const seen = [...recent, batch].slice(-RECENT_MAX);

@@ -2,7 +2,7 @@ import type { Clock } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { LogMeters } from '../meters.ts';
 import type { AcceptorRecord, Envelope } from '../paxos/types.ts';
-import { afterBatch, FLIGHT_START, type FlightBound } from './inflight-limit.ts';
+import { afterBatch, FLIGHT_START, type InflightLimit } from './inflight-limit.ts';
 import type { LogStore } from './store-port.ts';
 
 /**
@@ -28,7 +28,7 @@ export class StoreWriter {
   readonly #clock: Clock;
   readonly #flight: (bytesMax: number) => void;
   readonly #meters: LogMeters | undefined;
-  #bound: FlightBound = FLIGHT_START;
+  #bound: InflightLimit = FLIGHT_START;
   #records: AcceptorRecord[] = [];
   #after: Envelope[] = [];
   #written = 0;

@@ -40,7 +40,7 @@ export class SchemaChecker implements Checker {
   readonly #tally = new Tally();
   readonly #findings = new Findings();
   readonly #tables = new Map<string, Entry[]>();
-  readonly #slaveReads = new Map<string, { columns: string | null; by: string }[]>();
+  readonly #replicaReads = new Map<string, { columns: string | null; by: string }[]>();
   readonly #finals = new Map<string, { columns: string | null; by: string }[]>();
 
   constructor(workload: string) {
@@ -54,7 +54,7 @@ export class SchemaChecker implements Checker {
     if (outcome === 'fail' || (op.f === 'read' && outcome === 'info')) return;
     const by = `process ${process} through ${port} at ${at(completed)}`;
     if (op.f === 'read' && (f === 'final' || portKind(port) === 'ro')) {
-      append(f === 'final' ? this.#finals : this.#slaveReads, table, { columns: op.columns, by });
+      append(f === 'final' ? this.#finals : this.#replicaReads, table, { columns: op.columns, by });
       // Nobody writes any more: what is there at the end has to be what an order ends with.
       if (f !== 'final') return;
     }
@@ -80,7 +80,7 @@ export class SchemaChecker implements Checker {
         () => `table ${table} is (${first.columns}) for ${first.by}, (${other.columns}) for ${other.by}`,
       );
     }
-    for (const [table, reads] of this.#slaveReads) {
+    for (const [table, reads] of this.#replicaReads) {
       const possible = columnsEver(this.#tables.get(table) ?? []);
       for (const { columns, by } of reads) {
         const foreign = columns?.split(' ').find((column) => !possible.has(column));

@@ -23,7 +23,7 @@ export class SessionChecker implements Checker {
   readonly #failed = new Map<number, Set<number>>();
   readonly #reads = new Map<number, Map<number, string>>();
   #judged = 0;
-  readonly #third = { reads: 0, bySlaves: 0 };
+  readonly #third = { reads: 0, byReplicas: 0 };
 
   constructor(workload: string) {
     this.#workload = workload;
@@ -42,7 +42,7 @@ export class SessionChecker implements Checker {
     this.#judged += 1;
     if (portKind(port) === 'third') {
       this.#third.reads += 1;
-      if (Array.isArray(output) && output[2] === 'slave') this.#third.bySlaves += 1;
+      if (Array.isArray(output) && output[2] === 'slave') this.#third.byReplicas += 1;
     }
     const session = this.#session(process, key);
     const by = (): string => `process ${process} through ${port} read version ${n} of key ${key} at ${at(completed)}`;
@@ -65,15 +65,20 @@ export class SessionChecker implements Checker {
         else this.#findings.add('phantom-read', () => `${by}, which nobody wrote`);
       }
     }
-    const { reads, bySlaves } = this.#third;
+    const { reads, byReplicas } = this.#third;
     return this.#findings.verdict(
       {
         workload: this.#workload,
         checks: 'sessions: monotonic reads on every port, read your writes on read-write and third ports',
         operations: this.#tally.counts,
-        notes: { sessions: this.#sessions.size, reads: this.#judged, thirdPortReads: reads, ofThemBySlaves: bySlaves },
+        notes: {
+          sessions: this.#sessions.size,
+          reads: this.#judged,
+          thirdPortReads: reads,
+          ofThemBySlaves: byReplicas,
+        },
       },
-      reads > 0 && bySlaves === 0 ? ['no read through a third port was answered by a slave'] : [],
+      reads > 0 && byReplicas === 0 ? ['no read through a third port was answered by a slave'] : [],
     );
   }
 

@@ -14,7 +14,7 @@ import { renderNodeConfig } from '../../node/config/config-render.ts';
 import { DEFAULT_PORTS, NODES_MAX, nodeSchema } from '../../node/config/config-schema.ts';
 import { parseSecret, readSecret } from '../../node/config/secret-file.ts';
 import { writeAtomically } from '../../node/files.ts';
-import { lastFoundingDay } from '../../node/main/lone-bootstrap.ts';
+import { lastBootstrapDay } from '../../node/main/lone-bootstrap.ts';
 import { commandTls, NODE_TLS, nodeFileOf } from '../../node/pki/paths.ts';
 import type { StatusSource } from '../../node/status/status-collector.ts';
 import { readSharedSettings, SETTINGS_FILE } from './shared-settings.ts';
@@ -294,7 +294,7 @@ export function ensureNode(dir: string, cluster: Cluster, id: NodeId, join?: Joi
     ...(join === undefined
       ? {
           nodes: cluster.nodes,
-          ...(cluster.nodes.length > 1 ? {} : { foundUntil: lastFoundingDay(systemClock.wall()) }),
+          ...(cluster.nodes.length > 1 ? {} : { foundUntil: lastBootstrapDay(systemClock.wall()) }),
         }
       : { join, nodes: [...cluster.nodes.filter((node) => node.id !== id).slice(1 - NODES_MAX), self] }),
     dataDir: '.',

@@ -8,7 +8,7 @@ import type { NodeReader } from './node-reader.ts';
 /** Clients' commits wait as long as the master comes to rest: some ms. Then the server ends it. */
 const MASTER_MS_MAX = 800;
 /** A slave may be a little behind. */
-const SLAVE_MS_MAX = 12_000;
+const REPLICA_MS_MAX = 12_000;
 const CALL_MS = 3_000;
 const POLL_MS = 2;
 
@@ -67,7 +67,7 @@ export async function takeSnapshots(
     try {
       const held = await Promise.allSettled(
         slaves.map(async (each) => {
-          const { id } = await each.client.hold({ what: 'dump', epoch, index, appendSeq, ms: SLAVE_MS_MAX }, CALL_MS);
+          const { id } = await each.client.hold({ what: 'dump', epoch, index, appendSeq, ms: REPLICA_MS_MAX }, CALL_MS);
           holds.push({ held: each, id });
         }),
       );
@@ -79,7 +79,7 @@ export async function takeSnapshots(
     }
     const seen = await Promise.allSettled(
       [...holds].map(async (hold) => {
-        await atRest(hold.held.reader, SLAVE_MS_MAX);
+        await atRest(hold.held.reader, REPLICA_MS_MAX);
         holds.splice(holds.indexOf(hold), 1);
         await end(hold.held, hold.id);
       }),

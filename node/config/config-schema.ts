@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
 import { z } from 'zod';
-import { DEFAULT_REPROVISION } from '../../agent/recovery/reclone-plan.ts';
+import { DEFAULT_RECLONE_POLICY } from '../../agent/recovery/reclone-plan.ts';
 import { NODE_ID_MAX } from '../../base/brands.ts';
 import { CANDIDATE_LAG_MS_MIN, DEFAULT_FLOW, DELAY_MS_MAX } from '../../base/flow-policy.ts';
 import { DEFAULT_PURGE } from '../../binlogsvr/log/purge-policy.ts';
@@ -176,7 +176,7 @@ export const splitSchema = z.strictObject({
     .int()
     .min(0)
     .max(60_000)
-    .default(DEFAULT_SPLIT_LIMITS.slaveWaitMs)
+    .default(DEFAULT_SPLIT_LIMITS.replicaWaitMs)
     .describe(
       'How long a read waits for its slave to have executed what the session has seen; then the master gets it.',
     ),
@@ -220,17 +220,17 @@ export const splitSchema = z.strictObject({
 export const recoverySchema = z.strictObject({
   reprovision: z
     .enum(['auto', 'off'])
-    .default(DEFAULT_REPROVISION.mode)
+    .default(DEFAULT_RECLONE_POLICY.mode)
     .describe('off: it says why, and waits for a person.'),
   diverged_data: z
     .enum(['set-aside', 'erase'])
-    .default(DEFAULT_REPROVISION.divergedData)
+    .default(DEFAULT_RECLONE_POLICY.divergedData)
     .describe('Data that is not in the log is kept beside the data directory (one copy), or erased.'),
   clone_max_mib_per_s: z
     .int()
     .min(0)
     .max(1_048_576)
-    .default(DEFAULT_REPROVISION.cloneMaxMiBPerS)
+    .default(DEFAULT_RECLONE_POLICY.cloneMaxMiBPerS)
     .describe('How much of its network the donor gives to a copy; 0 = no bound.'),
 });
 

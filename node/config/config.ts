@@ -3,7 +3,7 @@ import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import type { z } from 'zod';
 import { checkUserSettings, type UserSettings } from '../../agent/mysqld/my-cnf.ts';
-import type { ReprovisionPolicy } from '../../agent/recovery/reclone-plan.ts';
+import type { ReclonePolicy } from '../../agent/recovery/reclone-plan.ts';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { FlowPolicy } from '../../base/flow-policy.ts';
@@ -47,7 +47,7 @@ export type NodeConfig = Readonly<{
   log: PurgePolicy;
   proxy: ProxyConfig;
   split: SplitConfig;
-  recovery: ReprovisionPolicy;
+  recovery: ReclonePolicy;
   /** `phxsql chaos` may be run against it. */
   chaosAllowed: boolean;
   http: HttpConfig;
@@ -60,7 +60,7 @@ export type HooksConfig = Readonly<{ commands: Readonly<Record<HookName, string 
 export type SplitConfig = Readonly<{
   /** Paths; null: that of [tls] mysql, else one made by the port. */
   certificate: Readonly<{ cert: string; key: string }> | null;
-  limits: Pick<SplitLimits, 'connectionsMax' | 'slaveWaitMs' | 'lagMsMax'>;
+  limits: Pick<SplitLimits, 'connectionsMax' | 'replicaWaitMs' | 'lagMsMax'>;
   settings: Pick<SplitSettings, 'requireTls' | 'access' | 'rates'> & Readonly<{ functions: readonly string[] }>;
 }>;
 
@@ -214,7 +214,7 @@ function splitConfig({ split, tls }: ConfigFile, at: (name: string) => string, f
     certificate: cert === undefined || key === undefined ? mysql : { cert: at(cert), key: at(key) },
     limits: {
       connectionsMax: split.max_connections,
-      slaveWaitMs: split.slave_wait_ms,
+      replicaWaitMs: split.slave_wait_ms,
       lagMsMax: split.max_slave_lag_ms,
     },
     settings: {

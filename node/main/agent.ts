@@ -37,7 +37,7 @@ export async function runAgent(): Promise<void> {
   const agent = await startAgent({
     self,
     nodes,
-    foundingSet: adopted?.gtidSet ?? '',
+    bootstrapSet: adopted?.gtidSet ?? '',
     client,
     dumpHost: local,
     server: new LocalMysqld({

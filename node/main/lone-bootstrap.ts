@@ -8,7 +8,7 @@ const FOUND_MS = 7 * 86_400_000;
 const dayOf = (wallMs: number): string => new Date(wallMs).toISOString().slice(0, 10);
 
 /** The last day on which a node whose configuration is made now, and lists it alone, may found a cluster. */
-export const lastFoundingDay = (wallMs: number): string => dayOf(wallMs + FOUND_MS);
+export const lastBootstrapDay = (wallMs: number): string => dayOf(wallMs + FOUND_MS);
 
 export type LoneFacts = Readonly<{
   dataDir: string;

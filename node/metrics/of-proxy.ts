@@ -13,9 +13,9 @@ export function proxySamples(worker: Readonly<{ stats: ProxyStats }> | null): re
 
 /** A client of the statement-aware port may have a session with the master and one with a slave. */
 function splitSamples(stats: SplitStats): readonly Sample[] {
-  const { masterSessions, slaveSessions } = stats;
-  const nodes = new Set([...Object.keys(masterSessions), ...Object.keys(slaveSessions)].map(Number));
-  const sessions = [...nodes].map((node) => [node, (masterSessions[node] ?? 0) + (slaveSessions[node] ?? 0)]);
+  const { masterSessions, replicaSessions } = stats;
+  const nodes = new Set([...Object.keys(masterSessions), ...Object.keys(replicaSessions)].map(Number));
+  const sessions = [...nodes].map((node) => [node, (masterSessions[node] ?? 0) + (replicaSessions[node] ?? 0)]);
   return commonSamples('split', { ...stats, sessions: Object.fromEntries(sessions) });
 }
 

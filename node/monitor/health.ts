@@ -44,7 +44,7 @@ export function replica(facts: HealthFacts, lagMsMax: number): Verdict {
   if (fault !== null) return fault;
   if (facts.witness) return unwell('a witness has no MySQL');
   const slave = view?.slaves.find(({ node }) => node === self);
-  if (slave === undefined) return unwell(view?.master?.node === self ? 'it is the master' : whyNoSlave(status));
+  if (slave === undefined) return unwell(view?.master?.node === self ? 'it is the master' : whyNoReplica(status));
   // The view tells lag in steps of a second; what the node says of itself is exact, and unknown is not good enough.
   if (typeof status === 'string') return unwell(`how far it is behind is not known: ${status}`);
   const lagMs = Math.round(Math.max(status.lagMs, slave.lagMs >= 1000 ? slave.lagMs : 0));
@@ -95,7 +95,7 @@ function processesDown({ news }: HealthFacts): Verdict | null {
   return down.length === 0 ? null : unwell(`not running: ${down.join(', ')}`);
 }
 
-function whyNoSlave(status: NodeStatus | string): string {
+function whyNoReplica(status: NodeStatus | string): string {
   if (typeof status === 'string') return `its log store does not answer: ${status}`;
   const { agent, membership } = status.view;
   if (membership?.maintenance) return 'it is in maintenance';

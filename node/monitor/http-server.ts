@@ -8,7 +8,7 @@ import {
 } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import type { Socket } from 'node:net';
-import { Crowds } from '../../base/connections-by-subnet.ts';
+import { ConnectionsBySubnet } from '../../base/connections-by-subnet.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { CertificateFiles } from '../../proto/tls-files.ts';
@@ -57,7 +57,7 @@ function createRotatingServer(
 export class HttpServer implements AsyncDisposable {
   readonly #options: HttpOptions;
   readonly #server: Server;
-  readonly #guests = new Crowds<Readonly<{ address: string; socket: Socket }>>();
+  readonly #guests = new ConnectionsBySubnet<Readonly<{ address: string; socket: Socket }>>();
 
   constructor(options: HttpOptions) {
     this.#options = options;

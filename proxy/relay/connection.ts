@@ -12,7 +12,7 @@ import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import type { Route } from '../routing/router.ts';
 import type { Backend } from '../routing/view.ts';
-import { Leaving } from './lingering-close.ts';
+import { LingeringClose } from './lingering-close.ts';
 import { Splice } from './splice.ts';
 import { Wire, type WireOwner } from './wire.ts';
 
@@ -83,7 +83,7 @@ export class ProxyConnection implements WireOwner {
   #early: Buffer[] = [];
   #earlyBytes = 0;
   #splice: Splice | null = null;
-  #leaving: Leaving | null = null;
+  #leaving: LingeringClose | null = null;
   #reason = '';
   /** Read-only: slaves tried in vain since the last pause. */
   readonly #avoid = new Set<number>();
@@ -375,7 +375,7 @@ export class ProxyConnection implements WireOwner {
   #leave(last: Buffer | null): void {
     this.#move('closing');
     this.#early = [];
-    this.#leaving = new Leaving(this.#client, this.#host.clock, last, () => this.#finish());
+    this.#leaving = new LingeringClose(this.#client, this.#host.clock, last, () => this.#finish());
   }
 
   #dropBackend(): void {

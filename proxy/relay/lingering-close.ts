@@ -13,7 +13,7 @@ const LINGER_MS = 1000;
  *   flushing ──kernel has all──► lingering ──it closed, or was silent for LINGER_MS──► over
  *      └───────────────FLUSH_MS in all────────────┴────────────────────────────────────▲
  */
-export class Leaving implements WireOwner {
+export class LingeringClose implements WireOwner {
   readonly #wire: Wire;
   readonly #clock: Clock;
   readonly #over: () => void;

@@ -8,7 +8,7 @@ import type { Logins } from '../logins.ts';
 import type { Networks } from '../networks.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
-import { lateSlaves, type Route, routeRead, routeWrite } from '../routing/router.ts';
+import { lateReplicas, type Route, routeRead, routeWrite } from '../routing/router.ts';
 import { NO_VIEW, type ProxyView } from '../routing/view.ts';
 import { type ConnectionHost, type ConnectionState, ProxyConnection } from './connection.ts';
 import type { Wire } from './wire.ts';
@@ -115,8 +115,8 @@ export class ProxyPort implements ConnectionHost {
     this.#view = view;
     if (view.epoch !== before.epoch || view.closedEpoch !== before.closedEpoch) this.#cutFormerMasters();
     if (this.kind === 'ro') {
-      this.#cutLostSlaves();
-      this.#cutLateSlaves();
+      this.#cutLostReplicas();
+      this.#cutLateReplicas();
     }
     for (const connection of [...this.#waiting]) connection.retry();
   }
@@ -132,7 +132,7 @@ export class ProxyPort implements ConnectionHost {
     }
   }
 
-  #cutLostSlaves(): void {
+  #cutLostReplicas(): void {
     const { elected, epoch, lostSlaves } = this.#view;
     // Its mysqld takes writes now or soon; what is connected here was promised a read-only one.
     const promised = [...(this.#sessions.get(elected) ?? [])].filter((session) => !session.guarded);
@@ -144,10 +144,10 @@ export class ProxyPort implements ConnectionHost {
   }
 
   /** Sessions of a pool never connect anew by themselves. */
-  #cutLateSlaves(): void {
+  #cutLateReplicas(): void {
     const { lagMsMax } = this.limits;
     const now = this.clock.now();
-    const late = lateSlaves(this.#view, lagMsMax);
+    const late = lateReplicas(this.#view, lagMsMax);
     this.#lateSince = new Map(late.map(({ node }) => [node, this.#lateSince.get(node) ?? now]));
     for (const { node, lagMs } of late) {
       if (now - (this.#lateSince.get(node) ?? now) < LATE_MS) continue;

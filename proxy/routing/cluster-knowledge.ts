@@ -1,7 +1,8 @@
 import type { MonoMs } from '../../base/brands.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
-import type { LeaseKnown } from './master-view.ts';
+
+type LeaseKnown = Readonly<{ askedAt: MonoMs; until: MonoMs; untilWall: number }>;
 
 /**
  * What this host's proxy believes about the cluster, from reports of every node's binlogsvr. Pure: events in, state out.
@@ -42,7 +43,7 @@ export type MasterViewTimes = Readonly<{
   /** ... or after its last report on a stream that looks whole (they come every 500 ms at least). */
   silentMs: number;
   /** Read-only sessions on a slave are over when it has not been a healthy one for this long. */
-  slaveLostMs: number;
+  replicaLostMs: number;
 }>;
 
 export type NodeKnown = Readonly<{

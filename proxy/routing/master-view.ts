@@ -5,17 +5,15 @@ import type { NodeAddress } from '../../base/topology.ts';
 import type { LeaseReply, View } from '../../proto/binlogsvr-types.ts';
 import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
-import { isFresh, lostSlavesOf, servesReads, slavesOf } from './replica-health.ts';
+import { isFresh, lostReplicasOf, replicasOf, servesReads } from './replica-health.ts';
 import type { ProxyView } from './view.ts';
 
 export const MASTER_VIEW_TIMES: MasterViewTimes = {
   leaseMarginMs: 30,
   streamLostMs: 1000,
   silentMs: 2000,
-  slaveLostMs: 3000,
+  replicaLostMs: 3000,
 };
-
-type LeaseKnown = Readonly<{ askedAt: MonoMs; until: MonoMs; untilWall: number }>;
 
 export type ClusterEvent =
   | Readonly<{ kind: 'view'; at: MonoMs; view: View }>
@@ -164,8 +162,8 @@ export function proxyViewOf(known: ClusterKnown, now: MonoMs, wall: number): Omi
     reason: holder === undefined ? whyNoMaster(known, now) : '',
     readUntil: lease?.until ?? (0 as MonoMs),
     readUntilWall: lease?.untilWall ?? 0,
-    slaves: slavesOf(known, now),
-    lostSlaves: lostSlavesOf(known, now),
+    slaves: replicasOf(known, now),
+    lostSlaves: lostReplicasOf(known, now),
   };
 }
 

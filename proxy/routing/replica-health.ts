@@ -1,7 +1,7 @@
 import type { MonoMs } from '../../base/brands.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
-import type { LostSlave, SlaveBackend } from './view.ts';
+import type { LostReplica, ReplicaBackend } from './view.ts';
 
 /** Which nodes are healthy slaves at a moment, and which have not been for so long that sessions on them are over. */
 
@@ -17,8 +17,8 @@ function freshUntil(times: MasterViewTimes, { viewAt, lostAt }: NodeKnown): numb
   return lostAt === null ? viewAt + times.silentMs : lostAt + times.streamLostMs;
 }
 
-export function slavesOf(known: ClusterKnown, now: MonoMs): readonly SlaveBackend[] {
-  const slaves: SlaveBackend[] = [];
+export function replicasOf(known: ClusterKnown, now: MonoMs): readonly ReplicaBackend[] {
+  const slaves: ReplicaBackend[] = [];
   for (const node of known.nodes) {
     const { address, view } = node;
     if (view === null || address.mysql === 0 || !isFresh(known.times, node, now)) continue;
@@ -36,13 +36,13 @@ export function slavesOf(known: ClusterKnown, now: MonoMs): readonly SlaveBacken
 }
 
 /** A hiccup (an agent restarted, a stream that broke) ends no session; a slave that is stopped, frozen, diverged or copied anew does. */
-export function lostSlavesOf(known: ClusterKnown, now: MonoMs): readonly LostSlave[] {
+export function lostReplicasOf(known: ClusterKnown, now: MonoMs): readonly LostReplica[] {
   const { times } = known;
-  const lost: LostSlave[] = [];
+  const lost: LostReplica[] = [];
   for (const node of known.nodes) {
     if (node.view === null || node.servedAt === null || isElected(known, node)) continue;
     const healthyAt = servesReads(node.view) ? freshUntil(times, node) : node.servedAt;
-    if (now - healthyAt > times.slaveLostMs) lost.push({ node: node.address.id, reason: whyLost(times, node, now) });
+    if (now - healthyAt > times.replicaLostMs) lost.push({ node: node.address.id, reason: whyLost(times, node, now) });
   }
   return lost;
 }

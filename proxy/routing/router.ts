@@ -1,5 +1,5 @@
 import type { MonoMs } from '../../base/brands.ts';
-import type { Backend, ProxyView, SlaveBackend } from './view.ts';
+import type { Backend, ProxyView, ReplicaBackend } from './view.ts';
 
 export type Route =
   /** `guarded`: it is the master, and what it says may be sent on only while it is (I5). */
@@ -45,7 +45,7 @@ export function routeRead(
 }
 
 /** Slaves beyond the bound while another one is within it: whoever reads there would be served better elsewhere. */
-export function lateSlaves({ slaves }: ProxyView, lagMsMax: number): readonly SlaveBackend[] {
+export function lateReplicas({ slaves }: ProxyView, lagMsMax: number): readonly ReplicaBackend[] {
   const late = slaves.filter(({ lagMs }) => lagMs > lagMsMax);
   return late.length < slaves.length ? late : [];
 }

@@ -3,9 +3,9 @@ import type { MonoMs } from '../../base/brands.ts';
 /** A node's mysqld as the proxy dials it. */
 export type Backend = Readonly<{ node: number; host: string; port: number }>;
 
-export type SlaveBackend = Backend & Readonly<{ lagMs: number; local: boolean }>;
+export type ReplicaBackend = Backend & Readonly<{ lagMs: number; local: boolean }>;
 
-export type LostSlave = Readonly<{ node: number; reason: string }>;
+export type LostReplica = Readonly<{ node: number; reason: string }>;
 
 /**
  * What a node's proxy workers know of the cluster. Made by the supervisor's ClusterWatch, replaced as a whole, never patched;
@@ -31,9 +31,9 @@ export type ProxyView = Readonly<{
   readUntil: MonoMs;
   readUntilWall: number;
   /** Healthy slaves, whatever their lag; the router applies the bound. */
-  slaves: readonly SlaveBackend[];
+  slaves: readonly ReplicaBackend[];
   /** Slaves that have not been healthy for a while, and why: read-only sessions on them are over. */
-  lostSlaves: readonly LostSlave[];
+  lostSlaves: readonly LostReplica[];
   /** Set when this node sends nobody anywhere, and why. */
   closed?: string;
 }>;

@@ -18,9 +18,9 @@ export type SplitLimits = AdmissionLimits &
     /** One attempt to reach a mysqld. */
     backendConnectMs: number;
     /** How long a read waits for its slave to have executed what the session has seen; then the master gets it. */
-    slaveWaitMs: number;
+    replicaWaitMs: number;
     /** A slave that was too late, or not to be reached, is not waited for again this long. */
-    slavePauseMs: number;
+    replicaPauseMs: number;
     /** How long the master has for what a slave has already shown. */
     masterWaitMs: number;
     /** A slave further behind is not read from. */
@@ -33,8 +33,8 @@ export const DEFAULT_SPLIT_LIMITS: SplitLimits = {
   handshakeMs: 10_000,
   writeWaitMs: 8_000,
   backendConnectMs: 1_000,
-  slaveWaitMs: 200,
-  slavePauseMs: 1_000,
+  replicaWaitMs: 200,
+  replicaPauseMs: 1_000,
   masterWaitMs: 2_000,
   lagMsMax: 10_000,
 };
@@ -55,11 +55,11 @@ export interface SplitHost {
   readonly requireTls: boolean;
   readonly view: ProxyView;
   routeMaster(): Route;
-  routeSlave(): Route;
+  routeReplica(): Route;
   /** Until another view is there, `ms` at most. */
   nextView(ms: number): Promise<void>;
-  /** It did not answer, or was too late: routeSlave leaves it out for a while. */
-  pauseSlave(node: number): void;
+  /** It did not answer, or was too late: routeReplica leaves it out for a while. */
+  pauseReplica(node: number): void;
   isPaused(node: number): boolean;
   readonly random: (bytes: number) => Buffer;
 }

@@ -101,20 +101,20 @@ export class Runner {
     this.#serversLost = 0;
     const mayRead = job.command.long === null && meaning.route === 'read';
     const reads = mayRead && state.readsAtMaster === '' && !isSystemSchema(state.database);
-    return reads ? this.#runOnSlave(meaning, shape, job) : this.#runOnMaster(meaning, shape, job);
+    return reads ? this.#runOnReplica(meaning, shape, job) : this.#runOnMaster(meaning, shape, job);
   }
 
   /** What no slave answers goes to the master. */
-  async #runOnSlave(meaning: Statement, shape: ReplyShape, job: Job): Promise<void> {
-    for (let tries = 0; tries < SLAVES_TRIED_MAX; tries += 1) {
-      const slave = this.#servers.slaveIfReady() ?? (await this.#servers.readySlave());
+  async #runOnReplica(meaning: Statement, shape: ReplyShape, job: Job): Promise<void> {
+    for (let tries = 0; tries < REPLICAS_TRIED_MAX; tries += 1) {
+      const slave = this.#servers.replicaIfReady() ?? (await this.#servers.readyReplica());
       if (slave === null) break;
       let outcome: Outcome;
       try {
         outcome = await this.#send(slave, shape, meaning, job);
       } catch (error) {
         if (slave.lost !== null) {
-          this.#servers.dropSlave();
+          this.#servers.dropReplica();
           continue;
         }
         if (error instanceof ServerRefused) break; // not preparable here
@@ -132,7 +132,7 @@ export class Runner {
         this.#done(slave, shape);
         return;
       }
-      this.#servers.dropSlave();
+      this.#servers.dropReplica();
       this.#serversLost += 1;
       if (reply.passed) return this.#interrupted(reply, lost);
     }
@@ -211,7 +211,7 @@ export class Runner {
       return;
     }
     const { lostWithMaster } = this.#servers.state;
-    if (backend.epoch === 0) this.#servers.dropSlave();
+    if (backend.epoch === 0) this.#servers.dropReplica();
     else {
       this.#servers.lostInUse(backend);
       if (lostWithMaster !== '') {
@@ -331,6 +331,6 @@ export class Runner {
   }
 }
 
-const SLAVES_TRIED_MAX = 2;
+const REPLICAS_TRIED_MAX = 2;
 /** Errors of ours a client hears as an answer; the session goes on. */
 const SAID: ReadonlySet<string> = new Set(['NO_MASTER', 'UNAVAILABLE', 'MYSQL_DOWN']);

@@ -80,7 +80,7 @@ export class Servers {
     const refused = await this.#open(backend);
     if (refused !== null) return refused;
     if (backend.epoch > 0) this.#adoptMaster(backend);
-    else this.#adoptSlave(backend);
+    else this.#adoptReplica(backend);
     return null;
   }
 
@@ -183,8 +183,8 @@ export class Servers {
 
   // --- the slave
 
-  /** The session on a slave if `readySlave` would return it without asking or telling a server anything. */
-  slaveIfReady(): BackendSession | null {
+  /** The session on a slave if `readyReplica` would return it without asking or telling a server anything. */
+  replicaIfReady(): BackendSession | null {
     const { slave } = this;
     if (this.#closed || slave === null || slave.lost !== null || this.#unclear || this.#masterForgets) return null;
     if (!mayRead(slave, this.#host.view, this.#host.limits.lagMsMax) || !this.#isTold(slave)) return null;
@@ -192,36 +192,36 @@ export class Servers {
   }
 
   /** The session on a slave that may answer the next read, or null: then the master has to. */
-  async readySlave(): Promise<BackendSession | null> {
+  async readyReplica(): Promise<BackendSession | null> {
     if (this.#closed) return null;
-    const slave = await this.#anySlave();
+    const slave = await this.#anyReplica();
     if (slave === null) return null;
     try {
       if ((this.#unclear || this.#masterForgets) && !(await this.#askMaster())) return null;
       const missing = this.#seen.beyond(slave.executed);
       if (missing !== '') {
         if (this.#host.isPaused(slave.target.node)) return null;
-        if (!(await this.#waitFor(slave, missing, this.#host.limits.slaveWaitMs))) {
-          this.#host.pauseSlave(slave.target.node);
+        if (!(await this.#waitFor(slave, missing, this.#host.limits.replicaWaitMs))) {
+          this.#host.pauseReplica(slave.target.node);
           return null;
         }
       }
       // Behind the waiting: what it is told may name a database this session has just made.
-      await this.#tellSlave(slave);
+      await this.#tellReplica(slave);
       return slave;
     } catch (error) {
       if (slave.lost === null && !(error instanceof ServerRefused)) throw error;
-      this.#noSlave(slave.target.node, error);
-      this.dropSlave();
+      this.#noReplica(slave.target.node, error);
+      this.dropReplica();
       return null;
     }
   }
 
   /** Refused is this session, which is no reason to keep others from that slave. */
-  #noSlave(node: number, error: unknown): void {
+  #noReplica(node: number, error: unknown): void {
     if (error instanceof ServerRefused && !isPassing(error.err)) {
-      this.#refusedUntil = this.#host.clock.now() + this.#host.limits.slavePauseMs;
-    } else this.#host.pauseSlave(node);
+      this.#refusedUntil = this.#host.clock.now() + this.#host.limits.replicaPauseMs;
+    } else this.#host.pauseReplica(node);
   }
 
   /** mysqld ends who is silent for wait_timeout, which this client is not: it would lose its locks or variables while a slave answers. */
@@ -246,16 +246,16 @@ export class Servers {
     }
   }
 
-  async #anySlave(): Promise<BackendSession | null> {
+  async #anyReplica(): Promise<BackendSession | null> {
     if (
       this.slave !== null &&
       (this.slave.lost !== null || !mayRead(this.slave, this.#host.view, this.#host.limits.lagMsMax))
     ) {
-      this.dropSlave();
+      this.dropReplica();
     }
     if (this.slave !== null) return this.slave;
     if (this.#host.clock.now() < this.#refusedUntil) return null;
-    const route = this.#host.routeSlave();
+    const route = this.#host.routeReplica();
     if (route.kind === 'wait') return null;
     let backend: BackendSession | null = null;
     try {
@@ -263,24 +263,24 @@ export class Servers {
       const refused = await this.#open(backend);
       if (refused !== null) throw new ServerRefused(`log in at node ${route.target.node}`, refused);
       await this.#restore(backend);
-      this.#adoptSlave(backend);
+      this.#adoptReplica(backend);
       return backend;
     } catch (error) {
       // A slave that does not take the session (its accounts may be late) is no reason for the client to hear of it.
       backend?.close();
-      this.#noSlave(route.target.node, error);
+      this.#noReplica(route.target.node, error);
       return null;
     }
   }
 
-  #adoptSlave(backend: BackendSession): void {
+  #adoptReplica(backend: BackendSession): void {
     backend.onLost = () => {
-      if (this.slave === backend) this.dropSlave();
+      if (this.slave === backend) this.dropReplica();
     };
     this.slave = backend;
   }
 
-  dropSlave(): void {
+  dropReplica(): void {
     const { slave } = this;
     if (slave === null) return;
     this.slave = null;
@@ -301,7 +301,7 @@ export class Servers {
     const lost = view.lostSlaves.find(({ node }) => node === slave.target.node);
     // A read under way there is run elsewhere: it would wait for a machine that may never answer.
     if (lost !== undefined) slave.fail(lost.reason);
-    else if (!slave.busy && !mayRead(slave, view, this.#host.limits.lagMsMax)) this.dropSlave();
+    else if (!slave.busy && !mayRead(slave, view, this.#host.limits.lagMsMax)) this.dropReplica();
   }
 
   leaseLost(reason: string): void {
@@ -358,7 +358,7 @@ export class Servers {
   }
 
   /** The slave's session becomes like the master's. */
-  async #tellSlave(slave: BackendSession): Promise<void> {
+  async #tellReplica(slave: BackendSession): Promise<void> {
     const { state } = this;
     if (slave.needsReset) {
       await slave.command(Buffer.from([COMMAND.RESET_CONNECTION]));

@@ -49,7 +49,7 @@ export type SplitStats = Readonly<{
   sessions: number;
   /** Sessions on servers, by node: on the master, and on slaves. */
   masterSessions: Readonly<Record<number, number>>;
-  slaveSessions: Readonly<Record<number, number>>;
+  replicaSessions: Readonly<Record<number, number>>;
   /** Those that wait for a server. */
   waiting: number;
   /** Ended because of what became of their servers, by the node: the master where there was one. */
@@ -162,7 +162,7 @@ export class SplitPort implements SplitHost {
     return routeWrite(this.#view, this.clock.now(), this.clock.wall());
   }
 
-  routeSlave(): Route {
+  routeReplica(): Route {
     const now = this.clock.now();
     for (const [node, until] of this.#paused) if (until <= now) this.#paused.delete(node);
     const sessions = (node: number): number => {
@@ -185,8 +185,8 @@ export class SplitPort implements SplitHost {
     });
   }
 
-  pauseSlave(node: number): void {
-    this.#paused.set(node, this.clock.now() + this.limits.slavePauseMs);
+  pauseReplica(node: number): void {
+    this.#paused.set(node, this.clock.now() + this.limits.replicaPauseMs);
   }
 
   isPaused(node: number): boolean {
@@ -214,18 +214,18 @@ export class SplitPort implements SplitHost {
 
   get stats(): SplitStats {
     const masterSessions: Record<number, number> = {};
-    const slaveSessions: Record<number, number> = {};
+    const replicaSessions: Record<number, number> = {};
     let sessions = 0;
     for (const session of this.#sessions.keys()) {
       const { master, slave } = session.nodes;
       if (session.loggedIn) sessions += 1;
       if (master !== 0) masterSessions[master] = (masterSessions[master] ?? 0) + 1;
-      if (slave !== 0) slaveSessions[slave] = (slaveSessions[slave] ?? 0) + 1;
+      if (slave !== 0) replicaSessions[slave] = (replicaSessions[slave] ?? 0) + 1;
     }
     const clients = [...this.#sessions.values()];
     return {
       ...this.#admission.stats,
-      ...{ sessions, masterSessions, slaveSessions, waiting: this.#waiting.size, cut: { ...this.#cut } },
+      ...{ sessions, masterSessions, replicaSessions, waiting: this.#waiting.size, cut: { ...this.#cut } },
       bytes: {
         fromClients: clients.reduce((sum, { socket }) => sum + socket.bytesRead, this.#bytesRead),
         toClients: clients.reduce(

@@ -48,7 +48,7 @@ test('11a: only an empty node founds a cluster; the data of another is left alon
   expect(await serverWithData()).toEqual({
     decided: ['wait', 'baseline'],
     stood: 'accepted',
-    judged: 'Unfit',
+    judged: 'NeedsRepairError',
     data: 1,
   });
 });
@@ -115,5 +115,5 @@ test('11b: what looks extra is judged by a store that knows all that was chosen'
 
 test('11b: without extra-behind-barrier a good copy is set aside', async () => {
   without('extra-behind-barrier');
-  expect(await storeBehind()).toBe('Unfit');
+  expect(await storeBehind()).toBe('NeedsRepairError');
 });

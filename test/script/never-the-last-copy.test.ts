@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { Reprovisioner } from '../../agent/recovery/reclone.ts';
-import { DEFAULT_REPROVISION } from '../../agent/recovery/reclone-plan.ts';
+import { Recloner } from '../../agent/recovery/reclone.ts';
+import { DEFAULT_RECLONE_POLICY } from '../../agent/recovery/reclone-plan.ts';
 import type { World } from '../unit/binlogsvr/replica-world.ts';
 import { agentOf, type ScriptedAgent } from './scripted-agent.ts';
 import { ScriptedCloneHost } from './scripted-clone.ts';
@@ -22,15 +22,15 @@ async function replace(world: World, agent: ScriptedAgent, donor: boolean) {
   const host = new ScriptedCloneHost(mysqld, context.clock);
   host.offer(1, [T(1)], { role: 'recovering', servingReads: false, mysqldPid: 0 });
   host.offer(2, [T(1)], donor ? {} : { mysqlVersion: '8.4.1' });
-  const policy = { ...DEFAULT_REPROVISION, divergedData: 'erase' } as const;
-  const reprovisioner = new Reprovisioner({ host, policy });
+  const policy = { ...DEFAULT_RECLONE_POLICY, divergedData: 'erase' } as const;
+  const recloner = new Recloner({ host, policy });
   const ended = await world.done(
-    reprovisioner.run(context, 'diverged', 'T9 is not in the log').then(
+    recloner.run(context, 'diverged', 'T9 is not in the log').then(
       () => 'copied',
       (error: Error) => error.name,
     ),
   );
-  return { ended, holds: mysqld.committed.size, said: reprovisioner.facts(context.clock.now()).said };
+  return { ended, holds: mysqld.committed.size, said: recloner.facts(context.clock.now()).said };
 }
 
 async function diverged() {
@@ -57,12 +57,12 @@ test('11c: with a healthy donor the data is replaced by its', async () => {
 test('11c: while nobody else is known to have the data, it stays', async () => {
   const { world, agent } = await diverged();
   const { ended, holds, said } = await replace(world, agent, false);
-  expect({ ended, holds }).toEqual({ ended: 'NotYet', holds: 2 });
+  expect({ ended, holds }).toEqual({ ended: 'RetryLaterError', holds: 2 });
   expect(said).toMatch(/node 1 is not healthy \(recovering\); node 2 runs MySQL 8.4.1/);
 });
 
 test('11c: without never-the-last-copy it is gone, and nothing in its place', async () => {
   without('never-the-last-copy');
   const { world, agent } = await diverged();
-  expect(await replace(world, agent, false)).toMatchObject({ ended: 'NotYet', holds: 0 });
+  expect(await replace(world, agent, false)).toMatchObject({ ended: 'RetryLaterError', holds: 0 });
 });

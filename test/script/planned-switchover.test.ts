@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import type { AgentContext } from '../../agent/context.ts';
 import { decide } from '../../agent/decide.ts';
-import { Doubt } from '../../agent/errors.ts';
+import { MysqldUnsafeError } from '../../agent/errors.ts';
 import { handOver } from '../../agent/roles/switchover.ts';
 import { epochOf, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
@@ -144,7 +144,7 @@ async function epochEndsMeanwhile(commitWaits: boolean) {
 
 test('a hand-over whose epoch ended meanwhile does not make a replica of a mysqld on which a commit waits', async () => {
   expect(await epochEndsMeanwhile(true)).toEqual({
-    end: new Doubt('commits wait that no log will take'),
+    end: new MysqldUnsafeError('commits wait that no log will take'),
     role: 'demoting',
     open: false,
   });

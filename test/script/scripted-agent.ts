@@ -138,7 +138,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
     trustedMs: 0,
     attachedMs: 0,
     emptyLogMs: 60_000,
-    foundingSet: '',
+    bootstrapSet: '',
     index: 0,
     lease: DEFAULT_LEASE,
     ...more,

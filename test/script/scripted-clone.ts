@@ -1,7 +1,7 @@
 import { parseJournal } from '../../agent/host/datadir/reclone-journal.ts';
 import type { NodeLook } from '../../agent/recovery/clone-donor.ts';
 import type { CloneHost, CloneSource } from '../../agent/recovery/clone-host.ts';
-import type { CloneProgress, DataFacts, ReprovisionJournal } from '../../agent/recovery/reclone-plan.ts';
+import type { CloneProgress, DataFacts, RecloneJournal } from '../../agent/recovery/reclone-plan.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -38,11 +38,11 @@ export class ScriptedCloneHost implements CloneHost {
     this.#clock = clock;
   }
 
-  async readJournal(): Promise<ReprovisionJournal | null> {
+  async readJournal(): Promise<RecloneJournal | null> {
     return this.journal === null ? null : parseJournal(this.journal, '/script/reprovision.json');
   }
 
-  async writeJournal(journal: ReprovisionJournal): Promise<void> {
+  async writeJournal(journal: RecloneJournal): Promise<void> {
     this.journal = JSON.stringify(journal);
     this.#did(`journal ${journal.step}`);
   }

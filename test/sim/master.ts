@@ -4,7 +4,7 @@ import { epochOf, type InstanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
-import type { Replica } from '../../binlogsvr/replicated-log.ts';
+import type { ReplicatedLog } from '../../binlogsvr/replicated-log.ts';
 import { apply, initialState } from '../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../binlogsvr/state/state-types.ts';
 import { asBuffer } from '../../mysql/byte-reader.ts';
@@ -408,7 +408,7 @@ export class ScriptedMaster {
   }
 
   /** The log begins behind where it read last: goes on from what it has executed, or is cloned from another. */
-  async #reposition(replica: Replica): Promise<void> {
+  async #reposition(replica: ReplicatedLog): Promise<void> {
     const { data, process, random, others, mayLack, node, tally } = this.#o;
     try {
       const { state } = await this.#within(() => replica.sampleFor(data.set));

@@ -5,9 +5,9 @@ import type { Logger } from '../../base/ports.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
 import { leaseKeyOf } from '../../binlogsvr/election/lease-clock.ts';
-import type { ReplicaOptions } from '../../binlogsvr/log-options.ts';
+import type { ReplicatedLogOptions } from '../../binlogsvr/log-options.ts';
 import { NodeServices } from '../../binlogsvr/node-services.ts';
-import type { Replica } from '../../binlogsvr/replicated-log.ts';
+import type { ReplicatedLog } from '../../binlogsvr/replicated-log.ts';
 import type { Applied } from '../../binlogsvr/state/state-types.ts';
 import { peerAddressOf } from './addresses.ts';
 import type { LogChecker } from './checkers/log.ts';
@@ -39,7 +39,7 @@ export type NodeContext = Readonly<{
   /** Of clocks, in parts per million, either way. */
   driftMax: number;
   /** Default: production's. */
-  upkeep?: Pick<ReplicaOptions, 'purge' | 'pace'>;
+  upkeep?: Pick<ReplicatedLogOptions, 'purge' | 'pace'>;
 }>;
 
 /** A process its supervisor starts again whenever it dies, as long as the node has power. */
@@ -289,9 +289,9 @@ function watchProposals(peers: SimPeers, log: LogChecker, life: string, failed: 
 }
 
 /** Whoever relies on a barrier relies on this. */
-function watchBarriers(replica: Replica, log: LogChecker, life: string, failed: (error: unknown) => void): void {
+function watchBarriers(replica: ReplicatedLog, log: LogChecker, life: string, failed: (error: unknown) => void): void {
   const pass = replica.barrier.bind(replica);
-  const watched: Replica['barrier'] = async (timeoutMs) => {
+  const watched: ReplicatedLog['barrier'] = async (timeoutMs) => {
     const known = log.highest;
     await pass(timeoutMs);
     try {

@@ -19,7 +19,7 @@ import { crc32 } from 'node:zlib';
 import { epochOf, instanceId, makeBallot, nodeId } from '../../base/brands.ts';
 import { silentLogger } from '../../base/ports.ts';
 import { Prng } from '../../base/prng.ts';
-import { FOUNDING_META, foundingToJson } from '../../binlogsvr/members/bootstrap.ts';
+import { BOOTSTRAP_META, bootstrapToJson } from '../../binlogsvr/members/bootstrap.ts';
 import { type AcceptorRecord, CHOSEN_BALLOT } from '../../binlogsvr/paxos/types.ts';
 import { apply, initialState, stateToJson } from '../../binlogsvr/state/state-machine.ts';
 import { encodeValue } from '../../binlogsvr/state/value-codec.ts';
@@ -91,8 +91,8 @@ async function flush(store: SegmentLogStore): Promise<void> {
 await rm(dir, { recursive: true, force: true });
 {
   const { store } = await SegmentLogStore.open(options);
-  await store.putMeta(FOUNDING_META, foundingToJson({ kind: 'bound', founders: members }));
-  await store.putMeta(FOUNDING_META, foundingToJson({ kind: 'confirmed', founders: members }));
+  await store.putMeta(BOOTSTRAP_META, bootstrapToJson({ kind: 'bound', founders: members }));
+  await store.putMeta(BOOTSTRAP_META, bootstrapToJson({ kind: 'confirmed', founders: members }));
   await store.putMeta('peer-floors', JSON.stringify([[1, [['store-1', 77]]]]));
   records.push({ kind: 'promised', ballot: B1 });
   add({ kind: 'baseline', node: nodeId(1), gtidSet: `${UUID}:1-5`, members });

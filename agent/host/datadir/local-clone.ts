@@ -11,8 +11,8 @@ import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import type { NodeLook } from '../../recovery/clone-donor.ts';
 import type { CloneHost, CloneSource } from '../../recovery/clone-host.ts';
-import type { CloneProgress, DataFacts, ReprovisionJournal } from '../../recovery/reclone-plan.ts';
-import { MysqldLane } from '../admin-connection.ts';
+import type { CloneProgress, DataFacts, RecloneJournal } from '../../recovery/reclone-plan.ts';
+import { AdminConnection } from '../admin-connection.ts';
 import { type NodePaths, nodePaths } from '../node-paths.ts';
 import { DataFolder } from './data-folder.ts';
 import { readIfThere, removeDurably, writeDurably } from './durable-file.ts';
@@ -48,8 +48,8 @@ export class LocalCloneHost implements CloneHost {
   readonly #options: LocalCloneOptions;
   readonly #paths: NodePaths;
   readonly #folder: DataFolder;
-  readonly #work: MysqldLane;
-  readonly #watch: MysqldLane;
+  readonly #work: AdminConnection;
+  readonly #watch: AdminConnection;
   readonly #clients = new Map<string, BinlogsvrClient>();
 
   constructor(options: LocalCloneOptions) {
@@ -63,17 +63,17 @@ export class LocalCloneHost implements CloneHost {
       password: internalPassword(options.security.clusterSecret, 'agent'),
       others: otherPasswords(options.security, 'agent'),
     };
-    this.#work = new MysqldLane(login, options.clock);
-    this.#watch = new MysqldLane(login, options.clock);
+    this.#work = new AdminConnection(login, options.clock);
+    this.#watch = new AdminConnection(login, options.clock);
   }
 
-  async readJournal(): Promise<ReprovisionJournal | null> {
+  async readJournal(): Promise<RecloneJournal | null> {
     const path = this.#paths.reprovision;
     const text = await readIfThere(path);
     return text === null ? null : parseJournal(text, path);
   }
 
-  async writeJournal(journal: ReprovisionJournal): Promise<void> {
+  async writeJournal(journal: RecloneJournal): Promise<void> {
     await writeDurably(this.#paths.reprovision, `${JSON.stringify(journal, null, 2)}\n`);
   }
 

@@ -1,11 +1,11 @@
-import type { ReprovisionJournal, ReprovisionStep } from '../../recovery/reclone-plan.ts';
+import type { RecloneJournal, RecloneStep } from '../../recovery/reclone-plan.ts';
 import { parseDurable } from './durable-file.ts';
 
-const STEPS: readonly ReprovisionStep[] = ['aside', 'clone', 'settle'];
+const STEPS: readonly RecloneStep[] = ['aside', 'clone', 'settle'];
 
 /** @throws PhxError STORE_CORRUPT: what to do with the data directory is not known then */
-export function parseJournal(text: string, path: string): ReprovisionJournal {
-  return parseDurable<ReprovisionJournal>(text, {
+export function parseJournal(text: string, path: string): RecloneJournal {
+  return parseDurable<RecloneJournal>(text, {
     path,
     what: 're-provisioning journal',
     remedy: 'with the data directory beside it removed, remove it too and the node begins again',

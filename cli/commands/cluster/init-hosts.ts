@@ -9,7 +9,7 @@ import { readNodeConfig } from '../../../node/config/config.ts';
 import { renderNodeConfig } from '../../../node/config/config-render.ts';
 import { DEFAULT_PORTS, NODES_MAX, nodeSchema } from '../../../node/config/config-schema.ts';
 import { writeAtomically } from '../../../node/files.ts';
-import { lastFoundingDay } from '../../../node/main/lone-bootstrap.ts';
+import { lastBootstrapDay } from '../../../node/main/lone-bootstrap.ts';
 import { provideAuthority } from '../../../node/pki/certificates.ts';
 import { caDirOf, HOST_TLS } from '../../../node/pki/paths.ts';
 import { copyShared, provideClusterCertificates } from '../../local/cluster-certificates.ts';
@@ -69,7 +69,7 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
         node: node.id,
         ...(joins
           ? { join: { kind: 'voter', election: 'neutral' }, nodes: [...founders.slice(0, NODES_MAX - 1), node] }
-          : { nodes: founders, ...(founders.length > 1 ? {} : { foundUntil: lastFoundingDay(now) }) }),
+          : { nodes: founders, ...(founders.length > 1 ? {} : { foundUntil: lastBootstrapDay(now) }) }),
         dataDir: flags.dataDir,
         secretFile: 'secret',
         rootPasswordFile: 'root.password',
@@ -91,7 +91,7 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
   const lines = [...made.map(({ dir, host }) => `${dir}: for ${host}`), ...again];
   if (before === null && founders.length === 1)
     lines.push(
-      `start it until ${lastFoundingDay(now)}: a node alone founds no cluster later (found_until in its node.toml)`,
+      `start it until ${lastBootstrapDay(now)}: a node alone founds no cluster later (found_until in its node.toml)`,
     );
   await report(flags.json, made, lines.join('\n'));
 }

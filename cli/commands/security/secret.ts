@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
-import { MysqldLane } from '../../../agent/host/admin-connection.ts';
+import { AdminConnection } from '../../../agent/host/admin-connection.ts';
 import { nodePaths } from '../../../agent/host/node-paths.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { delay } from '../../../base/async.ts';
@@ -101,7 +101,7 @@ async function hasPassword(dir: string, node: number, secret: string): Promise<v
   };
   const end = systemClock.now() + EXECUTED_MS_MAX;
   for (;;) {
-    const lane = new MysqldLane(login, systemClock);
+    const lane = new AdminConnection(login, systemClock);
     try {
       await lane.connect();
       return;

@@ -18,7 +18,7 @@ export async function firstServer(
   let reason = '';
   while (!channel.closed) {
     const master = host.routeMaster();
-    const route = master.kind === 'target' ? master : host.routeSlave();
+    const route = master.kind === 'target' ? master : host.routeReplica();
     const leftMs = deadline - clock.now();
     if (route.kind === 'target') {
       try {
@@ -30,7 +30,7 @@ export async function firstServer(
         );
       } catch (error) {
         reason = reasonOf(error);
-        if (master.kind !== 'target') host.pauseSlave(route.target.node);
+        if (master.kind !== 'target') host.pauseReplica(route.target.node);
       }
     } else reason = master.kind === 'wait' ? master.reason : reason;
     if (leftMs <= 0) {

@@ -45,7 +45,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await cluster?.destroy();
   });
 
-  const masterAndSlave = async (): Promise<[NodeStatus, NodeStatus]> => {
+  const masterAndReplica = async (): Promise<[NodeStatus, NodeStatus]> => {
     const { nodes, master } = await cluster.converged();
     return [nodes.find(({ id }) => id === master) as NodeStatus, nodes.find(({ id }) => id !== master) as NodeStatus];
   };
@@ -84,7 +84,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     });
 
   test('20: a slave attaches again soon after its binlogsvr died', async () => {
-    const [, slave] = await masterAndSlave();
+    const [, slave] = await masterAndReplica();
     kill(slave.pids.binlogsvr);
     const id = await write();
     await eventually('the row is there', 8000, async () => {
@@ -96,7 +96,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
 
   test('24: an application user makes a histogram on a slave: it stays electable', async () => {
     const before = await cluster.converged();
-    const [, slave] = await masterAndSlave();
+    const [, slave] = await masterAndReplica();
     const app = await createConnection({ ...slave.mysql, user: 'app', password: 'app' });
     app.on('error', () => {});
     app.query('ANALYZE TABLE f.t UPDATE HISTOGRAM ON v WITH 4 BUCKETS').catch(() => {});
@@ -111,7 +111,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
 
   test('27: FLUSH TABLES WITH READ LOCK on the master holds writes up, and nobody takes over', async () => {
     const before = await cluster.converged();
-    const [master] = await masterAndSlave();
+    const [master] = await masterAndReplica();
     const backup = await cluster.admin(master.id);
     await backup.query('FLUSH TABLES WITH READ LOCK');
     const written = write();
@@ -126,7 +126,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
   });
 
   test('4: nobody ends the wait for acks by a statement: RESTART and UNINSTALL PLUGIN are refused', async () => {
-    const [master] = await masterAndSlave();
+    const [master] = await masterAndReplica();
     for (const statement of ['RESTART', 'UNINSTALL PLUGIN rpl_semi_sync_source']) {
       await expect(cluster.adminQuery(master.id, statement), statement).rejects.toThrow();
     }
@@ -136,7 +136,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
 
   test('PURGE BINARY LOGS on the master, then its death: it follows with what is left', async () => {
     const before = await cluster.converged();
-    const [master] = await masterAndSlave();
+    const [master] = await masterAndReplica();
     await cluster.adminQuery(master.id, 'FLUSH BINARY LOGS');
     await write();
     await cluster.adminQuery(master.id, 'FLUSH BINARY LOGS');
@@ -150,7 +150,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
 
   test('RESET BINARY LOGS AND GTIDS on the master: another takes over, its data is taken anew', async () => {
     const before = await cluster.converged();
-    const [master] = await masterAndSlave();
+    const [master] = await masterAndReplica();
     await cluster.adminQuery(master.id, 'RESET BINARY LOGS AND GTIDS');
     await eventually('failover', 20_000, async () => (await cluster.status()).epoch > before.epoch);
     await write();
@@ -159,7 +159,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
   });
 
   test('10: another transaction under a number of the log, committed by a clean SHUTDOWN', async () => {
-    const [master, slave] = await masterAndSlave();
+    const [master, slave] = await masterAndReplica();
     const gtid = await nextOwn(master);
     const [writer, stopper] = [await cluster.admin(slave.id), await cluster.admin(slave.id)];
     for (const each of [writer, stopper]) each.on('error', () => {});
@@ -212,7 +212,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
   });
 
   test('a port that somebody else has: status says so, and the data stays as it is', async () => {
-    const [, slave] = await masterAndSlave();
+    const [, slave] = await masterAndReplica();
     const agentLog = join(cluster.nodeDir(slave.id), 'log', 'agent.log');
     const before = readFileSync(agentLog, 'utf8').length;
     const other = createServer();
@@ -236,7 +236,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
 
   test('4: a clean SHUTDOWN of the master commits what waited for its ack: out of service, set aside, taken anew', async () => {
     const before = await cluster.converged();
-    const [master] = await masterAndSlave();
+    const [master] = await masterAndReplica();
     const [writer, stopper] = [await cluster.admin(master.id), await cluster.admin(master.id)];
     for (const each of [writer, stopper]) each.on('error', () => {});
     // sync cannot ack; the agent would give the epoch up, and kill mysqld.
@@ -258,7 +258,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
   });
 
   test('RESET BINARY LOGS AND GTIDS on a slave nobody watches, and its death: found out at the start', async () => {
-    const [, slave] = await masterAndSlave();
+    const [, slave] = await masterAndReplica();
     kill(slave.pids.agent, 'SIGSTOP');
     try {
       await cluster.adminQuery(slave.id, 'STOP REPLICA; RESET BINARY LOGS AND GTIDS');
@@ -288,7 +288,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
   test.each(openings)(
     '%s on a slave, and a row is written: killed at once, and nobody has the row',
     async (_, statement, words) => {
-      const [, slave] = await masterAndSlave();
+      const [, slave] = await masterAndReplica();
       const writer = await cluster.admin(slave.id);
       writer.on('error', () => {});
       const said = readFileSync(join(cluster.nodeDir(slave.id), 'log', 'agent.log'), 'utf8').length;
@@ -308,7 +308,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
 
   test('a pinned setting is changed on the master: another one takes over, and it comes back as it was', async () => {
     const before = await cluster.converged();
-    const [master] = await masterAndSlave();
+    const [master] = await masterAndReplica();
     await cluster.adminQuery(master.id, "SET GLOBAL binlog_format = 'STATEMENT'").catch(() => {});
     await eventually('failover', 30_000, async () => (await cluster.status()).epoch > before.epoch);
     await write();
@@ -317,7 +317,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
   });
 
   test('4: a semi-sync replica at the master’s mysqld itself is sent away, and releases no commit', async () => {
-    const [master] = await masterAndSlave();
+    const [master] = await masterAndReplica();
     await using replica = await startTestMysqld({
       name: 'stranger',
       cnfOverrides: [
@@ -349,7 +349,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
   });
 
   test('12: a slave’s data is in use by a mysqld that somebody else started: nothing is cut until that is gone', async () => {
-    const [, slave] = await masterAndSlave();
+    const [, slave] = await masterAndReplica();
     const agentLog = join(cluster.nodeDir(slave.id), 'log', 'agent.log');
     const before = readFileSync(agentLog, 'utf8').length;
     const said = (): string => readFileSync(agentLog, 'utf8').slice(before);
@@ -398,7 +398,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await foreign.start(['--gtid-mode=ON', '--enforce-gtid-consistency=ON']);
     await foreign.query('CREATE DATABASE theirs', 'CREATE TABLE theirs.t (id INT PRIMARY KEY)');
     await foreign.stop();
-    const [, slave] = await masterAndSlave();
+    const [, slave] = await masterAndReplica();
     const manager = JSON.parse(readFileSync(join(cluster.dir, 'run', 'manager.json'), 'utf8')) as { pid: number };
     const data = join(cluster.nodeDir(slave.id), 'mysql');
     kill(manager.pid, 'SIGSTOP');
@@ -417,7 +417,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
   });
 
   test('a damaged ibdata1: mysqld does not start with it, so it is set aside, and taken anew', async () => {
-    const [, slave] = await masterAndSlave();
+    const [, slave] = await masterAndReplica();
     const data = join(cluster.nodeDir(slave.id), 'mysql');
     await whileDown(slave, async () => {
       const { size } = statSync(join(data, 'ibdata1'));
@@ -431,7 +431,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
 
   test('21: one node alone serves reads, and no writes', async () => {
     const rows = await write();
-    const [, slave] = await masterAndSlave();
+    const [, slave] = await masterAndReplica();
     await cluster.cli(['cluster', 'stop']);
     const alone = runNode(cluster, slave.id);
     try {

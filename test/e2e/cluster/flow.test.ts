@@ -20,7 +20,7 @@ describe.runIf(FULL)('bounded time until another node is master', { timeout: 900
     await cluster?.destroy();
   });
 
-  const slavesOf = ({ nodes, master }: Status) => nodes.filter(({ id }) => id !== master);
+  const replicasOf = ({ nodes, master }: Status) => nodes.filter(({ id }) => id !== master);
   /** Once `holds` does; it is told what status says. */
   const flowThat = (what: string, timeoutMs: number, holds: (flow: NonNullable<Status['flow']>) => boolean) =>
     eventually(what, timeoutMs, async () => {
@@ -41,7 +41,7 @@ describe.runIf(FULL)('bounded time until another node is master', { timeout: 900
     const before = await cluster.healthy();
     const writers = await Writers.start(cluster, 4, [before.nodes[0]!.rw], 'flow.rows');
     // As the agent itself: those sessions are not killed.
-    const locks = await Promise.all(slavesOf(before).map(({ id }) => cluster.admin(id)));
+    const locks = await Promise.all(replicasOf(before).map(({ id }) => cluster.admin(id)));
     try {
       await writers.firstAckAfter(Date.now(), 10_000);
       for (const lock of locks) await lock.query('LOCK TABLES flow.rows READ');
@@ -72,7 +72,7 @@ describe.runIf(FULL)('bounded time until another node is master', { timeout: 900
     ['locked rows', 'BEGIN; SELECT * FROM flow.rows FOR SHARE', 'UPDATE flow.rows SET pad = ? LIMIT 5'],
   ])('a session of a client on a slave that keeps its applier waiting is killed: %s', async (name, holds, change) => {
     const status = await cluster.converged();
-    const [slave] = slavesOf(status);
+    const [slave] = replicasOf(status);
     const reader = await cluster.connect(slave!.mysql);
     const killed = new Promise((resolve) => reader.on('error', resolve));
     await reader.query(holds);
@@ -115,7 +115,7 @@ describe.runIf(FULL)('bounded time until another node is master', { timeout: 900
     kill(managerPid, 'SIGSTOP');
     onTestFinished(() => kill(managerPid, 'SIGCONT'));
     await cluster.killNode(before.master as number);
-    const [other] = slavesOf(before);
+    const [other] = replicasOf(before);
     await eventually('writes go on', 600_000, async () => {
       await cluster.sql(other!.rw, 'CREATE TABLE IF NOT EXISTS flow.after (id INT PRIMARY KEY)');
       return true;

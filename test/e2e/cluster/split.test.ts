@@ -50,7 +50,7 @@ describe('the statement-aware port of a cluster', () => {
     const writers = [1, 2, 3].map(async (node) => {
       const connection = await connect(node);
       try {
-        let atSlaves = 0;
+        let atReplicas = 0;
         for (let i = 1; i <= (FULL ? 500 : 60); i += 1) {
           await connection.query('REPLACE INTO t VALUES (?, ?)', [100 + node, i]);
           const [rows] = await connection.query<RowDataPacket[]>('SELECT v, ? AS n FROM t WHERE id = ?', [
@@ -58,20 +58,20 @@ describe('the statement-aware port of a cluster', () => {
             100 + node,
           ]);
           expect(rows[0]?.['v'], `node ${node}`).toBe(i);
-          const [slaveRow] = await connection.query<RowDataPacket[]>(
+          const [replicaRow] = await connection.query<RowDataPacket[]>(
             '/*phxsql:slave*/ SELECT v, @@server_id AS id FROM t WHERE id = ?',
             [100 + node],
           );
-          expect(slaveRow[0]?.['v'], `node ${node}`).toBe(i);
+          expect(replicaRow[0]?.['v'], `node ${node}`).toBe(i);
           const { master } = await cluster.status();
-          if (idOf.get(Number(slaveRow[0]?.['id'])) !== master) atSlaves += 1;
+          if (idOf.get(Number(replicaRow[0]?.['id'])) !== master) atReplicas += 1;
         }
-        return atSlaves;
+        return atReplicas;
       } finally {
         await connection.end();
       }
     });
-    for (const atSlaves of await Promise.all(writers)) expect(atSlaves).toBeGreaterThan(0);
+    for (const atReplicas of await Promise.all(writers)) expect(atReplicas).toBeGreaterThan(0);
   });
 
   describe.runIf(FULL)('in full', () => {

@@ -107,14 +107,14 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
   const wrote = async (): Promise<void> => {
     await writers.firstAckAfter(Date.now(), 30_000);
   };
-  const slaveOf = async (among: readonly number[]): Promise<number> => {
+  const replicaOf = async (among: readonly number[]): Promise<number> => {
     const { master } = await cluster.status();
     return among.find((id) => id !== master) as number;
   };
   const upgraded: number[] = [];
 
   test('a slave runs this build, the others the older one: all follow the log, and XA passes', async () => {
-    const id = await slaveOf([1, 2, 3]);
+    const id = await replicaOf([1, 2, 3]);
     await upgrade(id);
     upgraded.push(id);
     for (const { id: each, pids } of (await cluster.status()).nodes) {
@@ -145,7 +145,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
   async function maintenanceRefused(): Promise<string> {
     const pids = async () => (await cluster.healthy()).nodes.map((node) => node.pids.binlogsvr);
     const before = await pids();
-    const said = await cluster.refused('maintenance', 'on', String(await slaveOf([1, 2, 3])), '--timeout', '30');
+    const said = await cluster.refused('maintenance', 'on', String(await replicaOf([1, 2, 3])), '--timeout', '30');
     await wrote();
     expect(await pids()).toEqual(before);
     return said;
@@ -176,13 +176,13 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
 
   test('the others are upgraded, the master last: nothing acknowledged is lost, and all are equal', async () => {
     for (let left = [1, 2, 3].filter((id) => !upgraded.includes(id)); left.length > 0; ) {
-      const id = left.length > 1 ? await slaveOf(left) : (left[0] as number);
+      const id = left.length > 1 ? await replicaOf(left) : (left[0] as number);
       await upgrade(id);
       upgraded.push(id);
       left = left.filter((each) => each !== id);
       await wrote();
     }
-    const slave = String(await slaveOf([1, 2, 3]));
+    const slave = String(await replicaOf([1, 2, 3]));
     for (const to of ['on', 'off']) await cluster.cli(['maintenance', to, slave]);
     await writers.stop();
     await cluster.converged(120_000);

@@ -54,7 +54,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
       connection.destroy();
     }
   };
-  const slaveOf = async (): Promise<NodeStatus> => {
+  const replicaOf = async (): Promise<NodeStatus> => {
     const { nodes, master } = await cluster.healthy();
     return nodes.find(({ id }) => id !== master)!;
   };
@@ -125,7 +125,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
   });
 
   test('a row that was altered behind the cluster is found by its key, and its node goes out of service', async () => {
-    const node = await slaveOf();
+    const node = await replicaOf();
     await alter(node.id, 'UPDATE v.words SET n = -1 WHERE n = 417', 'DELETE FROM v.words WHERE n = 419');
     const { code, found, said } = await verify('--table', 'v.words');
     expect(code).toBe(1);

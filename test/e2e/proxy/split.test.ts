@@ -124,7 +124,7 @@ describe('the statement-aware port before two mysqlds', () => {
     expect(await who(other, '/*phxsql:master*/ SELECT name FROM who')).toBe('master');
     expect(await who(other)).toBe('master');
     await servers.replicate();
-    await until(() => proxy.worker.stats.split?.slaveSessions[2] === 2, 'both to have a slave');
+    await until(() => proxy.worker.stats.split?.replicaSessions[2] === 2, 'both to have a slave');
     await eventually(
       'the slave again',
       5000,

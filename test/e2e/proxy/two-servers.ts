@@ -73,7 +73,7 @@ export class TwoServers implements AsyncDisposable {
       {},
       {
         split: {
-          limits: { ...DEFAULT_SPLIT_LIMITS, writeWaitMs: 1000, slavePauseMs: 10 },
+          limits: { ...DEFAULT_SPLIT_LIMITS, writeWaitMs: 1000, replicaPauseMs: 10 },
           settings: { ...DEFAULT_SPLIT_SETTINGS, ...change },
         },
       },

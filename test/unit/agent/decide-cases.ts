@@ -96,7 +96,7 @@ export const observe = (change: Partial<Observation> = {}): Observation => ({
   trustedMs: 0,
   attachedMs: 60_000,
   emptyLogMs: 0,
-  foundingSet: '',
+  bootstrapSet: '',
   index: 0,
   lease: DEFAULT_LEASE,
   ...change,

@@ -205,13 +205,13 @@ table('empty log', [
   ],
   [
     'an adopted server with what it was adopted with (11)',
-    observe({ foundingSet: SET, view: closed({ baseline: false }), mysqld: running({ relation: 'equal' }) }),
+    observe({ bootstrapSet: SET, view: closed({ baseline: false }), mysqld: running({ relation: 'equal' }) }),
     'baseline',
     null,
   ],
   [
     'an adopted server that has executed something else (11)',
-    observe({ foundingSet: `${SET}0`, view: closed({ baseline: false }), mysqld: running({ relation: 'behind' }) }),
+    observe({ bootstrapSet: `${SET}0`, view: closed({ baseline: false }), mysqld: running({ relation: 'behind' }) }),
     'wait',
     /has executed .*:1-9, not the .*:1-90 it was adopted with/,
   ],

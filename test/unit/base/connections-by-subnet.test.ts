@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { Crowds, networkOf, plainAddress } from '../../../base/connections-by-subnet.ts';
+import { ConnectionsBySubnet, networkOf, plainAddress } from '../../../base/connections-by-subnet.ts';
 
 it('an IPv4 client of an IPv6 listener is an IPv4 client', () => {
   expect(['::ffff:10.0.0.1', '10.0.0.1', '::1', '::ffff:0:1'].map(plainAddress)).toEqual([
@@ -26,7 +26,7 @@ it.each([
 });
 
 it('tells the largest crowd, in the order they came', () => {
-  const crowds = new Crowds<{ address: string }>();
+  const crowds = new ConnectionsBySubnet<{ address: string }>();
   const [a, b, c] = ['2001:db8::1', '192.0.2.1', '2001:db8::2'].map((address) => ({ address }));
   for (const guest of [a, b, c, c]) crowds.add(guest!);
   expect([crowds.size, ...crowds.largest]).toEqual([3, a, c]);

@@ -13,7 +13,7 @@ import type {
   PeerMessage,
   PeerTransport,
 } from '../../../binlogsvr/peers/peer-transport.ts';
-import { Replica } from '../../../binlogsvr/replicated-log.ts';
+import { ReplicatedLog } from '../../../binlogsvr/replicated-log.ts';
 import type { Applied } from '../../../binlogsvr/state/state-types.ts';
 import { decodeValue } from '../../../binlogsvr/state/value-codec.ts';
 import type { AppendValue, LogValue } from '../../../binlogsvr/state/values.ts';
@@ -286,7 +286,7 @@ export class World {
   readonly nodes: readonly NodeId[];
   readonly network: Network;
   readonly disks = new Map<NodeId, MemoryDisk>();
-  readonly replicas = new Map<NodeId, Replica>();
+  readonly replicas = new Map<NodeId, ReplicatedLog>();
   readonly clocks = new Map<NodeId, NodeClock>();
   readonly fatal: unknown[] = [];
   readonly #stalled = new Map<NodeId, (() => void)[]>();
@@ -316,7 +316,7 @@ export class World {
     return world;
   }
 
-  at(node: number): Replica {
+  at(node: number): ReplicatedLog {
     const replica = this.replicas.get(nodeId(node));
     if (replica === undefined) throw new Error(`node ${node} is down`);
     return replica;
@@ -326,7 +326,7 @@ export class World {
     return new LeaseService(this.at(node), nodeId(node), this.clock);
   }
 
-  async boot(n: number, rpc = 17000 + n): Promise<Replica> {
+  async boot(n: number, rpc = 17000 + n): Promise<ReplicatedLog> {
     const node = nodeId(n);
     const disk = this.disks.get(node) ?? new MemoryDisk();
     this.disks.set(node, disk);
@@ -342,7 +342,7 @@ export class World {
       sync: (bytes) => this.#sync(node, bytes),
     });
     this.#stores.set(node, store);
-    const replica = await Replica.open({
+    const replica = await ReplicatedLog.open({
       self: node,
       nodes: this.nodes.includes(node) ? this.nodes : [...this.nodes, node],
       store,
@@ -360,7 +360,7 @@ export class World {
   }
 
   /** A node the cluster was not founded with: it asks to be taken in. */
-  async join(n: number, rpc?: number): Promise<Replica> {
+  async join(n: number, rpc?: number): Promise<ReplicatedLog> {
     if (!this.network.nodes.includes(nodeId(n))) this.network.nodes.push(nodeId(n));
     return this.boot(n, rpc);
   }

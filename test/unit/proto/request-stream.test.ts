@@ -1,12 +1,12 @@
 import { status } from '@grpc/grpc-js';
 import { expect, test } from 'vitest';
 import type { LeaseReply } from '../../../proto/binlogsvr-types.ts';
-import { type Answer, Conversation, type Question } from '../../../proto/request-stream.ts';
+import { type Answer, type Question, RequestStream } from '../../../proto/request-stream.ts';
 
 /** The streams that were opened, and what was written to each. */
 function server() {
   const streams: { asked: Question[]; emit: (event: string, value?: unknown) => void }[] = [];
-  const talk = new Conversation('there:1', () => {
+  const talk = new RequestStream('there:1', () => {
     const listeners = new Map<string, (value: never) => void>();
     const asked: Question[] = [];
     streams.push({ asked, emit: (event, value) => listeners.get(event)?.(value as never) });

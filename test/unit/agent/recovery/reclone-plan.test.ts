@@ -8,7 +8,7 @@ import {
   describeProgress,
   dispose,
   pauseAfter,
-  type ReprovisionJournal,
+  type RecloneJournal,
   stallMs,
 } from '../../../../agent/recovery/reclone-plan.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
@@ -191,7 +191,7 @@ test('pauses grow, to a bound', () => {
 });
 
 describe('the journal', () => {
-  const journal: ReprovisionJournal = {
+  const journal: RecloneJournal = {
     version: 1,
     step: 'aside',
     reason: 'why',

@@ -1,6 +1,6 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { Reprovisioner } from '../../../../agent/recovery/reclone.ts';
-import { DEFAULT_REPROVISION, type ReprovisionKind } from '../../../../agent/recovery/reclone-plan.ts';
+import { Recloner } from '../../../../agent/recovery/reclone.ts';
+import { DEFAULT_RECLONE_POLICY, type RecloneKind } from '../../../../agent/recovery/reclone-plan.ts';
 import { EndedAtStart, recover, settle } from '../../../../agent/recovery/recovery.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import { agentOf, type ScriptedAgent } from '../../../script/scripted-agent.ts';
@@ -16,7 +16,7 @@ class Scene {
   readonly world: World;
   readonly agent: ScriptedAgent;
   readonly host: ScriptedCloneHost;
-  #life: Reprovisioner;
+  #life: Recloner;
 
   private constructor(world: World) {
     this.world = world;
@@ -50,7 +50,7 @@ class Scene {
     return this.#life.base;
   }
 
-  run(kind: ReprovisionKind = 'diverged'): Promise<string> {
+  run(kind: RecloneKind = 'diverged'): Promise<string> {
     return this.world.done(
       this.#life.run(this.agent.context, kind, 'T9 is in no log').then(
         () => 'copied',
@@ -81,8 +81,8 @@ class Scene {
     await this.#life.load();
   }
 
-  #born(): Reprovisioner {
-    return new Reprovisioner({ host: this.host, policy: DEFAULT_REPROVISION });
+  #born(): Recloner {
+    return new Recloner({ host: this.host, policy: DEFAULT_RECLONE_POLICY });
   }
 }
 

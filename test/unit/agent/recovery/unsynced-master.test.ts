@@ -1,9 +1,9 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
-import type { AsideContext } from '../../../../agent/context.ts';
+import type { TaskContext } from '../../../../agent/context.ts';
 import { ReportedGtids } from '../../../../agent/recovery/reported-gtids.ts';
 import { mayRunUnsynced } from '../../../../agent/recovery/unsynced-master.ts';
 import { UnsyncedUpkeep } from '../../../../agent/recovery/unsynced-upkeep.ts';
-import { Chores } from '../../../../agent/tasks/housekeeping.ts';
+import { Housekeeping } from '../../../../agent/tasks/housekeeping.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import { HandClock } from '../../../support/hand-clock.ts';
@@ -69,8 +69,8 @@ describe('the upkeep of an idle master', () => {
           return [];
         },
       },
-    } as unknown as AsideContext;
-    const parts = [new UnsyncedUpkeep(context), new Chores(context)];
+    } as unknown as TaskContext;
+    const parts = [new UnsyncedUpkeep(context), new Housekeeping(context)];
     for (let ms = 0; ms < 120_000; ms += 500) {
       for (const part of parts) await part.due()?.();
       await clock.pass(500);

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import type { AsideContext } from '../../../../agent/context.ts';
+import type { TaskContext } from '../../../../agent/context.ts';
 import { decide } from '../../../../agent/decide.ts';
 import type { MysqldAdmin } from '../../../../agent/mysqld/mysqld-admin.ts';
 import { MysqldWatch } from '../../../../agent/mysqld/mysqld-watch.ts';
@@ -63,7 +63,7 @@ describe('an applier error', () => {
     const admin = { aside: async (statements: string[]) => statements.map((sql) => (said.push(sql) ? [] : [])) };
     const options = { batchApply: true, security, self: { id: 1 } };
     const context = { watch, views, admin, options, role: () => 'replica', clock: new HandClock(), log: silentLogger };
-    const batchedApply = new BatchedApply(context as unknown as AsideContext);
+    const batchedApply = new BatchedApply(context as unknown as TaskContext);
     const asksForBatches = async (): Promise<boolean> => {
       for (let i = 0; i < 2; i += 1) await batchedApply.due()?.();
       return said.some((sql) => sql.startsWith("START REPLICA IO_THREAD USER = 'phxsql_batch'"));

@@ -1,7 +1,7 @@
 import { beforeEach, expect, test } from 'vitest';
-import type { AsideContext } from '../../../../agent/context.ts';
+import type { TaskContext } from '../../../../agent/context.ts';
 import type { Row } from '../../../../agent/mysqld/mysqld-admin.ts';
-import { Aside } from '../../../../agent/tasks/task-runner.ts';
+import { TaskRunner } from '../../../../agent/tasks/task-runner.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { HandClock } from '../../../support/hand-clock.ts';
 
@@ -14,7 +14,7 @@ let probe: { superReadOnly: boolean; flushes: boolean; semiSync: { clients: numb
 let newest: string;
 let strangers: Row[];
 let failure: string;
-let aside: Aside;
+let aside: TaskRunner;
 
 /** A master of epoch 3 whose events are to be looked at, among other chores. */
 beforeEach(() => {
@@ -45,7 +45,7 @@ beforeEach(() => {
       debug: (_: string, facts: { reason: string }) => told.push(`debug: ${facts.reason}`),
     },
   };
-  aside = new Aside(context as unknown as AsideContext);
+  aside = new TaskRunner(context as unknown as TaskContext);
 });
 
 /** One probe, and what follows of it. */

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, monoMs, nodeId } from '../../../../base/brands.ts';
-import { PREFER_MS, Standing, type StandingFacts } from '../../../../binlogsvr/election/candidacy.ts';
+import { Candidacy, type CandidacyFacts, PREFER_MS } from '../../../../binlogsvr/election/candidacy.ts';
 import { chooseSuccessor, SUCCESSOR_LAG_MAX, SUCCESSOR_LAG_MS_MAX } from '../../../../binlogsvr/election/successor.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
@@ -26,7 +26,7 @@ const state = (change: Partial<ReplicatedState> = {}): ReplicatedState => ({
 
 let now = 0;
 const clock = { now: () => monoMs(now), wall: () => now, after: () => () => {}, soon: () => {} };
-const facts = (change: Partial<StandingFacts> = {}): StandingFacts => ({
+const facts = (change: Partial<CandidacyFacts> = {}): CandidacyFacts => ({
   self: nodeId(1),
   state: state(),
   takeoverInMs: 1000,
@@ -38,7 +38,7 @@ const facts = (change: Partial<StandingFacts> = {}): StandingFacts => ({
 describe('standing for election', () => {
   test('others leave a preferred node the stated time, counted from when a master is wanted', () => {
     now = 5000;
-    const standing = new Standing(clock);
+    const standing = new Candidacy(clock);
     expect(standing.view(facts()).standInMs).toBe(PREFER_MS);
     now += 10_000; // the epoch is still open: nobody waits yet
     expect(standing.view(facts()).standInMs).toBe(PREFER_MS);
@@ -56,8 +56,8 @@ describe('standing for election', () => {
 
   test('nobody waits for a preferred node that is away, and it does not wait itself', () => {
     const closed = { state: state({ open: false }) };
-    expect(new Standing(clock).view(facts({ ...closed, isUp: () => false })).standInMs).toBe(0);
-    expect(new Standing(clock).view(facts({ ...closed, self: nodeId(2) })).standInMs).toBe(0);
+    expect(new Candidacy(clock).view(facts({ ...closed, isUp: () => false })).standInMs).toBe(0);
+    expect(new Candidacy(clock).view(facts({ ...closed, self: nodeId(2) })).standInMs).toBe(0);
   });
 
   test.each([
@@ -67,13 +67,13 @@ describe('standing for election', () => {
     [5, 'learner'],
     [9, 'not a member'],
   ])('node %i: %s', (node, refusal) => {
-    const { standRefusal } = new Standing(clock).view(facts({ self: nodeId(node) }));
+    const { standRefusal } = new Candidacy(clock).view(facts({ self: nodeId(node) }));
     if (refusal === '') expect(standRefusal).toBe('');
     else expect(standRefusal).toContain(refusal);
   });
 
   test('a master that hands over is told so while it is master, and does not stand again at once', () => {
-    const standing = new Standing(clock);
+    const standing = new Candidacy(clock);
     standing.handOver(nodeId(2), 3, 7);
     expect(standing.view(facts())).toMatchObject({ handOverTo: 2, handOverId: 7 });
     const after = standing.view(facts({ state: state({ open: false }) }));

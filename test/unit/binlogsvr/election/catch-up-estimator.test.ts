@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { RowTotals } from '../../../../binlogsvr/dump/row-totals.ts';
-import { CatchUp } from '../../../../binlogsvr/election/catch-up-estimator.ts';
+import { CatchUpEstimator } from '../../../../binlogsvr/election/catch-up-estimator.ts';
 
 describe('how long a slave still needs', () => {
   test('is as long as it has been behind, with small transactions', () => {
-    expect(new CatchUp().look(null, null, 700, false)).toBe(700);
+    expect(new CatchUpEstimator().look(null, null, 700, false)).toBe(700);
   });
 
   test('is not known before a large one shows how far it is', () => {
-    const catchUp = new CatchUp();
+    const catchUp = new CatchUpEstimator();
     expect(catchUp.look(null, null, 100, true)).toBeNull();
     expect(catchUp.look({ gtid: 'a:1', rows: 0, ms: 900 }, 500_000, 900, true)).toBeNull();
     expect(catchUp.look({ gtid: 'a:1', rows: 5_000, ms: 1_500 }, null, 1_500, true)).toBeNull();
@@ -26,7 +26,7 @@ describe('how long a slave still needs', () => {
   ])('is never told too short while rows are changed %s', (_, even, squared, before) => {
     const total = 500_000;
     const wholeMs = 60_000;
-    const catchUp = new CatchUp();
+    const catchUp = new CatchUpEstimator();
     let told: number | null = null;
     for (let done = 0.01; done < 1; done += 0.005) {
       const ms = Math.round(before + wholeMs * (even * done + squared * done * done));
@@ -83,7 +83,7 @@ describe('how long a slave still needs', () => {
     ],
   ];
   test.each(SEEN)('is not told too short of what took %d ms', (ended, looks) => {
-    const catchUp = new CatchUp();
+    const catchUp = new CatchUpEstimator();
     for (const [rows, ms] of looks) {
       const told = catchUp.look({ gtid: 'a:1', rows, ms }, 500_000, ms, true);
       if (told !== null) expect(told, `after ${ms} ms`).toBeGreaterThanOrEqual(ended - ms);
@@ -92,7 +92,7 @@ describe('how long a slave still needs', () => {
   });
 
   test('begins anew with another transaction', () => {
-    const catchUp = new CatchUp();
+    const catchUp = new CatchUpEstimator();
     catchUp.look({ gtid: 'a:1', rows: 400_000, ms: 10_000 }, 500_000, 0, true);
     expect(catchUp.look({ gtid: 'a:2', rows: 10_000, ms: 1_000 }, 100_000, 0, true)).toBeNull();
     const told = catchUp.look({ gtid: 'a:2', rows: 20_000, ms: 2_000 }, 100_000, 0, true) as number;

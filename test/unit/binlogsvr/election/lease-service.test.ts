@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
 import { LeaseService } from '../../../../binlogsvr/election/lease-service.ts';
-import type { Replica } from '../../../../binlogsvr/replicated-log.ts';
+import type { ReplicatedLog } from '../../../../binlogsvr/replicated-log.ts';
 import type { Applied } from '../../../../binlogsvr/state/state-types.ts';
 import type { LogValue } from '../../../../binlogsvr/state/values.ts';
 import { VirtualClock } from '../replica-world.ts';
@@ -16,7 +16,7 @@ it('a renewal that ends late does not make the next epoch renew twice at a time'
       proposed.push(value);
       return new Promise<Applied>((resolve) => ends.push(resolve));
     },
-  } as unknown as Replica;
+  } as unknown as ReplicatedLog;
   const service = new LeaseService(replica, nodeId(1), new VirtualClock());
   const first = service.renew(1, 1000);
   await expect.poll(() => proposed.length).toBe(1);

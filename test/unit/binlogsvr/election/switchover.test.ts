@@ -1,9 +1,9 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { epochOf, type InstanceId, instanceId, monoMs, type NodeId, nodeId } from '../../../../base/brands.ts';
 import { type Clock, silentLogger } from '../../../../base/ports.ts';
-import { Standing } from '../../../../binlogsvr/election/candidacy.ts';
+import { Candidacy } from '../../../../binlogsvr/election/candidacy.ts';
 import { Succession } from '../../../../binlogsvr/election/succession.ts';
-import { HandOver } from '../../../../binlogsvr/election/switchover.ts';
+import { Switchover } from '../../../../binlogsvr/election/switchover.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
@@ -55,11 +55,11 @@ class Trio {
   readonly executed: Record<number, number> = { 1: 9, 2: 9, 3: 9 };
   readonly lagMs: Record<number, number> = { 1: 0, 2: 0, 3: 0 };
   readonly cut = new Set<number>();
-  readonly standing = new Standing(this.clock);
+  readonly standing = new Candidacy(this.clock);
   /** What node 1's agent does with an order. */
   onOrder: (to: NodeId, id: number) => void = (to) => this.transferred(to);
   readonly #at: Record<number, Succession> = {};
-  readonly handOver: HandOver;
+  readonly handOver: Switchover;
 
   constructor() {
     for (const node of [1, 2, 3]) {
@@ -76,7 +76,7 @@ class Trio {
         changed: () => {},
       });
     }
-    this.handOver = new HandOver({
+    this.handOver = new Switchover({
       self: nodeId(1),
       clock: this.clock,
       log: silentLogger,

@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
 import {
-  decideFounding,
+  type Bootstrap,
+  type BootstrapFacts,
+  decideBootstrap,
   electorate,
-  type Founding,
-  type FoundingFacts,
 } from '../../../../binlogsvr/members/bootstrap.ts';
 import type { PeerHello } from '../../../../binlogsvr/peers/peer-transport.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
@@ -12,8 +12,8 @@ import type { Member } from '../../../../binlogsvr/state/values.ts';
 
 const member = (node: number, store = `store-${node}`): Member => ({ node: nodeId(node), storeId: store });
 const LIST = [member(1), member(2), member(3)];
-const UNBOUND: Founding = { kind: 'unbound' };
-const BOUND: Founding = { kind: 'bound', founders: LIST };
+const UNBOUND: Bootstrap = { kind: 'unbound' };
+const BOUND: Bootstrap = { kind: 'bound', founders: LIST };
 
 function hello(node: number, change: Partial<PeerHello> = {}): PeerHello {
   return {
@@ -28,7 +28,7 @@ function hello(node: number, change: Partial<PeerHello> = {}): PeerHello {
   };
 }
 
-function facts(hellos: readonly PeerHello[], change: Partial<FoundingFacts> = {}): FoundingFacts {
+function facts(hellos: readonly PeerHello[], change: Partial<BootstrapFacts> = {}): BootstrapFacts {
   return {
     self: member(1),
     nodes: LIST.map(({ node }) => node),
@@ -41,27 +41,27 @@ function facts(hellos: readonly PeerHello[], change: Partial<FoundingFacts> = {}
 
 describe('founding', () => {
   test('waits for every configured node', () => {
-    expect(decideFounding(UNBOUND, facts([hello(2)]))).toEqual({
+    expect(decideBootstrap(UNBOUND, facts([hello(2)]))).toEqual({
       next: null,
       reason: 'founding: waiting to meet node 3',
     });
   });
 
   test('binds to the stores it met, then votes once all say they are bound to the same', () => {
-    const step = decideFounding(UNBOUND, facts([hello(3), hello(2)]));
+    const step = decideBootstrap(UNBOUND, facts([hello(3), hello(2)]));
     expect(step.next).toEqual(BOUND);
-    expect(decideFounding(BOUND, facts([hello(2, { founders: LIST }), hello(3)])).next).toBeNull();
+    expect(decideBootstrap(BOUND, facts([hello(2, { founders: LIST }), hello(3)])).next).toBeNull();
     const all = facts([hello(2, { founders: LIST, empty: false }), hello(3, { founders: LIST })]);
-    expect(decideFounding(BOUND, all).next).toEqual({ kind: 'confirmed', founders: LIST });
+    expect(decideBootstrap(BOUND, all).next).toEqual({ kind: 'confirmed', founders: LIST });
   });
 
   test('a store that was wiped between binding and voting is never counted', () => {
     const wiped = hello(3, { storeId: 'store-3b' });
-    const step = decideFounding(BOUND, facts([hello(2, { founders: LIST }), wiped]));
+    const step = decideBootstrap(BOUND, facts([hello(2, { founders: LIST }), wiped]));
     expect(step.next).toBeNull();
     // The wiped one sees the others' list, which is not its own.
     const own = facts([hello(1, { founders: LIST }), hello(2, { founders: LIST })], { self: member(3, 'store-3b') });
-    expect(decideFounding(UNBOUND, own)).toMatchObject({
+    expect(decideBootstrap(UNBOUND, own)).toMatchObject({
       next: null,
       reason: expect.stringContaining('already belong'),
     });
@@ -71,42 +71,42 @@ describe('founding', () => {
   test('who was bound goes by the word of one that is confirmed, when another lost its store since', () => {
     const lost = hello(3, { storeId: 'store-3b' });
     const said = (change: Partial<PeerHello>) =>
-      decideFounding(BOUND, facts([hello(2, { founders: LIST, ...change }), lost])).next;
+      decideBootstrap(BOUND, facts([hello(2, { founders: LIST, ...change }), lost])).next;
     expect(said({})).toBeNull();
     expect(said({ founded: true })).toEqual({ kind: 'confirmed', founders: LIST });
     expect(said({ founded: true, founders: [...LIST.slice(0, 2), member(3, 'store-3b')] })).toBeNull();
-    expect(decideFounding(BOUND, facts([hello(2, { founders: LIST, founded: true })])).next).not.toBeNull(); // 3 is down
+    expect(decideBootstrap(BOUND, facts([hello(2, { founders: LIST, founded: true })])).next).not.toBeNull(); // 3 is down
     expect(
-      decideFounding(UNBOUND, facts([hello(2, { founders: LIST, founded: true, empty: false }), lost])).next,
+      decideBootstrap(UNBOUND, facts([hello(2, { founders: LIST, founded: true, empty: false }), lost])).next,
     ).toBeNull();
   });
 
   test('an empty store among stores with records does not found', () => {
-    expect(decideFounding(UNBOUND, facts([hello(2, { empty: false }), hello(3)])).next).toBeNull();
-    expect(decideFounding(UNBOUND, facts([hello(2), hello(3)], { empty: false })).next).toBeNull();
-    expect(decideFounding(UNBOUND, facts([hello(2), hello(3)], { forgot: true })).next).toBeNull();
+    expect(decideBootstrap(UNBOUND, facts([hello(2, { empty: false }), hello(3)])).next).toBeNull();
+    expect(decideBootstrap(UNBOUND, facts([hello(2), hello(3)], { empty: false })).next).toBeNull();
+    expect(decideBootstrap(UNBOUND, facts([hello(2), hello(3)], { forgot: true })).next).toBeNull();
   });
 
   test('one node alone founds itself', () => {
     const alone = facts([], { nodes: [nodeId(1)] });
-    const { next } = decideFounding(UNBOUND, alone);
+    const { next } = decideBootstrap(UNBOUND, alone);
     expect(next).toEqual({ kind: 'bound', founders: [member(1)] });
-    expect(decideFounding(next as Founding, alone).next).toEqual({ kind: 'confirmed', founders: [member(1)] });
+    expect(decideBootstrap(next as Bootstrap, alone).next).toEqual({ kind: 'confirmed', founders: [member(1)] });
   });
 });
 
 test('a node that is configured alone and may not found waits for the members to call, and says how it may', () => {
-  const { next, reason } = decideFounding(UNBOUND, facts([], { nodes: [nodeId(1)], joining: true }));
+  const { next, reason } = decideBootstrap(UNBOUND, facts([], { nodes: [nodeId(1)], joining: true }));
   expect(next).toBeNull();
   expect(reason).toMatch(
     /waiting for the members of its cluster to call; to found a new cluster instead, .*found_until/,
   );
-  expect(decideFounding(UNBOUND, facts([], { joining: true })).reason).toMatch(/^joining/);
+  expect(decideBootstrap(UNBOUND, facts([], { joining: true })).reason).toMatch(/^joining/);
 });
 
 test('a node that is configured alone listens first whether members of a cluster call', () => {
   const alone = (listened: boolean, ...hellos: PeerHello[]) =>
-    decideFounding(UNBOUND, facts(hellos, { nodes: [nodeId(1)], listened }));
+    decideBootstrap(UNBOUND, facts(hellos, { nodes: [nodeId(1)], listened }));
   expect(alone(false)).toMatchObject({ next: null, reason: expect.stringMatching(/^founding: listens/) });
   expect(alone(true).next).toMatchObject({ kind: 'bound' });
   for (const listened of [false, true]) {
@@ -120,7 +120,7 @@ describe('who votes', () => {
 
   test('before the baseline: a confirmed founder', () => {
     expect(electorate(initialState(), BOUND, 'why', member(1), nodes)).toMatchObject({ mayVote: false, reason: 'why' });
-    const confirmed: Founding = { kind: 'confirmed', founders: LIST };
+    const confirmed: Bootstrap = { kind: 'confirmed', founders: LIST };
     expect(electorate(initialState(), confirmed, '', member(1), nodes)).toMatchObject({ members: LIST, mayVote: true });
   });
 

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { instanceId, nodeId } from '../../../../base/brands.ts';
 import { Prng } from '../../../../base/prng.ts';
 import type { PeerHello } from '../../../../binlogsvr/peers/peer-transport.ts';
-import { PeerFloors } from '../../../../binlogsvr/peers/peer-watermarks.ts';
+import { PeerWatermarks } from '../../../../binlogsvr/peers/peer-watermarks.ts';
 import { beginLife, LIVES_MAX, stillHas, writerOf } from '../../../../binlogsvr/store/incarnations.ts';
 import type { LogStore } from '../../../../binlogsvr/store/store-port.ts';
 import { MemoryDisk, MemoryLogStore } from '../../../support/memory-store.ts';
@@ -103,7 +103,7 @@ test('a peer refuses a store that went back and has gone on, also after a restar
       .store;
   const disk = new MemoryDisk();
   const store = await open(disk, 1);
-  const floors = await PeerFloors.load(store, 100);
+  const floors = await PeerWatermarks.load(store, 100);
   const hello = (incarnation: number, durableSeq: number, lives: PeerHello['lives']): PeerHello => ({
     ...{ node: nodeId(2), storeId: 's2', incarnation, durableSeq, chosenUpTo: instanceId(0), empty: false },
     ...{ founders: [], leaseAge: null, ...(lives === undefined ? {} : { lives }) },
@@ -113,7 +113,7 @@ test('a peer refuses a store that went back and has gone on, also after a restar
   floors.confirmed(nodeId(2), 's2', 10);
   await floors.save();
   await store.close();
-  const again = await PeerFloors.load(await open(disk, 1), 101);
+  const again = await PeerWatermarks.load(await open(disk, 1), 101);
   for (const each of [floors, again]) {
     const back = hello(8, 11, [first, { incarnation: 8, firstSeq: 9 }]);
     expect(each.wentBack(back)).toEqual({ seq: 10, life: 7 });
@@ -123,7 +123,7 @@ test('a peer refuses a store that went back and has gone on, also after a restar
   }
 
   // The store that hears of it marks itself as one that forgot; what it still has is no reason to.
-  const own = await PeerFloors.load(await open(new MemoryDisk(), 2), 8);
+  const own = await PeerWatermarks.load(await open(new MemoryDisk(), 2), 8);
   own.refused(nodeId(1), { seq: 0, life: 0 });
   await own.tick(0 as never);
   own.refused(nodeId(1), { seq: 10, life: 7 });

@@ -4,15 +4,15 @@ import {
   FLIGHT_BYTES_MAX,
   FLIGHT_BYTES_MIN,
   FLIGHT_START,
-  type FlightBound,
+  type InflightLimit,
   QUEUE_MS,
 } from '../../../../binlogsvr/store/inflight-limit.ts';
 
 const MiB = 1024 * 1024;
-const MIDDLE: FlightBound = { bytesMax: MiB, recent: [] };
+const MIDDLE: InflightLimit = { bytesMax: MiB, recent: [] };
 
 /** A leader under bulk: each batch holds half of what may be under way. */
-function underBulk(bound: FlightBound, bytesPerMs: number, batches: number, syncMs = 0): FlightBound {
+function underBulk(bound: InflightLimit, bytesPerMs: number, batches: number, syncMs = 0): InflightLimit {
   let now = bound;
   for (let i = 0; i < batches; i += 1) {
     const bytes = now.bytesMax / 2;

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { instanceId, nodeId } from '../../../../base/brands.ts';
 import { silentLogger } from '../../../../base/ports.ts';
-import { FOUNDING_META, foundingFromJson } from '../../../../binlogsvr/members/bootstrap.ts';
+import { BOOTSTRAP_META, bootstrapFromJson } from '../../../../binlogsvr/members/bootstrap.ts';
 import { apply, initialState, stateFromJson, stateToJson } from '../../../../binlogsvr/state/state-machine.ts';
 import { decodeValue } from '../../../../binlogsvr/state/value-codec.ts';
 import { acceptorPath } from '../../../../binlogsvr/store/directory.ts';
@@ -73,7 +73,7 @@ test.each(names)('%s opens, and replays to the stated state', async (name) => {
   expect(report.promised).toBe(expected.promised);
   expect(report.durableSeq).toBe(expected.durableSeq);
   expect(report.tail.map(({ instance, ballot }) => [instance, ballot])).toEqual(expected.tail);
-  expect(foundingFromJson(await store.getMeta(FOUNDING_META))).toMatchObject({ kind: 'confirmed' });
+  expect(bootstrapFromJson(await store.getMeta(BOOTSTRAP_META))).toMatchObject({ kind: 'confirmed' });
   expect(applied?.appliedIndex).toBe(expected.state.appliedIndex);
   expect(saying(stateToJson(stateFromJson(applied?.json as string)), expected.state)).toEqual(expected.state);
 

@@ -66,7 +66,7 @@ describe('a proxy worker', () => {
       bytes: { fromClients: 7, toClients: 8 },
     };
     const port = { ...common, sessions: { 1: 3 }, opened: new Histogram(SECONDS).counted };
-    const split = { ...common, addresses: 1, masterSessions: { 1: 2 }, slaveSessions: { 1: 1, 2: 3 } };
+    const split = { ...common, addresses: 1, masterSessions: { 1: 2 }, replicaSessions: { 1: 1, 2: 3 } };
     const of = (worker: unknown) => proxySamples({ stats: worker } as Parameters<typeof proxySamples>[0]);
     const ports = (samples: readonly Sample[]) => [...new Set(samples.map(({ labels }) => labels?.['port']))];
     expect(ports(of({ rw: port, ro: port, split: null }))).toEqual(['rw', 'ro']);

@@ -32,7 +32,7 @@ function status(agent: Agent | null, more: object = {}, lagMs = 0): NodeStatus {
   return { view, lagMs } as unknown as NodeStatus;
 }
 const asMaster = status({ role: 'master', servingWrites: true, servingReads: false, reason: '' });
-const asSlave = (lagMs = 0) =>
+const asReplica = (lagMs = 0) =>
   status({ role: 'replica', servingWrites: false, servingReads: true, reason: '' }, {}, lagMs);
 
 const running = (down: readonly string[] = []) => ({
@@ -56,12 +56,12 @@ const facts = (more: Partial<HealthFacts>): HealthFacts => ({
   status: asMaster,
   ...more,
 });
-const ofSlave = (more: Partial<HealthFacts> = {}) => facts({ view: masterView(2), status: asSlave(), ...more });
+const ofReplica = (more: Partial<HealthFacts> = {}) => facts({ view: masterView(2), status: asReplica(), ...more });
 
 describe('/primary', () => {
   it('is the node whose lease is confirmed, and no other', () => {
     expect(primary(facts({})).well).toBe(true);
-    expect(primary(ofSlave())).toEqual({ well: false, reason: 'node 2 is the master' });
+    expect(primary(ofReplica())).toEqual({ well: false, reason: 'node 2 is the master' });
   });
 
   it('ends with the lease, by either clock', () => {
@@ -84,8 +84,8 @@ describe('/primary', () => {
 
 describe('/replica', () => {
   it('is a healthy slave within the lag that is asked for', () => {
-    expect(replica(ofSlave({ status: asSlave(400) }), 500).well).toBe(true);
-    expect(replica(ofSlave({ status: asSlave(501) }), 500)).toEqual({
+    expect(replica(ofReplica({ status: asReplica(400) }), 500).well).toBe(true);
+    expect(replica(ofReplica({ status: asReplica(501) }), 500)).toEqual({
       well: false,
       reason: '501 ms behind, 500 allowed',
     });
@@ -93,30 +93,30 @@ describe('/replica', () => {
 
   it('counts what others know of its lag, from a second on', () => {
     const view = { ...masterView(2), slaves: [slave(1, 7000)] };
-    expect(replica(ofSlave({ view }), 5000).well).toBe(false);
+    expect(replica(ofReplica({ view }), 5000).well).toBe(false);
     // Below a second that number may be old.
-    expect(replica(ofSlave({ view: { ...view, slaves: [slave(1, 900)] } }), 500).well).toBe(true);
+    expect(replica(ofReplica({ view: { ...view, slaves: [slave(1, 900)] } }), 500).well).toBe(true);
   });
 
   it('is not the master, not one whose lag nobody knows, not one that is out of rotation', () => {
     expect(replica(facts({}), 1000).reason).toBe('it is the master');
-    expect(replica(ofSlave({ status: 'no answer' }), 1000).well).toBe(false);
+    expect(replica(ofReplica({ status: 'no answer' }), 1000).well).toBe(false);
     const recovering = status({ role: 'recovering', servingReads: false, servingWrites: false, reason: 'cuts' });
     const view = { ...masterView(2), slaves: [] };
-    expect(replica(ofSlave({ view, status: recovering }), 1000)).toEqual({ well: false, reason: 'recovering: cuts' });
-    expect(replica(ofSlave({ witness: true }), 1000).well).toBe(false);
+    expect(replica(ofReplica({ view, status: recovering }), 1000)).toEqual({ well: false, reason: 'recovering: cuts' });
+    expect(replica(ofReplica({ witness: true }), 1000).well).toBe(false);
   });
 
   it('/read-only takes the master, too', () => {
     expect(readOnly(facts({}), 1000).well).toBe(true);
-    expect(readOnly(ofSlave(), 1000).well).toBe(true);
-    expect(readOnly(ofSlave({ status: asSlave(2000) }), 1000).well).toBe(false);
+    expect(readOnly(ofReplica(), 1000).well).toBe(true);
+    expect(readOnly(ofReplica({ status: asReplica(2000) }), 1000).well).toBe(false);
   });
 });
 
 describe('/health and /ready', () => {
   it('are the same for a node in its role', () => {
-    for (const each of [facts({}), ofSlave()]) {
+    for (const each of [facts({}), ofReplica()]) {
       expect(health(each).well).toBe(true);
       expect(ready(each).well).toBe(true);
     }
@@ -136,8 +136,10 @@ describe('/health and /ready', () => {
   it('a node that is healthy and does not vote is not ready, unless it is a learner', () => {
     const agent = { role: 'replica' as const, servingReads: true, servingWrites: false, reason: '' };
     const voteless = { voting: false, votingReason: 'its store forgot' };
-    expect(ready(ofSlave({ status: status(agent, voteless) })).reason).toBe('does not vote: its store forgot');
-    expect(ready(ofSlave({ status: status(agent, { ...voteless, membership: { kind: 'learner' } }) })).well).toBe(true);
+    expect(ready(ofReplica({ status: status(agent, voteless) })).reason).toBe('does not vote: its store forgot');
+    expect(ready(ofReplica({ status: status(agent, { ...voteless, membership: { kind: 'learner' } }) })).well).toBe(
+      true,
+    );
   });
 
   it('a witness has no agent to ask', () => {
@@ -148,16 +150,16 @@ describe('/health and /ready', () => {
 
   it('a node that is removed is not ready', () => {
     const view = { ...masterView(2), closed: 'this node was removed from the cluster' };
-    expect(ready(ofSlave({ view })).reason).toContain('removed');
+    expect(ready(ofReplica({ view })).reason).toContain('removed');
   });
 
   it('an agent that fell silent or waits is told in its own words', () => {
     const silent = status({ role: 'replica', servingReads: true, servingWrites: false, reason: '' });
-    expect(health(ofSlave({ status: { ...silent, view: { ...silent.view, agentAlive: false } } })).reason).toContain(
+    expect(health(ofReplica({ status: { ...silent, view: { ...silent.view, agentAlive: false } } })).reason).toContain(
       'does not report',
     );
     const failed = status({ role: 'failed', servingReads: false, servingWrites: false, reason: 'the disk is full' });
-    expect(health(ofSlave({ status: failed })).reason).toBe('failed: the disk is full');
+    expect(health(ofReplica({ status: failed })).reason).toBe('failed: the disk is full');
   });
 });
 

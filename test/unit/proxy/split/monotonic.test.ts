@@ -17,7 +17,7 @@ async function session([master, slave, other]: readonly [number, number, number]
   second.executed = slave;
   third.executed = other;
   const split = {
-    limits: { ...DEFAULT_SPLIT_LIMITS, slaveWaitMs: LONG_MS, masterWaitMs: LONG_MS, ...limits },
+    limits: { ...DEFAULT_SPLIT_LIMITS, replicaWaitMs: LONG_MS, masterWaitMs: LONG_MS, ...limits },
     settings: DEFAULT_SPLIT_SETTINGS,
   };
   const proxy = await TestWorker.start({}, { split });
@@ -72,7 +72,7 @@ describe('a session never sees less than it has seen', () => {
   });
 
   it('at another slave that stays behind: the master answers', async () => {
-    await using at = await session([5, 5, 4], { slaveWaitMs: 50 });
+    await using at = await session([5, 5, 4], { replicaWaitMs: 50 });
     at.proxy.slaves({ node: 3, port: at.other.port });
     expect(await at.who(READ)).toBe('master');
     expect(at.other.statements).not.toContain(READ);

@@ -19,7 +19,7 @@ const start = (limits: Partial<SplitLimits> = {}, more: Partial<ProxyWorkerOptio
     {},
     {
       split: {
-        limits: { ...DEFAULT_SPLIT_LIMITS, writeWaitMs: 5000, slavePauseMs: 20, ...limits },
+        limits: { ...DEFAULT_SPLIT_LIMITS, writeWaitMs: 5000, replicaPauseMs: 20, ...limits },
         settings: DEFAULT_SPLIT_SETTINGS,
       },
       ...more,
