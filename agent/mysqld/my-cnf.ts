@@ -23,7 +23,7 @@ export type MyCnfOptions = Readonly<{
   socket: string;
   pidFile: string;
   errorLog: string;
-  /** Unless the user names another one; absent: mysqld's own default, which may be memory. */
+  /** A folder that is emptied before each start. It is mysqld's tmpdir unless the user names another one. */
   tmpDir?: string;
   port: number;
   bindAddress: string;
@@ -96,6 +96,11 @@ export function renderMyCnf(options: MyCnfOptions): string {
     '',
     '# Defaults and the [mysqld] section.',
     ...(tmpDir === '' || chosen.has('tmpdir') ? [] : [line({ name: 'tmpdir', value: tmpDir })]),
+    // An applier creates and deletes a file there when it starts. If mysqld is killed in between, the file keeps every
+    // later applier from starting, so it must be in the folder that is emptied and not in a tmpdir of the user's.
+    ...(options.tmpDir === undefined || chosen.has('replica_load_tmpdir') || chosen.has('slave_load_tmpdir')
+      ? []
+      : [line({ name: 'replica_load_tmpdir', value: options.tmpDir })]),
     ...DEFAULTS.filter((setting) => known(setting) && !chosen.has(setting.name)).map(line),
     ...Object.entries(settings).flatMap(([name, value]) => valuesOf(value).map((text) => line({ name, value: text }))),
     '',

@@ -2,6 +2,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import {
   closeSync,
   existsSync,
+  mkdirSync,
   mkdtempSync,
   openSync,
   readdirSync,
@@ -129,7 +130,12 @@ export class TestMysqld implements AsyncDisposable {
   async start(): Promise<void> {
     const cnf = join(this.dir, 'my.cnf');
     const { settings, cnfOverrides = [] } = this.#options;
+    // As on a node, the temporary folder is emptied before each start.
+    const tmpDir = join(this.dir, 'tmp');
+    rmSync(tmpDir, { recursive: true, force: true });
+    mkdirSync(tmpDir);
     const text = renderMyCnf({
+      tmpDir,
       version: install.version,
       datadir: this.datadir,
       socket: this.socket,

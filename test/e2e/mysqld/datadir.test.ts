@@ -2,7 +2,7 @@ import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, writ
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type ConnectionOptions, createConnection } from 'mysql2/promise';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { initialiseDatadir } from '../../../agent/host/datadir/datadir.ts';
 import { PINNED_PROBE_SQL, PINNED_VARIABLES, pinnedDeviations } from '../../../agent/mysqld/mysql-settings.ts';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
@@ -131,14 +131,13 @@ test('replication starts again after kill -9 at any moment, with RESET REPLICA A
     SOURCE_PASSWORD='r', SOURCE_AUTO_POSITION=1, SOURCE_CONNECT_RETRY=1, GET_SOURCE_PUBLIC_KEY=1; START REPLICA`;
   const caughtUp = async (): Promise<void> => {
     const [wanted] = await source.query('SELECT @@global.gtid_executed AS g');
-    // Where the source still serves the connection of the killed one, the new one may wait for half a minute.
-    await eventually('replica has caught up', 180_000, async () => {
+    await eventually('replica has caught up', 60_000, async () => {
       const [found] = await replica.query('SELECT @@global.gtid_executed AS g');
       if (found?.['g'] === wanted?.['g']) return true;
-      const [channel] = await replica.query(
-        'SELECT SERVICE_STATE AS state, LAST_ERROR_MESSAGE AS error FROM performance_schema.replication_connection_status',
+      const [status] = await replica.query('SHOW REPLICA STATUS');
+      throw new Error(
+        `${found?.['g']}, not ${wanted?.['g']}: ${status?.['Last_IO_Error']}${status?.['Last_SQL_Error']}`,
       );
-      throw new Error(`${found?.['g']}, not ${wanted?.['g']}: ${JSON.stringify(channel)}`);
     });
   };
   await replica.query(attach);
@@ -157,6 +156,23 @@ test('replication starts again after kill -9 at any moment, with RESET REPLICA A
   const [expected] = await source.query('CHECKSUM TABLE d.t');
   expect(sum?.['Checksum']).toBe(expected?.['Checksum']);
   expect(readdirSync(replica.datadir).filter((name) => name.startsWith('binlog.0')).length).toBeGreaterThan(0);
+});
+
+test("the file that an applier leaves when mysqld is killed does not stop the next one, also with a tmpdir of the user's", async () => {
+  const usersTmp = mkdtempSync(join(tmpdir(), 'phx-users-tmp-'));
+  onTestFinished(() => rmSync(usersTmp, { recursive: true, force: true }));
+  await using replica = await startTestMysqld({ name: 'load-file', settings: { tmpdir: usersTmp } });
+  const [row] = await replica.query('SELECT @@replica_load_tmpdir AS folder, @@server_uuid AS uuid');
+  await replica.kill9();
+  writeFileSync(join(String(row?.['folder']), `SQL_LOAD-${row?.['uuid']}`), '');
+  await replica.start();
+  await replica.query("CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1'; START REPLICA SQL_THREAD");
+  const status = await eventually('the applier waits for events or has failed', 30_000, async () => {
+    const [found] = await replica.query('SHOW REPLICA STATUS');
+    const waits = String(found?.['Replica_SQL_Running_State']).includes('has read all relay log');
+    return (waits || found?.['Last_SQL_Error'] !== '') && found;
+  });
+  expect(status).toMatchObject({ Replica_SQL_Running: 'Yes', Last_SQL_Error: '' });
 });
 
 describe('initialiseDatadir', () => {
