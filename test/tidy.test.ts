@@ -115,6 +115,24 @@ const isBuiltinWithoutPrefix = (from: string): boolean =>
 const withoutComments = (text: string): string =>
   text.replace(/\/\*[\s\S]*?\*\//g, '').replace(/(^|\s)\/\/.*$/gm, '$1');
 
+/** Returns one import cycle as a list of paths, or an empty list if there is none. Type imports count. */
+function findCycle(files: readonly Source[]): readonly string[] {
+  const targetsOf = (file: Source): readonly string[] =>
+    importsOf(file.text).flatMap(({ from }) => (isRelative(from) ? targetOf(file, from) : []));
+  const unvisited = new Map(files.map((file) => [file.path, targetsOf(file)]));
+  const visit = (path: string, chain: readonly string[]): readonly string[] => {
+    if (chain.includes(path)) return [...chain.slice(chain.indexOf(path)), path];
+    const targets = unvisited.get(path) ?? [];
+    unvisited.delete(path);
+    for (const target of targets) {
+      const cycle = visit(target, [...chain, path]);
+      if (cycle.length > 0) return cycle;
+    }
+    return [];
+  };
+  return files.map(({ path }) => visit(path, [])).find((cycle) => cycle.length > 0) ?? [];
+}
+
 // --- the shape of a file -------------------------------------------------------------------------------------------
 
 const noDefaultExport: Rule = (file) =>
@@ -216,6 +234,10 @@ describe('every file', () => {
     expect(files.flatMap((file) => rule(file).map((fault) => `${file.path} ${fault}`))).toEqual([]);
   });
 
+  it('is part of no import cycle', () => {
+    expect(findCycle(files.filter(isTypeScript))).toEqual([]);
+  });
+
   it('is where MAY_IMPORT knows its folder', () => {
     const folders = new Set(
       files
@@ -286,6 +308,14 @@ describe('the rules themselves', () => {
     ['a schedule and a fact', citations, file('base/a.ts', '// (docs/SCHEDULES.md 30, 9.1)'), true],
     ['a fact there is not', citations, file('base/a.ts', word('// (docs/SCHEDULES', '.md 30, 9.99)')), false],
   ];
+  it('a cycle is found, also through a type import', () => {
+    const a = file('base/a.ts', "import { b } from './b.ts';");
+    const c = file('base/c.ts', "import { a } from './a.ts';\nimport { b } from './b.ts';");
+    expect(findCycle([c, a, file('base/b.ts', '')])).toEqual([]);
+    const b = file('base/b.ts', "import type { A } from './a.ts';");
+    expect(findCycle([c, a, b])).toEqual(['base/a.ts', 'base/b.ts', 'base/a.ts']);
+  });
+
   it.each(table)('%s', (_, rule, source, clean) => {
     expect(rule(source).length === 0).toBe(clean);
   });

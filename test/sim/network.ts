@@ -1,7 +1,6 @@
 import { NODE_ID_MAX, type NodeId, nodeId } from '../../base/brands.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { Kernel } from './kernel.ts';
-import type { SimPeers } from './peers.ts';
 import type { Tally } from './tally.ts';
 
 /** How a seed's network is. Chances are per message, in 1/1000. */
@@ -30,7 +29,7 @@ export class SimNetwork {
   readonly random: Prng;
   readonly tally: Tally;
   /** The live binlogsvr of each node. */
-  readonly servers = new Map<NodeId, SimPeers>();
+  readonly servers = new Map<NodeId, Readonly<{ silent(peer: NodeId): void }>>();
   readonly #blocked = new Map<number, Held[]>();
   /** When the last message of a direction arrives: what is not late stays in order. */
   readonly #lastAt = new Map<number, number>();

@@ -209,7 +209,7 @@ export class SimPeers implements PeerTransport {
       peer.node,
       true,
       () => {
-        const target = this.#network.servers.get(peer.node);
+        const target = this.#network.servers.get(peer.node) as SimPeers | undefined;
         if (target === undefined) this.#process.deliver(() => this.#end(end, 'connection refused', true));
         else target.#process.deliver(() => target.#onDialled(end, hello));
       },

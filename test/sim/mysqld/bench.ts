@@ -10,6 +10,7 @@ import { Machine, SimProcess } from '../process.ts';
 import { decodeTransaction } from './binlog-bytes.ts';
 import type { ClientSession } from './client.ts';
 import { MysqldNode } from './node.ts';
+import { SimMysqldServer } from './server.ts';
 import type { MysqldTimes } from './times.ts';
 
 export const ATTACH = `SET @rpl_semi_sync_replica=1, @source_heartbeat_period=${250e6}, @replica_uuid='sync'`;
@@ -46,7 +47,7 @@ export class Bench {
   }
 
   get server() {
-    return this.node.serverFor(this.agent);
+    return new SimMysqldServer(this.node, this.agent);
   }
 
   async run(ms = 100): Promise<void> {

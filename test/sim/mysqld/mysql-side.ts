@@ -15,6 +15,7 @@ import type { SimProcess } from '../process.ts';
 import { type RpcProfile, type Server, SimBinlogsvrClient } from '../rpc.ts';
 import type { Tally } from '../tally.ts';
 import { MysqldNode } from './node.ts';
+import { SimMysqldServer } from './server.ts';
 import type { MysqldTimes } from './times.ts';
 
 export type MysqlSideOptions = Readonly<{
@@ -92,7 +93,7 @@ export class MysqlSide {
       self: addressOf(node.id),
       nodes: nodes.map(addressOf),
       client: new SimBinlogsvrClient(kernel, process, () => node.server, rpc, tally),
-      server: this.mysqld.serverFor(process),
+      server: new SimMysqldServer(this.mysqld, process),
       security: { clusterSecret: 'secret of a simulated cluster', tls: null },
       lease,
       syncMaster: this.#o.syncMaster?.() ?? false,

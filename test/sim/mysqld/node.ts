@@ -1,5 +1,4 @@
 import type { MysqldExit, MysqldProcess } from '../../../agent/mysqld/mysqld-host.ts';
-import type { MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Prng } from '../../../base/prng.ts';
 import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
@@ -12,7 +11,6 @@ import { ClientSession } from './client.ts';
 import { Connection } from './connection.ts';
 import { MysqldDisk } from './disk.ts';
 import { ScriptedMysqld } from './mysqld.ts';
-import { SimMysqldServer } from './server.ts';
 import { SimSource } from './source.ts';
 import { SqlError } from './sql-error.ts';
 import { type MysqldTimes, usualTimes } from './times.ts';
@@ -33,7 +31,7 @@ export type MysqldNodeOptions = Readonly<{
  * The mysqld side of one node: the disk, which outlives everything, the mysqld that runs, if one does, and its parent, who
  * reaps it and tells the agent. The three who use it get a port each, bound to their own process:
  *
- *   agent ──► serverFor()      sync ──► sourceFor()      client ──► connect()
+ *   agent ──► SimMysqldServer  sync ──► sourceFor()      client ──► connect()
  *
  * Faults are methods: kill, orphan, terminate, freeze, stallDisk, powerCut, change, persist; snapshot and restore of `disk`.
  */
@@ -76,10 +74,6 @@ export class MysqldNode {
   get listening(): ScriptedMysqld | null {
     const { mysqld } = this;
     return mysqld?.accepting === true ? mysqld : null;
-  }
-
-  serverFor(agent: SimProcess): MysqldServer {
-    return new SimMysqldServer(this, agent);
   }
 
   sourceFor(binlogsvr: SimProcess): ConnectSource {

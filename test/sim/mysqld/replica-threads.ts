@@ -5,13 +5,29 @@ import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
 import { DumpFeed, type Waiting } from '../../../binlogsvr/dump/feed.ts';
 import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
 import { TransactionAssembler } from '../../../mysql/binlog/transaction-stream.ts';
+import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import type { Kernel } from '../kernel.ts';
+import type { SimProcess } from '../process.ts';
 import { decodeTransaction, INSERTED_KEY, type LoggedTransaction } from './binlog-bytes.ts';
-import type { ScriptedMysqld } from './mysqld.ts';
+import type { CommitPipeline } from './commit.ts';
+import type { MysqldDisk } from './disk.ts';
+import type { MysqldTimes } from './times.ts';
 
 const CONNECT_RETRY_MS = 1_000;
 /** How often the receiver looks whether its source is still there: what heartbeats and a broken socket tell a real one. */
 const SOURCE_POLL_MS = 250;
 const DUMP_SERVER_ID = 0x7f00_0100;
+
+/** What the replication threads need of their mysqld. */
+type ReplicaHost = Readonly<{
+  process: SimProcess;
+  kernel: Kernel;
+  disk: MysqldDisk;
+  times: MysqldTimes;
+  commits: CommitPipeline;
+  executed: GtidSet;
+  flushLog: 1 | 2;
+}>;
 
 /** The log, with who waits for this node's mysqld. */
 export type DumpSource = LogSource & Readonly<{ waiting?: Waiting }>;
@@ -26,7 +42,7 @@ class LostSource extends Error {}
  *                (what the dump server sends)                                  └ thrown away by RESET REPLICA ALL
  */
 export class ReplicaThreads {
-  readonly #mysqld: ScriptedMysqld;
+  readonly #mysqld: ReplicaHost;
   readonly #logSource: () => DumpSource | null;
   #configured = false;
   #receiver: 'ON' | 'OFF' | 'CONNECTING' = 'OFF';
@@ -40,7 +56,7 @@ export class ReplicaThreads {
   #applying: Promise<void> = Promise.resolve();
   #wakeApplier: () => void = () => {};
 
-  constructor(mysqld: ScriptedMysqld, logSource: () => DumpSource | null) {
+  constructor(mysqld: ReplicaHost, logSource: () => DumpSource | null) {
     this.#mysqld = mysqld;
     this.#logSource = logSource;
   }
