@@ -70,9 +70,12 @@ describe('renderMyCnf', () => {
 
   test("temporary files lie with the node's, unless the user has another place", () => {
     const ours = (options: Partial<MyCnfOptions>) => lines(options).filter((line) => /tmpdir/i.test(line));
-    expect(ours({ tmpDir: '/data/tmp' })).toEqual(['tmpdir=/data/tmp']);
-    expect(ours({ tmpDir: '/data/tmp', settings: { tmpdir: '/fast' } })).toEqual(['tmpdir=/fast']);
-    expect(ours({ tmpDir: '/a:b/tmp' })).toEqual([]);
+    expect(ours({ tmpDir: '/data/tmp' })).toEqual(['tmpdir=/data/tmp', 'replica_load_tmpdir=/data/tmp']);
+    expect(ours({ tmpDir: '/data/tmp', settings: { tmpdir: '/fast' } })).toEqual([
+      'replica_load_tmpdir=/data/tmp',
+      'tmpdir=/fast',
+    ]);
+    expect(ours({ tmpDir: '/a:b/tmp' })).toEqual(['replica_load_tmpdir=/a:b/tmp']);
   });
 
   test('not as root: no user', () => {
