@@ -98,8 +98,8 @@ function parseChanges(bytes: Buffer): SessionChange[] {
 }
 
 /**
- * For a client with SESSION_TRACK (`tracks`) or without, which then hears of no changes. A packet with a change always
- * has an info, be it empty.
+ * Encodes an OK packet for a client with SESSION_TRACK (`tracks`) or without it, which gets no session changes. The info
+ * text always has its length in front: MySQL's manual says otherwise, but the server (net_send_ok) writes it so.
  */
 export function encodeTrackedOk(ok: TrackedOk, tracks: boolean): Buffer {
   const told = tracks && ok.changes.length > 0;
@@ -112,7 +112,7 @@ export function encodeTrackedOk(ok: TrackedOk, tracks: boolean): Buffer {
   head.writeUInt16LE(status, head.length - 4);
   head.writeUInt16LE(ok.warnings, head.length - 2);
   if (!told && ok.info.length === 0) return head;
-  if (!told) return Buffer.concat([head, tracks ? encodeLenencBytes(ok.info) : ok.info]);
+  if (!told) return Buffer.concat([head, encodeLenencBytes(ok.info)]);
   const entries: Buffer[] = [];
   for (const { raw } of ok.changes) if (entries.at(-1) !== raw) entries.push(raw);
   const total = entries.reduce((sum, entry) => sum + entry.length, 0);

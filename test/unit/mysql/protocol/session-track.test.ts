@@ -41,8 +41,7 @@ describe('an OK packet with session changes', () => {
     const none = encodeTrackedOk({ ...ok, changes: [] }, true);
     expect(parseTrackedOk(none)).toMatchObject({ status: 0x0003, changes: [] });
     const plain = encodeTrackedOk(ok, false);
-    expect(plain.subarray(-4).toString()).toBe('info');
-    expect(plain.length).toBe(HEAD.length + 4);
+    expect(plain.subarray(HEAD.length).toString()).toBe('\x04info');
     expect(plain.readUInt16LE(13)).toBe(0x0003);
   });
 
