@@ -3,6 +3,7 @@ import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { build } from 'esbuild';
 import { WITH_MACHINE_CODE } from './machine-code.ts';
+import { withoutRuleSwitches } from './rule-switches.ts';
 
 /**
  * Makes dist/: the program with all it imports in few files, since a node starts half a dozen processes, and reading some hundred files
@@ -29,6 +30,9 @@ await build({
   external: WITH_MACHINE_CODE,
   legalComments: 'eof',
   logLevel: 'warning',
+  plugins: [withoutRuleSwitches],
+  // This drops the branches that only run while a rule is switched off.
+  minifySyntax: true,
   // Packages that are CommonJS ask for Node's own modules.
   banner: {
     js: "import { createRequire as requireFor } from 'node:module'; const require = requireFor(import.meta.url);",
