@@ -1,37 +1,91 @@
 import type { InstanceId, NodeId } from '../base/brands.ts';
 import { reasonOf } from '../base/errors.ts';
+import type { Clock, Logger, Random } from '../base/ports.ts';
+import type { LeaseTimes } from '../base/topology.ts';
 import type { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { PeerStatus } from '../proto/binlogsvr-types.ts';
 import { AppendSender } from './append-sender.ts';
 import { Conditions } from './conditions.ts';
 import { Campaigner } from './election/campaigner.ts';
 import { Leases } from './election/leases.ts';
-import { InOrder } from './in-order.ts';
 import { AppliedLog, type LogEntry, type LogFile } from './log/applied-log.ts';
-import { LogRetention } from './log/log-retention.ts';
+import { LogRetention, type RetentionOptions } from './log/log-retention.ts';
 import type { LogSource } from './log/log-source.ts';
 import { StateSaver } from './log/state-saver.ts';
 import { LogListeners } from './log-listeners.ts';
-import type { ReplicatedLogOptions } from './log-options.ts';
 import { newestState } from './members/config-state.ts';
 import { Membership } from './members/membership-service.ts';
 import { Removal } from './members/removal.ts';
 import { Voting } from './members/voting.ts';
+import type { LogMeters } from './meters.ts';
 import { Outbox } from './outbox.ts';
 import { PaxosNode } from './paxos/node.ts';
 import { CHOSEN_BALLOT, type Chosen, type Effects, type Envelope, type Input } from './paxos/types.ts';
 import { PeerRegistry } from './peers/peer-registry.ts';
-import type { PeerHandler, PeerHello, PeerMessage } from './peers/peer-transport.ts';
+import type { PeerHandler, PeerHello, PeerMessage, PeerTransport, Software } from './peers/peer-transport.ts';
 import { PeerWatermarks } from './peers/peer-watermarks.ts';
 import { type Lane, Proposals } from './proposals.ts';
 import { ReadBarriers } from './read-barriers.ts';
 import { LOG_VERSION } from './state/log-version.ts';
 import { apply } from './state/state-machine.ts';
 import type { Applied, ReplicatedState } from './state/state-types.ts';
+import type { StoreName } from './state/store-name.ts';
 import { changesMembers, changesVoters, decodeValue, encodeValue, isAppend } from './state/value-codec.ts';
-import type { LogValue, Member } from './state/values.ts';
+import type { LogValue, Member, PeerAddress } from './state/values.ts';
+import type { LogStore, OpenReport } from './store/store-port.ts';
 import { StoreWriter, type WriteStart } from './store/store-writer.ts';
 import { DEFAULT_PACE } from './upkeep-pace.ts';
+
+/** What a Replica stands on. */
+export type ReplicatedLogOptions = RetentionOptions &
+  Readonly<{
+    self: NodeId;
+    /** All configured nodes, self included. */
+    nodes: readonly NodeId[];
+    store: LogStore;
+    report: OpenReport;
+    transport: PeerTransport;
+    clock: Clock;
+    random: Random;
+    log: Logger;
+    lease: LeaseTimes;
+    /** Where peers dial founders, for the log's first value. */
+    addresses?: ReadonlyMap<NodeId, PeerAddress>;
+    /** Where peers dial this node: it joins a cluster there is. */
+    join?: PeerAddress;
+    /** Configured alone: so long members of a cluster it belongs to may call before it founds one. Absent: it does so at once. */
+    listenMs?: number;
+    /** Told to peers. */
+    runs?: Software;
+    /** Voters that are lost for ever, by word of an operator (force-quorum.ts): their votes are not waited for. Default: none. */
+    lost?: readonly StoreName[];
+    /** Counts along. */
+    meters?: LogMeters;
+    /** The store failed: the process has to end (an acceptor that cannot remember must not answer). */
+    onFatal: (error: unknown) => void;
+  }>;
+
+/** Does work piece by piece in the order it came; what is handed in meanwhile comes after it, not within. */
+class InOrder<T> {
+  readonly #waiting: T[] = [];
+  readonly #work: (item: T) => void;
+  #working = false;
+
+  constructor(work: (item: T) => void) {
+    this.#work = work;
+  }
+
+  add(items: readonly T[]): void {
+    for (const item of items) this.#waiting.push(item);
+    if (this.#working || this.#waiting.length === 0) return;
+    this.#working = true;
+    try {
+      for (let next = this.#waiting.shift(); next !== undefined; next = this.#waiting.shift()) this.#work(next);
+    } finally {
+      this.#working = false;
+    }
+  }
+}
 
 const TICK_MS = 50; // half as often while nothing is proposed here and the lease runs for long enough
 

@@ -1,7 +1,7 @@
 import type { FlowPolicy } from '../base/flow-policy.ts';
 import type { Clock } from '../base/ports.ts';
+import type { BinlogPosition } from './dump-reader.ts';
 import { FlowControl, STEP_MS } from './flow-control.ts';
-import type { BinlogPosition } from './position.ts';
 
 export type FlowOptions = Readonly<{
   policy: FlowPolicy;

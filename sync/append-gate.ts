@@ -1,6 +1,6 @@
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
-import type { AppendStore } from './ports.ts';
+import type { AppendStore } from './append-store.ts';
 
 /** Clients wait for as long; a commit that waits for 3 s would look like one that does not progress. */
 export const GATE_MS_MAX = 1_000;

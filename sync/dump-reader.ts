@@ -4,7 +4,13 @@ import { EVENT_TYPE, endOfEvent, parseEventHeader, parseHeartbeat, parseRotate }
 import { type StreamItem, TransactionAssembler } from '../mysql/binlog/transaction-stream.ts';
 import { isErr, parseErr } from '../mysql/protocol/result.ts';
 import { parseDumpPacket } from '../mysql/protocol/semi-sync.ts';
-import { type BinlogPosition, samePosition } from './position.ts';
+
+/** Where in the master's binlog something ends; what an ack names. */
+export type BinlogPosition = Readonly<{ file: string; position: number }>;
+
+export function samePosition(a: BinlogPosition | null, b: BinlogPosition | null): boolean {
+  return a !== null && b !== null && a.file === b.file && a.position === b.position;
+}
 
 /** Largest piece of a transaction in one item; a larger one travels in chunks. */
 export const CHUNK_BYTES = 1024 * 1024;

@@ -4,11 +4,11 @@ import type { Clock, Logger } from '../base/ports.ts';
 import { encodeAck } from '../mysql/protocol/semi-sync.ts';
 import type { SyncStatus } from '../proto/binlogsvr-types.ts';
 import { AckPacer, type FlowOptions } from './ack-pacer.ts';
+import type { AppendStore, StoreState } from './append-store.ts';
+import type { BinlogPosition } from './dump-reader.ts';
 import { DumpReader, PENDING_BYTES_MAX } from './dump-reader.ts';
 import { GroupCommit } from './group-commit.ts';
 import { SyncMeters } from './meters.ts';
-import type { AppendStore, StoreState } from './ports.ts';
-import type { BinlogPosition } from './position.ts';
 import type { ConnectSource, SourceConnection } from './source-connection.ts';
 import { SpareConnection } from './spare-connection.ts';
 

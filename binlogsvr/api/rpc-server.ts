@@ -10,7 +10,7 @@ import type {
   sendUnaryData,
 } from '@grpc/grpc-js';
 import { nodeId } from '../../base/brands.ts';
-import { PhxError } from '../../base/errors.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
 import { mysqldServerId } from '../../base/server-ids.ts';
 import type { Security } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -23,17 +23,61 @@ import type {
   TailTransaction,
   View,
 } from '../../proto/binlogsvr-types.ts';
-import type { Answer, Question } from '../../proto/request-stream.ts';
+import type { Answer, Answered, Asked, Question } from '../../proto/request-stream.ts';
 import { type Callers, type IncomingCall, objectionTo, serviceClass } from '../../proto/rpc-channel.ts';
 import { toServiceError } from '../../proto/rpc-errors.ts';
 import type { NodeServices } from '../node-services.ts';
 import type { ReplicatedLog } from '../replicated-log.ts';
 import type { StoreName } from '../state/store-name.ts';
 import { prefixHoles } from './prefix-holes.ts';
-import { converse } from './request-stream-server.ts';
+
 import { mayLackGtidsOfRotation } from './rotation-check.ts';
 import { TailComparison } from './tail-compare.ts';
 import { SUBSCRIBERS_MAX, type ViewFeed } from './view-feed.ts';
+
+/** Questions of one stream that are not answered yet; beyond it the stream is not read. */
+const QUESTIONS_MAX = 64;
+
+type Answers = Readonly<{
+  [What in keyof Asked]: (of: Asked[What], timeoutMs: number) => Promise<Answered[What]> | Answered[What];
+}>;
+
+/** Answers each question as soon as that is possible: a renewal that waits for a majority holds up no report. */
+export function converse(call: ServerDuplexStream<Question, Answer>, answers: Answers): void {
+  let open = true;
+  let waiting = 0;
+  const answer = async (question: Question): Promise<Partial<Answered>> => {
+    const { report, renew, lease, timeoutMs } = question;
+    if (report) return { report: await answers.report(report, timeoutMs) };
+    if (renew) return { renew: await answers.renew(renew, timeoutMs) };
+    if (lease) return { lease: await answers.lease(lease, timeoutMs) };
+    throw new PhxError('UNAVAILABLE', 'a question this version does not know');
+  };
+  const tell = (more: Answer): void => {
+    waiting -= 1;
+    if (open) call.write(more);
+    if (waiting < QUESTIONS_MAX) call.resume();
+  };
+  call.on('data', (question: Question) => {
+    const { number } = question;
+    waiting += 1;
+    if (waiting >= QUESTIONS_MAX) call.pause();
+    answer(question).then(
+      (answered) => tell({ number, code: '', reason: '', ...answered }),
+      (error: unknown) =>
+        tell({ number, code: error instanceof PhxError ? error.code : 'UNAVAILABLE', reason: reasonOf(error) }),
+    );
+  });
+  const close = (): void => {
+    open = false;
+  };
+  call.on('cancelled', close);
+  call.on('error', close);
+  call.on('end', () => {
+    close();
+    call.end();
+  });
+}
 
 /** However long its client would wait. Not of a switchover, whose successor may need minutes to catch up or to restart. */
 const CALL_MS_MAX = 30_000;

@@ -1,13 +1,41 @@
 import { delay } from '../../base/async.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { BLOCK_TRANSACTIONS } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { LogSource } from '../log/log-source.ts';
 import { LOG_VERSION_OF } from '../state/log-version.ts';
 import { BatchedSeed, possibleBatchMembers } from './batched-seed.ts';
 import { Batcher } from './batcher.ts';
 import { type DumpStart, DumpStream, type DumpStreamOptions } from './dump-stream.ts';
-import { LoadGauge } from './load-gauge.ts';
+
+/** Transactions are held back only while a block fills within this time, which takes 170 of them a second. */
+export const BLOCK_MS_MAX = 100;
+
+/** The load is over when nothing has arrived for this long. */
+export const SILENCE_MS_MAX = 45;
+
+/** Tells whether row transactions arrive fast enough that waiting for a batch pays. */
+export class LoadGauge {
+  #since = Number.NEGATIVE_INFINITY;
+  #arrivedAt = Number.NEGATIVE_INFINITY;
+  #count = 0;
+  #loaded = false;
+
+  /** `arrived` transactions have come since the last call. Returns whether the stream is under load now. */
+  update(arrived: number, now: number): boolean {
+    this.#count += arrived;
+    const elapsed = now - this.#since;
+    if (this.#count >= BLOCK_TRANSACTIONS || elapsed > BLOCK_MS_MAX) {
+      this.#loaded = this.#count * BLOCK_MS_MAX >= elapsed * BLOCK_TRANSACTIONS;
+      this.#since = now;
+      this.#count = 0;
+    }
+    if (arrived > 0) this.#arrivedAt = now;
+    else if (now - this.#arrivedAt > SILENCE_MS_MAX) this.#loaded = false;
+    return this.#loaded;
+  }
+}
 
 /** Under load the log is read for the node's own mysqld at this interval, instead of after every append. */
 export const FEED_EVERY_MS = 25;

@@ -1,19 +1,27 @@
 import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Conditions } from '../conditions.ts';
-import type { ReplicatedLogOptions } from '../log-options.ts';
 import type { Voting } from '../members/voting.ts';
 import type { Entry, Holding } from '../paxos/types.ts';
 import type { Needs, PeerTransport, Recall, Recalled, SnapshotAsk, SnapshotPiece } from '../peers/peer-transport.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { LogStore } from '../store/store-port.ts';
-import { DEFAULT_PACE } from '../upkeep-pace.ts';
+import { DEFAULT_PACE, type UpkeepPace } from '../upkeep-pace.ts';
 import type { AppliedLog } from './applied-log.ts';
 import { LogServer } from './log-server.ts';
-import { DEFAULT_PURGE } from './purge-policy.ts';
+import { DEFAULT_PURGE, type PurgePolicy } from './purge-policy.ts';
 import { Purger } from './purger.ts';
 import { Snapshots } from './snapshots.ts';
 import { ValueRepair } from './value-repair.ts';
+
+export type RetentionOptions = Readonly<{
+  /** The default is DEFAULT_PURGE. */
+  purge?: PurgePolicy;
+  /** Returns the free space on the store's disk. By default it is unlimited. */
+  freeBytes?: () => Promise<number>;
+  /** The default is DEFAULT_PACE. */
+  pace?: UpkeepPace;
+}>;
 
 export type LogRetentionPort = Readonly<{
   self: NodeId;
@@ -24,7 +32,7 @@ export type LogRetentionPort = Readonly<{
   conditions: Conditions;
   store: LogStore;
   transport: PeerTransport;
-  upkeep: Pick<ReplicatedLogOptions, 'purge' | 'pace' | 'freeBytes'>;
+  upkeep: RetentionOptions;
   state: () => ReplicatedState;
   applied: () => AppliedLog;
   appliedIndex: () => InstanceId;

@@ -8,7 +8,7 @@ import { decodeValue, encodeValue } from '../../binlogsvr/state/value-codec.ts';
 import type { LogValue } from '../../binlogsvr/state/values.ts';
 import type { StreamItem } from '../../mysql/binlog/transaction-stream.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { AppendResult, AppendStore, StoreState } from '../../sync/ports.ts';
+import type { AppendResult, AppendStore, StoreState } from '../../sync/append-store.ts';
 
 /** A log of one: the production state machine and codec without consensus, for tests of what stands around it. */
 export class MemoryLog implements LogSource, AppendStore {

@@ -1,4 +1,4 @@
-import type { BinlogPosition } from '../../../sync/position.ts';
+import type { BinlogPosition } from '../../../sync/dump-reader.ts';
 import type { SimProcess } from '../process.ts';
 import type { Writes } from './binlog-bytes.ts';
 import type { BinlogLog } from './binlog-log.ts';

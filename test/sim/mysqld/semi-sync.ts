@@ -1,4 +1,4 @@
-import type { BinlogPosition } from '../../../sync/position.ts';
+import type { BinlogPosition } from '../../../sync/dump-reader.ts';
 
 /** As the server does it: file names as strings, then the position (docs/SCHEDULES.md 9.9). */
 export function reaches(acked: BinlogPosition | null, wanted: BinlogPosition): boolean {

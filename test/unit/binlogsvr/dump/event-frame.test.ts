@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { frameEvent } from '../../../../binlogsvr/dump/event-frame.ts';
+import { frameEvent } from '../../../../binlogsvr/dump/event-writer.ts';
 import { encodePacket, PACKET_PAYLOAD_MAX, PacketReader } from '../../../../mysql/protocol/packet.ts';
 
 describe('a binlog event as packets', () => {

@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { frameEvent } from '../../../../binlogsvr/dump/event-frame.ts';
-import { type EventSocket, EventWriter, GATHER_BYTES } from '../../../../binlogsvr/dump/event-writer.ts';
+import { type EventSocket, EventWriter, frameEvent, GATHER_BYTES } from '../../../../binlogsvr/dump/event-writer.ts';
 
 /** A socket that remembers what it was given, and has room until told otherwise. */
 class FakeSocket implements EventSocket {
