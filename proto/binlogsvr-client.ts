@@ -57,7 +57,7 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
   readonly #binlogsvr: Raw;
   readonly #admin: Raw;
   readonly #metadata: Metadata;
-  readonly #conversation: RequestStream;
+  readonly #requests: RequestStream;
   #closed = false;
 
   constructor(address: string, security: Security, node: number | null) {
@@ -72,7 +72,7 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     this.#admin = new Admin(address, credentials, shared) as unknown as Raw;
     this.#metadata = authMetadata(security);
     const ask = binlogsvr['ask'] as (metadata: Metadata) => AskCall;
-    this.#conversation = new RequestStream(address, () => ask.call(binlogsvr, this.#metadata));
+    this.#requests = new RequestStream(address, () => ask.call(binlogsvr, this.#metadata));
   }
 
   baseline(gtidSet: string, timeoutMs: number): Promise<Outcome> {
@@ -213,20 +213,13 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#closed = true;
-    this.#conversation.close();
+    this.#requests.close();
     this.#binlogsvr.close();
   }
 
   async #ask<What extends keyof Asked>(what: What, of: Asked[What], timeoutMs: number): Promise<Answered[What]> {
     this.#assertOpen();
-    if (this.#conversation.isOld) return this.#call(this.#binlogsvr, what, of, timeoutMs);
-    try {
-      return await this.#conversation.ask(what, of, timeoutMs);
-    } catch (error) {
-      // That it is an older build may be known by this very question only, which it did nothing with.
-      if (!this.#conversation.isOld || !(error instanceof PhxError) || error.code !== 'UNAVAILABLE') throw error;
-      return this.#call(this.#binlogsvr, what, of, timeoutMs);
-    }
+    return await this.#requests.ask(what, of, timeoutMs);
   }
 
   #call<T>(client: Raw, method: string, request: object, timeoutMs: number): Promise<T> {

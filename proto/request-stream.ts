@@ -1,4 +1,3 @@
-import { type ServiceError, status } from '@grpc/grpc-js';
 import { type ErrorCode, PhxError } from '../base/errors.ts';
 import type { AgentReport, LeaseReply, Outcome, View } from './binlogsvr-types.ts';
 import { fromServiceError } from './rpc-errors.ts';
@@ -6,7 +5,6 @@ import { fromServiceError } from './rpc-errors.ts';
 /** What can be asked, and what the answer is. */
 export type Asked = Readonly<{ report: AgentReport; renew: Readonly<{ epoch: number }>; lease: object }>;
 export type Answered = Readonly<{ report: View; renew: Outcome; lease: LeaseReply }>;
-const OLD_MS = 60_000;
 type Numbered = Readonly<{ number: number }>;
 export type Question = Numbered & Readonly<{ timeoutMs: number }> & Partial<Asked>;
 export type Answer = Numbered & Readonly<{ code: string; reason: string }> & Partial<Answered>;
@@ -30,16 +28,10 @@ export class RequestStream {
   readonly #waiting = new Map<number, Waiting>();
   #call: AskCall | null = null;
   #number = 0;
-  #oldUntil = 0;
 
   constructor(address: string, open: () => AskCall) {
     this.#address = address;
     this.#open = open;
-  }
-
-  /** The other side is of a version that only knows calls, as far as is known: it may be upgraded any time. */
-  get isOld(): boolean {
-    return performance.now() < this.#oldUntil;
   }
 
   /** @throws PhxError as a call does */
@@ -79,10 +71,7 @@ export class RequestStream {
   #begin(): AskCall {
     const call = this.#open();
     call.on('data', (answer) => this.#waiting.get(answer.number)?.settle(answer));
-    call.on('error', (error) => {
-      if ((error as Partial<ServiceError>).code === status.UNIMPLEMENTED) this.#oldUntil = performance.now() + OLD_MS;
-      this.#ended(call, error);
-    });
+    call.on('error', (error) => this.#ended(call, error));
     call.on('end', () => this.#ended(call, new PhxError('UNAVAILABLE', 'the server ended the stream')));
     return call;
   }

@@ -63,9 +63,4 @@ test('a stream that breaks fails what waits, and the next question opens another
   streams[0]?.emit('end'); // of the old one
   streams[1]?.emit('data', answer(streams[1]?.asked[0], { lease: lease(5) }));
   expect(await next).toMatchObject({ remainingMs: 5 });
-  expect(talk.isOld).toBe(false);
-  const old = talk.ask('lease', {}, 1000);
-  streams[1]?.emit('error', Object.assign(new Error('no such method'), { code: status.UNIMPLEMENTED }));
-  await expect(old).rejects.toMatchObject({ code: 'UNAVAILABLE' });
-  expect(talk.isOld).toBe(true);
 });
