@@ -1,73 +1,54 @@
+/** The one place that opens .proto files. Names become camelCase, and bytes become Buffers. */
 import { fileURLToPath } from 'node:url';
-import { type MethodDefinition, makeClientConstructor, type ServiceClientConstructor } from '@grpc/grpc-js';
+import { makeClientConstructor, type ServiceClientConstructor } from '@grpc/grpc-js';
+import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
 import protobuf from 'protobufjs';
 
-type MessageType = protobuf.Type;
-
 const path = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
-const AS_OBJECTS: protobuf.IConversionOptions = {
-  longs: Number,
-  enums: String,
-  defaults: true,
-  oneofs: true,
-  arrays: true,
-};
 
-/**
- * The one place that opens .proto files: the generated client of each service, by name. Names stay camelCase, absent scalar fields get
- * their default, bytes are Buffers. As @grpc/proto-loader does it, without the descriptors for reflection that took most of its time in
- * each process of a node.
- */
+/** Absent fields get their default. `npm run proto` generates the types for the same options. */
+const AS_OBJECTS = { longs: Number, enums: String, defaults: true, oneofs: true, arrays: true };
+
+/** Returns the client class of each service in the file, by the name of the service. */
 export function loadServices(
   file: 'paxos.proto' | 'binlogsvr.proto',
 ): Readonly<Record<string, ServiceClientConstructor>> {
-  const root = new protobuf.Root().loadSync(path(file), { keepCase: false }).resolveAll();
-  const { nestedArray } = root.lookup(`phxsql.${file.slice(0, -'.proto'.length)}`) as protobuf.Namespace;
-  const services = nestedArray.filter((each) => each instanceof protobuf.Service);
-  return Object.fromEntries(services.map((service) => [service.name, clientOf(service)]));
+  const clients: Record<string, ServiceClientConstructor> = {};
+  for (const [fullName, definition] of Object.entries(loadSync(path(file), AS_OBJECTS))) {
+    if ('format' in definition) continue; // This is a message, not a service.
+    const name = fullName.slice(fullName.lastIndexOf('.') + 1);
+    clients[name] = makeClientConstructor(file === 'paxos.proto' ? withFastFrames(definition) : definition, name);
+  }
+  return clients;
 }
 
-function clientOf(service: protobuf.Service): ServiceClientConstructor {
-  const methods = service.methodsArray.map((method) => [method.name, definitionOf(service, method)] as const);
-  return makeClientConstructor(Object.fromEntries(methods), service.name);
+/** Returns the message types of a file, for encoding without gRPC. */
+export function loadMessages(file: 'log-value.proto' | 'paxos.proto'): protobuf.Root {
+  return new protobuf.Root().loadSync(path(file), { keepCase: false });
 }
 
-function definitionOf(service: protobuf.Service, method: protobuf.Method): MethodDefinition<object, object> {
-  const [request, response] = [method.resolvedRequestType, method.resolvedResponseType] as [MessageType, MessageType];
-  return {
-    path: `/${service.fullName.slice(1)}/${method.name}`,
-    originalName: method.name.charAt(0).toLowerCase() + method.name.slice(1),
-    requestStream: method.requestStream === true,
-    responseStream: method.responseStream === true,
-    requestSerialize: serializer(request),
-    requestDeserialize: deserializer(request),
-    responseSerialize: serializer(response),
-    responseDeserialize: deserializer(response),
-  };
-}
-
-/** Peers exchange frames for every append. A frame has no enums and no 64-bit integers, so it is encoded as it is. */
-const FRAME = '.phxsql.paxos.Frame';
 /** These messages can be read as they are decoded. The others rely on the conversion for fields that are absent. */
 const APPEND_MESSAGES: ReadonlySet<string | undefined> = new Set(['accept', 'accepted', 'commit']);
 
 type DecodedFrame = protobuf.Message & Readonly<{ hello: object | null; messages: readonly { body?: string }[] }>;
 
-function serializer(type: MessageType): (message: object) => Buffer {
-  if (type.fullName === FRAME) return (frame) => type.encode(frame).finish() as Buffer;
-  return (message) => type.encode(type.fromObject(message)).finish() as Buffer;
-}
-
-function deserializer(type: MessageType): (bytes: Buffer) => object {
-  if (type.fullName !== FRAME) return (bytes) => type.toObject(type.decode(bytes), AS_OBJECTS);
-  return (bytes) => {
+/**
+ * Peers exchange frames for every append, so frames skip the loader's conversion from and to plain objects where they
+ * can. A frame has no enums and no 64-bit integers, which would need it.
+ */
+function withFastFrames(peerService: ServiceDefinition): ServiceDefinition {
+  const type = loadMessages('paxos.proto').lookupType('phxsql.paxos.Frame');
+  const encode = (frame: object): Buffer => type.encode(frame).finish() as Buffer;
+  const decode = (bytes: Buffer): object => {
     const frame = type.decode(bytes) as DecodedFrame;
     const isOfAppends = frame.hello === null && frame.messages.every(({ body }) => APPEND_MESSAGES.has(body));
     return isOfAppends ? frame : type.toObject(frame, AS_OBJECTS);
   };
-}
-
-/** Message types for values that are stored, encoded without gRPC. */
-export function loadMessages(file: 'log-value.proto'): protobuf.Root {
-  return new protobuf.Root().loadSync(path(file), { keepCase: false });
+  const codec = {
+    requestSerialize: encode,
+    requestDeserialize: decode,
+    responseSerialize: encode,
+    responseDeserialize: decode,
+  };
+  return Object.fromEntries(Object.entries(peerService).map(([name, method]) => [name, { ...method, ...codec }]));
 }
