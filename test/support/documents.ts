@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 
 const ROOT = new URL('../../', import.meta.url);
-const PROGRAM = /^(?:PHXSQL_\w+=\S+ )?(?:phxsql |npm |npx |docker |systemctl |node (?:bench|deploy)\/)/;
+const PROGRAM = /^(?:PHXSQL_\w+=\S+ )?(?:phxsql |npm |npx |docker |systemctl |node (?:test|deploy)\/)/;
 /** Blocks show settings, too. */
 const SETTING = /^\[|^\w+ = /;
 /** Stands for something of the reader's: `member remove N`, `--dir DIR`, `events …`. */
