@@ -10,10 +10,13 @@ const HEIGHT = 24;
 export class LiveView {
   readonly #out: NodeJS.WriteStream;
   readonly #paint: Paint;
+  readonly #where: string;
   #linesShown = 0;
   #lastLine = '';
 
-  constructor(out: NodeJS.WriteStream) {
+  /** `where` is appended to the commands that the view suggests. */
+  constructor(out: NodeJS.WriteStream, where = '') {
+    this.#where = where;
     this.#out = out;
     this.#paint = paintFor(out);
   }
@@ -27,7 +30,7 @@ export class LiveView {
     }
     const { columns, rows } = this.#out;
     // What has scrolled out of sight cannot be redrawn; the cursor takes a line.
-    const lines = statusLines(status)
+    const lines = statusLines(status, this.#where)
       .slice(0, Math.max(1, (rows || HEIGHT) - 1))
       .map(({ text, colour }) => painted({ text: text.slice(0, columns || WIDTH), colour }, this.#paint));
     this.#erase();

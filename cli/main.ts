@@ -1,10 +1,11 @@
 import { PhxError, reasonOf } from '../base/errors.ts';
 import { InvariantError } from '../base/invariant.ts';
 import { keepCompiledCode } from './compile-cache.ts';
+import { isVerbose, say, setVerbose } from './output.ts';
 
 /**
- * Where the program begins, and the only place where an error becomes an exit status:
- *   0 done · 1 an operating error (or no master, for status) · 2 usage · 70 a bug
+ * The entry point of the program, and the only place where an error becomes an exit status:
+ *   0 success · 1 an operating error (for status: no master) · 2 wrong usage · 70 a bug
  */
 const EXIT_ERROR = 1;
 const EXIT_USAGE = 2;
@@ -12,19 +13,23 @@ const EXIT_BUG = 70;
 
 function fail(error: unknown): never {
   if (error instanceof PhxError) {
-    process.stderr.write(`phxsql: ${error.message}\n${error.hint === undefined ? '' : `hint: ${error.hint}\n`}`);
+    say(`phxsql: ${error.message}${error.hint === undefined ? '' : `\nhint: ${error.hint}`}`);
     process.exit(EXIT_ERROR);
   }
-  if (isCommanderError(error)) process.exit(error.exitCode === 0 ? 0 : EXIT_USAGE); // it has said what is wrong
-  if (isBrokenPipe(error)) process.exit(EXIT_ERROR); // whoever read our output went away
-  const stack = error instanceof Error ? error.stack : reasonOf(error);
+  if (isCommanderError(error)) process.exit(error.exitCode === 0 ? 0 : EXIT_USAGE); // it printed the error itself
+  if (isBrokenPipe(error)) process.exit(EXIT_ERROR); // the reader of our output is gone
   const what = error instanceof InvariantError ? 'a broken assumption, please report it' : 'an unexpected error';
+  if (!isVerbose()) {
+    say(`phxsql: ${what}: ${reasonOf(error)}\nhint: run the command with --verbose to see the stack trace`);
+    process.exit(EXIT_BUG);
+  }
+  const stack = error instanceof Error ? error.stack : reasonOf(error);
   process.stderr.write(`phxsql: ${what}\n${stack ?? ''}\n`);
   if (error instanceof Error && error.cause !== undefined) process.stderr.write(`cause: ${reasonOf(error.cause)}\n`);
   process.exit(EXIT_BUG);
 }
 
-/** commander is loaded later: its class is recognised by its code. */
+/** commander is loaded later, so its errors are recognised by their code and not by their class. */
 function isCommanderError(error: unknown): error is { exitCode: number } {
   return (
     error instanceof Error && 'code' in error && String(error.code).startsWith('commander.') && 'exitCode' in error
@@ -37,10 +42,11 @@ function isBrokenPipe(error: unknown): boolean {
 
 process.on('uncaughtException', fail);
 process.on('unhandledRejection', fail);
-process.umask(0o077); // what a node writes is its user's alone, its log of everybody's rows first of all
+process.umask(0o077); // only the node's user may read its files, above all the log, which holds every row
 keepCompiledCode(); // before anything else is loaded
 try {
   const [, , command, ...rest] = process.argv;
+  setVerbose(command === 'internal'); // the output of a background process goes to its log
   if (command === 'internal') await (await import('./internal.ts')).startInternal(rest);
   else await (await import('./program.ts')).run(process.argv);
 } catch (error) {

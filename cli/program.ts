@@ -18,6 +18,7 @@ import type { StatusOptions } from './commands/observe/status.ts';
 import { addAccountCommands } from './commands/security/program-account.ts';
 import { addCaCommands } from './commands/security/program-ca.ts';
 import { addSecretCommands } from './commands/security/program-secret.ts';
+import { setVerbose } from './output.ts';
 import { addCompletionCommand } from './program-completion.ts';
 import { DEFAULT_DIR, integer, portOffset } from './program-flags.ts';
 
@@ -34,6 +35,7 @@ export function buildProgram(): Command {
   program
     .description('A MySQL cluster on unmodified MySQL: a Paxos-replicated binlog, no acknowledged commit lost.')
     .version(version())
+    .option('--verbose', 'with any command: also show internal terms and raw errors')
     .exitOverride()
     .showHelpAfterError('(phxsql --help tells more)')
     .addHelpText(
@@ -55,10 +57,14 @@ phxsql status tells; verify: not all nodes were compared) · 70 a bug of ours ·
 PHXSQL_CONFIG names the configuration of the node that commands are about which are given neither --config nor --dir.
 `,
     );
-  program.hook('preAction', (_, command) => takeConfigFromEnvironment(command));
+  program.hook('preAction', (_, command) => {
+    takeConfigFromEnvironment(command);
+    const { verbose, json } = command.optsWithGlobals<{ verbose?: true; json?: true }>();
+    setVerbose(verbose === true || json === true);
+  });
   addClusterCommands(program);
   addNodeCommand(program);
-  addStatusCommand(program);
+  addStatusCommand(program, 'status');
   addObserveCommands(program);
   addSwitchoverCommand(program);
   addMemberCommands(program);
@@ -111,6 +117,7 @@ Examples:
 `,
     )
     .action(async (flags: StartOptions) => (await import('./commands/cluster/cluster-start.ts')).clusterStart(flags));
+  addStatusCommand(cluster, 'cluster status');
   cluster
     .command('stop')
     .description('stop the cluster in DIR; its data stays')
@@ -155,8 +162,9 @@ Examples:
   addStartStopCommands(node);
 }
 
-function addStatusCommand(program: Command): void {
-  program
+/** `name` is the command as it is typed: it exists both on its own and under `cluster`. */
+function addStatusCommand(parent: Command, name: string): void {
+  parent
     .command('status')
     .description('show the state of the cluster; exit status 0 if it has a master')
     .option('--json', 'as JSON, for scripts')
@@ -171,9 +179,9 @@ Without --timeout it answers within 2 s whatever is down; a node that takes long
 machine says little.
 
 Examples:
-  phxsql status
-  phxsql status --json | jq .master
-  phxsql status --last-failover
+  phxsql ${name}
+  phxsql ${name} --json | jq .master
+  phxsql ${name} --last-failover
 `,
     )
     .action(async (flags: StatusOptions) => (await import('./commands/observe/status.ts')).showStatus(flags));

@@ -1,12 +1,20 @@
 import type { NodeId } from '../base/brands.ts';
+import { shellWord } from '../base/wording.ts';
 import { readNodeConfig } from '../node/config/config.ts';
 import type { StatusSource } from '../node/status/status-collector.ts';
 import { absoluteDir, existingCluster, statusSourceOf } from './local/cluster-dir.ts';
+import { DEFAULT_DIR } from './program-flags.ts';
 
 /** The flags that say which cluster a command is about. */
 export type Where = Readonly<{ dir: string; config?: string }>;
 
-/** Whom to ask: a cluster on this machine, or the nodes a configuration names. */
+/** Returns those flags again, with a leading space, for the commands that a message suggests. */
+export function whereFlag({ dir, config }: Where): string {
+  if (config !== undefined) return config === process.env.PHXSQL_CONFIG ? '' : ` --config ${shellWord(config)}`;
+  return dir === DEFAULT_DIR ? '' : ` --dir ${shellWord(dir)}`;
+}
+
+/** Returns the nodes to ask: those of a cluster on this machine, or those that a configuration lists. */
 export function sourceOf(flags: Where): StatusSource {
   if (flags.config === undefined) {
     const dir = absoluteDir(flags.dir);

@@ -1,106 +1,119 @@
 import { oneLine } from '../base/one-line.ts';
+import { addressText, durationText, timeText } from '../base/wording.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';
-import { type Colour, colourOf, type Paint, plain } from './output.ts';
+import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../node/status/verdict.ts';
+import { type Colour, colourOf, isVerbose, type Paint, plain, worded } from './output.ts';
+
+/**
+ * Renders a cluster's status as text. Anything that is wrong belongs in ClusterStatus.warnings or in problemsOf, and
+ * not here, so that `phxsql doctor` and the status page report it too.
+ */
 
 export type StatusLine = Readonly<{ text: string; colour: Colour | null }>;
 
-export const statusText = (status: ClusterStatus, paint = plain): string =>
-  statusLines(status)
+const SEVERITY_COLOURS: Readonly<Record<Verdict['severity'], Colour>> = {
+  ok: 'green',
+  warning: 'yellow',
+  critical: 'red',
+};
+
+export const statusText = (status: ClusterStatus, paint = plain, where = ''): string =>
+  statusLines(status, where)
     .map((line) => painted(line, paint))
     .join('\n');
 
 export const painted = ({ text, colour }: StatusLine, paint: Paint): string =>
   colour === null ? text : paint(colour, text);
 
-/** The status for people: a heading, a table, and what needs saying about each node. */
-export function statusLines(status: ClusterStatus): readonly StatusLine[] {
-  const rows = [
-    ['node', 'state', 'rw', 'ro', 'both', 'dump', 'mysqld', 'executed', 'lag'],
-    ...status.nodes.map((node) => [
+/** Returns the verdict, a table of the nodes, and each problem with what to do about it. */
+export function statusLines(status: ClusterStatus, where = ''): readonly StatusLine[] {
+  const line = (text: string, colour: Colour | null = null): StatusLine => ({ text: oneLine(text), colour });
+  const verdict = verdictOf(status, where);
+  // Without a master, the verdict is the first problem.
+  const problems = problemsOf(status, where).slice(status.master === null ? 1 : 0);
+  const summary = [
+    ...(status.master === null ? [verdict.next] : []),
+    ...mastershipText(status),
+    ...failoverText(status),
+    ...(isVerbose() ? [protocolText(status)] : []),
+  ];
+  const [titles = '', ...rows] = columns(nodeTable(status));
+  const remarks = [...problems.map(problemLine), ...(isVerbose() ? rawReasons(status) : [])];
+  return [
+    line(verdict.text, SEVERITY_COLOURS[verdict.severity]),
+    ...[...summary, '', titles].map((text) => line(text)),
+    ...rows.map((text, i) => line(text, colourOf(status.nodes[i]?.state ?? 'slave'))),
+    ...(remarks.length > 0 ? ['', ...remarks] : []).map((text) => line(text)),
+  ];
+}
+
+function nodeTable({ nodes }: ClusterStatus): readonly (readonly string[])[] {
+  const verbose = (cell: string): readonly string[] => (isVerbose() ? [cell] : []);
+  return [
+    ['node', 'state', 'read-write', 'read-only', 'statement-aware', 'dump', 'mysqld', 'lag', ...verbose('executed')],
+    ...nodes.map((node) => [
       String(node.id),
-      node.state,
-      address(node.rw),
-      address(node.ro),
-      node.split === null ? '-' : address(node.split),
-      address(node.dump),
+      stateText(node),
+      addressText(node.rw),
+      addressText(node.ro),
+      node.split === null ? '-' : addressText(node.split),
+      addressText(node.dump),
       node.pids.mysqld === null ? '-' : `pid ${node.pids.mysqld}`,
-      node.executedIndex === null ? '-' : String(node.executedIndex),
-      node.lagMs === null ? '-' : `${node.lagMs} ms`,
+      node.lagMs === null ? '-' : durationText(node.lagMs),
+      ...verbose(String(node.executedIndex ?? '-')),
     ]),
   ];
-  const reasons = status.nodes
-    .map((node) => ({ id: node.id, said: [node.reason, logHeld(node)].filter((each) => each !== '').join('; ') }))
-    .filter(({ said }) => said !== '')
-    .map(({ id, said }) => `node ${id}: ${said}`);
-  const remarks = [...flowText(status), ...status.warnings.map((warning) => `warning: ${warning}`), ...reasons];
-  const said = (text: string): StatusLine => ({ text: oneLine(text), colour: null });
-  const [titles = '', ...nodes] = columns(rows);
-  return [
-    ...[heading(status), ...mastershipText(status), '', titles].map(said),
-    ...nodes.map((text, i) => ({ text: oneLine(text), colour: colourOf(status.nodes[i]?.state ?? 'slave') })),
-    ...(remarks.length > 0 ? ['', ...remarks] : []).map(said),
-  ];
 }
 
-function mastershipText({ master, mastership }: ClusterStatus): readonly string[] {
-  if (mastership === null) return [];
-  const since = mastership.since.replace('T', ' ').replace(/\.\d+/, '');
-  return [`node ${master} is master since ${since}: ${mastership.why}`];
+/** JSON keeps the released value "slave". */
+const stateText = ({ state }: NodeState): string => (state === 'slave' ? 'replica' : state);
+
+const problemLine = (problem: Problem): string =>
+  `${problem.level}: ${worded(problemText(problem))} ${problem.next}`.trimEnd();
+
+const rawReasons = ({ nodes }: ClusterStatus): readonly string[] =>
+  nodes.filter(({ reason }) => reason !== '').map(({ id, reason }) => `node ${id}: ${reason}`);
+
+function mastershipText({ cluster, master, mastership }: ClusterStatus): readonly string[] {
+  if (master === null) return [];
+  if (mastership === null) return [`Node ${master} is the master of cluster ${cluster}.`];
+  const since = timeText(Date.parse(mastership.since));
+  return [`Node ${master} has been the master of cluster ${cluster} since ${since} (${mastership.why}).`];
 }
 
-function flowText({ flow }: ClusterStatus): readonly string[] {
-  if (flow === null) return [];
-  if (flow.candidate === null) return ['no other node could become master now'];
-  const { delayMs, candidate, candidateLagMs, predictedFailoverMs } = flow;
-  const delayed = delayMs === 0 ? '' : `; commits are delayed by up to ${delayMs} ms`;
-  const seconds = predictedFailoverMs === null ? 'not known yet' : `${(predictedFailoverMs / 1000).toFixed(1)} s`;
-  return [
-    `if the master dies: ${seconds} until node ${candidate} takes writes (${candidateLagMs} ms behind)${delayed}`,
-  ];
+function failoverText({ master, flow }: ClusterStatus): readonly string[] {
+  if (master === null || flow === null || flow.candidate === null) return [];
+  const { candidate, candidateLagMs, predictedFailoverMs } = flow;
+  const when = predictedFailoverMs === null ? '' : ` in about ${durationText(predictedFailoverMs)}`;
+  const lag = candidateLagMs === null || candidateLagMs === 0 ? '' : ` (it lags ${durationText(candidateLagMs)})`;
+  return [`If the master fails, node ${candidate} takes over${when}${lag}.`];
 }
 
-export function heading(status: ClusterStatus): string {
+function protocolText(status: ClusterStatus): string {
   const master = status.master === null ? 'no master' : `master ${status.master}`;
   const lease = status.lease.holder === null ? 'no lease' : `lease ${status.lease.remainingMs} ms`;
   return `cluster ${status.cluster}: ${master}, epoch ${status.epoch}, ${lease}, log ${status.chosenIndex}`;
 }
 
-/** One line that changes only when something happened: what a log shows instead of a table. */
+/** Returns one line that changes only when something has happened. A log shows it instead of the table. */
 export function statusLine(status: ClusterStatus): string {
-  const nodes = status.nodes.map((node) => `${node.id} ${node.state}${shortReason(node)}`).join(', ');
-  return oneLine(
-    `${status.master === null ? 'no master' : `master ${status.master}`}, epoch ${status.epoch}: ${nodes}`,
-  );
+  const nodes = status.nodes.map((node) => `node ${node.id} ${stateText(node)}${shortReason(node)}`).join(', ');
+  const master = status.master === null ? 'no master' : `master ${status.master}`;
+  return oneLine(worded(`${master}, epoch ${status.epoch}: ${nodes}`));
 }
 
 const SERVING: ReadonlySet<NodeState['state']> = new Set(['master', 'slave', 'witness']);
 
-/** All nodes are up and one serves writes. */
+/** Tells whether all nodes are up and one accepts writes. */
 export function isReady(status: ClusterStatus): boolean {
   return status.master !== null && status.nodes.every((node) => SERVING.has(node.state));
 }
 
-/** Numbers in a reason (milliseconds, counts) would make every line different. */
+/** Durations are left out, because they would make every line different. */
 function shortReason(node: NodeState): string {
   if (SERVING.has(node.state) || node.state === 'down' || node.reason === '') return '';
   return ` (${node.reason.replace(/\d+(\.\d+)?( ?ms| ?s)\b/g, '… ')})`.replace(/ +\)/, ')');
 }
-
-/** Said only where the log is longer than it was meant to be, or somebody fell behind it. */
-function logHeld({ log }: NodeState): string {
-  if (log === null) return '';
-  const { heldBy, leftBehind, bytes, keepBytes, capBytes } = log;
-  const size = `${gib(bytes)} of log on disk, ${gib(keepBytes)} meant, at most ${gib(capBytes)} for a member`;
-  return [
-    ...(heldBy === '' ? [] : [`keeps old log for ${heldBy} (${size})`]),
-    ...(leftBehind.length === 0 ? [] : [`the log no longer waits for node ${leftBehind.join(', ')}: to be cloned`]),
-  ].join('; ');
-}
-
-const gib = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(bytes < 1024 ** 3 ? 2 : 0)} GiB`;
-
-const address = ({ host, port }: Readonly<{ host: string; port: number }>): string =>
-  host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 
 export function columns(rows: readonly (readonly string[])[]): readonly string[] {
   const widths = (rows[0] ?? []).map((_, i) => Math.max(...rows.map((row) => row[i]?.length ?? 0)));

@@ -1,7 +1,14 @@
 import type { NodeId } from '../../base/brands.ts';
 import type { NodePids } from '../../base/ipc.ts';
 import type { NodeAddress } from '../../base/topology.ts';
-import type { CertificateStatus, MemberStatus, NodeStatus, PurgeStatus, View } from '../../proto/binlogsvr-types.ts';
+import type {
+  CertificateStatus,
+  MemberKind,
+  MemberStatus,
+  NodeStatus,
+  PurgeStatus,
+  View,
+} from '../../proto/binlogsvr-types.ts';
 import { NO_PIDS } from '../process/pids-file.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import type { Reply } from './reply.ts';
@@ -15,6 +22,10 @@ export type ClusterStatus = Readonly<{
   epoch: number;
   /** Serves writes now: elected, open, its lease runs, and a majority of nodes answers. Else null. */
   master: number | null;
+  /** Why there is no master that accepts writes. Null if there is one. */
+  writesStopped: string | null;
+  /** Voters include witnesses. Writes need more than half of them. */
+  voters: Readonly<{ total: number; reachable: number }>;
   /** Since when, and why. Null without a master, or if nobody remembers. */
   mastership: Mastership | null;
   /** As the holder itself says. */
@@ -42,6 +53,12 @@ export type FlowState = Readonly<{
 
 export type HostPort = Readonly<{ host: string; port: number }>;
 
+/** Something that needs attention on a node, whatever its state. */
+export type NodeNote = Readonly<{
+  about: 'master' | 'election' | 'maintenance' | 'settings' | 'vote' | 'store' | 'data';
+  text: string;
+}>;
+
 export type NodeState = Readonly<{
   id: number;
   /** removed: it answers, and is no member any more (shown only where its own configuration is asked). */
@@ -49,6 +66,15 @@ export type NodeState = Readonly<{
   /** Why it is in that state, '' if there is nothing to say. */
   reason: string;
   reachable: boolean;
+  kind: MemberKind;
+  /** It does the job of its role: a master accepts writes, a replica serves reads, a witness answers. */
+  serving: boolean;
+  /** It won the last election and has not stepped down. It need not accept writes. */
+  elected: boolean;
+  notes: readonly NodeNote[];
+  /** The versions of PhxSQL and MySQL that it runs. */
+  version: string | null;
+  mysqlVersion: string | null;
   rw: HostPort;
   ro: HostPort;
   /** The statement-aware port; null: it has none, or nobody asked knows of it. */
@@ -89,12 +115,17 @@ export function mergeStatus(
   for (const [id, reply] of replies) if ('status' in reply) views.set(id, reply.status.view);
   const newest = newestOf([...views.values()]);
   const members = membersIn(replies);
-  const master = newest === null ? null : servingMaster(votersOf(cluster, members), newest, views);
+  const voterIds = votersOf(cluster, members);
+  const voters = { total: voterIds.length, reachable: voterIds.filter((id) => views.has(id as NodeId)).length };
+  const master = newest === null ? null : servingMaster(voters, newest, views);
+  const kindOf = (id: number): MemberKind => members.find(({ node }) => node === id)?.kind ?? 'voter';
   const holder = newest === null ? undefined : [...views.values()].find((view) => holdsLease(view, newest));
   return {
     cluster: cluster.cluster,
     epoch: newest?.epoch ?? 0,
     master: master !== null && 'id' in master ? master.id : null,
+    writesStopped: whyWritesStopped(voters, newest, views, master),
+    voters,
     mastership: newest !== null && master !== null && 'id' in master ? mastershipOf(newest.epoch, replies) : null,
     lease: { holder: holder?.node ?? null, remainingMs: Math.floor(holder?.leaseRemainingMs ?? 0) },
     gtid: newest?.gtidSet ?? '',
@@ -105,9 +136,10 @@ export function mergeStatus(
       ...[...replies].flatMap(certificateWarnings),
       ...(newest === null ? [] : xaWarnings(replies.get(newest.master as NodeId))),
     ],
-    nodes: cluster.nodes.map((node) =>
-      nodeState(node, replies.get(node.id) ?? { error: 'not asked' }, livePids.get(node.id) ?? NO_PIDS, newest, master),
-    ),
+    nodes: cluster.nodes.map((node) => {
+      const reply = replies.get(node.id) ?? { error: 'not asked' };
+      return nodeState(node, kindOf(node.id), reply, livePids.get(node.id) ?? NO_PIDS, newest, master);
+    }),
   };
 }
 
@@ -205,13 +237,12 @@ const holdsLease = (view: View, newest: View): boolean =>
   view.leaseRemainingMs > 0 && view.epoch === newest.epoch && view.node === newest.master;
 
 /** Which node serves writes, or why the elected one does not. */
-function servingMaster(voters: readonly number[], newest: View, views: ReadonlyMap<NodeId, View>): MasterVerdict {
+function servingMaster(voters: ClusterStatus['voters'], newest: View, views: ReadonlyMap<NodeId, View>): MasterVerdict {
   if (newest.master === 0) return { why: 'no master elected yet' };
   if (!newest.open) return { why: `epoch ${newest.epoch} is closed: an election is due` };
   const view = views.get(newest.master as NodeId);
   if (view === undefined) return { why: `master ${newest.master} of epoch ${newest.epoch} does not answer` };
-  const up = voters.filter((voter) => views.has(voter as NodeId)).length;
-  if (up * 2 <= voters.length || !view.quorum) return { why: 'no majority of nodes is up' };
+  if (voters.reachable * 2 <= voters.total || !view.quorum) return { why: 'no majority of nodes is up' };
   if (!holdsLease(view, newest)) return { why: 'its lease is over' };
   const agent = view.agent;
   if (agent === null || !view.agentAlive) return { why: 'its agent does not answer' };
@@ -220,8 +251,30 @@ function servingMaster(voters: readonly number[], newest: View, views: ReadonlyM
   return { id: newest.master };
 }
 
+function whyWritesStopped(
+  { reachable, total }: ClusterStatus['voters'],
+  newest: View | null,
+  views: ReadonlyMap<NodeId, View>,
+  master: MasterVerdict | null,
+): string | null {
+  if (newest === null || master === null) return 'no node is reachable';
+  if ('id' in master) return null;
+  if (reachable * 2 <= total) {
+    return `only ${reachable} of ${total} voters ${reachable === 1 ? 'is' : 'are'} reachable`;
+  }
+  if (![...views.values()].some(({ quorum }) => quorum))
+    return 'no majority of the voters is connected and able to vote';
+  if (newest.master === 0) return 'the first master has not been elected yet';
+  if (!newest.open) return `node ${newest.master} is no longer the master, and no successor has been elected yet`;
+  const view = views.get(newest.master as NodeId);
+  if (view === undefined) return `the master, node ${newest.master}, is unreachable, and no node has taken over yet`;
+  if (!view.quorum) return `the master, node ${newest.master}, is cut off from the other voters`;
+  return `the master, node ${newest.master}, does not accept them (${master.why})`;
+}
+
 function nodeState(
   node: NodeAddress,
+  kind: MemberKind,
   reply: Reply,
   livePids: NodePids,
   newest: View | null,
@@ -237,9 +290,27 @@ function nodeState(
     mysql: at(node.mysql),
     http: at(node.http),
   };
+  const elected = newest?.open === true && newest.master === node.id;
   if ('error' in reply) {
-    const unknown = { gtidExecuted: null, executedIndex: null, chosenIndex: null, lagMs: null, log: null };
-    return { id: node.id, state: 'down', reason: reply.error, reachable: false, ...places, ...unknown, pids: livePids };
+    return {
+      id: node.id,
+      state: 'down',
+      reason: reply.error,
+      reachable: false,
+      kind,
+      serving: false,
+      elected,
+      notes: [],
+      version: null,
+      mysqlVersion: null,
+      ...places,
+      gtidExecuted: null,
+      executedIndex: null,
+      chosenIndex: null,
+      lagMs: null,
+      log: null,
+      pids: livePids,
+    };
   }
   const { view, executedIndex, lagMs, pidsJson, badValues = '', purge } = reply.status;
   const { state, reason } = stateOf(view, newest ?? view, master);
@@ -248,6 +319,12 @@ function nodeState(
     state,
     reason: [reason, badValues].filter((each) => each !== '').join('; '),
     reachable: true,
+    kind,
+    serving: state === 'master' || state === 'witness' || (state === 'slave' && view.agent?.servingReads === true),
+    elected,
+    notes: notesOf(reply.status, state, kind),
+    version: reply.status.version || null,
+    mysqlVersion: view.agent?.mysqlVersion || null,
     ...places,
     gtidExecuted: view.agent?.gtidExecuted ?? null,
     executedIndex,
@@ -256,6 +333,28 @@ function nodeState(
     log: purge,
     pids: parsePids(pidsJson) ?? livePids,
   };
+}
+
+function notesOf(
+  { view, badValues = '' }: NodeStatus,
+  state: NodeState['state'],
+  kind: MemberKind,
+): readonly NodeNote[] {
+  if (state === 'removed') return [];
+  const reason = view.agent?.reason ?? '';
+  const waitsToBeElected = state === 'slave' && view.quorum && (!view.open || view.takeoverDue);
+  const maintenance = 'is in maintenance, so it cannot become master and takes no readers';
+  const notes: readonly NodeNote[] = [
+    // The first clause of a master's reason only says that it is the master.
+    { about: 'master', text: state === 'master' ? reason.split('; ').slice(1).join('; ') : '' },
+    { about: 'election', text: waitsToBeElected && view.agent?.servingReads ? reason : '' },
+    { about: 'maintenance', text: view.membership?.maintenance ? maintenance : '' },
+    { about: 'settings', text: view.agent?.pinned ?? '' },
+    { about: 'vote', text: view.voting || kind === 'learner' ? '' : `does not vote: ${view.votingReason}` },
+    { about: 'store', text: badValues },
+    { about: 'data', text: view.needsClone },
+  ];
+  return notes.filter(({ text }) => text !== '');
 }
 
 /** Exactly one node is `master` if the cluster has one, none otherwise: an elected one that does not serve is recovering. */

@@ -2,9 +2,9 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { lastFailover, lastFailoverText } from '../../../node/status/last-failover.ts';
 import type { Reply } from '../../../node/status/reply.ts';
 import { STATUS_TIMEOUT_MS, StatusCollector } from '../../../node/status/status-collector.ts';
-import { paintFor } from '../../output.ts';
-import { sourceOf } from '../../status-source.ts';
-
+import { verdictOf } from '../../../node/status/verdict.ts';
+import { paintFor, print, printJson } from '../../output.ts';
+import { sourceOf, whereFlag } from '../../status-source.ts';
 import { statusText } from '../../status-text.ts';
 
 export type StatusOptions = Readonly<{
@@ -30,8 +30,9 @@ export async function showStatus(flags: StatusOptions): Promise<void> {
   // Nobody had the time to answer: that says nothing of the nodes.
   const busy = flags.timeout === undefined && [...replies.values()].every((reply) => isLate(reply));
   const shown = busy ? await collector.collect(BUSY_MS_MAX) : status;
-  const text = flags.json ? JSON.stringify(shown, null, 2) : statusText(shown, paintFor(process.stdout));
-  await new Promise<void>((resolve) => process.stdout.write(`${text}\n`, () => resolve()));
+  const where = whereFlag(flags);
+  if (flags.json) await printJson({ ...shown, verdict: verdictOf(shown, where) });
+  else await print(statusText(shown, paintFor(process.stdout), where));
   // Connections to nodes that are down would keep the process for a while.
   process.exit(shown.master === null ? 1 : 0);
 }

@@ -2,14 +2,14 @@ import { delay } from '../../../base/async.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { LiveView } from '../../live-view.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
+import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
 
 export type WatchOptions = Where & Readonly<{ json?: true; interval: number }>;
 
 /** `phxsql watch`: until Ctrl-C; on a terminal a table in place, else a line for each change. */
 export async function watch(flags: WatchOptions): Promise<void> {
   const collector = new StatusCollector(sourceOf(flags), systemClock);
-  const view = new LiveView(process.stdout);
+  const view = new LiveView(process.stdout, whereFlag(flags));
   process.stdout.on('error', () => process.exit(0)); // whoever read it has seen enough
   for (;;) {
     const status = await collector.collect();

@@ -23,7 +23,9 @@ describe('a running cluster', () => {
     await cluster.converged();
     const status = await cluster.statusByCommand();
     expect(Object.keys(status).sort()).toEqual(
-      ['chosenIndex', 'cluster', 'epoch', 'flow', 'gtid', 'lease', 'master', 'mastership', 'nodes', 'warnings'].sort(),
+      'chosenIndex cluster epoch flow gtid lease master mastership nodes verdict voters warnings writesStopped'.split(
+        ' ',
+      ),
     );
     expect(status.lease.holder).toBe(status.master);
     expect(status.lease.remainingMs).toBeGreaterThan(0);

@@ -39,10 +39,10 @@ it('redraws in place on a terminal, never more than it can show', () => {
   view.show(down());
   const first = taken().split('\n');
   expect(first).toHaveLength(6); // five lines and the cursor's
-  expect(first[0]).toMatch(/^cluster c: no master/);
+  expect(first[0]).toMatch(/Writes are stopped/);
   expect(Math.max(...first.map((line) => stripVTControlCharacters(line).length))).toBeLessThanOrEqual(40);
   view.show(down());
-  expect(taken().startsWith('\x1b[5A\x1b[0Jcluster c')).toBe(true);
+  expect(taken().startsWith('\x1b[5A\x1b[0J')).toBe(true);
 });
 
 it('says a line per change to a file or a pipe, without colours', () => {

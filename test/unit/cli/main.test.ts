@@ -53,7 +53,7 @@ describe('phxsql', () => {
     expect(version()).toMatch(/^\d+\.\d+\.\d+/);
     const help = phxsql('--help');
     expect(help.status).toBe(0);
-    expect(help.stdout).not.toContain('internal');
+    expect(help.stdout).not.toMatch(/^ +internal/m);
   });
 
   it('keeps compiled code where nobody else can put any', () => {
@@ -95,8 +95,8 @@ describe('phxsql', () => {
     const { status, stderr } = check('on_promote = "hook"\non_demote = "none"\non_node_down = "."\n');
     expect(status).toBe(1);
     expect(stderr.split('\n').map((line) => /(hooks|http)\.\w+: .*/.exec(line)?.[0])).toEqual([
-      expect.stringContaining(`hooks.on_promote: ${at('hook')} cannot be executed: EACCES`),
-      expect.stringContaining(`hooks.on_demote: ${at('none')} cannot be executed: ENOENT`),
+      expect.stringContaining(`hooks.on_promote: ${at('hook')} cannot be executed: permission denied`),
+      expect.stringContaining(`hooks.on_demote: ${at('none')} cannot be executed: no such file or directory`),
       `hooks.on_node_down: ${arena.dir} cannot be executed: it is no file`,
       `http.token_file: read secret ${at('token')}: 5 characters, at least 32 needed`,
       undefined,

@@ -82,7 +82,7 @@ describe('commands that documents show', () => {
 
   it('would be noticed if they were not', () => {
     expect(commandFault('phxsql member destroy 3')).not.toBeNull();
-    expect(commandFault('phxsql status --verbose')).not.toBeNull();
+    expect(commandFault('phxsql status --frobnicate')).not.toBeNull();
     expect(commandFault('phxsql node stop 3')).toBeNull();
   });
 });

@@ -1,97 +1,17 @@
 import { describe, expect, it } from 'vitest';
-import { type NodeId, nodeId } from '../../../../base/brands.ts';
-import type { NodeAddress } from '../../../../base/topology.ts';
+import { nodeId } from '../../../../base/brands.ts';
 import { findingsText } from '../../../../cli/commands/observe/doctor.ts';
 import { resultText } from '../../../../cli/commands/observe/verify.ts';
 import { warning } from '../../../../cli/doctor/finding.ts';
 import { entryText } from '../../../../cli/event-text.ts';
-import { planCluster } from '../../../../cli/local/cluster-dir.ts';
 import { plain } from '../../../../cli/output.ts';
 import { isReady, statusLine, statusText } from '../../../../cli/status-text.ts';
 import { NO_PIDS } from '../../../../node/process/pids-file.ts';
 import type { Reply } from '../../../../node/status/reply.ts';
 import { mergeStatus } from '../../../../node/status/status.ts';
-import type {
-  AgentReport,
-  MemberKind,
-  MemberStatus,
-  NodeStatus,
-  PurgeStatus,
-  View,
-} from '../../../../proto/binlogsvr-types.ts';
+import type { MemberKind, MemberStatus, View } from '../../../../proto/binlogsvr-types.ts';
 import { nodesOf } from '../../../../proto/member-nodes.ts';
-import { replicaReport } from '../../../support/agent-report.ts';
-
-const nodes: readonly NodeAddress[] = planCluster(3, 0).nodes;
-const DOWN: Reply = { error: 'no answer' };
-
-const agentOf = (more: Partial<AgentReport>): AgentReport =>
-  replicaReport({ gtidExecuted: 'u:1-9', epoch: 4, ...more });
-
-function up(
-  node: number,
-  view: Partial<View> = {},
-  agent: Partial<AgentReport> | null = {},
-  more: Partial<NodeStatus> = {},
-): Reply {
-  const full = {
-    node,
-    epoch: 4,
-    master: 1,
-    open: true,
-    renewal: 7,
-    appliedIndex: 100,
-    chosenIndex: 100,
-    appendSeq: 9,
-    gtidSet: 'u:1-9',
-    baseline: true,
-    voting: true,
-    votingReason: '',
-    takeoverDue: false,
-    takeoverInMs: 3000,
-    leaseRemainingMs: 0,
-    leader: false,
-    agent: agent === null ? null : agentOf(agent),
-    agentAlive: agent !== null,
-    sync: null,
-    quorum: true,
-    executedIndex: 100,
-    lagMs: 0,
-    needsClone: '',
-    ...view,
-  } satisfies View & { executedIndex: number; lagMs: number };
-  return {
-    status: {
-      view: full,
-      executedIndex: 98,
-      lagMs: 3.7,
-      peers: [],
-      pid: 1,
-      pidsJson: '',
-      version: '0',
-      purge: null,
-      uptimeMs: 1,
-      ...more,
-    },
-  };
-}
-
-/** What it keeps of the log. */
-const keeping = (more: Partial<PurgeStatus>): Partial<NodeStatus> => ({
-  purge: {
-    ...{ firstRetained: 1, bytes: 5 * 1024 ** 3, keepMs: 1, keepBytes: 4 * 1024 ** 3, capBytes: 16 * 1024 ** 3 },
-    ...{ needs: [], heldBy: '', leftBehind: [], ...more },
-  },
-});
-
-const MASTER: Partial<AgentReport> = { role: 'master', servingReads: false, servingWrites: true };
-const master = (view: Partial<View> = {}, agent: Partial<AgentReport> = {}): Reply =>
-  up(1, { leaseRemainingMs: 2500.9, leader: true, ...view }, { ...MASTER, ...agent });
-
-function merge(...replies: readonly Reply[]) {
-  const map = new Map(replies.map((reply, i): [NodeId, Reply] => [nodeId(i + 1), reply]));
-  return mergeStatus({ cluster: 'c', nodes }, map, new Map());
-}
+import { DOWN, keeping, MASTER, master, merge, nodes, up } from '../../../support/status-replies.ts';
 
 const summary = (...replies: readonly Reply[]) => {
   const status = merge(...replies);
@@ -105,6 +25,8 @@ describe('status', () => {
       'cluster',
       'epoch',
       'master',
+      'writesStopped',
+      'voters',
       'mastership',
       'lease',
       'gtid',
@@ -116,7 +38,7 @@ describe('status', () => {
     expect(Object.keys(status.lease)).toEqual(['holder', 'remainingMs']);
     const agreed =
       'id state reason reachable rw ro split dump rpc mysql http gtidExecuted executedIndex chosenIndex lagMs pids';
-    const names = [...agreed.split(' '), 'log'];
+    const names = [...agreed.split(' '), 'log', 'kind', 'serving', 'elected', 'notes', 'version', 'mysqlVersion'];
     for (const node of status.nodes) {
       expect(Object.keys(node).sort()).toEqual([...names].sort());
       const pids = ['agent', 'binlogsvr', 'monitor', 'mysqld', 'proxy', 'supervisor', 'sync'];
@@ -307,9 +229,9 @@ describe('status', () => {
 describe('status for people', () => {
   it('is a table with reasons', () => {
     const lines = statusText(merge(master(), up(2), DOWN)).split('\n');
-    expect(lines[0]).toBe('cluster c: master 1, epoch 4, lease 2500 ms, log 100');
-    expect(lines.some((line) => /^ {2}2 +slave +127\.0\.0\.1:54331 /.test(line))).toBe(true);
-    expect(lines.at(-1)).toBe('node 3: no answer');
+    expect(lines[0]).toBe('Writes work, but node 3 is out of service, and one more failure would stop them.');
+    expect(lines.some((line) => /^ {2}2 +replica +127\.0\.0\.1:54331 /.test(line))).toBe(true);
+    expect(lines.at(-1)).toBe('error: Node 3 cannot serve: no answer. Read `phxsql logs --node 3` on its host.');
   });
 
   it('says since when the master is master, and why', () => {
@@ -321,7 +243,7 @@ describe('status for people', () => {
     const turn = { kind: 'switchover', side: 'next', epoch: 4, atWall, marks, end: '', after: 2 } as const;
     const served = up(1, { leaseRemainingMs: 2500 }, MASTER, { turns: [turn] });
     expect(statusText(merge(served, up(2), up(3))).split('\n')[1]).toBe(
-      'node 1 is master since 2026-01-02 03:04:05Z: switchover from node 2',
+      'Node 1 has been the master of cluster c since 2026-01-02 03:04:05Z (switchover from node 2).',
     );
     expect(merge(served, DOWN, DOWN).mastership).toBeNull(); // it serves no writes
   });
@@ -329,10 +251,10 @@ describe('status for people', () => {
   it('says for whom the log is kept, and who is not waited for', () => {
     const log = keeping({ heldBy: 'node 3 at 12', leftBehind: [2] });
     const status = merge(master(), up(2, {}, {}, log), up(3, {}, {}, keeping({})));
-    expect(statusText(status).split('\n').slice(-1)).toEqual([
-      'node 2: keeps old log for node 3 at 12 (5 GiB of log on disk, 4 GiB meant, at most 16 GiB for a member); ' +
-        'the log no longer waits for node 2: to be cloned',
-    ]);
+    expect(statusText(status)).toContain(
+      'Node 2 keeps old log for node 3 at 12 (5 GiB on disk, target 4 GiB, limit 16',
+    );
+    expect(statusText(status)).toContain('Node 2 has purged log that is still needed by node 2.');
     expect(status.nodes.map(({ log: kept }) => kept?.heldBy)).toEqual([undefined, 'node 3 at 12', '']);
   });
 
@@ -347,13 +269,13 @@ describe('status for people', () => {
     const status = merge(warned, up(2), up(3));
     expect(status.flow).toEqual({ delayMs: 120, candidate: 2, candidateLagMs: 1800, predictedFailoverMs: 6700 });
     expect(status.warnings).toEqual(['node 1: d.t is slow']);
-    expect(statusText(status)).toContain(
-      'if the master dies: 6.7 s until node 2 takes writes (1800 ms behind); commits are delayed by up to 120 ms\nwarning: node 1: d.t is slow',
-    );
+    expect(statusText(status)).toContain('If the master fails, node 2 takes over in about 6.7 s (it lags 1.8 s).');
+    expect(statusText(status)).toContain('warning: Commits are delayed by up to 120 ms');
+    expect(statusText(status)).toContain('warning: Node 1: d.t is slow.');
     const none = { delayMs: 0, candidate: 0, candidateLagMs: -1, predictedFailoverMs: -1 };
-    const alone = merge(up(1, { leaseRemainingMs: 2500 }, { role: 'master' }, { flow: none }), DOWN, DOWN);
+    const alone = merge(up(1, { leaseRemainingMs: 2500 }, MASTER, { flow: none }), up(2), DOWN);
     expect(alone.flow).toEqual({ delayMs: 0, candidate: null, candidateLagMs: null, predictedFailoverMs: null });
-    expect(statusText(alone)).toContain('no other node could become master now');
+    expect(statusText(alone)).toContain('No other node could become master now');
     expect(merge(DOWN, up(2), up(3))).toMatchObject({ flow: null, warnings: [] });
   });
 

@@ -1,0 +1,78 @@
+/**
+ * Rewrites a message for people. Nodes report reasons in the terms of the protocol (epoch, instance, ballot) and pass
+ * on errors of gRPC and Node as they are. Logs, JSON and --verbose keep that text; everything else goes through here.
+ * The rewriting is done where a message is shown, so it also covers messages from nodes that run an older release.
+ */
+
+type Rewrite = readonly [pattern: RegExp, replacement: string];
+
+/** Why a node did not answer a call. 'other' means that the node itself gave a reason. */
+export type CallFailure = 'refused' | 'timeout' | 'name' | 'route' | 'tls' | 'secret' | 'dropped' | 'older' | 'other';
+
+/** The first match counts: gRPC wraps the specific error in "No connection established". */
+const CALL_FAILURES: readonly (readonly [RegExp, CallFailure, string])[] = [
+  [/ECONNREFUSED/, 'refused', 'connection refused'],
+  [/EHOSTUNREACH|ENETUNREACH/, 'route', 'no route to the host'],
+  [/Name resolution failed|ENOTFOUND|EAI_AGAIN/, 'name', 'the host name does not resolve'],
+  [/does not hold the secret/, 'secret', 'it has a different cluster secret'],
+  [/No connection established.*certificate has expired/, 'tls', 'a TLS certificate has expired'],
+  [/No connection established.*(certificate|SSL|TLS)/i, 'tls', 'the TLS handshake failed'],
+  [/Deadline exceeded|ETIMEDOUT|^status: no answer within/, 'timeout', 'no answer in time'],
+  [/Connection dropped|ECONNRESET|EPIPE|RST_STREAM|Call cancelled/, 'dropped', 'the connection was closed'],
+  [/No connection established/, 'dropped', 'the connection failed'],
+  [/does not implement the method/, 'older', 'it runs an older release of PhxSQL'],
+];
+
+/** Classifies the error of a call to a node, and says it in a few words without the address. */
+export function callFailureOf(error: string): Readonly<{ kind: CallFailure; words: string }> {
+  const known = CALL_FAILURES.find(([pattern]) => pattern.test(error));
+  if (known !== undefined) return { kind: known[1], words: known[2] };
+  return { kind: 'other', words: error.replace(/^\w+ at \S+:\d+: /, '') };
+}
+
+/** A failed call inside a longer message. gRPC's text runs to the next semicolon or to the end of the line. */
+const FAILED_CALL =
+  /\b(?:[a-z]\w* at|subscribe to|compare tail with) (\S+:\d+): ((?:No connection established|Deadline exceeded|Name resolution failed|Connection dropped|Received RST_STREAM|Call cancelled|The server does not implement|(?:read|write) E[A-Z]+)(?:[^;\n()]|\([^;\n()]*\))*)/g;
+
+const SYSTEM_ERRORS: readonly Rewrite[] = [
+  [/\bE[A-Z]{2,}: ([a-z/ -]+), [a-z]+ ('[^'\n]*')/g, '$1 ($2)'],
+  [/\bE[A-Z]{2,}: ([a-z/ -]+), (?:read|write|fsync|fdatasync|ftruncate|close)\b/g, '$1'],
+  [/\blisten E[A-Z]{2,}: /g, ''],
+  [/\bconnect ECONNREFUSED (\S*[\w/])/g, 'connection refused at $1'],
+  [/\bconnect ENOENT (\S*\w)/g, 'there is no socket at $1'],
+  [/\bconnect E(?:HOST|NET)UNREACH (\S*\w)/g, 'no route to $1'],
+  [/\bgetaddrinfo E[A-Z_]+ (\S*\w)/g, 'the host name $1 does not resolve'],
+  [/\bspawn (\S+) ENOENT/g, 'the program $1 was not found'],
+  [/\b(?:connect )?ECONNREFUSED\b/g, 'connection refused'],
+  [/\b(?:connect )?ETIMEDOUT\b/g, 'no answer in time'],
+  [/\bE(?:HOST|NET)UNREACH\b/g, 'no route to the host'],
+  [/\b(?:read |write )?(?:ECONNRESET|EPIPE)\b/g, 'the connection was closed'],
+];
+
+/** An epoch is one master's term. The last rules catch every form that has no better wording of its own. */
+const PROTOCOL_TERMS: readonly Rewrite[] = [
+  [/\bpropose: instance \d+ not applied in time, outcome unknown/g, 'a majority did not confirm it in time'],
+  [/\bbarrier: instance \d+ not applied/g, 'a majority did not answer'],
+  [/\bwas master of epoch \d+, has not heard of epoch \d+/g, 'was the master and has not learned of its successor yet'],
+  [/\bepoch \d+ is closed: an election is due/g, 'a new master has to be elected'],
+  [/\bepoch \d+ of node (\d+) was given back by its master/g, 'node $1 stepped down as master'],
+  [/\bepoch \d+ of node (\d+) was closed by node (\d+)/g, 'node $2 removed node $1 as master'],
+  [/\bepoch \d+ was handed over to node (\d+): epoch \d+/g, 'node $1 became master by switchover'],
+  [/\bepoch \d+ of node (\d+), open/g, 'node $1 is the master'],
+  [/\bepoch \d+ of node (\d+), closed/g, 'node $1 is no longer the master'],
+  [/\belected for epoch \d+/g, 'elected master'],
+  [/\breleased epoch \d+/g, 'stepped down as master'],
+  [/ \(epoch \d+(?: is fenced)?\)|, epoch \d+(?=[,:;)]|$)| (?:of|for|in) epoch \d+/g, ''],
+  [/\b[Ee]poch \d+/g, "the master's term"],
+  [/\b(its|the|an?|this|that|new|newer|older|open|current|own) epoch\b(?![.`'_]\w)/g, '$1 term as master'],
+  [/\binstance (\d+)/g, 'log entry $1'],
+  [/\b(\d+) instances\b/g, '$1 log entries'],
+  [/\b(at|the|highest) ballot\b/g, '$1 voting round'],
+];
+
+export function plainWords(message: string): string {
+  const calls = message.replace(FAILED_CALL, (_, address, error) => `${callFailureOf(error).words} (${address})`);
+  const text = [...SYSTEM_ERRORS, ...PROTOCOL_TERMS].reduce((now, [from, to]) => now.replace(from, to), calls);
+  // A message that names its file already need not name it again.
+  return text.replace(/ \('([^'\n]+)'\)/g, (all, path, at) => (text.slice(0, at).includes(path) ? '' : all));
+}

@@ -1,0 +1,198 @@
+import { isLoopback } from '../../base/topology.ts';
+import { addressText, countOf, durationText, nodeList, sentence } from '../../base/wording.ts';
+import { callFailureOf, plainWords } from './plain-words.ts';
+import type { ClusterStatus, NodeNote, NodeState } from './status.ts';
+
+/**
+ * Judges a cluster's status. `phxsql status`, `phxsql doctor` and the status page all show what these pure functions
+ * return, so they cannot disagree.
+ */
+
+export type Verdict = Readonly<{
+  /** critical: writes are stopped. warning: writes work, but something needs attention. */
+  severity: 'ok' | 'warning' | 'critical';
+  /** One sentence. */
+  text: string;
+  /** What to do next, with commands between backticks. Empty if the cluster is healthy. */
+  next: string;
+}>;
+
+export type Problem = Readonly<{
+  /** error: the cluster or a node cannot serve, or its data is at risk. */
+  level: 'warning' | 'error';
+  /** The name under which `phxsql doctor` reports it. */
+  check: string;
+  /** 0 for the cluster as a whole. */
+  node: number;
+  /** A clause without the node's number. It may hold internal terms: pass it through plainWords for people. */
+  what: string;
+  next: string;
+}>;
+
+/** By default the read-only port sends no new clients to a replica that lags more than this. */
+const LAG_MS_MAX = 10_000;
+
+/** `where` is appended to every suggested command, for example ` --dir /var/tmp/five`. */
+export function verdictOf(status: ClusterStatus, where = ''): Verdict {
+  const problems = problemsOf(status, where);
+  const [worst] = problems;
+  if (worst === undefined) {
+    const replicas = status.nodes.filter(({ state }) => state === 'slave').length;
+    const rest = replicas === 0 ? '' : `, with ${countOf(replicas, 'replica')}`;
+    return { severity: 'ok', text: `The cluster is healthy: node ${status.master} is the master${rest}.`, next: '' };
+  }
+  if (status.master === null) return { severity: 'critical', text: sentence(plainWords(worst.what)), next: worst.next };
+  const doctor = `Run \`phxsql doctor${where}\` for details.`;
+  const out = status.nodes.filter((node) => !node.serving).map(({ id }) => id);
+  if (out.length === 0) {
+    const text = `The cluster accepts writes, but has ${countOf(problems.length, 'warning')}.`;
+    return { severity: 'warning', text, next: problems.length === 1 && worst.next !== '' ? worst.next : doctor };
+  }
+  const { reachable, total } = status.voters;
+  const risk = total > 1 && (reachable - 1) * 2 <= total ? ', and one more failure would stop them' : '';
+  const text = `Writes work, but ${nodeList(out)} ${out.length === 1 ? 'is' : 'are'} out of service${risk}.`;
+  return { severity: 'warning', text, next: out.length === 1 ? worst.next : doctor };
+}
+
+/** Lists everything that is wrong, the worst first. */
+export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[] {
+  const problems = [
+    ...writeProblems(status, where),
+    ...status.nodes.flatMap((node) => outOfService(node, status, where)),
+    ...status.nodes.flatMap((node) => node.notes.map((note) => noteProblem(node, note, where))),
+    ...status.nodes.flatMap((node) => [...lagProblems(node), ...logProblems(node)]),
+    ...failoverProblems(status, where),
+    ...status.warnings.map(warningProblem),
+  ];
+  return [...problems.filter(({ level }) => level === 'error'), ...problems.filter(({ level }) => level !== 'error')];
+}
+
+const hasMajority = ({ voters }: ClusterStatus): boolean => voters.reachable * 2 > voters.total;
+
+function writeProblems(status: ClusterStatus, where: string): readonly Problem[] {
+  if (status.writesStopped === null) return [];
+  const what = `writes are stopped: ${status.writesStopped}`;
+  return [{ level: 'error', check: 'master', node: 0, what, next: howToResumeWrites(status, where) }];
+}
+
+function howToResumeWrites(status: ClusterStatus, where: string): string {
+  if (hasMajority(status)) {
+    return `A failover takes a few seconds. If writes do not resume, run \`phxsql events${where}\` to see why.`;
+  }
+  const down = status.nodes.filter(({ reachable, kind }) => !reachable && kind !== 'learner');
+  if (status.nodes.every((node) => isStopped(node) && isLoopback(node.rpc.host))) {
+    return `Start the cluster with \`phxsql cluster start --detach${where}\`.`;
+  }
+  const missing = Math.floor(status.voters.total / 2) + 1 - status.voters.reachable;
+  const whom = `${missing < down.length ? `at least ${missing} of ` : ''}${nodeList(down.map(({ id }) => id))}`;
+  const lost = status.voters.reachable === 0 ? '' : ' Use `phxsql force-quorum` only if their data is lost for good.';
+  return `Bring back ${whom}.${lost}`;
+}
+
+const isStopped = ({ reachable, reason, pids }: NodeState): boolean =>
+  !reachable && callFailureOf(reason).kind === 'refused' && pids.supervisor === null;
+
+function outOfService(node: NodeState, status: ClusterStatus, where: string): readonly Problem[] {
+  if (node.serving) return [];
+  const problem = (check: string, what: string, next: string): readonly Problem[] => [
+    { level: 'error', check, node: node.id, what, next },
+  ];
+  if (!node.reachable) return problem('reachable', ...whyUnreachable(node, where));
+  if (node.state === 'removed') return problem('service', 'was removed from the cluster', 'Stop it on its host.');
+  // Without a majority the last master only waits for the others, which are reported themselves.
+  if (node.elected && !hasMajority(status)) return [];
+  const logs = `\`phxsql logs --node ${node.id}${where}\``;
+  const next =
+    node.state === 'failed' ? `Read ${logs} and fix the cause.` : `If it does not recover by itself, read ${logs}.`;
+  return problem('service', `cannot serve: ${node.reason}`, next);
+}
+
+function whyUnreachable(node: NodeState, where: string): readonly [what: string, next: string] {
+  const { id, rpc, reason, pids } = node;
+  const { kind, words } = callFailureOf(reason);
+  const at = addressText(rpc);
+  const logs = `\`phxsql logs --node ${id}${where}\``;
+  const unreachable = `is unreachable at ${at} (${words})`;
+  switch (kind) {
+    case 'refused': {
+      if (pids.supervisor !== null) {
+        return [`is running, but refuses connections at ${at}`, `If it is not just starting, read ${logs}.`];
+      }
+      const start = isLoopback(rpc.host)
+        ? `Start it with \`phxsql node start ${id}${where}\`.`
+        : `Start it on ${rpc.host} with \`systemctl start phxsql@node\` or \`phxsql node start --config FILE\`.`;
+      return [`is not running (connection refused at ${at})`, start];
+    }
+    case 'name':
+      return [unreachable, 'Check DNS, and the host name in [[nodes]].'];
+    case 'secret':
+      return [unreachable, 'Give every node the same secret_file.'];
+    case 'tls':
+      return [unreachable, 'Check [tls] on both hosts, and the certificates with `phxsql ca show`.'];
+    case 'other':
+      return [`cannot serve: ${words}`, `Read ${logs} on its host.`];
+    default:
+      return [unreachable, `Check that its host is up and not overloaded, and that port ${rpc.port} is open.`];
+  }
+}
+
+function noteProblem({ id }: NodeState, { about, text }: NodeNote, where: string): Problem {
+  const next: Readonly<Record<NodeNote['about'], string>> = {
+    master: `If this lasts, read \`phxsql logs --node ${id}${where}\`.`,
+    election: '',
+    maintenance: `When the work is done, run \`phxsql maintenance off ${id}${where}\`.`,
+    settings: 'Undo it with RESET PERSIST, and put settings under [mysqld] in the configuration instead.',
+    vote: `It votes again when it has caught up. If this lasts, run \`phxsql events --node ${id}${where}\`.`,
+    store: 'It repairs the log from the other nodes. Check its disk with smartctl and dmesg.',
+    data: 'It clones another node by itself, unless [recovery] reprovision = "off".',
+  };
+  return { level: about === 'settings' ? 'error' : 'warning', check: about, node: id, what: text, next: next[about] };
+}
+
+function lagProblems({ id, state, serving, lagMs }: NodeState): readonly Problem[] {
+  if (state !== 'slave' || !serving || lagMs === null || lagMs <= LAG_MS_MAX) return [];
+  const next = 'Look for a long transaction, a table without a primary key, or a session that holds locks there.';
+  return [{ level: 'warning', check: 'lag', node: id, what: `lags ${durationText(lagMs)} behind the master`, next }];
+}
+
+const gib = (bytes: number): string => `${(bytes / 1024 ** 3).toFixed(bytes < 1024 ** 3 ? 2 : 0)} GiB`;
+
+function logProblems({ id, log }: NodeState): readonly Problem[] {
+  if (log === null) return [];
+  const { heldBy, leftBehind, bytes, keepBytes, capBytes } = log;
+  const problem = (what: string, next: string): Problem => ({ level: 'warning', check: 'log', node: id, what, next });
+  const size = `${gib(bytes)} on disk, target ${gib(keepBytes)}, limit ${gib(capBytes)}`;
+  const held = `keeps old log for ${heldBy} (${size})`;
+  const purged = `has purged log that is still needed by ${nodeList(leftBehind)}`;
+  return [
+    ...(heldBy === '' ? [] : [problem(held, 'It is purged as soon as nothing needs it any more.')]),
+    ...(leftBehind.length === 0 ? [] : [problem(purged, 'A node that is so far behind is cloned when it returns.')]),
+  ];
+}
+
+function failoverProblems({ master, flow, voters }: ClusterStatus, where: string): readonly Problem[] {
+  if (master === null || flow === null) return [];
+  const problem = (what: string, next: string): readonly Problem[] => [
+    { level: 'warning', check: 'failover', node: 0, what, next },
+  ];
+  if (flow.candidate === null && voters.total > 1) {
+    const next = `Check the replicas and their election rules with \`phxsql members${where}\`.`;
+    return problem('no other node could become master now', next);
+  }
+  if (flow.delayMs === 0) return [];
+  const what = `commits are delayed by up to ${durationText(flow.delayMs)}, so that a replica can catch up`;
+  return problem(what, 'Reduce the write load, or change the limits under [flow].');
+}
+
+/** A warning says what to do in its own text. */
+function warningProblem(warning: string): Problem {
+  const [, node = '0', what = warning] = /^node (\d+): (.*)$/s.exec(warning) ?? [];
+  return { level: 'warning', check: 'status', node: Number(node), what, next: '' };
+}
+
+/** Returns the problem as a sentence that names its node. */
+export function problemText({ node, what }: Pick<Problem, 'node' | 'what'>): string {
+  if (node === 0) return sentence(what);
+  const continuesSubject = /^(is|was|has|cannot|does|keeps|lags|answers) /.test(what);
+  return sentence(`node ${node}${continuesSubject ? '' : ':'} ${what}`);
+}

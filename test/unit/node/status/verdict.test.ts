@@ -1,0 +1,124 @@
+import { describe, expect, it } from 'vitest';
+import { durationText, shellWord } from '../../../../base/wording.ts';
+import { setVerbose } from '../../../../cli/output.ts';
+import { statusText } from '../../../../cli/status-text.ts';
+import { plainWords } from '../../../../node/status/plain-words.ts';
+import type { Reply } from '../../../../node/status/reply.ts';
+import { problemsOf, problemText, verdictOf } from '../../../../node/status/verdict.ts';
+import { master, merge, up } from '../../../support/status-replies.ts';
+
+const REFUSED =
+  'status at 127.0.0.1:17010: No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:17010. Resolution note: ';
+const STOPPED: Reply = { error: REFUSED };
+const NOT_RENEWED =
+  'master of epoch 4; no renewal accepted for 9.0 s: propose: instance 2172 not applied in time, outcome unknown';
+
+describe('the verdict', () => {
+  it.each<[string, Reply[], string, string, string]>([
+    [
+      'healthy',
+      [master({}, { reason: 'master of epoch 4' }), up(2), up(3)],
+      'ok',
+      'The cluster is healthy: node 1 is the master, with 2 replicas.',
+      '',
+    ],
+    [
+      'a stopped node',
+      [master(), STOPPED, up(3)],
+      'warning',
+      'Writes work, but node 2 is out of service, and one more failure would stop them.',
+      'Start it with `phxsql node start 2`.',
+    ],
+    [
+      'a replica that serves no reads',
+      [master(), up(2, {}, { servingReads: false }), up(3)],
+      'warning',
+      'Writes work, but node 2 is out of service.',
+      'If it does not recover by itself, read `phxsql logs --node 2`.',
+    ],
+    [
+      'a warning',
+      [master({}, { warnings: ['d.t has no key'] }), up(2), up(3)],
+      'warning',
+      'The cluster accepts writes, but has 1 warning.',
+      'Run `phxsql doctor` for details.',
+    ],
+    [
+      'no majority',
+      [master({ quorum: false }, { reason: NOT_RENEWED }), STOPPED, STOPPED],
+      'critical',
+      'Writes are stopped: only 1 of 3 voters is reachable.',
+      'Bring back at least 1 of nodes 2 and 3. Use `phxsql force-quorum` only if their data is lost for good.',
+    ],
+    [
+      'a lost master',
+      [STOPPED, up(2), up(3)],
+      'critical',
+      'Writes are stopped: the master, node 1, is unreachable, and no node has taken over yet.',
+      'A failover takes a few seconds. If writes do not resume, run `phxsql events` to see why.',
+    ],
+    [
+      'a stopped cluster',
+      [STOPPED, STOPPED, STOPPED],
+      'critical',
+      'Writes are stopped: no node is reachable.',
+      'Start the cluster with `phxsql cluster start --detach`.',
+    ],
+  ])('%s', (_, replies, severity, text, next) => {
+    const status = merge(...replies);
+    expect(verdictOf(status)).toEqual({ severity, text, next });
+    expect(statusText(status)).not.toMatch(/epoch|instance|ECONN|Resolution|slave/);
+  });
+
+  it('suggests commands for the cluster that was asked about', () => {
+    const where = ` --dir ${shellWord("/my db's")}`;
+    expect(verdictOf(merge(master(), STOPPED, up(3)), where).next).toContain(`start 2 --dir '/my db'\\''s'\``);
+  });
+
+  it.each([
+    [REFUSED, 'Node 2 is not running (connection refused at 127.0.0.1:17010).'],
+    ['status at h:1: Deadline exceeded after 1.001s,LB pick: 0.9s', 'is unreachable at 127.0.0.1:17010 (no answer in'],
+    ['status at h:1: Name resolution failed for target dns:h:1', 'the host name does not resolve'],
+    ['status at h:1: the caller does not hold the secret of this cluster', 'it has a different cluster secret'],
+    ['status at h:1: No connection established. Last error: Error: unable to verify the first certificate', 'TLS'],
+    ['status at h:1: open store: the disk is full', 'Node 2 cannot serve: open store: the disk is full.'],
+  ])('explains %s', (error, expected) => {
+    expect(problemsOf(merge(master(), { error }, up(3))).map(problemText)).toEqual([expect.stringContaining(expected)]);
+  });
+
+  it('shows the raw reasons with --verbose', () => {
+    setVerbose(true);
+    const text = statusText(merge(master(), STOPPED, up(3)));
+    setVerbose(false);
+    expect(text).toContain('epoch 4, lease 2500 ms');
+    expect(text).toContain(REFUSED);
+  });
+});
+
+describe('plain words', () => {
+  it.each([
+    [`node 2: ${REFUSED}; node 3: late`, 'node 2: connection refused (127.0.0.1:17010); node 3: late'],
+    [`node 2 down (${REFUSED})`, 'node 2 down (connection refused (127.0.0.1:17010))'],
+    [NOT_RENEWED, 'master; no renewal accepted for 9.0 s: a majority did not confirm it in time'],
+    ["read /a b: ENOENT: no such file or directory, open '/a b'", 'read /a b: no such file or directory'],
+    ["start: EACCES: permission denied, mkdir '/x'", "start: permission denied ('/x')"],
+    ['node 2 was elected for epoch 7', 'node 2 was elected master'],
+    [
+      'epoch 3 of node 1 was closed by node 2: its lease was over',
+      'node 2 removed node 1 as master: its lease was over',
+    ],
+    ['no master, epoch 3: node 1 down', 'no master: node 1 down'],
+    ['the stored value of instance 7 is bad', 'the stored value of log entry 7 is bad'],
+    ['others had ended its epoch', 'others had ended its term as master'],
+  ])('%s', (raw, expected) => expect(plainWords(raw)).toBe(expected));
+
+  it.each(['app.epoch and `app`.`instance` have no key', 'LOCK INSTANCE FOR BACKUP', '/var/epoch/ballot.toml'])(
+    'leaves %s alone',
+    (text) => expect(plainWords(text)).toBe(text),
+  );
+
+  it('gives durations in units that fit', () => {
+    const texts = [80, 999.7, 59_990, 77_864, 11_100_000, 2e8].map(durationText);
+    expect(texts).toEqual(['80 ms', '1.0 s', '1 min 0 s', '1 min 18 s', '3 h 5 min', '2 d 7 h']);
+  });
+});
