@@ -5,7 +5,7 @@ import type { Clock, Logger } from '../base/ports.ts';
 import { AddressCount } from './address-count.ts';
 import { encodeRefusal, type RefusalCode } from './client-error.ts';
 import type { AdmissionLimits } from './limits.ts';
-import type { Networks } from './networks.ts';
+import { Networks } from './networks.ts';
 import { type HeaderSource, parseProxyHeader } from './proxy-header.ts';
 import { LingeringClose } from './relay/lingering-close.ts';
 import { Wire } from './relay/wire.ts';
@@ -62,6 +62,8 @@ export class Admission {
   #accepted = 0;
   #refused = 0;
   #warnedAt = 0;
+  /** `limits.allowFrom` in parsed form. A reload of the configuration replaces the list. */
+  #allowed: Readonly<{ list: readonly string[]; networks: Networks }> | null = null;
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
@@ -143,9 +145,20 @@ export class Admission {
     return true;
   }
 
+  #isAllowed(address: string): boolean {
+    const list = this.#options.limits.allowFrom;
+    if (this.#allowed?.list !== list) this.#allowed = { list, networks: new Networks(list) };
+    return this.#allowed.networks.empty || this.#allowed.networks.has(plainAddress(address));
+  }
+
   #admit(socket: Socket, source: HeaderSource, early: Buffer | null): void {
     const { limits, admit } = this.#options;
     const { address } = source;
+    if (!this.#isAllowed(address)) {
+      this.#warn('refused a client whose address is not in allow_from', { address });
+      this.#refuse(socket, 'HOST_NOT_ALLOWED', `host '${address}' is not allowed to connect (see [proxy] allow_from)`);
+      return;
+    }
     // Else what is full is the port.
     const bounded = limits.addressConnectionsMax < limits.connectionsMax;
     if (bounded && this.#counts.of(address) >= limits.addressConnectionsMax) {

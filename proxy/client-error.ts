@@ -8,7 +8,8 @@ export type RefusalCode =
   | 'BACKEND_DOWN'
   | 'TOO_MANY_CONNECTIONS'
   | 'TOO_MANY_WAITING'
-  | 'BAD_HEADER';
+  | 'BAD_HEADER'
+  | 'HOST_NOT_ALLOWED';
 
 /**
  * 1053 (server shutdown in progress): drivers and pools count it as a lost connection that may be tried again. Not 1053, though
@@ -22,6 +23,7 @@ const ERRNO: Readonly<Record<RefusalCode, number>> = {
   TOO_MANY_CONNECTIONS: 1040,
   TOO_MANY_WAITING: 1040,
   BAD_HEADER: 1043,
+  HOST_NOT_ALLOWED: 1130,
 };
 
 /** Class 08 tells drivers that the connection, not the statement, failed. */

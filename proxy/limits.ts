@@ -6,6 +6,8 @@ export type AdmissionLimits = Readonly<{
   addressConnectionsMax: number;
   /** From the server's greeting until the client has logged in; and from accept until the PROXY header where one is due. */
   handshakeMs: number;
+  /** The networks from which clients may connect. An empty list allows every address. */
+  allowFrom: readonly string[];
 }>;
 
 /** Bounds of one proxy worker. Times in milliseconds. */
@@ -33,6 +35,7 @@ export const DEFAULT_PROXY_LIMITS: ProxyLimits = {
   connectionsMax: 10_000,
   addressConnectionsMax: 10_000,
   handshakeMs: 10_000,
+  allowFrom: [],
   addressLoginsMax: 64,
   waitingMax: 10_000,
   writeWaitMs: 8_000,

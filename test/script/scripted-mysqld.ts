@@ -146,7 +146,7 @@ export class ScriptedMysqld implements MysqldServer {
         }
       }
       if (statements.some((statement) => /mysql\.user/.test(statement)))
-        return [['root', 'phxsql_clone', 'phxsql_verify'].map((user) => ({ user, locked: 'N' })), []];
+        return [['root', 'phxsql_clone', 'phxsql_verify', 'phxsql_proxy'].map((user) => ({ user, locked: 'N' })), []];
       return [];
     },
     aside: async (statements) => statements.map(() => []),

@@ -13,7 +13,7 @@ const CONNECT_MS_MAX = 2_000;
 const PROBE_MS_MAX = 800;
 const PING_MS_MAX = 3_000;
 /** In `mysql.user` of the engine: whether an account from anywhere is locked ('Y', 'N'); absent: there is none. */
-const ACCOUNTS = ['root', 'phxsql_clone', 'phxsql_verify'] as const;
+const ACCOUNTS = ['root', 'phxsql_clone', 'phxsql_verify', 'phxsql_proxy'] as const;
 const accountKey = (user: string): string => `mysql.user ${user}@%`;
 const procedureKey = (name: string): string => `mysql.procs ${name}`;
 

@@ -3,6 +3,7 @@ import { describe, expect, it } from 'vitest';
 import { CAPABILITY } from '../../../mysql/protocol/capabilities.ts';
 import { encodePacket } from '../../../mysql/protocol/packet.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
+import { DEFAULT_PROXY_LIMITS } from '../../../proxy/limits.ts';
 import { encodeProxyHeader, parseProxyHeader } from '../../../proxy/proxy-header.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
@@ -160,6 +161,50 @@ describe('connections of one address', () => {
     expect(refused.map((client) => client.error.text)).toEqual([expect.stringContaining('from 203.0.113.7 (')]);
     await until(() => clients.filter((client) => client.received.equals(GREETING)).length === 2, 'the others');
     for (const client of clients) client[Symbol.dispose]();
+  });
+});
+
+describe.each(['rw', 'ro', 'split'] as const)('allow_from on port %s', (port) => {
+  async function start(mysqld: FakeMysqld, allowFrom: readonly string[], headersFrom: readonly string[] = []) {
+    const limits = { ...DEFAULT_PROXY_LIMITS, ...DEFAULT_SPLIT_LIMITS, allowFrom };
+    const split = { limits, settings: DEFAULT_SPLIT_SETTINGS };
+    const proxy = await TestWorker.start({}, { limits, split, headersFrom });
+    proxy.master(1, mysqld.port, 1);
+    proxy.slaves({ node: 2, port: mysqld.port });
+    return { proxy, limits };
+  }
+  const isGreeted = async (client: Client): Promise<boolean> => (await client.read(5))[4] === 10;
+
+  it('refuses other addresses before a server is contacted, and follows a reload', async () => {
+    await using mysqld = await FakeMysqld.start('first');
+    const started = await start(mysqld, ['127.0.1.0/24', '127.0.0.3']);
+    await using proxy = started.proxy;
+    using refused = from(proxy.worker.ports[port], '127.0.0.2');
+    await refused.end();
+    expect(refused.error).toEqual({
+      sequence: 0,
+      errno: 1130,
+      text: "phxsql: host '127.0.0.2' is not allowed to connect (see [proxy] allow_from)",
+    });
+    expect(mysqld.sessions).toBe(0);
+    for (const address of ['127.0.0.3', '127.0.1.9']) {
+      using allowed = from(proxy.worker.ports[port], address);
+      expect(await isGreeted(allowed)).toBe(true);
+    }
+    started.limits.allowFrom = ['127.0.0.2'];
+    using nowAllowed = from(proxy.worker.ports[port], '127.0.0.2');
+    using nowRefused = from(proxy.worker.ports[port], '127.0.0.3');
+    expect([await isGreeted(nowAllowed), await isGreeted(nowRefused)]).toEqual([true, false]);
+  });
+
+  it('judges the address in a PROXY header instead of the address of the load balancer', async () => {
+    await using mysqld = await FakeMysqld.start('first');
+    await using proxy = (await start(mysqld, ['203.0.113.7', '127.0.0.3'], ['127.0.0.0/8'])).proxy;
+    using allowed = from(proxy.worker.ports[port], '127.0.0.2');
+    allowed.socket.write(HEADER);
+    using refused = from(proxy.worker.ports[port], '127.0.0.3');
+    refused.socket.write('PROXY TCP4 203.0.113.8 192.0.2.1 51000 3306\r\n');
+    expect([await isGreeted(allowed), await isGreeted(refused)]).toEqual([true, false]);
   });
 });
 
