@@ -13,6 +13,8 @@ export const INTERNAL_ACCOUNTS = {
   clone: 'phxsql_clone',
   /** What `phxsql verify` reads every node's tables with: SELECT, from anywhere. */
   verify: 'phxsql_verify',
+  /** The statement-aware port reads an account's row in mysql.user with it, before it reuses a client's password. */
+  proxy: 'phxsql_proxy',
 } as const;
 
 /**

@@ -14,6 +14,7 @@ const REMOTE = [
   { account: 'clone', privileges: 'BACKUP_ADMIN', notIn: [] },
   // Tables of users, whatever they are called: not passwords' hashes, nor the statements of others.
   { account: 'verify', privileges: 'SELECT', notIn: ['mysql', 'performance_schema', 'sys'] },
+  { account: 'proxy', privileges: 'USAGE', notIn: [] },
 ] as const;
 
 /**
@@ -172,6 +173,7 @@ async function makeAccount(
     `CREATE USER IF NOT EXISTS ${user} IDENTIFIED BY ${sqlText(password)} PASSWORD EXPIRE NEVER ACCOUNT LOCK`,
     `GRANT ${privileges}, SYSTEM_USER ON *.* TO ${user}`,
     ...notIn.map((schema) => `REVOKE ${privileges} ON ${schema}.* FROM ${user}`),
+    ...(account === 'proxy' ? [`GRANT SELECT ON mysql.user TO ${user}`] : []),
     `ALTER USER ${user} ACCOUNT UNLOCK`,
   ]);
   log.info(`created ${user}`);
@@ -184,6 +186,7 @@ export function passwordStatements({ clusterSecret }: Security): readonly string
     ['sync', 'localhost'],
     ['clone', '%'],
     ['verify', '%'],
+    ['proxy', '%'],
   ] as const;
   return accounts.map(([account, host]) => {
     const password = sqlText(internalPassword(clusterSecret, account));

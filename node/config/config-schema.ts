@@ -139,6 +139,13 @@ export const proxySchema = z.strictObject({
     .max(3_600_000)
     .default(DEFAULT_PROXY_LIMITS.handshakeMs)
     .describe('How long a client may take to log in, and a load balancer to send its PROXY header.'),
+  allow_from: z
+    .array(network)
+    .default([])
+    .describe(
+      'The addresses and networks from which clients may connect to the three client ports; other clients get error 1130. ' +
+        'An empty list allows every address. Behind a load balancer the address in its PROXY header counts.',
+    ),
   proxy_protocol_from: z
     .array(network)
     .default([])

@@ -257,6 +257,7 @@ function proxyConfig({ proxy }: DerivedConfig): ProxyConfig {
       readWaitMs: proxy.ro_wait_ms,
       lagMsMax: proxy.ro_max_lag_ms,
       handshakeMs: proxy.handshake_ms,
+      allowFrom: proxy.allow_from,
     },
     headersFrom: proxy.proxy_protocol_from,
     sendsHeader: proxy.send_proxy_protocol,

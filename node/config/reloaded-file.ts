@@ -8,6 +8,7 @@ import { type ShownSetting, shownSettings } from './config-shown.ts';
 export const RELOADED: ReadonlySet<string> = new Set([
   ...['flow.max_candidate_lag_ms', 'flow.max_delay_ms', 'log.keep_hours', 'log.keep_gib', 'log.cap_gib'],
   ...['proxy.rw_wait_ms', 'proxy.ro_wait_ms', 'proxy.ro_max_lag_ms', 'proxy.handshake_ms', 'proxy.max_waiting'],
+  'proxy.allow_from',
   ...['proxy.max_connections', 'proxy.max_connections_per_address', 'proxy.max_logins_per_address'],
   ...['split.max_connections', 'split.slave_wait_ms', 'split.max_slave_lag_ms'],
   ...['recovery.reprovision', 'recovery.diverged_data', 'recovery.clone_max_mib_per_s'],

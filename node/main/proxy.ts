@@ -64,6 +64,7 @@ function splitOptions(
       writeWaitMs: now.proxy.limits.writeWaitMs,
       addressConnectionsMax: now.proxy.limits.addressConnectionsMax,
       handshakeMs: now.proxy.limits.handshakeMs,
+      allowFrom: now.proxy.limits.allowFrom,
     })),
     settings: {
       ...settings,

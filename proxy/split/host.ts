@@ -31,6 +31,7 @@ export const DEFAULT_SPLIT_LIMITS: SplitLimits = {
   connectionsMax: 10_000,
   addressConnectionsMax: 10_000,
   handshakeMs: 10_000,
+  allowFrom: [],
   writeWaitMs: 8_000,
   backendConnectMs: 1_000,
   replicaWaitMs: 200,
