@@ -3,6 +3,7 @@ import type { MonoMs } from '../base/brands.ts';
 import { adviceOf, PhxError, reasonOf } from '../base/errors.ts';
 import { InvariantError, unreachable } from '../base/invariant.ts';
 import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
+import { ApplierStop } from './applier/applier-stop.ts';
 import { ConditionTimer } from './condition-timer.ts';
 import type { Agent, AgentContext, AgentOptions, Exposure } from './context.ts';
 import { type Action, decide, type Observation } from './decide.ts';
@@ -66,6 +67,7 @@ class AgentRunner implements Agent {
   readonly #index: number;
   readonly #recloner: Recloner | null;
   readonly #aside: TaskRunner;
+  readonly #applierStop: ApplierStop;
   #role: AgentRole = 'stopped';
   #reason = 'starts';
   #exposure: Exposure = { servingWrites: false, attachEpoch: 0, reachable: true };
@@ -122,6 +124,7 @@ class AgentRunner implements Agent {
       expose: (exposure) => this.#expose(exposure),
     };
     this.#aside = new TaskRunner(this.#context);
+    this.#applierStop = new ApplierStop(log);
     this.#disk = new DiskProbe(
       () => server.probeDisk(),
       clock,
@@ -192,6 +195,8 @@ class AgentRunner implements Agent {
       cloneBase: copyBase,
       warnings: this.#aside.chores.warnings,
       applying: this.#aside.chores.applying,
+      ddl: this.#aside.chores.ddl,
+      applierError: this.#applierStop.error,
       readersWait: this.#aside.batchedApply.readersWait,
     });
   }
@@ -372,6 +377,8 @@ class AgentRunner implements Agent {
   }
 
   #onProbe(): void {
+    const { probe, channel } = this.#context.watch;
+    if (probe !== null) this.#applierStop.look(probe, channel);
     if (!this.#stopping) this.#aside.look();
     this.#rest.wake();
     if (this.#takeOver.epoch !== 0) void this.#context.views.push(); // the master waits for how far mysqld is
@@ -426,6 +433,7 @@ class AgentRunner implements Agent {
     } else if (error instanceof NeedsRepairError) {
       this.#failure = reason;
       this.#cure = error.cure;
+      this.#applierStop.giveUp();
       this.#leave();
       this.#become('failed', reason);
       void this.#expose({ servingWrites: false, attachEpoch: 0 });

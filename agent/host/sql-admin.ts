@@ -1,8 +1,10 @@
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
+import { describeApplierError } from '../../base/applier-text.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { xidOfRow } from '../../mysql/binlog/xa.ts';
+import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import { PINNED_PROBE_SQL, pinnedDeviations, SEMI_SYNC } from '../mysqld/mysql-settings.ts';
 import {
   type Channel,
@@ -14,7 +16,7 @@ import {
   type Waiter,
 } from '../mysqld/mysqld-admin.ts';
 import { AdminConnection, isAtConnectionLimit, type MysqlLogin } from './admin-connection.ts';
-import { kindOfApplierError } from './applier-errors.ts';
+import { kindOfApplierError, parseApplierError } from './applier-errors.ts';
 
 /** A probe answers within a few ms; one that takes this long counts as no answer. */
 const PROBE_MS_MAX = 800;
@@ -27,6 +29,7 @@ const FIRST_IN_POLL_MS = 10;
 /** A second connection is of no such need, and would take the one sync may want. */
 const SPARE_AGAIN_MS = 5_000;
 const ER_UNKNOWN_SYSTEM_VARIABLE = 1193;
+const ER_EARLIER_WORKER_FAILED = 3030;
 
 const VARIABLES_SQL =
   'SELECT @@GLOBAL.gtid_executed AS gtid_executed, @@GLOBAL.super_read_only AS super_read_only, @@GLOBAL.offline_mode AS offline_mode, @@GLOBAL.log_replica_updates AS log_replica_updates, @@GLOBAL.innodb_flush_log_at_trx_commit AS flushes, @@GLOBAL.sync_binlog AS sync_binlog';
@@ -56,20 +59,17 @@ const CHANNEL_SQL = [
      FROM performance_schema.replication_connection_status
      JOIN performance_schema.replication_connection_configuration USING (CHANNEL_NAME)`,
   `SELECT CHANNEL_NAME AS channel, SERVICE_STATE AS state FROM performance_schema.replication_applier_status`,
-  `SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message
+  // Several workers can fail at once. The earliest transaction comes first, so that all replicas name the same one.
+  `SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message, 0 AS coordinator,
+          APPLYING_TRANSACTION_IMMEDIATE_COMMIT_TIMESTAMP AS committed
      FROM performance_schema.replication_applier_status_by_worker WHERE LAST_ERROR_NUMBER <> 0
-   UNION ALL SELECT LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE
-     FROM performance_schema.replication_applier_status_by_coordinator WHERE LAST_ERROR_NUMBER <> 0 LIMIT 64`,
+   UNION ALL SELECT LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE, 1, NULL
+     FROM performance_schema.replication_applier_status_by_coordinator WHERE LAST_ERROR_NUMBER <> 0
+    ORDER BY coordinator, committed LIMIT 64`,
   // Metadata, global read, commit and backup locks; a row's lock is no state of its own.
   `SELECT PROCESSLIST_STATE AS state FROM performance_schema.threads
     WHERE NAME RLIKE '^thread/sql/(replica|slave)_(worker|sql)$' AND PROCESSLIST_STATE LIKE 'Waiting for % lock' LIMIT 1`,
 ] as const;
-
-/** MySQL's words quote rows and whole statements, and this is read by all who may ask how the node is: the agent's log has them. */
-export function applierError(row: Row): string {
-  const gtid = /\btransaction '([0-9a-f-]{36}:(?:\w+:)?\d+)'/i.exec(String(row['message']))?.[1];
-  return `applier error ${String(row['number'])}${gtid === undefined ? '' : ` in ${gtid}`} (agent.log says more)`;
-}
 
 /**
  * Who waits for an ack: for the journal, when such a mysqld has to be killed. The server's own thread that reads acks
@@ -191,23 +191,27 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     const applier = appliers.find((row) => row['channel'] === '');
     // A receiver that has stopped has forgotten its user.
     const batched = connection?.['user'] !== INTERNAL_ACCOUNTS.replica;
+    const parsed = errors.map(parseApplierError);
+    const firstOf = (kind: ReturnType<typeof kindOfApplierError>): ApplierError | undefined =>
+      parsed.find((error) => kindOfApplierError(error) === kind);
+    const [conflict, refusal] = [firstOf('conflict'), firstOf('refusal')];
+    const cause = conflict ?? refusal ?? parsed.find(({ errno }) => errno !== ER_EARLIER_WORKER_FAILED) ?? parsed[0];
     const troubles = [
       foreign === undefined ? '' : `a replication channel '${String(foreign['channel'])}' that is not ours`,
       // The GTID of a batch names its last member, which need not be the one that failed.
-      ...errors.slice(0, 1).map((row) => applierError(batched ? { number: row['number'] } : row)),
+      cause === undefined ? '' : describeApplierError(batched ? { ...cause, gtid: '' } : cause),
       Number(connection?.['number'] ?? 0) === 0
         ? ''
         : `receiver error ${String(connection?.['number'])}: ${String(connection?.['message'])}`,
     ];
-    const firstOf = (kind: ReturnType<typeof kindOfApplierError>): string =>
-      errors.filter((row) => kindOfApplierError(Number(row['number'])) === kind).map(applierError)[0] ?? '';
     const state = connection?.['state'];
     return {
       receiver: state === 'ON' || state === 'CONNECTING' ? state : 'OFF',
       applier: applier?.['state'] === 'ON',
       error: troubles.filter((text) => text !== '').join('; '),
-      conflict: firstOf('conflict'),
-      refusal: firstOf('refusal'),
+      conflict: conflict === undefined ? '' : describeApplierError(conflict),
+      refusal: refusal === undefined ? '' : describeApplierError(refusal),
+      ...(cause === undefined ? {} : { applierError: cause }),
       applierFailed: errors.length > 0,
       batched,
       foreign: foreign === undefined ? '' : String(foreign['channel']),

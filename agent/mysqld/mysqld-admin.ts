@@ -1,4 +1,5 @@
 import type { MonoMs } from '../../base/brands.ts';
+import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 
 /** What mysqld says about itself, without touching anything that a waiting commit holds. */
 export type Probe = Readonly<{
@@ -46,6 +47,8 @@ export type Channel = Readonly<{
   refusal?: string;
   /** `error` includes one of the applier; absent: no. */
   applierFailed?: boolean;
+  /** The error that stopped the applier. In a stream with batches its GTID names the last member of a batch. */
+  applierError?: ApplierError;
   /** Its stream may hold batches; absent: no. */
   batched?: boolean;
   /** The name of a channel that is not ours; '' or absent: there is none. */

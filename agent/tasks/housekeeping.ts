@@ -1,12 +1,13 @@
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import type { Applying } from '../../proto/binlogsvr-types.ts';
+import type { Applying, RunningDdl } from '../../proto/binlogsvr-types.ts';
 import { endSessions, isServing, openEpoch, type TaskContext } from '../context.ts';
 import { passwordStatements } from '../mysqld/accounts.ts';
 import { ApplierGuard, BLOCKERS_SQL, blockersIn } from './applier-guard.ts';
 import { applyingIn, PROGRESS_SQL } from './applier-progress.ts';
 import { CONNECTIONS_SQL, Connections } from './connections.ts';
 import { EVENTS_DONE, EVENTS_SQL, eventStatements, eventStates, showEvent } from './event-states.ts';
+import { RUNNING_DDL_SQL, runningDdlIn, SHOW_STAGES_SQL } from './running-ddl.ts';
 import { SLOW_TABLES_SQL, slowTablesIn } from './slow-tables.ts';
 import { UNLOGGED_SQL, unloggedIn } from './unlogged.ts';
 
@@ -14,6 +15,7 @@ import { UNLOGGED_SQL, unloggedIn } from './unlogged.ts';
 const BEHIND_MS_MIN = 300;
 const APPLIER_EVERY_MS = 400;
 const APPLIER_MS_MAX = 2_000;
+const MASTER_DDL_EVERY_MS = 2_000;
 /** A look at all tables; after one that took long, much later. */
 const TABLES_EVERY_MS = 30_000;
 const TABLES_MS_MAX = 5_000;
@@ -35,6 +37,10 @@ export class Housekeeping {
   readonly #guard: ApplierGuard;
   #applierAt = Number.NEGATIVE_INFINITY;
   #applying: Applying | null = null;
+  #ddl: RunningDdl | null = null;
+  #masterDdlDue: number;
+  /** The mysqld process that has been told to show the progress of its statements. */
+  #showsStages: number | null = null;
   #tablesDue: number;
   #slowTables = '';
   #noteDue: number;
@@ -65,6 +71,7 @@ export class Housekeeping {
     this.#eventsDue = this.#tablesDue;
     this.#certificateDue = this.#tablesDue;
     this.#passwordsDue = this.#tablesDue;
+    this.#masterDdlDue = this.#tablesDue + MASTER_DDL_EVERY_MS;
   }
 
   /** What was found, in words. All nodes have the master's tables: only it speaks of them. */
@@ -78,9 +85,14 @@ export class Housekeeping {
     return this.#behind ? this.#applying : null;
   }
 
+  get ddl(): RunningDdl | null {
+    return this.#behind || this.#context.role() === 'master' ? this.#ddl : null;
+  }
+
   /** What is to be done now; null: nothing. */
   due(): (() => Promise<void>) | null {
     const now = this.#context.clock.now();
+    if (!this.#behind && this.#context.role() !== 'master') this.#ddl = null;
     if (!this.#behind) this.#applying = null;
     else if (now - this.#applierAt >= APPLIER_EVERY_MS) {
       this.#applierAt = now;
@@ -93,9 +105,11 @@ export class Housekeeping {
       return () => this.#setPasswords(epoch);
     if (epoch !== 0 && now >= this.#tablesDue) return () => this.#lookAtTables();
     if (!isServing(this.#context)) return null;
+    if (this.#showsStages !== this.#context.watch.pid) return () => this.#showStages();
     if (now - this.#sessionsAt >= SESSIONS_EVERY_MS) return () => this.#lookAtSessions();
     if (now >= this.#noteDue && this.#mayForgetGtids) return () => this.#note();
     if (now >= this.#certificateDue) return () => this.#lookAtCertificate();
+    if (epoch !== 0 && now >= this.#masterDdlDue) return () => this.#lookAtMasterDdl();
     return null;
   }
 
@@ -194,11 +208,26 @@ export class Housekeeping {
 
   async #lookAtApplier(): Promise<void> {
     const { admin, clock } = this.#context;
-    const [progress = [], ...blockers] = await admin.aside([PROGRESS_SQL, ...BLOCKERS_SQL], APPLIER_MS_MAX);
+    const statements = [PROGRESS_SQL, RUNNING_DDL_SQL, ...BLOCKERS_SQL];
+    const [progress = [], ddl = [], ...blockers] = await admin.aside(statements, APPLIER_MS_MAX);
+    this.#ddl = runningDdlIn(ddl);
     this.#applying = applyingIn(progress);
     if (!this.#guarded) return;
     const inTheWay = this.#guard.look(blockersIn(blockers), clock.now());
     await endSessions(this.#context, inTheWay, 'kills a session that keeps the applier waiting');
+  }
+
+  async #lookAtMasterDdl(): Promise<void> {
+    const { admin, clock } = this.#context;
+    this.#masterDdlDue = clock.now() + MASTER_DDL_EVERY_MS;
+    const [rows = []] = await admin.aside([RUNNING_DDL_SQL], APPLIER_MS_MAX);
+    this.#ddl = runningDdlIn(rows);
+  }
+
+  async #showStages(): Promise<void> {
+    const { admin, watch } = this.#context;
+    this.#showsStages = watch.pid;
+    await admin.aside([SHOW_STAGES_SQL], APPLIER_MS_MAX);
   }
 
   async #lookAtTables(): Promise<void> {

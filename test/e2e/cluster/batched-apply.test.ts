@@ -287,7 +287,9 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
     const from = await executedAt(master.id);
     await cluster.sql(master.rw, "UPDATE b.keyed SET v = 'gone' WHERE id = 7");
     const reason = await eventually('the node gives up its data', 60_000, () =>
-      /cannot be applied to this node's data: applier error 1032 in ([\w:-]+)/.exec(logOf(replica.id, 'agent.log')),
+      /cannot be applied to this node's data: applier error 1032 in transaction ([\w:-]+)/.exec(
+        logOf(replica.id, 'agent.log'),
+      ),
     );
     await stopLoad();
     const events = await cluster.adminQuery<{ Event_type: string; Info: string }>(

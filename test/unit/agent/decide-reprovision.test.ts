@@ -200,5 +200,7 @@ test.each([
   ['refusal', [1064, 1364, 1406, 3819]],
   ['passing', [5, 28, 1021, 1114, 1205, 1213, 1756, 13121]],
 ] as const)('%s: applier errors %j', (kind, numbers) => {
-  expect(numbers.map(kindOfApplierError)).toEqual(numbers.map(() => kind));
+  expect(numbers.map((errno) => kindOfApplierError({ errno, gtid: '', table: '', event: '', message: '' }))).toEqual(
+    numbers.map(() => kind),
+  );
 });

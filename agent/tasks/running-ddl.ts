@@ -1,0 +1,44 @@
+/** Finds the DDL statement that a mysqld has been running for a while, and how far it is. */
+import type { RunningDdl } from '../../proto/binlogsvr-types.ts';
+import type { Row } from '../mysqld/mysqld-admin.ts';
+
+/** A shorter statement is over before anybody could act on it. */
+const DDL_MS_MIN = 300;
+
+/** MySQL counts the work of an ALTER TABLE by default, but shows it only if this consumer was on when the stage began. */
+export const SHOW_STAGES_SQL =
+  "UPDATE performance_schema.setup_consumers SET ENABLED = 'YES' WHERE NAME = 'events_stages_current'";
+
+/**
+ * Selects the oldest running DDL statement. Its text is left out, because it may hold values and everybody may read
+ * the status. The table is the one on which the statement holds or awaits a lock that is stronger than a reader's.
+ */
+export const RUNNING_DDL_SQL = `SELECT s.EVENT_NAME AS statement, s.TIMER_WAIT DIV 1000000000 AS ms,
+    g.EVENT_NAME AS stage, g.WORK_COMPLETED AS done, g.WORK_ESTIMATED AS estimated,
+    (SELECT t.PROCESSLIST_STATE FROM performance_schema.threads t WHERE t.THREAD_ID = s.THREAD_ID) AS state,
+    (SELECT MAX(w.APPLYING_TRANSACTION) FROM performance_schema.replication_applier_status_by_worker w
+      WHERE w.THREAD_ID = s.THREAD_ID) AS gtid,
+    (SELECT MIN(CONCAT(l.OBJECT_SCHEMA, '.', l.OBJECT_NAME)) FROM performance_schema.metadata_locks l
+      WHERE l.OWNER_THREAD_ID = s.THREAD_ID AND l.OBJECT_TYPE = 'TABLE' AND l.OBJECT_NAME NOT LIKE '#sql%'
+        AND l.LOCK_TYPE IN ('SHARED_UPGRADABLE', 'SHARED_NO_WRITE', 'SHARED_NO_READ_WRITE', 'EXCLUSIVE')) AS \`table\`
+  FROM performance_schema.events_statements_current s
+  LEFT JOIN performance_schema.events_stages_current g ON g.THREAD_ID = s.THREAD_ID AND g.END_EVENT_ID IS NULL
+ WHERE s.END_EVENT_ID IS NULL AND s.TIMER_WAIT >= ${DDL_MS_MIN} * 1000000000
+   AND s.EVENT_NAME RLIKE '^statement/sql/((alter|create|drop|rename)_(table|index|db)|truncate|optimize|analyze|repair)'
+ ORDER BY s.TIMER_WAIT DESC LIMIT 1`;
+
+/** Reads the result of RUNNING_DDL_SQL. */
+export function runningDdlIn([row]: readonly Row[]): RunningDdl | null {
+  if (row === undefined) return null;
+  const text = (column: string): string => String(row[column] ?? '');
+  const lastPart = (column: string): string => text(column).split('/').at(-1) ?? '';
+  const estimated = Number(row['estimated'] ?? 0);
+  return {
+    gtid: text('gtid').toLowerCase(),
+    statement: lastPart('statement').replace(/_db$/, '_database').replaceAll('_', ' ').toUpperCase(),
+    table: text('table'),
+    stage: lastPart('stage') || text('state'),
+    percent: estimated > 0 ? Math.min(100, Math.floor((100 * Number(row['done'])) / estimated)) : -1,
+    ms: Number(row['ms']),
+  };
+}

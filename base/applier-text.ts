@@ -1,0 +1,8 @@
+/** Describes an applier's error in the same words for the agent, the status and the doctor. */
+export function describeApplierError(
+  error: Readonly<{ gtid: string; table: string; errno: number; message: string }>,
+): string {
+  const { gtid, table, errno, message } = error;
+  const where = `${gtid === '' ? '' : ` in transaction ${gtid}`}${table === '' ? '' : ` on table ${table}`}`;
+  return `applier error ${errno}${where}${message === '' ? '' : ` (${message})`}`;
+}

@@ -1,0 +1,61 @@
+/** What `status` and `doctor` say about running DDL statements and about appliers that have stopped. */
+import { describeApplierError } from '../../base/applier-text.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { ApplierError, RunningDdl, View } from '../../proto/binlogsvr-types.ts';
+
+/** For example `running ALTER TABLE on shop.orders for 42 s, 61% done (alter table (merge sort))`. */
+export function describeDdl(ddl: RunningDdl | null | undefined): string {
+  if (!ddl) return '';
+  const { statement, table, stage, percent, ms } = ddl;
+  const progress = `${percent < 0 ? '' : `, ${percent}% done`}${stage === '' ? '' : ` (${stage})`}`;
+  return `running ${statement}${table === '' ? '' : ` on ${table}`} for ${Math.round(ms / 1000)} s${progress}`;
+}
+
+/** The nodes whose appliers have stopped at one transaction. */
+export type StoppedAppliers = Readonly<{
+  nodes: readonly number[];
+  error: ApplierError;
+  /** There is no master, and no node that answers has applied the transaction, so none of them can be elected. */
+  blocksElection: boolean;
+  what: string;
+  remedy: string;
+}>;
+
+/** `views` are those of the nodes that answer. */
+export function stoppedAppliers(views: readonly View[]): readonly StoppedAppliers[] {
+  const stopped = views.flatMap(({ node, agent, agentAlive }) =>
+    agentAlive && agent?.applierError ? [{ node, error: agent.applierError }] : [],
+  );
+  const groups = Map.groupBy(stopped, ({ node, error }) => error.gtid || node);
+  return [...groups.values()].flatMap((group) => {
+    const nodes = group.map(({ node }) => node);
+    return group[0] === undefined ? [] : [judge(nodes, group[0].error, views)];
+  });
+}
+
+export const applierWarnings = (views: readonly View[]): readonly string[] =>
+  stoppedAppliers(views).map(({ what, remedy }) => `${what} ${remedy}`);
+
+function judge(nodes: readonly number[], error: ApplierError, views: readonly View[]): StoppedAppliers {
+  const { gtid } = error;
+  const applied = views.some(({ agent }) => gtid !== '' && GtidSet.parse(agent?.gtidExecuted ?? '').contains(gtid));
+  const hasMaster = views.some(({ open, takeoverDue }) => open && !takeoverDue);
+  const blocksElection = gtid !== '' && !applied && !hasMaster;
+  const who = nodes.length === 1 ? `node ${nodes[0]}` : `nodes ${nodes.slice(0, -1).join(', ')} and ${nodes.at(-1)}`;
+  const what = [
+    `Replication has stopped on ${who}: ${describeApplierError(error)}.`,
+    ...(nodes.length > 1 ? ['They stop at the same transaction, so the cause is not damage on one node.'] : []),
+    ...(blocksElection ? ['This transaction blocks the election of a master.'] : []),
+  ].join(' ');
+  return { nodes, error, blocksElection, what, remedy: remedyFor(error, blocksElection) };
+}
+
+function remedyFor({ gtid, permanent }: ApplierError, blocksElection: boolean): string {
+  if (blocksElection) {
+    return `Bring the former master back, or give up the transaction's changes with: phxsql skip-transaction ${gtid}`;
+  }
+  if (permanent) {
+    return 'Replicas are re-cloned automatically, one at a time, unless [recovery] reprovision is "off".';
+  }
+  return "The agent keeps retrying. Remove the cause; the node's agent.log has MySQL's full message.";
+}
