@@ -8,6 +8,7 @@ export const EVENT_KINDS = [
   'recovery', // mysqld taken down, its binlog cut
   'reprovision', // data taken anew from another node
   'mysqld', // it ended, and how
+  'applier', // a replica's applier stopped at an error, or got past it
   'session', // sessions ended by the agent
   'store', // it forgot, was repaired, left a node behind
   'member', // who belongs to the cluster, by the log
@@ -23,6 +24,7 @@ const WARNINGS: ReadonlySet<EventKind> = new Set([
   'recovery',
   'reprovision',
   'mysqld',
+  'applier',
   'session',
   'store',
   'process',

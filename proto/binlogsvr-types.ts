@@ -154,6 +154,34 @@ export type AgentReport = Readonly<{
   applying?: Applying | null;
   /** Sessions on this replica have lately waited for GTIDs. Absent: no. */
   readersWait?: boolean;
+  /** The DDL that this mysqld has been running for a while, as a replica's applier or for a client of the master. */
+  ddl?: RunningDdl | null;
+  /** The error that the applier has stopped at. It stays during retries, until the applier is past it. */
+  applierError?: ApplierError | null;
+}>;
+
+export type RunningDdl = Readonly<{
+  /** '' on the master, where the statement has no GTID yet. */
+  gtid: string;
+  /** Its kind, such as ALTER TABLE. */
+  statement: string;
+  table: string;
+  stage: string;
+  /** -1 if MySQL gives no estimate. */
+  percent: number;
+  ms: number;
+}>;
+
+/** `gtid`, `table` and `event` (such as Delete_rows) are '' where MySQL does not name them. */
+export type ApplierError = Readonly<{
+  gtid: string;
+  table: string;
+  event: string;
+  errno: number;
+  /** MySQL's text without values and statements. */
+  message: string;
+  /** The agent has given up retrying. */
+  permanent?: boolean;
 }>;
 
 /** The XA transactions that are prepared in the log and not resolved. */

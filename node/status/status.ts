@@ -10,6 +10,7 @@ import type {
   View,
 } from '../../proto/binlogsvr-types.ts';
 import { NO_PIDS } from '../process/pids-file.ts';
+import { applierWarnings, describeDdl } from './applier-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import type { Reply } from './reply.ts';
 
@@ -132,6 +133,7 @@ export function mergeStatus(
     chosenIndex: Math.max(0, ...[...views.values()].map((view) => view.chosenIndex)),
     flow: newest === null ? null : flowOf(replies.get(newest.master as NodeId)),
     warnings: [
+      ...applierWarnings([...views.values()]),
       ...[...views.values()].flatMap(warningsOf),
       ...[...replies].flatMap(certificateWarnings),
       ...(newest === null ? [] : xaWarnings(replies.get(newest.master as NodeId))),
@@ -317,7 +319,7 @@ function nodeState(
   return {
     id: node.id,
     state,
-    reason: [reason, badValues].filter((each) => each !== '').join('; '),
+    reason: [reason, describeDdl(view.agent?.ddl), badValues].filter((each) => each !== '').join('; '),
     reachable: true,
     kind,
     serving: state === 'master' || state === 'witness' || (state === 'slave' && view.agent?.servingReads === true),
