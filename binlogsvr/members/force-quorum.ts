@@ -9,7 +9,7 @@ import type { Member } from '../state/values.ts';
  *   voters 1 2 3, of which 2 and 3 are lost      the log has removed 2 and 3
  *   ── nothing can be chosen ──► force ──► voters 1 ──► 1 leads, is master ──► voters 1, as any change of members leaves them
  *
- * What this does to the proof (docs/ARCHITECTURE.md, L1): two majorities do not intersect any more. What the lost ones alone had
+ * What this does to the proof (docs/SAFETY.md, L1): two majorities do not intersect any more. What the lost ones alone had
  * accepted is gone: commits that were acknowledged since the survivor was last reached. Of what the survivors hold, all is kept: at most
  * two may be left, so that a majority of them is all of them, and the new proposer hears of everything any of them has accepted.
  * A lost store that comes back all the same is refused for ever, since its removal is in the log; but if a majority of them comes back

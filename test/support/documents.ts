@@ -1,4 +1,4 @@
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 
 const ROOT = new URL('../../', import.meta.url);
 const PROGRAM = /^(?:PHXSQL_\w+=\S+ )?(?:phxsql |npm |npx |docker |systemctl |node (?:test|deploy)\/)/;
@@ -7,13 +7,13 @@ const SETTING = /^\[|^\w+ = /;
 /** Stands for something of the reader's: `member remove N`, `--dir DIR`, `events …`. */
 const PLACEHOLDER = /…|\b[A-Z]+\b(?!=)|\.{3}|[<[]/;
 
-export const DOCUMENTS = [
+export const DOCUMENTS: readonly string[] = [
   'README.md',
   'CONTRIBUTING.md',
-  ...['ARCHITECTURE', 'CLI', 'COMPARISON', 'CONFIG', 'OPERATIONS', 'PERFORMANCE', 'SCHEDULES', 'TESTING'].map(
-    (name) => `docs/${name}.md`,
-  ),
-] as const;
+  ...readdirSync(new URL('docs/', ROOT))
+    .filter((name) => name.endsWith('.md'))
+    .map((name) => `docs/${name}`),
+];
 
 /**
  * The commands a document shows, as one would type them, each once: the lines of its blocks (a loop is one command), the examples of

@@ -15,7 +15,7 @@ export type Fault = Readonly<{
 }>;
 
 /**
- * The failures in which something still runs but does not work. `docs/ARCHITECTURE.md` has the table of what ends which within
+ * The failures in which something still runs but does not work. `docs/RECOVERY.md` has the table of what ends which within
  * what time; here they are done to a real cluster under load.
  */
 export class GreyFaults {

@@ -9,7 +9,7 @@ import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/writers.ts';
 
-/** The bounds of docs/ARCHITECTURE.md, "Grey failures". */
+/** The bounds of docs/RECOVERY.md, "Grey failures". */
 const DISK_FAILS_MS_MAX = 10_000;
 const STATUS_SAYS_MS_MAX = 20_000;
 

@@ -8,7 +8,7 @@ import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/writers.ts';
 
-/** The bounds of docs/ARCHITECTURE.md, "Grey failures". */
+/** The bounds of docs/RECOVERY.md, "Grey failures". */
 const LEASE_ENDS_MS_MAX = 8_000;
 const PROXY_REPLACED_MS_MAX = 10_000;
 const SUPERVISOR_ENDED_MS_MAX = 40_000;

@@ -56,7 +56,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
         const client = await cluster.connect(rw);
         try {
           for (let n = session; n < count; n += 4) {
-            // One format id: mysqld's crash recovery loses prepared ones where one binlog file holds several (docs/TESTING.md).
+            // One format id: mysqld's crash recovery loses prepared ones where one binlog file holds several (docs/LIMITS.md).
             const xid = `'used ${n}','',7`;
             for (const sql of ['START', 'END', 'PREPARE'].map((word) => `XA ${word} ${xid}`)) {
               if (sql.startsWith('XA END')) await client.query('INSERT INTO xa.t VALUES (?, ?)', [10_000 + n, xid]);

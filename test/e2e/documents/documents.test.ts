@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
-import { cpSync, mkdirSync } from 'node:fs';
-import { join } from 'node:path';
+import { cpSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, describe, expect, it, test } from 'vitest';
 import { dockerMissing } from '../../support/compose.ts';
@@ -50,6 +50,31 @@ describe('every command that documents show is typed below', () => {
   it('and nothing else, so that none is typed that they show no more', () => {
     const shown = new Set(DOCUMENTS.flatMap(shownCommands));
     expect(typed.filter((command) => !shown.has(command))).toEqual([]);
+  });
+});
+
+describe('the pages', () => {
+  const read = (file: string) => readFileSync(join(ROOT, file), 'utf8');
+  const anchorsOf = (file: string) =>
+    [...read(file).matchAll(/^#+ (.*)$/gm)].map(([, title = '']) =>
+      title
+        .toLowerCase()
+        .replace(/[^\w -]/g, '')
+        .replaceAll(' ', '-'),
+    );
+
+  it.each(DOCUMENTS)('%s links only to files and headings that exist', (file) => {
+    const broken = [...read(file).matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)/g)].filter(([, path, anchor]) => {
+      const target = path ? join(dirname(file), path) : file;
+      return !existsSync(join(ROOT, target)) || (anchor !== undefined && !anchorsOf(target).includes(anchor));
+    });
+    expect(broken.map(([link]) => link)).toEqual([]);
+  });
+
+  it('the README is at most 6 KB and links to every page', () => {
+    const readme = read('README.md');
+    expect(Buffer.byteLength(readme)).toBeLessThanOrEqual(6000);
+    expect(DOCUMENTS.filter((file) => file !== 'README.md' && !readme.includes(`](${file})`))).toEqual([]);
   });
 });
 
@@ -112,7 +137,7 @@ describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () =
     await type('here', folder, EXAMPLES);
   });
 
-  test('README.md: from an existing server', async () => {
+  test('docs/INSTALL.md: from an existing server', async () => {
     await startHosts('old');
     const server = await PlainServer.make(hosts.at('old', '/var/lib/made'));
     await server.start(['--gtid-mode=ON', '--enforce-gtid-consistency=ON']);
@@ -132,7 +157,7 @@ describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () =
     }
   });
 
-  test('README.md: in containers', async (context) => {
+  test('docs/INSTALL.md: in containers', async (context) => {
     const missing = await dockerMissing();
     if (missing !== null) context.skip(missing);
     await startHosts();

@@ -30,7 +30,7 @@ const ROOT_PASSWORD = '-u root -p"$(cat .phxsql/root.password)"';
 /** `phxsql` without `npx`, of this checkout. */
 const LINKED: Step = { command: 'npm link' };
 
-/** README.md, "Run it", in a checkout. */
+/** README.md and docs/INSTALL.md "On one machine", in a checkout. */
 export const FIRST_CLUSTER: readonly Step[] = [
   { command: 'npm ci && npm start', meanwhile: UP },
   LINKED,
@@ -39,19 +39,19 @@ export const FIRST_CLUSTER: readonly Step[] = [
   typing(`mysql -h 127.0.0.1 -P 54323 ${ROOT_PASSWORD}`, 'SELECT COUNT(*) FROM shop.orders'),
   ...plain(`
     npx phxsql status
-    npx phxsql events --since 12h`),
-  until('npx phxsql watch', /master/),
+    phxsql events --since 12h`),
+  until('phxsql watch', /master/),
   ...plain(`
-    npx phxsql doctor
+    phxsql doctor
     npx phxsql switchover
-    npx phxsql status --last-failover
-    npx phxsql maintenance on 3
+    phxsql status --last-failover
+    phxsql maintenance on 3
     phxsql maintenance off 3
     npx phxsql node restart --all
-    npx phxsql member add
-    npx phxsql verify
+    phxsql member add
+    phxsql verify
     npx phxsql secret rotate
-    npx phxsql upgrade finalize
+    phxsql upgrade finalize
     npx phxsql cluster stop
     npx phxsql --help`),
 ];
@@ -167,7 +167,7 @@ const PACKAGE = aside('npm install -g ./phxsql-0.1.0.tgz');
 const CONFIG: Step = { command: 'export PHXSQL_CONFIG=/etc/phxsql/node.toml' };
 const UP_AGAIN = aside('until phxsql doctor > /dev/null; do sleep 1; done');
 const HOST_PASSWORD = '-u root -p"$(cat /etc/phxsql/root.password)"';
-/** A host more, as README.md and docs/OPERATIONS.md say: its files, and the package. */
+/** A host more, as docs/OPERATIONS.md says: its files, and the package. */
 const bring = (host: string, node: number): Step =>
   aside(`scp -r prod/node-${node} ${host}:/etc/phxsql && scp phxsql-0.1.0.tgz deploy/phxsql@.service ${host}:`);
 
@@ -178,7 +178,7 @@ const sql = (text: string): Step => aside(`${AT_MASTER} -e "${text}"`);
 const shows = (client: string, query: string, row: string): Step =>
   aside(`until ${client} -Ne "${query}" | tee /dev/stderr | grep -qx '${row}'; do sleep 0.5; done`);
 
-/** docs/OPERATIONS.md "Back up": all of it comes back where none of it is left. */
+/** docs/BACKUP.md: all of it comes back where none of it is left. */
 const BACKUP: readonly Step[] = [
   sql(
     "CREATE ROLE reader; CREATE USER app@'%' IDENTIFIED BY 'secret' DEFAULT ROLE reader; GRANT SELECT ON shop.* TO reader",
@@ -219,7 +219,7 @@ done > accounts.sql`,
 const DROPS = `mysqlbinlog --read-from-remote-source=BINLOG-DUMP-GTIDS --to-last-log -h db2 -P 6000 -u phxsql_repl -p${REPLICA_PASSWORD} '' | grep -iE '^(SET @@SESSION.GTID_NEXT|DROP )' | grep -i -B 1 '^DROP '`;
 const BESIDE = 'mysql -S /var/lib/rescue.sock -u root';
 
-/** docs/OPERATIONS.md "A table that was dropped": with what was written after the dump. */
+/** docs/BACKUP.md "Restore to a point in time": with what was written after the dump. */
 const RESCUE: readonly Step[] = [
   sql("INSERT INTO shop.orders (customer) VALUES (4), (5); CREATE USER later@'%'; GRANT SELECT ON shop.* TO later@'%'"),
   sql('DROP TABLE shop.orders'),
@@ -241,7 +241,7 @@ const RESCUE: readonly Step[] = [
   aside(`${BESIDE} -e SHUTDOWN`),
 ];
 
-/** docs/OPERATIONS.md from its first section to its last, README.md "On several hosts", and the examples with --config. */
+/** The life of a cluster on several hosts as the manual describes it, and the examples with --config. */
 export const SEVERAL_HOSTS: Places = [
   [
     ADMIN,
@@ -343,7 +343,7 @@ done`,
   [['db7'], [...INSTALL, CONFIG, ...plain('phxsql member add')]],
 ];
 
-/** README.md "From an existing server", and the examples of `phxsql init`; /var/lib/mysql is there each time. */
+/** docs/INSTALL.md "From an existing server", and the examples of `phxsql init`; /var/lib/mysql is there each time. */
 const SERVER = aside('rm -rf /var/lib/mysql && cp -a /var/lib/stopped-server /var/lib/mysql');
 export const EXISTING_SERVER: readonly Step[] = [
   aside('npm ci'),
@@ -359,15 +359,14 @@ export const EXISTING_SERVER: readonly Step[] = [
   SERVER,
   ...plain(`
     phxsql init --hosts db1,db2,db3 --out ./prod --service-name db.example.com
-    phxsql ca show --dir ./prod
-    phxsql init --hosts db4 --out ./prod`),
+    phxsql ca show --dir ./prod`),
   aside('phxsql init --hosts 127.0.0.1 --data-dir /var/lib/node --out ./alone && cp -r alone/node-1 /etc/phxsql'),
   ...plain('phxsql init --adopt --datadir /var/lib/mysql --config /etc/phxsql/node.toml'),
   aside('cp -r /etc/phxsql/* .'),
   until('phxsql node --config node.toml', /node starts/),
 ];
 
-/** README.md "In containers", docs/OPERATIONS.md "Upgrade": root, Docker. */
+/** docs/INSTALL.md "In containers" and docs/UPGRADE.md: root, Docker. */
 export const CONTAINERS: readonly Step[] = [
   aside('npm ci'),
   ...plain(`

@@ -73,7 +73,7 @@ function commandFault(shown: string): string | null {
 }
 
 describe('commands that documents show', () => {
-  const named = ['README.md', 'docs/OPERATIONS.md', 'docs/COMPARISON.md', 'docs/ARCHITECTURE.md'];
+  const named = ['README.md', 'docs/OPERATIONS.md', 'docs/COMPARISON.md', 'docs/INSTALL.md', 'docs/RECOVERY.md'];
   it.each(named)('of %s are commands there are, with options there are', (file) => {
     const shown = shownCommands(read(file));
     expect(shown.length).toBeGreaterThan(2);
