@@ -18,7 +18,10 @@ export type MysqlInstall = Readonly<{
   root: string | null;
 }>;
 
-/** Numbers of `8.0.36`, comparable with `atLeast`. */
+/**
+ * The numbers of a version such as `8.0.36`, to be compared with `atLeast`. After 9.7, MySQL numbers its releases by year
+ * and month (26.7.0, 26.10.0). Those compare in the same way, and each month is a release series of its own.
+ */
 export type MysqlVersion = readonly [major: number, minor: number, patch: number];
 
 /** Oldest server we run: the first with the source/replica names of semi-sync and replication options. */
@@ -35,4 +38,14 @@ export function atLeast(version: MysqlVersion, wanted: MysqlVersion): boolean {
     if (difference !== 0) return difference > 0;
   }
   return true;
+}
+
+/** The release series that the test suite has been run with, oldest first. */
+export const TESTED_MYSQL_SERIES: readonly string[] = ['8.0', '8.4', '9.7'];
+
+/** A warning for a MySQL version of a series that we have not tested, or null for a tested one. */
+export function untestedSeriesWarning(version: string): string | null {
+  const series = parseMysqlVersion(version)?.slice(0, 2).join('.');
+  if (series === undefined || TESTED_MYSQL_SERIES.includes(series)) return null;
+  return `PhxSQL has not been tested with MySQL ${series} (found ${version}). The tested series are ${TESTED_MYSQL_SERIES.join(', ')}.`;
 }

@@ -1,7 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { type MysqlInstall, untestedSeriesWarning } from '../../base/mysql-install.ts';
 import { provisionFromApt } from './apt-mysql.ts';
 import { defaultCacheDir } from './cache-dir.ts';
 import { isExecutable, probeBinary, probeFolder } from './mysqld-probe.ts';
@@ -35,6 +35,13 @@ const INSTALL_HINT =
  * Throws MYSQL_UNSUITABLE, DISK_TOO_SMALL, UNAVAILABLE (download failed; try again), CANCELLED.
  */
 export async function findMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
+  const install = await searchMysqld(options);
+  const untested = untestedSeriesWarning(install.version);
+  if (untested !== null) options.progress(`warning: ${untested} Set PHXSQL_MYSQLD to use another mysqld.`);
+  return install;
+}
+
+async function searchMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
   const named = options.env['PHXSQL_MYSQLD'];
   if (named !== undefined && named !== '') return probeNamed(named);
   const passedOver: string[] = [];

@@ -22,6 +22,8 @@ describe('judgeVersion', () => {
     ['mysqld  Ver 8.0.26 for Linux on x86_64 (MySQL Community Server - GPL)', '8.0.26'],
     ['/usr/sbin/mysqld  Ver 8.4.2-2 for Linux on x86_64 (Percona Server (GPL), Release 2, Revision 47601f19)', '8.4.2'],
     ['/usr/sbin/mysqld  Ver 8.0.41-0ubuntu0.24.04.1 for Linux on aarch64 ((Ubuntu))', '8.0.41'],
+    ['mysqld  Ver 26.7.0 for Linux on x86_64 (MySQL Community Server - GPL)', '26.7.0'],
+    ['mysqld  Ver 26.10.0-1 for Linux on x86_64 ((Debian))', '26.10.0'],
   ])('accepts %s', (banner, version) => {
     expect(judgeVersion('/x/mysqld', banner)).toBe(version);
   });
@@ -140,6 +142,20 @@ describe('findMysqld', () => {
       expect.stringMatching(/^passing over .*maria.*MariaDB/) as string,
       expect.stringMatching(/^passing over .*old.*5\.7\.44 is older/) as string,
     ]);
+  });
+
+  test.each([
+    ['8.0.36', null],
+    ['8.4.2', null],
+    ['9.7.4', null],
+    ['9.1.0', '9.1'],
+    ['26.10.0', '26.10'],
+  ])('MySQL %s is used, with a warning if its series is untested', async (version, series) => {
+    lines.length = 0;
+    const install = await find({ PHXSQL_MYSQLD: fake('any', `mysqld  Ver ${version} for Linux on x86_64`) });
+    expect(install.version).toBe(version);
+    const warning = expect.stringContaining(`warning: PhxSQL has not been tested with MySQL ${series} `);
+    expect(lines).toEqual(series === null ? [] : [warning]);
   });
 
   test('no apt sources of Debian: why, and what to install', async () => {

@@ -1,0 +1,32 @@
+import { expect, test } from 'vitest';
+import { sameSeries } from '../../../agent/recovery/clone-donor.ts';
+import { atLeast, parseMysqlVersion } from '../../../base/mysql-install.ts';
+import { compareSeries, seriesOf } from '../../../binlogsvr/election/mysql-series.ts';
+import { judgeMysqlSeries } from '../../../cli/doctor/mysql-series.ts';
+import type { Reply } from '../../../node/status/reply.ts';
+
+const OLDEST_FIRST = ['8.0.36', '8.4.2', '9.7.4', '26.7.0', '26.10.0', '27.1.0', '28.4.1'];
+
+test('calendar versions come after 9.7, in the order of their months, for settings and for elections', () => {
+  for (const [i, a] of OLDEST_FIRST.entries()) {
+    for (const [j, b] of OLDEST_FIRST.entries()) {
+      expect(atLeast(parseMysqlVersion(a)!, parseMysqlVersion(b)!), `${a} ${b}`).toBe(i >= j);
+      expect(Math.sign(compareSeries(seriesOf(a), seriesOf(b))), `${a} ${b}`).toBe(Math.sign(i - j));
+    }
+  }
+});
+
+test('a node clones only from the same month of a calendar version', () => {
+  expect(sameSeries('26.7.0', '26.7.1')).toBe(true);
+  expect(sameSeries('27.1.0', '27.10.0')).toBe(false);
+  expect(sameSeries('9.7.4', '26.7.0')).toBe(false);
+});
+
+test('doctor warns about each node that runs an untested series', () => {
+  const running = (mysqlVersion: string) => ({ status: { view: { agent: { mysqlVersion } } } }) as Reply;
+  const witness = { status: { view: { agent: null } } } as Reply;
+  const replies = [running('9.7.4'), running('26.7.0'), witness, { error: 'no answer' }];
+  expect(judgeMysqlSeries(new Map(replies.map((reply, i) => [i + 1, reply])))).toMatchObject([
+    { level: 'warning', node: 2, what: expect.stringContaining('not been tested with MySQL 26.7') },
+  ]);
+});
