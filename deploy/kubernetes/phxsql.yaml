@@ -109,6 +109,8 @@ spec:
     spec:
       # A master closes its sessions and gives its epoch back, so that another node is elected; mysqld ends in order.
       terminationGracePeriodSeconds: 60
+      # Otherwise Kubernetes describes the services above in variables such as PHXSQL_SPLIT_PORT, which look like settings.
+      enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
         runAsUser: 3306

@@ -6,6 +6,8 @@ metadata:
   labels:
     app: phxsql
 spec:
+  # Otherwise Kubernetes describes services named phxsql-* in variables that look like settings.
+  enableServiceLinks: false
   containers:
     - name: phxsql
       image: phxsql:latest

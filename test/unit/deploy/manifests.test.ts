@@ -9,6 +9,7 @@ import { Service } from 'kubernetes-models/v1';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { parse, parseAllDocuments } from 'yaml';
 import { DEFAULT_PORTS } from '../../../node/config/config-schema.ts';
+import { strayVariables } from '../../../node/config/config-shown.ts';
 import { findProgram } from '../../../node/process/launcher.ts';
 
 const deploy = new URL('../../../deploy/', import.meta.url).pathname;
@@ -33,6 +34,12 @@ describe('the Kubernetes manifest', () => {
     // The validator bites.
     const spoilt = { ...one('StatefulSet', 'phxsql'), spec: { replicas: 'three' } };
     expect(() => new StatefulSet(spoilt as never).validate()).toThrow();
+  });
+
+  test('no pod gets the variables of service links, which look like misspelt settings', () => {
+    expect(strayVariables({ PHXSQL_SPLIT_PORT: 'tcp://10.0.0.1:3306' })).toEqual(['PHXSQL_SPLIT_PORT']);
+    expect(one('StatefulSet', 'phxsql').spec).toMatchObject({ template: { spec: { enableServiceLinks: false } } });
+    expect(parse(read('loadbalancer/kubernetes-probes.yaml'))).toMatchObject({ spec: { enableServiceLinks: false } });
   });
 
   test('its parts belong together', () => {
@@ -149,6 +156,10 @@ describe('the systemd unit', () => {
       encoding: 'utf8',
     });
     expect(said.split('\n').filter((line) => line.includes('phxsql'))).toEqual([]);
+  });
+
+  test('does not limit the threads of mysqld, which needs one for each connection', () => {
+    expect(read('phxsql@.service')).toMatch(/^TasksMax=infinity$/m);
   });
 
   test('SIGTERM reaches the supervisor alone, which has longer than its own bounds', () => {
