@@ -13,6 +13,7 @@ import { HttpServer } from '../monitor/http-server.ts';
 import { Monitor } from '../monitor/monitor.ts';
 import type { ToMonitor } from '../monitor/news.ts';
 import { answer, routesOf } from '../monitor/routes.ts';
+import type { SwitchoverAction } from '../monitor/switchover-action.ts';
 import { STOP_MS } from '../process/stop-times.ts';
 import { StatusCollector } from '../status/status-collector.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
@@ -57,8 +58,14 @@ export async function runMonitor(): Promise<void> {
   process.on('message', (message: ToMonitor) => monitor.heard(message));
   const admin = { ...source, security: config.adminSecurity, self: config.node };
   const serve = async (): Promise<HttpServer> => {
-    const routes = routesOf(monitor, http.tls ? 'https' : 'http', {
-      token: tokenIn(http.tokenFile, log),
+    const token = tokenIn(http.tokenFile, 'token_file', log);
+    const readTokenFile = http.readTokenFile ?? null; // A supervisor of an older release does not send this field.
+    const readToken = tokenIn(readTokenFile, 'read_token_file', log);
+    // Whoever may switch over may also read.
+    const readTokens = readTokenFile === null ? null : [readToken, token].filter((each) => each !== null);
+    const tls = http.tls || readTokens !== null ? shown : null;
+    const action: SwitchoverAction = {
+      token,
       handOver: async (to) => {
         const { requestSwitchover } = await import('../status/request-switchover.ts');
         const asked = new StatusCollector(admin, clock);
@@ -68,11 +75,13 @@ export async function runMonitor(): Promise<void> {
           await asked.close();
         }
       },
-    });
+    };
+    const routes = routesOf(monitor, tls === null ? 'http' : 'https', action, readTokens);
     const server = new HttpServer({
       host: listen,
       port: self.http,
-      tls: http.tls ? shown : null,
+      tls,
+      alsoPlain: !http.tls,
       answer: (question) => answer(routes, question),
       log,
     });
@@ -91,12 +100,12 @@ export async function runMonitor(): Promise<void> {
 }
 
 /** Load balancers and Prometheus need none: without it the monitor still answers those. */
-function tokenIn(file: string | null, log: Logger): string | null {
+function tokenIn(file: string | null, setting: string, log: Logger): string | null {
   if (file === null) return null;
   try {
     return parseSecret(readSecret(file), file).clusterSecret;
   } catch (error) {
-    log.event('node', 'nothing can be changed over HTTP: [http] token_file cannot be used', {
+    log.event('node', `[http] ${setting} cannot be used, so its token is not accepted`, {
       reason: reasonOf(error),
     });
     return null;

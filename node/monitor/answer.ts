@@ -11,6 +11,10 @@ export type Question = Readonly<{
   path: string;
   query: URLSearchParams;
   authorization: string | undefined;
+  /** The Host header. */
+  host: string | undefined;
+  /** The request came unencrypted, although the port also accepts TLS. */
+  shouldUseTls: boolean;
   body: string;
 }>;
 

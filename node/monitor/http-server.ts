@@ -1,13 +1,6 @@
-import {
-  createServer,
-  type IncomingMessage,
-  type RequestListener,
-  type Server,
-  type ServerOptions,
-  type ServerResponse,
-} from 'node:http';
-import { createServer as createTlsServer } from 'node:https';
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { createServer as createTlsServer, TLSSocket, type Server as TlsServer } from 'node:tls';
 import { ConnectionsBySubnet } from '../../base/connections-by-subnet.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
@@ -24,6 +17,8 @@ const KEEPALIVE_MS = 5_000;
 /** An answer that its client does not read is given up after this. */
 const UNREAD_MS = 10_000;
 const TLS_HANDSHAKE_MS = 5_000;
+/** The first byte of a TLS connection. No HTTP request begins with it. */
+const TLS_HANDSHAKE_RECORD = 0x16;
 
 /** The page is all there is: nothing of anybody else's, and nobody may frame it. */
 const HEADERS = {
@@ -38,25 +33,38 @@ export type HttpOptions = Readonly<{
   host: string;
   port: number;
   tls: Pick<CertificateFiles, 'identity' | 'onChange'> | null;
+  /** With `tls`: also accept plain HTTP on the same port, for load balancers and Prometheus. */
+  alsoPlain?: boolean;
   answer: (question: Question) => Promise<Answer>;
   log: Logger;
 }>;
 
-/** Certificates are rotated while it runs. */
-function createRotatingServer(
-  tls: NonNullable<HttpOptions['tls']>,
-  bounds: ServerOptions,
-  listener: RequestListener,
-): Server {
-  const server = createTlsServer({ ...bounds, ...tls.identity, handshakeTimeout: TLS_HANDSHAKE_MS }, listener);
+/** A TLS server that does not listen itself. It takes a rotated certificate into use while it runs. */
+function createDecrypter(tls: NonNullable<HttpOptions['tls']>, serveHttp: (socket: Socket) => void): TlsServer {
+  const settings = { ...tls.identity, handshakeTimeout: TLS_HANDSHAKE_MS, ALPNProtocols: ['http/1.1'] };
+  const server = createTlsServer(settings, serveHttp);
+  server.on('tlsClientError', (_, socket) => socket.destroy());
   tls.onChange(() => server.setSecureContext(tls.identity));
   return server;
+}
+
+/** Calls `use` with the first byte that the client sends, and leaves that byte in the stream. */
+function peekFirstByte(socket: Socket, use: (byte: number | undefined) => void): void {
+  const giveUp = (): void => void socket.destroy();
+  socket.on('error', giveUp).setTimeout(HEADERS_MS_MAX, giveUp);
+  socket.once('readable', () => {
+    const bytes = socket.read() as Buffer | null;
+    if (bytes === null) return giveUp();
+    socket.setTimeout(0, giveUp).unshift(bytes);
+    use(bytes[0]);
+  });
 }
 
 /** One listener; what it says is decided elsewhere (routes.ts). */
 export class HttpServer implements AsyncDisposable {
   readonly #options: HttpOptions;
   readonly #server: Server;
+  readonly #sockets = new Set<Socket>();
   readonly #guests = new ConnectionsBySubnet<Readonly<{ address: string; socket: Socket }>>();
 
   constructor(options: HttpOptions) {
@@ -68,10 +76,20 @@ export class HttpServer implements AsyncDisposable {
       keepAliveTimeout: KEEPALIVE_MS,
       connectionsCheckingInterval: 1_000,
     };
-    const listener = (request: IncomingMessage, response: ServerResponse): void => void this.#serve(request, response);
-    this.#server =
-      options.tls === null ? createServer(bounds, listener) : createRotatingServer(options.tls, bounds, listener);
-    this.#server.on('connection', (socket: Socket) => this.#receive(socket));
+    this.#server = createServer(bounds, (request, response) => void this.#serve(request, response));
+    // Node's own listener starts to parse HTTP at once. We call it later, when a TLS connection has been decrypted.
+    const [parseHttp] = this.#server.listeners('connection') as [(socket: Socket) => void];
+    const serveHttp = parseHttp.bind(this.#server);
+    const decrypter = options.tls === null ? null : createDecrypter(options.tls, serveHttp);
+    this.#server.off('connection', parseHttp).on('connection', (socket: Socket) => {
+      this.#receive(socket);
+      if (decrypter === null) return serveHttp(socket);
+      peekFirstByte(socket, (byte) => {
+        if (options.alsoPlain && byte !== TLS_HANDSHAKE_RECORD) return serveHttp(socket);
+        socket.allowHalfOpen = false; // A client that leaves during the handshake frees its place at once.
+        decrypter.emit('connection', socket);
+      });
+    });
   }
 
   /** The oldest of the largest crowd makes room, so that nobody keeps out who asks whether this node is healthy. */
@@ -83,7 +101,11 @@ export class HttpServer implements AsyncDisposable {
     }
     const guest = { address: socket.remoteAddress ?? '', socket };
     this.#guests.add(guest);
-    socket.once('close', () => this.#guests.delete(guest));
+    this.#sockets.add(socket);
+    socket.once('close', () => {
+      this.#guests.delete(guest);
+      this.#sockets.delete(socket);
+    });
   }
 
   /** The port it got. @throws PhxError PORT_IN_USE */
@@ -136,6 +158,8 @@ export class HttpServer implements AsyncDisposable {
       path,
       query: new URLSearchParams(query),
       authorization: request.headers.authorization,
+      host: request.headers.host,
+      shouldUseTls: this.#options.tls !== null && !(request.socket instanceof TLSSocket),
       body,
     });
   }
@@ -143,7 +167,7 @@ export class HttpServer implements AsyncDisposable {
   close(): Promise<void> {
     return new Promise((resolve) => {
       this.#server.close(() => resolve());
-      this.#server.closeAllConnections();
+      for (const socket of this.#sockets) socket.destroy();
     });
   }
 

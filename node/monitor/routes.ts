@@ -1,6 +1,7 @@
 import { InvariantError } from '../../base/invariant.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { ClusterStatus } from '../status/status.ts';
+import { type ReadTokens, refuseRead } from './access.ts';
 import { type Answer, json, type Question } from './answer.ts';
 import { patroniCluster } from './cluster-json.ts';
 import { parseDurationMs } from './duration.ts';
@@ -10,6 +11,7 @@ import { pageFiles } from './page-files.ts';
 import { type SwitchoverAction, switchoverAnswer } from './switchover-action.ts';
 
 const SWITCHOVER = '/switchover';
+const HIDDEN_REASON = 'Send the read token over https to see the reason, or run `phxsql status`.';
 
 type Handler = (question: Question) => Promise<Answer>;
 export type Routes = Readonly<Record<string, Handler>>;
@@ -26,20 +28,34 @@ export function routesOf(
   monitor: Pick<Monitor, 'facts' | 'cluster' | 'samples' | 'history' | 'events'>,
   scheme: 'http' | 'https' = 'http',
   action: SwitchoverAction = READ_ONLY,
+  readTokens: ReadTokens = null,
 ): Routes {
+  // A reason can quote a table name or a row, so a health check gives it only to a client that may read /status.
+  const respond = (question: Question, facts: HealthFacts, verdict: Verdict): Answer => {
+    const hidden = verdict.reason !== '' && refuseRead(question, readTokens) !== null;
+    return verdictOf(facts, hidden ? { ...verdict, reason: HIDDEN_REASON } : verdict);
+  };
+  const needingToken = (routes: Routes): Routes =>
+    Object.fromEntries(
+      Object.entries(routes).map(([path, handler]) => [
+        path,
+        async (question: Question) => refuseRead(question, readTokens) ?? handler(question),
+      ]),
+    );
   const check =
     (judge: (facts: HealthFacts, question: Question) => Verdict): Handler =>
     async (question) => {
       const facts = await monitor.facts();
-      return verdictOf(facts, judge(facts, question));
+      return respond(question, facts, judge(facts, question));
     };
   const lagged =
     (judge: (facts: HealthFacts, lagMsMax: number) => Verdict): Handler =>
-    async ({ query }) => {
+    async (question) => {
+      const { query } = question;
       const lagMsMax = lagOf(query);
       if (lagMsMax === null) return json(400, { reason: `lag=${query.get('lag')}: write lag=500ms, lag=2s or lag=1m` });
       const facts = await monitor.facts();
-      return verdictOf(facts, judge(facts, lagMsMax));
+      return respond(question, facts, judge(facts, lagMsMax));
     };
   const page = Object.fromEntries(Object.entries(pageFiles()).map(([path, file]) => [path, async () => file]));
   const toPrimary = check(primary);
@@ -57,17 +73,19 @@ export function routesOf(
     '/readiness': toReady,
     '/live': toLive,
     '/liveness': toLive,
-    ...page,
-    '/page-data': async () => {
-      const status = await monitor.cluster();
-      const { self } = await monitor.facts();
-      return json(200, { self, status, gaps: gapsOf(status), actions: action.token !== null });
-    },
-    '/history': async () => json(200, monitor.history),
-    '/events': async () => json(200, await monitor.events()),
+    ...needingToken({
+      ...page,
+      '/page-data': async () => {
+        const status = await monitor.cluster();
+        const { self } = await monitor.facts();
+        return json(200, { self, status, gaps: gapsOf(status), actions: action.token !== null });
+      },
+      '/history': async () => json(200, monitor.history),
+      '/events': async () => json(200, await monitor.events()),
+      '/cluster': async () => json(200, patroniCluster(await monitor.cluster(), scheme)),
+      '/status': async () => json(200, await monitor.cluster()),
+    }),
     [SWITCHOVER]: (question) => switchoverAnswer(question, action),
-    '/cluster': async () => json(200, patroniCluster(await monitor.cluster(), scheme)),
-    '/status': async () => json(200, await monitor.cluster()),
     '/metrics': async () => {
       // Loaded when it is first asked for: many a node is never scraped.
       const { registryOf } = await import('../metrics/exposition.ts');

@@ -1,5 +1,5 @@
-import { timingSafeEqual } from 'node:crypto';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { bearerToken, isSameToken, requireTls } from './access.ts';
 import { type Answer, json, type Question } from './answer.ts';
 
 export type SwitchoverAction = Readonly<{
@@ -12,7 +12,8 @@ export type SwitchoverAction = Readonly<{
 /** POST /switchover with `Authorization: Bearer TOKEN` and {"to": node}. No cookie is ever looked at, so no other site can ask for it. */
 export async function switchoverAnswer(question: Question, { token, handOver }: SwitchoverAction): Promise<Answer> {
   if (token === null) return json(403, { reason: 'nothing is changed over HTTP: [http] token_file is not set' });
-  if (!isBearer(question.authorization, token)) {
+  if (question.shouldUseTls) return requireTls(question);
+  if (!isSameToken(bearerToken(question) ?? '', token)) {
     return json(401, { reason: 'the token is missing or wrong' }, { 'www-authenticate': 'Bearer' });
   }
   const to = targetOf(question.body);
@@ -33,13 +34,4 @@ function targetOf(body: string): number | null {
   } catch {
     return null;
   }
-}
-
-/** Takes the same time whatever is presented. */
-function isBearer(authorization: string | undefined, token: string): boolean {
-  const expected = Buffer.from(`Bearer ${token}`);
-  const presented = Buffer.from(authorization ?? '');
-  const given = Buffer.alloc(expected.length);
-  presented.copy(given);
-  return timingSafeEqual(given, expected) && presented.length === expected.length;
 }
