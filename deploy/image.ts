@@ -47,7 +47,7 @@ async function main(name: string): Promise<void> {
   for (const part of ['bin', 'dist', 'package.json', 'LICENSE']) {
     if (existsSync(join(root, part))) cpSync(join(root, part), join(app, part), { recursive: true });
   }
-  for (const folder of withDependencies(WITH_MACHINE_CODE)) {
+  for (const folder of withDependencies([...WITH_MACHINE_CODE, 'uplot'])) {
     cpSync(join(root, folder), join(app, folder), {
       recursive: true,
       filter: (source) => !FILES_NOT_PACKED.test(source),

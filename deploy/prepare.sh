@@ -11,21 +11,19 @@ esac
 # and again before it packs the clone. The second run does the work.
 [ -z "${_PACOTE_NO_PREPARE_:-}" ] || exit 0
 
-npm_locally() { npm "$@" --global=false --location=project --ignore-scripts --no-audit --no-fund --prefer-offline; }
-
 # With `npm install -g`, npm 11 passes -g on to the installation of the clone's dependencies (npm/cli#8440). That has two
 # effects, and we undo both. First, the clone gets no dependencies.
-[ -d node_modules/esbuild ] || npm_locally ci --prefix "$PWD" --include=dev
+[ -d node_modules/esbuild ] ||
+  npm ci --global=false --location=project --prefix "$PWD" --include=dev --ignore-scripts --no-audit --prefer-offline
 
 sh deploy/newer-node.sh
 node deploy/build-dist.ts
 
-# Second, the folder into which npm has unpacked our dependencies is replaced by a link to the clone, which is about to
-# be deleted.
+# Second, the folder that npm is about to unpack us into has become a link to the clone, which will be deleted. Nothing
+# was lost with the folder, as long as package.json has bundleDependencies: npm unpacks such a package before it unpacks
+# the other dependencies, instead of at the same time.
 target="${npm_config_global_prefix:-}/lib/node_modules/phxsql"
 if [ -L "$target" ] && [ "$(readlink -f "$target")" = "$(pwd -P)" ]; then
   rm "$target"
   mkdir "$target"
-  cp package.json "$target"
-  npm_locally install --prefix "$target" --omit=dev --no-package-lock
 fi

@@ -12,9 +12,9 @@ export type Question = Readonly<{
   query: URLSearchParams;
   authorization: string | undefined;
   /** The Host header. */
-  host: string | undefined;
+  host?: string | undefined;
   /** The request came unencrypted, although the port also accepts TLS. */
-  shouldUseTls: boolean;
+  shouldUseTls?: boolean;
   body: string;
 }>;
 
