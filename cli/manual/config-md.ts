@@ -75,6 +75,7 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   'proxy.max_connections_per_address': '1000',
   'proxy.allow_from': '["10.0.0.0/8", "127.0.0.1"]',
   'proxy.proxy_protocol_from': '["10.0.0.0/8"]',
+  'http.read_token_file': '"/etc/phxsql/http-read.token"',
   'http.token_file': '"/etc/phxsql/http.token"',
   'hooks.on_promote': '"/etc/phxsql/vip"',
   'hooks.on_demote': '"/etc/phxsql/vip"',

@@ -13,6 +13,8 @@ export function faultsOfFiles({ file, hooks, http }: Pick<NodeConfig, 'file' | '
   });
   const token = http.tokenFile === null ? '' : whyNoToken(http.tokenFile);
   if (token !== '') faults.push(`http.token_file: ${token}`);
+  const readToken = http.readTokenFile === null ? '' : whyNoToken(http.readTokenFile);
+  if (readToken !== '') faults.push(`http.read_token_file: ${readToken}`);
   return faults.map((fault) => `read config ${file}: ${fault}`);
 }
 

@@ -333,6 +333,11 @@ export const logSchema = z.strictObject({
 export const httpSchema = z.strictObject({
   enabled: z.boolean().default(true).describe('Whether this node listens there at all. Hooks are called either way.'),
   tls: z.boolean().default(false).describe('With the certificate of [tls].'),
+  read_token_file: path
+    .optional()
+    .describe(
+      'A file (mode 0600) with the token that the status page, /status, /events and /cluster require. They are then served only over TLS, on the same port. Health checks and /metrics stay open. Absent: everything can be read without a token.',
+    ),
   token_file: path
     .optional()
     .describe(

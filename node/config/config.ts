@@ -64,7 +64,12 @@ export type SplitConfig = Readonly<{
   settings: Pick<SplitSettings, 'requireTls' | 'access' | 'rates'> & Readonly<{ functions: readonly string[] }>;
 }>;
 
-export type HttpConfig = Readonly<{ enabled: boolean; tls: boolean; tokenFile: string | null }>;
+export type HttpConfig = Readonly<{
+  enabled: boolean;
+  tls: boolean;
+  tokenFile: string | null;
+  readTokenFile: string | null;
+}>;
 
 export type ProxyConfig = Readonly<{
   workers: number;
@@ -195,6 +200,7 @@ export function nodeConfigOf(settings: Settings, path: string, files: ConfigFile
       enabled: raw.http.enabled,
       tls: raw.http.tls,
       tokenFile: raw.http.token_file === undefined ? null : at(raw.http.token_file),
+      readTokenFile: raw.http.read_token_file === undefined ? null : at(raw.http.read_token_file),
     },
     chaosAllowed: raw.chaos.allow,
     hooks: {
@@ -407,7 +413,7 @@ function httpFaults({ http, tls, nodes, node, listen }: ConfigFile): string[] {
   if (http.tls && tls === undefined) faults.push('http.tls: needs the certificate of [tls]');
   const own = [nodes.find(({ id }) => id === node)?.host, listen];
   const host = own.find((each) => each !== undefined && !isLoopback(each));
-  if (http.token_file !== undefined && !http.tls && host !== undefined) {
+  if (http.token_file !== undefined && !http.tls && http.read_token_file === undefined && host !== undefined) {
     faults.push(`http.token_file: needs http.tls = true, because ${host} is not a loopback address`);
   }
   return faults;

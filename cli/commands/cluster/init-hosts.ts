@@ -10,6 +10,7 @@ import { renderNodeConfig } from '../../../node/config/config-render.ts';
 import { DEFAULT_PORTS, NODES_MAX, nodeSchema } from '../../../node/config/config-schema.ts';
 import { writeAtomically } from '../../../node/files.ts';
 import { lastBootstrapDay } from '../../../node/main/lone-bootstrap.ts';
+import { provideReadToken } from '../../../node/monitor/read-token.ts';
 import { provideAuthority } from '../../../node/pki/certificates.ts';
 import { caDirOf, HOST_TLS } from '../../../node/pki/paths.ts';
 import { copyShared, provideClusterCertificates } from '../../local/cluster-certificates.ts';
@@ -74,7 +75,7 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
         secretFile: 'secret',
         rootPasswordFile: 'root.password',
         tls: HOST_TLS,
-        settings,
+        settings: provideReadToken(caDirOf(out), dir, settings),
       });
       writeAtomically(config, text, 'durable');
     }

@@ -5,8 +5,10 @@ import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { Reply } from '../../../node/status/reply.ts';
 import { membersIn } from '../../../node/status/status.ts';
 import type { Finding } from '../../doctor/finding.ts';
+import { judgeHttpAccess } from '../../doctor/http-access.ts';
 import { type Answer, judgeCluster } from '../../doctor/judge-cluster.ts';
 import { judgeDisk, judgeMysql, judgePrograms } from '../../doctor/local.ts';
+import { judgeMysqlSeries } from '../../doctor/mysql-series.ts';
 import { judgePorts } from '../../doctor/ports.ts';
 import { type Paint, paintFor, print, printJson } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';
@@ -38,6 +40,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   findings.push(
     ...(await Promise.all(up.map((node) => judgePorts(node, kindOf(node.id), source.nodeDirs.has(node.id))))).flat(),
   );
+  findings.push(...(await judgeHttpAccess(up, flags)), ...judgeMysqlSeries(replies));
   for (const [id, dir] of source.nodeDirs) {
     for (const disk of await disksUnder(dir)) findings.push(await judgeDisk(id, disk));
     const reply = replies.get(id);

@@ -32,7 +32,16 @@ test('each host gets all it needs, for its owner only, and nothing of the author
   await init(['db1', 'db2', 'db3'], { serviceName: ['db.example.com'] });
   for (const node of [1, 2, 3]) {
     const files = readdirSync(join(out, `node-${node}`)).toSorted();
-    expect(files).toEqual(['admin.pem', 'ca.pem', 'mysql.pem', 'node.pem', 'node.toml', 'root.password', 'secret']);
+    expect(files).toEqual([
+      'admin.pem',
+      'ca.pem',
+      'http-read.token',
+      'mysql.pem',
+      'node.pem',
+      'node.toml',
+      'root.password',
+      'secret',
+    ]);
     for (const file of files) expect(statSync(join(out, `node-${node}`, file)).mode & 0o777, file).toBe(0o600);
     const {
       self,
