@@ -7,6 +7,7 @@ import { type PortStats, ProxyPort } from './relay/port.ts';
 import { LeaseGuard } from './routing/lease-guard.ts';
 import { type Confirmation, ReadConfirmer } from './routing/read-confirmer.ts';
 import { NO_VIEW, type ProxyView } from './routing/view.ts';
+import type { ReadFloor } from './split/consistency/read-floor.ts';
 import type { SplitLimits } from './split/host.ts';
 import { SplitPort, type SplitSettings, type SplitStats } from './split/split-port.ts';
 
@@ -27,7 +28,9 @@ export type ProxyWorkerOptions = Readonly<{
   /** fresh_reads = "quorum": puts the question to a majority; its answer comes by confirmed(). */
   confirm?: (ticket: number) => void;
   /** The statement-aware port; absent: there is none. */
-  split?: Readonly<{ limits: SplitLimits; settings: SplitSettings }>;
+  split?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
+  /** If set, the master serves the read-only port while no replica is healthy, in connections that cannot write. */
+  readOnlyFallback?: Readonly<{ limits: SplitLimits; settings: SplitSettings }>;
   /** fastClock in production: it is read once per chunk. */
   clock: Clock;
   log: Logger;
@@ -42,6 +45,7 @@ export class ProxyWorker implements AsyncDisposable {
   readonly #rw: ProxyPort;
   readonly #ro: ProxyPort;
   readonly #split: SplitPort | null;
+  readonly #fallback: SplitPort | null;
   readonly #limits: ProxyLimits;
   readonly #clock: Clock;
   #view: ProxyView = NO_VIEW;
@@ -69,8 +73,11 @@ export class ProxyWorker implements AsyncDisposable {
       clock,
       log,
     };
-    this.#rw = new ProxyPort({ kind: 'rw', ...common });
-    this.#ro = new ProxyPort({ kind: 'ro', ...common });
+    const { readOnlyFallback } = options;
+    this.#fallback =
+      readOnlyFallback === undefined ? null : new SplitPort({ ...common, ...readOnlyFallback, readOnly: true });
+    this.#rw = new ProxyPort({ kind: 'rw', ...common, fallback: null });
+    this.#ro = new ProxyPort({ kind: 'ro', ...common, fallback: this.#fallback });
     this.#split = options.split === undefined ? null : new SplitPort({ ...common, ...options.split });
   }
 
@@ -101,6 +108,7 @@ export class ProxyWorker implements AsyncDisposable {
     this.#view = view;
     this.#guard.setView(view);
     this.#rw.setView(view);
+    this.#fallback?.setView(view);
     this.#ro.setView(view);
     this.#split?.setView(view);
   }
@@ -119,7 +127,7 @@ export class ProxyWorker implements AsyncDisposable {
       if (this.#guard.pastMs() > this.#limits.leaseLostMs) {
         const reason = 'the lease of the master was not confirmed for too long';
         for (const port of [this.#rw, this.#ro]) port.cutGuarded(reason);
-        this.#split?.leaseLost(reason);
+        for (const port of [this.#split, this.#fallback]) port?.leaseLost(reason);
       }
       this.#watchLease();
     });
@@ -137,7 +145,7 @@ export class ProxyWorker implements AsyncDisposable {
   async #close(): Promise<void> {
     this.#cancelWatch();
     this.#confirmer?.close();
-    await Promise.all([this.#rw.close(), this.#ro.close(), this.#split?.close()]);
+    await Promise.all([this.#rw.close(), this.#ro.close(), this.#split?.close(), this.#fallback?.close()]);
   }
 }
 

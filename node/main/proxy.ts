@@ -2,12 +2,15 @@ import { certificateFiles, mysqlCertificateFiles, namesCount } from '../../proto
 import { DEFAULT_PROXY_LIMITS } from '../../proxy/limits.ts';
 import { fastClock } from '../../proxy/relay/fast-clock.ts';
 import type { FromProxy, ToProxy } from '../../proxy/routing/view.ts';
+import { LogPosition } from '../../proxy/split/consistency/log-position.ts';
+import { readFloorFor } from '../../proxy/split/consistency/read-floor.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../proxy/split/host.ts';
 import { type ProxyWorker, type ProxyWorkerOptions, startProxyWorker } from '../../proxy/worker.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { givenConfig, LiveConfig } from '../config/live-config.ts';
 import { createLogger } from '../logger.ts';
 import { proxySamples } from '../metrics/of-proxy.ts';
+import { inheritedSlot } from '../process/proxy-workers.ts';
 import { STOP_MS } from '../process/stop-times.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 
@@ -20,6 +23,12 @@ export async function runProxy(): Promise<void> {
   const log = createLogger('proxy', config.node);
   const live = new LiveConfig(config);
   const { rw, ro, split } = config.self;
+  const position = new LogPosition(fastClock, (ticket) => request({ kind: 'position', ticket }));
+  // A supervisor of an older release, which may start this worker during an upgrade, knows neither setting.
+  const { consistency = 'session' } = config.split;
+  const { readOnlyFallback = 'refuse' } = config.proxy;
+  const floor = readFloorFor(consistency, position, inheritedSlot(config.proxy.workers));
+  const fallsBack = readOnlyFallback === null ? split !== undefined : readOnlyFallback === 'master';
   const worker = await startProxyWorker({
     self: config.self,
     listen: { host: config.listen, rw, ro, ...(split === undefined ? {} : { split }) },
@@ -27,23 +36,35 @@ export async function runProxy(): Promise<void> {
     headersFrom: config.proxy.headersFrom,
     sendsHeader: config.proxy.sendsHeader,
     masterServesReads: config.proxy.masterServesReads,
-    ...(config.proxy.freshReads === 'quorum' ? { confirm } : {}),
-    ...(split === undefined ? {} : { split: splitOptions(config, live) }),
+    ...(config.proxy.freshReads === 'quorum'
+      ? { confirm: (ticket: number) => request({ kind: 'confirm', ticket }) }
+      : {}),
+    ...(split === undefined ? {} : { split: { ...splitOptions(config, live), floor } }),
+    ...(fallsBack ? { readOnlyFallback: fallbackOptions(config, live) } : {}),
     clock: fastClock,
     log,
   });
   running = worker;
-  onStop(STOP_MS.proxy, log, () => worker.close());
+  onStop(STOP_MS.proxy, log, () => worker.close().finally(() => position.close()));
   // Views that came meanwhile have waited for this listener.
   process.on('message', (message: ToProxy) => {
     if (message.kind === 'view') worker.setView(message.view);
     else if (message.kind === 'confirmed') worker.confirmed(message.ticket, message);
+    else if (message.kind === 'position') position.answered(message.ticket, message.gtidSet);
   });
 }
 
 /** A supervisor that is gone ends us by 'disconnect'. */
-function confirm(ticket: number): void {
-  process.send?.({ kind: 'confirm', ticket } satisfies FromProxy, undefined, undefined, () => {});
+function request(message: FromProxy): void {
+  process.send?.(message, undefined, undefined, () => {});
+}
+
+/** The read-only port borrows the statement-aware port's certificates, but not its access rules or rate limits. */
+function fallbackOptions(config: NodeConfig, live: LiveConfig): NonNullable<ProxyWorkerOptions['readOnlyFallback']> {
+  return {
+    limits: live.part(({ split, proxy }) => ({ ...DEFAULT_SPLIT_LIMITS, ...split.limits, ...proxy.limits })),
+    settings: { ...splitOptions(config, live).settings, requireTls: false, access: [], rates: [] },
+  };
 }
 
 /** The statement-aware port. Its certificates are read again while it runs. */

@@ -59,7 +59,11 @@ export interface ConnectionHost {
   readonly sendsHeader: boolean;
   /** All connections of a worker read into it; what stays is copied before the event loop turns. */
   readonly readBuffer: Buffer;
+  /** Takes over the clients of the read-only port for which there is no replica. */
+  readonly fallback: Readonly<{ serve(client: Admitted): () => void }> | null;
   route(avoid: ReadonlySet<number>): Route;
+  /** Says whether a client without a replica goes to the fallback now. */
+  fallsBack(waitedEnough: boolean): boolean;
   /** Lists a connection that has nowhere to go now, to be told by retry(); false when too many wait already. */
   startWait(connection: ProxyConnection): boolean;
   readonly waiting: number;
@@ -92,6 +96,9 @@ export class ProxyConnection implements WireOwner {
   #loggingIn = false;
   /** Set while it waits for one of these to be over. */
   #cancelTurn: (() => void) | null = null;
+  #clientStarted = false;
+  /** Set once the fallback has taken the client over. */
+  #closeFallback: (() => void) | null = null;
   #cancelDeadline: () => void;
   #cancelTimer: () => void = () => {};
 
@@ -102,9 +109,37 @@ export class ProxyConnection implements WireOwner {
     this.#cancelDeadline = host.clock.after(this.#waitMs, () => this.#onDeadline());
     this.#client = new Wire(admitted.socket);
     this.#client.owner = this;
-    this.#client.start(host.readBuffer);
-    if (admitted.early !== null) this.#keepEarly(admitted.early);
+    if (host.fallback === null) this.#startClient();
+    else {
+      // The fallback needs the socket as a stream, which it no longer is once the wire has started.
+      admitted.socket.on('end', this.#onClientLeft).on('close', this.#onClientLeft).read(0);
+    }
     this.#tryOpen();
+  }
+
+  readonly #onClientLeft = (): void => this.#finish();
+
+  #startClient(): void {
+    if (this.#clientStarted) return;
+    this.#clientStarted = true;
+    const { socket, early } = this.#admitted;
+    socket.off('end', this.#onClientLeft);
+    const buffered = socket.readableLength > 0 ? (socket.read() as Buffer) : null;
+    this.#client.start(this.#host.readBuffer);
+    for (const bytes of [early, buffered]) if (bytes !== null) this.#keepEarly(bytes);
+  }
+
+  /** Passes the client to the fallback if that is due. This connection is then over, but the socket stays open. */
+  #fallBack(waitedEnough: boolean): boolean {
+    const { fallback } = this.#host;
+    if (fallback === null || !this.#host.fallsBack(waitedEnough)) return false;
+    this.#dropBackend();
+    this.#move('closed');
+    this.#cancelDeadline();
+    this.#endTurn();
+    this.#admitted.socket.off('end', this.#onClientLeft).off('close', this.#onClientLeft);
+    this.#closeFallback = fallback.serve(this.#admitted);
+    return true;
   }
 
   get state(): ConnectionState {
@@ -162,6 +197,7 @@ export class ProxyConnection implements WireOwner {
 
   /** Without a word, whatever its state. */
   close(): void {
+    this.#closeFallback?.();
     this.#finish();
   }
 
@@ -188,6 +224,7 @@ export class ProxyConnection implements WireOwner {
       else this.#wait(this.#host.logins.refusal(this.#admitted.source.address), false);
       return;
     }
+    if (this.#fallBack(false)) return;
     // All slaves were tried in vain: a pause, then all over again. The failed try is the more telling reason.
     const pause = this.#avoid.size > 0;
     this.#avoid.clear();
@@ -289,6 +326,9 @@ export class ProxyConnection implements WireOwner {
   #onDeadline(): void {
     const { clock, limits, kind } = this.#host;
     const waitedMs = Math.round(clock.now() - this.#acceptedAt);
+    // A replica that is frozen accepts connections and never greets.
+    const searching = this.#state === 'waiting' || this.#state === 'opening';
+    if (searching && this.#cancelTurn === null && this.#fallBack(true)) return;
     if (this.#state === 'opening' && this.#connected) {
       const leftMs = limits.greetingMs - waitedMs;
       if (leftMs > 0) {
@@ -301,7 +341,7 @@ export class ProxyConnection implements WireOwner {
       );
       return;
     }
-    if (this.#state !== 'waiting' && this.#state !== 'opening') return;
+    if (!searching) return;
     if (this.#cancelTurn !== null) {
       this.#refuse('TOO_MANY_CONNECTIONS', this.#reason);
       return;
@@ -340,6 +380,7 @@ export class ProxyConnection implements WireOwner {
 
   #begin(backend: Wire): Splice {
     const { clock, limits, guard, confirmer, readBuffer } = this.#host;
+    this.#startClient();
     this.#move('spliced');
     this.#cancelDeadline();
     const splice = new Splice({
@@ -373,6 +414,7 @@ export class ProxyConnection implements WireOwner {
   }
 
   #leave(last: Buffer | null): void {
+    this.#startClient();
     this.#move('closing');
     this.#early = [];
     this.#leaving = new LingeringClose(this.#client, this.#host.clock, last, () => this.#finish());

@@ -8,7 +8,7 @@ import type { Logins } from '../logins.ts';
 import type { Networks } from '../networks.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
-import { lateReplicas, type Route, routeRead, routeWrite } from '../routing/router.ts';
+import { hasHealthyReplica, lateReplicas, type Route, routeRead, routeWrite } from '../routing/router.ts';
 import { NO_VIEW, type ProxyView } from '../routing/view.ts';
 import { type ConnectionHost, type ConnectionState, ProxyConnection } from './connection.ts';
 import type { Wire } from './wire.ts';
@@ -35,6 +35,14 @@ export type PortStats = Readonly<{
   opened: HistogramCounts;
 }>;
 
+/** Serves clients of the read-only port from the master, in connections that cannot write. */
+export interface ReadOnlyFallback {
+  /** Takes a client over. Returns a function that closes its connection. */
+  serve(client: Admitted): () => void;
+  readonly stats: Pick<PortStats, 'cut' | 'bytes'> &
+    Readonly<Record<'masterSessions' | 'replicaSessions', PortStats['sessions']>>;
+}
+
 export type PortOptions = Readonly<{
   kind: 'rw' | 'ro';
   guard: LeaseGuard;
@@ -48,6 +56,7 @@ export type PortOptions = Readonly<{
   sendsHeader: boolean;
   /** A read-only connection goes to the master where there is no slave to go to. */
   masterServesReads: boolean;
+  fallback: ReadOnlyFallback | null;
   clock: Clock;
   log: Logger;
 }>;
@@ -62,6 +71,7 @@ export class ProxyPort implements ConnectionHost {
   readonly confirmer: ReadConfirmer | null;
   readonly readBuffer: Buffer;
   readonly sendsHeader: boolean;
+  readonly fallback: ReadOnlyFallback | null;
   readonly #masterServesReads: boolean;
   readonly #log: Logger;
   readonly #admission: Admission;
@@ -73,6 +83,7 @@ export class ProxyPort implements ConnectionHost {
   /** At most two per session that was cut. */
   readonly #discarded: Wire[] = [];
   #view: ProxyView = NO_VIEW;
+  #noReplicaSince: MonoMs | null = null;
   #refused = 0;
   readonly #cut: Record<number, number> = {};
   /** Since when a slave has been beyond the bound, and another one not. */
@@ -92,6 +103,7 @@ export class ProxyPort implements ConnectionHost {
     this.readBuffer = options.readBuffer;
     this.sendsHeader = options.sendsHeader;
     this.#masterServesReads = options.masterServesReads;
+    this.fallback = options.fallback;
     this.#log = options.log;
     const { kind: port, limits, headersFrom, clock, log } = options;
     this.#admission = new Admission({
@@ -115,6 +127,8 @@ export class ProxyPort implements ConnectionHost {
     this.#view = view;
     if (view.epoch !== before.epoch || view.closedEpoch !== before.closedEpoch) this.#cutFormerMasters();
     if (this.kind === 'ro') {
+      if (hasHealthyReplica(view, this.limits.lagMsMax)) this.#noReplicaSince = null;
+      else this.#noReplicaSince ??= this.clock.now();
       this.#cutLostReplicas();
       this.#cutLateReplicas();
     }
@@ -201,6 +215,13 @@ export class ProxyPort implements ConnectionHost {
     return last.kind === 'target' && !avoid.has(last.target.node) ? last : read;
   }
 
+  fallsBack(waitedEnough: boolean): boolean {
+    const now = this.clock.now();
+    // A replica may be back in a moment. Once that hope has failed, new clients no longer wait for it.
+    const due = waitedEnough || now - (this.#noReplicaSince ?? Number.POSITIVE_INFINITY) >= this.limits.readWaitMs;
+    return due && this.fallback !== null && routeWrite(this.#view, now, this.clock.wall()).kind === 'target';
+  }
+
   get waiting(): number {
     return this.#waiting.size;
   }
@@ -250,14 +271,16 @@ export class ProxyPort implements ConnectionHost {
     const sessions: Record<number, number> = {};
     for (const [node, set] of this.#sessions) if (set.size > 0) sessions[node] = set.size;
     const live = [...this.#connections].map(({ bytes }) => bytes);
+    const relayed = this.fallback?.stats;
+    if (relayed !== undefined) live.push({ fromClient: relayed.bytes.fromClients, toClient: relayed.bytes.toClients });
     const { connections, accepted, refused } = this.#admission.stats;
     return {
       connections,
       waiting: this.#waiting.size,
-      sessions,
+      sessions: sumByNode(sessions, relayed?.masterSessions, relayed?.replicaSessions),
       accepted,
       refused: refused + this.#refused,
-      cut: { ...this.#cut },
+      cut: sumByNode(this.#cut, relayed?.cut),
       bytes: {
         fromClients: live.reduce((sum, { fromClient }) => sum + fromClient, this.#bytesRead),
         toClients: live.reduce((sum, { toClient }) => sum + toClient, this.#bytesWritten),
@@ -273,4 +296,12 @@ export class ProxyPort implements ConnectionHost {
     for (const wire of this.#discarded.splice(0)) wire.destroy();
     return closed;
   }
+}
+
+function sumByNode(...counts: readonly (Readonly<Record<number, number>> | undefined)[]): Record<number, number> {
+  const sums: Record<number, number> = {};
+  for (const [node, count] of counts.flatMap((each) => Object.entries(each ?? {}))) {
+    sums[Number(node)] = (sums[Number(node)] ?? 0) + count;
+  }
+  return sums;
 }

@@ -16,7 +16,7 @@ import {
   sameView,
 } from './master-view.ts';
 import type { Confirmation } from './read-confirmer.ts';
-import { NO_VIEW, type ProxyView } from './view.ts';
+import { type FromProxy, NO_VIEW, type ProxyView, type ToProxy } from './view.ts';
 
 const RESUBSCRIBE_MS_MIN = 100;
 const RESUBSCRIBE_MS_MAX = 1000;
@@ -26,6 +26,7 @@ const LEASE_NEWS_MS = 100;
 const TICK_MS = 250;
 /** Asked again this soon while the elected node says it holds no lease yet, or does not answer. */
 const LEASE_RETRY_MS = 50;
+const POSITION_TRIES = 2;
 
 type Watch = Readonly<{ address: NodeAddress; client: BinlogsvrClient; end: () => Promise<void> }>;
 
@@ -84,6 +85,33 @@ export class ClusterWatch implements AsyncDisposable {
   /** The newest epoch by the word of a majority, asked after this call. Never rejects. */
   confirmEpoch(): Promise<Confirmation> {
     return this.#confirmer.ask();
+  }
+
+  /** Answers a worker's request. Returns null for a message that is none. Never rejects. */
+  async answer({ kind, ticket }: FromProxy): Promise<ToProxy | null> {
+    if (kind === 'confirm') return { kind: 'confirmed', ticket, ...(await this.confirmEpoch()) };
+    return kind === 'position' ? { kind, ticket, gtidSet: await this.#logPosition() } : null;
+  }
+
+  /**
+   * Returns the log's GTID set after a quorum barrier, or null if no majority answers. Any member can pass a barrier.
+   * This node's own binlogsvr is the nearest, and the master's is tried next.
+   */
+  async #logPosition(): Promise<string | null> {
+    const { self, elected, nodes } = this.#known;
+    const usable: number[] = nodes
+      .filter(({ lostAt, view }) => lostAt === null && view?.quorum)
+      .map(({ address }) => address.id);
+    const order = [...new Set([self, elected, ...usable])].filter((id) => usable.includes(id));
+    for (const id of order.slice(0, POSITION_TRIES)) {
+      try {
+        const view = await this.#watches.get(id)?.client.barrier(this.#lease.leaseMs / 2);
+        if (view !== undefined) return view.gtidSet;
+      } catch (error) {
+        this.#log.debug('a node did not pass a read barrier', { node: id, reason: reasonOf(error) });
+      }
+    }
+    return null;
   }
 
   close(): Promise<void> {

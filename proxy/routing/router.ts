@@ -44,6 +44,9 @@ export function routeRead(
   return { kind: 'target', target: best, epoch: view.epoch, guarded: false };
 }
 
+export const hasHealthyReplica = ({ slaves }: ProxyView, lagMsMax: number): boolean =>
+  slaves.some(({ lagMs }) => lagMs <= lagMsMax);
+
 /** Slaves beyond the bound while another one is within it: whoever reads there would be served better elsewhere. */
 export function lateReplicas({ slaves }: ProxyView, lagMsMax: number): readonly ReplicaBackend[] {
   const late = slaves.filter(({ lagMs }) => lagMs > lagMsMax);

@@ -41,10 +41,12 @@ export type ProxyView = Readonly<{
 /** Supervisor -> proxy worker. `confirmed` answers the question with the same ticket (read-confirmer.ts). */
 export type ToProxy =
   | Readonly<{ kind: 'view'; view: ProxyView }>
-  | Readonly<{ kind: 'confirmed'; ticket: number; epoch: number; reason: string }>;
+  | Readonly<{ kind: 'confirmed'; ticket: number; epoch: number; reason: string }>
+  /** The GTID set of the log, or null if no majority answered. */
+  | Readonly<{ kind: 'position'; ticket: number; gtidSet: string | null }>;
 
-/** Proxy worker -> supervisor: is the newest epoch still that of the view? Asked of a majority. */
-export type FromProxy = Readonly<{ kind: 'confirm'; ticket: number }>;
+/** A worker's request for a quorum barrier: `confirm` asks for the newest epoch, `position` for the end of the log. */
+export type FromProxy = Readonly<{ kind: 'confirm' | 'position'; ticket: number }>;
 
 export const NO_VIEW: ProxyView = {
   seq: 0,

@@ -4,6 +4,7 @@ import type { Logins } from '../logins.ts';
 import type { Route } from '../routing/router.ts';
 import type { ProxyView } from '../routing/view.ts';
 import type { BackendHost } from './backend.ts';
+import type { ReadFloor } from './consistency/read-floor.ts';
 import type { Access } from './login/access.ts';
 import type { CredentialCache } from './login/credentials.ts';
 import type { PortKeys } from './login/port-keys.ts';
@@ -23,6 +24,8 @@ export type SplitLimits = AdmissionLimits &
     replicaPauseMs: number;
     /** How long the master has for what a slave has already shown. */
     masterWaitMs: number;
+    /** A read-only connection stops running transactions on the master once a replica has been healthy for this long. */
+    replicaSettleMs: number;
     /** A slave further behind is not read from. */
     lagMsMax: number;
   }>;
@@ -37,6 +40,7 @@ export const DEFAULT_SPLIT_LIMITS: SplitLimits = {
   replicaWaitMs: 200,
   replicaPauseMs: 1_000,
   masterWaitMs: 2_000,
+  replicaSettleMs: 10_000,
   lagMsMax: 10_000,
 };
 
@@ -54,6 +58,12 @@ export interface SplitHost {
   readonly functions: KnownFunctions;
   /** No login without TLS. */
   readonly requireTls: boolean;
+  /** Which writes of other connections a read must see. */
+  readonly floor: ReadFloor;
+  /** The sessions belong to the read-only port, which had no healthy replica for them. They must not write. */
+  readonly readOnly: boolean;
+  /** For how long a healthy replica has been available without a break, in milliseconds. */
+  readonly replicaHealthyMs: number;
   readonly view: ProxyView;
   routeMaster(): Route;
   routeReplica(): Route;

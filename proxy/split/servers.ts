@@ -1,13 +1,17 @@
 import type { MonoMs } from '../../base/brands.ts';
 import { type ErrorCode, PhxError } from '../../base/errors.ts';
+import { CAPABILITY } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
-import { TRACK_EVERYTHING, TRACK_GTIDS } from '../../mysql/protocol/session-track.ts';
+import { TRACK_EVERYTHING, TRACK_GTIDS, type TrackedOk } from '../../mysql/protocol/session-track.ts';
 import type { HeaderSource } from '../proxy-header.ts';
 import type { ProxyView } from '../routing/view.ts';
 import { BackendSession, ServerRefused } from './backend.ts';
+import { CommitWatch } from './consistency/commit-watch.ts';
 import type { SplitHost } from './host.ts';
 import type { Credentials } from './login/credentials.ts';
+import { ReadOnlySession } from './read-only/master-session.ts';
 import { ASK_CHARACTER_SETS, type SessionState } from './session-state.ts';
+import type { Statement } from './sql/classify.ts';
 import { Watermark } from './watermark.ts';
 
 /** How a client's session is opened on a server. */
@@ -43,6 +47,10 @@ export class Servers {
   /** A server's session is gone: what the session keeps for it too. */
   readonly #forget: (backend: BackendSession) => void;
   readonly #over: (reason: string, farewell: Buffer | null) => void;
+  readonly #commits = new CommitWatch();
+  /** Set for a connection of the read-only port. */
+  readonly #readOnly: ReadOnlySession | null;
+  #ranTransaction = false;
   #seen = Watermark.NONE;
   #unclear = false;
   /** The master closed the session by itself in this epoch: being there again, it has ended it on purpose. */
@@ -65,6 +73,14 @@ export class Servers {
     this.state = state;
     this.#forget = on.forget;
     this.#over = on.over;
+    this.#readOnly = host.readOnly ? new ReadOnlySession() : null;
+  }
+
+  /** Called for each OK of a server before the client gets it, because the client may then read on another worker. */
+  beforeOk(backend: BackendSession, statement: Statement | null, ok: TrackedOk): void {
+    if (backend.epoch === 0) return;
+    const commit = this.#commits.judge(statement, ok, this.state.pins !== '');
+    if (commit !== 'none') this.#host.floor.acknowledging(commit === 'listed' ? backend.executed : null);
   }
 
   /** After an answer of a server that told what it had executed (`told`), or did not. */
@@ -73,12 +89,42 @@ export class Servers {
       this.#seen = this.#seen.with(backend.executed);
       if (backend.epoch > 0) this.#unclear = false;
     } else if (backend.epoch > 0) this.#unclear = true;
+    if (this.#readOnly === null || backend.epoch === 0) return;
+    this.#readOnly.used();
+    this.#leaveMasterIfDue();
+  }
+
+  /**
+   * A read-only connection sends plain reads to a replica as soon as there is one. Its transactions cannot follow, and
+   * a pool never reconnects by itself. So the connection is closed between two transactions.
+   */
+  #leaveMasterIfDue(): void {
+    if (this.#host.replicaHealthyMs < this.#host.limits.replicaSettleMs) return;
+    if (this.state.inTransaction || this.state.tablesLocked) this.#ranTransaction = true;
+    else if (this.#ranTransaction) this.#over('a replica is healthy again; reconnect to read from it', null);
+  }
+
+  /**
+   * Makes sure that the next command of a read-only connection cannot write on the master. Rejects with SessionOver or
+   * ServerRefused.
+   */
+  async keepReadOnly(): Promise<void> {
+    const { master } = this;
+    try {
+      if (master !== null && (await this.#readOnly?.prepare(master)) === false) {
+        throw new SessionOver('a connection to the read-only port began a transaction that could write');
+      }
+    } catch (error) {
+      if (master === null || master.lost === null) throw error;
+      this.#lostWhileAsked(master);
+    }
   }
 
   /** The dialled server of the first route becomes a session; its ERR packet if it refuses the client. */
   async logIn(backend: BackendSession): Promise<Buffer | null> {
     const refused = await this.#open(backend);
     if (refused !== null) return refused;
+    if (backend.epoch > 0) await this.#readOnly?.open(backend);
     if (backend.epoch > 0) this.#adoptMaster(backend);
     else this.#adoptReplica(backend);
     return null;
@@ -118,6 +164,7 @@ export class Servers {
       if (refused !== null) throw new ServerRefused(`log in at node ${target.node}`, refused);
       if (this.#closedIn === epoch) throw new SessionOver(`node ${target.node} had ended the session`);
       await this.#restore(backend);
+      await this.#readOnly?.open(backend);
       this.#adoptMaster(backend);
       return '';
     } catch (error) {
@@ -170,11 +217,16 @@ export class Servers {
   }
 
   /** Before the master answers with a snapshot: it has what a slave has shown already. Rejects with UNAVAILABLE. */
-  async catchUpMaster(master: BackendSession): Promise<void> {
-    const missing = this.#seen.beyond(master.executed);
-    if (missing === '') return;
+  async catchUpMaster(master: BackendSession, statement: Statement): Promise<void> {
+    let required = this.#seen;
+    if (this.#host.floor.bindsMaster && statement.cost === 'read' && !this.state.inTransaction) {
+      const floor = await this.#host.floor.fetch();
+      if (floor === null) throw new PhxError('UNAVAILABLE', 'no majority of the nodes confirms where the log ends');
+      required = required.with(floor);
+    }
+    if (master.executed.covers(required)) return;
     const { masterWaitMs } = this.#host.limits;
-    if (await this.#waitFor(master, missing, masterWaitMs)) return;
+    if (await this.#waitFor(master, required, masterWaitMs)) return;
     throw new PhxError(
       'UNAVAILABLE',
       `node ${master.target.node} has not committed within ${masterWaitMs} ms what a slave has shown this session`,
@@ -188,7 +240,8 @@ export class Servers {
     const { slave } = this;
     if (this.#closed || slave === null || slave.lost !== null || this.#unclear || this.#masterForgets) return null;
     if (!mayRead(slave, this.#host.view, this.#host.limits.lagMsMax) || !this.#isTold(slave)) return null;
-    return this.#seen.beyond(slave.executed) === '' ? slave : null;
+    const floor = this.#host.floor.current();
+    return floor !== null && slave.executed.covers(floor) && slave.executed.covers(this.#seen) ? slave : null;
   }
 
   /** The session on a slave that may answer the next read, or null: then the master has to. */
@@ -198,14 +251,7 @@ export class Servers {
     if (slave === null) return null;
     try {
       if ((this.#unclear || this.#masterForgets) && !(await this.#askMaster())) return null;
-      const missing = this.#seen.beyond(slave.executed);
-      if (missing !== '') {
-        if (this.#host.isPaused(slave.target.node)) return null;
-        if (!(await this.#waitFor(slave, missing, this.#host.limits.replicaWaitMs))) {
-          this.#host.pauseReplica(slave.target.node);
-          return null;
-        }
-      }
+      if (!(await this.#catchUpReplica(slave))) return null;
       // Behind the waiting: what it is told may name a database this session has just made.
       await this.#tellReplica(slave);
       return slave;
@@ -215,6 +261,25 @@ export class Servers {
       this.dropReplica();
       return null;
     }
+  }
+
+  /** Returns true once the replica has executed everything that the next read must see. */
+  async #catchUpReplica(replica: BackendSession): Promise<boolean> {
+    const host = this.#host;
+    const { node } = replica.target;
+    const paused = host.isPaused(node);
+    const floor = paused ? host.floor.current() : await host.floor.fetch();
+    // The view may have changed while the floor was fetched.
+    if (floor === null || this.slave !== replica) return false;
+    const required = this.#seen.with(floor);
+    if (replica.executed.covers(required)) return true;
+    if (paused) return false;
+    // A replica that is known to be far behind is only asked how far it is.
+    const { replicaWaitMs } = host.limits;
+    const waitMs = mayRead(replica, host.view, replicaWaitMs + LAG_STEP_MS) ? replicaWaitMs : 0;
+    if (await this.#waitFor(replica, required, waitMs)) return true;
+    host.pauseReplica(node);
+    return false;
   }
 
   /** Refused is this session, which is no reason to keep others from that slave. */
@@ -240,10 +305,15 @@ export class Servers {
       return true;
     } catch (error) {
       if (master.lost === null) throw error;
-      this.lostInUse(master);
-      if (this.state.lostWithMaster !== '') throw new SessionOver(`${master.lost}, and ${this.state.lostWithMaster}`);
+      this.#lostWhileAsked(master);
       return false;
     }
+  }
+
+  /** Throws SessionOver if the session cannot go on with the next master. */
+  #lostWhileAsked(master: BackendSession): void {
+    this.lostInUse(master);
+    if (this.state.lostWithMaster !== '') throw new SessionOver(`${master.lost}, and ${this.state.lostWithMaster}`);
   }
 
   async #anyReplica(): Promise<BackendSession | null> {
@@ -334,7 +404,9 @@ export class Servers {
   }
 
   async #open(backend: BackendSession): Promise<Buffer | null> {
-    const { credentials, capabilities, charset, attributes } = this.identity;
+    const { credentials, charset, attributes } = this.identity;
+    const withheld = this.#readOnly === null ? 0 : CAPABILITY.MULTI_STATEMENTS;
+    const capabilities = (this.identity.capabilities & ~withheld) >>> 0;
     const database = this.state.database;
     this.#opening = backend;
     const refused = await backend.login({ credentials, capabilities, charset, attributes, database });
@@ -374,13 +446,24 @@ export class Servers {
     await this.#restore(slave);
   }
 
-  async #waitFor(backend: BackendSession, gtids: string, ms: number): Promise<boolean> {
-    // Whatever the client has set for its own statements: max_execution_time, sql_select_limit.
-    const wait = `WAIT_FOR_EXECUTED_GTID_SET('${gtids}', ${ms / 1000})`;
-    const { rows } = await backend.query(`SELECT /*+ MAX_EXECUTION_TIME(${WAIT_MS_MAX}) */ ${wait} LIMIT 1`, ms);
-    if (rows[0]?.[0] !== '0') return false;
-    backend.executed = backend.executed.with(this.#seen);
-    return true;
+  /**
+   * Waits until `backend` has executed `required`, for `ms` at most. A replica that applies in batches lists a batch's
+   * earlier GTIDs only up to 200 ms after it has committed them. So the wait is cut into slices, and the later GTID that
+   * ends the batch, which comes with the OK of a slice, counts too.
+   */
+  async #waitFor(backend: BackendSession, required: Watermark, ms: number): Promise<boolean> {
+    const deadline = this.now + ms;
+    do {
+      const leftMs = Math.ceil(deadline - this.now);
+      // MySQL takes a timeout of 0 to mean no timeout.
+      const sliceMs = Math.max(1, backend.epoch > 0 ? leftMs : Math.min(leftMs, WAIT_SLICE_MS));
+      const wait = `WAIT_FOR_EXECUTED_GTID_SET('${required.beyond(backend.executed)}', ${sliceMs / 1000})`;
+      // The hint and LIMIT override the client's max_execution_time and sql_select_limit.
+      const { rows } = await backend.query(`SELECT /*+ MAX_EXECUTION_TIME(${WAIT_MS_MAX}) */ ${wait} LIMIT 1`, sliceMs);
+      if (rows[0]?.[0] === '0') backend.executed = backend.executed.with(required);
+      if (backend.executed.covers(required)) return true;
+    } while (this.now < deadline);
+    return false;
   }
 
   get now(): MonoMs {
@@ -389,6 +472,9 @@ export class Servers {
 }
 
 const RETRY_MS = 100;
+const WAIT_SLICE_MS = 25;
+/** Views report a replica's lag only to this precision. */
+const LAG_STEP_MS = 1000;
 const LOOK_AGAIN_MS = 500;
 /** Of a master that keeps something for the session; wait_timeout is at least a second. */
 const SILENT_MS = 1000;

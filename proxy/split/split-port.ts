@@ -6,10 +6,11 @@ import type { Logins } from '../logins.ts';
 import type { Networks } from '../networks.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
-import { type Route, routeRead, routeWrite } from '../routing/router.ts';
+import { hasHealthyReplica, type Route, routeRead, routeWrite } from '../routing/router.ts';
 import { NO_VIEW, type ProxyView } from '../routing/view.ts';
 import type { BackendHost } from './backend.ts';
 import { ClientChannel } from './channel.ts';
+import { NO_FLOOR, type ReadFloor } from './consistency/read-floor.ts';
 import type { SplitHost, SplitLimits } from './host.ts';
 import { Access, type AccessRule } from './login/access.ts';
 import { CredentialCache } from './login/credentials.ts';
@@ -67,6 +68,10 @@ export type SplitPortOptions = Readonly<{
   readBuffer: Buffer;
   limits: SplitLimits;
   settings: SplitSettings;
+  /** Without it, a read sees only the writes of its own connection for certain. */
+  floor?: ReadFloor;
+  /** The port does not listen. It serves clients of the read-only port, which are passed to `serve`. */
+  readOnly?: boolean;
   /** Load balancers that put a PROXY header before what their clients say. */
   headersFrom: Networks;
   /** Servers are told whom they speak with (PROXY protocol). */
@@ -88,6 +93,8 @@ export class SplitPort implements SplitHost {
   readonly rates: RateLimits;
   readonly functions: KnownFunctions;
   readonly requireTls: boolean;
+  readonly floor: ReadFloor;
+  readonly readOnly: boolean;
   readonly random = randomBytes;
   readonly #admission: Admission;
   /** With the client's connection, below TLS. */
@@ -97,6 +104,7 @@ export class SplitPort implements SplitHost {
   /** Slaves not to be tried before a time. */
   readonly #paused = new Map<number, number>();
   #view: ProxyView = NO_VIEW;
+  #replicaHealthySince: number | null = null;
   readonly #cut: Record<number, number> = {};
   /** Of connections that are closed. */
   #bytesRead = 0;
@@ -123,6 +131,8 @@ export class SplitPort implements SplitHost {
     this.rates = new RateLimits(settings.rates, clock.now());
     this.functions = settings.functions;
     this.requireTls = settings.requireTls;
+    this.floor = options.floor ?? NO_FLOOR;
+    this.readOnly = options.readOnly ?? false;
     const { headersFrom, log } = options;
     this.#admission = new Admission({
       port: 'split',
@@ -130,7 +140,7 @@ export class SplitPort implements SplitHost {
       headersFrom,
       clock,
       log,
-      admit: (client) => this.#admit(client),
+      admit: (client) => this.serve(client),
     });
   }
 
@@ -145,6 +155,8 @@ export class SplitPort implements SplitHost {
 
   setView(view: ProxyView): void {
     this.#view = view;
+    if (hasHealthyReplica(view, this.limits.lagMsMax)) this.#replicaHealthySince ??= this.clock.now();
+    else this.#replicaHealthySince = null;
     for (const session of [...this.#sessions.keys()]) session.onView();
     const waiting = this.#waiting;
     this.#waiting = new Set();
@@ -157,6 +169,10 @@ export class SplitPort implements SplitHost {
   }
 
   // --- SplitHost
+
+  get replicaHealthyMs(): number {
+    return this.#replicaHealthySince === null ? 0 : this.clock.now() - this.#replicaHealthySince;
+  }
 
   routeMaster(): Route {
     return routeWrite(this.#view, this.clock.now(), this.clock.wall());
@@ -195,7 +211,8 @@ export class SplitPort implements SplitHost {
 
   // --- clients
 
-  #admit({ socket, source, early, loggedIn, leave }: Admitted): () => void {
+  /** Runs a session for an admitted client. Returns a function that closes it. */
+  serve({ socket, source, early, loggedIn, leave }: Admitted): () => void {
     if (early !== null) socket.unshift(early);
     const channel = new ClientChannel(socket, this.clock);
     const session = new SplitSession(channel, this, source);

@@ -44,7 +44,8 @@ async function session([master, slave, other]: readonly [number, number, number]
 const asked = async (server: FakeMysqld, sql: string): Promise<readonly string[]> => {
   const relevant = (): string[] => server.statements.filter((each) => each === sql || each.includes('WAIT_FOR'));
   await until(() => relevant().length > 0, 'a statement to be there');
-  return relevant();
+  // A wait at a replica is repeated in short slices.
+  return [...new Set(relevant())];
 };
 
 describe('a session never sees less than it has seen', () => {

@@ -1,0 +1,31 @@
+import { reasonOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/ports.ts';
+import { createSharedFile, type SharedSlot } from '../../proxy/split/consistency/shared-writes.ts';
+import type { NodeConfig } from '../config/config.ts';
+import type { Command } from './launcher.ts';
+
+/** Tells a worker which slot of the shared file is its own. */
+const WORKER_INDEX = 'PHXSQL_WORKER_INDEX';
+/** The inherited file follows stdin, stdout, stderr and the IPC channel. */
+const SHARED_FD = 4;
+
+/** Returns the commands for a node's proxy workers. With `[split] consistency = "node"` they inherit a shared file. */
+export function proxyCommands(command: Command, { proxy, split, self }: NodeConfig, log: Logger): Command[] {
+  const plain = Array.from({ length: proxy.workers }, () => command);
+  if (proxy.workers < 2 || self.split === undefined || split.consistency !== 'node') return plain;
+  try {
+    const inherits = [createSharedFile(proxy.workers)];
+    return plain.map((_, index) => ({ ...command, inherits, env: { ...command.env, [WORKER_INDEX]: String(index) } }));
+  } catch (error) {
+    const effect = 'every read on the statement-aware port asks the log first, which is slower';
+    log.warn(`the proxy workers cannot share memory in /dev/shm, so ${effect}`, { reason: reasonOf(error) });
+    return plain;
+  }
+}
+
+/** Returns what this worker has inherited through `proxyCommands`. */
+export function inheritedSlot(workers: number): SharedSlot | 'alone' | 'unavailable' {
+  if (workers === 1) return 'alone';
+  const index = process.env[WORKER_INDEX];
+  return index === undefined ? 'unavailable' : { fd: SHARED_FD, index: Number(index), workers };
+}
