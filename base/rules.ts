@@ -66,6 +66,13 @@ export const RULES = {
   'first-sighting-counts': 'a lease value seen again makes nobody wait anew',
   'takeover-from-accepting': 'a takeover waits from the first accepting of a renewal, not only from learning it',
   'lease-age-is-told': 'promises and catch-up say how old a renewal is, so that a newcomer does not wait for it again',
+  // Reads through the proxy.
+  'log-position-is-asked-after': 'a read uses only a position of the log that was requested after the read arrived',
+  'write-is-shared-before-its-ok': 'a proxy worker tells the other workers of a write before it tells the client',
+  'missed-writes-are-looked-up': 'a proxy worker that may have missed a write asks the log before a replica reads',
+  'read-only-commands-are-listed': 'a read-only connection sends the master only commands that are known not to write',
+  'read-only-is-set-before-each-statement':
+    "the master's session of a read-only connection is made read-only again before each statement",
   // Batched apply.
   'batches-need-every-member': "no batch is sent before the log says that every member's build supports them",
   'batch-waits-for-its-dependencies':

@@ -95,6 +95,12 @@ export const proxySchema = z.strictObject({
     .boolean()
     .default(false)
     .describe('The master serves the RO port where there is no slave to go to. It takes writes there too.'),
+  ro_fallback: z
+    .enum(['master', 'refuse'])
+    .optional()
+    .describe(
+      'What the read-only port does without a healthy replica. master: it serves from the master, in connections that cannot write. Default: master on a node with a statement-aware port, otherwise refuse.',
+    ),
   fresh_reads: z
     .enum(['lease', 'quorum'])
     .default('lease')
@@ -179,6 +185,12 @@ export const splitSchema = z.strictObject({
     .max(1_000_000)
     .default(DEFAULT_SPLIT_LIMITS.connectionsMax)
     .describe('Per worker; who is one too many fares as with that of [proxy].'),
+  consistency: z
+    .enum(['session', 'node', 'global'])
+    .default('node')
+    .describe(
+      'Which acknowledged writes a read sees: those of its own connection, those through this port of this node, or all in the cluster.',
+    ),
   slave_wait_ms: z
     .int()
     .min(0)

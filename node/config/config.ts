@@ -60,6 +60,7 @@ export type HooksConfig = Readonly<{ commands: Readonly<Record<HookName, string 
 export type SplitConfig = Readonly<{
   /** Paths; null: that of [tls] mysql, else one made by the port. */
   certificate: Readonly<{ cert: string; key: string }> | null;
+  consistency: ConfigFile['split']['consistency'];
   limits: Pick<SplitLimits, 'connectionsMax' | 'replicaWaitMs' | 'lagMsMax'>;
   settings: Pick<SplitSettings, 'requireTls' | 'access' | 'rates'> & Readonly<{ functions: readonly string[] }>;
 }>;
@@ -79,6 +80,8 @@ export type ProxyConfig = Readonly<{
   /** mysqld is told the client's address in such a header. */
   sendsHeader: boolean;
   masterServesReads: boolean;
+  /** Null: it depends on whether the node has a statement-aware port. */
+  readOnlyFallback: 'master' | 'refuse' | null;
   freshReads: 'lease' | 'quorum';
 }>;
 
@@ -218,6 +221,7 @@ function splitConfig({ split, tls }: ConfigFile, at: (name: string) => string, f
   const mysql = tls?.mysql === undefined ? null : { cert: at(tls.mysql), key: at(tls.mysql) };
   return {
     certificate: cert === undefined || key === undefined ? mysql : { cert: at(cert), key: at(key) },
+    consistency: split.consistency,
     limits: {
       connectionsMax: split.max_connections,
       replicaWaitMs: split.slave_wait_ms,
@@ -268,6 +272,7 @@ function proxyConfig({ proxy }: DerivedConfig): ProxyConfig {
     headersFrom: proxy.proxy_protocol_from,
     sendsHeader: proxy.send_proxy_protocol,
     masterServesReads: proxy.ro_from_master,
+    readOnlyFallback: proxy.ro_fallback ?? null,
     freshReads: proxy.fresh_reads,
   };
 }

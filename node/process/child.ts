@@ -101,7 +101,7 @@ export class Child {
     };
     let child: ChildProcess;
     try {
-      child = launcher.spawn({ ...command, env }, ['ignore', output, output, 'ipc']);
+      child = launcher.spawn({ ...command, env }, ['ignore', output, output, 'ipc', ...(command.inherits ?? [])]);
     } catch (error) {
       this.#ended(0, { error: reasonOf(error) }); // some reasons, such as no memory, are thrown and not emitted
       return;

@@ -10,6 +10,8 @@ export type Command = Readonly<{
   cwd?: string;
   /** All of its environment; ours if left out. */
   env?: NodeJS.ProcessEnv;
+  /** Open files that a supervised child inherits, as descriptors 4 and up. */
+  inherits?: readonly number[];
 }>;
 
 /**

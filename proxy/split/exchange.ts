@@ -68,6 +68,7 @@ export class Exchange {
       shown: this.#shown,
       onOk: (ok) => {
         told = this.#learn(backend, meaning, ok);
+        this.#servers.beforeOk(backend, meaning, ok);
         hooks.onOk?.(ok, backend);
       },
       statementId: statementId === undefined ? undefined : (prepared) => statementId(prepared, backend),

@@ -155,7 +155,7 @@ export class Runner {
         this.endIfDue();
         master = this.#servers.master ?? (await this.#servers.readyMaster());
         // What follows the statement before asks for its warnings or rows: a question of ours in between would clear those.
-        if (!meaning.locksRows && !meaning.follows) await this.#servers.catchUpMaster(master);
+        if (!meaning.locksRows && !meaning.follows) await this.#servers.catchUpMaster(master, meaning);
         outcome = await this.#send(master, shape, meaning, job);
       } catch (error) {
         if (master !== null && master.lost !== null) {

@@ -20,6 +20,7 @@ import type { SplitHost } from './host.ts';
 import { firstServer } from './login/first-server.ts';
 import { type Greeted, greet, greetAgain, LoginRefused, serverCapabilities } from './login/greet.ts';
 import { type Home, PreparedStatements } from './prepared.ts';
+import { passesReadOnlyGate } from './read-only/gate.ts';
 import { type Job, Runner } from './runner.ts';
 import { Servers, SessionOver } from './servers.ts';
 import { SessionState } from './session-state.ts';
@@ -133,7 +134,9 @@ export class SplitSession {
       const command = await this.#channel.command();
       if (command === null || command.payload[0] === COMMAND.QUIT) return;
       this.#idle = false;
-      await this.#serve(command);
+      const allowed =
+        !this.#host.readOnly || (await passesReadOnlyGate(command, this.#attributes, this.#servers!, this.#runner!));
+      if (allowed) await this.#serve(command);
       this.#idle = true;
       this.#runner?.endIfDue();
     }

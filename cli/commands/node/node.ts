@@ -18,12 +18,13 @@ import { DirLock } from '../../../node/process/dir-lock.ts';
 import { checkMounts, checkOwnName } from '../../../node/process/host-checks.ts';
 import type { Command } from '../../../node/process/launcher.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
+import { proxyCommands } from '../../../node/process/proxy-workers.ts';
 import { BINLOGSVR_RUNTIME, SMALL_RUNTIME } from '../../../node/process/runtime.ts';
 import { onStopSignals } from '../../../node/process/signals.ts';
 import { type ProxyFeed, Supervisor } from '../../../node/process/supervisor.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { ClusterWatch } from '../../../proxy/routing/cluster-watch.ts';
-import type { FromProxy, ToProxy } from '../../../proxy/routing/view.ts';
+import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { newPassword } from '../../local/cluster-dir.ts';
 import { endAllOf } from '../../local/manager.ts';
 
@@ -60,7 +61,7 @@ export async function runNode(file: string): Promise<void> {
     config,
     binlogsvr: componentOf('binlogsvr', config, BINLOGSVR_RUNTIME),
     agent: witness ? null : componentOf('agent', config),
-    proxies: Array.from({ length: config.proxy.workers }, () => componentOf('proxy', config)),
+    proxies: proxyCommands(componentOf('proxy', config), config, log),
     monitor: componentOf('monitor', config),
     startFeed: (deliver) => startFeed(config, log, deliver),
     clock: systemClock,
@@ -104,10 +105,7 @@ function startFeed(config: NodeConfig, log: Logger, deliver: (view: object) => v
   });
   watch.onView(deliver);
   return {
-    answer: async (question): Promise<ToProxy | null> => {
-      const { kind, ticket } = question as FromProxy;
-      return kind === 'confirm' ? { kind: 'confirmed', ticket, ...(await watch.confirmEpoch()) } : null;
-    },
+    answer: (question) => watch.answer(question as FromProxy),
     [Symbol.asyncDispose]: () => watch.close(),
   };
 }
