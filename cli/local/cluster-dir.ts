@@ -218,13 +218,8 @@ export function existingCluster(dir: string): Cluster {
 export function checkFlags(
   cluster: Cluster,
   dir: string,
-  flags: Readonly<{ nodes?: number; portOffset?: number; settings?: string }>,
+  flags: Readonly<{ nodes?: number; portOffset?: number }>,
 ): void {
-  if (flags.settings !== undefined) {
-    throw new PhxError('CONFIG_INVALID', `resume cluster in ${dir}: --settings is for a new cluster`, {
-      hint: `edit ${join(dir, 'node-*', 'node.toml')} and start it without --settings`,
-    });
-  }
   const wrong: string[] = [];
   if (flags.nodes !== undefined && flags.nodes !== cluster.nodes.length) {
     wrong.push(`--nodes ${flags.nodes} (it has ${cluster.nodes.length})`);
@@ -262,7 +257,7 @@ export function writeSecrets(dir: string, rootPassword: string | undefined, keep
   if (keep === undefined || !existsSync(secretFileOf(dir))) {
     writeAtomically(secretFileOf(dir), `${randomBytes(32).toString('hex')}\n`, 'durable');
   }
-  writeAtomically(passwordFileOf(dir), `${rootPassword ?? newPassword()}\n`, 'durable');
+  writeAtomically(passwordFileOf(dir), `${rootPassword?.trim() || newPassword()}\n`, 'durable');
   return readSecret(secretFileOf(dir)).trim();
 }
 

@@ -1,9 +1,16 @@
-import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { PhxError, reasonOf } from '../../base/errors.ts';
+import { nodePaths } from '../../agent/host/node-paths.ts';
+import { PhxError } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
+import { type Settings, withLine } from '../../node/config/input/lenient-toml.ts';
+import { checkMysqldSettings } from '../../node/config/mysqld/check.ts';
+import { fixedSettingFaults } from '../../node/config/mysqld/fixed-settings.ts';
+import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
+import { requireNoFaults, type Verdict, validateWithMysqld } from '../../node/config/mysqld/validate.ts';
+import { writeAtomically } from '../../node/files.ts';
 import { provideAuthority } from '../../node/pki/certificates.ts';
 import { caDirOf } from '../../node/pki/paths.ts';
 import { DirLock } from '../../node/process/dir-lock.ts';
@@ -24,7 +31,7 @@ import {
   writeMysqlInstall,
 } from './cluster-dir.ts';
 import { endAllOf, managerOf } from './manager.ts';
-import { parseSettings, writeSettings } from './shared-settings.ts';
+import { readGivenSettings, type SharedSettings, withOtherSettings, writeSettings } from './shared-settings.ts';
 
 export type StartFlags = Readonly<{ nodes?: number; portOffset?: number; settings?: string }>;
 
@@ -46,7 +53,7 @@ export async function prepareCluster(
   const isNew = !existsSync(where);
   const found = readCluster(absoluteDir(where));
   if (found !== null) checkFlags(found, absoluteDir(where), flags);
-  const settings = flags.settings === undefined ? null : readSettingsToGive(flags.settings);
+  const settings = flags.settings === undefined ? null : readGivenSettings(flags.settings);
   const cluster = found ?? planCluster(flags.nodes ?? DEFAULT_NODES, flags.portOffset ?? 0);
   mkdirSync(where, { recursive: true, mode: 0o700 });
   const dir = absoluteDir(where);
@@ -59,15 +66,23 @@ export async function prepareCluster(
     await checkDisk(dir, cluster.nodes.length - used, used);
     await checkPorts(portsOf(cluster.nodes), progress);
     const install = await provision(progress);
+    if (settings !== null) {
+      const nodeDirs = cluster.nodes.map(({ id }) => nodeDirOf(dir, id));
+      requireNoFaults(await checkSettings(settings, install, nodeDirs), progress);
+      if (found !== null) replaceSettings(dir, cluster, settings.settings);
+    }
     const password = process.env.PHXSQL_ROOT_PASSWORD;
     if (found === null) {
-      if (settings !== null) writeSettings(dir, settings);
+      if (settings !== null) writeSettings(dir, settings.settings);
       await provideAuthority(caDirOf(dir), cluster.name, systemClock.wall());
       foundCluster(dir, cluster, install, password === '' ? undefined : password);
     } else writeMysqlInstall(dir, install);
     await provideClusterCertificates(dir, cluster, systemClock.wall());
     ensureNodes(dir, cluster);
-    for (const { id } of cluster.nodes) readNodeConfig(configFileOf(dir, id)); // perhaps edited
+    // The files may have been edited.
+    const configs = cluster.nodes.map(({ id }) => readNodeConfig(configFileOf(dir, id)));
+    for (const warning of new Set(configs.flatMap((config) => config.warnings))) progress(`warning: ${warning}`);
+    if (settings === null) requireNoFaults(await checkMysqldSettings(configs, async () => install), progress);
     return { dir, cluster, founded: found === null, lock };
   } catch (error) {
     await lock.release();
@@ -87,16 +102,29 @@ function refuseOwnNodes(dir: string, cluster: Cluster): void {
   }
 }
 
-/** Checked before anything is made. */
-function readSettingsToGive(file: string): string {
-  let text: string;
-  try {
-    text = readFileSync(file, 'utf8');
-  } catch (error) {
-    throw new PhxError('CONFIG_INVALID', `read settings ${file}: ${reasonOf(error)}`, { cause: error });
-  }
-  parseSettings(text, file);
-  return text;
+/** Checks what `--settings` gives before anything is written. */
+async function checkSettings(
+  given: SharedSettings,
+  install: MysqlInstall,
+  nodeDirs: readonly string[],
+): Promise<Verdict> {
+  const { path, text, mysqld } = given;
+  const { faults, warnings } = await validateWithMysqld(install, mysqld);
+  const fixed = nodeDirs.flatMap((nodeDir) =>
+    fixedSettingFaults(mysqld, nodePaths(nodeDir).datadir, readSettingsRecord(nodeDir).good?.settings ?? null),
+  );
+  return {
+    faults: [...new Set([...faults, ...fixed])].map((fault) => `${path}: ${withLine(fault, text)}`),
+    warnings: [...given.warnings, ...warnings.map((warning) => `${path}: ${warning}`)],
+  };
+}
+
+/** Gives a stopped cluster other shared settings. No file is written unless all of them can be. */
+function replaceSettings(dir: string, cluster: Cluster, settings: Settings): void {
+  const files = cluster.nodes.map(({ id }) => configFileOf(dir, id)).filter((file) => existsSync(file));
+  const texts = files.map((file) => [file, withOtherSettings(dir, file, settings)] as const);
+  for (const [file, text] of texts) writeAtomically(file, text, 'durable');
+  writeSettings(dir, settings);
 }
 
 /** A refused founding leaves nothing behind. */

@@ -1,52 +1,66 @@
+/** The settings that `--settings FILE` gives to every node of a cluster: tables such as [log] and [mysqld]. */
 import { existsSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { nodeId } from '../../base/brands.ts';
+import { join, resolve } from 'node:path';
+import { stringify } from 'smol-toml';
+import type { UserSettings } from '../../agent/mysqld/my-cnf.ts';
 import { PhxError } from '../../base/errors.ts';
-import { parseNodeConfig, parseToml } from '../../node/config/config.ts';
-import { renderNodeConfig } from '../../node/config/config-render.ts';
-import { nodeSchema } from '../../node/config/config-schema.ts';
+import { nodeConfigOf } from '../../node/config/config.ts';
+import { parseLenientToml, type Settings } from '../../node/config/input/lenient-toml.ts';
+import { parseSettingsFile, readSettingsFile, type SettingsFile } from '../../node/config/input/settings-file.ts';
 import { SECRET_LENGTH_MIN } from '../../node/config/secret-file.ts';
 import { writeAtomically } from '../../node/files.ts';
 
-/** Tables of settings (`[log]`, `[mysqld]`, …) that every node of a one-machine cluster begins with. */
-export type SharedSettings = Readonly<Record<string, unknown>>;
-
-/** What a node of a one-machine cluster is told by the cluster. */
+/** What phxsql writes into each node's file itself. */
 const NOT_SHARED: ReadonlySet<string> = new Set([
   ...['cluster', 'node', 'nodes', 'join', 'tls', 'listen', 'data_dir', 'secret_file', 'found_until'],
   ...['root_password_file', 'mysql_install_file', 'mysql_template_dir'],
 ]);
 
-/** They are kept in DIR for nodes that are added later. */
+/** A one-machine cluster keeps them in its directory, for nodes that are added later. */
 export const SETTINGS_FILE = 'settings.toml';
 
-/** `path` is what errors name. Throws CONFIG_INVALID with every fault found. */
-export function parseSettings(text: string, path: string): SharedSettings {
-  const settings = parseToml(text, path);
-  const foreign = Object.keys(settings).filter((key) => NOT_SHARED.has(key));
+export type SharedSettings = SettingsFile & Readonly<{ path: string; mysqld: UserSettings }>;
+
+/** A file whose name ends in .cnf is read as a my.cnf. @throws PhxError CONFIG_INVALID with every fault found */
+export function readGivenSettings(path: string): SharedSettings {
+  const file = path.endsWith('.cnf')
+    ? { ...parseSettingsFile(stringify({ mysqld: { include: resolve(path) } }), path), text: '' }
+    : readSettingsFile(path);
+  const foreign = Object.keys(file.settings).filter((key) => NOT_SHARED.has(key));
   if (foreign.length > 0) {
-    throw new PhxError('CONFIG_INVALID', `read settings ${path}: ${foreign.join(', ')}: not for all nodes alike`, {
-      hint: 'tables of settings only, such as [log], [recovery] or [mysqld]',
+    throw new PhxError('CONFIG_INVALID', `${path}: ${foreign.join(', ')}: cannot be set with --settings`, {
+      hint: 'This file takes only tables that are the same on all nodes, such as [log], [recovery] or [mysqld].',
     });
   }
-  const some = renderNodeConfig({
-    ...{
-      cluster: 'some',
-      node: nodeId(1),
-      nodes: [{ ...nodeSchema.parse({ id: 1, host: 'localhost' }), id: nodeId(1) }],
-    },
-    ...{ dataDir: '.', secretFile: 's', rootPasswordFile: 'p', settings },
-  });
-  parseNodeConfig(some, path, { secret: () => 's'.repeat(SECRET_LENGTH_MIN), readFile: () => '' });
-  return settings;
+  const anyNode = { cluster: 'any', node: 1, nodes: [{ id: 1, host: 'localhost' }], data_dir: '.', secret_file: 's' };
+  const files = { secret: () => 's'.repeat(SECRET_LENGTH_MIN), readFile: () => '' };
+  const { mysqld } = nodeConfigOf({ ...anyNode, ...file.settings }, path, files, file.text);
+  return { ...file, path, mysqld };
 }
 
-/** None if the cluster in `dir` was made without. */
-export function readSharedSettings(dir: string): SharedSettings {
+/** Empty if the cluster in `dir` was created without any. */
+export function readSharedSettings(dir: string): Settings {
   const path = join(dir, SETTINGS_FILE);
-  return existsSync(path) ? parseSettings(readFileSync(path, 'utf8'), path) : {};
+  return existsSync(path) ? readGivenSettings(path).settings : {};
 }
 
-export function writeSettings(dir: string, text: string): void {
-  writeAtomically(join(dir, SETTINGS_FILE), text, 'durable');
+/** Included files are written out, so the cluster does not depend on where they were. */
+export function writeSettings(dir: string, settings: Settings): void {
+  writeAtomically(join(dir, SETTINGS_FILE), stringify(settings), 'durable');
+}
+
+/**
+ * The text of a node's file with `settings` in place of the cluster's present shared settings.
+ *
+ * @throws PhxError CONFIG_INVALID if somebody has edited the file: the edit would be lost
+ */
+export function withOtherSettings(dir: string, configFile: string, settings: Settings): string {
+  const text = readFileSync(configFile, 'utf8');
+  const header = text.slice(0, text.indexOf('\n') + 1);
+  const own = Object.entries(parseLenientToml(text, configFile)).filter(([key]) => NOT_SHARED.has(key));
+  const render = (shared: Settings): string => `${header}${stringify({ ...Object.fromEntries(own), ...shared })}`;
+  if (text === render(readSharedSettings(dir))) return render(settings);
+  throw new PhxError('CONFIG_INVALID', `--settings would overwrite your edits in ${configFile}.`, {
+    hint: `Make the change in ${join(dir, 'node-*', 'node.toml')}, and start the cluster without --settings.`,
+  });
 }

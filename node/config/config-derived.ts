@@ -1,3 +1,4 @@
+import { isIPv6 } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { DEFAULT_LEASE, isLoopback } from '../../base/topology.ts';
@@ -15,9 +16,10 @@ export function withDerived(file: ConfigFile) {
   const host = nodes.find(({ id }) => id === node)?.host ?? 'localhost';
   const leaseMs = lease.lease_ms ?? DEFAULT_LEASE.leaseMs;
   const renewMs = Math.max(1, Math.floor((leaseMs * DEFAULT_LEASE.renewMs) / DEFAULT_LEASE.leaseMs));
+  const everywhere = nodes.some((each) => isIPv6(each.host)) ? '::' : '0.0.0.0';
   return {
     ...file,
-    listen: file.listen ?? (isLoopback(host) ? host : '0.0.0.0'),
+    listen: file.listen ?? (isLoopback(host) ? host : everywhere),
     root_password_file: file.root_password_file ?? join(file.data_dir, 'root.password'),
     lease: {
       lease_ms: leaseMs,

@@ -1,5 +1,6 @@
 import { parse } from 'smol-toml';
 import { settingTables, takes } from './config-schema.ts';
+import { typedValue } from './input/values.ts';
 
 /** How a setting is given in the environment. */
 export const ENVIRONMENT_OF = 'PHXSQL_<TABLE>_<SETTING>';
@@ -42,12 +43,13 @@ export function withEnvironment(
   return { raw: from.size === 0 ? raw : result, from };
 }
 
-/** As TOML, where the setting takes that: 8, true, ["10.0.0.0/8"]; else the text itself. */
-function fromText(table: string, key: string, text: string): unknown {
+/** Reads the text as TOML if the setting takes that (8, true, ["10.0.0.0/8"]), and else as in the file ("3s", on). */
+export function fromText(table: string, key: string, text: string): unknown {
   try {
     const { value } = parse(`value = ${text}`);
-    return takes(table, key, value) ? value : text;
+    if (takes(table, key, value)) return value;
   } catch {
-    return text;
+    // It is not TOML.
   }
+  return typedValue(table, key, text);
 }

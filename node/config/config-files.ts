@@ -1,11 +1,14 @@
-import { accessSync, constants, statSync } from 'node:fs';
-import { PhxError, reasonOf } from '../../base/errors.ts';
+/** Checks the files that a node starts without and misses only later: hooks, the HTTP token and root's password. */
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { PhxError } from '../../base/errors.ts';
+import { parsePassword } from '../../base/secret-text.ts';
 import type { NodeConfig } from './config.ts';
 import { HOOK_NAMES } from './hook-names.ts';
-import { parseSecret, readSecret } from './secret-file.ts';
+import { fileErrorText, parseSecret, readSecret, readText } from './secret-file.ts';
 
-/** What is wrong with the files a node starts without, and then misses: its hooks, and the token of its HTTP port. */
-export function faultsOfFiles({ file, hooks, http }: Pick<NodeConfig, 'file' | 'hooks' | 'http'>): readonly string[] {
+export function faultsOfFiles(config: NodeConfig): readonly string[] {
+  const { file, hooks, http, rootPasswordFile } = config;
   const faults = HOOK_NAMES.flatMap((name) => {
     const hook = hooks.commands[name];
     const why = hook === null ? '' : whyNotExecutable(hook);
@@ -15,21 +18,28 @@ export function faultsOfFiles({ file, hooks, http }: Pick<NodeConfig, 'file' | '
   if (token !== '') faults.push(`http.token_file: ${token}`);
   const readToken = http.readTokenFile === null ? '' : whyNoToken(http.readTokenFile);
   if (readToken !== '') faults.push(`http.read_token_file: ${readToken}`);
-  return faults.map((fault) => `read config ${file}: ${fault}`);
+  // The node creates the default file itself.
+  if (rootPasswordFile !== join(config.dataDir, 'root.password') || existsSync(rootPasswordFile)) {
+    const password = faultOf(() => parsePassword(readText(rootPasswordFile), rootPasswordFile));
+    if (password !== '') faults.push(`root_password_file: ${password}`);
+  }
+  return faults.map((fault) => `${file}: ${fault}`);
 }
 
 function whyNotExecutable(path: string): string {
   try {
     accessSync(path, constants.X_OK);
-    return statSync(path).isFile() ? '' : 'it is no file';
+    return statSync(path).isFile() ? '' : 'it is not a file';
   } catch (error) {
-    return reasonOf(error);
+    return fileErrorText(error);
   }
 }
 
-function whyNoToken(path: string): string {
+const whyNoToken = (path: string): string => faultOf(() => parseSecret(readSecret(path), path));
+
+function faultOf(read: () => unknown): string {
   try {
-    parseSecret(readSecret(path), path);
+    read();
     return '';
   } catch (error) {
     if (!(error instanceof PhxError)) throw error;

@@ -1,4 +1,3 @@
-import { isIPv6 } from 'node:net';
 import { z } from 'zod';
 import { DEFAULT_RECLONE_POLICY } from '../../agent/recovery/reclone-plan.ts';
 import { NODE_ID_MAX } from '../../base/brands.ts';
@@ -48,11 +47,7 @@ export const nodeSchema = z.strictObject({
   host: z
     .string()
     .min(1)
-    .refine(
-      (host) => !isIPv6(host),
-      'MySQL copies data (CLONE) from no IPv6 address: give it a name, in DNS or /etc/hosts',
-    )
-    .describe('Where the others and the clients reach it: a name, or an IPv4 address.'),
+    .describe('Where the other nodes and clients reach it: a name, an IPv4 address or an IPv6 address.'),
   rw: port.default(DEFAULT_PORTS.rw).describe('Read-write port: leads to the master, whichever node is asked.'),
   ro: port.default(DEFAULT_PORTS.ro).describe('Read-only port: leads to a healthy slave.'),
   dump: port.default(DEFAULT_PORTS.dump).describe('Where MySQL replicas, CDC and backups attach, 64 at once.'),
@@ -410,7 +405,9 @@ export const fileSchema = z.strictObject({
   listen: z
     .union([z.ipv4(), z.ipv6()])
     .optional()
-    .describe("The address to listen on. Default: a loopback host itself, else all of this machine's (0.0.0.0)."),
+    .describe(
+      'The address to listen on. Default: its host if that is a loopback address, else all addresses (0.0.0.0, or :: if a host in [[nodes]] is an IPv6 address).',
+    ),
   found_until: z.iso
     .date('must be a day, as "2027-01-31"')
     .optional()
@@ -463,7 +460,11 @@ export const fileSchema = z.strictObject({
     .describe(
       'Executables this node runs when its part in the cluster changes; paths are relative to the configuration file.',
     ),
-  mysqld: mysqldSchema.default({}).describe('Goes to my.cnf; names the cluster depends on are refused.'),
+  mysqld: mysqldSchema
+    .default({})
+    .describe(
+      'Options for mysqld, in TOML or as in my.cnf. include = "FILE" reads an existing my.cnf. Options that the cluster manages are refused.',
+    ),
   tls: tlsSchema
     .optional()
     .describe(

@@ -1,13 +1,18 @@
-import { readFileSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
-import { parse, TomlError } from 'smol-toml';
-import type { z } from 'zod';
 import { checkUserSettings, type UserSettings } from '../../agent/mysqld/my-cnf.ts';
+import { refusalOf } from '../../agent/mysqld/mysql-settings.ts';
 import type { ReclonePolicy } from '../../agent/recovery/reclone-plan.ts';
 import { type NodeId, nodeId } from '../../base/brands.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
+import { PhxError } from '../../base/errors.ts';
 import type { FlowPolicy } from '../../base/flow-policy.ts';
-import { isLoopback, type LeaseTimes, type NodeAddress, type Security, type TlsFiles } from '../../base/topology.ts';
+import {
+  isLoopback,
+  type LeaseTimes,
+  type NodeAddress,
+  rpcAddress,
+  type Security,
+  type TlsFiles,
+} from '../../base/topology.ts';
 import type { PurgePolicy } from '../../binlogsvr/log/purge-policy.ts';
 import type { ElectionRule, MemberKind } from '../../proto/binlogsvr-types.ts';
 import type { ProxyLimits } from '../../proxy/limits.ts';
@@ -15,10 +20,14 @@ import type { SplitLimits } from '../../proxy/split/host.ts';
 import type { SplitSettings } from '../../proxy/split/split-port.ts';
 import { type DerivedConfig, takeoverMsMin, withDerived } from './config-derived.ts';
 import { withEnvironment } from './config-env.ts';
-import { type ConfigFile, fileSchema, GiB, HOUR_MS, namesAt } from './config-schema.ts';
+import { type ConfigFile, fileSchema, GiB, HOUR_MS } from './config-schema.ts';
 import type { HookName } from './hook-names.ts';
-import { nearest } from './nearest.ts';
-import { parseSecret, readSecret, readText } from './secret-file.ts';
+import { hostFault } from './input/hosts.ts';
+import { type Settings, withLine } from './input/lenient-toml.ts';
+import { describeIssue } from './input/schema-faults.ts';
+import { parseSettingsFile } from './input/settings-file.ts';
+import { mayHaveOldSecrets, oldSecretWarnings } from './old-secrets.ts';
+import { parseSecret, readSecret, readText, secretWarnings } from './secret-file.ts';
 
 /** One node's configuration, checked, with defaults filled in and paths absolute. Frozen. */
 export type NodeConfig = Readonly<{
@@ -53,6 +62,10 @@ export type NodeConfig = Readonly<{
   http: HttpConfig;
   hooks: HooksConfig;
   mysqld: UserSettings;
+  /** What the operator should know about the secret and password files. */
+  warnings: readonly string[];
+  /** Its secret or root's password was read verbatim by an earlier release (old-secrets.ts). */
+  hasOldSecrets: boolean;
 }>;
 
 export type HooksConfig = Readonly<{ commands: Readonly<Record<HookName, string | null>>; timeoutMs: number }>;
@@ -87,23 +100,10 @@ export type ProxyConfig = Readonly<{
 
 export type JoinConfig = Readonly<{ kind: MemberKind; election: ElectionRule }>;
 
-export type Settings = Readonly<Record<string, unknown>>;
-
-/** Reads the file and all it names. Throws CONFIG_INVALID with every fault found, one a line. */
+/** Reads the file and every file that it names. @throws PhxError CONFIG_INVALID with every fault found, one a line */
 export function readNodeConfig(file: string, env: NodeJS.ProcessEnv = process.env): NodeConfig {
   const path = resolve(file);
-  return nodeConfigOf(readSettings(path), path, { ...filesBeside(path), env });
-}
-
-/** What the file itself says, by table. Throws CONFIG_INVALID. */
-export function readSettings(path: string): Settings {
-  let text: string;
-  try {
-    text = readFileSync(path, 'utf8');
-  } catch (error) {
-    throw new PhxError('CONFIG_INVALID', `read config ${path}: ${reasonOf(error)}`, { cause: error });
-  }
-  return parseToml(text, path);
+  return parseNodeConfig(readText(path), path, { ...filesBeside(path), env });
 }
 
 function filesBeside(path: string): ConfigFiles {
@@ -124,15 +124,27 @@ export type ConfigFiles = Readonly<{
 }>;
 
 export function parseNodeConfig(text: string, path: string, files: ConfigFiles): NodeConfig {
-  return nodeConfigOf(parseToml(text, path), path, files);
+  return nodeConfigOf(parseSettingsFile(text, path, files.readFile).settings, path, files, text);
 }
 
-/** Of a file's settings as they were parsed. */
-export function nodeConfigOf(settings: Settings, path: string, files: ConfigFiles = filesBeside(path)): NodeConfig {
+/** `text` is the file that the settings were read from, so that a fault can show its line. */
+export function nodeConfigOf(
+  settings: Settings,
+  path: string,
+  files: ConfigFiles = filesBeside(path),
+  text = '',
+): NodeConfig {
   const base = dirname(path);
   const at = (name: string): string => resolve(base, name);
   const given = withEnvironment(settings, files.env ?? {});
-  const raw = withDerived(validate(given.raw, path, given.from));
+  const { data, error } = fileSchema.safeParse(given.raw, { reportInput: true });
+  if (error !== undefined)
+    throw invalid(
+      path,
+      text,
+      error.issues.flatMap((issue) => describeIssue(issue, given.from)),
+    );
+  const raw = withDerived(data);
   const nodes = raw.nodes.map((node) => Object.freeze({ ...node, id: nodeId(node.id) }));
   const lease = { leaseMs: raw.lease.lease_ms, renewMs: raw.lease.renew_ms, takeoverMs: raw.lease.takeover_ms };
   const faults = [
@@ -145,15 +157,20 @@ export function nodeConfigOf(settings: Settings, path: string, files: ConfigFile
     ...httpFaults(raw),
     ...proxyFaults(raw),
     ...splitFaults(raw),
+    ...mysqldFaults(raw),
   ];
   const self = nodes.find((node) => node.id === raw.node);
   if (self === undefined) {
     faults.push(`node: ${raw.node} is not among the ids of [[nodes]] (${nodes.map((node) => node.id).join(', ')})`);
   }
-  if (faults.length > 0 || self === undefined) throw invalid(path, faults);
+  if (faults.length > 0 || self === undefined) throw invalid(path, text, faults);
   checkUserSettings(raw.mysqld);
+  const secretText = files.secret(raw.secret_file);
+  const oldSecrets = mayHaveOldSecrets(at(raw.data_dir))
+    ? oldSecretWarnings(secretText, at(raw.secret_file), at(raw.root_password_file))
+    : [];
   const security = {
-    ...parseSecret(files.secret(raw.secret_file), at(raw.secret_file)),
+    ...parseSecret(secretText, at(raw.secret_file), oldSecrets.length > 0),
     tls: tlsFiles(raw, at, files),
   };
   const admin = raw.tls?.admin === undefined ? null : at(raw.tls.admin);
@@ -211,6 +228,8 @@ export function nodeConfigOf(settings: Settings, path: string, files: ConfigFile
       timeoutMs: raw.hooks.timeout_ms,
     },
     mysqld: raw.mysqld,
+    warnings: [...oldSecrets, ...secretWarnings(secretText, at(raw.secret_file))],
+    hasOldSecrets: oldSecrets.length > 0,
   });
 }
 
@@ -277,52 +296,18 @@ function proxyConfig({ proxy }: DerivedConfig): ProxyConfig {
   };
 }
 
-/** Throws CONFIG_INVALID with line and column. */
-export function parseToml(text: string, path: string): Readonly<Record<string, unknown>> {
-  try {
-    return parse(text);
-  } catch (error) {
-    const where = error instanceof TomlError ? `:${error.line}:${error.column}` : '';
-    const what = reasonOf(error).split('\n')[0] ?? '';
-    throw new PhxError('CONFIG_INVALID', `read config ${path}${where}: ${what}`, { cause: error });
-  }
+function invalid(path: string, text: string, faults: readonly string[]): PhxError {
+  const located = faults.map((fault) => withLine(fault, text));
+  const list = located.length === 1 ? ` ${located[0]}` : located.map((fault) => `\n  ${fault}`).join('');
+  return new PhxError('CONFIG_INVALID', `${path}:${list}`);
 }
 
-/** `from`: settings that came from the environment, and under which name. */
-function validate(value: unknown, path: string, from: ReadonlyMap<string, string>): ConfigFile {
-  const result = fileSchema.safeParse(value);
-  if (!result.success)
-    throw invalid(
-      path,
-      result.error.issues.flatMap((issue) => describeIssue(issue, from)),
-    );
-  return result.data;
-}
-
-function describeIssue(issue: z.core.$ZodIssue, from: ReadonlyMap<string, string>): readonly string[] {
-  const name = pathText(issue.path);
-  const where = from.has(name) ? `${name} (of ${from.get(name)} in the environment)` : name;
-  if (issue.code === 'unrecognized_keys') {
-    const valid = namesAt(issue.path);
-    return issue.keys.map((key) => {
-      const close = nearest(key, valid);
-      const known = close === null ? `valid names: ${valid.join(', ')}` : `did you mean ${close}?`;
-      return `${where === '' ? '' : `${where}.`}${key}: no such setting (${known})`;
-    });
-  }
-  return [`${where === '' ? 'file' : where}: ${issue.message.charAt(0).toLowerCase()}${issue.message.slice(1)}`];
-}
-
-function pathText(path: readonly PropertyKey[]): string {
-  return path.reduce<string>((text, part) => {
-    if (typeof part === 'number') return `${text}[${part + 1}]`;
-    return text === '' ? String(part) : `${text}.${String(part)}`;
-  }, '');
-}
-
-function invalid(path: string, faults: readonly string[]): PhxError {
-  const list = faults.length === 1 ? ` ${faults[0]}` : faults.map((fault) => `\n  ${fault}`).join('');
-  return new PhxError('CONFIG_INVALID', `read config ${path}:${list}`);
+/** The settings that the cluster manages itself, each with the reason. */
+function mysqldFaults({ mysqld }: ConfigFile): string[] {
+  return Object.entries(mysqld).flatMap(([name, value]) => {
+    const refusal = refusalOf(name, [value].flat().join(' '));
+    return refusal === null ? [] : [`mysqld.${name}: may not be set (${refusal}). Remove the line`];
+  });
 }
 
 /** Ids and host:port pairs are unique: two listeners on one address would silently take each other's clients. */
@@ -330,12 +315,14 @@ function nodeFaults(raw: ConfigFile): string[] {
   const faults: string[] = [];
   const ids = new Set<number>();
   const taken = new Map<string, string>();
-  for (const node of raw.nodes) {
+  for (const [i, node] of raw.nodes.entries()) {
+    const badHost = hostFault(node.host);
+    if (badHost !== null) faults.push(`nodes[${i + 1}].host: ${badHost}`);
     if (ids.has(node.id)) faults.push(`nodes: id ${node.id} is given twice`);
     ids.add(node.id);
     for (const what of ['rw', 'ro', 'split', 'dump', 'rpc', 'mysql', 'http'] as const) {
       if (node[what] === undefined) continue;
-      const address = `${node.host}:${node[what]}`;
+      const address = rpcAddress({ host: node.host, rpc: node[what] });
       const other = taken.get(address);
       if (other !== undefined)
         faults.push(`nodes: ${address} is given twice (${other} and ${what} of node ${node.id})`);

@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from 'node:util';
 import { reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
-import { type NodeConfig, nodeConfigOf, readSettings, type Settings } from './config.ts';
+import { type NodeConfig, nodeConfigOf } from './config.ts';
 import { type ShownSetting, shownSettings } from './config-shown.ts';
+import type { Settings } from './input/lenient-toml.ts';
+import { readSettingsFile } from './input/settings-file.ts';
 
 /** Settings that are looked at each time they are needed, so that another value counts from the next time on. */
 export const RELOADED: ReadonlySet<string> = new Set([
@@ -54,7 +56,7 @@ export class ReloadedFile {
   constructor(file: string, log: Logger) {
     this.#file = file;
     this.#log = log;
-    this.#settings = readSettings(file);
+    this.#settings = readSettingsFile(file).settings;
   }
 
   /**
@@ -63,7 +65,7 @@ export class ReloadedFile {
    */
   reload(): NodeConfig | null {
     try {
-      const said = readSettings(this.#file);
+      const said = readSettingsFile(this.#file).settings;
       nodeConfigOf(said, this.#file); // all of it has to be right
       const settings = withReloaded(this.#settings, said);
       const config = nodeConfigOf(settings, this.#file);

@@ -1,10 +1,12 @@
-import { readFileSync } from 'node:fs';
-import { PhxError } from '../../../base/errors.ts';
-import { parseToml, readNodeConfig } from '../../../node/config/config.ts';
+import { adviceOf, PhxError } from '../../../base/errors.ts';
+import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import { configChecksum } from '../../../node/config/config-checksum.ts';
 import { faultsOfFiles } from '../../../node/config/config-files.ts';
 import { environmentOfNode, readConfigOfNode } from '../../../node/config/config-of-node.ts';
 import { shownSettings, strayVariables } from '../../../node/config/config-shown.ts';
+import { readSettingsFile } from '../../../node/config/input/settings-file.ts';
+import { checkMysqldSettings, mysqlOfNode } from '../../../node/config/mysqld/check.ts';
+import { requireNoFaults, type Verdict } from '../../../node/config/mysqld/validate.ts';
 import { absoluteDir, configFileOf, existingCluster } from '../../local/cluster-dir.ts';
 import { exampleConfig } from '../../manual/config-md.ts';
 import { print, printJson, say } from '../../output.ts';
@@ -22,41 +24,39 @@ function filesOf(flags: ConfigOptions): readonly string[] {
   return existingCluster(dir).nodes.map(({ id }) => configFileOf(dir, id));
 }
 
-/** `phxsql config check`: exits 1 with every fault of every file. */
+/** `phxsql config check` exits with 1 and lists every fault of every file. */
 export async function checkConfig(flags: ConfigOptions): Promise<void> {
   const files = filesOf(flags);
-  const faults = faultsOf(files);
+  const verdict = await judge(files);
   if (flags.json) {
-    await printJson({ files, faults });
-    process.exit(faults.length > 0 ? 1 : 0);
+    await printJson({ files, ...verdict });
+    process.exit(verdict.faults.length > 0 ? 1 : 0);
   }
-  requireNone(faults);
-  for (const file of files) await print(`${file}: is well`);
+  requireNoFaults(verdict, say);
+  for (const file of files) await print(`${file}: is valid`);
 }
 
-function requireNone(faults: readonly string[]): void {
-  if (faults.length > 0) throw new PhxError('CONFIG_INVALID', faults.join('\n'));
-}
-
-function faultsOf(files: readonly string[]): readonly string[] {
+async function judge(files: readonly string[]): Promise<Verdict> {
   const faults: string[] = [];
-  const agreed = new Map<string, string>();
+  const warnings = strayVariables(process.env).map((name) => `${name} in the environment is not a setting.`);
+  const configs: NodeConfig[] = [];
   for (const file of files) {
     try {
       const config = readConfigOfNode(file);
-      agreed.set(file, configChecksum(config));
+      configs.push(config);
       faults.push(...faultsOfFiles(config));
+      warnings.push(...config.warnings, ...readSettingsFile(config.file).warnings);
     } catch (error) {
       if (!(error instanceof PhxError)) throw error;
-      faults.push(error.message);
+      faults.push(adviceOf(error));
     }
   }
-  for (const name of strayVariables(process.env)) say(`${name} in the environment is no setting`);
-  // What nodes compare when they meet: with a difference they would refuse each other.
-  if (new Set(agreed.values()).size > 1) {
-    faults.push(`nodes of one cluster must agree on cluster and [lease]: ${[...agreed.keys()].join(', ')} do not`);
+  // Nodes compare these settings when they connect, and refuse each other if they differ.
+  if (new Set(configs.map(configChecksum)).size > 1) {
+    faults.push(`All nodes must agree on cluster and [lease], but these files differ: ${files.join(', ')}`);
   }
-  return faults;
+  const mysqld = await checkMysqldSettings(configs, (config) => mysqlOfNode(config, say));
+  return { faults: [...faults, ...mysqld.faults], warnings: [...new Set([...warnings, ...mysqld.warnings])] };
 }
 
 /** `phxsql config show` */
@@ -66,7 +66,7 @@ export async function showConfig(flags: ConfigOptions): Promise<void> {
     const { file: path } = readConfigOfNode(file);
     return {
       file: path,
-      settings: shownSettings(parseToml(readFileSync(path, 'utf8'), path), environmentOfNode(path)),
+      settings: shownSettings(readSettingsFile(path).settings, environmentOfNode(path)),
     };
   });
   if (flags.json) return await printJson(all);
@@ -80,7 +80,7 @@ export const showExample = (): Promise<void> => print(exampleConfig().trimEnd())
 
 /** `phxsql config apply`: what was edited takes effect, node after node. */
 export async function applyConfig(flags: ApplyOptions): Promise<void> {
-  requireNone(faultsOf(filesOf(flags)));
+  requireNoFaults(await judge(filesOf(flags)), say);
   const { config, ...rest } = flags;
   if (config === undefined) return await restartNodes([], { ...rest, all: true });
   await restartNodes([readNodeConfig(config).node], flags);

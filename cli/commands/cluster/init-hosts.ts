@@ -1,22 +1,25 @@
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
-import { type NodeId, nodeId } from '../../../base/brands.ts';
-import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { nodeId } from '../../../base/brands.ts';
+import { parsePassword } from '../../../base/secret-text.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { renderNodeConfig } from '../../../node/config/config-render.ts';
-import { DEFAULT_PORTS, NODES_MAX, nodeSchema } from '../../../node/config/config-schema.ts';
+import { DEFAULT_PORTS, NODES_MAX, takes } from '../../../node/config/config-schema.ts';
+import { cleanHost, hostFault } from '../../../node/config/input/hosts.ts';
+import { requireNoFaults } from '../../../node/config/mysqld/validate.ts';
+import { readText } from '../../../node/config/secret-file.ts';
 import { writeAtomically } from '../../../node/files.ts';
 import { lastBootstrapDay } from '../../../node/main/lone-bootstrap.ts';
 import { provideReadToken } from '../../../node/monitor/read-token.ts';
 import { provideAuthority } from '../../../node/pki/certificates.ts';
 import { caDirOf, HOST_TLS } from '../../../node/pki/paths.ts';
 import { copyShared, provideClusterCertificates } from '../../local/cluster-certificates.ts';
-import { newPassword, nodeDirOf, parseCluster, writeCluster } from '../../local/cluster-dir.ts';
-import { parseSettings } from '../../local/shared-settings.ts';
-import { report } from '../../output.ts';
+import { type Cluster, newPassword, nodeDirOf, parseCluster, writeCluster } from '../../local/cluster-dir.ts';
+import { readGivenSettings } from '../../local/shared-settings.ts';
+import { report, say } from '../../output.ts';
 
 export type HostsOptions = Readonly<{
   hosts: readonly string[];
@@ -38,20 +41,25 @@ export type HostsOptions = Readonly<{
  */
 export async function initHosts(flags: HostsOptions): Promise<void> {
   const out = resolve(flags.out);
-  const settings = flags.settings === undefined ? {} : parseSettings(readText(flags.settings), flags.settings);
-  mkdirSync(out, { recursive: true, mode: 0o700 });
+  const given = flags.settings === undefined ? null : readGivenSettings(flags.settings);
+  const settings = given?.settings ?? {};
+  const password = givenPassword(flags);
   const before = knownNodes(out);
   const name = before?.name ?? flags.cluster ?? 'phxsql';
-  if (flags.cluster !== undefined && flags.cluster !== name) {
-    throw new PhxError('CONFIG_INVALID', `make configurations: ${out} is of cluster ${name}, not ${flags.cluster}`);
-  }
-  const nodes = withHosts(before?.nodes ?? [], flags.hosts);
+  const hosts = flags.hosts.map(cleanHost);
+  const nodes = withHosts(before?.nodes ?? [], hosts);
+  requireNoFaults(
+    { faults: flagFaults({ ...flags, hosts }, name, before === null), warnings: given?.warnings ?? [] },
+    say,
+  );
+  // Everything has been checked, so a mistake leaves no files behind.
+  mkdirSync(out, { recursive: true, mode: 0o700 });
   const founders = before?.nodes ?? nodes;
   const now = systemClock.wall();
   await provideAuthority(caDirOf(out), name, now);
   const shared = {
     secret: provideText(join(caDirOf(out), 'secret'), () => randomBytes(32).toString('hex')),
-    rootPassword: provideText(join(caDirOf(out), 'root.password'), () => givenPassword(flags) ?? newPassword()),
+    rootPassword: provideText(join(caDirOf(out), 'root.password'), () => password ?? newPassword()),
   };
   const cluster = { name, portOffset: 0, nodes, removed: before?.removed ?? [] };
   // Who was there before founds the cluster: newcomers are noted once they have their configuration.
@@ -92,36 +100,64 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
   const lines = [...made.map(({ dir, host }) => `${dir}: for ${host}`), ...again];
   if (before === null && founders.length === 1)
     lines.push(
-      `start it until ${lastBootstrapDay(now)}: a node alone founds no cluster later (found_until in its node.toml)`,
+      `Start this node by ${lastBootstrapDay(now)}. After that it only joins an existing cluster (found_until in node.toml).`,
     );
   await report(flags.json, made, lines.join('\n'));
 }
 
-function knownNodes(out: string): ReturnType<typeof parseCluster> | null {
-  const file = join(out, 'cluster.json');
-  return existsSync(file) ? parseCluster(readFileSync(file, 'utf8'), file) : null;
+function flagFaults(flags: HostsOptions, name: string, isNew: boolean): readonly string[] {
+  const { hosts, cluster = name, serviceName, dataDir, out } = flags;
+  const faults: string[] = [];
+  if (cluster !== name) faults.push(`--cluster: ${out} belongs to the cluster ${name}, not ${cluster}.`);
+  else if (!takes('', 'cluster', name)) {
+    const better =
+      name
+        .replaceAll(/[^\w.-]+/g, '-')
+        .replaceAll(/^[_.-]+|-+$/g, '')
+        .slice(0, 63) || 'prod';
+    faults.push(`--cluster: a name has up to 63 letters, digits, "_", "." and "-". Write --cluster ${better}`);
+  }
+  for (const [i, host] of hosts.entries()) {
+    const isRepeated = hosts.findIndex((each) => sameHost(each, host)) < i;
+    const fault = isRepeated ? `${host} is listed twice` : hostFault(host);
+    if (fault !== null) faults.push(`--hosts: ${fault}.`);
+  }
+  if (isNew && hosts.length > NODES_MAX) faults.push(`--hosts: a new cluster has at most ${NODES_MAX} nodes.`);
+  for (const service of serviceName) {
+    const fault = hostFault(service.replace(/^\*\./, ''));
+    if (fault !== null) faults.push(`--service-name: ${fault}.`);
+  }
+  if (dataDir.trim() === '') faults.push('--data-dir must not be empty.');
+  return faults;
 }
 
-/** The known nodes keep their ids; hosts they do not have get the next ones. @throws PhxError CONFIG_INVALID */
+const sameHost = (a: string, b: string): boolean => a.toLowerCase() === b.toLowerCase();
+
+/** Release 0.1.0 kept the spaces around a host, so they are removed here. */
+function knownNodes(out: string): Cluster | null {
+  const file = join(out, 'cluster.json');
+  if (!existsSync(file)) return null;
+  const cluster = parseCluster(readFileSync(file, 'utf8'), file);
+  return { ...cluster, nodes: cluster.nodes.map((node) => ({ ...node, host: cleanHost(node.host) })) };
+}
+
+/** Known nodes keep their ids, and new hosts get the next ones. */
 function withHosts(known: readonly NodeAddress[], hosts: readonly string[]): readonly NodeAddress[] {
   const nodes = [...known];
   for (const host of hosts) {
-    if (nodes.some((node) => node.host === host)) continue;
-    const id: NodeId = nodeId(Math.max(0, ...nodes.map((node) => node.id)) + 1);
-    const { data, error } = nodeSchema.safeParse({ id, host, split: DEFAULT_PORTS.split });
-    if (data === undefined) {
-      const why = error.issues.map(({ message }) => message).join('; ');
-      throw new PhxError('CONFIG_INVALID', `make configurations: host ${host}: ${why}`);
-    }
-    nodes.push({ ...data, id });
+    if (nodes.some((node) => sameHost(node.host, host))) continue;
+    const id = nodeId(Math.max(0, ...nodes.map((node) => node.id)) + 1);
+    const { split, ...ports } = DEFAULT_PORTS;
+    nodes.push({ id, host, ...ports, split });
   }
   return nodes;
 }
 
-/** An empty file is none: a file that has to be named may be left empty. */
-function givenPassword({ rootPasswordFile }: HostsOptions): string | null {
-  const given = rootPasswordFile === undefined ? '' : readText(rootPasswordFile).trimEnd();
-  return given === '' ? null : given;
+/** Null: a password is generated. /dev/null asks for that where a file has to be named, as in compose.yaml. */
+function givenPassword({ rootPasswordFile: file }: HostsOptions): string | null {
+  if (file === undefined) return null;
+  const text = readText(file);
+  return text === '' && statSync(file).isCharacterDevice() ? null : parsePassword(text, file);
 }
 
 function provideText(file: string, make: () => string): string {
@@ -132,12 +168,4 @@ function provideText(file: string, make: () => string): string {
 function copyText(text: string, file: string): void {
   if (existsSync(file) && readFileSync(file, 'utf8') === text) return;
   writeAtomically(file, text, 'durable');
-}
-
-function readText(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch (error) {
-    throw new PhxError('CONFIG_INVALID', `read ${path}: ${reasonOf(error)}`, { cause: error });
-  }
 }

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { parseHostList } from '../../../node/config/input/hosts.ts';
 import { DEFAULT_DIR, portOffset } from '../../program-flags.ts';
 import type { InitOptions } from './init.ts';
 import type { HostsOptions } from './init-hosts.ts';
@@ -7,8 +8,7 @@ type Flags = Omit<InitOptions, 'datadir'> &
   Omit<HostsOptions, 'hosts' | 'out'> &
   Readonly<{ adopt?: true; datadir?: string; hosts?: readonly string[]; out?: string }>;
 
-const hostList = (text: string): readonly string[] => text.split(',').filter((host) => host !== '');
-const collect = (name: string, names: readonly string[]): readonly string[] => [...names, ...hostList(name)];
+const collect = (name: string, names: readonly string[]): readonly string[] => [...names, ...parseHostList(name)];
 
 export function addInitCommand(program: Command): void {
   program
@@ -19,7 +19,7 @@ export function addInitCommand(program: Command): void {
     .option(
       '--hosts <list>',
       'make a directory for each of these hosts (names or addresses, with commas between)',
-      hostList,
+      parseHostList,
     )
     .option('--out <dir>', 'with --hosts: where')
     .option('--cluster <name>', 'with --hosts: how the cluster is called (default: phxsql, or as it is called already)')
@@ -31,7 +31,7 @@ export function addInitCommand(program: Command): void {
       [],
     )
     .option('--root-password-file <file>', "with --hosts: root's password; default: generated")
-    .option('--settings <file>', 'with --hosts: tables for the configuration of every node (TOML)')
+    .option('--settings <file>', 'with --hosts: settings for every node (TOML tables, or a my.cnf)')
     .option('--adopt', 'make an existing MySQL server node 1 of a new cluster, with its data, without a dump')
     .option('--datadir <dir>', 'with --adopt: its data directory; the server is stopped')
     .option('--binlog-index <file>', 'with --adopt: the index of its binlogs, if that is not in the data directory')

@@ -1,10 +1,16 @@
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { nodePaths } from '../../../agent/host/node-paths.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { rpcAddress } from '../../../base/topology.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
+import { checkMysqldSettings } from '../../../node/config/mysqld/check.ts';
+import { fixedSettingFaults } from '../../../node/config/mysqld/fixed-settings.ts';
+import { readSettingsRecord } from '../../../node/config/mysqld/last-good.ts';
+import { requireNoFaults } from '../../../node/config/mysqld/validate.ts';
+import { markSecretsAsClean } from '../../../node/config/old-secrets.ts';
 import { ReloadedFile } from '../../../node/config/reloaded-file.ts';
 import { ENTRY } from '../../../node/entry.ts';
 import { writeAtomically } from '../../../node/files.ts';
@@ -52,8 +58,11 @@ export async function runNode(file: string): Promise<void> {
   if (!witness) checkMounts(config.dataDir);
   if (!witness) await checkOwnName({ host: config.self.host, listen: config.listen });
   if (!witness) await provideMysql(config, log);
+  if (!witness) await refuseHopelessSettings(config, log);
   if (!witness && config.proxy.sendsHeader) await requireProxyHeaders(config);
   if (config.join === null) provideRootPassword(config);
+  if (!config.hasOldSecrets) markSecretsAsClean(config.dataDir);
+  for (const warning of config.warnings) log.warn(warning);
   delete process.env.PHXSQL_ROOT_PASSWORD; // from here on it is the file's: no child carries it
 
   const supervisor = new Supervisor({
@@ -133,6 +142,22 @@ async function provideMysql(config: NodeConfig, log: Logger): Promise<void> {
   writeAtomically(mysqlFileOfNode(config), `${JSON.stringify(install, null, 2)}\n`, 'durable');
 }
 
+/**
+ * A node that has served before falls back to its last good settings if mysqld rejects new ones. Any other node is
+ * checked here. mysqld is asked only about a node without data: it does not know the plugins that existing data loads.
+ */
+async function refuseHopelessSettings(config: NodeConfig, log: Logger): Promise<void> {
+  const { datadir } = nodePaths(config.dataDir);
+  if (readSettingsRecord(config.dataDir).good !== null) return;
+  const verdict = existsSync(datadir)
+    ? {
+        faults: fixedSettingFaults(config.mysqld, datadir, null).map((fault) => `${config.file}: ${fault}`),
+        warnings: [],
+      }
+    : await checkMysqldSettings([config], async () => readMysqlInstall(config));
+  requireNoFaults(verdict, (line) => log.warn(line));
+}
+
 /** Refused here, or every client would hear "packets out of order". Throws CONFIG_INVALID. */
 async function requireProxyHeaders(config: NodeConfig): Promise<void> {
   const banner = await bannerOf(readMysqlInstall(config));
@@ -150,5 +175,5 @@ async function requireProxyHeaders(config: NodeConfig): Promise<void> {
 function provideRootPassword({ rootPasswordFile, dataDir }: NodeConfig): void {
   if (existsSync(rootPasswordFile) || rootPasswordFile !== join(dataDir, 'root.password')) return;
   const given = process.env.PHXSQL_ROOT_PASSWORD;
-  writeAtomically(rootPasswordFile, `${given === undefined || given === '' ? newPassword() : given}\n`, 'durable');
+  writeAtomically(rootPasswordFile, `${given?.trim() || newPassword()}\n`, 'durable');
 }

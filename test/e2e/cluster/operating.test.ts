@@ -156,7 +156,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     const [authority] = await json('ca show');
     expect(authority).toMatchObject({ file: join(cluster.dir, 'ca', 'ca.pem'), daysLeft: expect.any(Number) });
     const checked = await run('config check');
-    for (const id of [1, 2, 3]) expect(checked).toContain(`node-${id}/node.toml: is well`);
+    for (const id of [1, 2, 3]) expect(checked).toContain(`node-${id}/node.toml: is valid`);
     expect(await run('config show')).toContain('lease.lease_ms');
     executed.add('config example');
     expect(await cluster.cliAt(['config', 'example'])).toContain('[[nodes]]');

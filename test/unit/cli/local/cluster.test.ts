@@ -29,7 +29,8 @@ import { Arena, exitOf, until } from '../../node/process/fake/events.ts';
 const INSTALL: MysqlInstall = {
   source: 'path',
   version: '9.7.4',
-  command: ['/usr/sbin/mysqld'],
+  // It accepts all settings. test/e2e/mysqld/settings.test.ts asks a real one.
+  command: ['true'],
   baseArgs: [],
   client: null,
   mysqlbinlog: null,
@@ -116,12 +117,25 @@ describe('a new cluster', () => {
       expect(config.log.keepBytes).toBe(2 * 1024 ** 3);
       expect(config.mysqld).toEqual({ max_connections: 7 });
     }
-    await expect(prepare({ settings: file })).rejects.toThrow(/--settings is for a new cluster/);
+  });
+
+  it('takes a corrected settings file, unless that would overwrite an edit', async () => {
+    const file = join(arena.dir, 'mine.toml');
+    const nodeFile = (id: number): string => join(dir, `node-${id}`, 'node.toml');
+    writeFileSync(file, '[log]\nkeep_gib = 2GiB\n[mysqld]\ndefault_time_zone = Mars\n');
+    await prepare({ portOffset: offset, settings: file });
+    writeFileSync(file, '[mysqld]\ndefault_time_zone = +00:00\n');
+    await prepare({ settings: file });
+    for (const id of [1, 2, 3]) expect(readNodeConfig(nodeFile(id)).mysqld).toEqual({ default_time_zone: '+00:00' });
+    writeFileSync(nodeFile(3), '# my note\n', { flag: 'a' });
+    writeFileSync(file, '[mysqld]\nmax_connections = 7\n');
+    await expect(prepare({ settings: file })).rejects.toThrow(/overwrite your edits in .*node-3/);
+    expect(readNodeConfig(nodeFile(1)).mysqld).toEqual({ default_time_zone: '+00:00' });
   });
 
   it.each([
     ['[log]\nkeep_gb = 2\n', /mine\.toml: log\.keep_gb: no such setting \(did you mean keep_gib\?\)/],
-    ['node = 3\n', /mine\.toml: node: not for all nodes alike/],
+    ['node = 3\n', /mine\.toml: node: cannot be set with --settings/],
     ['[lease]\nlease_ms = 1000\ntakeover_ms = 1\n', /mine\.toml: lease\.takeover_ms/],
     ['[mysqld]\nsync_binlog = 0\n', /sync_binlog/],
     ['[log', /mine\.toml:1:/],

@@ -168,7 +168,7 @@ gtid_mode = "OFF"
     ['an address twice', GOOD.replace('127.0.0.2', '127.0.0.1'), /127\.0\.0\.1:54321 is given twice/],
     ['an id out of range', GOOD.replace('id = 2', 'id = 256'), /nodes\[2\]\.id: /],
     ['a port out of range', GOOD.replace('id = 2', 'id = 2\nrw = 70000'), /nodes\[2\]\.rw: /],
-    ['an address MySQL does not copy from', GOOD.replace('127.0.0.2', 'fd00::2'), /nodes\[2\]\.host: .*give it a name/],
+    ['a host with a port', GOOD.replace('127.0.0.2', 'db2:3306'), /nodes\[2\]\.host: .*Write "db2"/],
     ['no nodes', HEAD, /nodes: /],
     ['a takeover too soon', `${GOOD}[lease]\ntakeover_ms = 3399\n`, /takeover_ms: 3399 must be at least .* = 3400/],
     [
@@ -230,9 +230,9 @@ describe('configuration files', () => {
   });
 
   it('are named when missing', () => {
-    expect(() => readNodeConfig(join(dir, 'other.toml'))).toThrow(/read config .*other\.toml: ENOENT/);
+    expect(() => readNodeConfig(join(dir, 'other.toml'))).toThrow(/Cannot read .*other\.toml: it does not exist/);
     rmSync(join(dir, 'secret'));
-    expect(() => readNodeConfig(join(dir, 'node.toml'))).toThrow(/read secret .*secret: ENOENT/);
+    expect(() => readNodeConfig(join(dir, 'node.toml'))).toThrow(/Cannot read .*secret: it does not exist/);
   });
 });
 
@@ -306,7 +306,7 @@ it('the secret is the first line; a second one is accepted beside it', () => {
   const [one, two] = ['1'.repeat(64), '2'.repeat(64)];
   expect(parseSecret(`${one}\n`, 'f')).toEqual({ clusterSecret: one });
   expect(parseSecret(`${one}\n${two}\n\n`, 'f')).toEqual({ clusterSecret: one, otherSecrets: [two] });
-  for (const text of ['', '\n', 'short\n', `${one}\nshort\n`, `\n${one}`]) {
+  for (const text of ['', '\n', 'short\n', `${one}\nshort\n`]) {
     expect(() => parseSecret(text, 'f')).toThrow(/at least 32 needed/);
   }
 });

@@ -5,6 +5,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import type { HostsOptions } from '../../../../../cli/commands/cluster/init-hosts.ts';
 import { initHosts } from '../../../../../cli/commands/cluster/init-hosts.ts';
 import { readNodeConfig } from '../../../../../node/config/config.ts';
+import { parseHostList } from '../../../../../node/config/input/hosts.ts';
 import { certificatesIn } from '../../../../../proto/tls-files.ts';
 
 let out: string;
@@ -104,9 +105,9 @@ test('given again it changes nothing; with one host more it makes a newcomer, wh
   }
 });
 
-test("root's password comes from a file; an empty one is none", async () => {
+test("root's password comes from a file; /dev/null asks for a generated one", async () => {
   const file = join(out, 'given');
-  writeFileSync(file, 'of the owner\n');
+  writeFileSync(file, '\uFEFF# root\r\nof the owner \r\n');
   await init(['db1'], { rootPasswordFile: file });
   expect(text(1, 'root.password')).toBe('of the owner\n');
   rmSync(out, { recursive: true });
@@ -114,10 +115,9 @@ test("root's password comes from a file; an empty one is none", async () => {
   expect(text(1, 'root.password').length).toBeGreaterThan(20);
 });
 
-test('another cluster, a host no node can have, or settings that are none, are refused', async () => {
-  await expect(init(['db1', 'fd00::2'])).rejects.toThrow(/host fd00::2: .*give it a name/);
+test("another cluster's name and unknown settings are refused", async () => {
   await init(['db1']);
-  await expect(init(['db1'], { cluster: 'other' })).rejects.toThrow(/is of cluster prod, not other/);
+  await expect(init(['db1'], { cluster: 'other' })).rejects.toThrow(/belongs to the cluster prod, not other/);
   const settings = join(out, 'settings.toml');
   writeFileSync(settings, '[proxy]\nworker = 1\n');
   await expect(init(['db1'], { settings })).rejects.toThrow(/did you mean workers/);
@@ -130,4 +130,36 @@ test('a host alone may found its cluster for a week: later its disk may be a new
   expect(Math.abs(Date.parse(foundUntil ?? '') - week)).toBeLessThanOrEqual(86_400_000);
   await init(['db2']);
   expect([config(1).foundUntil, config(2).foundUntil]).toEqual([foundUntil, null]);
+});
+
+test('a host list may have spaces and IPv6 addresses', async () => {
+  await init(parseHostList(' db1, [FD00:0::2] ;db3,'));
+  expect(config(2)).toMatchObject({
+    listen: '::',
+    local: '::1',
+    nodes: [{ host: 'db1' }, { host: 'fd00::2' }, { host: 'db3' }],
+  });
+  expect(certificatesIn(text(2, 'node.pem'))[0]?.checkIP('fd00::2')).toBe('fd00::2');
+});
+
+test.each<[string, Partial<HostsOptions>, RegExp]>([
+  ['db1:3306', {}, /"db1:3306" is more than a host\. Write "db1"/],
+  ['[fd00::1]:3306', {}, /Write "fd00::1"/],
+  ['root@db1', {}, /Write "db1"/],
+  ['10.0.0.256', {}, /not a valid IPv4 address/],
+  ['db1,db2,DB1', {}, /DB1 is listed twice/],
+  ['a,b,c,d,e,f,g,h,i,j', {}, /at most 9 nodes/],
+  ['db1', { cluster: 'My Prod' }, /Write --cluster My-Prod/],
+  ['db1', { serviceName: ['db:3306'] }, /--service-name: .*Write "db"/],
+  ['db1', { rootPasswordFile: '/no/such/file' }, /does not exist/],
+])('--hosts %s with %o is refused before anything is written', async (hosts, more, message) => {
+  await expect(init(parseHostList(hosts), more)).rejects.toThrow(message);
+  expect(readdirSync(out)).toEqual([]);
+});
+
+test('an empty password file is refused', async () => {
+  const rootPasswordFile = join(out, 'given');
+  writeFileSync(rootPasswordFile, '\n');
+  await expect(init(['db1'], { rootPasswordFile })).rejects.toThrow(/contains no password/);
+  expect(readdirSync(out)).toEqual(['given']);
 });

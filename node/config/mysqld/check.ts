@@ -1,0 +1,60 @@
+/** Checks the [mysqld] sections of nodes against their data directories and against mysqld, before anything starts. */
+import { existsSync } from 'node:fs';
+import { isDeepStrictEqual } from 'node:util';
+import { nodePaths } from '../../../agent/host/node-paths.ts';
+import type { MysqlInstall } from '../../../base/mysql-install.ts';
+import { findMysqld } from '../../install/mysql-provision.ts';
+import { mysqlFileOfNode, readMysqlInstall } from '../../node-dir.ts';
+import type { NodeConfig } from '../config.ts';
+import { withLine } from '../input/lenient-toml.ts';
+import { readText } from '../secret-file.ts';
+import { FIXED_NAMES, fixedSettingFaults, fixedSettingsOf } from './fixed-settings.ts';
+import { readSettingsRecord } from './last-good.ts';
+import { type Verdict, validateWithMysqld } from './validate.ts';
+
+/** The MySQL server that the node runs, or would run if it has never started. */
+export async function mysqlOfNode(config: NodeConfig, progress: (line: string) => void): Promise<MysqlInstall> {
+  const isKnown = config.mysqlInstallFile !== null || existsSync(mysqlFileOfNode(config));
+  return isKnown ? readMysqlInstall(config) : await findMysqld({ env: process.env, progress });
+}
+
+/**
+ * Each fault and each warning names its file. mysqld is not run for a section that is empty, that it has already served
+ * with, or that it has just judged for another node.
+ */
+export async function checkMysqldSettings(
+  configs: readonly NodeConfig[],
+  installOf: (config: NodeConfig) => Promise<MysqlInstall>,
+): Promise<Verdict> {
+  const faults: string[] = [];
+  const warnings: string[] = [];
+  const judged = new Map<string, Verdict>();
+  const withMysql = configs.filter((config) => config.join?.kind !== 'witness');
+  for (const config of withMysql) {
+    const { file, mysqld, dataDir } = config;
+    const { good } = readSettingsRecord(dataDir);
+    const found = [...fixedSettingFaults(mysqld, nodePaths(dataDir).datadir, good?.settings ?? null)];
+    if (Object.keys(mysqld).length > 0) {
+      const install = await installOf(config);
+      if (!isDeepStrictEqual(good, { settings: mysqld, mysqlVersion: install.version })) {
+        const key = JSON.stringify([install.command, mysqld]);
+        const verdict = judged.get(key) ?? (await validateWithMysqld(install, mysqld));
+        judged.set(key, verdict);
+        found.push(...verdict.faults);
+        warnings.push(...verdict.warnings.map((warning) => `${file}: ${warning}`));
+      }
+    }
+    faults.push(...found.map((fault) => `${file}: ${withLine(fault, readText(file))}`));
+  }
+  return { faults: faults.length > 0 ? faults : disagreements(withMysql), warnings };
+}
+
+/** A node clones its data from another one, so all need the same fixed settings. */
+function disagreements(configs: readonly NodeConfig[]): readonly string[] {
+  return FIXED_NAMES.flatMap((name) => {
+    const values = configs.map(({ mysqld }) => fixedSettingsOf(mysqld)[name]);
+    if (new Set(values).size <= 1) return [];
+    const each = configs.map(({ file }, i) => `${values[i]} in ${file}`);
+    return [`mysqld.${name} must be the same on all nodes, but is ${each.join(', ')}`];
+  });
+}

@@ -1,0 +1,84 @@
+/** Finds settings that contradict an existing data directory. MySQL fixes them when it creates the directory. */
+import { closeSync, openSync, readSync } from 'node:fs';
+import { basename, join } from 'node:path';
+import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
+import { variableName } from '../input/mysqld-section.ts';
+import { parseSize } from '../input/units.ts';
+import { parseSwitch } from '../input/values.ts';
+
+/** With MySQL's defaults on Linux. */
+const DEFAULTS = {
+  lower_case_table_names: '0',
+  innodb_page_size: '16384',
+  innodb_data_file_path: 'ibdata1:12M:autoextend',
+} as const;
+
+type FixedName = keyof typeof DEFAULTS;
+export type FixedSettings = Readonly<Record<FixedName, string>>;
+
+export const FIXED_NAMES = Object.keys(DEFAULTS) as readonly FixedName[];
+
+/** FSP_SPACE_FLAGS in the first page of a tablespace. Bits 6 to 9 hold the page size; 0 stands for 16 KiB. */
+const SPACE_FLAGS_OFFSET = 54;
+/** The data dictionary's properties are the first thing that MySQL writes into mysql.ibd. */
+const DICTIONARY_HEAD_BYTES = 4 * 1024 * 1024;
+
+/** The values that a data directory would be created with, each in one spelling. */
+export function fixedSettingsOf(settings: UserSettings): FixedSettings {
+  const given = new Map(Object.entries(settings).map(([name, value]) => [variableName(name), String(value)]));
+  const value = (name: FixedName): string => given.get(name) ?? DEFAULTS[name];
+  const lowerCase = value('lower_case_table_names');
+  return {
+    lower_case_table_names: String(Number(parseSwitch(lowerCase) ?? lowerCase)),
+    innodb_page_size: String(parseSize(value('innodb_page_size')) ?? value('innodb_page_size')),
+    innodb_data_file_path: value('innodb_data_file_path'),
+  };
+}
+
+/**
+ * One fault for each setting that the data contradicts. The data files are asked where they tell. `lastGood` are the
+ * settings that mysqld last served this data with, if they are known.
+ */
+export function fixedSettingFaults(
+  settings: UserSettings,
+  datadir: string,
+  lastGood: UserSettings | null,
+): readonly string[] {
+  const dictionary = head(join(datadir, 'mysql.ibd'), DICTIONARY_HEAD_BYTES);
+  if (dictionary.length === 0) return [];
+  const wanted = fixedSettingsOf(settings);
+  const before = lastGood === null ? null : fixedSettingsOf(lastGood);
+  const systemFile = basename((before ?? wanted).innodb_data_file_path.split(':')[0] ?? '');
+  const actual: Readonly<Record<FixedName, string | undefined>> = {
+    lower_case_table_names: /LCTN=(\d);/.exec(dictionary.toString('latin1'))?.[1] ?? before?.lower_case_table_names,
+    innodb_page_size: pageSizeOf(join(datadir, systemFile)) ?? before?.innodb_page_size,
+    innodb_data_file_path: before?.innodb_data_file_path,
+  };
+  return FIXED_NAMES.filter((name) => actual[name] !== undefined && actual[name] !== wanted[name]).map(
+    (name) =>
+      `mysqld.${name}: cannot change from ${actual[name]} to ${wanted[name]}, because MySQL fixes it when it creates ` +
+      `the data directory. Keep ${name} = ${actual[name]}, or load a dump into a new cluster`,
+  );
+}
+
+function pageSizeOf(file: string): string | undefined {
+  const page = head(file, SPACE_FLAGS_OFFSET + 4);
+  if (page.length < SPACE_FLAGS_OFFSET + 4) return undefined;
+  const shift = (page.readUInt32BE(SPACE_FLAGS_OFFSET) >>> 6) & 0xf;
+  return String(shift === 0 ? 16_384 : 512 << shift);
+}
+
+/** Empty if the file cannot be read. */
+function head(file: string, bytes: number): Buffer {
+  try {
+    const descriptor = openSync(file, 'r');
+    try {
+      const buffer = Buffer.allocUnsafe(bytes);
+      return buffer.subarray(0, readSync(descriptor, buffer, 0, bytes, 0));
+    } finally {
+      closeSync(descriptor);
+    }
+  } catch {
+    return Buffer.alloc(0);
+  }
+}
