@@ -58,8 +58,8 @@ export async function runNode(file: string): Promise<void> {
   if (!witness) checkMounts(config.dataDir);
   if (!witness) await checkOwnName({ host: config.self.host, listen: config.listen });
   if (!witness) await provideMysql(config, log);
-  if (!witness) await refuseHopelessSettings(config, log);
   if (!witness && config.proxy.sendsHeader) await requireProxyHeaders(config);
+  if (!witness) await refuseHopelessSettings(config, log);
   if (config.join === null) provideRootPassword(config);
   if (!config.hasOldSecrets) markSecretsAsClean(config.dataDir);
   for (const warning of config.warnings) log.warn(warning);

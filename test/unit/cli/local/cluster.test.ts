@@ -143,7 +143,9 @@ describe('a new cluster', () => {
     const file = join(arena.dir, 'mine.toml');
     writeFileSync(file, text);
     await expect(prepare({ portOffset: offset, settings: file })).rejects.toThrow(words);
-    await expect(prepare({ portOffset: offset, settings: `${file}.not` })).rejects.toThrow(/mine\.toml\.not: ENOENT/);
+    await expect(prepare({ portOffset: offset, settings: `${file}.not` })).rejects.toThrow(
+      /mine\.toml\.not: it does not exist/,
+    );
     expect(existsSync(dir)).toBe(false);
   });
 
