@@ -5,6 +5,7 @@ import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { decodeText, parsePassword } from '../../base/secret-text.ts';
 import { mysqldServerId } from '../../base/server-ids.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { dyingWithUs, runCommand } from '../../base/system/run-command.ts';
@@ -276,15 +277,10 @@ export class LocalMysqld implements MysqldServer {
 }
 
 async function readPassword(file: string): Promise<string> {
-  let text: string;
-  try {
-    text = await readFile(file, 'utf8');
-  } catch (cause) {
-    throw new PhxError('CONFIG_INVALID', `read root's password from ${file}: it cannot be read`, { cause });
-  }
-  const password = text.replace(/\r?\n$/, '');
-  if (password === '') throw new PhxError('CONFIG_INVALID', `read root's password from ${file}: it is empty`);
-  return password;
+  const bytes = await readFile(file).catch((cause: unknown) => {
+    throw new PhxError('CONFIG_INVALID', `Cannot read root's password from ${file}: ${reasonOf(cause)}`, { cause });
+  });
+  return parsePassword(decodeText(bytes), file);
 }
 
 /** False also for an empty folder, which is removed: somebody wiped it. */

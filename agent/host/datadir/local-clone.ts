@@ -13,6 +13,7 @@ import type { NodeLook } from '../../recovery/clone-donor.ts';
 import type { CloneHost, CloneSource } from '../../recovery/clone-host.ts';
 import type { CloneProgress, DataFacts, RecloneJournal } from '../../recovery/reclone-plan.ts';
 import { AdminConnection } from '../admin-connection.ts';
+import { cloneAddress } from '../clone-address.ts';
 import { type NodePaths, nodePaths } from '../node-paths.ts';
 import { DataFolder } from './data-folder.ts';
 import { readIfThere, removeDurably, writeDurably } from './durable-file.ts';
@@ -107,7 +108,9 @@ export class LocalCloneHost implements CloneHost {
     return Promise.all(known.filter(({ id }) => id !== self.id).map((each) => this.#ask(each)));
   }
 
-  async clone({ host, port, maxMiBPerS }: CloneSource): Promise<void> {
+  async clone({ maxMiBPerS, ...donor }: CloneSource): Promise<void> {
+    await using address = await cloneAddress(donor);
+    const { host, port } = address;
     const { security } = this.#options;
     const from = `${sqlText(INTERNAL_ACCOUNTS.clone)}@${sqlText(host)}:${Math.floor(port)}`;
     const password = internalPassword(security.clusterSecret, 'clone');

@@ -97,13 +97,13 @@ describe('phxsql', () => {
     expect(stderr.split('\n').map((line) => /(hooks|http)\.\w+: .*/.exec(line)?.[0])).toEqual([
       expect.stringContaining(`hooks.on_promote: ${at('hook')} cannot be executed: permission denied`),
       expect.stringContaining(`hooks.on_demote: ${at('none')} cannot be executed: no such file or directory`),
-      `hooks.on_node_down: ${arena.dir} cannot be executed: it is no file`,
-      `http.token_file: read secret ${at('token')}: 5 characters, at least 32 needed`,
+      `hooks.on_node_down: ${arena.dir} cannot be executed: it is not a file`,
+      `http.token_file: The secret on line 1 of ${at('token')} has 5 characters, at least 32 needed.`,
       undefined,
     ]);
     chmodSync(at('hook'), 0o755);
     writeFileSync(at('token'), 't'.repeat(40));
-    expect(check('on_promote = "hook"\n')).toMatchObject({ status: 0, stdout: `${file}: is well\n` });
+    expect(check('on_promote = "hook"\n')).toMatchObject({ status: 0, stdout: `${file}: is valid\n` });
   });
 
   it('explains every command, with an example', () => {

@@ -129,7 +129,7 @@ describe('the environment', () => {
 
   it('is named in what is wrong with it', () => {
     expect(() => parse({ PHXSQL_LEASE_LEASE_MS: 'long' })).toThrow(
-      /lease\.lease_ms \(of PHXSQL_LEASE_LEASE_MS in the environment\): invalid input: expected (number|int)/,
+      /lease\.lease_ms \(of PHXSQL_LEASE_LEASE_MS in the environment\): must be a whole number of milliseconds/,
     );
   });
 
