@@ -18,6 +18,7 @@ import { HookRunner } from './hook-runner.ts';
 import { HOOKS_BEGIN, hookCalls, nodesDown } from './hooks.ts';
 import { Measuring } from './measuring.ts';
 import type { NodeNews, ToMonitor } from './news.ts';
+import { commandFlagsOf } from './page-data.ts';
 
 /** Answers of binlogsvr are used again for so long: many may ask, it has better things to do. */
 const OWN_STATUS_MS = 200;
@@ -163,6 +164,10 @@ export class Monitor {
     this.#cancelDoubt();
     this.#callHooks({ epoch: this.#hooks.epoch, elected: 0, master: null, reason: 'the node stops' });
     await this.#runner.close();
+  }
+
+  get commandFlags(): string {
+    return commandFlagsOf(this.#o.config);
   }
 
   get history(): readonly HistoryPoint[] {

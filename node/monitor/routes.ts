@@ -1,12 +1,11 @@
 import { InvariantError } from '../../base/invariant.ts';
-import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { ClusterStatus } from '../status/status.ts';
 import { type ReadTokens, refuseRead } from './access.ts';
 import { type Answer, json, type Question } from './answer.ts';
 import { patroniCluster } from './cluster-json.ts';
 import { parseDurationMs } from './duration.ts';
 import { type HealthFacts, health, LAG_MS_DEFAULT, primary, readOnly, ready, replica, type Verdict } from './health.ts';
 import type { Monitor } from './monitor.ts';
+import { pageDataOf, withEventText } from './page-data.ts';
 import { pageFiles } from './page-files.ts';
 import { type SwitchoverAction, switchoverAnswer } from './switchover-action.ts';
 
@@ -25,7 +24,7 @@ const READ_ONLY: SwitchoverAction = {
 
 /** Every path there is, each exactly as it is written here. */
 export function routesOf(
-  monitor: Pick<Monitor, 'facts' | 'cluster' | 'samples' | 'history' | 'events'>,
+  monitor: Pick<Monitor, 'facts' | 'cluster' | 'samples' | 'history' | 'events' | 'commandFlags'>,
   scheme: 'http' | 'https' = 'http',
   action: SwitchoverAction = READ_ONLY,
   readTokens: ReadTokens = null,
@@ -78,10 +77,10 @@ export function routesOf(
       '/page-data': async () => {
         const status = await monitor.cluster();
         const { self } = await monitor.facts();
-        return json(200, { self, status, gaps: gapsOf(status), actions: action.token !== null });
+        return json(200, { self, ...pageDataOf(status, monitor.commandFlags), actions: action.token !== null });
       },
       '/history': async () => json(200, monitor.history),
-      '/events': async () => json(200, await monitor.events()),
+      '/events': async () => json(200, (await monitor.events()).map(withEventText)),
       '/cluster': async () => json(200, patroniCluster(await monitor.cluster(), scheme)),
       '/status': async () => json(200, await monitor.cluster()),
     }),
@@ -104,16 +103,6 @@ export async function answer(routes: Routes, question: Question): Promise<Answer
     return json(405, { reason: `${question.path} takes ${allowed.join(' and ')}` }, { allow: allowed.join(', ') });
   }
   return handler(question);
-}
-
-/** Of each MySQL: how many transactions of the log it lacks. */
-function gapsOf({ gtid, nodes }: ClusterStatus): Readonly<Record<string, number>> {
-  const log = GtidSet.parse(gtid);
-  return Object.fromEntries(
-    nodes.flatMap(({ id, gtidExecuted }) =>
-      gtidExecuted === null ? [] : [[String(id), log.subtract(GtidSet.parse(gtidExecuted)).count()] as const],
-    ),
-  );
 }
 
 function verdictOf(facts: HealthFacts, { well, reason }: Verdict): Answer {

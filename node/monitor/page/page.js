@@ -1,294 +1,238 @@
-// The status page of a node: asks it once a second, draws with SVG made by hand, needs nothing from elsewhere.
-const EVERY_MS = 1000;
-const HISTORY_EVERY_MS = 5000;
-const HOUR_MS = 3_600_000;
-const SVG = 'http://www.w3.org/2000/svg';
+// The status page. It polls the node that served it, and loads nothing from anywhere else.
+import { clock, dateAndClock, duration, number } from './format.js';
+import { drawGraphs } from './graphs.js';
 
-const $ = (id) => document.getElementById(id);
-const COLOURS = {
-  master: 'good',
-  slave: 'good',
-  witness: 'good',
-  recovering: 'warn',
-  failed: 'bad',
-  down: 'bad',
-  removed: 'bad',
+const STATUS_EVERY_MS = 1000;
+const HISTORY_EVERY_MS = 5000;
+const REQUEST_MS_MAX = 4000;
+const EVENTS_SHOWN = 60;
+
+const TITLE_MARKS = { ok: '🟢', warning: '🟡', critical: '🔴', unknown: '⚪' };
+const EVENT_SEVERITIES = {
+  election: 'ok',
+  switchover: 'ok',
+  failover: 'warning',
+  recovery: 'warning',
+  reprovision: 'warning',
+  mysqld: 'critical',
+  process: 'critical',
+  lease: 'critical',
+  applier: 'warning',
+  store: 'critical',
+  verify: 'critical',
 };
 
-/** Text is only ever set as text: what nodes say is no markup. */
-function element(name, attributes = {}, text = '') {
+const $ = (id) => document.getElementById(id);
+
+/** Strings become text nodes, so nothing that a node reports is ever read as markup. */
+function element(name, attributes, ...children) {
   const made = document.createElement(name);
   for (const [key, value] of Object.entries(attributes)) made.setAttribute(key, value);
-  made.textContent = text;
+  made.append(...children.filter((child) => child !== ''));
   return made;
 }
 
-function shape(name, attributes, text) {
-  const made = document.createElementNS(SVG, name);
-  for (const [key, value] of Object.entries(attributes)) made.setAttribute(key, String(value));
-  if (text !== undefined) made.textContent = text;
-  return made;
+/** Replaces only the children that differ, so that a refresh does not clear the text that somebody has selected. */
+function update(parent, ...children) {
+  const wanted = [...element('div', {}, ...children).childNodes];
+  for (const [i, child] of wanted.entries()) {
+    const old = parent.childNodes[i];
+    if (old === undefined) parent.append(child);
+    else if (!old.cloneNode().isEqualNode(child.cloneNode())) old.replaceWith(child);
+    else if (!old.isEqualNode(child)) update(old, ...child.childNodes);
+  }
+  while (parent.childNodes.length > wanted.length) parent.lastChild.remove();
 }
 
-async function ask(path) {
-  const response = await fetch(path, { signal: AbortSignal.timeout(4000) });
-  if (!response.ok) throw new Error(`${path}: ${response.status}`);
+/** Sets the parts of a text that stand between backticks as code. */
+const withCode = (text) => text.split('`').map((part, i) => (i % 2 === 0 ? part : element('code', {}, part)));
+
+/** Turns [name, value] pairs into the rows of a <dl>, and leaves out those without a value. */
+const definitions = (pairs) =>
+  pairs
+    .filter(([, value]) => value)
+    .map(([name, value]) => element('div', {}, element('dt', {}, name), element('dd', {}, value)));
+
+/** A URL relative to the page would be refused if the page's own URL has the token in it. */
+const urlOf = (path) => new URL(path, location.origin);
+
+async function get(path) {
+  const response = await fetch(urlOf(path), { signal: AbortSignal.timeout(REQUEST_MS_MAX) });
+  if (!response.ok) throw Object.assign(new Error(`${path}: ${response.status}`), { status: response.status });
   return response.json();
 }
 
-let seen = null;
-let seenAt = 0;
-let silence = '';
+/** The last answer of /page-data, and when it came. */
+let latest = null;
 
-function headline() {
-  if (seen === null) return silence;
-  const { status } = seen;
-  const left = Math.max(0, status.lease.remainingMs - (performance.now() - seenAt));
-  const master = status.master === null ? 'no master' : `node ${status.master} is master`;
-  const lease = status.lease.holder === null ? 'no lease' : `lease ${(left / 1000).toFixed(1)} s`;
-  const flow = status.flow?.predictedFailoverMs;
-  const soon = flow === null || flow === undefined ? '' : `, a failover would take ${(flow / 1000).toFixed(1)} s`;
-  const { mastership } = status;
-  const since = mastership ? `; master since ${new Date(mastership.since).toLocaleString()}: ${mastership.why}` : '';
-  return `${silence}${master}, epoch ${status.epoch}, ${lease}${soon}${since}`;
+function drawVerdict(severity, text, next) {
+  $('verdict').className = severity;
+  update($('headline'), text);
+  update($('next'), ...next);
+  document.title = `${TITLE_MARKS[severity]} ${text} · ${latest?.status.cluster ?? 'PhxSQL'}`;
+  document.body.classList.toggle('stale', severity === 'unknown');
 }
 
-function drawTopology({ status, self }) {
-  const svg = $('topology');
-  const { nodes, master } = status;
-  const others = nodes.filter(({ id }) => id !== master);
-  // On a phone letters must not shrink with the drawing.
-  const narrow = window.innerWidth < 600;
-  const width = narrow ? Math.max(330, 118 * Math.max(1, others.length)) : 720;
-  const half = narrow ? 51 : 82;
-  svg.setAttribute('viewBox', `0 0 ${width} 220`);
-  const place = new Map();
-  if (master !== null) place.set(master, [width / 2, 46]);
-  others.forEach(({ id }, i) => {
-    place.set(id, [(width / (others.length + 1)) * (i + 1), master === null ? 110 : 168]);
-  });
-  const parts = [];
-  for (const { id, state } of others) {
-    if (master === null) continue;
-    const [x1, y1] = place.get(master);
-    const [x2, y2] = place.get(id);
-    const off = state === 'slave' || state === 'witness' ? '' : ' off';
-    parts.push(
-      shape('path', {
-        class: `link${off}`,
-        d: `M${x1} ${y1 + 34} C${x1} ${y1 + 70} ${x2} ${y2 - 70} ${x2} ${y2 - 34}`,
-      }),
+function drawProblems({ problems, verdict }) {
+  const others = problems.filter(({ text }) => text !== verdict.text);
+  $('attention').hidden = others.length === 0;
+  const item = ({ level, text, next }) =>
+    element(
+      'li',
+      { class: level === 'error' ? 'critical' : 'warning' },
+      element('b', {}, ...withCode(text)),
+      ' ',
+      ...withCode(next === verdict.next ? '' : next),
     );
-  }
-  for (const node of nodes) {
-    const [x, y] = place.get(node.id);
-    const group = shape('g', {});
-    group.append(
-      shape('rect', {
-        class: `box ${COLOURS[node.state]}`,
-        x: x - half,
-        y: y - 34,
-        width: 2 * half,
-        height: 68,
-        rx: 8,
-      }),
-      shape(
-        'text',
-        { x, y: y - 12, 'text-anchor': 'middle' },
-        `node ${node.id}${node.id === self && !narrow ? ' (this one)' : ''}`,
-      ),
-      shape('text', { x, y: y + 7, 'text-anchor': 'middle' }, node.state),
-      shape('text', { class: 'soft', x, y: y + 25, 'text-anchor': 'middle' }, lagOf(node, narrow ? {} : seen.gaps)),
-    );
-    parts.push(group);
-  }
-  svg.replaceChildren(...parts);
-  const told = nodes.map(({ id, state }) => `node ${id} ${state}`).join(', ');
-  svg.setAttribute('aria-label', `Topology: ${told}`);
+  update($('problems'), ...others.map(item));
 }
 
-function lagOf(node, gaps) {
-  if (node.lagMs === null) return '';
-  const lacks = gaps[node.id];
-  return `${node.lagMs} ms behind${lacks ? `, ${lacks} to go` : ''}`;
+function drawFacts() {
+  if (latest === null) return;
+  const { status, masterReason, receivedAt } = latest;
+  const { voters, mastership, flow, lease } = status;
+  const leaseMs = Math.max(0, lease.remainingMs - (performance.now() - receivedAt));
+  const facts = [
+    ['Voters reachable', `${voters.reachable} of ${voters.total}`],
+    ['Master since', mastership && `${dateAndClock(Date.parse(mastership.since))} (${masterReason})`],
+    ['A failover would take', flow?.predictedFailoverMs && duration(flow.predictedFailoverMs)],
+    ["Master's lease", lease.holder && `${(leaseMs / 1000).toFixed(1)} s left`],
+  ];
+  update($('facts'), ...definitions(facts));
 }
 
-function drawTable({ status, gaps }) {
-  const at = ({ host, port }) => `${host}:${port}`;
-  $('nodes').replaceChildren(
-    ...status.nodes.map((node) => {
-      const row = element('tr');
-      const lag = node.lagMs === null ? '–' : `${node.lagMs} ms`;
-      row.append(
-        element('th', { scope: 'row' }, String(node.id)),
-        element('td', { class: COLOURS[node.state] }, node.state),
-        element('td', {}, lag),
-        element('td', {}, gaps[node.id] === undefined ? '–' : String(gaps[node.id])),
-        element('td', {}, at(node.rw)),
-        element('td', {}, at(node.ro)),
-        element('td', {}, node.split === null ? '–' : at(node.split)),
-        element('td', {}, node.reason),
-      );
-      return row;
-    }),
+function nodeCard(node, { self, gaps, nodeViews }) {
+  const { role, severity, reason } = nodeViews[node.id];
+  const missing = gaps[node.id];
+  const behind = missing ? ` (${number(missing)} ${missing === 1 ? 'transaction' : 'transactions'})` : '';
+  const hasMysql = node.kind !== 'witness';
+  const rows = [
+    ['Host', node.rpc.host],
+    [
+      'Versions',
+      [node.mysqlVersion && `MySQL ${node.mysqlVersion}`, node.version && `PhxSQL ${node.version}`]
+        .filter(Boolean)
+        .join(', '),
+    ],
+    ['Lag', hasMysql && node.state !== 'master' && node.lagMs !== null && `${duration(node.lagMs)}${behind}`],
+  ];
+  const ports = [
+    ['read-write', node.rw],
+    ['read-only', node.ro],
+    ['statement-aware', node.split],
+  ].flatMap(([name, address]) => (address === null ? [] : [element('span', {}, `${name} ${address.port}`), ' ']));
+  return element(
+    'article',
+    { class: `node ${severity}`, 'aria-label': `Node ${node.id}: ${role}` },
+    element(
+      'h3',
+      {},
+      `Node ${node.id}`,
+      node.id === self ? element('small', {}, 'serves this page') : '',
+      element('span', { class: 'role' }, role),
+    ),
+    element('dl', {}, ...definitions([...rows, ['Ports', hasMysql && element('span', { class: 'ports' }, ...ports)]])),
+    reason === '' ? '' : element('p', { class: 'reason' }, reason),
   );
-  $('warnings').replaceChildren(...status.warnings.map((warning) => element('li', {}, warning)));
 }
 
-const amount = (value) => (value < 10 ? value.toFixed(1) : Math.round(value).toLocaleString('en'));
-
-/** `lines`: of each a list of [time, value or null]. */
-function drawGraph(id, lines, turns, unit) {
-  const svg = $(id);
-  const [width, height] = [600, 110];
-  svg.setAttribute('viewBox', `0 0 ${width} ${height}`);
-  svg.setAttribute('preserveAspectRatio', 'none');
-  const now = Date.now();
-  const most = Math.max(1, ...lines.flat().map(([, value]) => value ?? 0));
-  const x = (at) => width - ((now - at) / HOUR_MS) * width;
-  const y = (value) => height - 2 - (value / most) * (height - 16);
-  const parts = turns.map((at) => shape('line', { class: 'turn', x1: x(at), x2: x(at), y1: 0, y2: height }));
-  lines.forEach((points, i) => {
-    let d = '';
-    let pen = false;
-    for (const [at, value] of points) {
-      if (value === null || now - at > HOUR_MS) pen = false;
-      else {
-        d += `${pen ? 'L' : 'M'}${x(at).toFixed(1)} ${y(value).toFixed(1)}`;
-        pen = true;
-      }
-    }
-    parts.push(shape('path', { class: `plot p${i}`, d }));
-  });
-  svg.replaceChildren(...parts);
-  const newest = lines.map((points) => points.at(-1)?.[1] ?? null).filter((value) => value !== null);
-  const told = newest.length === 0 ? '' : `${amount(Math.max(...newest))} ${unit}`;
-  const scale = svg.parentElement.querySelector('.scale');
-  scale.replaceChildren(
-    element('span', {}, 'an hour ago'),
-    element('span', {}, `at most ${amount(most)} ${unit}`),
-    element('span', {}, 'now'),
-  );
-  svg.setAttribute(
-    'aria-label',
-    `${svg.parentElement.querySelector('figcaption').firstChild.textContent.trim()}: now ${told || 'nothing'}, at most ${most.toFixed(1)} ${unit} in the last hour`,
-  );
-  return told;
+function drawTopology(data) {
+  const { nodes, master } = data.status;
+  const cards = (wanted) =>
+    nodes
+      .filter(wanted)
+      .map((node) => element('div', { class: node.serving ? 'slot linked' : 'slot' }, nodeCard(node, data)));
+  $('topology').className = master === null ? '' : 'has-master';
+  update($('master'), ...cards(({ id }) => id === master));
+  update($('others'), ...cards(({ id }) => id !== master));
 }
-
-function drawHistory(points) {
-  const turns = points.filter((point, i) => i > 0 && point.epoch !== points[i - 1].epoch).map(({ at }) => at);
-  $('now-tps').textContent = drawGraph('g-tps', [points.map(({ at, tps }) => [at, tps])], turns, '/s');
-  $('now-ack').textContent = drawGraph('g-ack', [points.map(({ at, ackMs }) => [at, ackMs])], turns, 'ms');
-  const ids = [...new Set(points.flatMap(({ lag }) => Object.keys(lag)))].sort();
-  const lines = ids.map((id) => points.map(({ at, lag }) => [at, lag[id] ?? null]));
-  $('now-lag').textContent = drawGraph('g-lag', lines, turns, 'ms');
-  $('legend').replaceChildren(...ids.map((id, i) => element('span', { class: `key p${i}` }, `node ${id}`)));
-}
-
-const KINDS = {
-  election: 'good',
-  switchover: 'good',
-  failover: 'warn',
-  recovery: 'warn',
-  reprovision: 'warn',
-  mysqld: 'bad',
-  process: 'bad',
-  lease: 'bad',
-  store: 'bad',
-  verify: 'bad',
-};
 
 function drawEvents(events) {
-  const now = Date.now();
-  const ticks = events
-    .filter(({ at }) => now - at < HOUR_MS)
-    .map(({ at, kind }) => {
-      const x = 720 - ((now - at) / HOUR_MS) * 720;
-      return shape('line', { class: `tick ${KINDS[kind] ?? ''}`, x1: x, x2: x, y1: 6, y2: 34 });
-    });
-  $('timeline').replaceChildren(shape('line', { class: 'link', x1: 0, x2: 720, y1: 20, y2: 20 }), ...ticks);
-  $('events').replaceChildren(
-    ...events
-      .slice(-60)
-      .reverse()
-      .map(({ at, nodes, kind, what, facts }) => {
-        const item = element('li');
-        const date = new Date(at);
-        const why = facts.reason ?? facts.how ?? facts.end ?? '';
-        const words = kind === 'role' ? `${facts.from} → ${facts.to}` : what;
-        item.append(
-          element('time', { datetime: date.toISOString() }, date.toLocaleTimeString()),
-          element('b', { class: KINDS[kind] ?? '' }, `${kind} `),
-          `node ${nodes.join(', ')}: ${words}${why === '' ? '' : ` (${why})`}`,
-        );
-        return item;
-      }),
+  const item = ({ at, nodes, kind, text }) =>
+    element(
+      'li',
+      { class: EVENT_SEVERITIES[kind] ?? '' },
+      element('time', { datetime: new Date(at).toISOString() }, dateAndClock(at)),
+      element('b', {}, kind),
+      element('span', { class: 'who' }, `node ${nodes.join(', ')}`),
+      element('span', { class: 'what' }, text),
+    );
+  const items = events.slice(-EVENTS_SHOWN).reverse().map(item);
+  update(
+    $('events'),
+    ...(items.length > 0 ? items : [element('li', {}, 'Nothing has happened in the last 24 hours.')]),
   );
 }
 
-function drawTargets({ status, actions }) {
+function drawSwitchoverTargets({ status, actions }) {
   $('actions').hidden = !actions;
-  const select = $('target');
-  const wanted = ['0', ...status.nodes.filter(({ state }) => state === 'slave').map(({ id }) => String(id))];
-  if ([...select.options].map(({ value }) => value).join() === wanted.join()) return;
-  const name = (value) => (value === '0' ? 'the freshest slave' : `node ${value}`);
-  select.replaceChildren(...wanted.map((value) => element('option', { value }, name(value))));
+  const replicas = status.nodes.filter(({ state }) => state === 'slave');
+  const options = replicas.map(({ id }) => element('option', { value: id }, `Node ${id}`));
+  update($('target'), element('option', { value: 0 }, 'The most up-to-date replica'), ...options);
 }
 
-async function look() {
-  try {
-    const data = await ask('/page-data');
-    seen = data;
-    seenAt = performance.now();
-    silence = '';
-    $('cluster').textContent = data.status.cluster;
-    drawTopology(data);
-    drawTable(data);
-    drawTargets(data);
-  } catch {
-    silence = 'this node does not answer; last known: ';
+function drawNoAnswer(error) {
+  const who = latest === null ? 'This node' : `Node ${latest.self}`;
+  if (error.status === 401) {
+    drawVerdict('unknown', `${who} no longer accepts the token.`, ['Reload the page and enter the current one.']);
+    return;
   }
+  const links = (latest?.status.nodes ?? [])
+    .filter(({ id }) => id !== latest.self)
+    .flatMap(({ id, http: { host, port } }, i) => {
+      const href = `${location.protocol}//${host.includes(':') ? `[${host}]` : host}:${port}/`;
+      return [i === 0 ? ' Try the page of ' : ' or ', element('a', { href }, `node ${id}`)];
+    });
+  const next = latest === null ? [] : ['The page shows the last known state.', ...links, links.length > 0 ? '.' : ''];
+  drawVerdict('unknown', `${who} does not answer, so the state of the cluster is unknown.`, next);
 }
 
-async function lookBack() {
+async function refreshStatus() {
   try {
-    const [history, events] = await Promise.all([ask('/history'), ask('/events')]);
-    drawHistory(history);
-    drawEvents(events);
-  } catch {
-    // the headline says that nobody answers
+    latest = { ...(await get('/page-data')), receivedAt: performance.now() };
+  } catch (error) {
+    drawNoAnswer(error);
+    return;
   }
+  const { status, verdict } = latest;
+  update($('cluster'), status.cluster);
+  update($('updated'), `Updated ${clock(Date.now())}`);
+  drawVerdict(verdict.severity, verdict.text, withCode(verdict.next));
+  drawProblems(latest);
+  drawFacts();
+  drawTopology(latest);
+  drawSwitchoverTargets(latest);
 }
 
-$('switchover').addEventListener('submit', async (submitted) => {
-  submitted.preventDefault();
+async function refreshHistory() {
+  const ignore = () => {}; // The verdict already says that the node does not answer.
+  await Promise.all([get('/history').then(drawGraphs, ignore), get('/events').then(drawEvents, ignore)]);
+}
+
+$('switchover').addEventListener('submit', async (event) => {
+  event.preventDefault();
   const button = $('switchover').querySelector('button');
   button.disabled = true;
-  $('outcome').textContent = 'asks the master to hand over …';
+  $('outcome').textContent = 'Switching over…';
   try {
-    const response = await fetch('/switchover', {
+    const response = await fetch(urlOf('/switchover'), {
       method: 'POST',
-      headers: { authorization: `Bearer ${$('token').value}`, 'content-type': 'application/json' },
+      headers: { authorization: `Bearer ${$('token').value.trim()}`, 'content-type': 'application/json' },
       body: JSON.stringify({ to: Number($('target').value) }),
     });
-    const said = await response.json();
-    $('outcome').textContent =
-      said.result === 'done' ? `node ${said.to} is master of epoch ${said.epoch}` : `not done: ${said.reason}`;
-  } catch (error) {
-    $('outcome').textContent = `no answer: ${error.message}`;
+    const { result, to, reason, text = reason } = await response.json();
+    $('outcome').textContent = result === 'done' ? `Node ${to} is now the master.` : `The switchover failed. ${text}`;
+  } catch {
+    $('outcome').textContent = 'The node did not answer. Check above which node is the master now.';
   }
   button.disabled = false;
-  void lookBack();
+  void refreshHistory();
 });
 
-/** Again when it is done: a slow node is not asked twice at a time. */
-function every(ms, work) {
-  void work().finally(() => setTimeout(() => every(ms, work), ms));
+/** Waits for each run to end before it schedules the next, so that requests do not pile up on a slow node. */
+function repeat(ms, work) {
+  void work().finally(() => setTimeout(() => repeat(ms, work), ms));
 }
-every(EVERY_MS, look);
-every(HISTORY_EVERY_MS, lookBack);
-setInterval(() => {
-  const text = headline();
-  if ($('headline').textContent !== text) $('headline').textContent = text;
-}, 100);
+repeat(STATUS_EVERY_MS, refreshStatus);
+repeat(HISTORY_EVERY_MS, refreshHistory);
+setInterval(drawFacts, 200); // The lease counts down between two answers.

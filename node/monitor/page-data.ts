@@ -1,0 +1,66 @@
+// What the status page shows, in the words that `phxsql status` uses. The page only lays it out.
+import { dirname } from 'node:path';
+import { sentence, shellWord } from '../../base/wording.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { NodeConfig } from '../config/config.ts';
+import type { MergedEntry } from '../journal/merge.ts';
+import { callFailureOf, plainWords } from '../status/plain-words.ts';
+import type { ClusterStatus, NodeState } from '../status/status.ts';
+import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../status/verdict.ts';
+
+type NodeView = Readonly<{ role: string; severity: Verdict['severity']; reason: string }>;
+
+export type PageData = Readonly<{
+  status: ClusterStatus;
+  verdict: Verdict;
+  problems: readonly Readonly<{ level: Problem['level']; text: string; next: string }>[];
+  /** Why the master became the master. */
+  masterReason: string;
+  nodeViews: Readonly<Record<string, NodeView>>;
+  /** For each node, how many transactions of the log its MySQL has yet to execute. */
+  gaps: Readonly<Record<string, number>>;
+}>;
+
+/** The flag that makes a suggested command find this cluster when it is run on this node's host. */
+export function commandFlagsOf({ file, mysqlInstallFile }: Pick<NodeConfig, 'file' | 'mysqlInstallFile'>): string {
+  // Only the nodes of a one-machine cluster share a MySQL installation. Their files are DIR/node-N/node.toml.
+  return mysqlInstallFile === null ? ` --config ${shellWord(file)}` : ` --dir ${shellWord(dirname(dirname(file)))}`;
+}
+
+export function pageDataOf(status: ClusterStatus, commandFlags: string): PageData {
+  const problems = problemsOf(status, commandFlags);
+  return {
+    status,
+    verdict: verdictOf(status, commandFlags),
+    problems: problems.map(({ level, next, ...problem }) => ({ level, next, text: plainWords(problemText(problem)) })),
+    masterReason: status.mastership?.why ?? '',
+    nodeViews: Object.fromEntries(status.nodes.map((node) => [node.id, nodeViewOf(node, problems)])),
+    gaps: gapsOf(status),
+  };
+}
+
+function nodeViewOf(node: NodeState, problems: readonly Problem[]): NodeView {
+  const role = node.state === 'slave' ? (node.kind === 'learner' ? 'replica, no vote' : 'replica') : node.state;
+  const cause = node.reachable ? node.reason : callFailureOf(node.reason).words;
+  const reason = cause === '' ? '' : sentence(plainWords(cause));
+  if (['down', 'failed', 'removed'].includes(node.state)) return { role, severity: 'critical', reason };
+  const isHealthy = node.serving && !problems.some((problem) => problem.node === node.id);
+  return { role, severity: isHealthy ? 'ok' : 'warning', reason };
+}
+
+function gapsOf({ gtid, nodes }: ClusterStatus): PageData['gaps'] {
+  const log = GtidSet.parse(gtid);
+  return Object.fromEntries(
+    nodes.flatMap(({ id, gtidExecuted }) =>
+      gtidExecuted === null ? [] : [[String(id), log.subtract(GtidSet.parse(gtidExecuted)).count()] as const],
+    ),
+  );
+}
+
+/** Adds `text`, the event as one line for people. */
+export function withEventText(entry: MergedEntry): MergedEntry & Readonly<{ text: string }> {
+  const { kind, what, facts } = entry;
+  const words = kind === 'role' ? `${String(facts['from'])} → ${String(facts['to'])}` : what;
+  const cause = String(facts['reason'] ?? facts['how'] ?? facts['end'] ?? '');
+  return { ...entry, text: plainWords(cause === '' || words.includes(cause) ? words : `${words} (${cause})`) };
+}
