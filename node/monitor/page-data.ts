@@ -34,18 +34,27 @@ export function pageDataOf(status: ClusterStatus, commandFlags: string): PageDat
     verdict: verdictOf(status, commandFlags),
     problems: problems.map(({ level, next, ...problem }) => ({ level, next, text: plainWords(problemText(problem)) })),
     masterReason: status.mastership?.why ?? '',
-    nodeViews: Object.fromEntries(status.nodes.map((node) => [node.id, nodeViewOf(node, problems)])),
+    nodeViews: Object.fromEntries(status.nodes.map((node) => [node.id, nodeViewOf(node, status, problems)])),
     gaps: gapsOf(status),
   };
 }
 
-function nodeViewOf(node: NodeState, problems: readonly Problem[]): NodeView {
+function nodeViewOf(node: NodeState, status: ClusterStatus, problems: readonly Problem[]): NodeView {
   const role = node.state === 'slave' ? (node.kind === 'learner' ? 'replica, no vote' : 'replica') : node.state;
-  const cause = node.reachable ? node.reason : callFailureOf(node.reason).words;
+  const cause = causeOf(node, status);
   const reason = cause === '' ? '' : sentence(plainWords(cause));
   if (['down', 'failed', 'removed'].includes(node.state)) return { role, severity: 'critical', reason };
   const isHealthy = node.serving && !problems.some((problem) => problem.node === node.id);
   return { role, severity: isHealthy ? 'ok' : 'warning', reason };
+}
+
+/** What a node's card says under its facts. It is empty for a healthy node. */
+function causeOf({ reachable, serving, elected, reason, notes }: NodeState, { writesStopped }: ClusterStatus): string {
+  if (!reachable) return callFailureOf(reason).words;
+  if (serving) return notes.map(({ text }) => text).join('; ');
+  return elected && writesStopped !== null
+    ? `it was elected master, but cannot accept writes: ${writesStopped}`
+    : reason;
 }
 
 function gapsOf({ gtid, nodes }: ClusterStatus): PageData['gaps'] {
@@ -61,6 +70,6 @@ function gapsOf({ gtid, nodes }: ClusterStatus): PageData['gaps'] {
 export function withEventText(entry: MergedEntry): MergedEntry & Readonly<{ text: string }> {
   const { kind, what, facts } = entry;
   const words = kind === 'role' ? `${String(facts['from'])} → ${String(facts['to'])}` : what;
-  const cause = String(facts['reason'] ?? facts['how'] ?? facts['end'] ?? '');
-  return { ...entry, text: plainWords(cause === '' || words.includes(cause) ? words : `${words} (${cause})`) };
+  const cause = plainWords(String(facts['reason'] ?? facts['how'] ?? facts['end'] ?? ''));
+  return { ...entry, text: plainWords(words.includes(cause) ? words : `${words} (${cause})`) };
 }

@@ -24,7 +24,7 @@ function node(id: number, state: NodeState['state'], more: Partial<NodeState> = 
   return {
     id,
     state,
-    reason: '',
+    reason: state === 'master' ? 'master of epoch 7' : '',
     reachable: true,
     kind: 'voter',
     serving: state === 'master' || state === 'slave',
@@ -90,7 +90,7 @@ const NO_MAJORITY: ClusterStatus = {
   lease: { holder: null, remainingMs: 0 },
   writesStopped: 'only 1 of 3 voters is reachable',
   voters: { total: 3, reachable: 1 },
-  nodes: [node(1, 'slave'), down(2), down(3)],
+  nodes: [node(1, 'recovering', { elected: true, reason: 'master of epoch 7; propose: instance 9' }), down(2), down(3)],
 };
 
 let status = HEALTHY;
@@ -196,7 +196,9 @@ describe.skipIf(CHROMIUM === null)(`the status page${CHROMIUM === null ? ' (no c
       expect(await page.title()).toContain(await page.locator('#headline').innerText());
       expect(await page.evaluate("getComputedStyle(document.querySelector('#verdict')).backgroundColor")).toBe(colour);
       expect(await page.locator('#next').innerText()).toMatch(advice);
-      expect(await page.locator('body').innerText()).not.toMatch(/epoch|slave|ECONNREFUSED|undefined|null|NaN|`/);
+      expect(await page.locator('body').innerText()).not.toMatch(
+        /epoch|propose|slave|ECONNREFUSED|undefined|null|NaN|`/,
+      );
       // Nothing is out of view, and nothing scrolls sideways.
       const tooWide = await page.evaluate(`[...document.querySelectorAll('body, section, .node, .reason, canvas')]
         .filter((each) => each.getBoundingClientRect().right > ${options.viewport.width} || each.scrollWidth > each.clientWidth)
@@ -215,6 +217,7 @@ describe.skipIf(CHROMIUM === null)(`the status page${CHROMIUM === null ? ' (no c
       expect(card).toContain(part);
     }
     expect(await page.locator('#master').getByRole('article', { name: 'Node 2: master' }).count()).toBe(1);
+    expect(await page.locator('#master .reason').count()).toBe(0);
     expect(await page.locator('#facts').innerText()).toContain('mysqld of node 1 ended');
     expect(await page.locator('#problems').innerText()).toMatch(/Node 1 lags 1 min 18 s[\s\S]*no primary key/);
     expect(await page.locator('img').count()).toBe(0);
