@@ -1,6 +1,6 @@
 /**
- * A MySQL server that can be run, wherever it came from (node/install/mysql-provision.ts finds it, the agent runs it).
- * An unpacked one runs through its own dynamic loader, so a program is an argv prefix, never just a path.
+ * A MySQL server that can be run. node/install/mysql-provision.ts finds it, and the agent runs it. An unpacked server
+ * runs through its own dynamic loader, so each program is an argv prefix rather than a path.
  */
 export type MysqlInstall = Readonly<{
   source: 'env' | 'path' | 'cache';
@@ -14,17 +14,19 @@ export type MysqlInstall = Readonly<{
   client: readonly string[] | null;
   mysqlbinlog: readonly string[] | null;
   pluginDir: string;
-  /** The folder holding an unpacked server; null for one installed in the system. */
+  /** The folder of an unpacked server, or null for one that is installed in the system. */
   root: string | null;
 }>;
 
 /**
- * The numbers of a version such as `8.0.36`, to be compared with `atLeast`. After 9.7, MySQL numbers its releases by year
- * and month (26.7.0, 26.10.0). Those compare in the same way, and each month is a release series of its own.
+ * The numbers of a version such as `8.0.36`, to be compared with `atLeast`. After 9.7, MySQL numbers its releases by
+ * year and month (26.7.0, 26.10.0). Those compare in the same way, and each month is a release series of its own.
  */
 export type MysqlVersion = readonly [major: number, minor: number, patch: number];
 
-/** Oldest server we run: the first with the source/replica names of semi-sync and replication options. */
+/**
+ * The oldest supported version. It is the first with the source/replica names for semi-sync and replication options.
+ */
 export const MYSQL_VERSION_MIN: MysqlVersion = [8, 0, 26];
 
 export function parseMysqlVersion(text: string): MysqlVersion | null {

@@ -3,12 +3,12 @@ import { enableCompileCache, flushCompileCache } from 'node:module';
 import { join } from 'node:path';
 import { defaultCacheDir } from '../node/install/cache-dir.ts';
 
-/** By then all that a component runs has been loaded. */
+/** A component has loaded all of its code by this time. */
 const FLUSH_MS = 5000;
 
 /**
- * Starting takes a third of the time with compiled code at hand. Not in the system's temporary directory, as Node would keep it:
- * whoever may write there decides what we run.
+ * Turns on Node's compile cache, which cuts the start-up time to a third. Node would keep it in the system's temporary
+ * directory, but whoever can write to the cache decides what we run, so it goes into the user's own cache.
  */
 export function keepCompiledCode(): void {
   const dir = join(defaultCacheDir(process.env), 'compiled');
@@ -17,9 +17,9 @@ export function keepCompiledCode(): void {
     const { uid, mode } = statSync(dir);
     if (uid !== process.getuid?.() || (mode & 0o022) !== 0) return;
   } catch {
-    return; // no home: it starts all the same
+    return; // Without a home directory the program runs without the cache.
   }
   enableCompileCache(dir);
-  // A component often ends by SIGKILL: what it compiled is on disk before.
+  // A component often ends by SIGKILL, so the cache is written early rather than at exit.
   setTimeout(flushCompileCache, FLUSH_MS).unref();
 }

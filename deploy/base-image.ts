@@ -8,16 +8,16 @@ import { runCommand } from '../base/system/run-command.ts';
 import { machineMirror } from '../node/install/machine-sources.ts';
 
 /**
- *   node deploy/base-image.ts [NAME]      default debian:sid-slim
+ *   node deploy/base-image.ts [NAME]
  *
- * Makes the image deploy/Dockerfile begins with out of Debian's packages, where no registry can be pulled from: debootstrap in its
- * smallest variant, without what the official slim image leaves out either, from the mirror this machine's apt uses. Needs root,
- * debootstrap and a Docker daemon. An image that is there stays.
+ * Builds the base image of deploy/Dockerfile (by default debian:sid-slim) on a machine that cannot pull it. It runs a
+ * minimal debootstrap from this machine's apt mirror, and removes what the official slim image leaves out. It needs
+ * root, debootstrap and a Docker daemon. An existing image is kept.
  */
 const DEBOOTSTRAP_MS_MAX = 15 * 60_000;
 const COMMAND_MS_MAX = 120_000;
 
-/** As in the official slim images: neither now nor with packages installed later. */
+/** As in the official slim images, these are also left out of packages that are installed later. */
 const LEFT_OUT = ['doc', 'groff', 'info', 'linda', 'lintian', 'locale', 'man'].map((name) => `/usr/share/${name}/*`);
 
 async function run(argv: readonly string[], timeoutMs = COMMAND_MS_MAX): Promise<string> {
@@ -43,14 +43,14 @@ async function importImage(root: string, name: string): Promise<void> {
 
 async function main(name: string): Promise<void> {
   if ((await runCommand(['docker', 'image', 'inspect', name], { timeoutMs: COMMAND_MS_MAX })).code === 0) {
-    console.log(`${name} is there`);
+    console.log(`${name} exists already`);
     return;
   }
   const mirror = await machineMirror();
   const work = await mkdtemp(join(tmpdir(), 'phxsql-base-'));
   const root = join(work, 'root');
   try {
-    console.log('debootstrap of sid: a minute or two');
+    console.log('Running debootstrap, which takes a minute or two');
     await run(['debootstrap', '--variant=minbase', 'sid', root, mirror], DEBOOTSTRAP_MS_MAX);
     const excludes = LEFT_OUT.map((path) => `path-exclude ${path}`).join('\n');
     await writeFile(

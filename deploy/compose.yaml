@@ -1,13 +1,14 @@
 # Three nodes on a private network:
 #
-#   npm run image                                  once: makes phxsql:latest
-#   docker compose -f deploy/compose.yaml up -d    a master within a minute
+#   npm run image                                  builds phxsql:latest, once
+#   docker compose -f deploy/compose.yaml up -d    elects a master within a minute
 #   docker compose -f deploy/compose.yaml exec node1 phxsql status
 #   docker compose -f deploy/compose.yaml exec node1 cat /etc/phxsql/root.password
-#   docker compose -f deploy/compose.yaml down     -v: the data, too
+#   docker compose -f deploy/compose.yaml exec node1 cat /etc/phxsql/http-read.token    for https://localhost:18080/
+#   docker compose -f deploy/compose.yaml down     add -v to delete the data too
 #
-# `setup` makes what each node needs, once: its configuration, the cluster's secret, certificates of the cluster's own authority, root's
-# password. Each node is given its own directory only; the authority stays in the volume `setup`.
+# The service `setup` runs once and creates each node's configuration, the cluster's secret, the certificates and root's
+# password. Each node sees only its own directory. The certificate authority stays in the volume `setup`.
 name: phxsql
 
 x-node: &node
@@ -16,7 +17,7 @@ x-node: &node
   depends_on:
     setup: { condition: service_completed_successfully }
   restart: unless-stopped
-  # A master closes its sessions and gives its epoch back, so that another node is elected; mysqld ends in order. All of that has bounds.
+  # A master closes its sessions and steps down, and mysqld shuts down cleanly. Each step has a time limit.
   stop_grace_period: 45s
   networks: [phxsql]
   cap_drop: [ALL]

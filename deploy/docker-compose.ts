@@ -7,14 +7,14 @@ import { unpackFromApt } from '../node/install/apt-unpack.ts';
 import { defaultCacheDir } from '../node/install/cache-dir.ts';
 
 /**
- *   node deploy/docker-compose.ts       prints the command: `docker compose`, or the path of a binary
+ *   node deploy/docker-compose.ts
  *
- * Docker Compose 2 also where the distribution has none: then the one binary of the package in sid, unpacked into the cache folder and
- * nowhere else. It takes the same arguments.
+ * Prints the command for Docker Compose 2. That is `docker compose` if it is installed. Otherwise it is the path of the
+ * binary from Debian sid, which is unpacked into the cache and takes the same arguments.
  */
 const BYTES_MIN = 300 * 1024 * 1024;
 const FOLDER = 'docker-compose-2';
-/** Where the package has it; the other name is a link. */
+/** The places of the binary in the package. The second one is a link. */
 const BINARIES = ['usr/libexec/docker/cli-plugins/docker-compose', 'usr/bin/docker-compose'];
 
 export async function dockerCompose(

@@ -7,16 +7,17 @@ import { machineMirror } from '../node/install/machine-sources.ts';
 import { WITH_MACHINE_CODE } from './machine-code.ts';
 
 /**
- *   npm run image [-- NAME]      default phxsql:latest; PHXSQL_BASE names another base image, `machine` as PHXSQL_APT_MIRROR the mirror
- *                                this machine's apt uses
+ *   npm run image [-- NAME]
  *
- * Makes dist/, lays it with the packages that bring machine code into build/image/app, and has Docker build deploy/Dockerfile there.
+ * Builds the Docker image, by default phxsql:latest. It builds dist/, copies it and the packages that are not bundled
+ * into build/image/app, and runs deploy/Dockerfile there. PHXSQL_BASE names another base image. PHXSQL_APT_MIRROR names
+ * another Debian mirror, or is `machine` for the one that this machine's apt uses.
  */
 const root = fileURLToPath(new URL('..', import.meta.url));
 const context = join(root, 'build', 'image');
 const app = join(context, 'app');
 
-/** What dist/ does not hold (build-dist.ts), and of that only what this machine's kind can run. */
+/** The files of the unbundled packages that are not needed to run them on Linux. */
 const FILES_NOT_PACKED = /\.(map|md|markdown|c|cc|h|gyp|ts)$|\/prebuilds\/(?!linux-)|\/deps\//;
 
 function run(file: string, args: readonly string[], env: NodeJS.ProcessEnv = process.env): void {
@@ -25,7 +26,7 @@ function run(file: string, args: readonly string[], env: NodeJS.ProcessEnv = pro
     throw new Error(`${file} ${args.slice(0, 2).join(' ')} failed: ${error?.message ?? `status ${status}`}`);
 }
 
-/** Folders, below the root, of these packages and all that they depend on, as far as it is installed. */
+/** Returns the folders of these packages and of all their installed dependencies, relative to the root. */
 function withDependencies(names: readonly string[], seen = new Set<string>()): ReadonlySet<string> {
   for (const name of names) {
     const folder = join('node_modules', name);
@@ -64,7 +65,7 @@ async function main(name: string): Promise<void> {
       ...(mirror === undefined ? [] : ['--build-arg', `APT_MIRROR=${mirror}`]),
       context,
     ],
-    // The classic builder needs nothing but the daemon; the file has nothing the other one would be needed for.
+    // The classic builder needs only the daemon, and the Dockerfile uses no feature of BuildKit.
     { DOCKER_BUILDKIT: '0', ...process.env },
   );
   console.log(`${name}: ${globSync('**/*', { cwd: app }).length} files of the program`);

@@ -1,2 +1,2 @@
-/** Packages that load a library which lies beside them: they stay outside of dist/ (build-dist.ts). */
+/** These packages load a native library from their own folder, so build-dist.ts does not bundle them. */
 export const WITH_MACHINE_CODE = ['classic-level', '@node-rs/crc32'];

@@ -1,6 +1,6 @@
 #!/bin/sh
-# If this machine's Node.js is too old for the sources, downloads Node.js 24 from conda-forge into the cache and links it
-# into node_modules/.bin, where npm scripts and npx look first. Nothing in the system changes.
+# If this machine's Node.js is too old for the sources, downloads Node.js 24 from conda-forge into the cache and links
+# it into node_modules/.bin, where npm scripts and npx look first. Nothing in the system changes.
 set -eu
 is_new_enough() { "$1" bin/check-node.js 2>/dev/null; }
 

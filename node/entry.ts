@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
-/** cli/main as this installation runs it: the source, or dist/cli/main.js. */
+/** The program's entry point in this installation: cli/main.ts in a checkout, or dist/cli/main.js in a package. */
 export const ENTRY = fileURLToPath(
   new URL(import.meta.url.endsWith('.ts') ? '../cli/main.ts' : './main.js', import.meta.url),
 );
 
-/** The version package.json states. */
+/** Returns the version in package.json. */
 export function version(): string {
   for (const place of ['../package.json', '../../package.json']) {
     try {
@@ -16,7 +16,7 @@ export function version(): string {
       };
       if (read.name === 'phxsql' && read.version !== undefined) return read.version;
     } catch {
-      // dist/ lies one level deeper than the sources
+      // Try the next place: dist/ is one level deeper than the sources.
     }
   }
   return '0.0.0';

@@ -1,19 +1,20 @@
-# Three nodes on Kubernetes. First, anywhere, once:
+# Three nodes on Kubernetes. Run this once, on any machine:
 #
-#   phxsql init --hosts phxsql-0.phxsql,phxsql-1.phxsql,phxsql-2.phxsql --out ./prod --service-name phxsql-rw,phxsql-ro,phxsql-split
+#   phxsql init --hosts phxsql-0.phxsql,phxsql-1.phxsql,phxsql-2.phxsql --out ./prod \
+#     --service-name phxsql-rw,phxsql-ro,phxsql-split
 #   kubectl create secret generic phxsql-nodes $(for n in 1 2 3; do for f in prod/node-$n/*; do
 #     echo --from-file=node-$n.$(basename $f)=$f; done; done)
 #   kubectl apply -f deploy/kubernetes/phxsql.yaml
 #
-# The image is deploy/Dockerfile's, in a registry of yours. prod/ca stays with you. Every pod can read the secret of all nodes: where that
-# is too much, give each node a StatefulSet of one replica, and a secret of its own.
+# Build the image from deploy/Dockerfile and push it to your own registry. Keep prod/ca outside the cluster. Every pod
+# can read the keys of all nodes. To prevent that, give each node its own secret and a StatefulSet with one replica.
 apiVersion: v1
 kind: Service
 metadata:
   name: phxsql
   labels: { app: phxsql }
 spec:
-  # How nodes find each other: also before they are ready, or none ever would be.
+  # The nodes find each other through this service. It must list them before they are ready, or none would get ready.
   clusterIP: None
   publishNotReadyAddresses: true
   selector: { app: phxsql }
@@ -23,7 +24,7 @@ spec:
     - { name: mysqld, port: 11111 }
     - { name: http, port: 18080 }
 ---
-# To the master, whichever node is asked.
+# The read-write port of every node leads to the master.
 apiVersion: v1
 kind: Service
 metadata:
@@ -34,7 +35,7 @@ spec:
   ports:
     - { name: mysql, port: 3306, targetPort: rw }
 ---
-# To a healthy slave.
+# The read-only port leads to a healthy replica.
 apiVersion: v1
 kind: Service
 metadata:
@@ -45,7 +46,7 @@ spec:
   ports:
     - { name: mysql, port: 3306, targetPort: ro }
 ---
-# To both: reads at a slave that has the session's writes, everything else at the master.
+# The statement-aware port sends reads to a replica that has the session's writes, and everything else to the master.
 apiVersion: v1
 kind: Service
 metadata:
@@ -56,7 +57,8 @@ spec:
   ports:
     - { name: mysql, port: 3306, targetPort: split }
 ---
-# Nobody but the nodes reaches their log and their mysqlds; to everybody the ports of clients, followers and health checks. (Only where the network plugin enforces policies.)
+# Only the nodes may reach the RPC and mysqld ports. The client, dump and HTTP ports are open to everybody. This needs a
+# network plugin that enforces policies.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -69,7 +71,7 @@ spec:
     - from:
         - podSelector:
             matchLabels: { app: phxsql }
-        # Members elsewhere, a witness at a third site say:
+        # Add members outside Kubernetes, such as a witness at a third site:
         # - ipBlock: { cidr: 192.0.2.7/32 }
       ports:
         - { port: rpc }
@@ -81,7 +83,7 @@ spec:
         - { port: dump }
         - { port: http }
 ---
-# Two of three have to be there for a commit: never more than one is moved at a time.
+# A commit needs two of the three nodes, so only one may be evicted at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -98,7 +100,7 @@ metadata:
 spec:
   serviceName: phxsql
   replicas: 3
-  # A cluster is founded with all of its nodes there.
+  # All nodes must be running to bootstrap the cluster.
   podManagementPolicy: Parallel
   updateStrategy: { type: RollingUpdate }
   selector:
@@ -107,9 +109,9 @@ spec:
     metadata:
       labels: { app: phxsql }
     spec:
-      # A master closes its sessions and gives its epoch back, so that another node is elected; mysqld ends in order.
+      # A master closes its sessions and steps down, and mysqld shuts down cleanly.
       terminationGracePeriodSeconds: 60
-      # Otherwise Kubernetes describes the services above in variables such as PHXSQL_SPLIT_PORT, which look like settings.
+      # Kubernetes would otherwise set variables such as PHXSQL_SPLIT_PORT, which look like misspelt settings.
       enableServiceLinks: false
       securityContext:
         runAsNonRoot: true
@@ -125,7 +127,7 @@ spec:
               labelSelector:
                 matchLabels: { app: phxsql }
       initContainers:
-        # A mounted secret can be read by its group; phxsql insists on files for their owner alone.
+        # A mounted secret is readable by its group, but phxsql requires files that only their owner can read.
         - name: keys
           image: phxsql:latest
           command: [sh, -c]
@@ -153,13 +155,13 @@ spec:
             - { name: dump, containerPort: 6000 }
             - { name: mysqld, containerPort: 11111 }
             - { name: http, containerPort: 18080 }
-          # Serving its role: as master or as a slave that follows, with a vote.
+          # The node is ready when it serves as master or replica, and votes.
           readinessProbe:
             httpGet: { path: /ready, port: http }
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
-          # Its processes watch each other; this is for the one that watches them all.
+          # The supervisor restarts the node's other processes. This probe covers the supervisor itself.
           livenessProbe:
             httpGet: { path: /live, port: http }
             initialDelaySeconds: 60
@@ -189,5 +191,6 @@ spec:
       spec:
         accessModes: [ReadWriteOnce]
         resources:
-          # Beside the data: up to 16 GiB of log (PHXSQL_LOG_CAP_GIB), an hour of mysqld's binlog, and once more the data while a copy replaces it.
+          # Allow for the data, a second copy of it during a clone, an hour of mysqld's binlog, and up to 16 GiB of
+          # replicated log (PHXSQL_LOG_CAP_GIB).
           requests: { storage: 64Gi }

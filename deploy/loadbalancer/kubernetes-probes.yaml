@@ -1,4 +1,5 @@
-# The part of a pod (one node each) that says how it is. /live asks nothing of the cluster: a node without a majority must not be restarted for that.
+# The probes for a pod that runs one node. /live does not depend on the rest of the cluster, because a node must not be
+# restarted for having lost its majority.
 apiVersion: v1
 kind: Pod
 metadata:

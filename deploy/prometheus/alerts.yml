@@ -3,14 +3,14 @@ groups:
   - name: phxsql
     rules:
       - alert: PhxsqlNoMaster
-        # Of nodes that are all down nobody says that there is no master.
+        # If all nodes are down, none of them exports phxsql_is_master.
         expr: max by (cluster) (phxsql_is_master) == 0 or max by (cluster) (up{job="phxsql"}) == 0
         for: 30s
         labels:
           severity: critical
         annotations:
-          summary: "cluster {{ $labels.cluster }} has had no master for 30 s: nobody can write"
-          description: "phxsql status says for each node what it waits for. Without a majority of voters nothing is acknowledged: bring one of them back."
+          summary: "cluster {{ $labels.cluster }} has had no master for 30 s, so writes are stopped"
+          description: "Run phxsql status to see what each node waits for. If no majority of the voters is running, bring one of them back."
       - alert: PhxsqlNodeDown
         expr: up{job="phxsql"} == 0
         for: 1m
@@ -18,7 +18,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} of cluster {{ $labels.cluster }} does not answer"
-          description: "One failure more may cost the majority. phxsql node start, or phxsql member replace if the machine is gone."
+          description: "One more failure may cost the majority. Run phxsql node start, or phxsql member replace if the machine is lost."
       - alert: PhxsqlNoQuorum
         expr: phxsql_paxos_quorum == 0
         for: 30s
@@ -26,7 +26,7 @@ groups:
           severity: critical
         annotations:
           summary: "{{ $labels.instance }} sees no majority of cluster {{ $labels.cluster }}"
-          description: "Commits wait on that side. Look at the network between the nodes, then at the nodes (phxsql_paxos_peer_connected)."
+          description: "This node cannot commit. Check the network between the nodes, then the nodes themselves (phxsql_paxos_peer_connected)."
       - alert: PhxsqlNotVoting
         expr: phxsql_paxos_voting == 0 unless phxsql_paxos_learner == 1
         for: 5m
@@ -34,7 +34,7 @@ groups:
           severity: warning
         annotations:
           summary: "the store of {{ $labels.instance }} has no vote"
-          description: "It learns, and counts for no majority. phxsql status says why."
+          description: "The node receives the log but does not count towards a majority. Run phxsql status to see why."
       - alert: PhxsqlCommitsWait
         expr: phxsql_sync_oldest_commit_waiting_seconds > 1
         for: 15s
@@ -42,7 +42,7 @@ groups:
           severity: critical
         annotations:
           summary: "commits on {{ $labels.instance }} have waited for {{ $value | humanizeDuration }}"
-          description: "A commit waits until a majority has it on disk: look at phxsql_store_write_duration_seconds of all nodes, and at the network."
+          description: "A commit waits until a majority has it on disk. Check phxsql_store_write_duration_seconds on all nodes, and the network."
       - alert: PhxsqlCommitsSlow
         expr: histogram_quantile(0.99, sum by (cluster, le) (rate(phxsql_sync_ack_duration_seconds_bucket[5m]))) > 0.5
         for: 5m
@@ -58,61 +58,61 @@ groups:
           severity: warning
         annotations:
           summary: "MySQL of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
-          description: "Beyond the bound it gets no new readers. A long transaction, a table without a primary key, or a session that holds locks: phxsql status."
+          description: "Above [proxy] ro_max_lag_ms it gets no new readers. Run phxsql status, and look for a long transaction, a table without a primary key, or a session that holds locks."
       - alert: PhxsqlFailoverWouldTakeLong
         expr: phxsql_failover_predicted_seconds > 30
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: "if the master of cluster {{ $labels.cluster }} dies now, writing takes {{ $value | humanizeDuration }} to come back"
-          description: "No node that may be elected keeps up with the master."
+          summary: "if the master of cluster {{ $labels.cluster }} fails now, writes take {{ $value | humanizeDuration }} to come back"
+          description: "No replica that can become master keeps up with the writes. Check the replication lag with phxsql status."
       - alert: PhxsqlFailoverTimeUnknown
-        # -1: there is no node that could be elected, or nobody can say how long it needs.
+        # The value is -1 if no node could be elected, or if the time that it needs is unknown.
         expr: phxsql_failover_predicted_seconds < 0
         for: 2m
         labels:
           severity: warning
         annotations:
-          summary: "if the master of cluster {{ $labels.cluster }} dies now, nobody can say when writing comes back"
-          description: "No other node may be elected, or all that may execute something long, as an ALTER of a large table: phxsql status."
+          summary: "if the master of cluster {{ $labels.cluster }} fails now, it is unknown when writes would resume"
+          description: "No other node can become master, or all candidates are running a long statement such as ALTER TABLE. Run phxsql status."
       - alert: PhxsqlMysqldDown
         expr: phxsql_mysqld_up == 0
         for: 1m
         labels:
           severity: critical
         annotations:
-          summary: "mysqld of {{ $labels.instance }} does not run"
-          description: "phxsql status says why, the log of mysqld is DATA_DIR/log/mysqld.log."
+          summary: "mysqld of {{ $labels.instance }} is not running"
+          description: "Run phxsql status to see why, and read DATA_DIR/log/mysqld.log."
       - alert: PhxsqlMysqldRestarts
         expr: increase(phxsql_mysqld_starts_total[1h]) > 3
         labels:
           severity: warning
         annotations:
           summary: "mysqld of {{ $labels.instance }} was started {{ $value | humanize }} times within an hour"
-          description: "phxsql events --node N says why each time."
+          description: "Run phxsql events --node N to see the reason for each restart."
       - alert: PhxsqlProcessRestarts
         expr: increase(phxsql_process_starts_total[1h]) > 3
         labels:
           severity: warning
         annotations:
           summary: "{{ $labels.process }} of {{ $labels.instance }} was started {{ $value | humanize }} times within an hour"
-          description: "Its log is DATA_DIR/log/{{ $labels.process }}.log."
+          description: "Read its log, DATA_DIR/log/{{ $labels.process }}.log."
       - alert: PhxsqlFailovers
         expr: sum by (cluster) (increase(phxsql_failover_duration_seconds_count{cause!="switchover"}[1h])) > 2
         labels:
           severity: warning
         annotations:
           summary: "cluster {{ $labels.cluster }} changed its master {{ $value | humanize }} times within an hour, unplanned"
-          description: "phxsql events shows each with its reason."
+          description: "Run phxsql events to see the reason for each failover."
       - alert: PhxsqlNeedsClone
         expr: phxsql_needs_clone == 1
         for: 10m
         labels:
           severity: warning
         annotations:
-          summary: "MySQL of {{ $labels.instance }} needs the data of another node"
-          description: "It takes it by itself ([recovery] reprovision = auto) unless something is in the way: phxsql status."
+          summary: "MySQL of {{ $labels.instance }} must be cloned from another node"
+          description: "With [recovery] reprovision = auto the node clones by itself. Run phxsql status to see what prevents that."
       - alert: PhxsqlDiskFull
         expr: phxsql_disk_free_bytes / phxsql_disk_size_bytes < 0.1
         for: 5m
@@ -120,11 +120,11 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $value | humanizePercentage }} of the disk of {{ $labels.path }} on {{ $labels.instance }} is free"
-          description: "Below 64 MiB mysqld is not started, below 32 MiB the store stays closed. [log] keep_gib and cap_gib bound the log."
+          description: "Free some space. Below 64 MiB mysqld is not started, and below 32 MiB the log store stays closed. [log] keep_gib and cap_gib limit the size of the log."
       - alert: PhxsqlCertificateExpires
         expr: phxsql_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels:
           severity: warning
         annotations:
           summary: "the {{ $labels.use }} certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "Put a new one in its place before that."
+          description: "Run phxsql ca rotate, or replace the file if it is a certificate of your own."

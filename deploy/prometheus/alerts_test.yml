@@ -42,8 +42,8 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, cluster: c}
             exp_annotations:
-              summary: "cluster c has had no master for 30 s: nobody can write"
-              description: "phxsql status says for each node what it waits for. Without a majority of voters nothing is acknowledged: bring one of them back."
+              summary: "cluster c has had no master for 30 s, so writes are stopped"
+              description: "Run phxsql status to see what each node waits for. If no majority of the voters is running, bring one of them back."
   - name: no master
     interval: 15s
     input_series:
@@ -58,8 +58,8 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: c, severity: critical}
             exp_annotations:
-              summary: "cluster c has had no master for 30 s: nobody can write"
-              description: "phxsql status says for each node what it waits for. Without a majority of voters nothing is acknowledged: bring one of them back."
+              summary: "cluster c has had no master for 30 s, so writes are stopped"
+              description: "Run phxsql status to see what each node waits for. If no majority of the voters is running, bring one of them back."
   - name: a master that moves is no alert
     interval: 15s
     input_series:
@@ -82,7 +82,7 @@ tests:
           - exp_labels: {cluster: c, instance: a, severity: critical}
             exp_annotations:
               summary: "commits on a have waited for 6s"
-              description: "A commit waits until a majority has it on disk: look at phxsql_store_write_duration_seconds of all nodes, and at the network."
+              description: "A commit waits until a majority has it on disk. Check phxsql_store_write_duration_seconds on all nodes, and the network."
   - name: a node, its disk, its certificate
     interval: 15s
     input_series:
@@ -101,21 +101,21 @@ tests:
           - exp_labels: {cluster: c, instance: a, job: phxsql, severity: warning}
             exp_annotations:
               summary: "a of cluster c does not answer"
-              description: "One failure more may cost the majority. phxsql node start, or phxsql member replace if the machine is gone."
+              description: "One more failure may cost the majority. Run phxsql node start, or phxsql member replace if the machine is lost."
       - eval_time: 6m
         alertname: PhxsqlDiskFull
         exp_alerts:
           - exp_labels: {cluster: c, instance: b, path: /d, severity: warning}
             exp_annotations:
               summary: "5% of the disk of /d on b is free"
-              description: "Below 64 MiB mysqld is not started, below 32 MiB the store stays closed. [log] keep_gib and cap_gib bound the log."
+              description: "Free some space. Below 64 MiB mysqld is not started, and below 32 MiB the log store stays closed. [log] keep_gib and cap_gib limit the size of the log."
       - eval_time: 6m
         alertname: PhxsqlCertificateExpires
         exp_alerts:
           - exp_labels: {cluster: c, instance: b, use: mysql, severity: warning}
             exp_annotations:
               summary: "the mysql certificate of b expires in 23h 54m 0s"
-              description: "Put a new one in its place before that."
+              description: "Run phxsql ca rotate, or replace the file if it is a certificate of your own."
   - name: a slave that is behind, a store without a vote; a learner is meant to have none
     interval: 15s
     input_series:
@@ -138,14 +138,14 @@ tests:
           - exp_labels: {cluster: c, instance: a, severity: warning}
             exp_annotations:
               summary: "MySQL of a is 12s behind"
-              description: "Beyond the bound it gets no new readers. A long transaction, a table without a primary key, or a session that holds locks: phxsql status."
+              description: "Above [proxy] ro_max_lag_ms it gets no new readers. Run phxsql status, and look for a long transaction, a table without a primary key, or a session that holds locks."
       - eval_time: 6m
         alertname: PhxsqlNotVoting
         exp_alerts:
           - exp_labels: {cluster: c, instance: a, severity: warning}
             exp_annotations:
               summary: "the store of a has no vote"
-              description: "It learns, and counts for no majority. phxsql status says why."
+              description: "The node receives the log but does not count towards a majority. Run phxsql status to see why."
   - name: failovers and restarts
     interval: 1m
     input_series:
@@ -162,7 +162,7 @@ tests:
           - exp_labels: {cluster: c, severity: warning}
             exp_annotations:
               summary: "cluster c changed its master 4 times within an hour, unplanned"
-              description: "phxsql events shows each with its reason."
+              description: "Run phxsql events to see the reason for each failover."
       - {eval_time: 15m, alertname: PhxsqlFailovers}
   - name: one side without a majority, the other with one
     interval: 15s
@@ -179,7 +179,7 @@ tests:
           - exp_labels: {cluster: c, instance: a, severity: critical}
             exp_annotations:
               summary: "a sees no majority of cluster c"
-              description: "Commits wait on that side. Look at the network between the nodes, then at the nodes (phxsql_paxos_peer_connected)."
+              description: "This node cannot commit. Check the network between the nodes, then the nodes themselves (phxsql_paxos_peer_connected)."
   - name: one commit in fifty is slow in cluster c, one in two hundred in d
     interval: 1m
     input_series:
@@ -204,7 +204,7 @@ tests:
             exp_annotations:
               summary: "one commit in a hundred of cluster c waits longer than 750ms"
               description: "Compare phxsql_store_write_duration_seconds of the nodes: the majority is as fast as its slowest disk."
-  - name: a failover would take long, a mysqld does not run, one needs the data of another node; where that passes, nobody is told
+  - name: a failover would take long, a mysqld is not running, one must be cloned from another node; where that passes, nobody is told
     interval: 15s
     input_series:
       - series: 'phxsql_failover_predicted_seconds{cluster="c", instance="a"}'
@@ -232,30 +232,30 @@ tests:
         exp_alerts:
           - exp_labels: {cluster: c, instance: a, severity: warning}
             exp_annotations:
-              summary: "if the master of cluster c dies now, writing takes 45s to come back"
-              description: "No node that may be elected keeps up with the master."
+              summary: "if the master of cluster c fails now, writes take 45s to come back"
+              description: "No replica that can become master keeps up with the writes. Check the replication lag with phxsql status."
       - {eval_time: 1m45s, alertname: PhxsqlFailoverTimeUnknown}
       - eval_time: 3m
         alertname: PhxsqlFailoverTimeUnknown
         exp_alerts:
           - exp_labels: {cluster: e, instance: a, severity: warning}
             exp_annotations:
-              summary: "if the master of cluster e dies now, nobody can say when writing comes back"
-              description: "No other node may be elected, or all that may execute something long, as an ALTER of a large table: phxsql status."
+              summary: "if the master of cluster e fails now, it is unknown when writes would resume"
+              description: "No other node can become master, or all candidates are running a long statement such as ALTER TABLE. Run phxsql status."
       - eval_time: 2m
         alertname: PhxsqlMysqldDown
         exp_alerts:
           - exp_labels: {cluster: c, instance: a, severity: critical}
             exp_annotations:
-              summary: "mysqld of a does not run"
-              description: "phxsql status says why, the log of mysqld is DATA_DIR/log/mysqld.log."
+              summary: "mysqld of a is not running"
+              description: "Run phxsql status to see why, and read DATA_DIR/log/mysqld.log."
       - eval_time: 11m
         alertname: PhxsqlNeedsClone
         exp_alerts:
           - exp_labels: {cluster: c, instance: a, severity: warning}
             exp_annotations:
-              summary: "MySQL of a needs the data of another node"
-              description: "It takes it by itself ([recovery] reprovision = auto) unless something is in the way: phxsql status."
+              summary: "MySQL of a must be cloned from another node"
+              description: "With [recovery] reprovision = auto the node clones by itself. Run phxsql status to see what prevents that."
   - name: processes that are started again and again; three times within an hour may be
     interval: 1m
     input_series:
@@ -274,11 +274,11 @@ tests:
           - exp_labels: {cluster: c, instance: a, severity: warning}
             exp_annotations:
               summary: "mysqld of a was started 4 times within an hour"
-              description: "phxsql events --node N says why each time."
+              description: "Run phxsql events --node N to see the reason for each restart."
       - eval_time: 60m
         alertname: PhxsqlProcessRestarts
         exp_alerts:
           - exp_labels: {cluster: c, instance: a, process: agent, severity: warning}
             exp_annotations:
               summary: "agent of a was started 4 times within an hour"
-              description: "Its log is DATA_DIR/log/agent.log."
+              description: "Read its log, DATA_DIR/log/agent.log."

@@ -4,13 +4,13 @@ import { PhxError } from '../../base/errors.ts';
 import { type CommandResult, dyingWithUs, runCommand } from '../../base/system/run-command.ts';
 import { sourceLine } from './apt-sources.ts';
 
-/** Slow lines included. */
+/** These limits allow for slow networks. */
 const UPDATE_MS_MAX = 10 * 60_000;
 const DOWNLOAD_MS_MAX = 60 * 60_000;
 const PROGRESS_STEP_PERCENT = 20;
 
 export type Verification = Readonly<{
-  /** Files apt takes keys from; null = its global ones. */
+  /** The files from which apt takes keys. Null means its global keyrings. */
   keyrings: readonly string[] | null;
   trusted: boolean;
 }>;
@@ -26,8 +26,8 @@ const UNSIGNED =
   /NO_PUBKEY|is not signed|EXPKEYSIG|Missing key|couldn't be verified|no longer signed|No good signature/;
 
 /**
- * apt with a state, cache and sources of its own in `dir`: it resolves and downloads as if nothing were installed, and writes
- * nowhere else. What the machine configures about networks (proxies, credentials, retries) stays in force.
+ * Runs apt with its own state, cache and sources in `dir`. It resolves and downloads as if nothing were installed, and
+ * writes nowhere else. The machine's network settings for apt (proxies, credentials, retries) still apply.
  */
 export class AptDownload {
   readonly #dir: string;
@@ -71,13 +71,13 @@ export class AptDownload {
     const output = `${result.stdout}\n${result.stderr}`;
     const error = (code: 'MYSQL_UNSUITABLE' | 'UNAVAILABLE', what: string): PhxError =>
       new PhxError(code, `${what} ${uri} ${suite}: ${complaints(result)}`, {
-        hint: 'is the network reachable and apt configured for it (proxy)? the same run can simply be repeated',
+        hint: 'Check the network and the proxy settings of apt, then run the command again.',
       });
     if (UNSIGNED.test(output)) return { kind: 'unsigned', error: error('MYSQL_UNSUITABLE', 'verify') };
     return { kind: 'failed', error: error('UNAVAILABLE', 'read package lists of') };
   }
 
-  /** Downloads packages and all they depend on; the paths of the files, each verified against the signed list by apt. */
+  /** Downloads packages with their dependencies and returns their paths. apt verifies each against the signed list. */
   async packages(names: readonly string[]): Promise<readonly string[]> {
     const archives = join(this.#dir, 'cache', 'archives');
     // Planned against an empty archive folder, else apt leaves out what an interrupted run has already fetched.
@@ -90,7 +90,7 @@ export class AptDownload {
       wanted.set(match[1] as string, Number(match[2]));
     const before = new Set(await readdir(archives));
     const bytes = [...wanted].reduce((sum, [name, size]) => sum + (before.has(name) ? 0 : size), 0);
-    this.#progress(`downloading ${wanted.size} packages, ${Math.ceil(bytes / 1e6)} MB still to come`);
+    this.#progress(`downloading ${wanted.size} packages, ${Math.ceil(bytes / 1e6)} MB to go`);
     const reporter = new PercentReporter(bytes, this.#progress);
     const result = await this.#apt(
       ['install', '--download-only', '--yes', '-o', 'APT::Status-Fd=1', ...names],
@@ -104,13 +104,15 @@ export class AptDownload {
     if (missing.length > 0 || wanted.size === 0) {
       throw new PhxError(
         'UNAVAILABLE',
-        `download ${names.join(', ')}: apt-get left out ${missing.join(', ') || 'everything'}`,
+        `download ${names.join(', ')}: apt-get did not fetch ${missing.join(', ') || 'any package'}`,
       );
     }
     return [...wanted.keys()].map((name) => join(archives, name)).sort();
   }
 
-  /** The keys in debian-archive-keyring of another suite, as that suite's own signature vouches for them; null if it has none. */
+  /**
+   * Fetches debian-archive-keyring from another suite, verified by that suite's signature. Returns null if that fails.
+   */
   async keyringFrom(uri: string, suite: string, verification: Verification): Promise<string | null> {
     const updated = await this.update(uri, suite, verification);
     if (updated.kind !== 'ok') return null;
@@ -133,7 +135,7 @@ export class AptDownload {
     return null;
   }
 
-  /** Downloads packages without what they depend on; the paths of the files. @throws PhxError UNAVAILABLE */
+  /** Downloads packages without their dependencies and returns their paths. @throws PhxError UNAVAILABLE */
   async alone(names: readonly string[]): Promise<readonly string[]> {
     const folder = join(this.#dir, 'alone');
     await rm(folder, { recursive: true, force: true });
@@ -144,7 +146,7 @@ export class AptDownload {
     return debs.map((name) => join(folder, name));
   }
 
-  /** A key block that stood in the sources themselves. */
+  /** Saves a key that was embedded in the apt sources, and returns its path. */
   async saveKey(key: string): Promise<string> {
     const file = join(this.#dir, 'keys', 'embedded.asc');
     await writeFile(file, key);
@@ -173,7 +175,7 @@ export class AptDownload {
     return absent
       ? new PhxError('MYSQL_UNSUITABLE', `download ${names.join(', ')}: ${complaints(result)}`)
       : new PhxError('UNAVAILABLE', `download ${names.join(', ')}: ${complaints(result)}`, {
-          hint: 'run it again: what has been downloaded is kept',
+          hint: 'Run the command again. It keeps what has been downloaded.',
         });
   }
 }
@@ -203,10 +205,10 @@ function complaints(result: CommandResult): string {
   const lines = result.stderr.split('\n').filter((line) => /^[EW]: /.test(line));
   const errors = lines.filter((line) => line.startsWith('E: '));
   const chosen = errors.length > 0 ? errors : lines;
-  return chosen.length === 0 ? `apt-get ended with ${result.code ?? result.signal}` : chosen.slice(0, 3).join(' | ');
+  return chosen.length === 0 ? `apt-get exited with ${result.code ?? result.signal}` : chosen.slice(0, 3).join(' | ');
 }
 
-/** Hooks and pins of the machine are for its own packages; #clear removes what its configuration set before this file was read. */
+/** The machine's hooks and pins are meant for its own packages. #clear removes what earlier configuration files set. */
 function aptConf(dir: string, arch: string): string {
   const cleared = ['APT::Update::Pre-Invoke', 'APT::Update::Post-Invoke', 'APT::Update::Post-Invoke-Success'];
   const hooks = [
@@ -241,7 +243,10 @@ function aptConf(dir: string, arch: string): string {
   ];
   const quoted = (text: string): string => {
     if (/["\n\\]/.test(text))
-      throw new PhxError('CONFIG_INVALID', `use cache folder ${JSON.stringify(dir)}: apt cannot quote it`);
+      throw new PhxError(
+        'CONFIG_INVALID',
+        `use cache folder ${JSON.stringify(dir)}: apt cannot use a path with a quote, a backslash or a line break`,
+      );
     return `"${text}"`;
   };
   return [

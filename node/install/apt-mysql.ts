@@ -6,10 +6,10 @@ import { type UnpackOptions, unpackFromApt } from './apt-unpack.ts';
 import { debianArch, probeFolder } from './mysqld-probe.ts';
 
 const PACKAGES = ['mysql-server-core', 'mysql-client-core'];
-/** 66 MB of packages, 60 MB of lists, 410 MB unpacked. */
+/** The space needed for 66 MB of packages, 60 MB of package lists and 410 MB of unpacked files. */
 const PROVISION_BYTES_MIN = 900 * 1024 * 1024;
 
-/** Of an unpacked tree only this is of use; the rest (perl, manuals, locales) is removed. */
+/** Only these tools are kept. The other programs, Perl, the manuals and the locales are removed. */
 const TOOLS_KEPT: ReadonlySet<string> = new Set([
   ...[
     'mysql',
@@ -28,7 +28,7 @@ const FOLDERS_DROPPED = ['doc', 'man', 'perl', 'perl5', 'locale', 'lintian', 'bu
   join('usr', 'share', name),
 );
 
-/** MySQL as cacheDir/mysql-<version>-<arch> (apt-unpack.ts has the drawing, and what is thrown). */
+/** Provides Debian's MySQL in cacheDir/mysql-<version>-<arch>. apt-unpack.ts describes the cache and the errors. */
 export async function provisionFromApt(options: UnpackOptions): Promise<MysqlInstall> {
   const { cacheDir, progress } = options;
   const arch = debianArch(options.arch).debian;
@@ -48,7 +48,7 @@ export async function provisionFromApt(options: UnpackOptions): Promise<MysqlIns
   );
 }
 
-/** The newest usable tree of the cache; one that is damaged is passed over and in the end replaced. */
+/** Returns the newest usable server in the cache. A damaged one is skipped, and a later download replaces it. */
 async function findCached(
   cacheDir: string,
   arch: string,
@@ -62,7 +62,7 @@ async function findCached(
       return await probeFolder(join(cacheDir, tree), 'cache');
     } catch (error) {
       if (!(error instanceof PhxError) || error.code !== 'MYSQL_UNSUITABLE') throw error;
-      progress(`passing over ${join(cacheDir, tree)}: ${error.message}`);
+      progress(`skipping a cached MySQL: cannot ${error.message}`);
     }
   }
   return null;

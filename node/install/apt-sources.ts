@@ -1,14 +1,14 @@
 import { PhxError } from '../../base/errors.ts';
 
 /**
- * What the machine's own apt configuration says about where packages come from. Read, never changed: the mirror of a
- * download is the one its administrator chose. Formats: sources.list(5), one-line (.list) and deb822 (.sources).
+ * A package source in the machine's apt configuration. We only read that configuration, so that downloads come from the
+ * mirror that the administrator chose. sources.list(5) describes both formats: one-line (.list) and deb822 (.sources).
  */
 export type AptSource = Readonly<{
   uris: readonly string[];
   suites: readonly string[];
   components: readonly string[];
-  /** Paths of keyrings, or one ASCII-armoured key block; null = apt's global ones. */
+  /** The paths of keyrings, or one ASCII-armoured key block. Null means apt's global keyrings. */
   signedBy: Readonly<{ files: readonly string[] }> | Readonly<{ key: string }> | null;
   /** The administrator wrote `trusted=yes`: apt itself would not verify it. */
   trusted: boolean;
@@ -27,7 +27,7 @@ const DEBIAN_SUITES: ReadonlySet<string> = new Set([
   ...['oldoldstable', 'oldstable', 'stable', 'testing', 'unstable'],
 ]);
 
-/** Lines `deb [options] uri suite component…`; others, comments included, are passed over. */
+/** Parses lines of the form `deb [options] uri suite component…`, and skips comments and all other lines. */
 export function parseOneLineSources(text: string): readonly AptSource[] {
   return text.split('\n').flatMap((raw) => {
     const match = /^\s*deb\s+(?:\[([^\]]*)\]\s+)?(\S+)\s+(\S+)((?:\s+[^#\s]\S*)*)\s*(?:#.*)?$/.exec(raw);
@@ -50,7 +50,7 @@ export function parseOneLineSources(text: string): readonly AptSource[] {
   });
 }
 
-/** Stanzas of `Field: value` with continuation lines; disabled ones and those without binary packages are passed over. */
+/** Parses stanzas of `Field: value` lines. It skips disabled stanzas and those without binary packages. */
 export function parseDeb822Sources(text: string): readonly AptSource[] {
   const lines = text.split('\n').filter((line) => !line.startsWith('#'));
   const stanzas = lines.join('\n').split(/\n[ \t]*\n/);
@@ -88,7 +88,10 @@ function signedByField(value: string | undefined): AptSource['signedBy'] {
   return { key: `${key.join('\n').trim()}\n` };
 }
 
-/** The mirrors of the Debian archive among the sources, in their order; security archives and other vendors are left out. */
+/**
+ * The mirrors of the Debian archive among the sources, in their order; security archives and other vendors are left
+ * out.
+ */
 export function debianMirrors(sources: readonly AptSource[]): readonly DebianMirror[] {
   const mirrors = new Map<string, DebianMirror>();
   for (const source of sources) {
@@ -108,7 +111,9 @@ export function debianMirrors(sources: readonly AptSource[]): readonly DebianMir
   return [...mirrors.values()];
 }
 
-/** One line of a sources.list for `main` of a suite, nothing but package lists. `keyrings` null = apt's global ones. */
+/**
+ * Returns a sources.list line that fetches only the package lists of `main`. Null `keyrings` means apt's global ones.
+ */
 export function sourceLine(
   uri: string,
   suite: string,

@@ -1,3 +1,4 @@
+// Downloads Debian packages and unpacks them into the user's cache, without installing anything.
 import { mkdir, rename, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
@@ -11,9 +12,9 @@ import { debianArch, isExecutable } from './mysqld-probe.ts';
 
 /** The suite that carries MySQL itself; Debian's stable suites carry MariaDB. */
 const SUITE = 'sid';
-/** How long to wait for another process that is downloading, in one go; a line of progress comes after each. */
+/** The length of one wait for another process that is downloading. */
 const LOCK_WAIT_MS = 5000;
-/** Slow lines included: 66 MB in half an hour is 37 KB/s. */
+/** This allows for slow networks: 66 MB in half an hour is 37 KB/s. */
 const LOCK_WAITS_MAX = 360;
 const UNPACK_MS_MAX = 120_000;
 const DEBIAN_KEYRING = '/usr/share/keyrings/debian-archive-keyring.gpg';
@@ -31,18 +32,18 @@ export type UnpackOptions = Readonly<{
   env: NodeJS.ProcessEnv;
 }>;
 
-/** What is wanted of Debian's packages, and what is made of it. `Tree`: what a complete folder is to the caller. */
+/** Which Debian packages to unpack, and how to use them. `Tree` is the caller's description of a finished folder. */
 export type Wanted<Tree> = Readonly<{
-  /** In progress lines and errors: `MySQL`. */
+  /** The name in progress lines and errors, such as `MySQL`. */
   what: string;
   packages: readonly string[];
-  /** Without what they depend on. */
+  /** Leaves out the dependencies of the packages. */
   alone?: true;
-  /** Packages, lists and unpacked files together. */
+  /** The disk space for the packages, the lists and the unpacked files together. */
   bytesMin: number;
   /** The newest usable folder of the cache, or null. */
   find: () => Promise<Tree | null>;
-  /** Of the unpacked tree: drops what is of no use, and says under which name in the cache it is complete. @throws PhxError */
+  /** Prunes the unpacked tree, and returns the name that it gets in the cache. @throws PhxError */
   complete: (unpacked: string) => Promise<string>;
 }>;
 
@@ -64,7 +65,7 @@ export async function unpackFromApt<Tree>(wanted: Wanted<Tree>, options: UnpackO
   const mirrors = await requireApt(options.aptEtc ?? '/etc/apt', options.env);
   await mkdir(cacheDir, { recursive: true, mode: 0o700 });
   await using _lock = await lockCache(options);
-  const another = await wanted.find(); // made while we waited
+  const another = await wanted.find(); // Another process may have finished while we waited.
   if (another !== null) return another;
   await requireFreeDisk(cacheDir, wanted.bytesMin, `downloading and unpacking ${wanted.what}`);
   progress(`no ${wanted.what} on this machine: downloading Debian's packages into ${cacheDir}`);
@@ -75,7 +76,7 @@ export async function unpackFromApt<Tree>(wanted: Wanted<Tree>, options: UnpackO
       await fromMirror(mirror, debian, wanted, options);
       const made = await wanted.find();
       if (made !== null) return made;
-      throw new PhxError('MYSQL_UNSUITABLE', `unpack ${wanted.what}: what ${mirror.uri} has cannot be used`);
+      throw new PhxError('MYSQL_UNSUITABLE', `unpack ${wanted.what}: the packages from ${mirror.uri} cannot be used`);
     } catch (error) {
       if (!(error instanceof PhxError) || error.code === 'CANCELLED' || error.code === 'DISK_TOO_SMALL') throw error;
       progress(error.message);
@@ -109,7 +110,7 @@ async function fromMirror<Tree>(
       ...(options.signal === undefined ? {} : { signal: options.signal }),
     });
     if (result.code !== 0) {
-      await rm(deb, { force: true }); // damaged perhaps: fetched anew by the next run
+      await rm(deb, { force: true }); // It may be damaged, so the next run downloads it again.
       throw new PhxError('UNAVAILABLE', `unpack ${deb}: ${result.stderr.trim()}`);
     }
     done += 1;
@@ -125,8 +126,9 @@ async function fromMirror<Tree>(
 }
 
 /**
- * Package lists are accepted only with a signature by a key this machine already trusts. If the suite has moved on to keys
- * that are newer than the machine's, they come from a debian-archive-keyring package which those older keys vouch for.
+ * Package lists are accepted only with a signature by a key this machine already trusts. If the suite has moved on to
+ * keys that are newer than the machine's, they come from a debian-archive-keyring package which those older keys vouch
+ * for.
  */
 async function updateVerified(download: AptDownload, mirror: DebianMirror, options: UnpackOptions): Promise<void> {
   const { progress } = options;
@@ -153,13 +155,13 @@ async function updateVerified(download: AptDownload, mirror: DebianMirror, optio
     if (blind.kind === 'ok') return;
     throw blind.error;
   }
-  throw new PhxError('MYSQL_UNSUITABLE', `${first.error.message}; no newer keys either`, {
+  throw new PhxError('MYSQL_UNSUITABLE', `${first.error.message}; no newer signing keys were found either`, {
     cause: first.error,
-    hint: 'update the package debian-archive-keyring, or install MySQL yourself and set PHXSQL_MYSQLD, or, if you trust the network, set PHXSQL_ALLOW_UNVERIFIED=1',
+    hint: 'Update the package debian-archive-keyring, or install MySQL yourself and set PHXSQL_MYSQLD. If you trust the network, you can instead set PHXSQL_ALLOW_UNVERIFIED=1.',
   });
 }
 
-/** Those the machine's source names, and Debian's own; null leaves apt its global keyrings. */
+/** Returns the keyrings that the machine's source names, and Debian's own. Null makes apt use its global keyrings. */
 async function machineKeyrings(mirror: DebianMirror, download: AptDownload): Promise<readonly string[] | null> {
   const named = mirror.signedBy;
   const files = named === null ? [] : 'files' in named ? [...named.files] : [await download.saveKey(named.key)];
@@ -178,7 +180,7 @@ async function machineKeyrings(mirror: DebianMirror, download: AptDownload): Pro
   return found.length === 0 ? null : found;
 }
 
-/** The machine's Debian mirrors, or why there is no provisioning here. */
+/** Returns the machine's Debian mirrors. Throws if Debian's packages cannot be used here. */
 async function requireApt(aptEtc: string, env: NodeJS.ProcessEnv): Promise<readonly DebianMirror[]> {
   const missing: string[] = [];
   for (const tool of ['apt-get', 'dpkg', 'setpriv', 'flock']) {
@@ -207,7 +209,7 @@ async function lockCache({ cacheDir, progress, signal }: UnpackOptions): Promise
   throw new PhxError('TIMEOUT', `wait for ${join(cacheDir, 'lock')}: another process has held it for half an hour`);
 }
 
-/** syncfs(2) through sync(1): a renamed tree must not be hollow after a power cut. */
+/** Calls syncfs(2) through sync(1), so that a power cut cannot leave the renamed tree with empty files. */
 async function syncFileSystem(path: string): Promise<void> {
   await runCommand(['sync', '--file-system', path], { timeoutMs: UNPACK_MS_MAX });
 }

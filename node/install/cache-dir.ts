@@ -1,7 +1,7 @@
 import { homedir } from 'node:os';
 import { join } from 'node:path';
 
-/** What can be had again: unpacked servers, templates, compiled code. Per user, never in the system. */
+/** The user's folder for files that can be recreated: unpacked servers, data directory templates and compiled code. */
 export function defaultCacheDir(env: NodeJS.ProcessEnv): string {
   const chosen = env['PHXSQL_CACHE'];
   if (chosen !== undefined && chosen !== '') return chosen;

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 import { type AptSource, debianMirrors, parseDeb822Sources, parseOneLineSources } from './apt-sources.ts';
 
-/** All that the apt configuration in `aptEtc` names, in apt's order. */
+/** Reads all sources that the apt configuration in `aptEtc` names, in apt's order. */
 export async function readSources(aptEtc: string): Promise<readonly AptSource[]> {
   const parts = join(aptEtc, 'sources.list.d');
   const names = (await readdir(parts).catch(() => [])).sort();
@@ -17,7 +17,7 @@ export async function readSources(aptEtc: string): Promise<readonly AptSource[]>
   return sources;
 }
 
-/** Where this machine takes Debian from. Throws MYSQL_UNSUITABLE. */
+/** Returns the Debian mirror that this machine uses. Throws MYSQL_UNSUITABLE if it has none. */
 export async function machineMirror(aptEtc = '/etc/apt'): Promise<string> {
   const [mirror] = debianMirrors(await readSources(aptEtc));
   if (mirror !== undefined) return mirror.uri;

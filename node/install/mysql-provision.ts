@@ -7,10 +7,10 @@ import { defaultCacheDir } from './cache-dir.ts';
 import { isExecutable, probeBinary, probeFolder } from './mysqld-probe.ts';
 
 export type FindMysqldOptions = Readonly<{
-  /** Where downloads are kept; default PHXSQL_CACHE, else XDG_CACHE_HOME/phxsql, else ~/.cache/phxsql. */
+  /** Where downloads are kept. The default is PHXSQL_CACHE, XDG_CACHE_HOME/phxsql or ~/.cache/phxsql. */
   cacheDir?: string;
   env: NodeJS.ProcessEnv;
-  /** One line for a person waiting. */
+  /** Shows a line to the person who is waiting. */
   progress(line: string): void;
   signal?: AbortSignal;
 }>;
@@ -19,20 +19,17 @@ export type FindMysqldOptions = Readonly<{
 const SERVER_FOLDERS = ['/usr/sbin', '/usr/local/sbin', '/usr/local/mysql/bin', '/usr/libexec'];
 
 const INSTALL_HINT =
-  'install MySQL 8.0.26 or newer (Ubuntu: apt install mysql-server-core-8.0; Fedora, RHEL and relatives: ' +
-  'dnf install mysql-server; others: the generic Linux tarball of its makers, unpacked) ' +
-  'and set PHXSQL_MYSQLD to its mysqld or to the unpacked folder';
+  'Install MySQL 8.0.26 or newer: `apt install mysql-server-core-8.0` on Ubuntu, `dnf install mysql-server` on Fedora ' +
+  'and RHEL, or the generic Linux tarball elsewhere. Then set PHXSQL_MYSQLD to its mysqld or to the unpacked folder.';
 
 /**
- * The MySQL server to run:
+ * Finds the MySQL server to run, in this order:
  *
- *   PHXSQL_MYSQLD ──set──► that one, or an error
- *        │unset
- *   PATH, sbin ──a suitable mysqld──► that one        (unsuitable ones are passed over, with a line that says why)
- *        │none
- *   cache ──► Debian's packages, downloaded once and unpacked for this user; nothing in the system is touched
+ *   1. The one that PHXSQL_MYSQLD names. If it is unsuitable, that is an error.
+ *   2. The first suitable mysqld in the PATH or in the usual server folders. Others are skipped, with the reason.
+ *   3. Debian's packages, downloaded once and unpacked into the user's cache. Nothing in the system changes.
  *
- * Throws MYSQL_UNSUITABLE, DISK_TOO_SMALL, UNAVAILABLE (download failed; try again), CANCELLED.
+ * Throws MYSQL_UNSUITABLE, DISK_TOO_SMALL, UNAVAILABLE (the download failed and can be repeated) or CANCELLED.
  */
 export async function findMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
   const install = await searchMysqld(options);
@@ -44,14 +41,14 @@ export async function findMysqld(options: FindMysqldOptions): Promise<MysqlInsta
 async function searchMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
   const named = options.env['PHXSQL_MYSQLD'];
   if (named !== undefined && named !== '') return probeNamed(named);
-  const passedOver: string[] = [];
+  const skipped: string[] = [];
   for (const path of await candidates(options.env['PATH'] ?? '')) {
     try {
       return await probeBinary(path, 'path');
     } catch (error) {
       if (!(error instanceof PhxError) || error.code !== 'MYSQL_UNSUITABLE') throw error;
-      passedOver.push(error.message);
-      options.progress(`passing over ${path}: ${error.message}`);
+      skipped.push(error.message);
+      options.progress(`skipping a mysqld: cannot ${error.message}`);
     }
   }
   const cacheDir = options.cacheDir ?? defaultCacheDir(options.env);
@@ -59,7 +56,7 @@ async function searchMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
     return await provisionFromApt({ ...options, cacheDir });
   } catch (error) {
     if (!(error instanceof PhxError) || error.code !== 'MYSQL_UNSUITABLE') throw error;
-    const tried = passedOver.length === 0 ? 'no mysqld in PATH' : passedOver.join('; ');
+    const tried = skipped.length === 0 ? 'no mysqld in PATH' : skipped.join('; ');
     throw new PhxError('MYSQL_UNSUITABLE', `find MySQL: ${tried}; ${error.message}`, {
       cause: error,
       hint: error.hint ?? INSTALL_HINT,
@@ -69,7 +66,10 @@ async function searchMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
 
 async function probeNamed(named: string): Promise<MysqlInstall> {
   const found = await stat(named).catch((cause: unknown) => {
-    throw new PhxError('MYSQL_UNSUITABLE', `use PHXSQL_MYSQLD=${named}: ${reasonOf(cause)}`, { cause });
+    throw new PhxError('MYSQL_UNSUITABLE', `use PHXSQL_MYSQLD=${named}: ${reasonOf(cause)}`, {
+      cause,
+      hint: 'Set PHXSQL_MYSQLD to a mysqld binary or to an unpacked MySQL folder, or unset it.',
+    });
   });
   return found.isDirectory() ? probeFolder(named, 'env') : probeBinary(named, 'env');
 }

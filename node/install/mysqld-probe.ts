@@ -1,3 +1,4 @@
+// Checks whether a mysqld is suitable, and finds its version, plugins and client tools.
 import { access, constants, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
@@ -22,14 +23,14 @@ const DEBIAN_ARCH: Readonly<Record<string, Readonly<{ debian: string; loader: st
 export function debianArch(arch: string = process.arch): Readonly<{ debian: string; loader: string; triplet: string }> {
   const found = DEBIAN_ARCH[arch];
   if (found !== undefined) return found;
-  throw new PhxError('MYSQL_UNSUITABLE', `provision MySQL: no recipe for CPU architecture ${arch}`, {
-    hint: `known are ${Object.keys(DEBIAN_ARCH).join(', ')}; install MySQL 8.0.26 or newer yourself and name it in PHXSQL_MYSQLD`,
+  throw new PhxError('MYSQL_UNSUITABLE', `provision MySQL: cannot download MySQL for the CPU architecture ${arch}`, {
+    hint: `Downloads exist for ${Object.keys(DEBIAN_ARCH).join(' and ')}. Install MySQL 8.0.26 or newer, and set PHXSQL_MYSQLD.`,
   });
 }
 
 /**
- * What `mysqld --version` says, judged: `mysqld  Ver 9.7.4-2 for Linux on x86_64 ((Debian))`, Percona's the same.
- * Throws MYSQL_UNSUITABLE with the reason.
+ * Returns the version in the output of `mysqld --version`, such as `mysqld  Ver 9.7.4-2 for Linux on x86_64
+ * ((Debian))`. Throws MYSQL_UNSUITABLE for a server that we cannot use.
  */
 export function judgeVersion(path: string, banner: string): string {
   const text = banner.trim();
@@ -38,7 +39,7 @@ export function judgeVersion(path: string, banner: string): string {
       'MYSQL_UNSUITABLE',
       `use ${path}: it is MariaDB, whose GTIDs and semi-sync differ from MySQL's: ${text}`,
       {
-        hint: 'install MySQL 8.0.26 or newer, or let phxsql provision one (leave PHXSQL_MYSQLD unset)',
+        hint: 'Install MySQL 8.0.26 or newer. On Debian you can instead unset PHXSQL_MYSQLD, and phxsql downloads it.',
       },
     );
   }
@@ -53,16 +54,16 @@ export function judgeVersion(path: string, banner: string): string {
   if (!atLeast(version, MYSQL_VERSION_MIN)) {
     throw new PhxError(
       'MYSQL_UNSUITABLE',
-      `use ${path}: version ${number} is older than 8.0.26, the first with semisync_source`,
+      `use ${path}: version ${number} is older than 8.0.26, the oldest supported version`,
       {
-        hint: 'install MySQL 8.0.26 or newer, or let phxsql provision one (leave PHXSQL_MYSQLD unset)',
+        hint: 'Install MySQL 8.0.26 or newer. On Debian you can instead unset PHXSQL_MYSQLD, and phxsql downloads it.',
       },
     );
   }
   return number;
 }
 
-/** A mysqld binary that runs with the system's own libraries. */
+/** Inspects a mysqld binary that runs with the system's libraries. */
 export async function probeBinary(mysqld: string, source: MysqlInstall['source']): Promise<MysqlInstall> {
   const version = judgeVersion(mysqld, await ask([mysqld, '--version'], mysqld));
   const variables = await ask([mysqld, '--no-defaults', '--verbose', '--help'], mysqld);
@@ -89,16 +90,16 @@ export async function probeBinary(mysqld: string, source: MysqlInstall['source']
 }
 
 /**
- * A folder with an unpacked server: Debian's packages with their libraries (run through the dynamic loader among them),
- * or a vendor's tarball with bin/mysqld.
+ * Inspects a folder with an unpacked server. It holds either a vendor's tarball with bin/mysqld, or Debian's packages
+ * with their libraries, which run through the dynamic loader among them.
  */
 export async function probeFolder(root: string, source: MysqlInstall['source']): Promise<MysqlInstall> {
   const tarball = join(root, 'bin', 'mysqld');
   if (await isExecutable(tarball)) return { ...(await probeBinary(tarball, source)), root };
   const mysqld = join(root, 'usr', 'sbin', 'mysqld');
   if (!(await isExecutable(mysqld))) {
-    throw new PhxError('MYSQL_UNSUITABLE', `use ${root}: neither bin/mysqld nor usr/sbin/mysqld in it`, {
-      hint: 'PHXSQL_MYSQLD names a mysqld binary, or a folder with an unpacked MySQL tarball or Debian packages',
+    throw new PhxError('MYSQL_UNSUITABLE', `use ${root}: it contains neither bin/mysqld nor usr/sbin/mysqld`, {
+      hint: 'Set PHXSQL_MYSQLD to a mysqld binary, or to a folder with an unpacked MySQL tarball or Debian packages.',
     });
   }
   const { loader, triplet } = debianArch();
@@ -138,8 +139,8 @@ export async function probeFolder(root: string, source: MysqlInstall['source']):
 }
 
 /**
- * Whether a client's address can be told to it (`proxy_protocol_networks`): Percona Server's mysqld takes PROXY headers, MySQL's own
- * answers "packets out of order". `banner`: of --version.
+ * Whether the server accepts PROXY headers (`proxy_protocol_networks`), judged by its --version output. Percona Server
+ * does. Oracle's MySQL answers them with "packets out of order".
  */
 export const takesProxyHeaders = (banner: string): boolean => /percona/i.test(banner);
 
@@ -157,12 +158,12 @@ async function requirePlugins(mysqld: string, pluginDir: string): Promise<void> 
     )
       continue;
     throw new PhxError('MYSQL_UNSUITABLE', `use ${mysqld}: ${what} is missing: no ${file} in ${pluginDir}`, {
-      hint: 'install the full server package of MySQL, or let phxsql provision one (leave PHXSQL_MYSQLD unset)',
+      hint: 'Install the full MySQL server package. On Debian you can instead unset PHXSQL_MYSQLD, and phxsql downloads it.',
     });
   }
 }
 
-/** The output of a program that should just answer. */
+/** Runs a program that should answer at once, and returns its output. */
 async function ask(argv: readonly string[], mysqld: string): Promise<string> {
   const result = await runCommand(argv, { timeoutMs: ANSWER_MS_MAX }).catch((cause: unknown) => {
     throw new PhxError('MYSQL_UNSUITABLE', `use ${mysqld}: it cannot be run: ${(cause as Error).message}`, { cause });
@@ -171,7 +172,7 @@ async function ask(argv: readonly string[], mysqld: string): Promise<string> {
   const reason = result.stderr.trim().split('\n').slice(-3).join(' | ');
   throw new PhxError(
     'MYSQL_UNSUITABLE',
-    `use ${mysqld}: ${argv.at(-1)} ended with ${result.code ?? result.signal}: ${reason}`,
+    `use ${mysqld}: ${argv.at(-1)} exited with ${result.code ?? result.signal}: ${reason}`,
   );
 }
 

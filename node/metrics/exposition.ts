@@ -5,11 +5,11 @@ import type { Sample } from './measures.ts';
 
 type Exported = MetricObjectWithValues<MetricValue<string>>;
 
-/** The samples of all processes of a node as Prometheus reads them. Samples with the same name and labels are added up. */
+/** Merges the samples of a node's processes for Prometheus. Samples with the same name and labels are added up. */
 export function registryOf(samples: readonly Sample[]): Registry {
   const byName = new Map<MetricName, Exported>();
   for (const sample of samples) {
-    if (!(sample.name in METRICS)) continue; // of a process that was started by another version
+    if (!(sample.name in METRICS)) continue; // It comes from a process that runs another release.
     let metric = byName.get(sample.name);
     if (metric === undefined) {
       const { type, help, aggregate = 'sum' } = metricOf(sample.name);

@@ -1,11 +1,11 @@
 import type { HistogramCounts } from '../../base/histogram.ts';
 import type { MetricName } from './catalogue.ts';
 
-/** One number, or one histogram, of a process; plain JSON. */
+/** One value or one histogram from a process. It is plain JSON, because it crosses processes. */
 export type Sample = Readonly<{ name: MetricName; labels?: Readonly<Record<string, string>> }> &
   Readonly<{ value: number } | { histogram: HistogramCounts }>;
 
-/** Monitor -> supervisor -> each of its children: say what you have counted. The answers come back the same way. */
+/** The monitor's request for samples. The supervisor passes it to each child, and passes the answers back. */
 export type MeasureQuestion = Readonly<{ kind: 'measure'; round: number }>;
 export type MeasureAnswer = Readonly<{ kind: 'measures'; process: string; round: number; samples: readonly Sample[] }>;
 

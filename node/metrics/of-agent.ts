@@ -1,6 +1,7 @@
 import type { Durations } from '../../agent/timeline.ts';
 import type { Sample } from './measures.ts';
 
+/** The agent's metrics: how long each failover took, by its cause. */
 export function agentSamples(durations: Durations): readonly Sample[] {
   return Object.entries(durations).map(
     ([cause, { counted }]): Sample => ({

@@ -4,7 +4,7 @@ import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 import type { Sync } from '../../sync/sync.ts';
 import { flag, type Sample } from './measures.ts';
 
-/** What the process of binlogsvr and sync has counted, and where its node is in the log. */
+/** The metrics of the process that runs binlogsvr and sync, including this node's position in the log. */
 export function binlogsvrSamples(
   { meters, status, replica }: Pick<Binlogsvr, 'meters' | 'status' | 'replica'>,
   sync: Pick<Sync, 'meters' | 'status'> | null,

@@ -7,13 +7,13 @@ export type NodeFacts = HealthFacts &
   Readonly<{
     cluster: string;
     version: string;
-    /** That of data_dir, and that of the log store if it has its own; none while one of them cannot be asked. */
+    /** The disk of data_dir, and that of the log store if it has its own. Empty while one of them hangs. */
     disks: readonly Readonly<{ path: string; freeBytes: number; sizeBytes: number }>[];
-    /** Wall ms by what each is shown to: other nodes, clients of MySQL. None without TLS. */
+    /** When each certificate expires (wall-clock ms), by its use: `node` or `mysql`. Empty without TLS. */
     certificatesExpireAt: Readonly<Record<string, number>>;
   }>;
 
-/** What the monitor knows of its node beside what the processes themselves have counted. */
+/** The metrics that the monitor provides itself, in addition to those of the other processes. */
 export function nodeSamples(facts: NodeFacts): readonly Sample[] {
   const { news, view, self, status, disks, cluster, version, certificatesExpireAt } = facts;
   const processes = (news?.processes ?? []).filter(({ name }) => name !== 'mysqld');
@@ -26,8 +26,8 @@ export function nodeSamples(facts: NodeFacts): readonly Sample[] {
       { name: 'phxsql_process_starts_total', labels: { process: name }, value: starts },
     ]),
     ...(mysqld === undefined ? [] : mysqldSamples(mysqld)),
-    { name: 'phxsql_is_master', value: flag(primary(facts).well) },
-    { name: 'phxsql_is_replica', value: flag(replica(facts, Number.POSITIVE_INFINITY).well) },
+    { name: 'phxsql_is_master', value: flag(primary(facts).passed) },
+    { name: 'phxsql_is_replica', value: flag(replica(facts, Number.POSITIVE_INFINITY).passed) },
     { name: 'phxsql_has_master', value: flag((view?.master ?? null) !== null) },
     ...disks.flatMap(diskSamples),
     ...Object.entries(certificatesExpireAt).map(

@@ -1,12 +1,12 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { Sample } from './measures.ts';
 
-/** How often the delay of the event loop is looked at. */
+/** How often the delay of the event loop is sampled. */
 const LOOP_MS = 50;
-/** Looking wakes an idle process twenty times a second: it ends when nobody has asked for so long. */
+/** Sampling wakes an idle process twenty times a second, so it stops when there has been no scrape for this long. */
 const UNASKED_MS = 120_000;
 
-/** What every process of ours says of itself. */
+/** The metrics that every PhxSQL process reports about itself. */
 export class ProcessMeasures {
   readonly #process: string;
   readonly #delay = monitorEventLoopDelay({ resolution: LOOP_MS });
@@ -17,7 +17,7 @@ export class ProcessMeasures {
     this.#process = process;
   }
 
-  /** The first answer, and one after a long silence, has no delay of the event loop yet. */
+  /** The first scrape, and one after a long pause, reports no event loop delay, because sampling only starts then. */
   samples(): readonly Sample[] {
     this.#delay.enable();
     if (this.#unasked !== null) clearTimeout(this.#unasked);

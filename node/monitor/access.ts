@@ -1,6 +1,6 @@
 // Who may use which route of the HTTP port: the token checks, and the rule that tokens travel only over TLS.
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { type Answer, json, type Question } from './answer.ts';
+import { type HttpRequest, type HttpResponse, json } from './answer.ts';
 
 /**
  * The tokens that open the page, /status, /events and the other private routes. Null: no token is needed, because
@@ -13,14 +13,14 @@ const CHALLENGE = 'Basic realm="PhxSQL: any user name, and the read token as the
 const HOST_HEADER = /^(?:[\w.-]+|\[[\da-f:.]+\])(?::\d{1,5})?$/i;
 
 /** The response to a request that may not read a private route, or null if it may. */
-export function refuseRead(question: Question, tokens: ReadTokens): Answer | null {
+export function refuseRead(request: HttpRequest, tokens: ReadTokens): HttpResponse | null {
   if (tokens === null) return null;
-  if (question.shouldUseTls) return requireTls(question);
+  if (request.shouldUseTls) return requireTls(request);
   if (tokens.length === 0) {
     const reason = 'This node cannot use its [http] read_token_file. Run `phxsql config check` on it to see why.';
     return json(503, { reason });
   }
-  const given = bearerToken(question) ?? basicPassword(question);
+  const given = bearerToken(request) ?? basicPassword(request);
   if (given !== null && tokens.some((token) => isSameToken(given, token))) return null;
   const reason =
     'The read token is missing or wrong. It is in the file that [http] read_token_file names. Send it as ' +
@@ -29,17 +29,17 @@ export function refuseRead(question: Question, tokens: ReadTokens): Answer | nul
 }
 
 /** Sends a browser that opens the page to https. It gets no challenge here, so it never sends a token unencrypted. */
-export function requireTls({ path, host }: Question): Answer {
+export function requireTls({ path, host }: HttpRequest): HttpResponse {
   const reason = `${path} is served only over TLS. Use https:// on the same port.`;
   const canRedirect = path === '/' && host !== undefined && HOST_HEADER.test(host);
   return canRedirect ? json(307, { reason }, { location: `https://${host}/` }) : json(403, { reason });
 }
 
-export function bearerToken({ authorization = '' }: Question): string | null {
+export function bearerToken({ authorization = '' }: HttpRequest): string | null {
   return /^Bearer +(.+)$/i.exec(authorization)?.[1] ?? null;
 }
 
-function basicPassword({ authorization = '' }: Question): string | null {
+function basicPassword({ authorization = '' }: HttpRequest): string | null {
   const encoded = /^Basic +(\S+)$/i.exec(authorization)?.[1] ?? '';
   return /:(.*)/.exec(Buffer.from(encoded, 'base64').toString())?.[1]?.trim() ?? null;
 }

@@ -1,12 +1,13 @@
-/** What goes back over HTTP, whoever serves it. */
-export type Answer = Readonly<{
+/** A response of the HTTP port, independent of the server that sends it. */
+export type HttpResponse = Readonly<{
   code: number;
   type: string;
   body: string | Buffer;
   headers?: Readonly<Record<string, string>>;
 }>;
 
-export type Question = Readonly<{
+/** A request to the HTTP port, with the parts that the routes use. */
+export type HttpRequest = Readonly<{
   method: string;
   path: string;
   query: URLSearchParams;
@@ -18,7 +19,7 @@ export type Question = Readonly<{
   body: string;
 }>;
 
-export const json = (code: number, value: unknown, headers?: Readonly<Record<string, string>>): Answer => ({
+export const json = (code: number, value: unknown, headers?: Readonly<Record<string, string>>): HttpResponse => ({
   code,
   type: 'application/json',
   body: `${JSON.stringify(value)}\n`,

@@ -1,8 +1,8 @@
 import type { ClusterStatus, NodeState } from '../status/status.ts';
 
 /**
- * `/cluster` in the shape Patroni's users script against (patroni.readthedocs.io, "REST API", cluster status): members with
- * name, role, state, host, port, api_url, timeline and lag. A timeline is our epoch; lag is milliseconds, as the key says.
+ * Returns `/cluster` in the shape that Patroni's users script against (patroni.readthedocs.io, "REST API", cluster
+ * status). `timeline` is our epoch, and the lag is in milliseconds, as its key says.
  */
 export function patroniCluster(status: ClusterStatus, scheme: 'http' | 'https'): object {
   return {

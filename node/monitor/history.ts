@@ -2,59 +2,59 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Reply } from '../status/reply.ts';
 import type { ClusterStatus } from '../status/status.ts';
 
-/** How often the cluster is looked at, and for how long that is remembered. */
+/** How often the cluster is sampled, and how long the samples are kept. */
 export const SAMPLE_MS = 5_000;
 export const HISTORY_MS = 3_600_000;
 
-/** One look at the cluster. */
+/** One sample of the cluster. */
 export type HistoryPoint = Readonly<{
-  /** Wall ms. */
+  /** Wall-clock time in milliseconds. */
   at: number;
   epoch: number;
   master: number | null;
-  /** Transactions a second since the look before; null: not known. */
+  /** Transactions per second since the previous sample, or null if that is unknown. */
   tps: number | null;
-  /** What a commit waited for its ack since then, mean; null: none was acknowledged, or another node was master. */
+  /** The mean wait of a commit for its acknowledgement. Null if none was acknowledged or the master changed. */
   ackMs: number | null;
-  /** Milliseconds, by node. */
+  /** Each node's replication lag in milliseconds. */
   lag: Readonly<Record<string, number>>;
 }>;
 
-type Look = Readonly<{ at: number; transactions: number; acks: Acks | null }>;
+type Counters = Readonly<{ at: number; transactions: number; acks: Acks | null }>;
 type Acks = Readonly<{ pid: number; count: number; ms: number }>;
 
-/** What was seen of the cluster in the last hour: what the page draws. */
+/** The samples of the last hour, from which the status page draws its graphs. */
 export class History {
   #points: HistoryPoint[] = [];
-  #before: Look | null = null;
+  #before: Counters | null = null;
 
   get points(): readonly HistoryPoint[] {
     return this.#points;
   }
 
   sample(at: number, status: ClusterStatus, replies: ReadonlyMap<number, Reply>): void {
-    const look: Look = { at, transactions: countOf(status.gtid), acks: acksOf(status.master, replies) };
+    const counters: Counters = { at, transactions: countOf(status.gtid), acks: acksOf(status.master, replies) };
     const before = this.#before;
     const lag = Object.fromEntries(
       status.nodes.flatMap(({ id, lagMs }) => (lagMs === null ? [] : [[String(id), lagMs] as const])),
     );
     this.#points.push({
       ...{ at, epoch: status.epoch, master: status.master, lag },
-      tps: before === null ? null : rate(before, look),
-      ackMs: before === null ? null : meanAck(before.acks, look.acks),
+      tps: before === null ? null : rate(before, counters),
+      ackMs: before === null ? null : meanAck(before.acks, counters.acks),
     });
-    this.#before = look;
-    // By number, not by time: the wall clock may have been set.
+    this.#before = counters;
+    // Old samples are dropped by count rather than by time, because the wall clock may have been set.
     this.#points = this.#points.slice(-HISTORY_MS / SAMPLE_MS);
   }
 }
 
-/** Nobody answered: what is in the log then is not known, and not none. */
+/** An empty set means that no node answered, so the count is unknown rather than zero. */
 function countOf(gtid: string): number {
   return gtid === '' ? Number.NaN : GtidSet.parse(gtid).count();
 }
 
-function rate(before: Look, now: Look): number | null {
+function rate(before: Counters, now: Counters): number | null {
   const seconds = (now.at - before.at) / 1000;
   const done = now.transactions - before.transactions;
   return Number.isFinite(done) && done >= 0 && seconds > 0 ? Math.round((done / seconds) * 10) / 10 : null;
@@ -67,7 +67,7 @@ function acksOf(master: number | null, replies: ReadonlyMap<number, Reply>): Ack
   return { pid, count: ackedTransactions, ms: ackedMs };
 }
 
-/** Counters of another process begin anew. */
+/** The counters restart with their process, so they can be compared only for the same pid. */
 function meanAck(before: Acks | null, now: Acks | null): number | null {
   if (before === null || now === null || before.pid !== now.pid || now.count <= before.count) return null;
   return Math.round(((now.ms - before.ms) / (now.count - before.count)) * 100) / 100;

@@ -4,14 +4,14 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { HookName } from '../config/hook-names.ts';
 import type { HookCall } from './hooks.ts';
 
-/** Calls that wait for the one before; more are dropped, and said so. */
+/** At most this many calls wait for the running one. Further calls are dropped, with an event. */
 const WAITING_MAX = 16;
 const OUTPUT_MAX = 2_000;
-/** A node that stops waits no longer for its hooks, whatever timeout_ms says. */
+/** A stopping node waits at most this long for its hooks, whatever timeout_ms says. */
 export const HOOKS_END_MS = 6_000;
 
 export type HookOptions = Readonly<{
-  /** Executables, null: nothing is called. Looked at with each call: they may change. */
+  /** The executable of each hook, or null. They are read at each call, because a reload may change them. */
   hooks: Readonly<{ commands: Readonly<Record<HookName, string | null>>; timeoutMs: number }>;
   cluster: string;
   node: number;
@@ -19,7 +19,7 @@ export type HookOptions = Readonly<{
   log: Logger;
 }>;
 
-/** Runs executables one after the other, each for a bounded time: a demotion never overtakes the promotion before it. */
+/** Runs hooks one at a time, each with a time limit, so that on_demote never overtakes the on_promote before it. */
 export class HookRunner {
   readonly #o: HookOptions;
   readonly #waiting: HookCall[] = [];
@@ -34,7 +34,7 @@ export class HookRunner {
     for (const call of calls) {
       if (this.#o.hooks.commands[call.hook] === null) continue;
       if (this.#waiting.length >= WAITING_MAX)
-        this.#o.log.event('hook', 'hook dropped: too many wait', { hook: call.hook });
+        this.#o.log.event('hook', 'hook dropped: too many calls are waiting', { hook: call.hook });
       else this.#waiting.push(call);
     }
     this.#running ??= this.#run().finally(() => {
@@ -42,7 +42,7 @@ export class HookRunner {
     });
   }
 
-  /** Lets those that run and wait end, for a bounded time. */
+  /** Waits for the running and the queued hooks, and kills what is left after `timeoutMs`. */
   async close(timeoutMs = HOOKS_END_MS): Promise<void> {
     const cancel = this.#o.clock.after(timeoutMs, () => {
       this.#waiting.length = 0;
@@ -53,33 +53,33 @@ export class HookRunner {
   }
 
   async #run(): Promise<void> {
-    for (let call = this.#waiting.shift(); call !== undefined; call = this.#waiting.shift()) await this.#one(call);
+    for (let call = this.#waiting.shift(); call !== undefined; call = this.#waiting.shift()) await this.#runHook(call);
   }
 
-  async #one({ hook, facts }: HookCall): Promise<void> {
+  async #runHook({ hook, facts }: HookCall): Promise<void> {
     const { hooks, clock, log } = this.#o;
     const command = hooks.commands[hook];
-    if (command === null) return; // taken away while this call waited
+    if (command === null) return; // A reload removed the hook while this call waited.
     const began = clock.now();
-    const told = Object.fromEntries(
+    const variables = Object.fromEntries(
       Object.entries(facts).map(([key, value]) => [`PHXSQL_${key.toUpperCase()}`, value]),
     );
-    const env = { PATH: process.env.PATH ?? '', ...told, ...this.#who(hook) };
-    // Node throws some errors of spawn, and tells others later.
+    const env = { PATH: process.env.PATH ?? '', ...variables, ...this.#identity(hook) };
+    // Node throws some errors of spawn at once, and emits others later.
     const run = this.#execute(command, env, hooks.timeoutMs);
     const { fault, output } = await run.catch((error: unknown) => ({ fault: reasonOf(error), output: '' }));
     const tookMs = Math.round(clock.now() - began);
     log.event('hook', fault === '' ? 'hook done' : 'hook failed', { hook, tookMs, ...facts, reason: fault, output });
   }
 
-  /** What went wrong, '' if nothing did, and what it said. */
+  /** Returns what went wrong ('' if nothing did) and the hook's output. */
   async #execute(
     command: string,
     env: NodeJS.ProcessEnv,
     timeoutMs: number,
   ): Promise<Readonly<{ fault: string; output: string }>> {
     const { promise, resolve } = Promise.withResolvers<string>();
-    // A group of its own: what it started ends with it.
+    // The hook gets its own process group, so that its children are killed with it.
     const child = spawn(command, [], { env, stdio: ['ignore', 'pipe', 'pipe'], detached: true });
     this.#child = child;
     let output = '';
@@ -100,7 +100,7 @@ export class HookRunner {
     return { fault, output: output.trim() };
   }
 
-  #who(hook: HookName): Readonly<Record<string, string>> {
+  #identity(hook: HookName): Readonly<Record<string, string>> {
     return { PHXSQL_HOOK: hook, PHXSQL_CLUSTER: this.#o.cluster, PHXSQL_NODE: String(this.#o.node) };
   }
 }
@@ -110,6 +110,6 @@ function killGroup(child: ChildProcess | null): void {
   try {
     process.kill(-child.pid, 'SIGKILL');
   } catch {
-    // it ended meanwhile
+    // The hook has already exited.
   }
 }

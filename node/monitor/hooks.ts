@@ -1,27 +1,30 @@
+// Decides which hooks to call when the cluster changes. These are pure functions; hook-runner.ts runs the hooks.
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { HOOK_NAMES, type HookName } from '../config/hook-names.ts';
 
-/** Pure: whether a node has something for its monitor to do: somebody may ask it over HTTP, or there are hooks to call. */
+/** A node needs a monitor process if it serves HTTP or has hooks. */
 export function needsMonitor({ http, hooks }: Pick<NodeConfig, 'http' | 'hooks'>): boolean {
   return http.enabled || HOOK_NAMES.some((name) => hooks.commands[name] !== null);
 }
 
-/** One call of an executable, and what it is told beside cluster and node. */
+/** One call of a hook. `facts` become environment variables, in addition to the cluster and the node. */
 export type HookCall = Readonly<{ hook: HookName; facts: Readonly<Record<string, string>> }>;
 
-/** This node's part in what its monitor has seen so far. `unknown`: the monitor has just begun. */
+/** This node's role as its monitor has seen it so far. It is `unknown` when the monitor has just started. */
 export type HookState = Readonly<{ role: 'unknown' | 'master' | 'other'; master: number; epoch: number }>;
 export const HOOKS_BEGIN: HookState = { role: 'unknown', master: 0, epoch: 0 };
 
 /**
- * Pure: what a new view of the cluster calls for on this node.
+ * Returns the hooks that a new view of the cluster calls for on this node.
  *
- *   unknown ──► master   on_promote                         other ──► master   on_promote, on_failover (on the new master alone)
- *      └──────► other    on_demote: whatever was left behind master ──► other   on_demote
+ *   unknown ──► master   on_promote
+ *   unknown ──► other    on_demote, to clean up what an earlier run left behind
+ *   other   ──► master   on_promote, and on_failover if another node was master
+ *   master  ──► other    on_demote
  *
- * A lease that is not confirmed for a moment ends nothing: another epoch does, or that this one is closed. A monitor that was started again
- * says once more what its node is, so hooks must bear to be called twice.
+ * A lease that is briefly unconfirmed does not demote the node. Only a new epoch or the end of this one does. A
+ * restarted monitor announces its node's role again, so hooks must be safe to call twice.
  */
 export function hookCalls(
   before: HookState,
@@ -38,7 +41,7 @@ export function hookCalls(
     if (before.master !== 0 && before.master !== self) calls.push({ hook: 'on_failover', facts });
     return { state, calls };
   }
-  // Nothing is known yet, or its lease is not confirmed just now.
+  // Nothing is known yet, or this node's lease is unconfirmed at the moment.
   if ((epoch === 0 && master === null) || (elected === self && master === null)) return { state: before, calls: [] };
   const state: HookState = { role: 'other', master: known, epoch };
   if (before.role === 'other') return { state, calls: [] };
@@ -46,7 +49,7 @@ export function hookCalls(
   return { state, calls: [{ hook: 'on_demote', facts: before.role === 'unknown' ? { ...facts, former: '' } : facts }] };
 }
 
-/** Pure: nodes that were up at the look before and are down now; the master's node tells, so that one does. */
+/** Returns on_node_down for each node that went down since the last poll. Only the master calls it, so it runs once. */
 export function nodesDown(
   before: ReadonlyMap<number, string>,
   now: ReadonlyMap<number, string>,

@@ -5,22 +5,22 @@ import { ConnectionsBySubnet } from '../../base/connections-by-subnet.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { CertificateFiles } from '../../proto/tls-files.ts';
-import { type Answer, json, type Question } from './answer.ts';
+import { type HttpRequest, type HttpResponse, json } from './answer.ts';
 
-/** Bounds of what strangers can make this process hold. */
+/** These limits bound the memory and the time that unauthenticated clients can take. */
 const CONNECTIONS_MAX = 256;
 const HEADER_BYTES_MAX = 8 * 1024;
 const BODY_BYTES_MAX = 4 * 1024;
 const HEADERS_MS_MAX = 5_000;
 const REQUEST_MS_MAX = 10_000;
 const KEEPALIVE_MS = 5_000;
-/** An answer that its client does not read is given up after this. */
+/** A response that its client does not read is abandoned after this time. */
 const UNREAD_MS = 10_000;
 const TLS_HANDSHAKE_MS = 5_000;
 /** The first byte of a TLS connection. No HTTP request begins with it. */
 const TLS_HANDSHAKE_RECORD = 0x16;
 
-/** The page is all there is: nothing of anybody else's, and nobody may frame it. */
+/** The page may load only its own files, and no other site may frame it. */
 const HEADERS = {
   'cache-control': 'no-store',
   'content-security-policy':
@@ -35,7 +35,7 @@ export type HttpOptions = Readonly<{
   tls: Pick<CertificateFiles, 'identity' | 'onChange'> | null;
   /** With `tls`: also accept plain HTTP on the same port, for load balancers and Prometheus. */
   alsoPlain?: boolean;
-  answer: (question: Question) => Promise<Answer>;
+  answer: (question: HttpRequest) => Promise<HttpResponse>;
   log: Logger;
 }>;
 
@@ -60,12 +60,12 @@ function peekFirstByte(socket: Socket, use: (byte: number | undefined) => void):
   });
 }
 
-/** One listener; what it says is decided elsewhere (routes.ts). */
+/** The listener of a node's HTTP port. routes.ts decides what it answers. */
 export class HttpServer implements AsyncDisposable {
   readonly #options: HttpOptions;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
-  readonly #guests = new ConnectionsBySubnet<Readonly<{ address: string; socket: Socket }>>();
+  readonly #clients = new ConnectionsBySubnet<Readonly<{ address: string; socket: Socket }>>();
 
   constructor(options: HttpOptions) {
     this.#options = options;
@@ -82,7 +82,7 @@ export class HttpServer implements AsyncDisposable {
     const serveHttp = parseHttp.bind(this.#server);
     const decrypter = options.tls === null ? null : createDecrypter(options.tls, serveHttp);
     this.#server.off('connection', parseHttp).on('connection', (socket: Socket) => {
-      this.#receive(socket);
+      this.#admit(socket);
       if (decrypter === null) return serveHttp(socket);
       peekFirstByte(socket, (byte) => {
         if (options.alsoPlain && byte !== TLS_HANDSHAKE_RECORD) return serveHttp(socket);
@@ -92,23 +92,23 @@ export class HttpServer implements AsyncDisposable {
     });
   }
 
-  /** The oldest of the largest crowd makes room, so that nobody keeps out who asks whether this node is healthy. */
-  #receive(socket: Socket): void {
-    if (this.#guests.size >= CONNECTIONS_MAX) {
-      const [oldest] = this.#guests.largest;
-      if (oldest !== undefined) this.#guests.delete(oldest);
+  /** A full listener closes the oldest connection of the subnet with the most, so that health checks still get in. */
+  #admit(socket: Socket): void {
+    if (this.#clients.size >= CONNECTIONS_MAX) {
+      const [oldest] = this.#clients.largest;
+      if (oldest !== undefined) this.#clients.delete(oldest);
       oldest?.socket.destroy();
     }
-    const guest = { address: socket.remoteAddress ?? '', socket };
-    this.#guests.add(guest);
+    const client = { address: socket.remoteAddress ?? '', socket };
+    this.#clients.add(client);
     this.#sockets.add(socket);
     socket.once('close', () => {
-      this.#guests.delete(guest);
+      this.#clients.delete(client);
       this.#sockets.delete(socket);
     });
   }
 
-  /** The port it got. @throws PhxError PORT_IN_USE */
+  /** Returns the port on which it listens. @throws PhxError PORT_IN_USE */
   listen(): Promise<number> {
     const { host, port, log } = this.#options;
     return new Promise((resolve, reject) => {
@@ -116,7 +116,7 @@ export class HttpServer implements AsyncDisposable {
         reject(
           new PhxError('PORT_IN_USE', `listen on ${host}:${port} (HTTP): ${cause.message}`, {
             cause,
-            hint: 'end the program that holds the port, or give this node another `http` in [[nodes]]',
+            hint: 'Stop the program that uses the port, or give this node another `http` port in [[nodes]].',
           }),
         ),
       );
@@ -130,12 +130,12 @@ export class HttpServer implements AsyncDisposable {
   }
 
   async #serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    let answer: Answer;
+    let answer: HttpResponse;
     try {
       answer = await this.#answer(request);
     } catch (error) {
       this.#options.log.error('request failed', { path: request.url, reason: reasonOf(error) });
-      answer = json(500, { reason: 'it failed: the log of the monitor says why' });
+      answer = json(500, { reason: 'The request failed. See log/monitor.log in the data directory of this node.' });
     }
     const body = typeof answer.body === 'string' ? Buffer.from(answer.body) : answer.body;
     response.setTimeout(UNREAD_MS);
@@ -148,11 +148,12 @@ export class HttpServer implements AsyncDisposable {
     response.end(request.method === 'HEAD' ? undefined : body);
   }
 
-  async #answer(request: IncomingMessage): Promise<Answer> {
-    // Taken as it was sent: nothing is decoded or resolved, so that a path is exactly one we know or none.
+  async #answer(request: IncomingMessage): Promise<HttpResponse> {
+    // The path is neither decoded nor normalised, so it matches a route exactly or not at all.
     const [path = '', query = ''] = (request.url ?? '').split('?', 2);
     const body = await bodyOf(request);
-    if (body === null) return json(413, { reason: `more than ${BODY_BYTES_MAX} bytes` }, { connection: 'close' });
+    if (body === null)
+      return json(413, { reason: `The request body is larger than ${BODY_BYTES_MAX} bytes.` }, { connection: 'close' });
     return this.#options.answer({
       method: request.method ?? '',
       path,
@@ -176,7 +177,7 @@ export class HttpServer implements AsyncDisposable {
   }
 }
 
-/** Null: it is too long. */
+/** Returns null if the body is too long. */
 async function bodyOf(request: IncomingMessage): Promise<string | null> {
   if (request.method === 'GET' || request.method === 'HEAD') {
     request.resume();

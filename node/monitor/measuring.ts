@@ -1,7 +1,7 @@
 import type { Clock } from '../../base/ports.ts';
 import type { MeasureAnswer, MeasureQuestion, Sample } from '../metrics/measures.ts';
 
-/** A process that has not said by then what it counted is left out of this answer. */
+/** A process that has not sent its samples within this time is left out of the scrape. */
 export const MEASURE_MS = 400;
 
 type Round = {
@@ -12,8 +12,8 @@ type Round = {
 };
 
 /**
- * Asks all processes of the node, through the supervisor, what they have counted. One round at a time: who asks meanwhile gets the
- * same answer.
+ * Collects the metric samples of all processes of the node, through the supervisor. Only one round runs at a time, and
+ * concurrent scrapes share its result.
  */
 export class Measuring {
   readonly #ask: (question: MeasureQuestion) => void;
@@ -27,7 +27,7 @@ export class Measuring {
     this.#clock = clock;
   }
 
-  /** `processes`: how many are up and will answer, the supervisor among them. */
+  /** `processes` is the number of running processes that will answer, including the supervisor. */
   samples(processes: number): Promise<readonly Sample[]> {
     this.#running ??= this.#collect(processes).finally(() => {
       this.#running = null;
@@ -37,7 +37,7 @@ export class Measuring {
 
   answered(answer: MeasureAnswer): void {
     const round = this.#round;
-    if (round?.number !== answer.round) return; // late: what it counted would be told twice
+    if (round?.number !== answer.round) return; // A late answer would be counted twice.
     round.answers.push(answer);
     if (round.answers.length >= round.waitFor) round.done();
   }

@@ -20,16 +20,16 @@ import { Measuring } from './measuring.ts';
 import type { NodeNews, ToMonitor } from './news.ts';
 import { commandFlagsOf } from './page-data.ts';
 
-/** Answers of binlogsvr are used again for so long: many may ask, it has better things to do. */
+/** Answers of binlogsvr are cached for this long, so that many HTTP clients do not slow it down. */
 const OWN_STATUS_MS = 200;
 const CLUSTER_MS = 500;
-/** A master whose lease nobody confirms for that long is none any more to its hooks. */
-const DOUBT_MS = 1_000;
-/** What a load balancer waits for before it has an answer of some kind. */
+/** Hooks treat a master as demoted when its lease has been unconfirmed for this long. */
+const UNCONFIRMED_LEASE_MS = 1_000;
+/** A health check is answered within this time, even if binlogsvr hangs. */
 const OWN_STATUS_TIMEOUT_MS = 700;
 const CLUSTER_TIMEOUT_MS = 1_000;
 const DISK_MS = 200;
-/** What the page shows of the journals. */
+/** How long events are cached, and how many of them the page gets. */
 const EVENTS_MS = 2_000;
 const EVENTS_SINCE_MS = 86_400_000;
 const EVENTS_MAX = 300;
@@ -37,11 +37,11 @@ const EVENTS_MAX = 300;
 export type MonitorOptions = Readonly<{
   config: NodeConfig;
   version: string;
-  /** As in NodeFacts. */
+  /** See NodeFacts. */
   certificatesExpireAt: () => Readonly<Record<string, number>>;
-  /** To the supervisor. */
+  /** Sends a request to the supervisor. */
   ask: (question: MeasureQuestion) => void;
-  /** This node's binlogsvr. */
+  /** Asks this node's binlogsvr for its status. */
   ownStatus: (timeoutMs: number) => Promise<NodeStatus>;
   collector: Pick<StatusCollector, 'look' | 'each'>;
   clock: Clock;
@@ -49,11 +49,11 @@ export type MonitorOptions = Readonly<{
 }>;
 
 /**
- * What a node tells the world about itself. A process of its own, so that neither a restart of binlogsvr takes it down nor its clients
- * take time of anybody's event loop:
+ * Gathers what a node reports over HTTP, and calls its hooks. It runs in its own process, so that it survives a restart
+ * of binlogsvr, and HTTP clients never delay another component's event loop.
  *
- *   supervisor ──views, pids, what the processes counted──► monitor ──HTTP──► load balancers, Prometheus, people
- *   binlogsvr of every node ◄──────────── status ──────────────┘
+ *   supervisor ──views, pids, metric samples──► monitor ──HTTP──► load balancers, Prometheus, people
+ *   binlogsvr of every node ◄──── status ──────────┘
  */
 export class Monitor {
   readonly #o: MonitorOptions;
@@ -63,15 +63,15 @@ export class Monitor {
   #heardAt: number;
   #disksAsked: Promise<readonly Disk[]> | null = null;
   readonly #own: Cached<NodeStatus | string>;
-  readonly #cluster: Cached<Look>;
+  readonly #cluster: Cached<Poll>;
   readonly #events: Cached<readonly MergedEntry[]>;
   readonly #history = new History();
   readonly #runner: HookRunner;
   #hooks = HOOKS_BEGIN;
-  /** Why a node does not answer, '' if it does. */
+  /** For each node, why it does not answer, or '' if it does. */
   #down: ReadonlyMap<number, string> = new Map();
   #cancelSample: () => void = () => {};
-  #cancelDoubt: () => void = () => {};
+  #cancelDemotion: () => void = () => {};
 
   constructor(options: MonitorOptions) {
     this.#o = options;
@@ -94,7 +94,7 @@ export class Monitor {
     this.#events = new Cached(() => this.#journals(), EVENTS_MS, clock);
   }
 
-  /** Everything the supervisor says, its question whether this process lives included. */
+  /** Takes every message of the supervisor, including its pings. */
   heard(message: ToMonitor | Readonly<{ kind: 'alive' }>): void {
     this.#heardAt = this.#o.clock.now();
     if (isMeasureAnswer(message)) this.#measuring.answered(message);
@@ -105,11 +105,11 @@ export class Monitor {
   #seen(view: ProxyView): void {
     this.#view = view;
     this.#callHooks(view);
-    this.#cancelDoubt();
-    // Cut off from the others this node never hears who is master next: by then an address it moved here has to be gone.
-    const doubtful = this.#hooks.role === 'master' && view.master === null;
-    if (!doubtful) return;
-    this.#cancelDoubt = this.#o.clock.after(DOUBT_MS, () =>
+    this.#cancelDemotion();
+    // A node that is cut off never learns of the next master. It must release a virtual IP before that one takes it.
+    const isUnconfirmed = this.#hooks.role === 'master' && view.master === null;
+    if (!isUnconfirmed) return;
+    this.#cancelDemotion = this.#o.clock.after(UNCONFIRMED_LEASE_MS, () =>
       this.#callHooks({ ...view, elected: 0, reason: 'its lease is not confirmed any more' }),
     );
   }
@@ -140,7 +140,7 @@ export class Monitor {
     return (await this.#cluster.get()).status;
   }
 
-  /** Looks at the cluster every few seconds from now on, for the page. */
+  /** Starts to poll the cluster every few seconds, for the graphs and for on_node_down. */
   start(): void {
     const { clock, log } = this.#o;
     this.#cluster
@@ -151,18 +151,18 @@ export class Monitor {
           status.nodes.map(({ id, reachable, reason }) => [id, reachable ? '' : reason || 'silent']),
         );
         this.#runner.call(nodesDown(this.#down, down, status.master === this.#o.config.node));
-        // Only the master's node tells: what happens while there is none that answers is told by the next one.
+        // Only the master calls on_node_down. A node that fails while there is no master is reported by the next one.
         if (status.master !== null && down.get(status.master) === '') this.#down = down;
       })
-      .catch((error: unknown) => log.warn('cannot look at the cluster', { reason: reasonOf(error) }));
+      .catch((error: unknown) => log.warn('cannot poll the status of the cluster', { reason: reasonOf(error) }));
     this.#cancelSample = clock.after(SAMPLE_MS, () => this.start());
   }
 
-  /** With its node: that is master no more, whatever was heard last. Its hooks may end. */
+  /** The node is stopping, so it is no longer master, whatever the last view said. This waits for the hooks. */
   async close(): Promise<void> {
     this.#cancelSample();
-    this.#cancelDoubt();
-    this.#callHooks({ epoch: this.#hooks.epoch, elected: 0, master: null, reason: 'the node stops' });
+    this.#cancelDemotion();
+    this.#callHooks({ epoch: this.#hooks.epoch, elected: 0, master: null, reason: 'the node is stopping' });
     await this.#runner.close();
   }
 
@@ -174,7 +174,7 @@ export class Monitor {
     return this.#history.points;
   }
 
-  /** The newest of what happened, of all nodes that answer. */
+  /** Returns the newest events of all nodes that answer. */
   events(): Promise<readonly MergedEntry[]> {
     return this.#events.get();
   }
@@ -188,7 +188,7 @@ export class Monitor {
     });
     const own = await readJournal(config.dataDir, since, EVENTS_MAX);
     const merged = mergeJournals([...others, own]).slice(-EVENTS_MAX);
-    // Whoever may look at the page need not see what users said, or their hooks.
+    // Readers of the page must not see users' SQL statements or the output of hooks.
     return merged.map(({ facts: { statement: _, output: __, ...facts }, ...entry }) => ({ ...entry, facts }));
   }
 
@@ -196,7 +196,7 @@ export class Monitor {
     const { config, version, certificatesExpireAt } = this.#o;
     const up = (this.#news?.processes ?? []).filter(({ name, pid }) => pid !== null && name !== 'mysqld');
     const [counted, facts, disks] = await Promise.all([
-      this.#measuring.samples(up.length + 1), // and the supervisor
+      this.#measuring.samples(up.length + 1), // The supervisor answers too.
       this.facts(),
       this.#disks(),
     ]);
@@ -204,7 +204,7 @@ export class Monitor {
     return [...counted, ...nodeSamples({ ...facts, ...node })];
   }
 
-  /** A disk that hangs costs one thread, not all of them. */
+  /** Only one query runs at a time, so a hanging disk blocks one thread of the pool rather than all of them. */
   async #disks(): Promise<readonly Disk[]> {
     const { config, clock } = this.#o;
     this.#disksAsked ??= disksOf(config.dataDir).finally(() => {
@@ -214,7 +214,7 @@ export class Monitor {
   }
 }
 
-type Look = Awaited<ReturnType<StatusCollector['look']>>;
+type Poll = Awaited<ReturnType<StatusCollector['look']>>;
 type Disk = Readonly<{ path: string; freeBytes: number; sizeBytes: number }>;
 
 async function disksOf(dataDir: string): Promise<readonly Disk[]> {
@@ -223,7 +223,7 @@ async function disksOf(dataDir: string): Promise<readonly Disk[]> {
   return disks;
 }
 
-/** One question under way at a time, its answer good for a while. */
+/** Caches the result of an asynchronous call for `ms`. Concurrent callers share one call. */
 class Cached<T> {
   readonly #make: () => Promise<T>;
   readonly #ms: number;

@@ -2,11 +2,11 @@ import type { NodePids } from '../../base/ipc.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { MeasureAnswer } from '../metrics/measures.ts';
 
-/** How often a process of this node was started, and its pid while it runs. */
+/** How often a process of this node has been started, and its pid while it runs. */
 export type ProcessNews = Readonly<{ name: string; pid: number | null; starts: number }>;
 
-/** Supervisor -> monitor, on each change. */
+/** The supervisor sends this to the monitor whenever a process starts or exits. */
 export type NodeNews = Readonly<{ kind: 'node'; pids: NodePids; processes: readonly ProcessNews[] }>;
 
-/** All the supervisor says to the monitor; the view is the one its proxies have. */
+/** All messages from the supervisor to the monitor. The view is the same one that the proxies get. */
 export type ToMonitor = NodeNews | Readonly<{ kind: 'view'; view: ProxyView }> | MeasureAnswer;

@@ -1,6 +1,6 @@
 // The static files of the status page. Nothing else on the disk is ever served.
 import { readFileSync } from 'node:fs';
-import type { Answer } from './answer.ts';
+import type { HttpResponse } from './answer.ts';
 
 const SCRIPT = 'text/javascript; charset=utf-8';
 const STYLE = 'text/css; charset=utf-8';
@@ -17,7 +17,7 @@ const FILES: Readonly<Record<string, readonly [specifier: string, type: string]>
   '/uplot.css': ['uplot/dist/uPlot.min.css', STYLE],
 };
 
-export function pageFiles(): Readonly<Record<string, Answer>> {
+export function pageFiles(): Readonly<Record<string, HttpResponse>> {
   return Object.fromEntries(
     Object.entries(FILES).map(([path, [specifier, type]]) => {
       const body = readFileSync(new URL(import.meta.resolve(specifier)));

@@ -1,9 +1,19 @@
+// The routes of a node's HTTP port: health checks, metrics, the status page and its data, and switchover.
 import { InvariantError } from '../../base/invariant.ts';
 import { type ReadTokens, refuseRead } from './access.ts';
-import { type Answer, json, type Question } from './answer.ts';
+import { type HttpRequest, type HttpResponse, json } from './answer.ts';
 import { patroniCluster } from './cluster-json.ts';
 import { parseDurationMs } from './duration.ts';
-import { type HealthFacts, health, LAG_MS_DEFAULT, primary, readOnly, ready, replica, type Verdict } from './health.ts';
+import {
+  type CheckResult,
+  type HealthFacts,
+  health,
+  LAG_MS_DEFAULT,
+  primary,
+  readOnly,
+  ready,
+  replica,
+} from './health.ts';
 import type { Monitor } from './monitor.ts';
 import { pageDataOf, withEventText } from './page-data.ts';
 import { pageFiles } from './page-files.ts';
@@ -12,7 +22,7 @@ import { type SwitchoverAction, switchoverAnswer } from './switchover-action.ts'
 const SWITCHOVER = '/switchover';
 const HIDDEN_REASON = 'Send the read token over https to see the reason, or run `phxsql status`.';
 
-type Handler = (question: Question) => Promise<Answer>;
+type Handler = (request: HttpRequest) => Promise<HttpResponse>;
 export type Routes = Readonly<Record<string, Handler>>;
 
 const READ_ONLY: SwitchoverAction = {
@@ -22,7 +32,7 @@ const READ_ONLY: SwitchoverAction = {
   },
 };
 
-/** Every path there is, each exactly as it is written here. */
+/** All routes of the HTTP port. A path must match exactly. */
 export function routesOf(
   monitor: Pick<Monitor, 'facts' | 'cluster' | 'samples' | 'history' | 'events' | 'commandFlags'>,
   scheme: 'http' | 'https' = 'http',
@@ -30,36 +40,36 @@ export function routesOf(
   readTokens: ReadTokens = null,
 ): Routes {
   // A reason can quote a table name or a row, so a health check gives it only to a client that may read /status.
-  const respond = (question: Question, facts: HealthFacts, verdict: Verdict): Answer => {
-    const hidden = verdict.reason !== '' && refuseRead(question, readTokens) !== null;
-    return verdictOf(facts, hidden ? { ...verdict, reason: HIDDEN_REASON } : verdict);
+  const respond = (request: HttpRequest, facts: HealthFacts, result: CheckResult): HttpResponse => {
+    const hidden = result.reason !== '' && refuseRead(request, readTokens) !== null;
+    return checkResponse(facts, hidden ? { ...result, reason: HIDDEN_REASON } : result);
   };
   const needingToken = (routes: Routes): Routes =>
     Object.fromEntries(
       Object.entries(routes).map(([path, handler]) => [
         path,
-        async (question: Question) => refuseRead(question, readTokens) ?? handler(question),
+        async (request: HttpRequest) => refuseRead(request, readTokens) ?? handler(request),
       ]),
     );
   const check =
-    (judge: (facts: HealthFacts, question: Question) => Verdict): Handler =>
-    async (question) => {
+    (judge: (facts: HealthFacts, request: HttpRequest) => CheckResult): Handler =>
+    async (request) => {
       const facts = await monitor.facts();
-      return respond(question, facts, judge(facts, question));
+      return respond(request, facts, judge(facts, request));
     };
   const lagged =
-    (judge: (facts: HealthFacts, lagMsMax: number) => Verdict): Handler =>
-    async (question) => {
-      const { query } = question;
+    (judge: (facts: HealthFacts, lagMsMax: number) => CheckResult): Handler =>
+    async (request) => {
+      const { query } = request;
       const lagMsMax = lagOf(query);
       if (lagMsMax === null) return json(400, { reason: `lag=${query.get('lag')}: write lag=500ms, lag=2s or lag=1m` });
       const facts = await monitor.facts();
-      return respond(question, facts, judge(facts, lagMsMax));
+      return respond(request, facts, judge(facts, lagMsMax));
     };
   const page = Object.fromEntries(Object.entries(pageFiles()).map(([path, file]) => [path, async () => file]));
   const toPrimary = check(primary);
   const toReady = check(ready);
-  const toLive = check(({ silentMs }) => ({ well: true, reason: silentMs > 5000 ? 'the supervisor is silent' : '' }));
+  const toLive = check(({ silentMs }) => ({ passed: true, reason: silentMs > 5000 ? 'the supervisor is silent' : '' }));
   return {
     '/primary': toPrimary,
     '/master': toPrimary,
@@ -84,9 +94,9 @@ export function routesOf(
       '/cluster': async () => json(200, patroniCluster(await monitor.cluster(), scheme)),
       '/status': async () => json(200, await monitor.cluster()),
     }),
-    [SWITCHOVER]: (question) => switchoverAnswer(question, action),
+    [SWITCHOVER]: (request) => switchoverAnswer(request, action),
     '/metrics': async () => {
-      // Loaded when it is first asked for: many a node is never scraped.
+      // This is loaded on first use, because many nodes are never scraped.
       const { registryOf } = await import('../metrics/exposition.ts');
       const registry = registryOf(await monitor.samples());
       return { code: 200, type: registry.contentType, body: await registry.metrics() };
@@ -94,24 +104,28 @@ export function routesOf(
   };
 }
 
-/** GET and HEAD of a known path; everything else is refused by what it is. */
-export async function answer(routes: Routes, question: Question): Promise<Answer> {
-  const handler = Object.hasOwn(routes, question.path) ? routes[question.path] : undefined;
+/** Calls the route of a request, or answers 404 for an unknown path and 405 for a wrong method. */
+export async function answer(routes: Routes, request: HttpRequest): Promise<HttpResponse> {
+  const handler = Object.hasOwn(routes, request.path) ? routes[request.path] : undefined;
   if (handler === undefined) return json(404, { reason: 'no such path', paths: Object.keys(routes) });
-  const allowed = question.path === SWITCHOVER ? ['POST'] : ['GET', 'HEAD'];
-  if (!allowed.includes(question.method)) {
-    return json(405, { reason: `${question.path} takes ${allowed.join(' and ')}` }, { allow: allowed.join(', ') });
+  const allowed = request.path === SWITCHOVER ? ['POST'] : ['GET', 'HEAD'];
+  if (!allowed.includes(request.method)) {
+    return json(
+      405,
+      { reason: `${request.path} accepts only ${allowed.join(' and ')}` },
+      { allow: allowed.join(', ') },
+    );
   }
-  return handler(question);
+  return handler(request);
 }
 
-function verdictOf(facts: HealthFacts, { well, reason }: Verdict): Answer {
+function checkResponse(facts: HealthFacts, { passed, reason }: CheckResult): HttpResponse {
   const { self, view, status } = facts;
-  const said = typeof status === 'string' ? null : status.view;
-  return json(well ? 200 : 503, {
+  const own = typeof status === 'string' ? null : status.view;
+  return json(passed ? 200 : 503, {
     node: self,
     role: roleOf(facts),
-    state: said?.agent?.role ?? 'unknown',
+    state: own?.agent?.role ?? 'unknown',
     reason,
     epoch: view?.epoch ?? 0,
     master: view?.master?.node ?? null,
@@ -121,8 +135,8 @@ function verdictOf(facts: HealthFacts, { well, reason }: Verdict): Answer {
 
 function roleOf(facts: HealthFacts): 'primary' | 'replica' | 'witness' | 'none' {
   if (facts.witness) return 'witness';
-  if (primary(facts).well) return 'primary';
-  return replica(facts, Number.POSITIVE_INFINITY).well ? 'replica' : 'none';
+  if (primary(facts).passed) return 'primary';
+  return replica(facts, Number.POSITIVE_INFINITY).passed ? 'replica' : 'none';
 }
 
 function lagOf(query: URLSearchParams): number | null {

@@ -2,23 +2,29 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { sentence } from '../../base/wording.ts';
 import { plainWords } from '../status/plain-words.ts';
 import { bearerToken, isSameToken, requireTls } from './access.ts';
-import { type Answer, json, type Question } from './answer.ts';
+import { type HttpRequest, type HttpResponse, json } from './answer.ts';
 
 export type SwitchoverAction = Readonly<{
-  /** Null: nobody may change anything over HTTP. */
+  /** Null turns switchover over HTTP off. */
   token: string | null;
-  /** `to` 0: the freshest slave. */
+  /** Performs the switchover. `to` is 0 for the most up-to-date replica. */
   handOver: (to: number) => Promise<Readonly<{ result: string; reason?: string }>>;
 }>;
 
-/** POST /switchover with `Authorization: Bearer TOKEN` and {"to": node}. No cookie is ever looked at, so no other site can ask for it. */
-export async function switchoverAnswer(question: Question, { token, handOver }: SwitchoverAction): Promise<Answer> {
+/**
+ * Answers POST /switchover, with `Authorization: Bearer TOKEN` and the body {"to": NODE}. Cookies and Basic
+ * credentials, which a browser sends by itself, are ignored, so no other site can trigger a switchover.
+ */
+export async function switchoverAnswer(
+  request: HttpRequest,
+  { token, handOver }: SwitchoverAction,
+): Promise<HttpResponse> {
   if (token === null) return json(403, { reason: 'Switchover over HTTP is off. Set [http] token_file to turn it on.' });
-  if (question.shouldUseTls) return requireTls(question);
-  if (!isSameToken(bearerToken(question) ?? '', token)) {
+  if (request.shouldUseTls) return requireTls(request);
+  if (!isSameToken(bearerToken(request) ?? '', token)) {
     return json(401, { reason: 'The switchover token is missing or wrong.' }, { 'www-authenticate': 'Bearer' });
   }
-  const to = targetOf(question.body);
+  const to = targetOf(request.body);
   if (to === null) return json(400, { reason: 'The body must be {"to": N}, with 0 for the most up-to-date replica.' });
   try {
     const outcome = await handOver(to);

@@ -19,29 +19,29 @@ import {
 import { PhxError, reasonOf } from '../../base/errors.ts';
 
 /**
- * The cluster's own certificate authority (X.509, RFC 5280), ECDSA over P-256. It issues certificates for nodes, for mysqld and for
- * administrators, and nothing below it may issue any.
+ * The cluster's own certificate authority (X.509, RFC 5280), with ECDSA over P-256. It issues certificates for nodes,
+ * for mysqld and for administrators. None of those may issue further certificates.
  */
 export type Authority = Readonly<{ certificate: X509Certificate; key: CryptoKey }>;
 
 type CryptoKey = webcrypto.CryptoKey;
 
-/** What a certificate is for. `names`: hosts and addresses; `uri`: proto/identity.ts. */
+/** What to put into a certificate. `names` are host names and addresses; proto/identity.ts describes `uri`. */
 export type Request = Readonly<{
   commonName: string;
   names: readonly string[];
   uri: string | null;
-  /** Whether its owner calls others with it. */
+  /** Whether the certificate is also used as a client certificate. */
   client: boolean;
   days: number;
 }>;
 
 export const CA_DAYS = 3653;
-/** Certificates are renewed long before; two years leave room for who forgets. */
+/** Certificates are renewed long before they expire. Two years leave room for an operator who forgets. */
 export const LEAF_DAYS = 730;
 
 export const DAY_MS = 86_400_000;
-/** Clocks of a cluster may differ: what is issued now was valid an hour ago. */
+/** The clocks of a cluster may differ, so a new certificate is valid from an hour ago. */
 const BACKDATE_MS = 3_600_000;
 const ALGORITHM = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' } as const;
 
@@ -65,7 +65,7 @@ export async function createAuthority(cluster: string, nowMs: number, days = CA_
   return { certificate: pemOf(certificate), key: await exportKey(keys.privateKey) };
 }
 
-/** Throws CONFIG_INVALID where the two are not an authority's, or do not belong together. */
+/** Throws CONFIG_INVALID if the certificate is not that of an authority, or if the key does not match it. */
 export async function loadAuthority({ certificate, key }: PemPair, where: string): Promise<Authority> {
   try {
     const loaded = new X509Certificate(certificate);
@@ -83,7 +83,7 @@ export async function loadAuthority({ certificate, key }: PemPair, where: string
   }
 }
 
-/** Key and certificate in one text, so that who reads the file never has one without the other. */
+/** Returns the key and the certificate in one text, so that a reader of the file never gets one without the other. */
 export async function issue(authority: Authority, request: Request, nowMs: number): Promise<string> {
   const keys = await generateKeys();
   const usages = [ExtendedKeyUsage.serverAuth, ...(request.client ? [ExtendedKeyUsage.clientAuth] : [])];

@@ -1,3 +1,4 @@
+// The certificates that a cluster needs, and how they are issued into files.
 import { X509Certificate } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
@@ -8,10 +9,10 @@ import { writeAtomically } from '../files.ts';
 import { type Authority, createAuthority, DAY_MS, issue, LEAF_DAYS, loadAuthority, type Request } from './authority.ts';
 import { caFileOf, caKeyFileOf, hasAuthority } from './paths.ts';
 
-/** What is good for less than this is issued anew whenever somebody looks. */
+/** A certificate that expires within this many days is reissued whenever the certificates are checked. */
 export const RENEW_DAYS = 90;
 
-/** How a machine calls itself. */
+/** The names under which a machine reaches itself. */
 const OWN_NAMES = ['localhost', '127.0.0.1', '::1'];
 
 export const nodeRequest = (cluster: string, node: number, host: string): Request => ({
@@ -23,8 +24,8 @@ export const nodeRequest = (cluster: string, node: number, host: string): Reques
 });
 
 /**
- * RW and RO ports pass TLS through, so a client that dialled any host, or a service name, may face any node's mysqld: each has all
- * names, and VERIFY_IDENTITY holds whoever is master.
+ * The read-write and read-only ports pass TLS through, so a client that dials any host or service name may reach any
+ * node's mysqld. Each certificate therefore has all names, and VERIFY_IDENTITY works whichever node is master.
  */
 export const mysqlRequest = (node: number, hosts: readonly string[], serviceNames: readonly string[]): Request => ({
   commonName: `phxsql mysql ${node}`,
@@ -42,19 +43,19 @@ export const adminRequest = (cluster: string): Request => ({
   days: LEAF_DAYS,
 });
 
-/** The authority in `caDir`, made if there is none. Throws CONFIG_INVALID. */
+/** Returns the authority in `caDir`, and creates it if there is none. Throws CONFIG_INVALID. */
 export async function provideAuthority(caDir: string, cluster: string, nowMs: number): Promise<Authority> {
   if (!hasAuthority(caDir)) {
     mkdirSync(caDir, { recursive: true, mode: 0o700 });
     const { certificate, key } = await createAuthority(cluster, nowMs);
-    // The certificate last: with it the authority is there.
+    // The certificate is written last, because its file marks the authority as complete.
     writeAtomically(caKeyFileOf(caDir), key, 'durable');
     writeAtomically(caFileOf(caDir), certificate, 'durable');
   }
   return readAuthority(caDir);
 }
 
-/** Of several certificates in ca.pem the first is the one that issues. Throws CONFIG_INVALID. */
+/** If ca.pem holds several certificates, the first one is the issuer. Throws CONFIG_INVALID. */
 export async function readAuthority(caDir: string): Promise<Authority> {
   let certificate: string;
   try {
@@ -62,13 +63,13 @@ export async function readAuthority(caDir: string): Promise<Authority> {
   } catch (error) {
     throw new PhxError('CONFIG_INVALID', `read certificate authority in ${caDir}: ${reasonOf(error)}`, {
       cause: error,
-      hint: 'only the machine on which the cluster was made has it; phxsql ca issue runs there',
+      hint: 'Only the machine on which the cluster was created has the authority. Run `phxsql ca` there.',
     });
   }
   return loadAuthority({ certificate, key: readSecret(caKeyFileOf(caDir)) }, caDir);
 }
 
-/** True if the certificate had to be issued: there was none, another authority's, one for less names, or one that ends soon. */
+/** Issues the certificate and returns true if it is missing, has another issuer, lacks a name or expires soon. */
 export async function provideCertificate(
   authority: Authority,
   file: string,

@@ -5,14 +5,14 @@ import type { TlsFiles } from '../../base/topology.ts';
 /**
  * The files of a cluster's certificates:
  *
- *    CA/ca.pem      what everybody trusts: the authority's certificate, the issuing one first (two while it is replaced)
- *       ca.key      the authority's key; nothing but phxsql ca needs it
- *       admin.pem   an administrator: key and certificate
- *    node.pem       a node, towards nodes
- *    mysql.pem      its mysqld and dump port, towards MySQL's clients
+ *   CA/ca.pem      The authority's certificate, which everybody trusts. During a rotation it has two, the issuer first.
+ *   CA/ca.key      The authority's key. Only the commands that issue certificates need it.
+ *   CA/admin.pem   An administrator's key and certificate.
+ *   node.pem       A node's key and certificate for connections between nodes.
+ *   mysql.pem      The key and certificate that its mysqld and its dump port show to MySQL clients.
  *
- * In a cluster on one machine CA is DIR/ca, and each node has its own in its directory. One that was made before there were any has
- * none, and goes on without on its loopback addresses.
+ * In a one-machine cluster, CA is DIR/ca and each node has its own files in its directory. A cluster that was created
+ * before certificates existed has none, and goes on without them on its loopback addresses.
  */
 export const caFileOf = (caDir: string): string => join(caDir, 'ca.pem');
 export const caKeyFileOf = (caDir: string): string => join(caDir, 'ca.key');
@@ -21,7 +21,7 @@ export const caDirOf = (dir: string): string => join(dir, 'ca');
 export const nodeFileOf = (nodeDir: string): string => join(nodeDir, 'node.pem');
 export const mysqlCertificateOf = (nodeDir: string): string => join(nodeDir, 'mysql.pem');
 
-/** [tls] of a node: as it is named in a configuration in DIR/node-N, and in one that stands alone on its host. */
+/** The [tls] table of a node: NODE_TLS for a configuration in DIR/node-N, HOST_TLS for one on a host of its own. */
 export const NODE_TLS = {
   ca: '../ca/ca.pem',
   cert: 'node.pem',
@@ -33,7 +33,7 @@ export const HOST_TLS = { ...NODE_TLS, ca: 'ca.pem', admin: 'admin.pem' } as con
 
 export const hasAuthority = (caDir: string): boolean => existsSync(caFileOf(caDir));
 
-/** As what commands on this machine call the nodes of the cluster in `dir`. */
+/** The TLS files with which commands on this machine call the nodes of the cluster in `dir`. */
 export function commandTls(dir: string, cluster: string): TlsFiles | null {
   const caDir = caDirOf(dir);
   if (!hasAuthority(caDir)) return null;

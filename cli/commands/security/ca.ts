@@ -1,8 +1,10 @@
+// The `phxsql ca` commands, which show, issue and rotate the cluster's certificates.
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { nodeList } from '../../../base/wording.ts';
 import { writeAtomically } from '../../../node/files.ts';
 import { DAY_MS } from '../../../node/pki/authority.ts';
 import { adminRequest, issueInto, mysqlRequest, nodeRequest, readAuthority } from '../../../node/pki/certificates.ts';
@@ -23,7 +25,7 @@ export type IssueOptions = CaOptions & Readonly<{ node?: number; host?: string; 
 
 export type RotateOptions = CaOptions & Readonly<{ authority?: true; finish?: true; timeout: number }>;
 
-const LOOK_MS = 500;
+const POLL_MS = 500;
 
 type Shown = Readonly<{
   file: string;
@@ -63,10 +65,10 @@ function table(shown: readonly Shown[], dir: string): string {
   const rows = shown.map(({ file, subject, daysLeft, names }) => [
     file.slice(dir.length + 1),
     subject,
-    daysLeft < 0 ? 'ended' : `${daysLeft} days`,
+    daysLeft < 0 ? 'expired' : `${daysLeft} days`,
     names,
   ]);
-  return columns([['file', 'of', 'ends in', 'names'], ...rows]).join('\n');
+  return columns([['file', 'subject', 'expires in', 'names'], ...rows]).join('\n');
 }
 
 /** `phxsql ca issue` */
@@ -80,7 +82,7 @@ export async function issueCertificates(flags: IssueOptions): Promise<void> {
   ) {
     throw new PhxError(
       'CONFIG_INVALID',
-      'issue certificates: give --out DIR, and --node ID with --host HOST, or --admin',
+      'issue certificates: use --out DIR together with either --node ID --host HOST or --admin',
     );
   }
   const caDir = caDirOf(dir);
@@ -115,41 +117,43 @@ export async function rotateCertificates(flags: RotateOptions): Promise<void> {
     else if (flags.authority) await beginAuthority(dir, cluster, now);
     const written = flags.finish || flags.authority ? copy() : await renew(dir, cluster, now);
     await report(flags.json, { written }, written.map((file) => `wrote ${file}`).join('\n'));
-    say('copy them to their hosts; phxsql status warns of what is not used');
-    tellOfAuthority(dir, now);
+    say('Copy these files to their hosts. `phxsql status` warns if a node cannot use one.');
+    warnIfAuthorityExpires(dir, now);
     return;
   }
   const end = systemClock.now() + flags.timeout * 1000;
   if (flags.authority) {
     await beginAuthority(dir, cluster, now);
-    await used(dir, cluster, end, 'trust the new authority');
+    await waitUntilUsed(dir, cluster, end, 'trust the new authority');
   }
   const written = await renew(dir, cluster, now);
-  await used(dir, cluster, end, 'use their new certificates');
+  await waitUntilUsed(dir, cluster, end, 'use their new certificates');
   if (flags.authority) {
     finishAuthority(dir, cluster);
-    await used(dir, cluster, end, 'trust the new authority only');
+    await waitUntilUsed(dir, cluster, end, 'trust the new authority only');
   }
   await report(flags.json, { written }, `issued ${written.length} certificates`);
-  tellOfAuthority(dir, now);
+  warnIfAuthorityExpires(dir, now);
 }
 
-function tellOfAuthority(dir: string, nowMs: number): void {
+function warnIfAuthorityExpires(dir: string, nowMs: number): void {
   const days = daysWithAuthority(dir, nowMs);
   if (days === null) return;
-  const end = days < 0 ? 'has ended' : `ends in ${days} days`;
-  say(`the authority ${end}, and with it what it issued: phxsql ca rotate --authority makes another`);
+  const end = days < 0 ? 'has expired' : `expires in ${days} days`;
+  say(
+    `The certificate authority ${end}, and its certificates with it. Replace it with \`phxsql ca rotate --authority\`.`,
+  );
 }
 
-/** Waits until every running node says it uses what lies in its directory. Throws TIMEOUT. */
-async function used(dir: string, cluster: Cluster, end: number, what: string): Promise<void> {
+/** Waits until every node reports that it uses the certificates in its directory. Throws TIMEOUT. */
+async function waitUntilUsed(dir: string, cluster: Cluster, end: number, what: string): Promise<void> {
   if (managerOf(dir) === null) {
-    say(`the cluster does not run: its nodes ${what} when they start`);
+    say(`The cluster is not running. Its nodes will ${what} when they start.`);
     return;
   }
   const trusts = certificatesIn(readFileSync(caFileOf(caDirOf(dir)), 'utf8')).map(({ serialNumber }) => serialNumber);
   for (;;) {
-    // Connections of its own each time: they are made with what is there now.
+    // Each poll opens new connections, so that they use the current certificates.
     const collector = new StatusCollector(statusSourceOf(dir, cluster), systemClock);
     const { replies } = await collector.ask();
     await collector.close();
@@ -160,16 +164,16 @@ async function used(dir: string, cluster: Cluster, end: number, what: string): P
       return certificates.length === 0 || !certificates.every((each) => isCurrent(each, nodeDirOf(dir, id), trusts));
     });
     if (behind.length === 0) {
-      say(`all nodes ${what}`);
+      say(`All nodes ${what}.`);
       return;
     }
     if (systemClock.now() >= end) {
-      const ids = behind.map(({ id }) => id).join(', ');
-      throw new PhxError('TIMEOUT', `rotate certificates: node ${ids} does not yet ${what}`, {
-        hint: 'is it running? the files are in place; phxsql ca rotate can be given again',
+      const nodes = nodeList(behind.map(({ id }) => id));
+      throw new PhxError('TIMEOUT', `rotate certificates: ${nodes} did not ${what} in time`, {
+        hint: 'The files are in place. Check with `phxsql status` that all nodes run, then repeat this command.',
       });
     }
-    await delay(systemClock, LOOK_MS);
+    await delay(systemClock, POLL_MS);
   }
 }
 
@@ -186,6 +190,6 @@ function isCurrent(
 async function clusterOf({ dir: where }: CaOptions): Promise<Readonly<{ dir: string; cluster: Cluster }>> {
   const dir = absoluteDir(where);
   const cluster = existingCluster(dir);
-  await readAuthority(caDirOf(dir)); // says what is missing
+  await readAuthority(caDirOf(dir)); // This throws with a hint if there is no authority.
   return { dir, cluster };
 }

@@ -25,17 +25,17 @@ import { isReady, statusLine } from '../../status-text.ts';
 
 export type SecretOptions = Readonly<{ json?: true; dir: string; timeout: number }>;
 
-const LOOK_MS = 500;
-const LOOK_MS_MAX = 5000;
-/** Until every MySQL has executed what the master said about the accounts. */
+const POLL_MS = 500;
+const STATUS_MS_MAX = 5000;
+/** How long each MySQL may take to execute the master's changes to the accounts. */
 const EXECUTED_MS_MAX = 60_000;
 
 /**
- * `phxsql secret rotate`: what a node that was restarted says is accepted by those that were not yet, at each step.
+ * `phxsql secret rotate`. At each step, the nodes that have been restarted and those that have not accept each other.
  *
  *    old ──► old, new ──restart──► new, old ──restart, accounts altered──► new ──restart──► done
  *
- * DIR/cluster.secret.next holds the new one until then: given again, the command goes on with it, from its first step.
+ * DIR/cluster.secret.next holds the new secret until the end, so an interrupted rotation resumes with the same one.
  */
 export async function rotateSecret({ dir: where, timeout, json }: SecretOptions): Promise<void> {
   const dir = absoluteDir(where);
@@ -55,26 +55,27 @@ export async function rotateSecret({ dir: where, timeout, json }: SecretOptions)
     writeAtomically(file, `${lines.join('\n')}\n`, 'durable');
     restartAll(dir, timeout);
   };
-  // Broken off behind this step, some present the new secret already: all accept it.
-  if (clusterSecret !== next) step([...old, next], 'every node is to accept the new secret');
-  if (old.length > 0) step([next, ...old], 'every node is to use the new secret');
-  for (const node of cluster.nodes) if (!witness.has(node)) await hasPassword(dir, node.id, next);
-  step([next], 'the old secret is to be accepted no more');
+  // If an earlier run got past this step, some nodes already use the new secret, and all of them accept it.
+  if (clusterSecret !== next)
+    step([...old, next], 'Step 1 of 3: restarting each node so that it also accepts the new secret.');
+  if (old.length > 0) step([next, ...old], 'Step 2 of 3: restarting each node so that it uses the new secret.');
+  for (const node of cluster.nodes) if (!witness.has(node)) await waitForPassword(dir, node.id, next);
+  step([next], 'Step 3 of 3: restarting each node so that it refuses the old secret.');
   rmSync(nextFile);
   await report(
     json,
     { file },
-    'the secret was replaced; replicas and CDC clients at the dump port need the new password of phxsql_repl (phxsql account replica show)',
+    'The secret was replaced. Replicas and CDC clients on the dump port need the new password of phxsql_repl, which `phxsql account replica show` prints.',
   );
 }
 
 async function requireHealthy(dir: string): Promise<void> {
   const collector = new StatusCollector(statusSourceOf(dir, existingCluster(dir)), systemClock);
-  const status = await collector.collect(LOOK_MS_MAX);
+  const status = await collector.collect(STATUS_MS_MAX);
   await collector.close();
   if (isReady(status)) return;
-  throw new PhxError('UNAVAILABLE', `replace the secret: not all nodes are well: ${statusLine(status)}`, {
-    hint: 'a node that is away would not hear of it',
+  throw new PhxError('UNAVAILABLE', `replace the secret: not all nodes are healthy: ${statusLine(status)}`, {
+    hint: 'A node that is down would miss the new secret. Bring all nodes back first.',
   });
 }
 
@@ -86,13 +87,13 @@ function restartAll(dir: string, timeout: number): void {
     'UNAVAILABLE',
     `replace the secret: the nodes were not all restarted${error ? `: ${error.message}` : ''}`,
     {
-      hint: 'phxsql status; then phxsql secret rotate again, which goes on',
+      hint: 'Check `phxsql status`, then run `phxsql secret rotate` again. It resumes the rotation.',
     },
   );
 }
 
-/** Its MySQL has executed what the master said: the agent's account has the password of `secret`. */
-async function hasPassword(dir: string, node: number, secret: string): Promise<void> {
+/** Waits until the agent's account in the node's MySQL has the password that follows from `secret`. */
+async function waitForPassword(dir: string, node: number, secret: string): Promise<void> {
   const { socket } = nodePaths(nodeDirOf(dir, node));
   const login = {
     socket: socketOf(dir, node, socket),
@@ -101,28 +102,28 @@ async function hasPassword(dir: string, node: number, secret: string): Promise<v
   };
   const end = systemClock.now() + EXECUTED_MS_MAX;
   for (;;) {
-    const lane = new AdminConnection(login, systemClock);
+    const connection = new AdminConnection(login, systemClock);
     try {
-      await lane.connect();
+      await connection.connect();
       return;
     } catch (error) {
       if (systemClock.now() >= end) {
         throw new PhxError(
           'TIMEOUT',
-          `replace the secret: node ${node} does not take the new password: ${reasonOf(error)}`,
+          `replace the secret: node ${node} does not accept the new password: ${reasonOf(error)}`,
           {
-            hint: 'phxsql status; then phxsql secret rotate again, which goes on',
+            hint: 'Check `phxsql status`, then run `phxsql secret rotate` again. It resumes the rotation.',
           },
         );
       }
-      await delay(systemClock, LOOK_MS);
+      await delay(systemClock, POLL_MS);
     } finally {
-      lane.destroy();
+      connection.destroy();
     }
   }
 }
 
-/** As its my.cnf says: a long path is shortened there. */
+/** Reads the socket from the node's my.cnf, because a path that is too long is replaced there. */
 function socketOf(dir: string, node: number, usual: string): string {
   const cnf = nodePaths(nodeDirOf(dir, node)).myCnf;
   const [, named] = /^socket=(.*)$/m.exec(existsSync(cnf) ? readFileSync(cnf, 'utf8') : '') ?? [];

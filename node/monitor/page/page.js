@@ -17,6 +17,7 @@ const EVENT_SEVERITIES = {
   mysqld: 'critical',
   process: 'critical',
   lease: 'critical',
+  writes: 'warning',
   applier: 'warning',
   store: 'critical',
   verify: 'critical',

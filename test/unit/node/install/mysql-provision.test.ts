@@ -127,7 +127,7 @@ describe('findMysqld', () => {
       'echo "error while loading shared libraries: libaio.so.1" >&2; exit 127',
     );
     await expect(find({ PHXSQL_MYSQLD: broken })).rejects.toThrow(
-      /ended with 127: error while loading shared libraries: libaio/,
+      /exited with 127: error while loading shared libraries: libaio/,
     );
   });
 
@@ -139,8 +139,8 @@ describe('findMysqld', () => {
     const install = await find({ PATH: [maria, old, good].map(dirname).join(':') });
     expect(install).toMatchObject({ source: 'path', command: [good] });
     expect(lines).toEqual([
-      expect.stringMatching(/^passing over .*maria.*MariaDB/) as string,
-      expect.stringMatching(/^passing over .*old.*5\.7\.44 is older/) as string,
+      expect.stringMatching(/^skipping a mysqld: .*maria.*MariaDB/) as string,
+      expect.stringMatching(/^skipping a mysqld: .*old.*5\.7\.44 is older/) as string,
     ]);
   });
 
@@ -170,7 +170,7 @@ describe('findMysqld', () => {
   });
 
   test('an unknown CPU architecture', () => {
-    expect(() => debianArch('mips')).toThrow(/no recipe for CPU architecture mips/);
+    expect(() => debianArch('mips')).toThrow(/cannot download MySQL for the CPU architecture mips/);
     expect(debianArch('arm64')).toMatchObject({ debian: 'arm64', loader: 'ld-linux-aarch64.so.1' });
   });
 });

@@ -60,21 +60,21 @@ const ofReplica = (more: Partial<HealthFacts> = {}) => facts({ view: masterView(
 
 describe('/primary', () => {
   it('is the node whose lease is confirmed, and no other', () => {
-    expect(primary(facts({})).well).toBe(true);
-    expect(primary(ofReplica())).toEqual({ well: false, reason: 'node 2 is the master' });
+    expect(primary(facts({})).passed).toBe(true);
+    expect(primary(ofReplica())).toEqual({ passed: false, reason: 'node 2 is the master' });
   });
 
   it('ends with the lease, by either clock', () => {
-    expect(primary(facts({ now: NOW + 1001 })).well).toBe(false);
-    expect(primary(facts({ wall: WALL + 1001 })).well).toBe(false);
+    expect(primary(facts({ now: NOW + 1001 })).passed).toBe(false);
+    expect(primary(facts({ wall: WALL + 1001 })).passed).toBe(false);
   });
 
   it('says why there is none', () => {
     expect(primary(facts({ view: { ...NO_VIEW, reason: 'waiting for an election' } }))).toEqual({
-      well: false,
+      passed: false,
       reason: 'waiting for an election',
     });
-    expect(primary(facts({ view: null })).well).toBe(false);
+    expect(primary(facts({ view: null })).passed).toBe(false);
   });
 
   it('is nobody while the supervisor is silent', () => {
@@ -84,68 +84,71 @@ describe('/primary', () => {
 
 describe('/replica', () => {
   it('is a healthy slave within the lag that is asked for', () => {
-    expect(replica(ofReplica({ status: asReplica(400) }), 500).well).toBe(true);
+    expect(replica(ofReplica({ status: asReplica(400) }), 500).passed).toBe(true);
     expect(replica(ofReplica({ status: asReplica(501) }), 500)).toEqual({
-      well: false,
+      passed: false,
       reason: '501 ms behind, 500 allowed',
     });
   });
 
   it('counts what others know of its lag, from a second on', () => {
     const view = { ...masterView(2), slaves: [slave(1, 7000)] };
-    expect(replica(ofReplica({ view }), 5000).well).toBe(false);
+    expect(replica(ofReplica({ view }), 5000).passed).toBe(false);
     // Below a second that number may be old.
-    expect(replica(ofReplica({ view: { ...view, slaves: [slave(1, 900)] } }), 500).well).toBe(true);
+    expect(replica(ofReplica({ view: { ...view, slaves: [slave(1, 900)] } }), 500).passed).toBe(true);
   });
 
   it('is not the master, not one whose lag nobody knows, not one that is out of rotation', () => {
     expect(replica(facts({}), 1000).reason).toBe('it is the master');
-    expect(replica(ofReplica({ status: 'no answer' }), 1000).well).toBe(false);
+    expect(replica(ofReplica({ status: 'no answer' }), 1000).passed).toBe(false);
     const recovering = status({ role: 'recovering', servingReads: false, servingWrites: false, reason: 'cuts' });
     const view = { ...masterView(2), slaves: [] };
-    expect(replica(ofReplica({ view, status: recovering }), 1000)).toEqual({ well: false, reason: 'recovering: cuts' });
-    expect(replica(ofReplica({ witness: true }), 1000).well).toBe(false);
+    expect(replica(ofReplica({ view, status: recovering }), 1000)).toEqual({
+      passed: false,
+      reason: 'recovering: cuts',
+    });
+    expect(replica(ofReplica({ witness: true }), 1000).passed).toBe(false);
   });
 
   it('/read-only takes the master, too', () => {
-    expect(readOnly(facts({}), 1000).well).toBe(true);
-    expect(readOnly(ofReplica(), 1000).well).toBe(true);
-    expect(readOnly(ofReplica({ status: asReplica(2000) }), 1000).well).toBe(false);
+    expect(readOnly(facts({}), 1000).passed).toBe(true);
+    expect(readOnly(ofReplica(), 1000).passed).toBe(true);
+    expect(readOnly(ofReplica({ status: asReplica(2000) }), 1000).passed).toBe(false);
   });
 });
 
 describe('/health and /ready', () => {
   it('are the same for a node in its role', () => {
     for (const each of [facts({}), ofReplica()]) {
-      expect(health(each).well).toBe(true);
-      expect(ready(each).well).toBe(true);
+      expect(health(each).passed).toBe(true);
+      expect(ready(each).passed).toBe(true);
     }
   });
 
   it('name what does not run', () => {
     expect(health(facts({ news: running(['mysqld', 'agent']) })).reason).toBe('not running: agent, mysqld');
-    expect(health(facts({ news: null })).well).toBe(false);
+    expect(health(facts({ news: null })).passed).toBe(false);
   });
 
   it('a restart of the log store alone is no ill health of a node that serves', () => {
-    expect(health(facts({ status: 'connection refused' })).well).toBe(true);
-    expect(ready(facts({ status: 'connection refused' })).well).toBe(false);
-    expect(health(facts({ status: 'connection refused', view: NO_VIEW })).well).toBe(false);
+    expect(health(facts({ status: 'connection refused' })).passed).toBe(true);
+    expect(ready(facts({ status: 'connection refused' })).passed).toBe(false);
+    expect(health(facts({ status: 'connection refused', view: NO_VIEW })).passed).toBe(false);
   });
 
   it('a node that is healthy and does not vote is not ready, unless it is a learner', () => {
     const agent = { role: 'replica' as const, servingReads: true, servingWrites: false, reason: '' };
     const voteless = { voting: false, votingReason: 'its store forgot' };
     expect(ready(ofReplica({ status: status(agent, voteless) })).reason).toBe('does not vote: its store forgot');
-    expect(ready(ofReplica({ status: status(agent, { ...voteless, membership: { kind: 'learner' } }) })).well).toBe(
+    expect(ready(ofReplica({ status: status(agent, { ...voteless, membership: { kind: 'learner' } }) })).passed).toBe(
       true,
     );
   });
 
   it('a witness has no agent to ask', () => {
     const witness = facts({ witness: true, status: status(null), view: masterView(2) });
-    expect(health(witness).well).toBe(true);
-    expect(ready(witness).well).toBe(true);
+    expect(health(witness).passed).toBe(true);
+    expect(ready(witness).passed).toBe(true);
   });
 
   it('a node that is removed is not ready', () => {
