@@ -23,7 +23,7 @@ describe('the Kubernetes manifest', () => {
   const one = (kind: string, name: string): Manifest =>
     manifests.find((each) => each.kind === kind && each.metadata.name === name)!;
 
-  test('is what the schemas of Kubernetes allow', () => {
+  test('is valid by the schemas of Kubernetes', () => {
     expect(documents.flatMap(({ errors }) => errors)).toEqual([]);
     const models = { Service, StatefulSet, PodDisruptionBudget, NetworkPolicy };
     for (const manifest of manifests) {
@@ -31,7 +31,7 @@ describe('the Kubernetes manifest', () => {
       expect(() => new Model(manifest as never).validate(), `${manifest.kind} ${manifest.metadata.name}`).not.toThrow();
     }
     expect(manifests).toHaveLength(7);
-    // The validator bites.
+    // The validator does reject an invalid manifest.
     const spoilt = { ...one('StatefulSet', 'phxsql'), spec: { replicas: 'three' } };
     expect(() => new StatefulSet(spoilt as never).validate()).toThrow();
   });
@@ -77,7 +77,7 @@ describe('the Kubernetes manifest', () => {
         expect(Object.keys(ports).includes(targetPort ?? '') || Object.values(ports).includes(port)).toBe(true);
       }
     }
-    // Serving its role; and only a minority is ever moved at once.
+    // A pod is ready when it serves in its role, and only a minority may be evicted at once.
     expect(node.readinessProbe.httpGet).toEqual({ path: '/ready', port: 'http' });
     const budget = one('PodDisruptionBudget', 'phxsql').spec as {
       maxUnavailable: number;
@@ -93,7 +93,7 @@ describe('the Kubernetes manifest', () => {
     for (const container of [node, ...set.template.spec.initContainers]) {
       for (const mount of container.volumeMounts) expect(volumes).toContain(mount.name);
     }
-    // What the image keeps, in a pod's file system that cannot be written otherwise.
+    // The root file system is read-only, so every path that the image writes to needs a volume.
     expect(node.volumeMounts.map(({ mountPath }) => mountPath)).toEqual(
       expect.arrayContaining(['/var/lib/phxsql', '/etc/phxsql', '/var/cache/phxsql', '/tmp']),
     );
@@ -151,7 +151,7 @@ describe('the systemd unit', () => {
     copyFileSync(join(deploy, 'phxsql@.service'), unit);
     mkdirSync(`${unit}.d`);
     copyFileSync(join(deploy, 'hooks', 'phxsql-vip.conf'), join(`${unit}.d`, 'phxsql-vip.conf'));
-    // It says what it does not know, and still ends with 0.
+    // It prints the settings that it does not know, but still exits with 0.
     const said = execFileSync('sh', ['-c', '"$0" verify --man=no "$1" 2>&1', analyze as string, unit], {
       encoding: 'utf8',
     });
@@ -162,7 +162,7 @@ describe('the systemd unit', () => {
     expect(read('phxsql@.service')).toMatch(/^TasksMax=infinity$/m);
   });
 
-  test('SIGTERM reaches the supervisor alone, which has longer than its own bounds', () => {
+  test('SIGTERM reaches the supervisor alone, which gets more time than it needs to stop', () => {
     const unit = read('phxsql@.service');
     expect(unit).toMatch(/^KillMode=mixed$/m);
     const seconds = Number(/^TimeoutStopSec=(\d+)$/m.exec(unit)?.[1]);

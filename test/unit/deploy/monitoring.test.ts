@@ -43,7 +43,7 @@ describe('alert rules', () => {
     expect(rules.filter((name) => !fired.some(({ alertname }) => alertname === name))).toEqual([]);
   });
 
-  it('use metrics there are', () => {
+  it('use only metrics that exist', () => {
     const exprs = read('prometheus', 'alerts.yml').match(/^ *expr: .*$/gm) ?? [];
     expect(exprs.length).toBeGreaterThan(10);
     expect(exprs.flatMap(unknownIn)).toEqual([]);
@@ -55,7 +55,7 @@ describe('the Grafana dashboard', () => {
   type Panel = { title: string; targets: { expr: string }[]; gridPos: { x: number; y: number; w: number; h: number } };
   const { panels } = JSON.parse(read('grafana', 'phxsql.json')) as { panels: Panel[] };
 
-  it('queries metrics there are, under titles of their own', () => {
+  it('queries only metrics that exist, in panels with distinct titles', () => {
     const exprs = panels.flatMap(({ targets }) => targets.map(({ expr }) => expr));
     expect(exprs.length).toBeGreaterThan(25);
     expect(exprs.flatMap(unknownIn)).toEqual([]);
@@ -88,19 +88,22 @@ describe('the Grafana dashboard', () => {
 
 describe('examples for load balancers', () => {
   const routes = routesOf({} as never);
-  it.each(['haproxy.cfg', 'keepalived.conf', 'kubernetes-probes.yaml'])('%s asks for paths there are', async (file) => {
-    const asked = [...read('loadbalancer', file).matchAll(/(?:uri |path: |:18080)(\/[a-z-]+)/g)].map(
-      ([, path]) => path,
-    );
-    expect(asked.length).toBeGreaterThan(0);
-    for (const path of asked) expect(Object.keys(routes)).toContain(path);
-    const nothing = {
-      method: 'GET',
-      path: '/no-such',
-      query: new URLSearchParams(),
-      authorization: undefined,
-      body: '',
-    };
-    expect((await answer(routes, nothing)).code).toBe(404);
-  });
+  it.each(['haproxy.cfg', 'keepalived.conf', 'kubernetes-probes.yaml'])(
+    '%s uses only routes that exist',
+    async (file) => {
+      const asked = [...read('loadbalancer', file).matchAll(/(?:uri |path: |:18080)(\/[a-z-]+)/g)].map(
+        ([, path]) => path,
+      );
+      expect(asked.length).toBeGreaterThan(0);
+      for (const path of asked) expect(Object.keys(routes)).toContain(path);
+      const nothing = {
+        method: 'GET',
+        path: '/no-such',
+        query: new URLSearchParams(),
+        authorization: undefined,
+        body: '',
+      };
+      expect((await answer(routes, nothing)).code).toBe(404);
+    },
+  );
 });

@@ -44,19 +44,19 @@ describe('samples of several processes', () => {
     expect(out).toContain('phxsql_process_event_loop_delay_max_seconds{process="proxy"} 0.2\n');
   });
 
-  it('under a name of another version are left out', async () => {
+  it('with a name from another release are left out', async () => {
     const alien = { name: 'phxsql_of_tomorrow', value: 1 } as unknown as Sample;
     expect(await text([alien, { name: 'phxsql_epoch', value: 1 }])).not.toContain('tomorrow');
   });
 
-  it('whose labels hold anything are escaped', async () => {
+  it('with special characters in their labels are escaped', async () => {
     const labels = { version: 'a"b\\c\nd', mysql: '', cluster: '', node: '1' };
     expect(await text([{ name: 'phxsql_build_info', labels, value: 1 }])).toContain('version="a\\"b\\\\c\\nd"');
   });
 });
 
 describe('a proxy worker', () => {
-  it('tells of each of its ports, the statement-aware one too', () => {
+  it('reports each of its ports, including the statement-aware port', () => {
     const common = {
       connections: 3,
       waiting: 1,
@@ -95,7 +95,7 @@ describe('the catalogue', () => {
 });
 
 describe('binlogsvr', () => {
-  it('says the age of the lease only while an epoch is open, and who is meant to have no vote', () => {
+  it('reports the age of the lease only while an epoch is open, and whether the node is a learner', () => {
     const members = [{ node: 1, kind: 'learner' }];
     const view = { node: 0, members, gtidSet: '', agent: null, open: false, leaseRemainingMs: 0, needsClone: '' };
     const binlogsvr = {

@@ -59,17 +59,17 @@ const facts = (more: Partial<HealthFacts>): HealthFacts => ({
 const ofReplica = (more: Partial<HealthFacts> = {}) => facts({ view: masterView(2), status: asReplica(), ...more });
 
 describe('/primary', () => {
-  it('is the node whose lease is confirmed, and no other', () => {
+  it('passes only on the node whose lease is confirmed', () => {
     expect(primary(facts({})).passed).toBe(true);
     expect(primary(ofReplica())).toEqual({ passed: false, reason: 'node 2 is the master' });
   });
 
-  it('ends with the lease, by either clock', () => {
+  it('fails when the lease has expired by either clock', () => {
     expect(primary(facts({ now: NOW + 1001 })).passed).toBe(false);
     expect(primary(facts({ wall: WALL + 1001 })).passed).toBe(false);
   });
 
-  it('says why there is none', () => {
+  it('says why there is no master', () => {
     expect(primary(facts({ view: { ...NO_VIEW, reason: 'waiting for an election' } }))).toEqual({
       passed: false,
       reason: 'waiting for an election',
@@ -77,13 +77,13 @@ describe('/primary', () => {
     expect(primary(facts({ view: null })).passed).toBe(false);
   });
 
-  it('is nobody while the supervisor is silent', () => {
+  it('fails while the supervisor is silent', () => {
     expect(primary(facts({ silentMs: SILENT_MS_MAX + 1 })).reason).toContain('silent');
   });
 });
 
 describe('/replica', () => {
-  it('is a healthy slave within the lag that is asked for', () => {
+  it('passes on a healthy replica within the requested lag', () => {
     expect(replica(ofReplica({ status: asReplica(400) }), 500).passed).toBe(true);
     expect(replica(ofReplica({ status: asReplica(501) }), 500)).toEqual({
       passed: false,
@@ -91,14 +91,14 @@ describe('/replica', () => {
     });
   });
 
-  it('counts what others know of its lag, from a second on', () => {
+  it('uses the lag in the view too, if that is at least a second', () => {
     const view = { ...masterView(2), slaves: [slave(1, 7000)] };
     expect(replica(ofReplica({ view }), 5000).passed).toBe(false);
     // Below a second that number may be old.
     expect(replica(ofReplica({ view: { ...view, slaves: [slave(1, 900)] } }), 500).passed).toBe(true);
   });
 
-  it('is not the master, not one whose lag nobody knows, not one that is out of rotation', () => {
+  it('fails on the master, on a replica with unknown lag, and on one that takes no reads', () => {
     expect(replica(facts({}), 1000).reason).toBe('it is the master');
     expect(replica(ofReplica({ status: 'no answer' }), 1000).passed).toBe(false);
     const recovering = status({ role: 'recovering', servingReads: false, servingWrites: false, reason: 'cuts' });
@@ -110,7 +110,7 @@ describe('/replica', () => {
     expect(replica(ofReplica({ witness: true }), 1000).passed).toBe(false);
   });
 
-  it('/read-only takes the master, too', () => {
+  it('/read-only also passes on the master', () => {
     expect(readOnly(facts({}), 1000).passed).toBe(true);
     expect(readOnly(ofReplica(), 1000).passed).toBe(true);
     expect(readOnly(ofReplica({ status: asReplica(2000) }), 1000).passed).toBe(false);
@@ -125,12 +125,12 @@ describe('/health and /ready', () => {
     }
   });
 
-  it('name what does not run', () => {
+  it('name the processes that are not running', () => {
     expect(health(facts({ news: running(['mysqld', 'agent']) })).reason).toBe('not running: agent, mysqld');
     expect(health(facts({ news: null })).passed).toBe(false);
   });
 
-  it('a restart of the log store alone is no ill health of a node that serves', () => {
+  it('a serving node stays healthy while only its log store restarts', () => {
     expect(health(facts({ status: 'connection refused' })).passed).toBe(true);
     expect(ready(facts({ status: 'connection refused' })).passed).toBe(false);
     expect(health(facts({ status: 'connection refused', view: NO_VIEW })).passed).toBe(false);
@@ -156,7 +156,7 @@ describe('/health and /ready', () => {
     expect(ready(ofReplica({ view })).reason).toContain('removed');
   });
 
-  it('an agent that fell silent or waits is told in its own words', () => {
+  it('a silent or waiting agent is reported with its own reason', () => {
     const silent = status({ role: 'replica', servingReads: true, servingWrites: false, reason: '' });
     expect(health(ofReplica({ status: { ...silent, view: { ...silent.view, agentAlive: false } } })).reason).toContain(
       'does not report',

@@ -16,7 +16,7 @@ const status = (transactions: number, master = 1): ClusterStatus =>
 const acks = (count: number, ms: number, pid = 7): ReadonlyMap<number, Reply> =>
   new Map([[1, { status: { view: { sync: { pid, ackedTransactions: count, ackedMs: ms } } } } as unknown as Reply]]);
 
-it('tells rates between two looks, and nothing where nothing is known', () => {
+it('computes rates between two samples, and null where they are unknown', () => {
   const history = new History();
   history.sample(0, status(100), acks(10, 50));
   history.sample(5000, status(600), acks(510, 2550));
@@ -40,7 +40,7 @@ it('forgets what is older than an hour', () => {
   expect(history.points[0]?.at).toBeGreaterThan(HISTORY_MS);
 });
 
-it('a switchover needs a token that is set, and shown', async () => {
+it('a switchover needs a token that is configured and sent', async () => {
   const ask = (token: string | null, authorization: string | undefined, body = '{"to":2}') => {
     const question = { method: 'POST', path: '/switchover', query: new URLSearchParams(), authorization, body };
     return switchoverAnswer(question, { token, handOver: async (to) => ({ result: to === 2 ? 'done' : 'refused' }) });

@@ -22,7 +22,7 @@ const master = (node: number, epoch: number) => ({
 const elected = (node: number, epoch: number) => ({ epoch, elected: node, master: null, reason: 'not open yet' });
 const fenced = (epoch: number) => ({ epoch, elected: 0, master: null, reason: 'fenced' });
 
-/** What node 1 calls over a series of views. */
+/** Returns the hooks that node 1 calls for a series of views. */
 function series(...views: Parameters<typeof hookCalls>[1][]): string[] {
   let state: HookState = HOOKS_BEGIN;
   return views.map((view) => {
@@ -32,8 +32,8 @@ function series(...views: Parameters<typeof hookCalls>[1][]): string[] {
   });
 }
 
-describe('what a change of master calls for', () => {
-  it('on the node that becomes it and the one that was', () => {
+describe('the hooks for a change of master', () => {
+  it('run on the new and on the former master', () => {
     expect(series(master(1, 1), master(1, 1), fenced(1), elected(2, 2), master(2, 2))).toEqual([
       ...['on_promote', '', 'on_demote', '', ''],
     ]);
@@ -42,11 +42,11 @@ describe('what a change of master calls for', () => {
     ]);
   });
 
-  it('a lease that is not confirmed for a moment calls for nothing', () => {
+  it('a lease that is not confirmed for a moment calls no hook', () => {
     expect(series(master(1, 1), elected(1, 1), master(1, 1))).toEqual(['on_promote', '', '']);
   });
 
-  it('the same node again is promoted again, without a failover', () => {
+  it('a node that is re-elected is promoted again, without on_failover', () => {
     expect(series(master(1, 1), fenced(1), elected(1, 2), master(1, 2))).toEqual([
       'on_promote',
       'on_demote',
@@ -55,7 +55,7 @@ describe('what a change of master calls for', () => {
     ]);
   });
 
-  it('a monitor that begins says what its node is, once it knows', () => {
+  it('a starting monitor announces the role of its node once it knows it', () => {
     expect(series({ epoch: 0, elected: 0, master: null, reason: '' }, elected(1, 3), master(1, 3))).toEqual([
       '',
       '',
@@ -65,7 +65,7 @@ describe('what a change of master calls for', () => {
   });
 });
 
-it('a node that stops answering is told by the master, once', () => {
+it('a node that stops answering is reported by the master, once', () => {
   const up = new Map([
     [1, ''],
     [2, ''],
@@ -109,7 +109,7 @@ describe('hooks', () => {
   const promote = { hook: 'on_promote', facts: { master: '1', epoch: '4' } } as const;
   const demote = { hook: 'on_demote', facts: { master: '2', epoch: '5' } } as const;
 
-  it('a master that is cut off gives its address up, though it never hears who is next', async () => {
+  it('a master that is cut off releases its address, although it never learns of its successor', async () => {
     const file = join(dir.path, 'hook');
     writeFileSync(file, '#!/bin/sh\n', { mode: 0o755 });
     const told: string[] = [];
@@ -126,7 +126,7 @@ describe('hooks', () => {
     const heard = (master: ProxyView['master']): void =>
       monitor.heard({ kind: 'view', view: { ...NO_VIEW, epoch: 4, elected: 1, master } });
     const here = { node: 1, host: '127.0.0.1', port: 1 };
-    // Not confirmed for a moment: nothing ends.
+    // A lease that is briefly unconfirmed does not demote it.
     for (const master of [here, null, here]) heard(master);
     await until(() => told.length === 1);
     expect(told).toEqual(['on_promote']);
@@ -137,7 +137,7 @@ describe('hooks', () => {
     expect(told).toHaveLength(2);
   });
 
-  it('are told what happened, and nothing of this process', async () => {
+  it('get the facts of the event, but not the environment of the monitor', async () => {
     process.env['PHXSQL_ROOT_PASSWORD'] = 'secret';
     const { told, hooks } = runner('env | grep PHXSQL | sort');
     hooks.call([promote, { hook: 'on_failover', facts: {} }]);
@@ -159,7 +159,7 @@ describe('hooks', () => {
     expect(readFileSync(join(dir.path, 'order'), 'utf8')).toBe('on_promote\nend\non_demote\nend\n');
   });
 
-  it('that fail, hang or are not there are told, and the next one runs', async () => {
+  it('that fail, hang or are missing are reported, and the next one runs', async () => {
     const { told, hooks } = runner('[ $PHXSQL_HOOK = on_demote ] && exit 3; sleep 60 & wait', 300);
     hooks.call([promote, demote]);
     await until(() => told.length === 2);
@@ -171,7 +171,7 @@ describe('hooks', () => {
     expect(gone.told[0]?.['reason']).toContain('ENOENT');
   });
 
-  it('that cannot even be tried are told too, and the next one runs', async () => {
+  it('that cannot be spawned are reported too, and the next one runs', async () => {
     const { told, commands, hooks } = runner('true');
     commands.on_promote = `${commands.on_promote}/none`; // below a file: Node throws, where for others it says so later
     hooks.call([promote, demote]);
@@ -180,7 +180,7 @@ describe('hooks', () => {
     expect(told[0]?.['reason']).toContain('ENOTDIR');
   });
 
-  it('that are taken away while their call waits are not called', async () => {
+  it('that are removed while their call waits are not called', async () => {
     const { told, commands, hooks } = runner('sleep 0.2');
     hooks.call([promote, demote, { hook: 'on_node_down', facts: {} }]);
     commands.on_demote = null;
@@ -188,7 +188,7 @@ describe('hooks', () => {
     expect(told.map(({ hook }) => hook)).toEqual(['on_promote', 'on_node_down']);
   });
 
-  it('of a node that stops may end, for a bounded time', async () => {
+  it('get a limited time to finish when the node stops', async () => {
     const { told, hooks } = runner('[ $PHXSQL_HOOK = on_demote ] && exit; sleep 0.3');
     hooks.call([promote, demote]);
     await hooks.close();
@@ -210,7 +210,7 @@ it.skipIf(cannot)('the example moves an address between hosts, and neighbours he
     if (code !== 0) throw new Error(`${host}: ${commands.join('; ')}: ${code}: ${output}`);
     return output;
   };
-  // As the unit runs it with the drop-in: a user who may do what that names, and no more.
+  // It runs as under the unit with the drop-in: as a user with only the capabilities that the drop-in names.
   const [, given = ''] = /^AmbientCapabilities=(.+)$/m.exec(readFileSync(example('phxsql-vip.conf'), 'utf8')) ?? [];
   const set = ['-all', ...given.split(' ').map((name) => name.toLowerCase().replace('cap_', '+'))].join(',');
   const capabilities = `--inh-caps ${set} --ambient-caps ${set} --bounding-set ${set}`;

@@ -34,7 +34,7 @@ beforeEach(async () => {
 });
 afterEach(() => server.close());
 
-/** As it is, on the wire: fetch would tidy the path. */
+/** Sends the request unchanged. fetch would normalise the path. */
 async function raw(request: string): Promise<string> {
   const socket = connect(port, '127.0.0.1');
   let text = '';
@@ -68,7 +68,7 @@ describe('HTTP of a node', () => {
     }
   });
 
-  it('refuses to be written to', async () => {
+  it('refuses methods other than GET and HEAD', async () => {
     for (const method of ['POST', 'PUT', 'DELETE', 'PATCH', 'OPTIONS']) {
       const response = await get('/primary', method);
       expect(response.status).toBe(405);
@@ -76,13 +76,13 @@ describe('HTTP of a node', () => {
     }
   });
 
-  it('says what a lag looks like', async () => {
+  it('explains the format of the lag parameter', async () => {
     const response = await get('/replica?lag=soon');
     expect(response.status).toBe(400);
     expect(await response.json()).toEqual({ reason: 'lag=soon: write lag=500ms, lag=2s or lag=1m' });
   });
 
-  it('gives Prometheus its format', async () => {
+  it('serves metrics in the Prometheus text format', async () => {
     const response = await get('/metrics');
     expect(response.headers.get('content-type')).toBe('text/plain; version=0.0.4; charset=utf-8');
     expect(await response.text()).toContain('\nphxsql_epoch 3\n');
@@ -114,7 +114,7 @@ describe('HTTP of a node', () => {
     expect(await raw(`GET ${path} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n`)).toMatch(/^HTTP\/1\.1 404 /);
   });
 
-  it('answers what is no HTTP with 400, and goes on', async () => {
+  it('refuses malformed and oversized requests, and keeps serving', async () => {
     expect(await raw('\x16\x03\x01 hello\r\n\r\n')).toMatch(/^HTTP\/1\.1 400 /);
     expect(await raw(`GET /${'a'.repeat(20_000)} HTTP/1.1\r\n\r\n`)).toMatch(/^HTTP\/1\.1 431 /);
     const long = `POST /primary HTTP/1.1\r\nhost: x\r\ncontent-length: 100000\r\n\r\n${'x'.repeat(100_000)}`;

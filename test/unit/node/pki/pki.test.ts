@@ -67,7 +67,7 @@ describe('the authority of a cluster', () => {
     expect(await provideClusterCertificates(dir, cluster, NOW)).toEqual([]);
   });
 
-  test('names who each speaks for; mysqld has every name and speaks for nobody', async () => {
+  test('puts an identity into node certificates, and all names but no identity into those of mysqld', async () => {
     await provideAuthority(caDirOf(dir), cluster.name, NOW);
     await provideClusterCertificates(dir, cluster, NOW, { serviceNames: ['db.example.com', '*.svc'] });
     const speaksFor = (file: string) => identityOf({ subjectaltname: certificate(file).subjectAltName ?? '' }, 'local');
@@ -77,14 +77,14 @@ describe('the authority of a cluster', () => {
     expect(speaksFor(mysql)).toBeNull();
     for (const name of ['db.example.com', 'localhost']) expect(certificate(mysql).checkHost(name)).toBe(name);
     expect(certificate(mysql).checkIP('127.0.0.1')).toBe('127.0.0.1');
-    // A service name once given stays, and one more has all issued anew.
+    // A service name is remembered, and adding another one reissues the certificates.
     expect(await provideClusterCertificates(dir, cluster, NOW)).toEqual([]);
     const again = await provideClusterCertificates(dir, cluster, NOW, { serviceNames: ['db2'] });
     expect(again).toEqual(cluster.nodes.map(({ id }) => mysqlCertificateOf(nodeDirOf(dir, id))));
     expect(certificate(mysql).checkHost('db.example.com')).toBe('db.example.com');
   });
 
-  test('issues anew what ends soon', async () => {
+  test('reissues certificates that expire soon', async () => {
     await provideAuthority(caDirOf(dir), cluster.name, NOW);
     await provideClusterCertificates(dir, cluster, NOW);
     const end = Date.parse(certificate(files()[1]!).validTo);
@@ -111,7 +111,7 @@ describe('the authority of a cluster', () => {
     await readAuthority(caDirOf(dir));
   });
 
-  test('ends, and with it what it issued: another certificate is no help, and nodes say so', async () => {
+  test('expires together with its certificates, and nodes say that reissuing them does not help', async () => {
     await provideAuthority(caDirOf(dir), cluster.name, NOW);
     const late = NOW + (CA_DAYS - 20) * DAY;
     const [ca, cert] = [caFileOf(caDirOf(dir)), nodeFileOf(nodeDirOf(dir, 1))];
