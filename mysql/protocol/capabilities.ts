@@ -53,9 +53,24 @@ export const SERVER_STATUS = {
   MORE_RESULTS: 0x8,
   /** A cursor was opened: no rows follow its columns, they are fetched. */
   CURSOR_EXISTS: 0x40,
+  /** COM_STMT_FETCH has returned the last row, and the cursor is closed. */
+  LAST_ROW_SENT: 0x80,
+  NO_BACKSLASH_ESCAPES: 0x200,
+  /** The statement took longer than long_query_time. */
+  QUERY_WAS_SLOW: 0x800,
+  /** The result holds the OUT parameters of a prepared CALL. */
+  PS_OUT_PARAMS: 0x1000,
+  IN_TRANS_READONLY: 0x2000,
   /** With SESSION_TRACK: the OK packet ends with what changed in the session. */
   SESSION_STATE_CHANGED: 0x4000,
 } as const;
+
+/** The status flags that describe the session. The others describe one statement. */
+export const SESSION_STATUS_FLAGS =
+  SERVER_STATUS.IN_TRANS |
+  SERVER_STATUS.AUTOCOMMIT |
+  SERVER_STATUS.NO_BACKSLASH_ESCAPES |
+  SERVER_STATUS.IN_TRANS_READONLY;
 
 /** Whether all of `flags` are in `capabilities`. Both are unsigned 32-bit. */
 export function hasCapability(capabilities: number, flags: number): boolean {

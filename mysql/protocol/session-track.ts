@@ -120,15 +120,25 @@ export function encodeTrackedOk(ok: TrackedOk, tracks: boolean): Buffer {
 }
 
 /**
- * What is asked of a session whose changes are to be known. The settings behind those change nothing: named, they are told too,
- * and without them nobody can say how the session reads SQL text. Where sessions begin with autocommit off, their status says it is on
- * until it was on once (MySQL's bug 66884): the value it goes back to is read before anything is set. Needs no privilege; checked on 9.7.4.
+ * Variables that change a read's result, and whose defaults may differ between servers or over time. The collation
+ * follows the character set of the connection, because setting that character set changes the collation.
+ */
+export const INITIAL_VARIABLES: readonly string[] = [
+  ...['sql_mode', 'character_set_client', 'character_set_results', 'character_set_connection', 'collation_connection'],
+  ...['time_zone', 'lc_time_names', 'lc_messages', 'transaction_isolation', 'div_precision_increment'],
+  ...['default_week_format', 'group_concat_max_len', 'sql_select_limit', 'max_execution_time', 'max_sort_length'],
+  ...['cte_max_recursion_depth', 'block_encryption_mode', 'windowing_use_high_precision', 'sql_auto_is_null'],
+];
+
+/**
+ * Makes a server report every change of the session. It needs no privilege. Assigning a variable to itself changes
+ * nothing, but makes the server report its value. Where sessions begin with autocommit off, the status flags say that it
+ * is on until it has been on once (MySQL bug 66884). MySQL reads all values of a SET before it assigns any.
  */
 export const TRACK_EVERYTHING =
   "SET SESSION session_track_gtids='ALL_GTIDS', session_track_system_variables='*', session_track_state_change=ON, " +
   "session_track_schema=ON, session_track_transaction_info='CHARACTERISTICS', " +
-  'sql_mode=@@SESSION.sql_mode, character_set_client=@@SESSION.character_set_client, ' +
-  'character_set_connection=@@SESSION.character_set_connection, collation_connection=@@SESSION.collation_connection, ' +
+  `${INITIAL_VARIABLES.map((name) => `${name}=@@SESSION.${name}`).join(', ')}, ` +
   'autocommit=1, autocommit=@@SESSION.autocommit';
 
 /**

@@ -48,6 +48,30 @@ export function parseExecute(payload: Uint8Array, parameters: number, attributes
   return { statementId, cursor, typesFlagAt, types: Buffer.from(payload.subarray(from, reader.offset)) };
 }
 
+/**
+ * The first parameter of a COM_STMT_EXECUTE as text, if it is a number or a string. There may be at most eight
+ * parameters and query attributes. Throws MYSQL_PROTOCOL.
+ */
+export function firstParameter(payload: Buffer, layout: ExecuteLayout, types: Buffer): string | null {
+  const { typesFlagAt } = layout;
+  // The bitmap of NULL values has one byte, behind the ten of the head and the count that attributes add.
+  if (typesFlagAt === null || typesFlagAt > 12 || (payload[typesFlagAt - 1]! & 1) === 1) return null;
+  const reader = new ByteReader(payload, 'COM_STMT_EXECUTE');
+  reader.skip(typesFlagAt + 1 + (layout.types?.length ?? 0));
+  const type = types[0]!;
+  const size = VALUE_BYTES.get(type) ?? 0;
+  if (size === -1) return reader.lenencBytes().toString('latin1');
+  if (size <= 0 || type === TYPE_FLOAT) return null;
+  const bytes = reader.bytes(size);
+  if (type === TYPE_DOUBLE) return String(bytes.readDoubleLE());
+  const unsigned = (types[1]! & 0x80) !== 0;
+  if (size === 8) return String(unsigned ? bytes.readBigUInt64LE() : bytes.readBigInt64LE());
+  return String(unsigned ? bytes.readUIntLE(0, size) : bytes.readIntLE(0, size));
+}
+
+const TYPE_FLOAT = 0x04;
+const TYPE_DOUBLE = 0x05;
+
 /** The command for another server: its statement id, and `types` put in if that one has not heard them. */
 export function rewriteExecute(payload: Buffer, layout: ExecuteLayout, id: number, types: Buffer | null): Buffer {
   if (types === null || layout.types !== null || layout.typesFlagAt === null) return withStatementId(payload, id);

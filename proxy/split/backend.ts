@@ -22,6 +22,9 @@ import { BackendLogin, type BackendLoginOptions } from './login/backend-login.ts
 import type { Reply } from './reply.ts';
 import { Watermark } from './watermark.ts';
 
+/** The error of a statement that KILL QUERY has ended. */
+export const QUERY_INTERRUPTED = 1317;
+
 const KEEPALIVE_MS = 30_000;
 /** Answers to what we ask ourselves. */
 const OWN_ANSWER_BYTES_MAX = 8 * 1024 * 1024;
@@ -70,6 +73,10 @@ export class ServerRefused extends PhxError {
     super('MYSQL_PROTOCOL', `${what}: ${parseErr(err).message}`);
     this.err = err;
   }
+
+  get errno(): number {
+    return this.err.readUInt16LE(1);
+  }
 }
 
 /**
@@ -94,6 +101,8 @@ export class BackendSession implements ReadHolder {
   /** COM_RESET_CONNECTION has to be said first. */
   needsReset = false;
   usedAt = 0;
+  /** The session's max_allowed_packet. Null until askPacketLimit() has run. */
+  packetLimit: number | null = null;
   /** The session ended while nothing was asked of it; `farewell` is an ERR packet the server sent unasked. */
   onLost: (reason: string, farewell: Buffer | null, byServer: boolean) => void = () => {};
   #socket: Socket;
@@ -278,6 +287,29 @@ export class BackendSession implements ReadHolder {
     const ok = parseTrackedOk(last);
     this.learn(ok);
     return { rows: result.kind === 'rows' ? result.rows : [], ok };
+  }
+
+  /** Rejects with MYSQL_DOWN. A session that may not ask counts as having no limit. */
+  async askPacketLimit(): Promise<void> {
+    this.packetLimit = Number.POSITIVE_INFINITY;
+    try {
+      const { rows } = await this.query('SELECT CONVERT(@@SESSION.max_allowed_packet USING binary) LIMIT 1');
+      this.packetLimit = Number(rows[0]?.[0]) || Number.POSITIVE_INFINITY;
+    } catch (error) {
+      if (!(error instanceof ServerRefused) || error.errno === QUERY_INTERRUPTED) throw error;
+    }
+  }
+
+  /** Waits until `answered` settles, but at most `ms`. Never rejects. */
+  waitAtMost(ms: number, answered: Promise<void>): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#host.clock.after(ms, resolve);
+      const settled = (): void => {
+        cancel();
+        resolve();
+      };
+      answered.then(settled, settled);
+    });
   }
 
   /** What it has executed, if it says so; true if it did. */

@@ -15,6 +15,9 @@ export const COMMAND_BYTES_MAX = 1024 * 1024;
 /** How much of a long command is its beginning: with the types of as many parameters as a statement may have. */
 export const COMMAND_HEAD_BYTES = 256 * 1024;
 const HEADER_BYTES = 4;
+const COMMANDS_PER_TURN = 64;
+/** MySQL reads an empty packet as COM_SLEEP, which no client may send. */
+const EMPTY_COMMAND = Buffer.from([0]);
 /** After our last byte was taken by the kernel: how long a client has to close its side. */
 const LINGER_MS = 1000;
 
@@ -42,6 +45,7 @@ export class ClientChannel {
   #drainWaiters: (() => void)[] = [];
   #compressed: CompressedStream | null = null;
   #readsDirectly = false;
+  #commandsInPieces = 0;
   /** We have said our last word, and drop what the client still sends. */
   #lingering = false;
   /** What was written past the socket's stream, which therefore has not counted it. */
@@ -171,6 +175,7 @@ export class ClientChannel {
    * Throws MYSQL_PROTOCOL when it does not begin with sequence 0.
    */
   command(): Promise<Command | null> {
+    if (this.#lingering || this.#closed) return Promise.resolve(null);
     if (this.#queue.length > 0 || this.#compressed !== null || this.#ended) return this.#commandInPieces();
     // Usually nothing is here yet, and the next read brings one whole command. That costs a single promise.
     return new Promise((resolve) => {
@@ -190,12 +195,18 @@ export class ClientChannel {
   }
 
   async #commandInPieces(): Promise<Command | null> {
+    // Commands that the port answers itself never wait for anything, so a flood of them would keep other clients out.
+    this.#commandsInPieces += 1;
+    if (this.#commandsInPieces % COMMANDS_PER_TURN === 0) await loopTurn();
     if (!(await this.has(HEADER_BYTES))) return null;
     const length = this.#length();
     const sequence = this.#queue.at(3);
     if (sequence !== 0)
       throw new PhxError('MYSQL_PROTOCOL', `read command: it begins with sequence ${sequence}, not 0`);
-    if (length === 0) throw new PhxError('MYSQL_PROTOCOL', 'read command: it is empty');
+    if (length === 0) {
+      this.take(HEADER_BYTES);
+      return { payload: EMPTY_COMMAND, long: null, sequence };
+    }
     if (length <= COMMAND_BYTES_MAX) {
       if (!(await this.has(HEADER_BYTES + length))) return null;
       return { payload: this.take(HEADER_BYTES + length).subarray(HEADER_BYTES), long: null, sequence };
@@ -309,7 +320,7 @@ export class ClientChannel {
 
   /** Says a last word and closes, giving the client a moment to read it. */
   end(last: Buffer | null): void {
-    if (this.#closed) return;
+    if (this.#closed || this.#lingering) return;
     if (last === null) this.#socket.end();
     else if (this.#compressed === null) this.#socket.end(last);
     else {
@@ -333,5 +344,12 @@ export class ClientChannel {
 
 /** A long command's packets end with one that is not full. */
 export const endsCommand = (length: number): boolean => length < PACKET_PAYLOAD_MAX;
-/** A file's packets end with an empty one. */
-export const endsFile = (length: number): boolean => length === 0;
+/** Recognises the end of one file: an empty packet, unless that only ends a packet of exactly 16 MiB. */
+export function endOfFile(): (length: number) => boolean {
+  let before = 0;
+  return (length) => {
+    const ends = length === 0 && before < PACKET_PAYLOAD_MAX;
+    before = length;
+    return ends;
+  };
+}

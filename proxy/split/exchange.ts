@@ -1,28 +1,37 @@
 import { PhxError } from '../../base/errors.ts';
+import { SESSION_STATUS_FLAGS } from '../../mysql/protocol/capabilities.ts';
+import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
 import type { TrackedOk } from '../../mysql/protocol/session-track.ts';
 import type { parsePrepared } from '../../mysql/protocol/statement.ts';
 import type { BackendSession } from './backend.ts';
-import { type ClientChannel, type Command, endsCommand, endsFile } from './channel.ts';
+import { type ClientChannel, type Command, endOfFile, endsCommand } from './channel.ts';
 import { Reply, type ReplyShape } from './reply.ts';
 import type { Servers } from './servers.ts';
-import { isCharacterSet } from './session-state.ts';
 import type { Statement } from './sql/classify.ts';
 
 /** What goes to a server: a whole payload, or a long command as it comes, with another statement id if it has one. */
 export type Outgoing = Buffer | Readonly<{ statementId: number | null }>;
 
-export type Outcome = Readonly<{ reply: Reply; lost: string | null }>;
+export type Outcome = Readonly<{
+  reply: Reply;
+  lost: string | null;
+  /** The command exceeded max_allowed_packet, so the server has closed. This is the sequence number for the error. */
+  oversized?: number | undefined;
+}>;
 
 type Hooks = Readonly<{
   onOk?: ((ok: TrackedOk, backend: BackendSession) => void) | undefined;
   statementId?: ((prepared: ReturnType<typeof parsePrepared>, backend: BackendSession) => number) | undefined;
 }>;
 
-/** What MySQL tells who has SESSION_TRACK unless told otherwise (session_track_system_variables). */
-const TOLD_VARIABLES: ReadonlySet<string> = new Set([
-  ...['time_zone', 'autocommit', 'character_set_client', 'character_set_results', 'character_set_connection'],
-]);
+/** These commands are no statements. Their OK packet repeats the warning count of the last statement. */
+const KEEP_WARNINGS: ReadonlySet<number> = new Set([COMMAND.PING, COMMAND.SET_OPTION, COMMAND.STMT_RESET]);
+/** A shorter command is written in one piece, before the server can refuse it. */
+const LARGE_COMMAND_BYTES = 64 * 1024;
+/** How long a server gets to refuse a packet by its header. A packet of exactly the limit is sometimes accepted. */
+const REFUSAL_MS = 2000;
+const HEADER_BYTES = 4;
 
 /**
  * One command to one server and its answer to the client, with back-pressure both ways: the server is not read from while the client
@@ -33,20 +42,29 @@ export class Exchange {
   readonly #servers: Servers;
   readonly #client: Readonly<{ eofPackets: boolean; tracks: boolean }>;
   #current: BackendSession | null = null;
-  /** The client set session_track_* itself: it sees what the server says. */
-  transparent = false;
-  /** An answer has changed the character sets. */
-  characterSetsChanged = false;
+  /** The server that ran the last statement, and how many warnings it reported. */
+  #warnedBy: BackendSession | null = null;
+  #warnings = 0;
   /** An answer has told an id of a row it inserted. */
   inserted = false;
 
-  readonly #shown = (ok: TrackedOk): TrackedOk => (this.transparent ? ok : shownTo(ok));
+  readonly #shown = (ok: TrackedOk): TrackedOk => (this.#client.tracks ? this.#servers.state.tracking.shown(ok) : ok);
 
   constructor(channel: ClientChannel, servers: Servers, client: Readonly<{ eofPackets: boolean; tracks: boolean }>) {
     this.#channel = channel;
     this.#servers = servers;
     this.#client = client;
     channel.onDrain = () => this.#current?.resume();
+  }
+
+  get hasWarnings(): boolean {
+    return this.#warnings > 0;
+  }
+
+  wasReset(): void {
+    this.inserted = false;
+    this.#warnedBy = null;
+    this.#warnings = 0;
   }
 
   /** Never rejects but for bugs and for a client that breaks the protocol. */
@@ -58,7 +76,14 @@ export class Exchange {
     outgoing: Outgoing,
     hooks: Hooks,
   ): Promise<Outcome> {
+    const large = command.payload.length > LARGE_COMMAND_BYTES;
+    if (large && backend.packetLimit === null && meaning?.follows === false) await backend.askPacketLimit();
+    const { state } = this.#servers;
+    const type = command.payload[0]!;
+    const keepsWarnings = KEEP_WARNINGS.has(type);
     let told = false;
+    let results = 0;
+    let oversized: number | undefined;
     let file: Promise<void> | null = null;
     const { statementId } = hooks;
     const reply = new Reply({
@@ -66,9 +91,14 @@ export class Exchange {
       eofPackets: this.#client.eofPackets,
       tracks: this.#client.tracks,
       shown: this.#shown,
+      status: state.status,
+      amend: (ok) => this.#amend(ok, backend, keepsWarnings),
+      mayHaveOutParameters: type === COMMAND.STMT_EXECUTE && meaning?.stepwise === true,
       onOk: (ok) => {
-        told = this.#learn(backend, meaning, ok);
+        told = this.#learn(backend, meaning, ok, results);
         this.#servers.beforeOk(backend, meaning, ok);
+        results += 1;
+        if (!keepsWarnings) this.#warnings = ok.warnings;
         hooks.onOk?.(ok, backend);
       },
       statementId: statementId === undefined ? undefined : (prepared) => statementId(prepared, backend),
@@ -78,14 +108,14 @@ export class Exchange {
     const answered = backend.relay(reply, (pieces) => {
       if (!this.#channel.writeAll(pieces)) backend.pause(); // until the client's 'drain'
       if (!reply.takeFileRequest()) return;
-      file = this.#passFile(backend, reply.shift).catch((error: Error) => backend.stopWaiting(error));
+      file = this.#passFile(backend, reply.serverSequence).catch((error: Error) => backend.stopWaiting(error));
     });
     try {
       // An answer, or the loss of the server, ends the wait for a whole command as well: there is no more to send.
-      if (Buffer.isBuffer(outgoing)) void backend.write(encodePacket(outgoing, 0));
+      if (Buffer.isBuffer(outgoing) && !large) void backend.write(encodePacket(outgoing, 0));
       else {
         answered.catch(() => {}); // It is awaited below, unless sending fails first.
-        await this.#send(backend, command, outgoing);
+        oversized = await this.#send(backend, command, outgoing, { reply, answered });
       }
       await answered;
       if (file !== null) await file;
@@ -99,37 +129,74 @@ export class Exchange {
     backend.resume();
     if (reply.error !== null) told = false;
     this.#servers.answered(backend, told);
-    return { reply, lost: null };
+    if (!keepsWarnings) {
+      this.#warnedBy = backend;
+      if (reply.error !== null) this.#warnings = 1;
+      else if (shape === 'prepared') this.#warnings = 0;
+    }
+    return { reply, lost: null, oversized };
+  }
+
+  /** Only the master knows the session's status flags, and only the last statement's server knows its warnings. */
+  #amend(ok: TrackedOk, backend: BackendSession, keepsWarnings: boolean): TrackedOk {
+    const status = backend.epoch > 0 ? ok.status : (ok.status & ~SESSION_STATUS_FLAGS) | this.#servers.state.status;
+    const warnings = keepsWarnings && backend !== this.#warnedBy ? this.#warnings : ok.warnings;
+    return status === ok.status && warnings === ok.warnings ? ok : { ...ok, status, warnings };
   }
 
   /** A command without an answer. Rejects with MYSQL_DOWN. */
-  sendOnly(backend: BackendSession, command: Command, outgoing: Outgoing): Promise<void> {
-    return this.#send(backend, command, outgoing);
+  async sendOnly(backend: BackendSession, command: Command, outgoing: Outgoing): Promise<void> {
+    await this.#send(backend, command, outgoing, null);
   }
 
-  #learn(backend: BackendSession, meaning: Statement | null, ok: TrackedOk): boolean {
+  /** `result` counts the results of the command from 0. True if the server has reported its executed GTIDs. */
+  #learn(backend: BackendSession, meaning: Statement | null, ok: TrackedOk, result: number): boolean {
+    const { state } = this.#servers;
     if (backend.epoch > 0) {
-      this.#servers.state.learn(meaning, ok);
-      if (ok.changes.some((change) => change.kind === 'variable' && isCharacterSet(change.name))) {
-        this.characterSetsChanged = true;
-      }
+      state.learn(meaning, ok, result);
       if (hasInsertId(ok.counts)) this.inserted = true;
     }
+    if (this.#client.tracks) state.tracking.note(ok);
     return backend.learn(ok);
   }
 
-  async #send(backend: BackendSession, command: Command, outgoing: Outgoing): Promise<void> {
+  /**
+   * Sends a command. If the server refuses it as too large, returns the sequence number that the client expects next.
+   *
+   * MySQL refuses a packet by its header and closes the connection. Writing more would cause a reset, and Node would
+   * drop the unread error with the socket. So the body of a packet that reaches the limit waits for the server's verdict.
+   */
+  async #send(
+    backend: BackendSession,
+    command: Command,
+    outgoing: Outgoing,
+    answer: Readonly<{ reply: Reply; answered: Promise<void> }> | null,
+  ): Promise<number | undefined> {
+    let announced = 0;
+    const refused = (): boolean => answer?.reply.done ?? false;
+    const writeHeader = async (header: Buffer): Promise<void> => {
+      announced += header.readUIntLE(0, 3);
+      await backend.write(header);
+      if (answer === null || announced < (backend.packetLimit ?? Number.POSITIVE_INFINITY)) return;
+      await backend.waitAtMost(REFUSAL_MS, answer.answered);
+    };
     if (Buffer.isBuffer(outgoing)) {
-      await backend.write(encodePacket(outgoing, 0));
-      return;
+      const packet = encodePacket(outgoing, 0);
+      await writeHeader(packet.subarray(0, HEADER_BYTES));
+      if (refused()) return command.sequence + 1;
+      await backend.write(packet.subarray(HEADER_BYTES));
+      return undefined;
     }
+    let dropped = false;
     let at = 0;
     const id = Buffer.alloc(4);
     if (outgoing.statementId !== null) id.writeUInt32LE(outgoing.statementId);
     let inHeader = false;
-    const { complete } = await this.#channel.passPackets(
+    const { complete, sequence } = await this.#channel.passPackets(
       endsCommand,
       (bytes) => {
+        dropped ||= refused();
+        if (dropped) return null;
         const mayChange = !inHeader && outgoing.statementId !== null && at < ID_END;
         const passed = mayChange ? Buffer.from(bytes) : bytes;
         if (mayChange) {
@@ -138,9 +205,12 @@ export class Exchange {
             if (place >= ID_START && place < ID_END) passed[i] = id[place - ID_START]!;
           }
         }
-        if (!inHeader) at += bytes.length;
-        inHeader = false;
         if (backend.lost !== null) throw new PhxError('MYSQL_DOWN', backend.lost);
+        if (inHeader) {
+          inHeader = false;
+          return writeHeader(bytes);
+        }
+        at += bytes.length;
         return backend.write(passed);
       },
       () => {
@@ -148,15 +218,21 @@ export class Exchange {
       },
     );
     if (!complete) throw new PhxError('CANCELLED', `the client left inside of command ${command.payload[0]}`);
+    return dropped ? sequence + 1 : undefined;
   }
 
-  /** The client's file, packet by packet, for LOAD DATA LOCAL INFILE. */
-  async #passFile(backend: BackendSession, shift: number): Promise<void> {
+  /**
+   * Passes on the client's file for LOAD DATA LOCAL INFILE. Its packets are numbered anew, because the client's numbers
+   * count our EOF packets too, or compressed frames.
+   */
+  async #passFile(backend: BackendSession, requestSequence: number): Promise<void> {
+    let sequence = requestSequence;
     const { complete } = await this.#channel.passPackets(
-      endsFile,
+      endOfFile(),
       (bytes) => backend.write(bytes),
       (header) => {
-        header[3] = (header[3]! - shift) & 0xff;
+        sequence += 1;
+        header[3] = sequence & 0xff;
       },
     );
     if (complete || backend.lost !== null) return;
@@ -174,12 +250,4 @@ function hasInsertId(counts: Buffer): boolean {
   const first = counts[0]!;
   const at = first < 0xfb ? 1 : first === 0xfc ? 3 : first === 0xfd ? 4 : 9;
   return counts[at] !== 0;
-}
-
-/** Without what only this port asked for. */
-function shownTo(ok: TrackedOk): TrackedOk {
-  const changes = ok.changes.filter(
-    (change) => change.kind === 'schema' || (change.kind === 'variable' && TOLD_VARIABLES.has(change.name)),
-  );
-  return { ...ok, changes };
 }

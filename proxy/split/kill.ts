@@ -1,56 +1,97 @@
-import { COMMAND } from '../../mysql/protocol/command.ts';
-import { encodeErr } from '../../mysql/protocol/result.ts';
+import { PhxError } from '../../base/errors.ts';
+import { encodeErr, parseErr } from '../../mysql/protocol/result.ts';
+import type { Backend } from '../routing/view.ts';
 import { type BackendSession, ServerRefused } from './backend.ts';
 
 /**
- * Clients know their connection by a number, which they say to end a statement of theirs (KILL QUERY, from a connection made for it). A
- * server's own number would be somebody else's at the next master. So this port gives numbers no server has, and tells every server's
- * session of a client its number, as a connection attribute: whatever worker of the node hears a KILL finds the session, on the master there is.
+ * Carries out KILL for sessions of the statement-aware port.
+ *
+ * A client cancels a statement by sending KILL with the id from its greeting, on a second connection. A server's own id
+ * would mean somebody else on a replica or on the next master. So the port hands out ids that no server has, and gives
+ * each of the client's server sessions that id as a connection attribute. Any worker can then find those sessions, and
+ * it kills them with the privileges of the account that asked.
  */
 const OWN_IDS_FROM = 0x8000_0000;
-const ATTRIBUTE = 'phxsql_session';
+export const SESSION_ATTRIBUTE = 'phxsql_session';
 
-type Random = (bytes: number) => Buffer;
+export const newSessionId = (random: (bytes: number) => Buffer): number =>
+  (random(4).readUInt32LE() | OWN_IDS_FROM) >>> 0;
 
-export const newSessionId = (random: Random): number => (random(4).readUInt32LE() | OWN_IDS_FROM) >>> 0;
+export const isSessionId = (id: number): boolean => id >= OWN_IDS_FROM;
 
-export const sessionAttribute = (id: number): Readonly<Record<string, string>> => ({ [ATTRIBUTE]: String(id) });
+export const sessionAttribute = (id: number): Readonly<Record<string, string>> => ({ [SESSION_ATTRIBUTE]: String(id) });
 
-/** As clients write it: COM_QUERY, no query attributes. Whatever else names a number of ours names nobody to the server. */
-const KILL = /^(KILL\s+(?:(?:QUERY|CONNECTION)\s+)?)(\d{10})(\s*;?\s*)$/i;
-const KILL_BYTES_MAX = 100;
-const K = 0x6b;
+/** What KILL needs of the session that sends it. */
+export interface Killer {
+  /** The master, if there is one, and the replicas on which a statement may be running. */
+  readonly killTargets: Readonly<{ master: Backend | null; replicas: readonly Backend[] }>;
+  /** Runs `act` in a session of the killer's account on `target`. */
+  visit<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T>;
+}
 
-/** The payload of a command for `backend`: a KILL of a number of ours gets the server's. Null: it is no such thing. */
-export function killFor(payload: Buffer): ((backend: BackendSession) => Promise<Buffer>) | null {
-  if (payload[0] === COMMAND.PROCESS_KILL && payload.length === 5) {
-    const id = payload.readUInt32LE(1);
-    if (id < OWN_IDS_FROM) return null;
-    return async (backend) => {
-      const translated = Buffer.from(payload);
-      translated.writeUInt32LE(await serversId(id, backend), 1);
-      return translated;
-    };
+type Result = 'killed' | 'absent' | 'unreachable' | Buffer;
+
+/** Kills a client's statement or connection on all servers. Returns the ERR packet for the killer, or null for OK. */
+export async function killSession(killer: Killer, what: 'QUERY' | 'CONNECTION', id: number): Promise<Buffer | null> {
+  const { master, replicas } = killer.killTargets;
+  const on = (target: Backend): Promise<Result> => killOn(killer, target, what, id);
+  const onMaster = master === null ? Promise.resolve<Result>('absent') : on(master);
+  // A session that loses its replica repeats its read elsewhere, unless it has lost its master first.
+  if (what === 'CONNECTION') await onMaster;
+  const results = await Promise.all([onMaster, ...replicas.map(on)]);
+  const refusal = results.find((result) => Buffer.isBuffer(result));
+  if (refusal !== undefined) return refusal;
+  if (results.includes('killed')) return null;
+  return encodeErr({ errno: NO_SUCH_THREAD, sqlState: 'HY000', message: `Unknown thread id: ${id}` });
+}
+
+/** The port's id of the session that the master calls `threadId`, as CONNECTION_ID() and the process list do. */
+export async function sessionIdOf(killer: Killer, threadId: number): Promise<number | null> {
+  const { master, replicas } = killer.killTargets;
+  if (master === null || replicas.length === 0) return null;
+  try {
+    const id = await killer.visit(master, (backend) => findOne(backend, 'ATTR_VALUE', `PROCESSLIST_ID = ${threadId}`));
+    // A client of another port can send any attribute, so the id has to lead back to the same session.
+    if (id === null || !isSessionId(id)) return null;
+    return (await killer.visit(master, (backend) => threadIdOf(backend, id))) === threadId ? id : null;
+  } catch (error) {
+    if (error instanceof PhxError) return null;
+    throw error;
   }
-  const textAt = payload[1] === 0 ? 3 : 1; // behind "no query attributes"
-  const isKill = payload[0] === COMMAND.QUERY && ((payload[textAt] ?? 0) | 0x20) === K;
-  if (!isKill || payload.length > KILL_BYTES_MAX) return null;
-  const [, before = '', digits, behind = ''] = KILL.exec(payload.toString('latin1', textAt)) ?? [];
-  if (digits === undefined || Number(digits) < OWN_IDS_FROM) return null;
-  return async (backend) => {
-    const text = `${before}${await serversId(Number(digits), backend)}${behind}`;
-    return Buffer.concat([payload.subarray(0, textAt), Buffer.from(text)]);
-  };
 }
 
-/** Everybody may look at the sessions of his own account, as far as they come from the same host: through this node. */
-async function serversId(id: number, backend: BackendSession): Promise<number> {
-  const sessions = 'performance_schema.session_account_connect_attrs';
-  const { rows } = await backend.query(
-    `SELECT PROCESSLIST_ID FROM ${sessions} WHERE ATTR_NAME = '${ATTRIBUTE}' AND ATTR_VALUE = '${id}' LIMIT 2`,
-  );
-  const found = rows.length === 1 ? Number(rows[0]?.[0]) : Number.NaN;
-  if (found > 0) return found;
-  const err = encodeErr({ errno: 1094, sqlState: 'HY000', message: `Unknown thread id: ${id}` });
-  throw new ServerRefused(`kill ${id} on node ${backend.target.node}`, err);
+async function killOn(killer: Killer, target: Backend, what: string, id: number): Promise<Result> {
+  let threadId: number | null = null;
+  try {
+    return await killer.visit(target, async (backend) => {
+      threadId = await threadIdOf(backend, id);
+      if (threadId === null) return 'absent';
+      await backend.query(`KILL ${what} ${threadId}`);
+      return 'killed';
+    });
+  } catch (error) {
+    if (!(error instanceof PhxError)) throw error;
+    if (!(error instanceof ServerRefused)) return 'unreachable';
+    if (error.errno === NO_SUCH_THREAD) return 'absent';
+    // A server that does not know the account runs none of its statements. One that is full may well do so.
+    if (threadId === null) return TOO_MANY_CONNECTIONS.has(error.errno) ? error.err : 'unreachable';
+    const err = parseErr(error.err);
+    return encodeErr({ ...err, message: err.message.replace(String(threadId), String(id)) });
+  }
 }
+
+const threadIdOf = (backend: BackendSession, id: number): Promise<number | null> =>
+  findOne(backend, 'PROCESSLIST_ID', `ATTR_VALUE = '${id}'`);
+
+/** Null unless exactly one session matches. Every account sees its own sessions that come from the same host. */
+async function findOne(backend: BackendSession, column: string, condition: string): Promise<number | null> {
+  const { rows } = await backend.query(
+    `SELECT /*+ MAX_EXECUTION_TIME(5000) SET_VAR(sql_big_selects = ON) */ CONVERT(${column} USING binary) ` +
+      `FROM performance_schema.session_account_connect_attrs WHERE ATTR_NAME = '${SESSION_ATTRIBUTE}' AND ${condition} LIMIT 2`,
+  );
+  const found = rows.length === 1 ? Number(rows[0]?.[0]) : 0;
+  return Number.isInteger(found) && found > 0 ? found : null;
+}
+
+const NO_SUCH_THREAD = 1094;
+const TOO_MANY_CONNECTIONS: ReadonlySet<number> = new Set([1040, 1203, 1226]);

@@ -136,9 +136,10 @@ async function changeContext(backend: BackendSession, from: TextContext, to: Tex
   const { database } = to;
   if (database !== from.database && database !== '') {
     await backend.command(Buffer.concat([Buffer.from([COMMAND.INIT_DB]), Buffer.from(database)]), 'use database');
+    backend.database = database;
   }
   const settings = Object.entries(to.variables).filter(([name, value]) => from.variables[name] !== value);
-  if (settings.length > 0) {
+  if (settings.length > 0 || from.variables['collation_connection'] !== to.variables['collation_connection']) {
     // All of them: setting one of the character sets sets others.
     const all = Object.entries(to.variables).map(([name, value]) => settingOf(name, value));
     await backend.query(`SET SESSION ${all.join(', ')}`);

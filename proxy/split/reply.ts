@@ -1,6 +1,6 @@
 import { PhxError } from '../../base/errors.ts';
 import { ByteReader } from '../../mysql/byte-reader.ts';
-import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
+import { SERVER_STATUS, SESSION_STATUS_FLAGS } from '../../mysql/protocol/capabilities.ts';
 import { encodePacket, PACKET_PAYLOAD_MAX } from '../../mysql/protocol/packet.ts';
 import { encodeEof } from '../../mysql/protocol/result.ts';
 import { encodeTrackedOk, parseTrackedOk, type TrackedOk } from '../../mysql/protocol/session-track.ts';
@@ -16,6 +16,12 @@ export type ReplyOptions = Readonly<{
   /** The client negotiated SESSION_TRACK: OK packets may tell it of changes, those that `shown` leaves. */
   tracks: boolean;
   shown: (ok: TrackedOk) => TrackedOk;
+  /** The session's status flags before the command. */
+  status?: number;
+  /** Corrects the status flags and warnings of an OK or EOF packet, where this server does not know the session's. */
+  amend?: ((ok: TrackedOk) => TrackedOk) | undefined;
+  /** The command executes a prepared statement that may return OUT parameters. */
+  mayHaveOutParameters?: boolean;
   /** Each OK and each end of a result, as the server sent it. */
   onOk: (ok: TrackedOk) => void;
   /** shape prepared: the id the client is to know the statement by. */
@@ -31,8 +37,10 @@ export type ReplyOptions = Readonly<{
  *             first ─fb: a file is wanted─► first, behind the file
  *   prepared: first ─OK─► columns (of parameters, then of the result) ─► done
  *
- * An ERR packet is not passed on but kept: the caller may have a better answer. Holds at most one small packet; whatever a
- * server may send at length (rows, columns) is never collected.
+ * An ERR packet is not passed on but kept, because the caller may have a better answer.
+ *
+ * Some clients want an EOF packet after the columns. Its status flags are only known from the end of the result, so rows
+ * wait behind it until the end comes or the server's first buffer is full. Longer results are never collected.
  */
 export class Reply {
   readonly #options: ReplyOptions;
@@ -49,13 +57,23 @@ export class Reply {
   /** What came of a packet that has to be seen whole. */
   #partial: Buffer | null = null;
   #shift = 0;
-  #lastStatus: number = SERVER_STATUS.AUTOCOMMIT;
+  #lastStatus: number;
+  /** The warnings of a prepare, which its EOF packets repeat. */
+  #warnings = 0;
+  /** The EOF packet after the columns, while it waits for its status flags. */
+  #openEof: Buffer | null = null;
+  /** That packet and what follows it. */
+  #held: Buffer[] = [];
+  /** The bytes and rows of the current result so far. */
+  #resultBytes = 0;
+  #rows = 0;
   #passed = false;
   #error: Readonly<{ payload: Buffer; sequence: number }> | null = null;
   #wantsFile = false;
 
   constructor(options: ReplyOptions) {
     this.#options = options;
+    this.#lastStatus = options.status ?? SERVER_STATUS.AUTOCOMMIT;
     this.#stage = options.shape === 'rows' ? 'rows' : 'first';
   }
 
@@ -82,23 +100,46 @@ export class Reply {
   errorPacket(payload: Uint8Array): Buffer {
     const sequence = this.#error?.sequence ?? this.#lastSequence + 1;
     const before = this.#eofDue ? [this.#eof(sequence)] : [];
-    return Buffer.concat([...before, encodePacket(payload, (sequence + this.#shift) & 0xff)]);
+    return Buffer.concat([...this.#held.splice(0), ...before, encodePacket(payload, (sequence + this.#shift) & 0xff)]);
   }
   #lastSequence = 0;
 
-  /** The server waits for a file; said once. The client's packets go to it with their sequence less `shift`. */
+  /** True, once, when the server waits for a file. */
   takeFileRequest(): boolean {
     const wanted = this.#wantsFile;
     this.#wantsFile = false;
     return wanted;
   }
 
-  get shift(): number {
-    return this.#shift;
+  /** The sequence number of the server's last packet. */
+  get serverSequence(): number {
+    return this.#lastSequence;
   }
 
   /** Takes the server's next bytes, which it may change; what to send on, in order. Throws MYSQL_PROTOCOL or TOO_LARGE. */
   push(received: Buffer): Buffer[] {
+    const out = this.#scan(received);
+    if (this.#openEof !== null && !this.#mayHold) this.#openEof = null;
+    const from = this.#openEof === null ? out.length : out.indexOf(this.#openEof);
+    if (from < 0) {
+      for (const bytes of out) this.#held.push(bytes);
+      return [];
+    }
+    const waiting = out.splice(from);
+    const ready = this.#held.length === 0 ? out : [...this.#held, ...out];
+    this.#held = waiting;
+    if (ready.length > 0) this.#passed = true;
+    return ready;
+  }
+
+  /** Clients recognise OUT parameters by a flag in the open EOF packet, so their one row may wait for longer. */
+  get #mayHold(): boolean {
+    if (this.#stage === 'done') return false;
+    const outParameters = this.#options.mayHaveOutParameters === true && this.#rows <= 1;
+    return this.#resultBytes < (outParameters ? OUT_PARAMETERS_BYTES_MAX : HELD_BYTES_MAX);
+  }
+
+  #scan(received: Buffer): Buffer[] {
     const chunk = this.#partial === null ? received : Buffer.concat([this.#partial, received]);
     this.#partial = null;
     const out: Buffer[] = [];
@@ -114,7 +155,6 @@ export class Reply {
       if (this.#partial.length > WHOLE_BYTES_MAX) {
         throw new PhxError('TOO_LARGE', `relay answer: an OK or ERR packet of more than ${WHOLE_BYTES_MAX} bytes`);
       }
-      if (out.length > 0) this.#passed = true;
       return out;
     };
     while (at < chunk.length) {
@@ -148,10 +188,13 @@ export class Reply {
         }
         if (this.#eofDue) {
           flush();
-          out.push(this.#eof(sequence));
+          this.#openEof = this.#eof(sequence);
+          out.push(this.#openEof);
         }
         if (this.#stage === 'columns') this.#columnsLeft -= 1;
+        else this.#rows += 1;
       }
+      this.#resultBytes += HEADER_BYTES + length;
       this.#lastSequence = sequence;
       if (this.#shift !== 0) chunk[at + 3] = (sequence + this.#shift) & 0xff;
       this.#continued = length === PACKET_PAYLOAD_MAX;
@@ -160,7 +203,6 @@ export class Reply {
       if (length === 0 && !this.#continued) this.#bodyEnded(flush, out);
     }
     flush();
-    if (out.length > 0) this.#passed = true;
     return out;
   }
 
@@ -197,7 +239,7 @@ export class Reply {
 
   /** An EOF of ours in front of the server's packet `sequence`. */
   #eof(sequence: number): Buffer {
-    const packet = encodePacket(encodeEof(this.#lastStatus), (sequence + this.#shift) & 0xff);
+    const packet = encodePacket(encodeEof(this.#lastStatus, this.#warnings), (sequence + this.#shift) & 0xff);
     this.#shift += 1;
     this.#eofDue = false;
     return packet;
@@ -218,6 +260,7 @@ export class Reply {
     }
     if (this.#stage === 'first' && shape === 'prepared') {
       const prepared = parsePrepared(payload);
+      if (payload.length >= 12) this.#warnings = payload.readUInt16LE(10);
       const copy = Buffer.from(payload);
       copy.writeUInt32LE(statementId?.(prepared) ?? prepared.statementId, 1);
       this.#columnsLeft = prepared.parameters > 0 ? prepared.parameters : prepared.columns;
@@ -242,15 +285,23 @@ export class Reply {
 
   /** An OK, or the OK that stands at the end of rows. */
   #end(payload: Buffer, sequence: number, framed: (bytes: Uint8Array) => Buffer): Buffer[] {
-    const ok = parseOk(payload);
+    const received = parseOk(payload);
+    this.#options.onOk(received);
+    const ok = this.#options.amend?.(received) ?? received;
     const out: Buffer[] = [];
     if (this.#eofDue) {
-      // A cursor's columns end with one EOF, not with that of the columns and that of no rows.
+      // The columns of a cursor end with a single EOF packet.
       if ((ok.status & SERVER_STATUS.CURSOR_EXISTS) !== 0) this.#eofDue = false;
-      else out.push(this.#eof(sequence));
+      else {
+        this.#openEof = this.#eof(sequence);
+        out.push(this.#openEof);
+      }
     }
-    this.#lastStatus = ok.status & ~(SERVER_STATUS.SESSION_STATE_CHANGED | SERVER_STATUS.MORE_RESULTS);
-    this.#options.onOk(ok);
+    this.#openEof?.writeUInt16LE(ok.status & ~SET_AT_THE_END, EOF_STATUS_AT);
+    this.#openEof = null;
+    this.#resultBytes = 0;
+    this.#rows = 0;
+    this.#lastStatus = ok.status & SESSION_STATUS_FLAGS;
     const { eofPackets, tracks, shown } = this.#options;
     const asEof = ok.marker === 0xfe && eofPackets;
     const told = asEof
@@ -276,5 +327,10 @@ function parseOk(payload: Buffer): TrackedOk {
 }
 
 const HEADER_BYTES = 4;
+const EOF_STATUS_AT = HEADER_BYTES + 3;
+const SET_AT_THE_END = SERVER_STATUS.SESSION_STATE_CHANGED | SERVER_STATUS.QUERY_WAS_SLOW;
+/** MySQL sends nothing of a result before its end or before 16 KiB (net_buffer_length), so holding less delays no row. */
+const HELD_BYTES_MAX = 16_000;
+const OUT_PARAMETERS_BYTES_MAX = 16 * 1024 * 1024;
 /** An OK packet that tells of a session's changes may be long, not this long. */
 const WHOLE_BYTES_MAX = 4 * 1024 * 1024;

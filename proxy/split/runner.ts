@@ -1,16 +1,19 @@
 import { PhxError } from '../../base/errors.ts';
-import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
+import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
 import { encodeErr, encodeOk } from '../../mysql/protocol/result.ts';
 import type { TrackedOk } from '../../mysql/protocol/session-track.ts';
 import type { parsePrepared } from '../../mysql/protocol/statement.ts';
-import { type BackendSession, ServerRefused } from './backend.ts';
+import { type BackendSession, QUERY_INTERRUPTED, ServerRefused } from './backend.ts';
 import { type ClientChannel, type Command, endsCommand } from './channel.ts';
 import type { Exchange, Outcome, Outgoing } from './exchange.ts';
-import { killFor } from './kill.ts';
+import { isSessionId, killSession, sessionIdOf } from './kill.ts';
+import { LostVariables } from './lost-variables.ts';
 import type { Reply, ReplyShape } from './reply.ts';
 import { type Servers, SessionOver } from './servers.ts';
 import { isSystemSchema, type Statement } from './sql/classify.ts';
+import type { KillRequest } from './sql/kill-statement.ts';
+import { REACH, type Reach, type Reader } from './views.ts';
 
 /** A command on its way: what it is for the server it goes to. */
 export type Job = Readonly<{
@@ -47,6 +50,9 @@ export class Runner {
   /** Where the last statement ran; null: nowhere that still is. */
   #last: BackendSession | null = null;
   #lastLost = false;
+  /** Where a statement has been prepared since then. Preparing replaces the warnings, but not the row counts. */
+  #lastPrepared: BackendSession | null = null;
+  readonly #lostVariables = new LostVariables();
   /** The master that knew LAST_INSERT_ID() is gone. */
   #insertIdLost = false;
   #endReason = '';
@@ -63,6 +69,8 @@ export class Runner {
       this.#last = null;
       this.#lastLost = true;
     }
+    if (this.#lastPrepared === backend) this.#lastPrepared = null;
+    if (backend.epoch > 0) this.#lostVariables.masterLost();
     if (backend.epoch > 0 && this.#exchange.inserted) {
       this.#exchange.inserted = false;
       this.#insertIdLost = true;
@@ -75,8 +83,6 @@ export class Runner {
   }
 
   asItIs(command: Command): Job {
-    const kill = command.long === null ? killFor(command.payload) : null;
-    if (kill !== null) return { command, outgoing: kill };
     return { command, outgoing: () => (command.long === null ? command.payload : { statementId: null }) };
   }
 
@@ -88,11 +94,12 @@ export class Runner {
       return this.sayError(1105, 'HY000', 'LAST_INSERT_ID() of this session was lost with its master', job.command);
     }
     if (meaning.follows) {
-      if (this.#lastLost) {
+      const last = (meaning.asksWarnings ? this.#lastPrepared : null) ?? this.#last;
+      if (last === null && this.#lastLost) {
         return this.sayError(1105, 'HY000', 'the server that ran the statement before is gone', job.command);
       }
-      if (this.#last !== null && this.#last.epoch === 0) {
-        if (meaning.route === 'follow') return this.runOn(this.#last, shape, job);
+      if (last !== null && last.epoch === 0) {
+        if (meaning.route === 'follow') return this.runOn(last, shape, job);
         const why = 'this asks about the statement before, which a slave ran, and for what only the master knows';
         const instead = 'ask them apart, or begin the statement before with /*phxsql:master*/';
         return this.sayError(1105, 'HY000', `${why}: ${instead}`, job.command);
@@ -104,16 +111,50 @@ export class Runner {
     return reads ? this.#runOnReplica(meaning, shape, job) : this.#runOnMaster(meaning, shape, job);
   }
 
-  /** What no slave answers goes to the master. */
+  /** KILL, as a statement or as COM_PROCESS_KILL. A session of this port may be running its statement on any server. */
+  async kill(what: KillRequest['what'], id: number, meaning: Statement, job: Job): Promise<void> {
+    const servers = this.#servers;
+    const sessionId = isSessionId(id) ? id : await sessionIdOf(servers, id);
+    if (sessionId === null) return this.run(meaning, 'results', job);
+    const err = await killSession(servers, what, sessionId);
+    // As in MySQL, a session that kills itself hears that its KILL was interrupted.
+    const self = sessionId === servers.identity.sessionId;
+    if (err === null && !self) this.sayOk();
+    else await this.#sayRefusal(self ? INTERRUPTED : err!, job.command);
+    if (self && what === 'CONNECTION') this.#channel.end(null);
+  }
+
+  get #reader(): Reader {
+    const { identity, state, now } = this.#servers;
+    return { user: identity.credentials.user, database: state.database, now };
+  }
+
+  /** Whether a read can reach state that only the master has, through its own functions or through views. */
+  #needsMaster(meaning: Statement, reach: Reach): boolean {
+    if (reach === REACH.SESSION) return true;
+    return (meaning.callsReadFunction || reach === REACH.READ_FUNCTIONS) && this.#servers.state.fragile !== '';
+  }
+
+  /** What no replica answers goes to the master. */
   async #runOnReplica(meaning: Statement, shape: ReplyShape, job: Job): Promise<void> {
-    for (let tries = 0; tries < REPLICAS_TRIED_MAX; tries += 1) {
-      const slave = this.#servers.replicaIfReady() ?? (await this.#servers.readyReplica());
-      if (slave === null) break;
+    const { views } = this.#servers;
+    let reach = meaning.tables.length === 0 ? REACH.ROWS : views.known(meaning.tables, this.#reader);
+    for (let tries = 0; tries < REPLICAS_TRIED_MAX && !this.#needsMaster(meaning, reach ?? REACH.ROWS); tries += 1) {
+      let slave: BackendSession | null = null;
       let outcome: Outcome;
       try {
+        this.endIfDue();
+        slave = this.#servers.replicaIfReady() ?? (await this.#servers.readyReplica());
+        if (slave === null) break;
+        reach ??= await views.lookUp(meaning.tables, this.#reader, slave);
+        if (this.#needsMaster(meaning, reach)) break;
         outcome = await this.#send(slave, shape, meaning, job);
       } catch (error) {
-        if (slave.lost !== null) {
+        // KILL QUERY has hit one of our own statements. It was meant for the client's.
+        if (error instanceof ServerRefused && error.errno === QUERY_INTERRUPTED) {
+          return this.#sayRefusal(error.err, job.command);
+        }
+        if (slave !== null && slave.lost !== null) {
           this.#servers.dropReplica();
           continue;
         }
@@ -121,26 +162,36 @@ export class Runner {
         throw error;
       }
       const { reply, lost } = outcome;
+      if (outcome.oversized !== undefined) return this.#endOversized(reply, outcome.oversized);
       if (lost === null) {
         if (reply.error !== null) {
           const errno = reply.error.readUInt16LE(1);
-          const refused = SLAVE_ERRORS.has(errno) || shape === 'prepared';
+          const refused = SLAVE_ERRORS.has(errno) || (shape === 'prepared' && errno !== QUERY_INTERRUPTED);
           const replayable = meaning.replayable && !READ_ONLY_ERRORS.has(errno);
           if (refused && !reply.passed) return this.#runOnMaster({ ...meaning, replayable }, shape, job);
           this.#channel.write(reply.errorPacket(reply.error));
         }
-        this.#done(slave, shape);
+        this.#done(slave, shape, job);
         return;
       }
       this.#servers.dropReplica();
       this.#serversLost += 1;
       if (reply.passed) return this.#interrupted(reply, lost);
     }
-    return this.#runOnMaster(meaning, shape, job);
+    // A view may call a stored function that writes.
+    return this.#runOnMaster(reach === REACH.SESSION ? { ...meaning, replayable: false } : meaning, shape, job);
+  }
+
+  /** The server has refused a command beyond max_allowed_packet and closed the connection. So does the port. */
+  #endOversized(reply: Reply, sequence: number): void {
+    if (reply.error !== null) this.#channel.write(encodePacket(reply.error, sequence & 0xff));
+    this.#channel.end(null);
   }
 
   /** What was prepared has not run: who asks about the statement before does not mean it. */
-  #done(backend: BackendSession, shape: ReplyShape): void {
+  #done(backend: BackendSession, shape: ReplyShape, { command }: Job): void {
+    if (command.payload[0] === COMMAND.SET_OPTION || shape === 'text') return;
+    this.#lastPrepared = shape === 'prepared' ? backend : null;
     if (shape === 'prepared') return;
     this.#last = backend;
     this.#lastLost = false;
@@ -154,6 +205,9 @@ export class Runner {
       try {
         this.endIfDue();
         master = this.#servers.master ?? (await this.#servers.readyMaster());
+        if (this.#servers.mustSettle(meaning)) await this.#servers.settle(master);
+        if (meaning.tracking.length > 0) await this.#servers.handOverTracking(master, meaning.tracking);
+        if (!meaning.follows && this.#lostVariables.concerns(meaning)) await this.#checkVariables(meaning, master);
         // What follows the statement before asks for its warnings or rows: a question of ours in between would clear those.
         if (!meaning.locksRows && !meaning.follows) await this.#servers.catchUpMaster(master, meaning);
         outcome = await this.#send(master, shape, meaning, job);
@@ -164,22 +218,22 @@ export class Runner {
           if (lostWithMaster !== '') throw new SessionOver(`${master.lost}, and ${lostWithMaster}`);
           if (job.command.long === null) continue;
         }
-        if (error instanceof ServerRefused) {
-          const sequence = (await this.discard(job.command)) + 1;
-          this.#channel.write(encodePacket(error.err, sequence & 0xff));
-          return;
-        }
+        if (error instanceof ServerRefused) return this.#sayRefusal(error.err, job.command);
         if (error instanceof PhxError && SAID.has(error.code)) {
           return this.sayError(1053, '08S01', error.message, job.command);
         }
         throw error;
       }
       const { reply, lost } = outcome;
+      if (outcome.oversized !== undefined) return this.#endOversized(reply, outcome.oversized);
       if (lost === null) {
-        this.#leave(meaning, reply.error);
+        this.#leave(meaning, reply.error, master);
         if (reply.error !== null) this.#channel.write(reply.errorPacket(reply.error));
-        this.#done(master, shape);
-        if (this.#exchange.characterSetsChanged) await this.#tidy(master);
+        this.#done(master, shape, job);
+        // Asking would clear the statement's warnings, so then it waits for the next command.
+        if (this.#servers.state.collation === 'unknown' && !this.#exchange.hasWarnings && !meaning.follows) {
+          await this.#ask(master, () => this.#servers.settle(master));
+        }
         return;
       }
       this.#servers.lostInUse(master);
@@ -194,6 +248,14 @@ export class Runner {
         return this.sayError(1053, '08S01', `${lost}; ${again}`, job.command);
       }
     }
+  }
+
+  async #checkVariables(meaning: Statement, master: BackendSession): Promise<void> {
+    const name = await this.#lostVariables.find(meaning, master);
+    if (name === '') return;
+    throw new SessionOver(
+      `@${name} has no value on the new master, and a trigger or function may have set it on the old one`,
+    );
   }
 
   #send(backend: BackendSession, shape: ReplyShape, meaning: Statement | null, job: Job): Promise<Outcome> {
@@ -235,8 +297,9 @@ export class Runner {
     const { master, state } = this.#servers;
     this.#insertIdLost = false;
     this.#lastLost = false;
-    this.#exchange.inserted = false;
-    this.#exchange.transparent = false;
+    this.#lastPrepared = null;
+    this.#exchange.wasReset();
+    this.#lostVariables.reset();
     const alone = (): void => {
       state.reset();
       if (this.#servers.slave !== null) this.#servers.slave.needsReset = true;
@@ -252,21 +315,18 @@ export class Runner {
       this.#channel.write(reply.errorPacket(reply.error));
       return;
     }
+    this.#last = master;
     await this.#ask(master, () => this.#servers.wasReset(master));
   }
 
   /** What a statement at the master leaves in the session. */
-  #leave(meaning: Statement, error: Buffer | null): void {
+  #leave(meaning: Statement, error: Buffer | null, master: BackendSession): void {
+    const { state, views } = this.#servers;
     if (error !== null && !meaning.stepwise && NOTHING_DONE.has(error.readUInt16LE(1))) return;
-    this.#servers.state.leave(meaning.pins, meaning.fragile);
-    if (!meaning.setsTracking) return;
-    this.#exchange.transparent = true;
-    this.#servers.state.leave('session_track_* was set', 'session_track_* was set');
-  }
-
-  async #tidy(master: BackendSession): Promise<void> {
-    this.#exchange.characterSetsChanged = false;
-    await this.#ask(master, () => this.#servers.askCharacterSets(master));
+    state.leave(meaning.pins, meaning.fragile);
+    this.#lostVariables.ran(meaning);
+    if (error !== null && meaning.selfContained.includes(false)) state.unreported = true;
+    if (meaning.redefines) views.invalidate(master.executed);
   }
 
   /** Something of ours after the client has its answer. */
@@ -297,19 +357,21 @@ export class Runner {
 
   /** As an answer to a command nothing was sent of. */
   async sayError(errno: number, sqlState: string, why: string, command: Command, prefix = 'phxsql: '): Promise<void> {
-    const sequence = (await this.discard(command)) + 1;
-    this.#channel.write(encodePacket(encodeErr({ errno, sqlState, message: `${prefix}${why}` }), sequence & 0xff));
+    await this.#sayRefusal(encodeErr({ errno, sqlState, message: `${prefix}${why}` }), command);
   }
 
-  async sayUnknownStatement(command: Command, what: string): Promise<void> {
-    const id = command.payload.readUInt32LE(1);
-    await this.sayError(1243, 'HY000', `Unknown prepared statement handler (${id}) given to ${what}`, command, '');
+  async #sayRefusal(err: Buffer, command: Command): Promise<void> {
+    const sequence = (await this.discard(command)) + 1;
+    this.#channel.write(encodePacket(err, sequence & 0xff));
+  }
+
+  sayUnknownStatement(command: Command): Promise<void> {
+    const message = `Unknown prepared statement handler (${command.payload.readUInt32LE(1)}) given to mysql_stmt_precheck`;
+    return this.sayError(1243, 'HY000', message, command, '');
   }
 
   sayOk(): void {
-    const { state } = this.#servers;
-    const status = state.autocommit ? SERVER_STATUS.AUTOCOMMIT : 0;
-    this.#channel.write(encodePacket(encodeOk({ status }), 1));
+    this.#channel.write(encodePacket(encodeOk({ status: this.#servers.state.status }), 1));
   }
 
   /** The rest of a long command is read and dropped; the sequence of its last packet. */
@@ -332,5 +394,10 @@ export class Runner {
 }
 
 const REPLICAS_TRIED_MAX = 2;
+const INTERRUPTED = encodeErr({
+  errno: QUERY_INTERRUPTED,
+  sqlState: '70100',
+  message: 'Query execution was interrupted',
+});
 /** Errors of ours a client hears as an answer; the session goes on. */
 const SAID: ReadonlySet<string> = new Set(['NO_MASTER', 'UNAVAILABLE', 'MYSQL_DOWN']);

@@ -1,5 +1,6 @@
-import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
-import type { TrackedOk } from '../../mysql/protocol/session-track.ts';
+import { SERVER_STATUS, SESSION_STATUS_FLAGS } from '../../mysql/protocol/capabilities.ts';
+import { INITIAL_VARIABLES, type TrackedOk } from '../../mysql/protocol/session-track.ts';
+import { ClientTracking } from './client-tracking.ts';
 import type { Statement } from './sql/classify.ts';
 import type { TextMode } from './sql/lexer.ts';
 
@@ -19,8 +20,8 @@ export type TextContext = Readonly<{ database: string; variables: Readonly<Recor
  */
 export class SessionState {
   database: string;
-  inTransaction = false;
-  autocommit = true;
+  /** The SESSION_STATUS_FLAGS of the master's last answer. */
+  status: number = SERVER_STATUS.AUTOCOMMIT;
   /** LOCK TABLES. */
   tablesLocked = false;
   /** SET TRANSACTION for the next one, or what the current one began with. */
@@ -31,15 +32,37 @@ export class SessionState {
   version = 0;
   /** A server has told how sessions begin. */
   begun = false;
+  /** The client has sent COM_RESET_CONNECTION, which also undoes what the login had set. */
+  wasReset = false;
+  /** The last statement failed. An ERR packet reports no changes: the master's next OK packet does. */
+  unreported = false;
+  /** SET NAMES and the like change the collation without reporting it. 'guessed': the statement's text gave it. */
+  collation: 'reported' | 'guessed' | 'unknown' = 'reported';
+  readonly tracking = new ClientTracking();
+  /** The INITIAL_VARIABLES as assignments, with the values that the session began with. */
+  #initial: readonly string[] = [];
   readonly #variables = new Map<string, string>();
   /** Of TEXT_VARIABLES what the server has told. */
   #text: Readonly<Record<string, string>> = {};
   #textMode: TextMode = { backslashEscapes: true, ansiQuotes: false, charset: 'other' };
   /** As it was at the beginning, and is after a reset. */
-  #atFirst = { text: this.#text, mode: this.#textMode, autocommit: true };
+  #atFirst = { text: this.#text, mode: this.#textMode, status: this.status };
 
   constructor(database: string) {
     this.database = database;
+  }
+
+  get inTransaction(): boolean {
+    return (this.status & SERVER_STATUS.IN_TRANS) !== 0;
+  }
+
+  get autocommit(): boolean {
+    return (this.status & SERVER_STATUS.AUTOCOMMIT) !== 0;
+  }
+
+  /** Assignments that make a new session on any server begin as this one did, whatever that server's defaults are. */
+  get initialSettings(): readonly string[] {
+    return this.#initial;
   }
 
   get textMode(): TextMode {
@@ -64,24 +87,33 @@ export class SessionState {
     if (this.inTransaction) return 'a transaction was open';
     if (this.tablesLocked) return 'tables were locked';
     if (this.characteristics !== '') return 'SET TRANSACTION was said';
-    return this.fragile;
+    return this.fragile || (this.collation === 'unknown' ? 'the collation of the connection was not known yet' : '');
   }
 
   /** What the server said when it was told to tell everything: how it reads text. */
   begin(ok: TrackedOk): void {
+    const values = new Map<string, string>();
     for (const change of ok.changes) {
-      if (change.kind === 'variable') this.#read(change.name, change.value);
+      if (change.kind !== 'variable') continue;
+      this.#read(change.name, change.value);
+      values.set(change.name, change.value);
     }
-    this.#status(ok.status);
+    this.#initial = INITIAL_VARIABLES.filter((name) => values.has(name)).map((name) =>
+      settingOf(name, values.get(name)!),
+    );
+    if (values.get('sql_auto_is_null') === 'ON') this.leave('the variable sql_auto_is_null', '');
+    this.status = ok.status & SESSION_STATUS_FLAGS;
     this.begun = true;
-    this.#atFirst = { text: this.#text, mode: this.#textMode, autocommit: this.autocommit };
+    this.#atFirst = { text: this.#text, mode: this.#textMode, status: this.status };
   }
 
-  /** After a statement (null: some other command) the master answered with OK. The set of GTIDs it told, if it did. */
-  learn(statement: Statement | null, ok: TrackedOk): string | null {
+  /**
+   * Learns from an OK packet of the master, and returns the GTID set in it, if any. `statement` is null for a command
+   * that runs no SQL. `result` counts the results of one command from 0.
+   */
+  learn(statement: Statement | null, ok: TrackedOk, result = 0): string | null {
     let gtids: string | null = null;
     let changed = false;
-    let explained = statement?.explains ?? false;
     for (const change of ok.changes) {
       switch (change.kind) {
         case 'gtids':
@@ -90,11 +122,11 @@ export class SessionState {
         case 'schema':
           this.database = change.name;
           this.version += 1;
-          explained = true;
           break;
         case 'variable':
-          explained = true;
           this.#set(change.name, change.value);
+          if (change.name === 'character_set_connection') this.#guessCollation(statement?.collation ?? null);
+          if (change.name === 'collation_connection') this.collation = 'reported';
           break;
         case 'characteristics':
           this.characteristics = change.statements;
@@ -109,9 +141,21 @@ export class SessionState {
           break;
       }
     }
-    this.#status(ok.status);
+    this.status = ok.status & SESSION_STATUS_FLAGS;
+    // One flag stands for all changes, so a reported variable or schema does not rule out a temporary table beside it.
+    const explained = !this.unreported && (statement === null || statement.selfContained[result] === true);
+    this.unreported = false;
     if (changed && !explained) this.leave(UNKNOWN_CHANGE, UNKNOWN_CHANGE);
     return gtids;
+  }
+
+  /** `named` is the collation in the statement's text, '' for the character set's default, or null if it says none. */
+  #guessCollation(named: string | null): void {
+    this.#variables.delete('collation_connection');
+    const { collation_connection: _, ...others } = this.#text;
+    this.#text = others;
+    if (named !== null && named !== '') this.#set('collation_connection', named);
+    this.collation = named === null ? 'unknown' : 'guessed';
   }
 
   /** What a statement may leave, whatever its outcome. */
@@ -122,8 +166,12 @@ export class SessionState {
 
   /** As the server does for COM_RESET_CONNECTION; the database stays. */
   reset(): void {
-    this.inTransaction = false;
-    this.autocommit = this.#atFirst.autocommit;
+    this.status = this.#atFirst.status;
+    this.begun = false;
+    this.wasReset = true;
+    this.unreported = false;
+    this.collation = 'reported';
+    this.tracking.reset();
     this.tablesLocked = false;
     this.characteristics = '';
     this.pins = '';
@@ -144,15 +192,6 @@ export class SessionState {
     return settings.length === 0 ? null : `SET SESSION ${settings.join(', ')}`;
   }
 
-  /** After a change of the character sets: what they are, which the server does not tell in full. Null is SQL NULL. */
-  setCharacterSets(values: Readonly<Record<string, string | null>>): void {
-    for (const [name, value] of Object.entries(values)) {
-      this.#variables.set(name, value ?? '');
-      this.#read(name, value ?? '');
-    }
-    this.version += 1;
-  }
-
   #set(name: string, value: string): void {
     this.#read(name, value);
     if (name === 'autocommit' || name === 'statement_id' || name.startsWith('session_track_')) return;
@@ -160,6 +199,8 @@ export class SessionState {
       this.leave(`the variable ${name}`, `the variable ${name}`);
       return;
     }
+    // The order matters: setting max_join_size, for example, changes sql_big_selects.
+    this.#variables.delete(name);
     this.#variables.set(name, value);
     this.version += 1;
   }
@@ -178,11 +219,6 @@ export class SessionState {
       };
     }
     if (name === 'character_set_client') this.#textMode = { ...this.#textMode, charset: kindOfCharset(value) };
-  }
-
-  #status(status: number): void {
-    this.inTransaction = (status & SERVER_STATUS.IN_TRANS) !== 0;
-    this.autocommit = (status & SERVER_STATUS.AUTOCOMMIT) !== 0;
   }
 }
 
@@ -203,16 +239,11 @@ const CHARACTER_SETS = [
   'collation_connection',
 ];
 
-/** The values of `names`; whatever the session has set (sql_select_limit, character_set_results), it is one row of plain bytes. */
-export const ASK_CHARACTER_SETS = {
-  names: CHARACTER_SETS,
-  sql: `SELECT ${CHARACTER_SETS.map((name) => `CONVERT(@@SESSION.${name} USING binary)`).join(', ')} LIMIT 1`,
-} as const;
+/** Makes the server report the collation. Unlike a SELECT, it leaves ROW_COUNT() and FOUND_ROWS() as any SET does. */
+export const REPORT_COLLATION = 'SET SESSION collation_connection=@@SESSION.collation_connection';
 
 /** What the server reads a statement's text by. (The collation last: setting a character set sets it too.) */
 const TEXT_VARIABLES = ['sql_mode', 'character_set_client', 'character_set_connection', 'collation_connection'];
-
-export const isCharacterSet = (name: string): boolean => CHARACTER_SETS.includes(name);
 
 /**
  * Session variables anybody may set, that mean the same wherever they are set. What is set beside them pins the session. (Not

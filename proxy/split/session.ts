@@ -5,6 +5,8 @@ import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
 import { encodeErr, encodeOk } from '../../mysql/protocol/result.ts';
 import {
+  type ExecuteLayout,
+  firstParameter,
   parseExecute,
   queryTextAt,
   rewriteExecute,
@@ -32,9 +34,22 @@ import {
   UNKNOWN_STATEMENT,
   UNREAD_STATEMENT,
 } from './sql/classify.ts';
+import { connectionIdOf } from './sql/kill-statement.ts';
 
 /** What a command means that is no SQL text: the server tells what it changes. */
-const COMMAND_MEANING: Statement = { ...UNKNOWN_STATEMENT, cost: 'none', pins: '', fragile: '', locksRows: true };
+const COMMAND_MEANING: Statement = {
+  ...UNKNOWN_STATEMENT,
+  ...{ cost: 'none', pins: '', fragile: '', locksRows: true, selfContained: [true] },
+};
+
+/** The shortest payload that MySQL accepts for each command of prepared statements. */
+const STATEMENT_COMMAND_BYTES: ReadonlyMap<number, number> = new Map([
+  [COMMAND.STMT_EXECUTE, 10],
+  [COMMAND.STMT_SEND_LONG_DATA, 7],
+  [COMMAND.STMT_CLOSE, 5],
+  [COMMAND.STMT_RESET, 5],
+  [COMMAND.STMT_FETCH, 9],
+]);
 
 /** A client of the replication protocol, or of the server's own processes: not here (I7). */
 const REFUSED_COMMANDS: ReadonlySet<number> = new Set([
@@ -274,8 +289,13 @@ export class SplitSession {
   #serve(command: Command): Promise<void> {
     const type = command.payload[0]!;
     if (type === COMMAND.QUERY) return this.#query(command);
+    if (command.payload.length < (STATEMENT_COMMAND_BYTES.get(type) ?? 0)) return this.#sayMalformed(command);
     if (type === COMMAND.STMT_EXECUTE) return this.#execute(command);
     return this.#serveOther(type, command);
+  }
+
+  #sayMalformed(command: Command): Promise<void> {
+    return this.#runner!.sayError(1835, 'HY000', 'Malformed communication packet.', command, '');
   }
 
   async #serveOther(type: number, command: Command): Promise<void> {
@@ -307,26 +327,27 @@ export class SplitSession {
         return runner.run(COMMAND_MEANING, 'results', runner.asItIs(command));
       case COMMAND.STATISTICS:
         return runner.run(COMMAND_MEANING, 'text', runner.asItIs(command));
-      case COMMAND.SET_OPTION: {
-        await runner.run(COMMAND_MEANING, 'ok', runner.asItIs(command));
-        const on = command.payload[1] === 0;
-        const { MULTI_STATEMENTS } = CAPABILITY;
-        this.#capabilities =
-          (on ? this.#capabilities | MULTI_STATEMENTS : this.#capabilities & ~MULTI_STATEMENTS) >>> 0;
-        servers.identity.capabilities = serverCapabilities(this.#capabilities);
-        return;
-      }
-      case COMMAND.INIT_DB:
+      case COMMAND.SET_OPTION:
+        return runner.run(COMMAND_MEANING, 'ok', {
+          ...runner.asItIs(command),
+          onOk: () => {
+            const { MULTI_STATEMENTS } = CAPABILITY;
+            const others = this.#capabilities & ~MULTI_STATEMENTS;
+            this.#capabilities = (command.payload[1] === 0 ? others | MULTI_STATEMENTS : others) >>> 0;
+            servers.identity.capabilities = serverCapabilities(this.#capabilities);
+          },
+        });
       case COMMAND.PROCESS_KILL:
+        if (command.payload.length !== 5) return runner.run(COMMAND_MEANING, 'ok', runner.asItIs(command));
+        return runner.kill('CONNECTION', command.payload.readUInt32LE(1), COMMAND_MEANING, runner.asItIs(command));
+      case COMMAND.INIT_DB:
       case COMMAND.REFRESH:
       case COMMAND.DEBUG:
       case COMMAND.SHUTDOWN:
         return runner.run(COMMAND_MEANING, 'ok', runner.asItIs(command));
-      default: {
-        const refused = REFUSED_COMMANDS.has(type);
-        const why = refused ? 'replicas and CDC clients attach to the dump port of a node' : `unknown command ${type}`;
-        await runner.sayError(refused ? 1227 : 1047, refused ? '42000' : '08S01', why, command);
-      }
+      default:
+        if (!REFUSED_COMMANDS.has(type)) return runner.sayError(1047, '08S01', 'Unknown command', command, '');
+        return runner.sayError(1227, '42000', 'replicas and CDC clients attach to the dump port of a node', command);
     }
   }
 
@@ -342,7 +363,9 @@ export class SplitSession {
     if (!long) return meaning;
     const first = /^\s*([a-z]+)\b/i.exec(text.toString('latin1', 0, 64))?.[1] ?? '';
     if (several || !isOfRows(first.toUpperCase())) return UNREAD_STATEMENT;
-    return { ...COMMAND_MEANING, cost: 'write', locksRows: false, usesInsertId: meaning.usesInsertId };
+    const { usesInsertId, variables } = meaning;
+    const fragile = variables.read.length + variables.set.length > 0 ? 'user variables' : '';
+    return { ...UNKNOWN_STATEMENT, pins: '', fragile, usesInsertId, variables };
   }
 
   /** Null if the statement may run. Otherwise the client is being told that it is too fast. */
@@ -359,7 +382,10 @@ export class SplitSession {
       text = null; // attributes of a kind not known here: the master will say
     }
     const meaning = this.#meaningOf(text, command.long !== null);
-    return this.#limited(meaning, command) ?? this.#runner!.run(meaning, 'results', this.#runner!.asItIs(command));
+    const runner = this.#runner!;
+    const { kill } = meaning;
+    if (kill !== null && kill.id !== null) return runner.kill(kill.what, kill.id, meaning, runner.asItIs(command));
+    return this.#limited(meaning, command) ?? runner.run(meaning, 'results', runner.asItIs(command));
   }
 
   async #prepare(command: Command): Promise<void> {
@@ -376,17 +402,16 @@ export class SplitSession {
       route: kept !== null && meaning.route === 'read' ? 'read' : 'master',
       replayable: true,
     };
-    const context = state.textContext;
     await this.#runner!.run(preparing, 'prepared', {
       ...this.#runner!.asItIs(command),
-      statementId: (prepared, backend) => this.#prepared.add(kept, meaning, context, prepared, backend).id,
+      statementId: (prepared, backend) => this.#prepared.add(kept, meaning, state.textContext, prepared, backend).id,
     });
   }
 
   #execute(command: Command): Promise<void> {
     const runner = this.#runner!;
     const statement = this.#prepared.get(statementIdOf(command.payload));
-    if (statement === undefined) return runner.sayUnknownStatement(command, 'EXECUTE');
+    if (statement === undefined) return runner.sayUnknownStatement(command);
     if (statement.longDataLost) {
       statement.longDataLost = false;
       return runner.sayError(
@@ -398,8 +423,20 @@ export class SplitSession {
     }
     const limited = this.#limited(statement.meaning, command);
     if (limited !== null) return limited;
-    const layout = parseExecute(command.payload, statement.parameters, this.#attributes);
-    if (layout.types !== null) statement.types = layout.types;
+    const { kill } = statement.meaning;
+    let killId = kill?.id ?? null;
+    let layout: ExecuteLayout;
+    try {
+      layout = parseExecute(command.payload, statement.parameters, this.#attributes);
+      if (layout.types !== null) statement.types = layout.types;
+      if (kill !== null && killId === null && statement.types !== null) {
+        killId = connectionIdOf(firstParameter(command.payload, layout, statement.types) ?? '');
+      }
+    } catch (error) {
+      if (!(error instanceof PhxError)) throw error;
+      return this.#sayMalformed(command);
+    }
+    statement.cursor = null;
     const meaning: Statement =
       statement.longData === null ? statement.meaning : { ...statement.meaning, route: 'master', replayable: false };
     const outgoingTo = (home: Home): Outgoing => {
@@ -427,6 +464,11 @@ export class SplitSession {
         statement.cursor = (ok.status & SERVER_STATUS.CURSOR_EXISTS) !== 0 ? backend : null;
       },
     };
+    if (kill !== null && killId !== null) {
+      // The types of this execution may reach no server.
+      for (const home of statement.homes.values()) home.typesKnown = false;
+      return runner.kill(kill.what, killId, meaning, job);
+    }
     const ran = runner.run(meaning, 'results', job);
     if (statement.longData === null) return ran;
     return ran.then(() => {
@@ -464,7 +506,7 @@ export class SplitSession {
   async #resetStatement(command: Command): Promise<void> {
     const statement = this.#prepared.get(statementIdOf(command.payload));
     const runner = this.#runner!;
-    if (statement === undefined) return runner.sayUnknownStatement(command, 'RESET');
+    if (statement === undefined) return runner.sayUnknownStatement(command);
     const backend = statement.longData ?? statement.cursor ?? [...statement.homes.keys()][0];
     statement.longData = null;
     statement.longDataLost = false;
@@ -477,13 +519,19 @@ export class SplitSession {
   async #fetch(command: Command): Promise<void> {
     const statement = this.#prepared.get(statementIdOf(command.payload));
     const runner = this.#runner!;
-    if (statement === undefined) return runner.sayUnknownStatement(command, 'FETCH');
+    if (statement === undefined) return runner.sayUnknownStatement(command);
     const { cursor } = statement;
     const home = cursor === null ? undefined : statement.homes.get(cursor);
     if (cursor === null || home === undefined) {
-      return runner.sayError(1421, 'HY000', `the statement (${statement.id}) has no open cursor`, command);
+      return runner.sayError(1421, 'HY000', `The statement (${statement.id}) has no open cursor.`, command, '');
     }
-    await runner.runOn(cursor, 'rows', { command, outgoing: () => withStatementId(command.payload, home.id) });
+    await runner.runOn(cursor, 'rows', {
+      command,
+      outgoing: () => withStatementId(command.payload, home.id),
+      onOk: (ok) => {
+        if ((ok.status & SERVER_STATUS.LAST_ROW_SENT) !== 0) statement.cursor = null;
+      },
+    });
   }
 
   async #changeUser(command: Command): Promise<void> {

@@ -1,4 +1,5 @@
-import { type Lexed, lex, type TextMode, TOO_MANY_TOKENS, type Token } from './lexer.ts';
+import { type KillRequest, parseKill } from './kill-statement.ts';
+import { isSign, isWord, lex, type TextMode, TOO_MANY_TOKENS, type Token, textOf } from './lexer.ts';
 import {
   FOLLOW_FUNCTIONS,
   FOLLOW_VARIABLES,
@@ -7,6 +8,8 @@ import {
   READ_FUNCTIONS,
   WORDS_BEFORE_PARENTHESIS,
 } from './sql-functions.ts';
+import { type TableName, tableNames } from './table-names.ts';
+import { NO_USER_VARIABLES, type UserVariables, userVariables } from './user-variables.ts';
 
 /**
  * What one command's SQL text means for where it runs and for what it leaves in the session. Errs to the master, and on the
@@ -23,17 +26,32 @@ export type Statement = Readonly<{
   pins: string;
   /** It leaves what cannot be made again on another server; why. '' = no. */
   fragile: string;
-  /** A server that says "the session's state changed" has a reason we know. */
-  explains: boolean;
+  /**
+   * For each statement of the text: it cannot run a trigger or a stored function. If the server reports a change of the
+   * session after such a statement, the text and the reported variables say all about it.
+   */
+  selfContained: readonly boolean[];
   usesInsertId: boolean;
   /** It meets the newest rows and waits for their locks, whatever the isolation level. (An UPDATE under READ COMMITTED may pass over them.) */
   locksRows: boolean;
-  /** It sets how the server tells changes, which this port depends on. */
-  setsTracking: boolean;
+  /** The session_track_* variables that it names, in lower case. This port depends on them. */
+  tracking: readonly string[];
   /** It asks about the statement before, and may ask for more than the server which ran that one knows. */
   follows: boolean;
   /** It runs statements one by one: refused, it may have done some of it. */
   stepwise: boolean;
+  /** It asks for warnings, which preparing a statement replaces too. */
+  asksWarnings: boolean;
+  /** Of a read: the names that may be views. */
+  tables: readonly TableName[];
+  /** It calls a stored function from `[split] read_functions`. */
+  callsReadFunction: boolean;
+  /** It may change what a name of a table or view stands for. */
+  redefines: boolean;
+  variables: UserVariables;
+  /** Of SET NAMES: the collation, or '' for the character set's default. Null for any other statement. */
+  collation: string | null;
+  kill: KillRequest | null;
 }>;
 
 /** Stored functions an administrator says only read: names in upper case, with or without their schema. */
@@ -45,12 +63,19 @@ const NONE: Statement = {
   cost: 'none',
   pins: '',
   fragile: '',
-  explains: false,
+  selfContained: [false],
   usesInsertId: false,
   locksRows: false,
-  setsTracking: false,
+  tracking: [],
   follows: false,
   stepwise: false,
+  asksWarnings: false,
+  tables: [],
+  callsReadFunction: false,
+  redefines: false,
+  variables: NO_USER_VARIABLES,
+  collation: null,
+  kill: null,
 };
 
 /** What nothing is known of. */
@@ -102,6 +127,9 @@ const CONTROLS: ReadonlySet<string> = new Set([
     'CACHE',
   ],
 ]);
+/** Unless they hold a query, these run no stored code. Neither do the CONTROLS. */
+const DEFINES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 'RENAME', 'TRUNCATE', 'GRANT', 'REVOKE']);
+const TRACKING_VARIABLE = /^SESSION_TRACK_(GTIDS|SCHEMA|STATE_CHANGE|SYSTEM_VARIABLES|TRANSACTION_INFO)$/;
 const USER_LOCKS = 'user locks';
 const SYSTEM_SCHEMAS: ReadonlySet<string> = new Set(['INFORMATION_SCHEMA', 'PERFORMANCE_SCHEMA', 'MYSQL', 'SYS']);
 
@@ -112,44 +140,55 @@ export const isOfRows = (word: string): boolean => WRITES_ROWS.has(word) || word
 
 /** `several`: the client may send more than one statement in a text. */
 export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = new Set(), several = true): Statement {
-  return judge(lex(sql, mode), known, several);
-}
-
-function judge(lexed: Lexed, known: KnownFunctions, several: boolean): Statement {
+  const lexed = lex(sql, mode);
   const parts = split(lexed.tokens);
   if (lexed.doubt !== '' || parts.length > 1) {
     // Every reading of the text counts: nothing is sent to a slave, and whatever one of them would leave may be left.
-    const judged = parts.map((tokens) => judgeOne(tokens, known));
+    const judged = parts.map((tokens) => judgeOne(sql, tokens, known));
     // Only the first of them can ask about the command before.
-    const follows = judged[0]?.follows ?? false;
-    const all = { ...judged.reduce(join, { ...NONE, cost: 'write' }), follows, stepwise: true };
+    const { follows, asksWarnings } = judged[0] ?? NONE;
+    const all: Statement = {
+      ...judged.reduce(join, { ...NONE, cost: 'write' }),
+      ...{ follows, asksWarnings, stepwise: true },
+      selfContained: judged.flatMap((each) => each.selfContained),
+      collation: judged.length === 1 ? judged[0]!.collation : null,
+    };
     if (lexed.doubt === '' || lexed.doubt === 'an executable comment') return all;
     if (lexed.doubt === TOO_MANY_TOKENS && !several && isOfRows(firstWord(lexed.tokens))) return all;
     return join(all, { ...UNKNOWN_STATEMENT, fragile: `text with ${lexed.doubt}`, pins: `text with ${lexed.doubt}` });
   }
-  const statement = judgeOne(parts[0] ?? [], known);
+  const statement = judgeOne(sql, parts[0] ?? [], known);
   if (lexed.hint === 'master') return { ...statement, route: 'master' };
   if (lexed.hint === 'slave' && mayBeHinted(parts[0] ?? [])) {
     return { ...NONE, route: 'read', replayable: true, cost: 'read' };
   }
-  return statement;
+  if (statement.route !== 'read') return statement;
+  const tables = tableNames(sql, lexed.tokens, mode);
+  if (tables === null) return { ...statement, route: 'master' };
+  return tables.length === 0 ? statement : { ...statement, tables };
 }
 
 function join(a: Statement, b: Statement): Statement {
   return {
-    route: 'master',
-    replayable: false,
+    ...NONE,
     cost: a.cost === 'write' || b.cost === 'write' ? 'write' : a.cost === 'read' ? 'read' : b.cost,
     pins: a.pins || b.pins,
     fragile: a.fragile || b.fragile,
-    explains: a.explains || b.explains,
     usesInsertId: a.usesInsertId || b.usesInsertId,
-    locksRows: false,
-    setsTracking: a.setsTracking || b.setsTracking,
+    tracking: [...new Set([...a.tracking, ...b.tracking])],
+    redefines: a.redefines || b.redefines,
+    variables: joinVariables(a.variables, b.variables),
     follows: a.follows || b.follows,
     stepwise: a.stepwise || b.stepwise,
   };
 }
+
+/** What later statements read is left out, because earlier ones may have set it. */
+function joinVariables(a: UserVariables, b: UserVariables): UserVariables {
+  if (b === NO_USER_VARIABLES) return a;
+  return a === NO_USER_VARIABLES ? b : { read: a.read, set: [...a.set, ...b.set].slice(0, VARIABLES_MAX) };
+}
+const VARIABLES_MAX = 1000;
 
 /** At semicolons; nothing for an empty end. */
 function split(tokens: readonly Token[]): readonly (readonly Token[])[] {
@@ -161,9 +200,6 @@ function split(tokens: readonly Token[]): readonly (readonly Token[])[] {
   return parts.filter((part, i) => part.length > 0 || (i === 0 && parts.length === 1));
 }
 
-const isSign = (token: Token | undefined, text: string): boolean => token?.kind === 'sign' && token.text === text;
-const isWord = (token: Token | undefined, ...texts: readonly string[]): boolean =>
-  token?.kind === 'word' && texts.includes(token.text);
 const hasWord = (tokens: readonly Token[], ...texts: readonly string[]): boolean =>
   tokens.some((token) => isWord(token, ...texts));
 
@@ -173,25 +209,53 @@ function firstWord(tokens: readonly Token[]): string {
   return first?.kind === 'word' ? first.text : '';
 }
 
-function judgeOne(tokens: readonly Token[], known: KnownFunctions): Statement {
+function judgeOne(sql: Buffer, tokens: readonly Token[], known: KnownFunctions): Statement {
   const first = firstWord(tokens);
   const found = lookInto(tokens, first, known);
-  const explains = found.fragile !== '' || found.pins !== '';
+  let statement = judgeKind(first, tokens, found);
+  if (found.userVariables) statement = { ...statement, variables: userVariables(sql, tokens, first) };
+  if (!CONTROLS.has(first) && !DEFINES.has(first)) return statement;
+  const queries = hasWord(tokens, 'SELECT') || (!DEFINES.has(first) && hasWord(tokens, 'TABLE') && first !== 'SHOW');
+  const defines = DEFINES.has(first) && !(queries && isWord(tokens[1], 'TABLE'));
+  return {
+    ...statement,
+    selfContained: [defines || !queries],
+    redefines: DEFINES.has(first),
+    collation: first === 'SET' ? collationOfNames(sql, tokens) : null,
+    kill: first === 'KILL' ? parseKill(sql, tokens) : null,
+  };
+}
+
+/** Of SET NAMES x [COLLATE y] with nothing else in the statement that sets a character set. */
+function collationOfNames(sql: Buffer, tokens: readonly Token[]): string | null {
+  const at = tokens.findIndex((token) => isWord(token, 'NAMES'));
+  const others = tokens.some((token, i) => i !== at && 'text' in token && /^(NAMES$|CHAR|COLLATION_)/.test(token.text));
+  if (at < 0 || others || isWord(tokens[at + 1], 'DEFAULT')) return null;
+  const collation = isWord(tokens[at + 2], 'COLLATE') ? tokens[at + 3] : undefined;
+  if (collation === undefined || isWord(collation, 'DEFAULT')) return '';
+  const name = textOf(sql, collation);
+  return /^\w+$/.test(name) ? name : null;
+}
+
+function judgeKind(first: string, tokens: readonly Token[], found: Found): Statement {
   if (READS.has(first) && !(first === 'WITH' && hasWord(tokens, 'UPDATE', 'DELETE', 'INSERT'))) {
-    if (found.writesOrLocks) return { ...NONE, ...found.marks, cost: 'write', explains };
+    if (found.writesOrLocks) return { ...NONE, ...found.marks, cost: 'write' };
     const route = found.master ? 'master' : found.marks.follows ? 'follow' : 'read';
-    return { ...NONE, ...found.marks, route, cost: 'read', replayable: route === 'read', explains };
+    return { ...NONE, ...found.marks, route, cost: 'read', replayable: route === 'read' };
   }
   if (WRITES_ROWS.has(first) || first === 'WITH') {
     const locksRows = (first === 'INSERT' || first === 'REPLACE') && !hasWord(tokens, 'SELECT', 'TABLE');
-    return { ...NONE, ...found.marks, cost: 'write', explains, locksRows };
+    return { ...NONE, ...found.marks, cost: 'write', locksRows };
   }
   if (WRITES.has(first)) return { ...NONE, ...judgeChange(first, tokens, found), cost: 'write' };
   if (CONTROLS.has(first)) {
     const control = { ...NONE, ...judgeControl(first, tokens, found) };
-    return found.locks && control.fragile === '' ? { ...control, fragile: USER_LOCKS, explains: true } : control;
+    return found.locks && control.fragile === '' ? { ...control, fragile: USER_LOCKS } : control;
   }
   if (tokens.length === 0) return NONE;
+  if (first === 'GET' && hasWord(tokens, 'DIAGNOSTICS')) {
+    return { ...NONE, fragile: 'user variables', follows: true, asksWarnings: true };
+  }
   return join(UNKNOWN_STATEMENT, { ...NONE, ...found.marks });
 }
 
@@ -199,20 +263,20 @@ function judgeChange(first: string, tokens: readonly Token[], found: Found): Par
   const { marks } = found;
   if (first === 'CALL' || first === 'EXECUTE') {
     const why = first === 'CALL' ? 'a stored procedure was called' : 'a statement prepared by SQL was executed';
-    return { ...marks, pins: why, fragile: why, explains: true, stepwise: true };
+    return { ...marks, pins: why, fragile: why, stepwise: true, redefines: first === 'EXECUTE' };
   }
   if ((first === 'CREATE' || first === 'ALTER' || first === 'DROP') && hasWord(tokens, 'TEMPORARY')) {
-    return { ...marks, pins: 'temporary tables', fragile: 'temporary tables', explains: true };
+    return { ...marks, pins: 'temporary tables', fragile: 'temporary tables' };
   }
   // Names and types before parentheses look like functions in a definition, and are none.
   const asksFunctions =
     first === 'DO' ||
     first === 'LOAD' ||
     (first === 'CREATE' && isWord(tokens[1], 'TABLE') && hasWord(tokens, 'SELECT'));
-  if (asksFunctions) return { ...marks, explains: marks.fragile !== '' };
+  if (asksFunctions) return marks;
   const { pins, fragile, ...rest } = marks;
-  if (found.locks) return { ...rest, fragile: USER_LOCKS, explains: true };
-  return found.userVariables ? { ...rest, fragile: 'user variables', explains: true } : rest;
+  if (found.locks) return { ...rest, fragile: USER_LOCKS };
+  return found.userVariables ? { ...rest, fragile: 'user variables' } : rest;
 }
 
 function judgeControl(first: string, tokens: readonly Token[], found: Found): Partial<Statement> {
@@ -221,12 +285,11 @@ function judgeControl(first: string, tokens: readonly Token[], found: Found): Pa
     ...marks,
     ...(pins ? { pins: why } : {}),
     fragile: why,
-    explains: true,
   });
   switch (first) {
     case 'SET':
       if (isWord(tokens[1], 'ROLE')) return leaves('SET ROLE');
-      return { ...marks, explains: marks.fragile !== '' };
+      return marks;
     case 'SHOW': {
       const words = tokens.filter(({ kind }) => kind === 'word').map((token) => (token as { text: string }).text);
       const asksAbout = words[1] === 'WARNINGS' || words[1] === 'ERRORS' || words[1] === 'COUNT';
@@ -236,7 +299,7 @@ function judgeControl(first: string, tokens: readonly Token[], found: Found): Pa
         follows: asksAbout,
         pins,
         fragile: pins,
-        explains: pins !== '',
+        asksWarnings: asksAbout,
       };
     }
     case 'HANDLER':
@@ -255,16 +318,17 @@ function judgeControl(first: string, tokens: readonly Token[], found: Found): Pa
     case 'DESC':
     case 'VALUES':
       // EXPLAIN ANALYZE runs what it explains.
-      return { ...marks, explains: marks.fragile !== '' };
+      return marks;
     default:
       return NONE;
   }
 }
 
 type Found = Readonly<{
-  marks: Pick<Statement, 'pins' | 'fragile' | 'usesInsertId' | 'setsTracking' | 'follows'>;
-  pins: string;
-  fragile: string;
+  marks: Pick<
+    Statement,
+    'pins' | 'fragile' | 'usesInsertId' | 'tracking' | 'follows' | 'asksWarnings' | 'callsReadFunction'
+  >;
   userVariables: boolean;
   locks: boolean;
   /** SELECT ... INTO, FOR UPDATE and the like. */
@@ -281,17 +345,21 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
   let master = false;
   let follows = false;
   let usesInsertId = false;
-  let setsTracking = false;
+  let asksWarnings = false;
+  let callsReadFunction = false;
+  let tracking = NONE.tracking;
   const table = WRITES_ROWS.has(first) ? targetTable(tokens) : -1;
   tokens.forEach((token, i) => {
     if (token.kind === 'userVariable') userVariables = true;
     if (token.kind === 'systemVariable') {
-      if (FOLLOW_VARIABLES.has(token.text)) follows = true;
+      if (FOLLOW_VARIABLES.has(token.text)) follows = asksWarnings = true;
       else master = true;
       if (token.text === 'IDENTITY' || token.text === 'LAST_INSERT_ID') usesInsertId = true;
     }
     if (token.kind !== 'word' && token.kind !== 'quoted' && token.kind !== 'systemVariable') return;
-    if (token.text.startsWith('SESSION_TRACK_')) setsTracking = true;
+    if (token.text.startsWith('SESSION_TRACK_') && TRACKING_VARIABLE.test(token.text)) {
+      tracking = [...new Set([...tracking, token.text.toLowerCase()])];
+    }
     if (token.kind === 'systemVariable') return;
     const next = tokens[i + 1];
     if (isSign(next, '.') && SYSTEM_SCHEMAS.has(token.text)) master = true;
@@ -305,6 +373,7 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
     const called = calledFunction(tokens, i, known);
     if (called === 'master') master = true;
     else if (called === 'follow') follows = true;
+    else if (called === 'declared') callsReadFunction = true;
     else if (called === 'lock') locks = true;
     else if (called === 'unknown') unknownFunction = token.text;
     if (token.kind === 'word' && token.text === 'LAST_INSERT_ID') usesInsertId = true;
@@ -312,9 +381,7 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
   const why = unknownFunction === '' ? '' : `the function ${unknownFunction.slice(0, 64)}, which may not only read`;
   const fragile = why || (locks ? USER_LOCKS : userVariables ? 'user variables' : '');
   return {
-    marks: { pins: why, fragile, usesInsertId, setsTracking, follows },
-    pins: why,
-    fragile,
+    marks: { pins: why, fragile, usesInsertId, tracking, follows, asksWarnings, callsReadFunction },
     userVariables,
     locks,
     writesOrLocks,
@@ -335,14 +402,14 @@ function calledFunction(
   tokens: readonly Token[],
   i: number,
   known: KnownFunctions,
-): 'none' | 'read' | 'master' | 'follow' | 'lock' | 'unknown' {
+): 'none' | 'read' | 'declared' | 'master' | 'follow' | 'lock' | 'unknown' {
   const token = tokens[i] as Extract<Token, { text: string }>;
   const before = tokens[i - 1];
   const name = token.text;
   if (isSign(before, '.')) {
     const schema = tokens[i - 2];
     const full = schema !== undefined && 'text' in schema ? `${schema.text}.${name}` : name;
-    return known.has(full) ? 'read' : 'unknown';
+    return known.has(full) ? 'declared' : 'unknown';
   }
   // A common table expression with names for its columns.
   if (isWord(before, 'WITH', 'RECURSIVE') || (isSign(before, ',') && isCte(tokens, i + 1))) return 'none';
@@ -352,14 +419,14 @@ function calledFunction(
   if (isSign(before, ')')) return 'none';
   // JSON_TABLE(..., '$[*]' COLUMNS (...)).
   if (before?.kind === 'string' && name === 'COLUMNS') return 'none';
-  if (token.kind === 'quoted') return known.has(name) ? 'read' : 'unknown';
+  if (token.kind === 'quoted') return known.has(name) ? 'declared' : 'unknown';
   if (WORDS_BEFORE_PARENTHESIS.has(name)) return 'none';
   if ((name === 'ANY' || name === 'SOME') && isWord(tokens[i + 2], 'SELECT', 'TABLE', 'VALUES')) return 'none';
   if (READ_FUNCTIONS.has(name)) return 'read';
   if (MASTER_FUNCTIONS.has(name)) return 'master';
   if (FOLLOW_FUNCTIONS.has(name)) return 'follow';
   if (LOCK_FUNCTIONS.has(name)) return 'lock';
-  return known.has(name) ? 'read' : 'unknown';
+  return known.has(name) ? 'declared' : 'unknown';
 }
 
 /** Is the list of names that opens at `open` followed by AS ( ...? What is no name ends the look: each token is seen a few times at most. */

@@ -3,7 +3,9 @@
  * of the text is possible it says so in `doubt`, and the statement goes to the master.
  * Manual: 11.1 Literal Values, 11.2 Schema Object Names, 11.7 Comments.
  */
-export type Token = Readonly<
+export type Token = Readonly<{ from: number; to: number }> & TokenKind;
+
+type TokenKind = Readonly<
   /** Not quoted: keyword, name or number; in upper case. */
   | { kind: 'word'; text: string }
   /** In backquotes or double quotes (a string or, with ANSI_QUOTES, a name); `text` as written, in upper case. */
@@ -128,15 +130,16 @@ export function lex(sql: Buffer, mode: TextMode): Lexed {
       const text = upper(at, to);
       if (mode.charset !== 'utf8' && NON_ASCII.test(text)) doubtful('letters that may be blanks');
       if (hidesWord(text, sql[at - 1], tokens)) doubtful('letters behind a number');
-      tokens.push({ kind: 'word', text });
+      tokens.push({ kind: 'word', text, from: at, to });
       at = to;
     } else if (byte === QUOTE) {
-      at = quotedEnd(at, QUOTE);
-      tokens.push({ kind: 'string' });
+      const to = quotedEnd(at, QUOTE);
+      tokens.push({ kind: 'string', from: at, to });
+      at = to;
     } else if (byte === DOUBLE_QUOTE || byte === BACKQUOTE) {
       const to = quotedEnd(at, byte);
       const long = to - at > QUOTED_TEXT_MAX;
-      tokens.push({ kind: 'quoted', text: long ? '' : upper(at + 1, to - 1) });
+      tokens.push({ kind: 'quoted', text: long ? '' : upper(at + 1, to - 1), from: at, to });
       at = to;
     } else if (byte === AT && sql[at + 1] === AT) {
       let from = at + 2;
@@ -150,9 +153,10 @@ export function lex(sql: Buffer, mode: TextMode): Lexed {
         from = to + 1;
         to = wordEnd(from);
       }
-      tokens.push({ kind: 'systemVariable', text: upper(from, to) });
+      tokens.push({ kind: 'systemVariable', text: upper(from, to), from: at, to });
       at = to;
     } else if (byte === AT) {
+      const from = at;
       const next = sql[at + 1];
       if (next === QUOTE || next === DOUBLE_QUOTE || next === BACKQUOTE) at = quotedEnd(at + 1, next);
       else {
@@ -160,7 +164,7 @@ export function lex(sql: Buffer, mode: TextMode): Lexed {
         // @a.b is one name.
         while (sql[at] === DOT) at = wordEnd(at + 1);
       }
-      tokens.push({ kind: 'userVariable' });
+      tokens.push({ kind: 'userVariable', from, to: at });
     } else if (byte === HASH || (byte === MINUS && sql[at + 1] === MINUS && endsDash(sql[at + 2]))) {
       const to = sql.indexOf(NEWLINE, at);
       at = to < 0 ? end : to + 1;
@@ -181,7 +185,7 @@ export function lex(sql: Buffer, mode: TextMode): Lexed {
       at += 2;
     } else {
       if (byte < 0x20) doubtful('a control character');
-      tokens.push({ kind: 'sign', text: String.fromCharCode(byte) });
+      tokens.push({ kind: 'sign', text: String.fromCharCode(byte), from: at, to: at + 1 });
       at += 1;
     }
   }
@@ -204,4 +208,17 @@ function hidesWord(word: string, before: number | undefined, tokens: readonly To
 /** `--` begins a comment only before a blank, a control character, or the end. */
 function endsDash(byte: number | undefined): boolean {
   return byte === undefined || byte <= 0x20 || byte === 0x7f;
+}
+
+export const isSign = (token: Token | undefined, text: string): boolean =>
+  token?.kind === 'sign' && token.text === text;
+
+export const isWord = (token: Token | undefined, ...texts: readonly string[]): boolean =>
+  token?.kind === 'word' && texts.includes(token.text);
+
+/** A token as it was written, read as UTF-8 and without its quotes. Backslashes stay as they are. */
+export function textOf(sql: Buffer, token: Token): string {
+  if (token.kind !== 'quoted' && token.kind !== 'string') return sql.toString('utf8', token.from, token.to);
+  const quote = String.fromCharCode(sql[token.from]!);
+  return sql.toString('utf8', token.from + 1, token.to - 1).replaceAll(quote + quote, quote);
 }

@@ -28,7 +28,7 @@ describe('KILL by the number a connection was greeted with', () => {
     // The other one is the first to come: it has the number there that this one had before.
     for (const connection of [other, one]) await connection.query('INSERT INTO t VALUES (1)');
     await killer.query(`kill ${one.threadId};`);
-    expect(kills(second)).toEqual([`kill ${FIRST_ID + 1};`]);
+    expect(kills(second)).toEqual([`KILL CONNECTION ${FIRST_ID + 1}`]);
     for (const connection of [one, other, killer]) connection.destroy();
   });
 

@@ -59,7 +59,6 @@ describe('an answer on its way to the client', () => {
     const eof = encodeEof();
     expect(out).toEqual(framed(Buffer.from([2]), COLUMN, COLUMN, eof, row('a'), row('b'), eof));
     expect(reply.done).toBe(true);
-    expect(reply.shift).toBe(1);
   });
 
   it('without rows; several results; with a cursor', () => {
@@ -76,6 +75,18 @@ describe('an answer on its way to the client', () => {
     expect(relay(cursor, { eofPackets: true }).out).toEqual(framed(Buffer.from([1]), COLUMN, encodeEof(0x42)));
   });
 
+  it.each([1, 3, 1000])('gives the EOF after the columns the flags of the end, in pieces of %i bytes', (piece) => {
+    const end = Buffer.from([0xfe, 0, 0, 0x0b, 0x12, 3, 0]);
+    const { out } = relay(framed(Buffer.from([1]), COLUMN, row('a'), end), { eofPackets: true, piece });
+    expect(out).toEqual(framed(Buffer.from([1]), COLUMN, encodeEof(0x120b), row('a'), encodeEof(0x120b, 3)));
+  });
+
+  it('holds no row once the server has filled a buffer', () => {
+    const rows = Array.from({ length: 17 }, () => row('x'.repeat(1000)));
+    const { out } = relay(framed(Buffer.from([1]), COLUMN, ...rows), { eofPackets: true, piece: 1460 });
+    expect(out).toEqual(framed(Buffer.from([1]), COLUMN, encodeEof(), ...rows));
+  });
+
   it('an error is kept, wherever it comes', () => {
     const at = relay(framed(ERR));
     expect(at.out).toHaveLength(0);
@@ -83,7 +94,9 @@ describe('an answer on its way to the client', () => {
     expect(at.reply.errorPacket(ERR)).toEqual(framed(ERR));
     const late = relay(framed(Buffer.from([1]), COLUMN, row('a'), ERR), { eofPackets: true });
     expect(late.reply).toMatchObject({ done: true, passed: true, error: ERR });
-    expect(packets(late.reply.errorPacket(ERR))[0]?.sequence).toBe(5);
+    expect(Buffer.concat([late.out, late.reply.errorPacket(ERR)])).toEqual(
+      framed(Buffer.from([1]), COLUMN, encodeEof(), row('a'), ERR),
+    );
   });
 
   it('an error before the first row, the server’s or ours, comes behind the EOF of the columns', () => {

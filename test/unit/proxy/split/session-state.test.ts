@@ -24,7 +24,7 @@ describe('what a session consists of', () => {
   it('variables of the list are made again, others pin it', () => {
     const state = new SessionState('shop');
     state.learn(statement('SET NAMES latin1'), ok(set('character_set_connection', 'latin1')));
-    state.setCharacterSets({ collation_connection: 'latin1_bin', character_set_results: null });
+    state.learn(null, ok([...set('character_set_results', ''), ...set('collation_connection', 'latin1_bin')]));
     state.learn(statement('SET max_execution_time=5'), ok(set('max_execution_time', '5')));
     state.learn(statement("SET sql_mode=''"), ok(set('sql_mode', '')));
     state.learn(null, ok([{ kind: 'schema', name: 'other' }, { kind: 'state' }]));
@@ -47,6 +47,39 @@ describe('what a session consists of', () => {
     expect(state.readsAtMaster).toBe('');
     state.learn(statement('SELECT 1; SELECT 2'), ok([{ kind: 'state' }]));
     expect(state.readsAtMaster).toContain('does not know');
+  });
+
+  it('a reported variable or schema does not explain a change after a statement that can run a trigger', () => {
+    for (const reported of [
+      set('statement_id', '7'),
+      set('time_zone', 'UTC'),
+      [{ kind: 'schema', name: 'd' }],
+    ] as Change[][]) {
+      const state = new SessionState('d');
+      state.learn(statement('INSERT INTO t VALUES (@a)'), ok([...reported, { kind: 'state' }]));
+      expect(state.readsAtMaster).toContain('does not know');
+    }
+  });
+
+  it('judges each of several statements by itself', () => {
+    const state = new SessionState('');
+    const both = statement("SET time_zone = 'UTC'; INSERT INTO t VALUES (1)");
+    state.learn(both, ok(set('time_zone', 'UTC')), 0);
+    expect(state.readsAtMaster).toBe('');
+    state.learn(both, ok([{ kind: 'state' }]), 1);
+    expect(state.readsAtMaster).toContain('does not know');
+  });
+
+  it('takes the collation from the text of SET NAMES until the server reports it', () => {
+    const state = new SessionState('');
+    const reported = ok(set('character_set_connection', 'utf8mb3'));
+    state.learn(statement("SET NAMES 'utf8' COLLATE 'utf8_bin'"), reported);
+    expect(state.restoreStatement(true)).toContain("collation_connection='utf8_bin'");
+    state.learn(statement('/*!40101 SET NAMES utf8 */'), reported);
+    expect(state.restoreStatement(true)).toBe("SET SESSION character_set_connection='utf8mb3'");
+    expect(state.lostWithMaster).toBe('');
+    state.learn(statement('SET CHARACTER SET utf8'), reported);
+    expect(state.lostWithMaster).toContain('collation');
   });
 
   it('transactions, autocommit and locks last as long as the server says', () => {

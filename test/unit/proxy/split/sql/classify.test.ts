@@ -230,8 +230,8 @@ describe('what depends on more than the words', () => {
   });
 
   it('session_track_*, and LAST_INSERT_ID', () => {
-    expect(judge('SET session_track_gtids = OFF').setsTracking).toBe(true);
-    expect(judge('SET @@SESSION.`session_track_gtids` = OFF').setsTracking).toBe(true);
+    expect(judge('SET session_track_gtids = OFF').tracking).toEqual(['session_track_gtids']);
+    expect(judge('SET @@SESSION.`session_track_gtids` = OFF').tracking).toEqual(['session_track_gtids']);
     expect(judge('INSERT INTO t VALUES (LAST_INSERT_ID())').usesInsertId).toBe(true);
     expect(judge('SELECT @@identity').usesInsertId).toBe(true);
   });
