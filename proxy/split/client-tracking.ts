@@ -1,14 +1,38 @@
 import type { SessionChange, TrackedOk } from '../../mysql/protocol/session-track.ts';
+import { type BackendSession, QUERY_INTERRUPTED, ServerRefused } from './backend.ts';
 
 /**
  * Decides which session changes a client with CLIENT_SESSION_TRACK sees. The port asks the servers to report everything,
- * and the client gets what MySQL reports by default. Once the client has set one of the session_track_* variables, that
+ * and the client gets what the master's global settings ask for. Once the client has set one of the session_track_* variables, that
  * variable is the client's, and the changes that it governs pass unfiltered.
  */
 export class ClientTracking {
   readonly #taken = new Set<string>();
+  #defaults: Defaults | null = null;
   /** MySQL keeps a change until it sends an OK packet: an EOF or ERR packet has no room for it. */
   #unsent: readonly SessionChange[] = [];
+
+  get knowsDefaults(): boolean {
+    return this.#defaults !== null;
+  }
+
+  /** Reads the master's global settings, unless another session has just done so. Rejects with MYSQL_DOWN. */
+  async learnDefaults(master: BackendSession, now: number): Promise<void> {
+    const { host, port } = master.target;
+    const key = `${host}:${port}`;
+    const known = defaultsByServer.get(key);
+    if (known !== undefined && now - known.at < DEFAULTS_CACHE_MS) {
+      this.#defaults = known.defaults;
+      return;
+    }
+    try {
+      this.#defaults = parseDefaults((await master.query(DEFAULTS_QUERY)).rows[0] ?? []);
+      defaultsByServer.set(key, { defaults: this.#defaults, at: now });
+    } catch (error) {
+      if (!(error instanceof ServerRefused) || error.errno === QUERY_INTERRUPTED) throw error;
+      this.#defaults = STOCK_DEFAULTS;
+    }
+  }
 
   /** Gives variables to the client. Returns those that the port had set until now. */
   take(names: readonly string[]): readonly string[] {
@@ -38,8 +62,9 @@ export class ClientTracking {
   }
 
   readonly #isShown = (change: SessionChange): boolean => {
-    if (change.kind === 'schema' || this.#taken.has(GOVERNED_BY[change.kind])) return true;
-    return change.kind === 'variable' && TRACKED_BY_DEFAULT.has(change.name);
+    if (this.#taken.has(GOVERNED_BY[change.kind])) return true;
+    const { kinds, variables } = this.#defaults ?? STOCK_DEFAULTS;
+    return change.kind === 'variable' ? variables.has(change.name) || variables.has('*') : kinds.has(change.kind);
   };
 }
 
@@ -55,10 +80,34 @@ const GOVERNED_BY: Readonly<Record<SessionChange['kind'], string>> = {
 };
 const KINDS = Object.keys(GOVERNED_BY);
 
-/** The default of session_track_system_variables. */
-const TRACKED_BY_DEFAULT: ReadonlySet<string> = new Set([
-  ...['time_zone', 'autocommit', 'character_set_client', 'character_set_results', 'character_set_connection'],
+type Defaults = Readonly<{ variables: ReadonlySet<string>; kinds: ReadonlySet<string> }>;
+
+const DEFAULTS_QUERY = `SELECT ${['system_variables', 'schema', 'state_change', 'gtids', 'transaction_info']
+  .map((name) => `CONVERT(@@GLOBAL.session_track_${name} USING binary)`)
+  .join(', ')} LIMIT 1`;
+
+/** OWN_GTID shows nothing, because the port only learns the whole executed set. */
+function parseDefaults([variables, schema, state, gtids, transaction]: readonly (string | null)[]): Defaults {
+  const shown = {
+    schema: schema === '1',
+    state: state === '1',
+    gtids: gtids === 'ALL_GTIDS',
+    transaction: transaction === 'STATE' || transaction === 'CHARACTERISTICS',
+    characteristics: transaction === 'CHARACTERISTICS',
+  };
+  return {
+    variables: new Set((variables ?? '').toLowerCase().split(/\s*,\s*/)),
+    kinds: new Set(Object.entries(shown).flatMap(([kind, on]) => (on ? [kind] : []))),
+  };
+}
+
+const STOCK_DEFAULTS = parseDefaults([
+  'time_zone,autocommit,character_set_client,character_set_results,character_set_connection',
+  '1',
 ]);
+const DEFAULTS_CACHE_MS = 10_000;
+/** One entry for each node that has been master. */
+const defaultsByServer = new Map<string, Readonly<{ defaults: Defaults; at: number }>>();
 
 const orderOf = (change: SessionChange): string =>
   `${KINDS.indexOf(change.kind)}${change.kind === 'variable' ? change.name : ''}`;

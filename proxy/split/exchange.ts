@@ -26,7 +26,7 @@ type Hooks = Readonly<{
 }>;
 
 /** These commands are no statements. Their OK packet repeats the warning count of the last statement. */
-const KEEP_WARNINGS: ReadonlySet<number> = new Set([COMMAND.PING, COMMAND.SET_OPTION, COMMAND.STMT_RESET]);
+const KEEP_WARNINGS: ReadonlySet<number> = new Set([COMMAND.PING, COMMAND.SET_OPTION, COMMAND.INIT_DB]);
 /** A shorter command is written in one piece, before the server can refuse it. */
 const LARGE_COMMAND_BYTES = 64 * 1024;
 /** How long a server gets to refuse a packet by its header. A packet of exactly the limit is sometimes accepted. */
@@ -79,6 +79,9 @@ export class Exchange {
     const large = command.payload.length > LARGE_COMMAND_BYTES;
     if (large && backend.packetLimit === null && meaning?.follows === false) await backend.askPacketLimit();
     const { state } = this.#servers;
+    if (this.#client.tracks && backend.epoch > 0 && !state.tracking.knowsDefaults && meaning?.follows === false) {
+      await state.tracking.learnDefaults(backend, this.#servers.now);
+    }
     const type = command.payload[0]!;
     const keepsWarnings = KEEP_WARNINGS.has(type);
     let told = false;

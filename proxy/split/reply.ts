@@ -298,14 +298,18 @@ export class Reply {
       }
     }
     this.#openEof?.writeUInt16LE(ok.status & ~SET_AT_THE_END, EOF_STATUS_AT);
+    const outParameters = (ok.status & SERVER_STATUS.PS_OUT_PARAMS) !== 0;
+    if (outParameters) this.#openEof?.writeUInt16LE(ok.warnings, EOF_STATUS_AT - 2);
     this.#openEof = null;
     this.#resultBytes = 0;
     this.#rows = 0;
     this.#lastStatus = ok.status & SESSION_STATUS_FLAGS;
     const { eofPackets, tracks, shown } = this.#options;
     const asEof = ok.marker === 0xfe && eofPackets;
+    // MySQL ends OUT parameters with a bare EOF packet, although an OK packet follows.
+    const bare = outParameters ? SERVER_STATUS.PS_OUT_PARAMS | SERVER_STATUS.MORE_RESULTS : 0;
     const told = asEof
-      ? encodeEof(ok.status & ~SERVER_STATUS.SESSION_STATE_CHANGED, ok.warnings)
+      ? encodeEof(ok.status & ~(SERVER_STATUS.SESSION_STATE_CHANGED | bare), outParameters ? 0 : ok.warnings)
       : encodeTrackedOk(shown(ok), tracks);
     out.push(framed(told));
     this.#stage = (ok.status & SERVER_STATUS.MORE_RESULTS) !== 0 ? 'first' : 'done';

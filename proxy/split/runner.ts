@@ -50,7 +50,7 @@ export class Runner {
   /** Where the last statement ran; null: nowhere that still is. */
   #last: BackendSession | null = null;
   #lastLost = false;
-  /** Where a statement has been prepared since then. Preparing replaces the warnings, but not the row counts. */
+  /** Where a statement has been prepared or reset since then. That replaces the warnings, but not the row counts. */
   #lastPrepared: BackendSession | null = null;
   readonly #lostVariables = new LostVariables();
   /** The master that knew LAST_INSERT_ID() is gone. */
@@ -171,7 +171,7 @@ export class Runner {
           if (refused && !reply.passed) return this.#runOnMaster({ ...meaning, replayable }, shape, job);
           this.#channel.write(reply.errorPacket(reply.error));
         }
-        this.#done(slave, shape, job);
+        this.#done(slave, shape, job, reply.error !== null);
         return;
       }
       this.#servers.dropReplica();
@@ -189,8 +189,9 @@ export class Runner {
   }
 
   /** What was prepared has not run: who asks about the statement before does not mean it. */
-  #done(backend: BackendSession, shape: ReplyShape, { command }: Job): void {
-    if (command.payload[0] === COMMAND.SET_OPTION || shape === 'text') return;
+  #done(backend: BackendSession, shape: ReplyShape, { command }: Job, failed: boolean): void {
+    const type = command.payload[0];
+    if (type === COMMAND.SET_OPTION || (type === COMMAND.INIT_DB && !failed) || shape === 'text') return;
     this.#lastPrepared = shape === 'prepared' ? backend : null;
     if (shape === 'prepared') return;
     this.#last = backend;
@@ -229,7 +230,7 @@ export class Runner {
       if (lost === null) {
         this.#leave(meaning, reply.error, master);
         if (reply.error !== null) this.#channel.write(reply.errorPacket(reply.error));
-        this.#done(master, shape, job);
+        this.#done(master, shape, job, reply.error !== null);
         // Asking would clear the statement's warnings, so then it waits for the next command.
         if (this.#servers.state.collation === 'unknown' && !this.#exchange.hasWarnings && !meaning.follows) {
           await this.#ask(master, () => this.#servers.settle(master));
@@ -270,6 +271,7 @@ export class Runner {
     const { reply, lost } = await this.#send(backend, shape, null, job);
     if (lost === null) {
       if (reply.error !== null) this.#channel.write(reply.errorPacket(reply.error));
+      if (job.command.payload[0] === COMMAND.STMT_RESET) this.#lastPrepared = backend;
       return;
     }
     const { lostWithMaster } = this.#servers.state;

@@ -76,9 +76,9 @@ describe('an answer on its way to the client', () => {
   });
 
   it.each([1, 3, 1000])('gives the EOF after the columns the flags of the end, in pieces of %i bytes', (piece) => {
-    const end = Buffer.from([0xfe, 0, 0, 0x0b, 0x12, 3, 0]);
+    const end = Buffer.from([0xfe, 0, 0, 0x2b, 0x02, 3, 0]);
     const { out } = relay(framed(Buffer.from([1]), COLUMN, row('a'), end), { eofPackets: true, piece });
-    expect(out).toEqual(framed(Buffer.from([1]), COLUMN, encodeEof(0x120b), row('a'), encodeEof(0x120b, 3)));
+    expect(out).toEqual(framed(Buffer.from([1]), COLUMN, encodeEof(0x022b), row('a'), encodeEof(0x022b, 3)));
   });
 
   it('holds no row once the server has filled a buffer', () => {

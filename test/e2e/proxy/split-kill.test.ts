@@ -1,0 +1,153 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import type { Connection } from 'mysql2/promise';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { type TestMysqld, testMysqlInstall } from '../../support/mysqld.ts';
+import { FULL } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
+import { dial, TwoServers, who } from './two-servers.ts';
+
+/** It has no privilege but SELECT. */
+const plain = { user: 'plain', password: 'plain password' };
+/** It waits for a table lock of the test, so it runs until it is killed and uses no processor time. */
+const BLOCKED_READ = 'SELECT COUNT(*) FROM blocked';
+
+describe.runIf(FULL)('KILL on the statement-aware port', () => {
+  let servers: TwoServers;
+  let locker: Connection;
+
+  const running = (server: TestMysqld, count: number, text = BLOCKED_READ): Promise<boolean> =>
+    eventually(`${count} of ${text}`, 20_000, async () => {
+      const sql = `SELECT COUNT(*) AS n FROM performance_schema.processlist WHERE user = 'plain' AND info LIKE '${text}'`;
+      return Number((await server.query<{ n: number }>(sql))[0]?.n) === count;
+    });
+  /** Starts the read, and resolves with its error once it ends. */
+  const read = (connection: Connection): Promise<unknown> => connection.query(BLOCKED_READ).catch((error) => error);
+
+  beforeAll(async () => {
+    servers = await TwoServers.start();
+    await servers.both(`CREATE TABLE d.blocked (a INT); CREATE USER plain@'%' IDENTIFIED BY '${plain.password}';
+      CREATE USER stranger@'%' IDENTIFIED BY 's'; GRANT SELECT ON d.* TO plain@'%', stranger@'%'`);
+    await servers.slave.query('SET GLOBAL super_read_only = 0');
+    await using proxy = await servers.proxy();
+    locker = await dial(proxy, { port: servers.slave.port });
+    await locker.query('LOCK TABLES blocked WRITE');
+  });
+  afterAll(async () => {
+    locker?.destroy();
+    await servers?.[Symbol.asyncDispose]();
+  });
+
+  const FORMS: Readonly<Record<string, (killer: Connection, id: number) => Promise<unknown>>> = {
+    'as text': (killer, id) => killer.query(`KILL QUERY ${id}`),
+    'with comments': (killer, id) => killer.query(`/* driver */ kill\nquery ${id}; -- timeout`),
+    'as a string': (killer, id) => killer.query('KILL QUERY ?', [String(id)]),
+    'as a signed number': (killer, id) => killer.query(`KILL QUERY ${id | 0}`),
+    prepared: (killer, id) => killer.execute(`KILL QUERY ${id}`),
+    // Later versions refuse to prepare it.
+    ...(testMysqlInstall().version.startsWith('8.') && {
+      'as a parameter': (killer, id) => killer.execute('KILL QUERY ?', [id]),
+      'as a string parameter': (killer, id) => killer.execute('KILL QUERY ?', [String(id)]),
+    }),
+  };
+
+  it.each(Object.keys(FORMS))('KILL QUERY %s, on another worker, ends one read on the replica', async (form) => {
+    await using proxy = await servers.proxy();
+    await using otherWorker = await servers.proxy();
+    const [victim, bystander, killer] = [
+      await dial(proxy, plain),
+      await dial(proxy, plain),
+      await dial(otherWorker, plain),
+    ];
+    const [killed, spared] = [read(victim), read(bystander)];
+    await running(servers.slave, 2);
+    await FORMS[form]!(killer, victim.threadId);
+    expect(await killed).toMatchObject({ errno: 1317 });
+    await running(servers.slave, 1);
+    expect(await who(victim)).toBe('slave');
+    expect(await who(victim, 'SELECT SLEEP(0.01) AS name')).toBe('0');
+    await FORMS[form]!(killer, bystander.threadId);
+    expect(await spared).toMatchObject({ errno: 1317 });
+    for (const connection of [victim, bystander, killer]) await connection.end();
+  });
+
+  it('takes the id that CONNECTION_ID() returns, too', async () => {
+    await using proxy = await servers.proxy();
+    const [victim, killer] = [await dial(proxy, plain), await dial(proxy, plain)];
+    const id = await who(victim, 'SELECT CONNECTION_ID() AS name');
+    const killed = read(victim);
+    await running(servers.slave, 1);
+    await killer.query(`KILL QUERY ${id}`);
+    expect(await killed).toMatchObject({ errno: 1317 });
+    for (const connection of [victim, killer]) await connection.end();
+  });
+
+  it('works while there is no master', async () => {
+    await using proxy = await servers.proxy();
+    const [victim, killer] = [await dial(proxy, plain), await dial(proxy, plain)];
+    proxy.set({ master: null, closedEpoch: 1, elected: 0, reason: 'fenced' });
+    const killed = read(victim);
+    await running(servers.slave, 1);
+    await killer.query(`KILL QUERY ${victim.threadId}`);
+    expect(await killed).toMatchObject({ errno: 1317 });
+    for (const connection of [victim, killer]) await connection.end();
+  });
+
+  it('KILL CONNECTION ends the read and the session, and the read is not repeated', async () => {
+    await using proxy = await servers.proxy();
+    const [victim, idle, killer] = [await dial(proxy, plain), await dial(proxy, plain), await dial(proxy, plain)];
+    for (const connection of [victim, idle]) connection.on('error', () => {});
+    expect(await who(idle)).toBe('slave');
+    const killed = read(victim);
+    await running(servers.slave, 1);
+    await killer.query(`KILL ${victim.threadId}`);
+    expect(await killed).toMatchObject({ errno: 1053 });
+    await running(servers.slave, 0);
+    await killer.query(`KILL CONNECTION ${idle.threadId}`);
+    await expect(who(idle)).rejects.toThrow();
+    await killer.end();
+  });
+
+  it('another account cannot end the read', async () => {
+    await using proxy = await servers.proxy();
+    const [victim, killer] = [await dial(proxy, plain), await dial(proxy, plain)];
+    const stranger = await dial(proxy, { user: 'stranger', password: 's' });
+    const killed = read(victim);
+    await running(servers.slave, 1);
+    await expect(stranger.query(`KILL QUERY ${victim.threadId}`)).rejects.toMatchObject({ errno: 1094 });
+    await running(servers.slave, 1);
+    await killer.query(`KILL QUERY ${victim.threadId}`);
+    await killed;
+    for (const connection of [victim, killer, stranger]) await connection.end();
+  });
+
+  it('a session that kills itself hears error 1317', async () => {
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy, plain);
+    connection.on('error', () => {});
+    await expect(connection.query(`KILL QUERY ${connection.threadId}`)).rejects.toMatchObject({ errno: 1317 });
+    expect(await who(connection)).toBe('slave');
+    await expect(connection.query(`KILL ${connection.threadId}`)).rejects.toMatchObject({ errno: 1317 });
+    await expect(who(connection)).rejects.toThrow();
+  });
+
+  it.skipIf(testMysqlInstall().client === null)('Ctrl-C in the mysql client ends a read on the replica', async () => {
+    await using proxy = await servers.proxy();
+    const [file, ...prefix] = testMysqlInstall().client!;
+    const to = ['--no-defaults', '-h127.0.0.1', `-P${proxy.worker.ports.split}`, '-uplain', `-p${plain.password}`];
+    const client: ChildProcess = spawn(file!, [...prefix, ...to, '-e', BLOCKED_READ, 'd']);
+    try {
+      let errors = '';
+      client.stderr?.on('data', (chunk) => {
+        errors += chunk;
+      });
+      const closed = once(client, 'close');
+      await running(servers.slave, 1);
+      client.kill('SIGINT');
+      await closed;
+      expect(errors).toContain('ERROR 1317');
+    } finally {
+      client.kill('SIGKILL');
+    }
+  });
+});

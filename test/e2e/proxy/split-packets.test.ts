@@ -1,0 +1,212 @@
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { u32le } from '../../../mysql/lenenc.ts';
+import { CAPABILITY } from '../../../mysql/protocol/capabilities.ts';
+import { COMMAND } from '../../../mysql/protocol/command.ts';
+import { encodeQueryFor, encodeStatementCommand } from '../../../mysql/protocol/statement.ts';
+import { count, FULL } from '../../support/tier.ts';
+import type { TestWorker } from '../../unit/proxy/fakes.ts';
+import { PacketClient } from './packet-client.ts';
+import { RawSession } from './raw-session.ts';
+import { account, TwoServers } from './two-servers.ts';
+
+/** Runs the same random commands at mysqld and through the statement-aware port, and compares every packet. */
+
+const user = { ...account, database: 'd' };
+const MIB = 2 ** 20;
+
+/** The seed's low bits choose among these, so that 64 seeds cover every combination. */
+const FRAMING = [
+  CAPABILITY.SESSION_TRACK,
+  CAPABILITY.DEPRECATE_EOF,
+  CAPABILITY.MULTI_STATEMENTS,
+  CAPABILITY.QUERY_ATTRIBUTES,
+  CAPABILITY.COMPRESS,
+  CAPABILITY.ZSTD_COMPRESSION_ALGORITHM,
+];
+const OTHERS = [
+  ...[CAPABILITY.FOUND_ROWS, CAPABILITY.LONG_FLAG, CAPABILITY.NO_SCHEMA, CAPABILITY.ODBC, CAPABILITY.LOCAL_FILES],
+  ...[CAPABILITY.IGNORE_SPACE, CAPABILITY.INTERACTIVE, CAPABILITY.CAN_HANDLE_EXPIRED_PASSWORDS],
+];
+
+/** No statement changes `n`, and none depends on the rows of `w`, so both servers always give the same results. */
+const STATEMENTS = [
+  ...['SELECT 1', 'SELECT id, v FROM n WHERE id = 2', 'SELECT v FROM n', 'SELECT id FROM n WHERE id > 9'],
+  ...['SELECT v + 1 FROM n', 'SELECT nothing FROM n', 'SELECT 18446744073709551615 + id FROM n', 'SELEC', ''],
+  ...['SELECT REPEAT(v, 9000) FROM n', "SELECT 'a' = 'A', COLLATION('a'), DATABASE(), FROM_UNIXTIME(0)"],
+  ...['SELECT * FROM plain', 'SELECT e.twice(2)', 'SELECT v FROM n WHERE id = 1 FOR UPDATE', 'SELECT @a'],
+  ...['UPDATE n SET v = v', 'UPDATE n SET v = v WHERE id = 9', "INSERT INTO w VALUES (1, 'a'), (2, 'b')"],
+  ...["INSERT INTO n VALUES (1, 'a')", "INSERT IGNORE INTO n VALUES (1, 'a')", 'INSERT INTO watched VALUES (1)'],
+  ...["LOAD DATA LOCAL INFILE 'f' INTO TABLE w", "SELECT 1; LOAD DATA LOCAL INFILE 'f' INTO TABLE w"],
+  ...[
+    'BEGIN',
+    'START TRANSACTION READ ONLY',
+    'COMMIT',
+    'COMMIT',
+    'ROLLBACK',
+    'SET autocommit = 0',
+    'SET autocommit = 1',
+  ],
+  ...['SET NAMES utf8', 'SET NAMES latin1 COLLATE latin1_bin', 'SET CHARACTER SET utf8mb4', 'SET @a = 5'],
+  ...['SET character_set_results = NULL', "SET time_zone = '+02:00'", "SET sql_mode = 'NO_BACKSLASH_ESCAPES'"],
+  ...['SET sql_mode = DEFAULT', 'USE d', 'USE nowhere', 'SHOW WARNINGS', 'SHOW WARNINGS', 'SELECT @@warning_count'],
+  ...['SELECT v FROM n; DO 0; SELECT 2, 3', "SET time_zone = '+01:00'; SELECT nothing", 'CALL results()'],
+  ...['CREATE TEMPORARY TABLE IF NOT EXISTS tmp (a INT)', 'DROP TABLE IF EXISTS nothing'],
+  ...['SET session_track_state_change = ON', "SET session_track_transaction_info = 'CHARACTERISTICS'"],
+  ...["SET session_track_system_variables = 'sql_mode'", 'SET session_track_schema = OFF'],
+];
+
+const PREPARED: readonly (readonly [string, ...string[]])[] = [
+  ['SELECT id, v FROM n WHERE id > ? ORDER BY id', '1'],
+  ['SELECT v FROM n'],
+  ["SELECT BINARY 'deprecated'"],
+  ['SELECT nothing FROM n'],
+  ['UPDATE n SET v = v WHERE id = ?', '2'],
+  ['CALL results()'],
+  ['CALL echo(?, ?)', '3', ''],
+  ['CALL echo(?, ?)', '40000', ''],
+];
+
+const COMMANDS: readonly (readonly number[])[] = [
+  ...[[COMMAND.PING], [COMMAND.PING], [COMMAND.RESET_CONNECTION], [COMMAND.RESET_CONNECTION], [COMMAND.INIT_DB, 0x64]],
+  ...[
+    [COMMAND.SET_OPTION, 0, 0],
+    [COMMAND.SET_OPTION, 1, 0],
+    [COMMAND.SET_OPTION, 7, 0],
+    [COMMAND.INIT_DB, 0x7a],
+  ],
+  ...[[], [0], [99], [COMMAND.STMT_EXECUTE, 1], [COMMAND.STMT_RESET, 1], [COMMAND.STMT_RESET, 9, 9, 9, 9]],
+];
+
+type Step = Readonly<{ name: string; run: (client: PacketClient) => Promise<void> }>;
+
+function randomFrom(seed: number): (below: number) => number {
+  let state = Math.imul(seed + 1, 0x9e37_79b9);
+  return (below) => {
+    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0;
+    return Math.floor((state / 2 ** 32) * below);
+  };
+}
+
+function stepFrom(random: (below: number) => number): Step {
+  const pick = <T>(list: readonly T[]): T => list[random(list.length)]!;
+  const kind = random(10);
+  if (kind < 6) {
+    const sql = pick(STATEMENTS);
+    return { name: sql, run: (client) => client.query(sql) };
+  }
+  if (kind < 8) {
+    const bytes = pick(COMMANDS);
+    return {
+      name: `command ${bytes}`,
+      run: async (client) => {
+        await client.command(Buffer.from(bytes));
+        // MySQL adds such an error to the last statement's warnings. The port does not.
+        if (client.failed) await client.query('DO 0');
+      },
+    };
+  }
+  const [sql, ...values] = pick(PREPARED);
+  const cursor = sql.startsWith('SELECT') && random(2) === 0;
+  const between = pick(['', '', 'BEGIN', 'SHOW WARNINGS']);
+  return {
+    name: `prepare ${sql}, ${between}, cursor ${cursor}`,
+    run: async (client) => {
+      const id = await client.prepare(sql);
+      if (id === null) return;
+      if (between !== '') await client.query(between);
+      await client.execute(id, values, cursor);
+      for (const rows of cursor ? [1, 9, 1] : []) {
+        await client.rows(Buffer.concat([encodeStatementCommand(COMMAND.STMT_FETCH, id), u32le(rows)]));
+        client.hideId(id);
+      }
+      await client.command(encodeStatementCommand(COMMAND.STMT_RESET, id));
+    },
+  };
+}
+
+describe('the packets of the statement-aware port', () => {
+  let servers: TwoServers;
+  let proxy: TestWorker;
+
+  beforeAll(async () => {
+    servers = await TwoServers.start(['max_allowed_packet=20M']);
+    await servers.both(`
+      CREATE TABLE d.n (id INT PRIMARY KEY, v VARCHAR(20)); INSERT INTO d.n VALUES (1,'a'), (2,'b'), (3,'c');
+      CREATE TABLE d.w (id INT, v VARCHAR(20)); CREATE TABLE d.watched (a INT); CREATE VIEW d.plain AS SELECT v FROM d.n;
+      CREATE TRIGGER d.remember BEFORE INSERT ON d.watched FOR EACH ROW SET @a = NEW.a;
+      CREATE FUNCTION e.twice(a INT) RETURNS INT DETERMINISTIC RETURN 2 * a;
+      CREATE PROCEDURE d.results() BEGIN SELECT 1 AS a; SELECT v FROM d.n; END;
+      CREATE PROCEDURE d.echo(IN n INT, OUT v TEXT) SET v = REPEAT('x', n)`);
+    proxy = await servers.proxy();
+  });
+  afterAll(async () => {
+    await proxy?.[Symbol.asyncDispose]();
+    await servers?.[Symbol.asyncDispose]();
+  });
+
+  const seeds = Array.from({ length: count(192, 16) }, (_, seed) => seed);
+
+  it.each(seeds)('are those of mysqld, seed %i', async (seed) => {
+    const random = randomFrom(seed);
+    const chosen = [...FRAMING.filter((_, bit) => (seed >> bit) & 1), ...OTHERS.filter(() => random(2) === 0)];
+    const flags = chosen.reduce((all, flag) => all | flag, 0);
+    const steps = Array.from({ length: 30 }, () => stepFrom(random));
+    const record = async (port: number): Promise<string[][]> => {
+      using session = await RawSession.open(port, user, flags);
+      const client = new PacketClient(session, flags);
+      const answers: string[][] = [];
+      for (const step of steps) {
+        // With NO_SCHEMA every statement leaves a deprecation warning, the port's own statements too.
+        if ((flags & CAPABILITY.NO_SCHEMA) !== 0) await client.query('DO 0');
+        await step.run(client);
+        answers.push(client.take());
+        // The replica keeps up, so that reads go there whenever the session allows it.
+        if (port !== servers.master.port && /INSERT|LOAD|COMMIT|DROP/.test(step.name)) await servers.replicate();
+      }
+      await client.query('ROLLBACK');
+      await servers.replicate();
+      return answers;
+    };
+    const wanted = await record(servers.master.port);
+    const got = await record(proxy.worker.ports.split);
+    steps.forEach((_, i) => {
+      const before = steps.slice(0, i + 1).map(({ name }) => name);
+      expect(got[i], `flags ${flags.toString(16)} after ${before.join(' | ')}`).toEqual(wanted[i]);
+    });
+  });
+
+  it('answer a read from the replica in these runs', async () => {
+    const [row] = await servers.slave.query<{ n: number }>(
+      "SELECT COUNT_FETCH AS n FROM performance_schema.table_io_waits_summary_by_table WHERE OBJECT_NAME = 'n'",
+    );
+    expect(Number(row?.n)).toBeGreaterThan(seeds.length);
+  });
+
+  it.runIf(FULL).each([20 * MIB + 5000, 30 * MIB, 70 * MIB])(
+    'give error 1153 for a statement of %i bytes every time, and then close',
+    async (bytes) => {
+      const statement = encodeQueryFor(`DO '${'x'.repeat(bytes)}'`, false);
+      for (let i = 0; i < 4; i += 1) {
+        using session = await RawSession.open(proxy.worker.ports.split, user);
+        session.send(statement);
+        const { payload, sequence } = await session.next();
+        expect([payload.readUInt16LE(1), sequence]).toEqual([1153, Math.ceil(bytes / (16 * MIB - 1))]);
+        await expect(session.next()).rejects.toThrow('closed');
+      }
+    },
+  );
+
+  it.runIf(FULL)('give error 1153 below 1 MiB too, also for a read on the replica', async () => {
+    await servers.both('SET GLOBAL max_allowed_packet = 102400');
+    try {
+      for (const verb of ['DO', 'SELECT']) {
+        using session = await RawSession.open(proxy.worker.ports.split, user);
+        const [answer] = await session.ask(encodeQueryFor(`${verb} '${'x'.repeat(1_000_000)}'`, false), 1);
+        expect(answer?.readUInt16LE(1)).toBe(1153);
+        await expect(session.next()).rejects.toThrow('closed');
+      }
+    } finally {
+      await servers.both(`SET GLOBAL max_allowed_packet = ${20 * MIB}`);
+    }
+  });
+});

@@ -1,0 +1,231 @@
+import type { Connection, RowDataPacket } from 'mysql2/promise';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { FULL } from '../../support/tier.ts';
+import type { TestWorker } from '../../unit/proxy/fakes.ts';
+import { dial, TwoServers, who } from './two-servers.ts';
+
+const reset = (connection: Connection): Promise<void> => (connection as unknown as { reset(): Promise<void> }).reset();
+
+async function row(connection: Connection, sql: string): Promise<RowDataPacket | undefined> {
+  return (await connection.query<RowDataPacket[]>(sql))[0][0];
+}
+
+describe.runIf(FULL)('session state that the text of a statement does not show', () => {
+  let servers: TwoServers;
+
+  /** The other server becomes master. It stays read-only, which these tests do not mind. */
+  const failOver = (proxy: TestWorker): void => {
+    proxy.master(2, servers.slave.port, 2, 3_600_000);
+    proxy.slaves();
+  };
+  const write = async (connection: Connection, sql: string): Promise<void> => {
+    await connection.query(sql);
+    await servers.replicate();
+  };
+
+  beforeAll(async () => {
+    servers = await TwoServers.start();
+    const triggers = {
+      fills: 'BEGIN CREATE TEMPORARY TABLE IF NOT EXISTS d.seen (name INT); INSERT INTO d.seen VALUES (NEW.a); END',
+      sets: 'SET @last = NEW.a',
+      selects: 'SELECT NEW.a INTO @last',
+      harmless: 'SET NEW.a = NEW.a',
+      fails: "BEGIN CREATE TEMPORARY TABLE d.seen (name INT); SIGNAL SQLSTATE '45000'; END",
+    };
+    for (const [name, body] of Object.entries(triggers)) {
+      await servers.both(
+        `CREATE TABLE d.${name} (a INT); CREATE TRIGGER d.${name} BEFORE INSERT ON d.${name} FOR EACH ROW ${body}`,
+      );
+    }
+    await servers.both(`
+      CREATE FUNCTION d.last() RETURNS INT NO SQL RETURN @last;
+      CREATE FUNCTION d.counted() RETURNS INT NO SQL RETURN @n := IFNULL(@n, 0) + 1;
+      CREATE VIEW d.Variable AS SELECT d.last() AS name;
+      CREATE VIEW d.nested AS SELECT name FROM d.Variable;
+      CREATE VIEW d.counter AS SELECT d.counted() AS name;
+      CREATE VIEW d.inserted AS SELECT LAST_INSERT_ID() AS name;
+      CREATE VIEW d.locked AS SELECT IS_USED_LOCK('l') = CONNECTION_ID() AS name;
+      CREATE VIEW d.plain AS WITH c AS (SELECT name FROM d.who) SELECT LOWER(name) AS name FROM c;
+      CREATE USER reader@'%' IDENTIFIED BY 'r'; GRANT SELECT ON d.* TO reader@'%'`);
+  });
+  afterAll(() => servers?.[Symbol.asyncDispose]());
+
+  it.each([
+    'INSERT INTO fills VALUES (7)',
+    'INSERT INTO fills VALUES (IFNULL(@a, 7))',
+    "SET time_zone = '+01:00'; INSERT INTO fills VALUES (7)",
+    'USE e; INSERT INTO d.fills VALUES (7)',
+  ])('a temporary table that a trigger fills is read on the master: %s', async (sql) => {
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy, { multipleStatements: true });
+    expect(await who(connection)).toBe('slave');
+    await write(connection, sql);
+    expect(await who(connection, 'SELECT name FROM d.seen')).toBe('7');
+    await connection.end();
+  });
+
+  it.each(['DO 0', "SET time_zone = '+01:00'", 'SELECT 1', 'SHOW WARNINGS'])(
+    'so is one that a failed statement has left, after %s',
+    async (next) => {
+      await using proxy = await servers.proxy();
+      const connection = await dial(proxy);
+      await expect(connection.query('INSERT INTO fails VALUES (1)')).rejects.toMatchObject({ errno: 1644 });
+      await connection.query(next);
+      expect(await who(connection, 'SELECT COUNT(*) AS name FROM seen')).toBe('0');
+      await connection.end();
+    },
+  );
+
+  it('a trigger that leaves nothing, an error or DDL keeps no read from the replica', async () => {
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy);
+    await write(connection, 'INSERT INTO harmless VALUES (1)');
+    await expect(connection.query('INSERT INTO harmless VALUES (1, 2)')).rejects.toMatchObject({ errno: 1136 });
+    await connection.query("SET time_zone = '+01:00'");
+    await write(connection, 'CREATE VIEW e.made AS SELECT d.last()');
+    expect(await who(connection)).toBe('slave');
+    await connection.end();
+  });
+
+  it.each(['sets', 'selects'])('a variable that trigger %s has set is not NULL after a failover', async (table) => {
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy);
+    const ended = new Promise((resolve) => connection.on('error', resolve));
+    await write(connection, `INSERT INTO ${table} VALUES (7)`);
+    failOver(proxy);
+    const error = await (table === 'sets'
+      ? ended
+      : connection.query('SELECT @last').catch((thrown: unknown) => thrown));
+    expect(String(error)).toMatch(table === 'sets' ? /change of the session/ : /@last has no value/);
+    connection.destroy();
+  });
+
+  it('variables that are set after a failover work as ever', async () => {
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy);
+    await write(connection, 'INSERT INTO harmless VALUES (1)');
+    failOver(proxy);
+    await connection.query('SET @a = NULL, @b = 2');
+    await connection.query('SELECT NULL INTO @c');
+    expect(await row(connection, 'SELECT @a a, @B b, @c c, @d := @d d')).toEqual({ a: null, b: 2, c: null, d: null });
+    await connection.end();
+  });
+
+  it.each([
+    ['SET @last = 7', 'SELECT name FROM Variable'],
+    ['INSERT INTO selects VALUES (7)', 'SELECT name FROM d.`nested`'],
+    ['SELECT 7 INTO @last', 'SELECT (SELECT v.name FROM who, (nested v)) AS name'],
+    ['DO LAST_INSERT_ID(7)', 'TABLE inserted'],
+    ["DO GET_LOCK('l', 10)", 'SELECT 7 * locked.name AS name FROM who JOIN locked'],
+  ])('a view sees the session after %s', async (first, read) => {
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy);
+    await write(connection, first);
+    expect(await who(connection, read)).toBe('7');
+    expect((await connection.execute<RowDataPacket[]>(read))[0][0]?.['name']).toBe(7);
+    await connection.end();
+  });
+
+  it('a view that sets a variable does so on the master', async () => {
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy);
+    expect(await who(connection, 'SELECT name FROM counter')).toBe('1');
+    expect(await who(connection, 'SELECT @n AS name')).toBe('1');
+    await connection.end();
+  });
+
+  it('a view of plain rows is read on the replica, if the account may see its definition', async () => {
+    await using proxy = await servers.proxy();
+    const [connection, reader] = [await dial(proxy), await dial(proxy, { user: 'reader', password: 'r' })];
+    await connection.query("SET @a = 1, sql_mode = 'ANSI', sql_select_limit = 1, max_join_size = 5, NAMES latin1");
+    expect(await who(connection, 'SELECT name FROM plain')).toBe('slave');
+    expect(await who(reader, 'SELECT name FROM plain')).toBe('master');
+    expect(await who(reader)).toBe('slave');
+    await connection.end();
+    await reader.end();
+  });
+
+  it('a view that the session replaces is judged anew at once', async () => {
+    await servers.both('CREATE VIEW d.changing AS SELECT name FROM d.who');
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy);
+    expect(await who(connection, 'SELECT name FROM changing')).toBe('slave');
+    const replace = 'ALTER VIEW d.changing AS SELECT d.last() AS name';
+    await servers.both(replace);
+    await write(connection, replace);
+    await connection.query('SET @last = 7');
+    expect(await who(connection, 'SELECT name FROM changing')).toBe('7');
+    await connection.end();
+  });
+
+  it('a function from read_functions runs on the replica only while the session has no variables', async () => {
+    await using proxy = await servers.proxy({ functions: new Set(['D.LAST']) });
+    const connection = await dial(proxy);
+    const reads = ['SELECT name, d.last() AS v FROM who', 'SELECT who.name, v.name AS v FROM who, nested v'];
+    for (const sql of reads) expect(await row(connection, sql)).toEqual({ name: 'slave', v: null });
+    await connection.query('SET @last = 7');
+    for (const sql of reads) expect(await row(connection, sql)).toEqual({ name: 'master', v: 7 });
+    await connection.end();
+  });
+
+  it.each([true, false])('all servers use one collation after a reset (replica opened before: %s)', async (before) => {
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy, { charset: 'latin1_bin' });
+    const sql = "SELECT name, COLLATION('a') AS c FROM who";
+    if (before) expect(await row(connection, sql)).toEqual({ name: 'slave', c: 'latin1_bin' });
+    await reset(connection);
+    const c = (await row(connection, `${sql} FOR UPDATE`))?.['c'];
+    expect(c).not.toBe('latin1_bin');
+    expect(await row(connection, sql)).toEqual({ name: 'slave', c });
+    failOver(proxy);
+    expect(await row(connection, sql)).toEqual({ name: 'slave', c });
+    await connection.end();
+  });
+
+  it('a replica with other defaults reads as the session began', async () => {
+    await using proxy = await servers.proxy();
+    await servers.slave.query("SET GLOBAL time_zone = '+09:00', GLOBAL div_precision_increment = 1");
+    try {
+      const connection = await dial(proxy);
+      const sql = 'SELECT name, CAST(FROM_UNIXTIME(0) AS CHAR) AS t, 1 / 3 AS third FROM who';
+      const master = await row(connection, `${sql} FOR UPDATE`);
+      expect(await row(connection, sql)).toEqual({ ...master, name: 'slave' });
+      await connection.end();
+    } finally {
+      await servers.slave.query('SET GLOBAL time_zone = DEFAULT, GLOBAL div_precision_increment = DEFAULT');
+    }
+  });
+
+  it('after DROP DATABASE the session has no database on the replica either', async () => {
+    await servers.both('CREATE DATABASE gone');
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy, { database: 'gone' });
+    const sql = 'SELECT name, DATABASE() AS d FROM d.who';
+    expect(await row(connection, sql)).toEqual({ name: 'slave', d: 'gone' });
+    await write(connection, 'DROP DATABASE gone');
+    expect(await row(connection, sql)).toEqual({ name: 'slave', d: null });
+    await connection.end();
+  });
+
+  it.each(['a read', 'a failover'])('SET NAMES keeps its warning, and its collation across %s', async (next) => {
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy);
+    await connection.query('SET NAMES utf8 COLLATE utf8_bin');
+    expect(await row(connection, 'SHOW WARNINGS')).toMatchObject({ Code: 3719 });
+    if (next === 'a failover') failOver(proxy);
+    const sql = "SELECT name, COLLATION('a') AS c FROM who";
+    expect(await row(connection, sql)).toEqual({ name: 'slave', c: expect.stringMatching(/^utf8(mb3)?_bin$/) });
+    await connection.end();
+  });
+
+  it('GET DIAGNOSTICS works after a write, and is refused after a read on the replica', async () => {
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy);
+    await connection.query('SELECT name + 1 FROM who');
+    await expect(connection.query('GET DIAGNOSTICS @n = NUMBER')).rejects.toMatchObject({ errno: 1105 });
+    await connection.query('DO 1 / 0');
+    await connection.query('GET DIAGNOSTICS @n = NUMBER');
+    expect(await who(connection, 'SELECT @n AS name')).toBe('1');
+    await connection.end();
+  });
+});
