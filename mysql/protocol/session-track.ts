@@ -97,6 +97,11 @@ function parseChanges(bytes: Buffer): SessionChange[] {
   return changes;
 }
 
+export function transactionChange(state: string): SessionChange {
+  const raw = Buffer.concat([Buffer.from([TYPE.TRANSACTION]), encodeLenencBytes(encodeLenencBytes(state))]);
+  return { kind: 'transaction', state, raw };
+}
+
 /**
  * Encodes an OK packet for a client with SESSION_TRACK (`tracks`) or without it, which gets no session changes. The info
  * text always has its length in front: MySQL's manual says otherwise, but the server (net_send_ok) writes it so.
@@ -122,9 +127,10 @@ export function encodeTrackedOk(ok: TrackedOk, tracks: boolean): Buffer {
 /**
  * Variables that change a read's result, and whose defaults may differ between servers or over time. The collation
  * follows the character set of the connection, because setting that character set changes the collation.
+ * character_set_results is left out: assigning it would drop the collation that the login gave it.
  */
 export const INITIAL_VARIABLES: readonly string[] = [
-  ...['sql_mode', 'character_set_client', 'character_set_results', 'character_set_connection', 'collation_connection'],
+  ...['sql_mode', 'character_set_client', 'character_set_connection', 'collation_connection'],
   ...['time_zone', 'lc_time_names', 'lc_messages', 'transaction_isolation', 'div_precision_increment'],
   ...['default_week_format', 'group_concat_max_len', 'sql_select_limit', 'max_execution_time', 'max_sort_length'],
   ...['cte_max_recursion_depth', 'block_encryption_mode', 'windowing_use_high_precision', 'sql_auto_is_null'],

@@ -1,24 +1,32 @@
-import type { SessionChange, TrackedOk } from '../../mysql/protocol/session-track.ts';
-import { type BackendSession, QUERY_INTERRUPTED, ServerRefused } from './backend.ts';
+import { type SessionChange, type TrackedOk, transactionChange } from '../../mysql/protocol/session-track.ts';
+import { type BackendSession, ServerRefused } from './backend.ts';
 
 /**
  * Decides which session changes a client with CLIENT_SESSION_TRACK sees. The port asks the servers to report everything,
- * and the client gets what the master's global settings ask for. Once the client has set one of the session_track_* variables, that
+ * and the client gets what the server's global settings ask for. Once the client has set one of the session_track_* variables, that
  * variable is the client's, and the changes that it governs pass unfiltered.
  */
 export class ClientTracking {
   readonly #taken = new Set<string>();
-  #defaults: Defaults | null = null;
+  #defaults = STOCK_DEFAULTS;
   /** MySQL keeps a change until it sends an OK packet: an EOF or ERR packet has no room for it. */
   #unsent: readonly SessionChange[] = [];
 
-  get knowsDefaults(): boolean {
-    return this.#defaults !== null;
+  /** Whether the server reports where explicit transactions begin and end even with transaction tracking off. */
+  #reportsBoundaries = false;
+  /** The transaction state as the server reported it last, and as the client has seen it last. */
+  #transaction = NO_TRANSACTION;
+  #shownTransaction = NO_TRANSACTION;
+
+  /** Takes the answer to TRACK_EVERYTHING. A tracker that was really off reports its state when it is switched on. */
+  begin({ changes }: TrackedOk): void {
+    const has = (kind: string): boolean => changes.some((change) => change.kind === kind);
+    this.#reportsBoundaries = has('characteristics') && !has('transaction') && !this.#defaults.kinds.has('transaction');
   }
 
-  /** Reads the master's global settings, unless another session has just done so. Rejects with MYSQL_DOWN. */
-  async learnDefaults(master: BackendSession, now: number): Promise<void> {
-    const { host, port } = master.target;
+  /** Reads a server's global settings, unless another session has just done so. Rejects with MYSQL_DOWN. */
+  async learnDefaults(backend: BackendSession, now: number): Promise<void> {
+    const { host, port } = backend.target;
     const key = `${host}:${port}`;
     const known = defaultsByServer.get(key);
     if (known !== undefined && now - known.at < DEFAULTS_CACHE_MS) {
@@ -26,11 +34,10 @@ export class ClientTracking {
       return;
     }
     try {
-      this.#defaults = parseDefaults((await master.query(DEFAULTS_QUERY)).rows[0] ?? []);
+      this.#defaults = parseDefaults((await backend.query(DEFAULTS_QUERY)).rows[0] ?? []);
       defaultsByServer.set(key, { defaults: this.#defaults, at: now });
     } catch (error) {
-      if (!(error instanceof ServerRefused) || error.errno === QUERY_INTERRUPTED) throw error;
-      this.#defaults = STOCK_DEFAULTS;
+      if (!(error instanceof ServerRefused)) throw error;
     }
   }
 
@@ -43,10 +50,28 @@ export class ClientTracking {
 
   /** Notes the changes that a server has reported. */
   note({ changes }: TrackedOk): void {
-    if (!changes.some(this.#isShown)) return;
+    const boundary = this.#boundaryIn(changes);
+    if (boundary === null && !changes.some(this.#isShown)) return;
     const shown = changes.filter(this.#isShown);
+    if (boundary !== null) shown.push(boundary);
     const older = this.#unsent.filter((old) => !shown.some((change) => orderOf(change) === orderOf(old)));
     this.#unsent = older.length === 0 ? shown : [...older, ...shown].sort(inServerOrder);
+  }
+
+  /** What such a server would report. The characteristics change whenever an explicit transaction begins or ends. */
+  #boundaryIn(changes: readonly SessionChange[]): SessionChange | null {
+    let crossed = false;
+    for (const change of changes) {
+      if (change.kind === 'transaction') this.#transaction = change.state;
+      crossed ||= change.kind === 'characteristics';
+    }
+    if (!crossed || !this.#reportsBoundaries || this.#taken.has(GOVERNED_BY.transaction)) return null;
+    const state = this.#transaction.startsWith('T') ? this.#transaction : NO_TRANSACTION;
+    // BEGIN within a transaction gets an empty list of changes.
+    if (state === this.#shownTransaction)
+      return state === NO_TRANSACTION ? null : { kind: 'other', raw: Buffer.alloc(0) };
+    this.#shownTransaction = state;
+    return transactionChange(state);
   }
 
   /** The OK packet for the client, with the changes noted since the last one. */
@@ -58,12 +83,14 @@ export class ClientTracking {
 
   reset(): void {
     this.#taken.clear();
+    this.#transaction = NO_TRANSACTION;
+    this.#shownTransaction = NO_TRANSACTION;
     this.#unsent = [];
   }
 
   readonly #isShown = (change: SessionChange): boolean => {
     if (this.#taken.has(GOVERNED_BY[change.kind])) return true;
-    const { kinds, variables } = this.#defaults ?? STOCK_DEFAULTS;
+    const { kinds, variables } = this.#defaults;
     return change.kind === 'variable' ? variables.has(change.name) || variables.has('*') : kinds.has(change.kind);
   };
 }
@@ -78,6 +105,7 @@ const GOVERNED_BY: Readonly<Record<SessionChange['kind'], string>> = {
   characteristics: 'session_track_transaction_info',
   other: '',
 };
+const NO_TRANSACTION = '________';
 const KINDS = Object.keys(GOVERNED_BY);
 
 type Defaults = Readonly<{ variables: ReadonlySet<string>; kinds: ReadonlySet<string> }>;
@@ -106,7 +134,7 @@ const STOCK_DEFAULTS = parseDefaults([
   '1',
 ]);
 const DEFAULTS_CACHE_MS = 10_000;
-/** One entry for each node that has been master. */
+/** One entry for each server. */
 const defaultsByServer = new Map<string, Readonly<{ defaults: Defaults; at: number }>>();
 
 const orderOf = (change: SessionChange): string =>

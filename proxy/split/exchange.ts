@@ -79,9 +79,6 @@ export class Exchange {
     const large = command.payload.length > LARGE_COMMAND_BYTES;
     if (large && backend.packetLimit === null && meaning?.follows === false) await backend.askPacketLimit();
     const { state } = this.#servers;
-    if (this.#client.tracks && backend.epoch > 0 && !state.tracking.knowsDefaults && meaning?.follows === false) {
-      await state.tracking.learnDefaults(backend, this.#servers.now);
-    }
     const type = command.payload[0]!;
     const keepsWarnings = KEEP_WARNINGS.has(type);
     let told = false;

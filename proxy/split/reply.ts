@@ -239,7 +239,12 @@ export class Reply {
 
   /** An EOF of ours in front of the server's packet `sequence`. */
   #eof(sequence: number): Buffer {
-    const packet = encodePacket(encodeEof(this.#lastStatus, this.#warnings), (sequence + this.#shift) & 0xff);
+    // With autocommit off, reading a table has begun a transaction.
+    const begins = this.#options.shape === 'results' && (this.#lastStatus & SERVER_STATUS.AUTOCOMMIT) === 0;
+    const packet = encodePacket(
+      encodeEof(this.#lastStatus | (begins ? SERVER_STATUS.IN_TRANS : 0), this.#warnings),
+      (sequence + this.#shift) & 0xff,
+    );
     this.#shift += 1;
     this.#eofDue = false;
     return packet;

@@ -1,4 +1,5 @@
 import { PhxError } from '../../base/errors.ts';
+import { ruleHolds } from '../../base/rules.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
 import { encodeErr, encodeOk } from '../../mysql/protocol/result.ts';
@@ -50,7 +51,7 @@ export class Runner {
   /** Where the last statement ran; null: nowhere that still is. */
   #last: BackendSession | null = null;
   #lastLost = false;
-  /** Where a statement has been prepared or reset since then. That replaces the warnings, but not the row counts. */
+  /** Where a statement has been prepared since then. Preparing replaces the warnings, but not the row counts. */
   #lastPrepared: BackendSession | null = null;
   readonly #lostVariables = new LostVariables();
   /** The master that knew LAST_INSERT_ID() is gone. */
@@ -131,7 +132,7 @@ export class Runner {
 
   /** Whether a read can reach state that only the master has, through its own functions or through views. */
   #needsMaster(meaning: Statement, reach: Reach): boolean {
-    if (reach === REACH.SESSION) return true;
+    if (reach === REACH.SESSION && ruleHolds('views-are-judged-by-definition')) return true;
     return (meaning.callsReadFunction || reach === REACH.READ_FUNCTIONS) && this.#servers.state.fragile !== '';
   }
 
@@ -271,7 +272,6 @@ export class Runner {
     const { reply, lost } = await this.#send(backend, shape, null, job);
     if (lost === null) {
       if (reply.error !== null) this.#channel.write(reply.errorPacket(reply.error));
-      if (job.command.payload[0] === COMMAND.STMT_RESET) this.#lastPrepared = backend;
       return;
     }
     const { lostWithMaster } = this.#servers.state;
@@ -302,6 +302,7 @@ export class Runner {
     this.#lastPrepared = null;
     this.#exchange.wasReset();
     this.#lostVariables.reset();
+    state.tracking.reset();
     const alone = (): void => {
       state.reset();
       if (this.#servers.slave !== null) this.#servers.slave.needsReset = true;

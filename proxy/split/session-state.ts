@@ -1,3 +1,4 @@
+import { ruleHolds } from '../../base/rules.ts';
 import { SERVER_STATUS, SESSION_STATUS_FLAGS } from '../../mysql/protocol/capabilities.ts';
 import { INITIAL_VARIABLES, type TrackedOk } from '../../mysql/protocol/session-track.ts';
 import { ClientTracking } from './client-tracking.ts';
@@ -39,6 +40,8 @@ export class SessionState {
   /** SET NAMES and the like change the collation without reporting it. 'guessed': the statement's text gave it. */
   collation: 'reported' | 'guessed' | 'unknown' = 'reported';
   readonly tracking = new ClientTracking();
+  /** SET NAMES ... COLLATE also sets the collation in the metadata of results, which no variable shows. */
+  #resultsCollation = '';
   /** The INITIAL_VARIABLES as assignments, with the values that the session began with. */
   #initial: readonly string[] = [];
   readonly #variables = new Map<string, string>();
@@ -103,6 +106,7 @@ export class SessionState {
     );
     if (values.get('sql_auto_is_null') === 'ON') this.leave('the variable sql_auto_is_null', '');
     this.status = ok.status & SESSION_STATUS_FLAGS;
+    this.tracking.begin(ok);
     this.begun = true;
     this.#atFirst = { text: this.#text, mode: this.#textMode, status: this.status };
   }
@@ -126,6 +130,7 @@ export class SessionState {
         case 'variable':
           this.#set(change.name, change.value);
           if (change.name === 'character_set_connection') this.#guessCollation(statement?.collation ?? null);
+          if (change.name === 'character_set_results') this.#resultsCollation = statement?.collation ?? '';
           if (change.name === 'collation_connection') this.collation = 'reported';
           break;
         case 'characteristics':
@@ -145,7 +150,8 @@ export class SessionState {
     // One flag stands for all changes, so a reported variable or schema does not rule out a temporary table beside it.
     const explained = !this.unreported && (statement === null || statement.selfContained[result] === true);
     this.unreported = false;
-    if (changed && !explained) this.leave(UNKNOWN_CHANGE, UNKNOWN_CHANGE);
+    if (changed && !explained && ruleHolds('hidden-change-keeps-reads-on-master'))
+      this.leave(UNKNOWN_CHANGE, UNKNOWN_CHANGE);
     return gtids;
   }
 
@@ -177,6 +183,7 @@ export class SessionState {
     this.pins = '';
     this.fragile = '';
     this.#variables.clear();
+    this.#resultsCollation = '';
     this.#text = this.#atFirst.text;
     this.#textMode = this.#atFirst.mode;
     this.version += 1;
@@ -184,11 +191,17 @@ export class SessionState {
 
   /** Makes the variables again on another server, where autocommit is as said; null = there is nothing to say. */
   restoreStatement(autocommit: boolean): string | null {
+    const byNames = this.#resultsCollation !== '';
     const settings = [...this.#variables]
+      .filter(([name]) => !byNames || name !== 'character_set_results')
       // Setting a character set sets the collation that goes with it.
       .sort(([a], [b]) => Number(a === 'collation_connection') - Number(b === 'collation_connection'))
       .map(([name, value]) => settingOf(name, value));
     if (this.autocommit !== autocommit) settings.push(`autocommit=${Number(this.autocommit)}`);
+    if (byNames) {
+      const names = `NAMES '${this.#variables.get('character_set_results')}' COLLATE '${this.#resultsCollation}'`;
+      return `SET ${[names, ...settings].join(', ')}`;
+    }
     return settings.length === 0 ? null : `SET SESSION ${settings.join(', ')}`;
   }
 

@@ -155,7 +155,10 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
     };
     if (lexed.doubt === '' || lexed.doubt === 'an executable comment') return all;
     if (lexed.doubt === TOO_MANY_TOKENS && !several && isOfRows(firstWord(lexed.tokens))) return all;
-    return join(all, { ...UNKNOWN_STATEMENT, fragile: `text with ${lexed.doubt}`, pins: `text with ${lexed.doubt}` });
+    const why = `text with ${lexed.doubt}`;
+    // A single SELECT that is refused has done nothing. The mysql client sends `select $$` after each login.
+    const stepwise = sql.includes(';') || firstWord(lexed.tokens) !== 'SELECT';
+    return { ...join(all, { ...UNKNOWN_STATEMENT, fragile: why, pins: why }), stepwise };
   }
   const statement = judgeOne(sql, parts[0] ?? [], known);
   if (lexed.hint === 'master') return { ...statement, route: 'master' };

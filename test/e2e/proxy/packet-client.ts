@@ -75,7 +75,8 @@ export class PacketClient {
   /** Replaces a statement's id in the text of the last error. */
   hideId(id: number): void {
     const last = this.#packets.at(-1)!;
-    if (last.payload[0] === 0xff) last.payload = Buffer.from(last.payload.toString('latin1').replace(`(${id})`, '()'));
+    if (last.payload[0] === 0xff)
+      last.payload = Buffer.from(last.payload.toString('latin1').replace(`(${id})`, '()'), 'latin1');
   }
 
   /** Reads one result and returns its status flags. */

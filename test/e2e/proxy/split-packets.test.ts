@@ -92,7 +92,14 @@ function stepFrom(random: (below: number) => number): Step {
   const kind = random(10);
   if (kind < 6) {
     const sql = pick(STATEMENTS);
-    return { name: sql, run: (client) => client.query(sql) };
+    return {
+      name: sql,
+      run: async (client) => {
+        // For the port, the server has tracked transactions all along. Otherwise it would only begin now.
+        if (sql.includes('transaction_info')) await client.command(Buffer.from([COMMAND.RESET_CONNECTION]));
+        await client.query(sql);
+      },
+    };
   }
   if (kind < 8) {
     const bytes = pick(COMMANDS);
@@ -118,6 +125,7 @@ function stepFrom(random: (below: number) => number): Step {
       for (const rows of cursor ? [1, 9, 1] : []) {
         await client.rows(Buffer.concat([encodeStatementCommand(COMMAND.STMT_FETCH, id), u32le(rows)]));
         client.hideId(id);
+        if (client.failed) await client.query('DO 0');
       }
       await client.command(encodeStatementCommand(COMMAND.STMT_RESET, id));
     },
@@ -161,7 +169,8 @@ describe('the packets of the statement-aware port', () => {
         await step.run(client);
         answers.push(client.take());
         // The replica keeps up, so that reads go there whenever the session allows it.
-        if (port !== servers.master.port && /INSERT|LOAD|COMMIT|DROP/.test(step.name)) await servers.replicate();
+        if (port !== servers.master.port && /INSERT|LOAD|COMMIT|DROP|transaction_info/.test(step.name))
+          await servers.replicate();
       }
       await client.query('ROLLBACK');
       await servers.replicate();

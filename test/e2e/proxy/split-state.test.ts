@@ -1,5 +1,6 @@
 import type { Connection, RowDataPacket } from 'mysql2/promise';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { switchOff } from '../../../base/rules.ts';
 import { FULL } from '../../support/tier.ts';
 import type { TestWorker } from '../../unit/proxy/fakes.ts';
 import { dial, TwoServers, who } from './two-servers.ts';
@@ -123,6 +124,17 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
     await write(connection, first);
     expect(await who(connection, read)).toBe('7');
     expect((await connection.execute<RowDataPacket[]>(read))[0][0]?.['name']).toBe(7);
+    await connection.end();
+  });
+
+  it('without the two rules, the replica gives wrong answers', async () => {
+    onTestFinished(switchOff('hidden-change-keeps-reads-on-master', 'views-are-judged-by-definition'));
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy);
+    await write(connection, 'INSERT INTO fills VALUES (7)');
+    await expect(connection.query('SELECT name FROM seen')).rejects.toMatchObject({ errno: 1146 });
+    await connection.query('SET @last = 7');
+    expect(await who(connection, 'SELECT name FROM Variable')).toBe('null');
     await connection.end();
   });
 

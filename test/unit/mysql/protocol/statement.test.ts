@@ -4,6 +4,7 @@ import { CAPABILITY } from '../../../../mysql/protocol/capabilities.ts';
 import { parseChangeUser } from '../../../../mysql/protocol/change-user.ts';
 import {
   encodeQueryFor,
+  firstParameter,
   parseExecute,
   parsePrepared,
   queryTextAt,
@@ -26,6 +27,19 @@ describe('COM_STMT_EXECUTE', () => {
     expect(layout.types).toBeNull();
     expect(rewriteExecute(again, layout, 9, TYPES)).toEqual(withStatementId(first, 9));
     expect(rewriteExecute(again, layout, 9, null)).toEqual(withStatementId(again, 9));
+  });
+
+  it.each([
+    [[0, 1, 8, 0, 1, 0, 0, 0x80, 0, 0, 0, 0], '2147483649'],
+    [[0, 1, 3, 0, 0xff, 0xff, 0xff, 0xff], '-1'],
+    [[0, 1, 3, 0x80, 0xff, 0xff, 0xff, 0xff], '4294967295'],
+    [[0, 1, 5, 0, 0, 0, 0, 0, 0, 0, 0x1c, 0x40], '7'],
+    [[0, 1, 0xfd, 0, 2, 0x34, 0x32], '42'],
+    [[1, 1, 8, 0], null],
+  ])('gives the first parameter of %j as text', (bytes, text) => {
+    const packet = Buffer.concat([HEAD, Buffer.from(bytes)]);
+    const layout = parseExecute(packet, 1, false);
+    expect(firstParameter(packet, layout, layout.types!)).toBe(text);
   });
 
   it('without parameters, with a cursor', () => {

@@ -237,6 +237,50 @@ describe('what depends on more than the words', () => {
   });
 });
 
+describe('the names in a statement', () => {
+  it.each([
+    ['SELECT 1 FROM DUAL', ''],
+    ['SELECT a, b FROM T x, `d`.`v``w` AS y WHERE a IN (b, c) ORDER BY a, b', 'T d.v`w'],
+    ['SELECT * FROM (a, (b JOIN c ON f = g), d) LEFT JOIN e USING (f, g), h', 'a b c d e h'],
+    ['SELECT (SELECT a, b FROM v), c FROM (SELECT d, e FROM w GROUP BY d, e) x, y', 'v w y'],
+    ['SELECT STRAIGHT_JOIN a, b FROM t STRAIGHT_JOIN u', 't u'],
+    ['SELECT * FROM t USE INDEX FOR ORDER BY (i, j), u FORCE INDEX FOR JOIN (k), v PARTITION (p, q)', 't u v'],
+    ['SELECT * FROM t JOIN u ON t.limit = u.where, v', 't u v'],
+    ['SELECT * FROM t, LATERAL (TABLE u) x, { OJ v LEFT JOIN w ON 1 }', 't u v w'],
+    ['WITH c AS (SELECT * FROM "v") SELECT * FROM c UNION TABLE d . größe', 'v c d.größe'],
+  ])('tables of %s', (sql, names) => {
+    const found = judge(sql).tables.map(({ schema, name }) => (schema === '' ? name : `${schema}.${name}`));
+    expect(found.join(' ')).toBe(names);
+  });
+
+  it('a table name that cannot be decoded goes to the master', () => {
+    expect(judge(Buffer.from('SELECT * FROM `\xe4`', 'latin1'), { charset: 'single' }).route).toBe('master');
+  });
+
+  it.each([
+    ['SELECT @A, @`b`, @c := @c + 1', ['a', 'b'], ['c']],
+    ['SET @a = @b = 1, @c := 2', ['b'], ['a', 'c']],
+    ['SELECT @a, 2 INTO @b, @c', ['a'], ['b', 'c']],
+    ['CALL p(@out)', [], ['out']],
+  ])('user variables of %s', (sql, read, set) => {
+    expect(judge(sql).variables).toEqual({ read, set });
+  });
+
+  it.each([
+    ['KILL 7', { what: 'CONNECTION', id: 7 }],
+    ["/* c */ kill query ('7');", { what: 'QUERY', id: 7 }],
+    ['KILL CONNECTION -1', { what: 'CONNECTION', id: 4294967295 }],
+    ['KILL QUERY ?', { what: 'QUERY', id: null }],
+    ['KILL 4294967296', null],
+    ['KILL 7 + 1', null],
+    ['KILL 7 8', null],
+    ['KILL', null],
+    ['KILL 7; KILL 8', null],
+  ])('the target of %s', (sql, kill) => {
+    expect(judge(sql).kill).toEqual(kill);
+  });
+});
+
 describe('the lexer', () => {
   const words = (sql: string): string[] =>
     lex(Buffer.from(sql), DEFAULT_TEXT_MODE).tokens.map((token) => ('text' in token ? token.text : token.kind));
