@@ -73,6 +73,10 @@ export const RULES = {
   'read-only-commands-are-listed': 'a read-only connection sends the master only commands that are known not to write',
   'read-only-is-set-before-each-statement':
     "the master's session of a read-only connection is made read-only again before each statement",
+  // Session state on the statement-aware port.
+  'hidden-change-keeps-reads-on-master':
+    'once a trigger or function may have changed a session, its reads stay on the master and it ends with that master',
+  'views-are-judged-by-definition': 'a read goes to a replica only if no view in it can reach the state of the session',
   // Batched apply.
   'batches-need-every-member': "no batch is sent before the log says that every member's build supports them",
   'batch-waits-for-its-dependencies':

@@ -4,14 +4,16 @@ import { CAPABILITY } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { TRACK_EVERYTHING, TRACK_GTIDS, type TrackedOk } from '../../mysql/protocol/session-track.ts';
 import type { HeaderSource } from '../proxy-header.ts';
-import type { ProxyView } from '../routing/view.ts';
-import { BackendSession, ServerRefused } from './backend.ts';
+import type { Backend, ProxyView } from '../routing/view.ts';
+import { BackendSession, QUERY_INTERRUPTED, ServerRefused } from './backend.ts';
 import { CommitWatch } from './consistency/commit-watch.ts';
 import type { SplitHost } from './host.ts';
+import { type Killer, SESSION_ATTRIBUTE } from './kill.ts';
 import type { Credentials } from './login/credentials.ts';
 import { ReadOnlySession } from './read-only/master-session.ts';
-import { ASK_CHARACTER_SETS, type SessionState } from './session-state.ts';
-import type { Statement } from './sql/classify.ts';
+import { REPORT_COLLATION, type SessionState } from './session-state.ts';
+import { type Statement, UNKNOWN_STATEMENT } from './sql/classify.ts';
+import { type ViewCache, viewCacheOf } from './views.ts';
 import { Watermark } from './watermark.ts';
 
 /** How a client's session is opened on a server. */
@@ -36,13 +38,14 @@ export class SessionOver extends Error {}
  *   seen      the newest transactions the session has written, or may have read, on either server
  *   unclear   the master answered something without telling what it had executed by then: it is asked before a slave reads
  */
-export class Servers {
+export class Servers implements Killer {
   master: BackendSession | null = null;
   slave: BackendSession | null = null;
   /** It has not answered the login yet. */
   #opening: BackendSession | null = null;
   readonly state: SessionState;
   readonly identity: Identity;
+  readonly views: ViewCache;
   readonly #host: SplitHost;
   /** A server's session is gone: what the session keeps for it too. */
   readonly #forget: (backend: BackendSession) => void;
@@ -55,6 +58,8 @@ export class Servers {
   #unclear = false;
   /** The master closed the session by itself in this epoch: being there again, it has ended it on purpose. */
   #closedIn = 0;
+  /** The master has closed the session, and nobody has checked yet whether KILL was the reason. */
+  #suspectsKill = false;
   #closed = false;
   /** No slave took this session (its account or database may be late there): none is asked before. */
   #refusedUntil = 0;
@@ -71,6 +76,7 @@ export class Servers {
     this.#host = host;
     this.identity = identity;
     this.state = state;
+    this.views = viewCacheOf(host);
     this.#forget = on.forget;
     this.#over = on.over;
     this.#readOnly = host.readOnly ? new ReadOnlySession() : null;
@@ -201,19 +207,29 @@ export class Servers {
     const why = this.state.lostWithMaster;
     if (why !== '') this.#over(`${reason}, and ${why}`, farewell);
     else if (farewell !== null && !busyElsewhere) this.#over(reason, farewell);
-    else if (this.#closedIn !== 0) this.#lookAgain(backend.epoch);
+    else if (this.#closedIn !== 0) this.#lookAgain();
   }
 
-  /** Was it the session the server ended (KILL), or itself? If it is there and the epoch too, it was the session. */
-  #lookAgain(epoch: number): void {
+  /** The master has closed the session. After a moment, finds out whether that was KILL or the master's own end. */
+  #lookAgain(): void {
+    this.#suspectsKill = true;
     this.#host.clock.after(LOOK_AGAIN_MS, () => {
-      if (this.#closed) return;
-      const route = this.#host.routeMaster();
-      if (this.master !== null || this.#closedIn !== epoch || route.kind !== 'target' || route.epoch !== epoch) return;
-      this.#tryMaster(route.target, epoch).catch((error: unknown) => {
-        if (error instanceof SessionOver) this.#over(error.message, null);
+      this.#checkForKill().catch((error: unknown) => {
+        if (!(error instanceof SessionOver)) return;
+        this.#over(error.message, null);
+        // A read that still runs on the replica belongs to the killed session.
+        this.slave?.fail(error.message);
       });
     });
+  }
+
+  /** Rejects with SessionOver if the server that closed the session is still master of the same epoch. */
+  async #checkForKill(): Promise<void> {
+    const route = this.#host.routeMaster();
+    if (!this.#closed && this.master === null && route.kind === 'target' && route.epoch === this.#closedIn) {
+      await this.#tryMaster(route.target, route.epoch);
+    }
+    this.#suspectsKill = false;
   }
 
   /** Before the master answers with a snapshot: it has what a slave has shown already. Rejects with UNAVAILABLE. */
@@ -233,29 +249,62 @@ export class Servers {
     );
   }
 
+  /** Whether the master has to report something before it runs `meaning`, whose answer would hide it. */
+  mustSettle(meaning: Statement): boolean {
+    const { unreported, collation } = this.state;
+    return !meaning.follows && (collation !== 'reported' || (unreported && meaning.selfContained[0] === true));
+  }
+
+  /** Makes the master report what it has left out so far. This may clear the session's warnings. */
+  async settle(master: BackendSession): Promise<void> {
+    const { state } = this;
+    if (state.unreported) this.#learnOwn((await master.command(Buffer.from([COMMAND.PING]))).ok);
+    if (state.collation === 'reported') return;
+    state.learn(null, (await master.query(REPORT_COLLATION)).ok);
+    state.collation = 'reported';
+  }
+
+  /** The answer to a question of ours that changes nothing itself. Any change in it is the client's. */
+  #learnOwn(ok: TrackedOk): void {
+    this.state.learn(UNKNOWN_STATEMENT, ok);
+    this.state.tracking.note(ok);
+  }
+
+  /** The client's statement names these session_track_* variables. It finds them as the server would have them. */
+  async handOverTracking(master: BackendSession, names: readonly string[]): Promise<void> {
+    this.state.leave('session_track_* was set', 'session_track_* was set');
+    const fresh = this.state.tracking.take(names);
+    if (fresh.length > 0) await master.query(`SET SESSION ${fresh.map((name) => `${name}=DEFAULT`).join(', ')}`);
+  }
+
   // --- the slave
 
   /** The session on a slave if `readyReplica` would return it without asking or telling a server anything. */
   replicaIfReady(): BackendSession | null {
     const { slave } = this;
-    if (this.#closed || slave === null || slave.lost !== null || this.#unclear || this.#masterForgets) return null;
+    if (this.#closed || slave === null || slave.lost !== null || this.#mustAskMaster || this.#suspectsKill) return null;
     if (!mayRead(slave, this.#host.view, this.#host.limits.lagMsMax) || !this.#isTold(slave)) return null;
     const floor = this.#host.floor.current();
     return floor !== null && slave.executed.covers(floor) && slave.executed.covers(this.#seen) ? slave : null;
   }
 
-  /** The session on a slave that may answer the next read, or null: then the master has to. */
+  /**
+   * The session on a replica that may answer the next read, or null if the master has to. Rejects with SessionOver, or
+   * with ServerRefused if KILL QUERY has hit one of our own statements.
+   */
   async readyReplica(): Promise<BackendSession | null> {
+    if (this.#suspectsKill) await this.#checkForKill();
     if (this.#closed) return null;
     const slave = await this.#anyReplica();
     if (slave === null) return null;
     try {
-      if ((this.#unclear || this.#masterForgets) && !(await this.#askMaster())) return null;
-      if (!(await this.#catchUpReplica(slave))) return null;
+      if (this.#mustAskMaster && !(await this.#askMaster())) return null;
+      if (this.state.readsAtMaster !== '' || !(await this.#catchUpReplica(slave))) return null;
       // Behind the waiting: what it is told may name a database this session has just made.
       await this.#tellReplica(slave);
       return slave;
     } catch (error) {
+      if (error instanceof ServerRefused && error.errno === QUERY_INTERRUPTED) throw error;
       if (slave.lost === null && !(error instanceof ServerRefused)) throw error;
       this.#noReplica(slave.target.node, error);
       this.dropReplica();
@@ -289,6 +338,10 @@ export class Servers {
     } else this.#host.pauseReplica(node);
   }
 
+  get #mustAskMaster(): boolean {
+    return this.#unclear || this.#masterForgets || (this.master !== null && this.state.collation !== 'reported');
+  }
+
   /** mysqld ends who is silent for wait_timeout, which this client is not: it would lose its locks or variables while a slave answers. */
   get #masterForgets(): boolean {
     return this.master !== null && this.state.lostWithMaster !== '' && this.now - this.master.usedAt >= SILENT_MS;
@@ -300,7 +353,8 @@ export class Servers {
     if (master === null) return false;
     master.usedAt = this.now;
     try {
-      await master.query('SELECT 1');
+      this.#learnOwn((await master.query('SELECT 1')).ok);
+      await this.settle(master);
       this.answered(master, true);
       return true;
     } catch (error) {
@@ -317,11 +371,12 @@ export class Servers {
   }
 
   async #anyReplica(): Promise<BackendSession | null> {
-    if (
-      this.slave !== null &&
-      (this.slave.lost !== null || !mayRead(this.slave, this.#host.view, this.#host.limits.lagMsMax))
-    ) {
-      this.dropReplica();
+    const { slave } = this;
+    if (slave !== null) {
+      // DROP DATABASE can leave the session without a database, and no command brings another session into that state.
+      const stuck = this.state.database === '' && slave.database !== '';
+      if (stuck || slave.lost !== null || !mayRead(slave, this.#host.view, this.#host.limits.lagMsMax))
+        this.dropReplica();
     }
     if (this.slave !== null) return this.slave;
     if (this.#host.clock.now() < this.#refusedUntil) return null;
@@ -358,6 +413,35 @@ export class Servers {
     slave.close();
   }
 
+  // --- KILL
+
+  get killTargets(): Killer['killTargets'] {
+    const { master, slaves } = this.#host.view;
+    return { master, replicas: slaves.filter(({ node }) => node !== master?.node) };
+  }
+
+  /** Uses the session's own connection to `target` if it has one, and otherwise opens one for the occasion. */
+  async visit<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T> {
+    const own = [this.master, this.slave].find((each) => each?.target.node === target.node && each.lost === null);
+    if (own) {
+      try {
+        return await act(own);
+      } finally {
+        if (own.lost !== null) own.onLost(own.lost, null, false);
+      }
+    }
+    const { credentials, capabilities, charset, client } = this.identity;
+    const { [SESSION_ATTRIBUTE]: _, ...attributes } = this.identity.attributes;
+    const backend = await BackendSession.dial(target, 0, this.#host.backend, client);
+    try {
+      const refused = await backend.login({ credentials, capabilities, charset, attributes, database: '' });
+      if (refused !== null) throw new ServerRefused(`log in at node ${target.node}`, refused);
+      return await act(backend);
+    } finally {
+      backend.close();
+    }
+  }
+
   // --- both
 
   /** Of a session's servers, those the view forbids end. */
@@ -382,18 +466,7 @@ export class Servers {
   async wasReset(master: BackendSession): Promise<void> {
     this.state.reset();
     if (this.slave !== null) this.slave.needsReset = true;
-    const { ok } = await master.query(TRACK_EVERYTHING);
-    this.state.begin(ok);
-    master.toldVersion = this.state.version;
-  }
-
-  /** After SET NAMES and the like: the server has told less than it changed. */
-  async askCharacterSets(master: BackendSession): Promise<void> {
-    const { rows } = await master.query(ASK_CHARACTER_SETS.sql);
-    const values = rows[0] ?? [];
-    this.state.setCharacterSets(
-      Object.fromEntries(ASK_CHARACTER_SETS.names.map((name, i) => [name, values[i] ?? null])),
-    );
+    await this.#track(master);
   }
 
   close(): void {
@@ -412,11 +485,24 @@ export class Servers {
     const refused = await backend.login({ credentials, capabilities, charset, attributes, database });
     this.#opening = null;
     if (refused !== null) return refused;
-    // The state of a session is learnt from the master, or from whichever server is its first.
-    const { ok } = await backend.query(backend.epoch === 0 && this.state.begun ? TRACK_GTIDS : TRACK_EVERYTHING);
-    if (!this.state.begun) this.state.begin(ok);
-    backend.toldVersion = this.state.version;
+    if (this.state.wasReset) await backend.command(Buffer.from([COMMAND.RESET_CONNECTION]));
+    await this.#track(backend);
     return null;
+  }
+
+  /** Sets up a new or reset session. The first one tells how the client's session begins, and the others copy that. */
+  async #track(backend: BackendSession): Promise<void> {
+    const { state } = this;
+    if (state.begun) {
+      await backend.query([backend.epoch > 0 ? TRACK_EVERYTHING : TRACK_GTIDS, ...state.initialSettings].join(', '));
+    } else {
+      await state.tracking.learnDefaults(backend, this.now);
+      const { ok } = await backend.query(TRACK_EVERYTHING);
+      state.begin(ok);
+      // A deprecated character set or sql_mode causes warnings, which the client's SHOW WARNINGS must not find.
+      if (ok.warnings > 0) await backend.query('SET SESSION autocommit=@@SESSION.autocommit');
+    }
+    backend.toldVersion = state.version;
   }
 
   async #restore(backend: BackendSession): Promise<void> {
@@ -434,7 +520,7 @@ export class Servers {
     const { state } = this;
     if (slave.needsReset) {
       await slave.command(Buffer.from([COMMAND.RESET_CONNECTION]));
-      await slave.query(TRACK_GTIDS);
+      await this.#track(slave);
       slave.needsReset = false;
       slave.toldVersion = -1;
     }
