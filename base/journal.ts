@@ -1,19 +1,20 @@
-/** What of a node's life is kept: what people ask for on the morning after. */
+/** The kinds of event that a node keeps in its journal, which `phxsql events` shows. */
 export const EVENT_KINDS = [
-  'election', // who is master: elected, handed over, closed, by the log
-  'failover', // what a change of master consisted of, as one node saw it
-  'switchover', // the same, planned; also one that was undone
-  'role', // of a node's mysqld
-  'lease',
-  'recovery', // mysqld taken down, its binlog cut
-  'reprovision', // data taken anew from another node
-  'mysqld', // it ended, and how
+  'writes', // writes stopped or resumed
+  'election', // the replicated log decided who is master
+  'failover', // the steps of an unplanned change of master, as one node saw them
+  'switchover', // the steps of a planned one, even if it was undone
+  'role', // a node's mysqld changed its role
+  'lease', // a master lost its lease
+  'recovery', // mysqld was taken down, or its binlog was truncated
+  'reprovision', // a node cloned another node's data
+  'mysqld', // mysqld exited
   'applier', // a replica's applier stopped at an error, or got past it
-  'session', // sessions ended by the agent
-  'store', // it forgot, was repaired, left a node behind
-  'member', // who belongs to the cluster, by the log
-  'process', // a component died, or was killed because it did not answer
-  'node', // started, asked to stop
+  'session', // the agent ended client sessions
+  'store', // the log store lost data, was repaired, or purged what a node still needed
+  'member', // the replicated log changed the members
+  'process', // a process died, or was killed because it did not answer
+  'node', // a node started, was asked to stop, or reloaded its configuration
   'hook',
   'verify',
 ] as const;
@@ -30,5 +31,5 @@ const WARNINGS: ReadonlySet<EventKind> = new Set([
   'process',
 ]);
 
-/** How the log shows it. */
+/** Returns the level at which the event appears in the log. */
 export const levelOf = (kind: EventKind): 'info' | 'warn' => (WARNINGS.has(kind) ? 'warn' : 'info');

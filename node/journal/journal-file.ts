@@ -43,14 +43,12 @@ export class JournalFile {
     return this.#counts;
   }
 
-  record(kind: EventKind, what: string, facts: Readonly<Record<string, unknown>>): void {
+  /** `at` is when it happened, if that was before now. */
+  record(kind: EventKind, what: string, facts: Readonly<Record<string, unknown>>, at = this.#clock.wall()): void {
     this.#counts.set(kind, (this.#counts.get(kind) ?? 0) + 1);
     this.#seq += 1;
     const { pid } = process;
-    const line = encodeEntry({
-      ...{ at: this.#clock.wall(), node: this.#node, process: this.#process, pid, seq: this.#seq },
-      ...{ kind, what, facts },
-    });
+    const line = encodeEntry({ at, node: this.#node, process: this.#process, pid, seq: this.#seq, kind, what, facts });
     try {
       if (this.#bytes > JOURNAL_BYTES_MAX) {
         renameSync(this.#path, this.#older);

@@ -1,30 +1,52 @@
 import { type JournalEntry, keyOf } from './entry.ts';
 
-/** One thing that happened; `nodes`: who saw it. */
+/** One thing that happened. `nodes` lists the nodes that recorded it. */
 export type MergedEntry = JournalEntry & Readonly<{ nodes: readonly number[] }>;
 
+/** Nodes that see writes stop or resume within this time of each other have seen the same thing. */
+const SAME_CHANGE_MS = 5_000;
+
 /**
- * The journals of all nodes as one story. What the log decided each node wrote down when it applied it: told once, at the earliest of the
- * times. Clocks of different nodes differ; within a node order is kept.
+ * Merges the journals of all nodes into one list. What several nodes recorded appears once: a decision of the
+ * replicated log, or the start or end of a period without writes. The clocks of different nodes may differ, but each
+ * node's entries keep their order.
  */
 export function mergeJournals(journals: Iterable<readonly JournalEntry[]>): readonly MergedEntry[] {
-  const seen = new Set<string>();
-  const byInstance = new Map<string, MergedEntry>();
-  const rest: MergedEntry[] = [];
-  for (const entry of [...journals].flat()) {
-    const key = keyOf(entry);
-    if (seen.has(key)) continue;
-    seen.add(key);
-    const { instance } = entry.facts;
-    if (typeof instance !== 'number') {
-      rest.push({ ...entry, nodes: [entry.node] });
-      continue;
-    }
-    const what = `${instance}/${entry.what}`;
-    const known = byInstance.get(what);
-    const nodes = [...new Set([...(known?.nodes ?? []), entry.node])].sort((a, b) => a - b);
-    const earlier = known === undefined || entry.at < known.at ? entry : known;
-    byInstance.set(what, { ...earlier, nodes });
+  const entries = new Map([...journals].flat().map((entry) => [keyOf(entry), entry]));
+  const byStory = new Map<string, JournalEntry[][]>();
+  for (const entry of [...entries.values()].sort(byTime)) {
+    const groups = byStory.get(storyOf(entry)) ?? [];
+    byStory.set(storyOf(entry), groups);
+    const group = groups.findLast((each) => each.every((known) => isSameEvent(known, entry)));
+    if (group === undefined) groups.push([entry]);
+    else group.push(entry);
   }
-  return [...rest, ...byInstance.values()].sort((a, b) => a.at - b.at || a.node - b.node || a.seq - b.seq);
+  return [...byStory.values()].flat().map(mergeGroup).sort(byTime);
+}
+
+const byTime = (a: JournalEntry, b: JournalEntry): number => a.at - b.at || a.node - b.node || a.seq - b.seq;
+
+/** Entries can only be about the same event if this is equal. */
+function storyOf(entry: JournalEntry): string {
+  const { instance, state, epoch } = entry.facts;
+  // Releases may word an election differently, so its text is no part of its identity.
+  if (typeof instance === 'number') return `${instance}/${entry.kind === 'election' ? entry.kind : entry.what}`;
+  return entry.kind === 'writes' ? `${state}/${epoch}` : keyOf(entry);
+}
+
+export function isSameEvent(a: JournalEntry, b: JournalEntry): boolean {
+  if (storyOf(a) !== storyOf(b)) return false;
+  if (a.kind !== 'writes' || keyOf(a) === keyOf(b)) return true;
+  if (a.node === b.node) return false;
+  // A new master opens for writes only once, however late a node learns of it.
+  const newMaster = ({ facts }: JournalEntry): boolean =>
+    facts['state'] === 'resumed' && facts['stoppedEpoch'] !== facts['epoch'];
+  return (newMaster(a) && newMaster(b)) || Math.abs(a.at - b.at) <= SAME_CHANGE_MS;
+}
+
+/** Keeps the earliest entry among those whose node knew the most. `group` is sorted by time. */
+function mergeGroup(group: readonly JournalEntry[]): MergedEntry {
+  const doubt = ({ facts }: JournalEntry): number => Number(facts['local'] === true) + Number(facts['exact'] === false);
+  const best = group.reduce((known, entry) => (doubt(entry) < doubt(known) ? entry : known));
+  return { ...best, nodes: [...new Set(group.map(({ node }) => node))].sort((a, b) => a - b) };
 }

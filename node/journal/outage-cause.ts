@@ -1,0 +1,42 @@
+import type { ClusterStatus } from '../status/status.ts';
+import type { JournalEntry } from './entry.ts';
+
+/** Works out why writes stopped, from the status and the journals shortly afterwards. */
+
+/** The master that accepted writes last. */
+export type LastMaster = Readonly<{ node: number; epoch: number }>;
+
+export type OutageCause = Readonly<{
+  text: string;
+  /** Only this node's ports are known to be affected: the rest of the cluster may still accept writes. */
+  local: boolean;
+  majorityLost: boolean;
+}>;
+
+/** `recent` holds what the nodes recorded since shortly before writes stopped, oldest first. */
+export function causeOfOutage(
+  self: number,
+  last: LastMaster,
+  status: ClusterStatus,
+  recent: readonly JournalEntry[],
+): OutageCause {
+  const cause = (text: string, local = false): OutageCause => ({ text, local, majorityLost: false });
+  const master = `the master, node ${last.node},`;
+  const ofMaster = recent.filter(({ node }) => node === last.node);
+  if (ofMaster.some(({ kind, facts }) => kind === 'node' && 'signal' in facts)) return cause(`${master} was stopped`);
+  const { reachable, total } = status.voters;
+  if (reachable * 2 <= total) {
+    return { text: status.writesStopped ?? '', local: self !== last.node, majorityLost: true };
+  }
+  const left = ofMaster.findLast(({ kind, facts }) => kind === 'role' && facts['from'] === 'master');
+  // The switchover that made this node master may be recent too.
+  const handedOver = ({ kind, facts, at }: JournalEntry): boolean =>
+    kind === 'switchover' && facts['side'] === 'former' && at >= (left?.at ?? 0);
+  if (ofMaster.some(handedOver)) return cause(`planned switchover from node ${last.node}`);
+  if (left !== undefined) return cause(`node ${last.node} stopped being the master: ${String(left.facts['reason'])}`);
+  const former = status.nodes.find(({ id }) => id === last.node);
+  if (former?.reachable !== true) return cause(`${master} is unreachable`);
+  if (status.epoch > last.epoch) return cause(`${master} failed and was replaced`);
+  if (status.writesStopped !== null) return cause(status.writesStopped);
+  return cause(`${master} did not confirm its lease in time`, self !== last.node);
+}

@@ -1,0 +1,188 @@
+import { readFileSync, statSync } from 'node:fs';
+import { utimes, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Clock } from '../../base/ports.ts';
+import { durationText } from '../../base/wording.ts';
+import type { ProxyView } from '../../proxy/routing/view.ts';
+import type { StatusCollector } from '../status/status-collector.ts';
+import { decodeEntry } from './entry.ts';
+import { JournalFile, readJournal } from './journal-file.ts';
+import { causeOfOutage, type LastMaster, type OutageCause } from './outage-cause.ts';
+
+/** The cause is looked up this late, so that the lookup takes no processor time from a quick failover. */
+const LOOK_AFTER_MS = 1_000;
+const ASK_MS = 1_000;
+/** How often the state file is touched while writes work, and the cause is looked up again while they do not. */
+const TICK_MS = 5_000;
+/** The master's journal may tell of the cause this long before writes were seen to stop. */
+const CAUSE_BEFORE_MS = 2_000;
+const EVENTS_MAX = 100;
+
+export type OutageRecorderOptions = Readonly<{
+  dataDir: string;
+  self: number;
+  leaseMs: number;
+  collector: Pick<StatusCollector, 'collect' | 'each'>;
+  clock: Clock;
+}>;
+
+type Stop = Readonly<{ since: number; cause: string }>;
+/** The state file. Without `stop`, its modification time is when writes were last seen to work. */
+type Saved = Readonly<{ epoch: number; stop?: Stop }>;
+type Outage = { readonly last: LastMaster; readonly since: number; cause: OutageCause | null };
+
+/**
+ * Records in the journal when writes stop, why, and when they resume. It follows the same view as this node's proxies,
+ * so a period is recorded exactly when the read-write port has no master. Every node records what it sees, and
+ * mergeJournals shows each period once.
+ *
+ * No node sees a period in which all of them are down. The node that is elected afterwards records it from its state
+ * file.
+ */
+export class OutageRecorder {
+  readonly #o: OutageRecorderOptions;
+  readonly #journal: JournalFile;
+  readonly #stateFile: string;
+  /** What the last process knew, until this one sees a master. */
+  #saved: (Saved & Readonly<{ seenAt: number }>) | null;
+  #serving: (LastMaster & Readonly<{ leaseEndsAt: number }>) | null = null;
+  #outage: Outage | null = null;
+  /** Lookups and writes run one at a time, so that entries keep their order. */
+  #work: Promise<void> = Promise.resolve();
+  #waiting = 0;
+  #cancelLook: () => void = () => {};
+  #cancelTick: () => void = () => {};
+
+  constructor(options: OutageRecorderOptions) {
+    this.#o = options;
+    this.#journal = new JournalFile(options.dataDir, 'outages', options.self, options.clock);
+    this.#stateFile = join(options.dataDir, 'journal', 'writes.json');
+    this.#saved = readSaved(this.#stateFile);
+    this.#tick();
+  }
+
+  seen({
+    master,
+    epoch,
+    readUntilWall,
+    closed,
+  }: Pick<ProxyView, 'master' | 'epoch' | 'readUntilWall' | 'closed'>): void {
+    const before = this.#serving;
+    this.#serving = master === null ? null : { node: master.node, epoch, leaseEndsAt: readUntilWall };
+    if (closed !== undefined || before?.epoch === this.#serving?.epoch) return;
+    if (before !== null) this.#stopped(before);
+    if (this.#serving !== null) this.#resumed(this.#serving);
+  }
+
+  /** Records the start of a period whose cause has not been looked up yet. */
+  async close(): Promise<void> {
+    this.#cancelLook();
+    this.#cancelTick();
+    const outage = this.#outage;
+    if (outage?.cause === null) this.#queue(() => this.#explain(outage));
+    await this.#work;
+  }
+
+  #stopped({ leaseEndsAt, ...last }: LastMaster & Readonly<{ leaseEndsAt: number }>): void {
+    const { clock, leaseMs } = this.#o;
+    // A lease that ran out was last renewed one lease earlier, and that is when commits began to wait.
+    const since = clock.wall() >= leaseEndsAt ? leaseEndsAt - leaseMs : clock.wall();
+    const outage: Outage = { last, since: Math.round(since), cause: null };
+    this.#outage = outage;
+    this.#cancelLook = clock.after(LOOK_AFTER_MS, () => this.#queue(() => this.#explain(outage)));
+  }
+
+  #resumed(master: LastMaster): void {
+    const { clock, self } = this.#o;
+    const [outage, saved, at] = [this.#outage, this.#saved, clock.wall()];
+    this.#outage = null;
+    this.#saved = null;
+    this.#cancelLook();
+    this.#queue(async () => {
+      if (outage !== null) {
+        if (outage.cause === null) await this.#explain(outage);
+        const stop = { since: outage.since, cause: outage.cause?.text ?? '' };
+        this.#recordEnd(master, at, outage.last.epoch, stop, true);
+      } else if (saved !== null && master.node === self && (saved.stop !== undefined || saved.epoch !== master.epoch)) {
+        // Only the master can be sure that writes have just resumed. Any other node may only have been away.
+        const stop = saved.stop ?? { since: saved.seenAt, cause: 'the nodes were down' };
+        this.#recordEnd(master, at, saved.epoch, stop, saved.stop !== undefined);
+      }
+      await this.#save({ epoch: master.epoch });
+    });
+  }
+
+  /** Records the start of a period, or that a majority was lost in the middle of one. */
+  async #explain(outage: Outage): Promise<void> {
+    const { collector, self, dataDir } = this.#o;
+    const { last, since, cause: known } = outage;
+    const [status, journals, own] = await Promise.all([
+      collector.collect(ASK_MS),
+      collector.each((client) => client.events(since - CAUSE_BEFORE_MS, EVENTS_MAX, ASK_MS)),
+      // This node does not answer calls while it stops.
+      readJournal(dataDir, since - CAUSE_BEFORE_MS, EVENTS_MAX),
+    ]);
+    const recent = [...journals.flat().flatMap((line) => decodeEntry(line) ?? []), ...own];
+    const cause = causeOfOutage(self, last, status, known === null ? recent : []);
+    if (known !== null && (known.majorityLost || !cause.majorityLost)) return;
+    outage.cause = cause;
+    const writes = cause.local ? `writes through node ${self}` : 'writes';
+    const facts = { epoch: last.epoch, master: last.node, cause: cause.text, local: cause.local };
+    if (known === null) {
+      this.#journal.record('writes', `${writes} stopped: ${cause.text}`, { state: 'stopped', ...facts }, since);
+    } else {
+      this.#journal.record('writes', `${writes} are still stopped: ${cause.text}`, {
+        state: 'still stopped',
+        ...facts,
+      });
+    }
+    await this.#save({ epoch: last.epoch, stop: { since, cause: cause.text } });
+  }
+
+  #recordEnd(master: LastMaster, at: number, stoppedEpoch: number, { since, cause }: Stop, exact: boolean): void {
+    const { self } = this.#o;
+    // If the master is still the same, only its own node knows whether it stopped accepting writes.
+    const local = stoppedEpoch === master.epoch && master.node !== self;
+    const stoppedMs = Math.max(0, Math.round(at - since));
+    const writes = local ? `writes through node ${self}` : 'writes';
+    const after = `${exact ? '' : 'at most '}${durationText(stoppedMs)}`;
+    const what = `${writes} resumed after ${after}, with node ${master.node} as master (cause: ${cause})`;
+    const { epoch, node } = master;
+    const facts = { state: 'resumed', epoch, stoppedEpoch, master: node, since, stoppedMs, exact, cause, local };
+    this.#journal.record('writes', what, facts, at);
+  }
+
+  #tick(): void {
+    const { clock } = this.#o;
+    this.#cancelTick = clock.after(TICK_MS, () => {
+      this.#tick();
+      if (this.#waiting > 0) return;
+      const outage = this.#outage;
+      const now = clock.wall() / 1000;
+      if (this.#serving !== null) this.#queue(() => utimes(this.#stateFile, now, now).catch(() => {}));
+      else if (outage?.cause?.majorityLost === false) this.#queue(() => this.#explain(outage));
+    });
+  }
+
+  /** Like the journal, the state file may be lost on a full or failing disk without harm to the process. */
+  #save(saved: Saved): Promise<void> {
+    return writeFile(this.#stateFile, JSON.stringify(saved), { mode: 0o600 }).catch(() => {});
+  }
+
+  #queue(job: () => Promise<void>): void {
+    this.#waiting += 1;
+    this.#work = this.#work.then(job).finally(() => {
+      this.#waiting -= 1;
+    });
+  }
+}
+
+/** Returns null if the node has never seen a master, or the file was torn by a power cut. */
+function readSaved(path: string): (Saved & Readonly<{ seenAt: number }>) | null {
+  try {
+    const saved = JSON.parse(readFileSync(path, 'utf8')) as Saved;
+    return typeof saved.epoch === 'number' ? { ...saved, seenAt: Math.round(statSync(path).mtimeMs) } : null;
+  } catch {
+    return null;
+  }
+}
