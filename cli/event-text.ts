@@ -1,26 +1,41 @@
 import type { EventKind } from '../base/journal.ts';
 import { oneLine } from '../base/one-line.ts';
+import { durationText } from '../base/wording.ts';
 import type { MergedEntry } from '../node/journal/merge.ts';
-import type { Paint } from './output.ts';
+import { isVerbose, type Paint, worded } from './output.ts';
 
-/** One line for people: when, who, what, and the facts that are not in the words already. */
+/** Renders a journal entry as one line: the time, the nodes, what happened, and the facts that add to it. */
 export function entryText(entry: MergedEntry, paint: Paint): string {
-  const { at, nodes, kind, what, facts } = entry;
+  const { at, nodes, kind, facts } = entry;
   const who = `node ${nodes.join(',')}`.padEnd(10);
   const time = new Date(at).toISOString().replace('T', ' ');
+  // The text of a 'writes' entry contains all of its facts.
+  const isShown = (key: string): boolean => isVerbose() || (kind !== 'writes' && !HIDDEN.has(key));
   const more = Object.entries(facts)
-    .filter(([key, value]) => !HIDDEN.has(key) && value !== null && value !== '')
-    .map(([key, value]) => `${key}=${factText(value)}`);
-  const words = kind === 'role' ? `${String(facts['from'])} -> ${String(facts['to'])}` : what;
-  const colour = COLOURS[kind];
+    .filter(([key, value]) => isShown(key) && value !== null && value !== '')
+    .map(([key, value]) => `${key}=${factText(typeof value === 'string' && WORDED.has(key) ? worded(value) : value)}`);
+  const colour = facts['state'] === 'resumed' ? 'green' : COLOURS[kind];
   const label = colour === undefined ? kind.padEnd(11) : paint(colour, kind.padEnd(11));
-  return [paint('gray', time), who, label, ...[words, ...more].map(oneLine)].join('  ');
+  return [paint('gray', time), who, label, ...[worded(headline(entry)), ...more].map(oneLine)].join('  ');
 }
 
-/** Told by the words, or of no use to people. */
-const HIDDEN: ReadonlySet<string> = new Set(['instance', 'from', 'to', 'about', 'configVersion', 'side']);
+function headline({ kind, what, facts }: MergedEntry): string {
+  if (kind === 'role') return `${String(facts['from'])} -> ${String(facts['to'])}`;
+  const { ms, side } = facts;
+  if (typeof ms !== 'object' || ms === null || side === undefined || isVerbose()) return what;
+  const took = durationText(Math.max(0, ...(Object.values(ms) as number[])));
+  return side === 'next' ? `became master in ${took}` : `its part as the former master took ${took}`;
+}
+
+/** These facts are in the headline already, or are internal. */
+const HIDDEN: ReadonlySet<string> = new Set(
+  'instance instances epoch ballot from to about configVersion side ms'.split(' '),
+);
+/** These facts are messages. Others are data, such as a statement, and are shown as they are. */
+const WORDED: ReadonlySet<string> = new Set(['reason', 'end', 'because', 'cause']);
 
 const COLOURS: Readonly<Partial<Record<EventKind, Parameters<Paint>[0]>>> = {
+  writes: 'red',
   election: 'green',
   failover: 'yellow',
   switchover: 'green',
@@ -33,7 +48,7 @@ const COLOURS: Readonly<Partial<Record<EventKind, Parameters<Paint>[0]>>> = {
   verify: 'red',
 };
 
-function factText(value: unknown): string {
+export function factText(value: unknown): string {
   if (typeof value === 'string') return /[\s"=]/.test(value) ? JSON.stringify(value) : value;
   return JSON.stringify(value);
 }

@@ -1,27 +1,49 @@
-import { InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
 
-/** What the commands' flags have in common. */
+/** The flags and value parsers that several commands share. */
+
 export const DEFAULT_DIR = './.phxsql';
 
-const UNITS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };
+/** Adds the flags that say which cluster a command is about. */
+export const withWhere = (command: Command): Command =>
+  command
+    .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
+    .option('--config <file>', "a node's configuration file, instead of --dir");
 
-/** '90s', '30m', '12h', '7d', or seconds. */
-export function seconds(text: string): number {
-  const match = /^(\d{1,9})([smhd])?$/.exec(text);
-  if (match === null) throw new InvalidArgumentError('a time is wanted, such as 30m, 12h or 7d');
-  return Number(match[1]) * (UNITS[match[2] ?? 's'] as number);
+const UNITS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };
+const DATE = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d(?:\.\d{1,6})?)?)? ?(Z|UTC|[+-]\d\d:?\d\d)?$/;
+
+/** Parses a time in the past into wall ms: a duration before now, such as `30m`, or a date. A date without a zone is UTC. */
+export function pastTime(text: string, now: number): number {
+  const ago = /^(\d{1,9})([smhd])?$/.exec(text);
+  if (ago !== null) return now - Number(ago[1]) * (UNITS[ago[2] ?? 's'] as number) * 1000;
+  const [, day = '', minute = '00:00', second = ':00', zone = 'Z'] = DATE.exec(text) ?? [];
+  const at = Date.parse(`${day}T${minute}${second}${zone.replace('UTC', 'Z')}`);
+  // Date.parse takes February 30 for March 2.
+  if (day === '' || Number.isNaN(at) || !new Date(day).toISOString().startsWith(day)) {
+    throw new InvalidArgumentError("Give a duration such as 30m, 12h or 7d, or a date such as '2026-01-31 14:00'.");
+  }
+  if (at > now) throw new InvalidArgumentError('That time is in the future. A time without a zone is UTC.');
+  return at;
 }
 
 export function integer(text: string): number {
-  if (!/^\d{1,6}$/.test(text)) throw new InvalidArgumentError('a whole number is wanted');
+  if (!/^\d{1,6}$/.test(text)) throw new InvalidArgumentError('Give a whole number.');
   return Number(text);
 }
 
 export function atLeastOne(text: string): number {
   const number = integer(text);
-  if (number === 0) throw new InvalidArgumentError('at least 1 is wanted');
+  if (number === 0) throw new InvalidArgumentError('Give a number of at least 1.');
   return number;
 }
 
-/** The one number that may be negative. */
+/** Accepts `2`, and the names that /cluster, directories and containers use: `node-2` and `node2`. */
+export function nodeNumber(text: string): number {
+  const match = /^(?:node-?)?(\d{1,6})$/i.exec(text);
+  if (match === null) throw new InvalidArgumentError('Give a node as `phxsql status` lists it, such as 2 or node-2.');
+  return Number(match[1]);
+}
+
+/** A port offset may be negative. */
 export const portOffset = (text: string): number => (text.startsWith('-') ? -integer(text.slice(1)) : integer(text));

@@ -12,6 +12,7 @@ import {
   addSwitchoverCommand,
   addUpgradeCommand,
 } from './commands/node/program-operate.ts';
+import { addSqlCommand } from './commands/node/program-sql.ts';
 import { addObserveCommands } from './commands/observe/program-observe.ts';
 import { addVerifyCommand } from './commands/observe/program-verify.ts';
 import type { StatusOptions } from './commands/observe/status.ts';
@@ -65,6 +66,7 @@ PHXSQL_CONFIG names the configuration of the node that commands are about which 
   addClusterCommands(program);
   addNodeCommand(program);
   addStatusCommand(program, 'status');
+  addSqlCommand(program);
   addObserveCommands(program);
   addSwitchoverCommand(program);
   addMemberCommands(program);

@@ -1,5 +1,6 @@
 import type { NodeId } from '../base/brands.ts';
-import { shellWord } from '../base/wording.ts';
+import { PhxError } from '../base/errors.ts';
+import { nodeList, shellWord } from '../base/wording.ts';
 import { readNodeConfig } from '../node/config/config.ts';
 import type { StatusSource } from '../node/status/status-collector.ts';
 import { absoluteDir, existingCluster, statusSourceOf } from './local/cluster-dir.ts';
@@ -23,4 +24,12 @@ export function sourceOf(flags: Where): StatusSource {
   const config = readNodeConfig(flags.config);
   const nodeDirs = new Map<NodeId, string>([[config.node, config.dataDir]]);
   return { cluster: config.cluster, nodes: config.nodes, security: config.adminSecurity, nodeDirs, self: config.node };
+}
+
+/** @throws PhxError CONFIG_INVALID if the cluster has no such node */
+export function requireNode<Node extends Readonly<{ id: number }>>(nodes: readonly Node[], wanted: number): Node {
+  const node = nodes.find(({ id }) => id === wanted);
+  if (node !== undefined) return node;
+  const known = nodeList(nodes.map(({ id }) => id));
+  throw new PhxError('CONFIG_INVALID', `There is no node ${wanted}. The cluster has ${known}.`);
 }

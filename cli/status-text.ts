@@ -38,7 +38,7 @@ export function statusLines(status: ClusterStatus, where = ''): readonly StatusL
     ...(isVerbose() ? [protocolText(status)] : []),
   ];
   const [titles = '', ...rows] = columns(nodeTable(status));
-  const remarks = [...problems.map(problemLine), ...(isVerbose() ? rawReasons(status) : [])];
+  const remarks = [...problems.map(problemLine), ...ddlText(status), ...(isVerbose() ? rawReasons(status) : [])];
   return [
     line(verdict.text, SEVERITY_COLOURS[verdict.severity]),
     ...[...summary, '', titles].map((text) => line(text)),
@@ -70,6 +70,11 @@ const stateText = ({ state }: NodeState): string => (state === 'slave' ? 'replic
 
 const problemLine = (problem: Problem): string =>
   `${problem.level}: ${worded(problemText(problem))} ${problem.next}`.trimEnd();
+
+const ddlText = ({ nodes }: ClusterStatus): readonly string[] =>
+  nodes.flatMap(({ id, notes }) =>
+    notes.filter(({ about }) => about === 'ddl').map(({ text }) => problemText({ node: id, what: text })),
+  );
 
 const rawReasons = ({ nodes }: ClusterStatus): readonly string[] =>
   nodes.filter(({ reason }) => reason !== '').map(({ id, reason }) => `node ${id}: ${reason}`);

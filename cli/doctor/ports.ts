@@ -1,17 +1,19 @@
 import { connect } from 'node:net';
+import { addressText } from '../../base/wording.ts';
 import type { MemberKind } from '../../proto/binlogsvr-types.ts';
-import { type Finding, ok, warning } from './finding.ts';
+import { type Finding, fault, ok, warning } from './finding.ts';
+
+/** Checks that a node's ports accept connections. */
 
 const CONNECT_MS_MAX = 2_000;
 
-/** What of a node is reached from elsewhere, by whom, and whether a node of that kind has it. */
 const PORTS = [
-  { port: 'rw', by: 'clients', witness: true },
-  { port: 'ro', by: 'clients', witness: true },
-  { port: 'split', by: 'clients', witness: true },
-  { port: 'dump', by: 'followers and CDC', witness: false },
-  { port: 'mysql', by: 'the proxies of all nodes', witness: false },
-  { port: 'http', by: 'load balancers and Prometheus', witness: true },
+  { port: 'rw', name: 'read-write', by: 'Clients', proxy: true, witness: true },
+  { port: 'ro', name: 'read-only', by: 'Clients', proxy: true, witness: true },
+  { port: 'split', name: 'statement-aware', by: 'Clients', proxy: true, witness: true },
+  { port: 'dump', name: 'dump', by: 'Binlog clients', proxy: false, witness: false },
+  { port: 'mysql', name: 'mysqld', by: 'The proxies of all nodes', proxy: false, witness: false },
+  { port: 'http', name: 'HTTP', by: 'Load balancers and Prometheus', proxy: false, witness: true },
 ] as const;
 
 type Listens = Readonly<{
@@ -19,7 +21,7 @@ type Listens = Readonly<{
   host: string;
   rw: number;
   ro: number;
-  /** Absent: this node has none, or it is not known. */
+  /** Absent if the node has none, or it is not known. */
   split?: number | undefined;
   dump: number;
   mysql: number;
@@ -27,36 +29,47 @@ type Listens = Readonly<{
 }>;
 
 /**
- * Of a node that answers its rpc port, the others: a firewall forgets one, or somebody else listens at it. Between hosts (`here`: false) only
- * mysqld's has to be open; whether the others are to be, only those know who come by them.
+ * For a node that answers on its rpc port. `here` is false for a node on another host: only its mysqld port has to be
+ * open to this host. A node that is not `serving` has a closed mysqld port for a reason that is reported elsewhere.
  */
-export async function judgePorts(node: Listens, kind: MemberKind, here: boolean): Promise<readonly Finding[]> {
-  const wanted = PORTS.flatMap(({ port, by, witness }) => {
-    const at = node[port];
-    return at === undefined || (kind === 'witness' && !witness) ? [] : [{ port, by, at }];
+export async function judgePorts(
+  node: Listens,
+  kind: MemberKind,
+  here: boolean,
+  serving: boolean,
+): Promise<readonly Finding[]> {
+  const wanted = PORTS.flatMap((each) => {
+    const at = node[each.port];
+    const skipped = (kind === 'witness' && !each.witness) || (each.port === 'mysql' && !serving);
+    return at === undefined || skipped ? [] : [{ ...each, at }];
   });
-  const faults = await Promise.all(wanted.map(({ at }) => cannotConnect(node.host, at)));
-  const looked = wanted.map((each, i) => ({ ...each, fault: faults[i] ?? '' }));
-  const closed = looked.filter(({ fault }) => fault !== '');
-  const findings = closed.flatMap(({ port, by, at, fault }) => {
+  const tried = await Promise.all(
+    wanted.map(async (each) => ({ ...each, error: await connectError(node.host, each.at) })),
+  );
+  const closed = tried.filter(({ error }) => error !== '');
+  const findings = closed.flatMap(({ port, name, by, proxy, at, error }) => {
     if (!here && port !== 'mysql') return [];
-    const what = `${port} ${node.host}:${at} cannot be reached: ${fault}`;
-    const off = port === 'http' ? ', unless [http] enabled = false' : '';
-    return [warning('ports', node.id, what, `${by} need it: look at the firewall, and phxsql status${off}`)];
+    const what = `its ${name} port ${addressText({ host: node.host, port: at })} cannot be reached: ${error}`;
+    if (proxy) {
+      const remedy = `${by} need it. \`phxsql logs --node ${node.id} --process proxy\` shows why nothing listens there.`;
+      return [fault('ports', node.id, what, remedy)];
+    }
+    const unless = port === 'http' ? ', unless [http] enabled = false' : '';
+    return [warning('ports', node.id, what, `${by} need it${unless}. Check the listen setting and the firewall.`)];
   });
   if (findings.length > 0) return findings;
-  const list = (ports: typeof looked): string => ports.map(({ port, at }) => `${port} ${at}`).join(', ');
-  const open = list(looked.filter(({ fault }) => fault === ''));
+  const list = (ports: typeof tried): string => ports.map(({ name, at }) => `${name} ${at}`).join(', ');
+  const open = `open ports: ${list(tried.filter(({ error }) => error === ''))}`;
   return [ok('ports', node.id, closed.length === 0 ? open : `${open}; not open to this host: ${list(closed)}`)];
 }
 
-/** '' if somebody listens there. */
-function cannotConnect(host: string, port: number): Promise<string> {
+/** Returns '' if the port accepts a connection. */
+function connectError(host: string, port: number): Promise<string> {
   return new Promise((resolve) => {
     const socket = connect({ host, port, timeout: CONNECT_MS_MAX });
-    const end = (fault: string): void => {
+    const end = (error: string): void => {
       socket.destroy();
-      resolve(fault);
+      resolve(error);
     };
     socket.once('connect', () => end(''));
     socket.once('timeout', () => end(`no answer within ${CONNECT_MS_MAX} ms`));

@@ -42,8 +42,8 @@ export function mastershipOf(epoch: number, replies: ReadonlyMap<NodeId, Reply>)
   return { since, why: whyMaster(last, next) };
 }
 
-function whyMaster({ kind, from, to, accounts }: LastFailover, next: NodeAccount): string {
-  if (from === 0) return 'elected';
+function whyMaster({ epoch, kind, from, to, accounts }: LastFailover, next: NodeAccount): string {
+  if (from === 0) return epoch === 1 ? 'first start of the cluster' : 'elected';
   if (kind === 'switchover') return `switchover from node ${from}`;
   if (from === to) return 'elected again';
   if ('expired' in next.ms) return `node ${from} was lost`;
@@ -86,7 +86,7 @@ export function lastFailoverText(last: LastFailover | null): string {
   const { epoch, kind, from, to, accounts } = last;
   const nodes = `${to === 0 ? 'a node that does not tell' : `node ${to}`}${from === 0 ? '' : ` after node ${from}`}`;
   return [
-    `last change of master: ${nodes}, epoch ${epoch}, ${kind}`,
+    `last change of master: ${nodes}, epoch ${epoch}, ${epoch === 1 ? 'first start of the cluster' : kind}`,
     ...accounts.flatMap(({ node, side, beganAt, ms, end }) => [
       '',
       `  node ${node}, ${side === 'former' ? 'the former master' : 'the next master'}: ${end}`,

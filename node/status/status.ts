@@ -54,9 +54,9 @@ export type FlowState = Readonly<{
 
 export type HostPort = Readonly<{ host: string; port: number }>;
 
-/** Something that needs attention on a node, whatever its state. */
+/** Something to know about a node, whatever its state. All but a running DDL need attention. */
 export type NodeNote = Readonly<{
-  about: 'master' | 'election' | 'maintenance' | 'settings' | 'vote' | 'store' | 'data';
+  about: 'master' | 'election' | 'maintenance' | 'settings' | 'vote' | 'store' | 'data' | 'ddl';
   text: string;
 }>;
 
@@ -355,6 +355,7 @@ function notesOf(
     { about: 'vote', text: view.voting || kind === 'learner' ? '' : `does not vote: ${view.votingReason}` },
     { about: 'store', text: badValues },
     { about: 'data', text: view.needsClone },
+    { about: 'ddl', text: describeDdl(view.agent?.ddl) },
   ];
   return notes.filter(({ text }) => text !== '');
 }

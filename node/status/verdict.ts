@@ -59,7 +59,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
   const problems = [
     ...writeProblems(status, where),
     ...status.nodes.flatMap((node) => outOfService(node, status, where)),
-    ...status.nodes.flatMap((node) => node.notes.map((note) => noteProblem(node, note, where))),
+    ...status.nodes.flatMap((node) => node.notes.flatMap((note) => noteProblems(node, note, where))),
     ...status.nodes.flatMap((node) => [...lagProblems(node), ...logProblems(node)]),
     ...failoverProblems(status, where),
     ...status.warnings.map(warningProblem),
@@ -136,8 +136,9 @@ function whyUnreachable(node: NodeState, where: string): readonly [what: string,
   }
 }
 
-function noteProblem({ id }: NodeState, { about, text }: NodeNote, where: string): Problem {
-  const next: Readonly<Record<NodeNote['about'], string>> = {
+function noteProblems({ id }: NodeState, { about, text }: NodeNote, where: string): readonly Problem[] {
+  if (about === 'ddl') return [];
+  const next: Readonly<Record<typeof about, string>> = {
     master: `If this lasts, read \`phxsql logs --node ${id}${where}\`.`,
     election: '',
     maintenance: `When the work is done, run \`phxsql maintenance off ${id}${where}\`.`,
@@ -146,7 +147,7 @@ function noteProblem({ id }: NodeState, { about, text }: NodeNote, where: string
     store: 'It repairs the log from the other nodes. Check its disk with smartctl and dmesg.',
     data: 'It clones another node by itself, unless [recovery] reprovision = "off".',
   };
-  return { level: about === 'settings' ? 'error' : 'warning', check: about, node: id, what: text, next: next[about] };
+  return [{ level: about === 'settings' ? 'error' : 'warning', check: about, node: id, what: text, next: next[about] }];
 }
 
 function lagProblems({ id, state, serving, lagMs }: NodeState): readonly Problem[] {

@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { DEFAULT_DIR, integer } from '../../program-flags.ts';
+import { DEFAULT_DIR, integer, nodeNumber } from '../../program-flags.ts';
 import type { AddOptions, MemberOptions, RemoveOptions, ReplaceOptions, SetOptions } from './member.ts';
 
 export function addMemberCommands(program: Command): void {
@@ -31,7 +31,7 @@ export function addMemberCommands(program: Command): void {
       maintenance
         .command(name)
         .description(on ? 'not elected, no new readers, its vote stays; a master hands over first' : 'in service again')
-        .argument('<node>', 'its id', integer),
+        .argument('<node>', 'its id', nodeNumber),
     )
       .addHelpText(
         'after',
@@ -44,7 +44,7 @@ export function addMemberCommands(program: Command): void {
     learner
       .command('add')
       .description('as member add --kind learner')
-      .argument('[node]', 'a node that is connected already, or whose addition was broken off', integer),
+      .argument('[node]', 'a node that is connected already, or whose addition was broken off', nodeNumber),
   )
     .addHelpText('after', '\nExamples:\n  phxsql learner add\n  phxsql learner add --config /etc/phxsql/node.toml\n')
     .action(async (node: number | undefined, flags: AddOptions) =>
@@ -54,7 +54,7 @@ export function addMemberCommands(program: Command): void {
     learner
       .command('remove')
       .description('remove a learner')
-      .argument('<node>', 'its id', integer)
+      .argument('<node>', 'its id', nodeNumber)
       .option('--delete-data', 'on this machine: delete its directory, too'),
   )
     .addHelpText('after', '\nExample:\n  phxsql learner remove 4\n')
@@ -66,7 +66,7 @@ export function addMemberCommands(program: Command): void {
     member
       .command('add')
       .description('add a node; returns when it has caught up and votes')
-      .argument('[node]', 'a node that is connected already, or whose addition was broken off', integer),
+      .argument('[node]', 'a node that is connected already, or whose addition was broken off', nodeNumber),
   )
     .addOption(kind())
     .addOption(election())
@@ -87,7 +87,7 @@ Examples:
     member
       .command('remove')
       .description('remove a node; a master hands over first')
-      .argument('<node>', 'its id', integer)
+      .argument('<node>', 'its id', nodeNumber)
       .option('--delete-data', 'on this machine: delete its directory, too'),
   )
     .addHelpText('after', '\nExamples:\n  phxsql member remove 4\n  phxsql member remove 4 --delete-data\n')
@@ -96,8 +96,8 @@ Examples:
     member
       .command('replace')
       .description('a new node takes the seat of one that is gone')
-      .argument('<node>', 'the id of the one that leaves', integer)
-      .option('--by <id>', 'a node that is connected already, or whose replacement was broken off', integer),
+      .argument('<node>', 'the id of the one that leaves', nodeNumber)
+      .option('--by <id>', 'a node that is connected already, or whose replacement was broken off', nodeNumber),
   )
     .addHelpText(
       'after',
@@ -108,7 +108,7 @@ Examples:
     member
       .command('set')
       .description('change the election rule of a member')
-      .argument('<node>', 'its id', integer)
+      .argument('<node>', 'its id', nodeNumber)
       .addOption(election().makeOptionMandatory()),
   )
     .addHelpText('after', '\nExample:\n  phxsql member set 3 --election never\n')

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { DEFAULT_DIR, integer } from '../../program-flags.ts';
+import { DEFAULT_DIR, integer, nodeNumber } from '../../program-flags.ts';
 import type { ForceOptions } from '../member/force-quorum.ts';
 import type { RestartOptions } from './node-restart.ts';
 import type { NodeStopOptions } from './node-stop.ts';
@@ -13,7 +13,7 @@ export function addSwitchoverCommand(program: Command): void {
     .argument(
       '[node]',
       'the next master (default: a preferred node, else the freshest slave that may be elected)',
-      integer,
+      nodeNumber,
     )
     .option('--json', 'print what came of it as JSON')
     .option('--timeout <seconds>', 'how long it may take before it is given up', integer, 10)
@@ -41,7 +41,7 @@ export function addRestartCommand(node: Command): void {
   node
     .command('restart')
     .description('restart nodes of this machine, one after the other, the master after a switchover')
-    .argument('[node]', 'which one (default: that of --config)', integer)
+    .argument('[node]', 'which one (default: that of --config)', nodeNumber)
     .option('--all', 'all nodes, the master last')
     .option(
       '--new-data',
@@ -74,7 +74,7 @@ Examples:
 export function addStartStopCommands(node: Command): void {
   const where = (command: Command): Command =>
     command
-      .argument('[node]', 'which one, of a cluster on this machine', integer)
+      .argument('[node]', 'which one, of a cluster on this machine', nodeNumber)
       .option('--timeout <seconds>', 'how long it may take', integer, 120)
       .option('--json', 'print what came of it as JSON')
       .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
@@ -107,7 +107,7 @@ export function addForceCommand(program: Command): void {
     .description('a majority is lost for ever: go on with those that are left. Dangerous')
     .argument('<survivors...>', 'the one or two voters that are left', (text: string, before: number[] = []) => [
       ...before,
-      integer(text),
+      nodeNumber(text),
     ])
     .option('--others-are-lost-for-ever', 'you have made sure that they never run again with their data')
     .option('--timeout <seconds>', 'how long to wait for a master and for the removals', integer, 120)

@@ -1,23 +1,29 @@
 import { oneLine } from '../../../base/one-line.ts';
 import { disksUnder } from '../../../base/system/disk-space.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { countOf } from '../../../base/wording.ts';
+import { readLivePids } from '../../../node/process/pids-file.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { Reply } from '../../../node/status/reply.ts';
-import { membersIn } from '../../../node/status/status.ts';
+import { membersIn, mergeStatus } from '../../../node/status/status.ts';
+import { problemText } from '../../../node/status/verdict.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { judgeHttpAccess } from '../../doctor/http-access.ts';
 import { type Answer, judgeCluster } from '../../doctor/judge-cluster.ts';
+import { judgeStatus, SEE_WARNING } from '../../doctor/judge-status.ts';
 import { judgeDisk, judgeMysql, judgePrograms } from '../../doctor/local.ts';
+import { judgeLogs } from '../../doctor/log-causes.ts';
 import { judgeMysqlSeries } from '../../doctor/mysql-series.ts';
 import { judgePorts } from '../../doctor/ports.ts';
-import { type Paint, paintFor, print, printJson } from '../../output.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
+import { logsOf } from '../../node-logs.ts';
+import { type Paint, paintFor, print, printJson, worded } from '../../output.ts';
+import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
 
 export type DoctorOptions = Where & Readonly<{ json?: true; all?: true }>;
 
 const ASK_MS = 3_000;
 
-/** `phxsql doctor`: exits 0 without faults, 1 with some. */
+/** `phxsql doctor`: exits with 1 if it finds an error, and with 0 otherwise. */
 export async function doctor(flags: DoctorOptions): Promise<void> {
   const source = sourceOf(flags);
   await using clients = await NodeClients.open(source, systemClock, ASK_MS);
@@ -33,19 +39,33 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   );
   const replies = new Map(clients.nodes.map(({ id }, i) => [id, answers[i]?.reply as Reply]));
   const members = membersIn(replies);
-  const findings: Finding[] = [...judgeCluster(answers, members), ...judgePrograms()];
-  // One that does not even answer its rpc port is down: that is said already.
+  const pids = new Map([...source.nodeDirs].map(([id, dir]) => [id, readLivePids(dir)]));
+  const status = mergeStatus({ cluster: source.cluster, nodes: clients.nodes }, replies, pids);
+  const where = whereFlag(flags);
+  const serves = (id: number): boolean => status.nodes.some((node) => node.id === id && node.serving);
+  const findings: Finding[] = [...judgeStatus(status, replies, where)];
+  for (const { id } of clients.nodes.filter((node) => !serves(node.id))) {
+    findings.push(
+      ...(await judgeLogs(id, (request) => logsOf(source, clients, id, request), systemClock.wall(), where)),
+    );
+  }
+  findings.push(...judgeCluster(answers, members), ...judgePrograms());
+  // A node that does not answer on its rpc port has been reported as down.
   const up = clients.nodes.filter(({ id }) => 'status' in (replies.get(id) as Reply));
   const kindOf = (id: number) => members.find(({ node }) => node === id)?.kind ?? 'voter';
   findings.push(
-    ...(await Promise.all(up.map((node) => judgePorts(node, kindOf(node.id), source.nodeDirs.has(node.id))))).flat(),
+    ...(
+      await Promise.all(
+        up.map((node) => judgePorts(node, kindOf(node.id), source.nodeDirs.has(node.id), serves(node.id))),
+      )
+    ).flat(),
   );
   findings.push(...(await judgeHttpAccess(up, flags)), ...judgeMysqlSeries(replies));
   for (const [id, dir] of source.nodeDirs) {
     for (const disk of await disksUnder(dir)) findings.push(await judgeDisk(id, disk));
     const reply = replies.get(id);
     const socket = reply !== undefined && 'status' in reply ? (reply.status.view.agent?.mysqlSocket ?? '') : '';
-    if (socket !== '') findings.push(...(await judgeMysql(id, socket, source.security.clusterSecret)));
+    if (socket !== '' && serves(id)) findings.push(...(await judgeMysql(id, socket, source.security.clusterSecret)));
   }
   if (flags.json) await printJson(findings);
   else await print(findingsText(findings, flags.all === true, paintFor(process.stdout)));
@@ -54,12 +74,15 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
 
 export function findingsText(findings: readonly Finding[], all: boolean, paint: Paint): string {
   const colours = { ok: 'green', warning: 'yellow', error: 'red' } as const;
-  const shown = findings.filter(({ level }) => all || level !== 'ok');
-  const lines = shown.map(({ level, check, node, what, remedy }) => {
-    const of = node === 0 ? '' : `node ${node} `;
-    return `${paint(colours[level], level.padEnd(8))} ${check}: ${of}${oneLine(what)}${remedy === '' ? '' : `\n         -> ${oneLine(remedy)}`}`;
+  const withLevel = (level: Finding['level']): readonly Finding[] => findings.filter((each) => each.level === level);
+  const shown = [...withLevel('error'), ...withLevel('warning'), ...(all ? withLevel('ok') : [])];
+  const lines = shown.map((finding) => {
+    const { level, check, remedy } = finding;
+    const next = remedy === '' || remedy === SEE_WARNING ? '' : `\n         -> ${oneLine(remedy)}`;
+    return `${paint(colours[level], level.padEnd(8))} ${check}: ${oneLine(worded(problemText(finding)))}${next}`;
   });
-  const count = (level: Finding['level']): number => findings.filter((each) => each.level === level).length;
-  const sum = `${count('ok')} checks are well, ${count('warning')} warnings, ${count('error')} errors`;
+  const failed = (['warning', 'error'] as const).filter((level) => withLevel(level).length > 0);
+  const counts = failed.map((level) => countOf(withLevel(level).length, level));
+  const sum = [`${countOf(withLevel('ok').length, 'check')} passed`, ...counts].join(', ');
   return [...lines, sum].join('\n');
 }

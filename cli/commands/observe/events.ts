@@ -3,9 +3,9 @@ import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { EventKind } from '../../../base/journal.ts';
 import { oneLine } from '../../../base/one-line.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { decodeEntry, type JournalEntry, keyOf } from '../../../node/journal/entry.ts';
+import { decodeEntry, type JournalEntry } from '../../../node/journal/entry.ts';
 import { readJournal } from '../../../node/journal/journal-file.ts';
-import { type MergedEntry, mergeJournals } from '../../../node/journal/merge.ts';
+import { isSameEvent, type MergedEntry, mergeJournals } from '../../../node/journal/merge.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { StatusSource } from '../../../node/status/status-collector.ts';
 import { entryText } from '../../event-text.ts';
@@ -13,23 +13,24 @@ import { paintFor, print, printJson, say } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';
 
 export type EventsOptions = Where &
-  Readonly<{ json?: true; follow?: true; since: number; max: number; node?: number; kind?: readonly EventKind[] }>;
+  Readonly<{ json?: true; follow?: true; since?: number; max: number; node?: number; kind?: readonly EventKind[] }>;
 
 const ASK_MS = 3_000;
 const FOLLOW_MS = 500;
-/** Entries may come late: another node's clock is behind, or it was away. They are asked for again for so long. */
+/** An entry may arrive late because its node's clock is behind or the node was away, so this much is read again. */
 const LATE_MS = 30_000;
 const MAX = 10_000;
+const SINCE_MS_DEFAULT = 86_400_000;
 
 /** `phxsql events` */
 export async function showEvents(flags: EventsOptions): Promise<void> {
   const source = sourceOf(flags);
   await using clients = await NodeClients.open(source, systemClock, ASK_MS);
-  const since = systemClock.wall() - flags.since * 1000;
+  const since = flags.since ?? systemClock.wall() - SINCE_MS_DEFAULT;
   const first = await collect(source, clients, since);
-  for (const { node, reason } of first.silent) say(oneLine(`node ${node}: ${reason}`));
+  for (const { node, reason } of first.silent) say(oneLine(`The events of node ${node} are missing: ${reason}`));
   if (first.silent.length === clients.nodes.length && first.entries.length === 0) {
-    throw new PhxError('UNAVAILABLE', 'list events: no node answers, and none has a journal here');
+    throw new PhxError('UNAVAILABLE', 'No node is reachable, and none has a journal on this machine.');
   }
   const wanted = first.entries.filter((entry) => isWanted(entry, flags)).slice(-flags.max);
   if (flags.json && !flags.follow) await printJson(wanted);
@@ -44,25 +45,18 @@ async function follow(
   shown: readonly MergedEntry[],
   flags: EventsOptions,
 ): Promise<never> {
-  const seen = new Map(shown.map((entry) => [storyOf(entry), entry.at]));
+  let seen = shown;
   for (;;) {
     await delay(systemClock, FOLLOW_MS);
     const since = systemClock.wall() - LATE_MS;
     const { entries } = await collect(source, clients, since);
-    const fresh = entries.filter((entry) => !seen.has(storyOf(entry)));
-    for (const entry of fresh) seen.set(storyOf(entry), entry.at);
-    for (const [story, at] of seen) if (at < since - LATE_MS) seen.delete(story);
+    const fresh = entries.filter((entry) => !seen.some((known) => isSameEvent(known, entry)));
+    seen = [...seen, ...fresh].filter(({ at }) => at >= since - LATE_MS);
     await show(
       fresh.filter((entry) => isWanted(entry, flags)),
       flags,
     );
   }
-}
-
-/** What the log decided is one story, whoever told it first. */
-function storyOf(entry: JournalEntry): string {
-  const { instance } = entry.facts;
-  return typeof instance === 'number' ? `${instance}/${entry.what}` : keyOf(entry);
 }
 
 async function show(entries: readonly MergedEntry[], { json }: EventsOptions): Promise<void> {
@@ -75,7 +69,7 @@ function isWanted({ nodes, kind }: MergedEntry, flags: EventsOptions): boolean {
   return flags.kind === undefined || flags.kind.includes(kind as EventKind);
 }
 
-/** From every node that answers, and of those that do not from the directory, where it is on this machine. */
+/** Asks every node. The journal of a node that does not answer is read from its directory, if that is here. */
 async function collect(
   source: StatusSource,
   clients: NodeClients,

@@ -1,66 +1,89 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { EVENT_KINDS } from '../../../base/journal.ts';
 import { isLevel, LOG_LEVELS, type LogLevel } from '../../../node/log-level.ts';
-import { atLeastOne, DEFAULT_DIR, integer, seconds } from '../../program-flags.ts';
+import { atLeastOne, integer, nodeNumber, pastTime, withWhere } from '../../program-flags.ts';
 import type { LogLevelOptions } from '../node/log-level.ts';
 import type { DoctorOptions } from './doctor.ts';
 import type { EventsOptions } from './events.ts';
+import type { LogsOptions } from './logs.ts';
 import type { QuorumOptions } from './quorum-read.ts';
 import type { WatchOptions } from './watch.ts';
 
-const where = (command: Command): Command =>
-  command
-    .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
-    .option('--config <file>', 'or the configuration of one of its nodes');
+function processOf(text: string): string {
+  if (/^(mysqld|binlogsvr|agent|proxy(-\d+)?|monitor|supervisor)$/.test(text)) return text;
+  throw new InvalidArgumentError('Give one of mysqld, binlogsvr, agent, proxy, monitor, supervisor.');
+}
 
 function levelOf(text: string): LogLevel {
   if (isLevel(text)) return text;
-  throw new InvalidArgumentError(`one of ${LOG_LEVELS.join(', ')} is wanted`);
+  throw new InvalidArgumentError(`Give one of ${LOG_LEVELS.join(', ')}.`);
 }
 
-/** Commands that only look. */
+/** Declares the commands that inspect a cluster. */
 export function addObserveCommands(program: Command): void {
-  where(
-    program
-      .command('events')
-      .description('what happened: elections, failovers, recoveries, with reasons, of all nodes'),
+  withWhere(
+    program.command('events').description('list outages, failovers and recoveries of all nodes, with their causes'),
   )
-    .option('--follow', 'go on showing what happens, until Ctrl-C')
-    .addOption(
-      new Option('--since <time>', 'how far back: 30m, 12h, 7d').argParser(seconds).default(seconds('24h'), '24h'),
+    .option('--follow', 'keep printing new events until Ctrl-C')
+    .option(
+      '--since <time>',
+      'a duration (30m, 12h, 7d) or a date and time, in UTC unless it names a zone (default: 24h)',
+      (text) => pastTime(text, Date.now()),
     )
-    .option('--max <n>', 'the newest so many', atLeastOne, 200)
-    .option('--node <id>', 'only what this node saw', integer)
-    .addOption(new Option('--kind <kind...>', 'only these kinds').choices([...EVENT_KINDS]))
-    .option('--json', 'as JSON; with --follow one object a line')
+    .option('--max <n>', 'show at most this many of the newest events', atLeastOne, 200)
+    .option('--node <id>', 'show only what this node recorded', nodeNumber)
+    .addOption(new Option('--kind <kind...>', 'show only these kinds').choices([...EVENT_KINDS]))
+    .option('--json', 'print JSON; with --follow, one object per line')
     .addHelpText(
       'after',
       `
-Every node keeps what it did in DATA_DIR/journal (at most 1 MiB a process); what the log decided is told once, by whoever saw it first.
-Times are those of each node's own clock. The journal of a node that does not answer is read from its directory, if that is here.
+Each node keeps its events in DATA_DIR/journal, up to 1 MiB per process. An event that several nodes recorded is shown
+once. Times come from each node's own clock. If a node is down and its directory is on this machine, its journal is
+read from there. The kind "writes" gives the start, the end and the cause of each period without writes.
 
 Examples:
   phxsql events
   phxsql events --since 12h --kind election failover
+  phxsql events --since '2026-01-31 14:00' --kind writes
   phxsql events --follow --json | jq --unbuffered -c '{at, kind, what}'
 `,
     )
     .action(async (flags: EventsOptions) => (await import('./events.ts')).showEvents(flags));
-  where(program.command('watch').description('the status, live, until Ctrl-C'))
-    .option('--interval <ms>', 'how often the nodes are asked', atLeastOne, 500)
-    .option('--json', 'one status a line')
-    .addHelpText(
-      'after',
-      '\nOn a terminal a table that is redrawn, else a line for each change.\n\nExamples:\n  phxsql watch\n  phxsql watch --json | jq --unbuffered -c .master\n',
-    )
-    .action(async (flags: WatchOptions) => (await import('./watch.ts')).watch(flags));
-  where(program.command('master').description('who is master, as a majority of the nodes has it'))
-    .option('--json', 'as JSON')
+  withWhere(program.command('logs').description("print the logs of the nodes' processes, mysqld included"))
+    .option('--node <id>', 'show only this node', nodeNumber)
+    .option('--process <name>', 'show only mysqld, binlogsvr, agent, proxy, monitor or supervisor', processOf)
+    .option('-n, --lines <n>', 'how many of the newest lines to show', integer, 100)
+    .option('-f, --follow', 'keep printing new lines until Ctrl-C')
+    .option('--json', 'print one JSON object per line')
     .addHelpText(
       'after',
       `
-Unlike status, which puts together what each node believes, this asks a majority: what it says was so after the question came.
-Exit status: 0 there is one, 1 there is none, or no majority answers.
+It merges the files in DATA_DIR/log by time, and reads up to 1 MiB of each node's newest lines. A node on this machine
+need not be running. Under systemd or in a container, the supervisor logs to the service manager instead.
+Exit status: 0, or 1 if the logs of a node could not be read.
+
+Examples:
+  phxsql logs
+  phxsql logs --node 2 --process mysqld --lines 20
+  phxsql logs --follow
+`,
+    )
+    .action(async (flags: LogsOptions) => (await import('./logs.ts')).showLogs(flags));
+  withWhere(program.command('watch').description('show the status continuously, until Ctrl-C'))
+    .option('--interval <ms>', 'how often to ask the nodes', atLeastOne, 500)
+    .option('--json', 'print one JSON object per line')
+    .addHelpText(
+      'after',
+      '\nOn a terminal it redraws a table. Otherwise it prints a line for each change.\n\nExamples:\n  phxsql watch\n  phxsql watch --json | jq --unbuffered -c .master\n',
+    )
+    .action(async (flags: WatchOptions) => (await import('./watch.ts')).watch(flags));
+  withWhere(program.command('master').description('ask a majority of the voters which node is the master'))
+    .option('--json', 'print JSON')
+    .addHelpText(
+      'after',
+      `
+Unlike status, which combines what each node believes, this answer is never older than the question.
+Exit status: 0 if there is a master, 1 if there is none or no majority answers.
 
 Examples:
   phxsql master
@@ -68,22 +91,23 @@ Examples:
 `,
     )
     .action(async (flags: QuorumOptions) => (await import('./quorum-read.ts')).showMaster(flags));
-  where(
+  withWhere(
     program
       .command('gtid')
-      .description('the GTIDs in the log, as a majority has it, and what each MySQL lacks of them'),
+      .description('show the committed GTIDs, and those that each MySQL server has not executed yet'),
   )
-    .option('--json', 'as JSON')
+    .option('--json', 'print JSON')
     .addHelpText('after', "\nExamples:\n  phxsql gtid\n  phxsql gtid --json | jq '.nodes[] | {node, transactions}'\n")
     .action(async (flags: QuorumOptions) => (await import('./quorum-read.ts')).showGtid(flags));
-  where(program.command('doctor').description('looks for what is wrong or will be, and says what to do'))
-    .option('--all', 'also what is well')
-    .option('--json', 'every finding as JSON')
+  withWhere(program.command('doctor').description('find problems and risks, and say what to do about them'))
+    .option('--all', 'also list the checks that passed')
+    .option('--json', 'print every finding as JSON')
     .addHelpText(
       'after',
       `
-Reachability of every port, time, versions, voters, and of nodes on this machine disk, table engines and privileges. Run it on each host.
-Exit status: 0 no error (there may be warnings), 1 errors.
+It reports everything that status warns of, and also checks ports, clocks, versions and the number of voters. For nodes
+on this machine it checks disk space, table engines and privileges too, so run it on each host.
+Exit status: 0 if there are at most warnings, 1 if there is an error, such as a node that cannot serve.
 
 Examples:
   phxsql doctor --all
@@ -91,17 +115,20 @@ Examples:
 `,
     )
     .action(async (flags: DoctorOptions) => (await import('./doctor.ts')).doctor(flags));
-  const log = program.command('log').description('what the processes of the nodes log');
-  where(
-    log.command('level').description('change it while they run').argument('<level>', LOG_LEVELS.join(', '), levelOf),
+  const log = program.command('log').description('control how much the nodes log');
+  withWhere(
+    log
+      .command('level')
+      .description('change the log level of running nodes')
+      .argument('<level>', LOG_LEVELS.join(', '), levelOf),
   )
-    .option('--node <id>', 'only of this node', integer)
-    .option('--process <name>', 'only of this process: binlogsvr, agent, proxy, monitor, supervisor')
-    .option('--json', 'print what each node said as JSON')
+    .option('--node <id>', 'change only this node', nodeNumber)
+    .option('--process <name>', 'change only binlogsvr, agent, proxy, monitor or supervisor')
+    .option('--json', "print each node's answer as JSON")
     .addHelpText(
       'after',
       `
-It lasts until the node is started again; PHXSQL_LOG_LEVEL is what all begin with. The logs are DATA_DIR/log/*.log, JSON lines.
+The level lasts until the node restarts. PHXSQL_LOG_LEVEL sets the level at start. \`phxsql logs\` prints the logs.
 
 Examples:
   phxsql log level debug --node 2 --process agent

@@ -3,7 +3,7 @@ import { lastFailover, lastFailoverText } from '../../../node/status/last-failov
 import type { Reply } from '../../../node/status/reply.ts';
 import { STATUS_TIMEOUT_MS, StatusCollector } from '../../../node/status/status-collector.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
-import { paintFor, print, printJson } from '../../output.ts';
+import { paintFor, print, printJson, worded } from '../../output.ts';
 import { sourceOf, whereFlag } from '../../status-source.ts';
 import { statusText } from '../../status-text.ts';
 
@@ -46,7 +46,7 @@ function askingMs(): number {
 /** `phxsql status --last-failover`: exits 1 if nobody remembers one. */
 async function showLastFailover(collector: StatusCollector, timeoutMs: number, json: boolean): Promise<void> {
   const last = lastFailover((await collector.ask(timeoutMs)).replies);
-  const text = json ? JSON.stringify(last, null, 2) : lastFailoverText(last);
-  await new Promise<void>((resolve) => process.stdout.write(`${text}\n`, () => resolve()));
+  if (json) await printJson(last);
+  else await print(worded(lastFailoverText(last)));
   process.exit(last === null ? 1 : 0);
 }

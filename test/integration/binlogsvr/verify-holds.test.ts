@@ -62,7 +62,7 @@ async function start(self: NodeAddress): Promise<void> {
     log: silentLogger,
     configChecksum: createHash('sha256').update('config').digest(),
     tools: {
-      ...{ events: unused, logLevel: unused, forceQuorum: unused, noteVerify: unused },
+      ...{ events: unused, logs: unused, logLevel: unused, forceQuorum: unused, noteVerify: unused },
       hold: (request) => (holds as VerifyHolds).hold(request),
       endHold: (id) => (holds as VerifyHolds).end(id),
     },

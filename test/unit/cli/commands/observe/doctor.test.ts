@@ -4,7 +4,6 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
-import { slowTablesIn } from '../../../../../agent/tasks/slow-tables.ts';
 import { disksUnder } from '../../../../../base/system/disk-space.ts';
 import { type Answer, judgeCluster } from '../../../../../cli/doctor/judge-cluster.ts';
 import { judgeDisk, judgeSpace } from '../../../../../cli/doctor/local.ts';
@@ -74,17 +73,26 @@ describe('ports', () => {
     free.close();
     await once(free, 'close');
     const at = { id: 2, host: '127.0.0.1', rw: port, ro: port, dump: port, mysql: closed, http: port };
-    expect(await judgePorts(at, 'voter', true)).toMatchObject([
-      { level: 'warning', check: 'ports', node: 2, what: `mysql 127.0.0.1:${closed} cannot be reached: ECONNREFUSED` },
+    expect(await judgePorts(at, 'voter', true, true)).toMatchObject([
+      {
+        level: 'warning',
+        check: 'ports',
+        node: 2,
+        what: `its mysqld port 127.0.0.1:${closed} cannot be reached: ECONNREFUSED`,
+      },
     ]);
-    const split = await judgePorts({ ...at, mysql: port, split: closed }, 'voter', true);
-    expect(split).toMatchObject([{ what: `split 127.0.0.1:${closed} cannot be reached: ECONNREFUSED` }]);
-    expect(await judgePorts({ ...at, dump: closed }, 'witness', true)).toMatchObject([{ level: 'ok' }]);
+    const split = await judgePorts({ ...at, mysql: port, split: closed }, 'voter', true, true);
+    expect(split).toMatchObject([
+      { level: 'error', what: `its statement-aware port 127.0.0.1:${closed} cannot be reached: ECONNREFUSED` },
+    ]);
+    expect(await judgePorts({ ...at, dump: closed }, 'witness', true, true)).toMatchObject([{ level: 'ok' }]);
     // From another host: for clients it may well be closed.
-    expect(await judgePorts({ ...at, mysql: port, ro: closed }, 'voter', false)).toMatchObject([
-      { level: 'ok', what: expect.stringContaining(`; not open to this host: ro ${closed}`) },
+    expect(await judgePorts({ ...at, mysql: port, ro: closed }, 'voter', false, true)).toMatchObject([
+      { level: 'ok', what: expect.stringContaining(`; not open to this host: read-only ${closed}`) },
     ]);
-    expect(await judgePorts(at, 'voter', false)).toMatchObject([{ level: 'warning' }]);
+    expect(await judgePorts(at, 'voter', false, true)).toMatchObject([{ level: 'warning' }]);
+    // The firewall is not to blame for a mysqld that is down.
+    expect(await judgePorts(at, 'voter', true, false)).toMatchObject([{ level: 'ok' }]);
     server.close();
   });
 });
@@ -93,17 +101,14 @@ describe('doctor', () => {
   it('finds nothing where nothing is', () => expect(bad([up(1), up(2), up(3)])).toEqual([]));
 
   it('says how many more may fail', () => {
-    expect(bad([up(1), up(2), down(3)])).toEqual(['error reachable 3', 'warning voters 0']);
+    expect(bad([up(1), up(2), down(3)])).toEqual(['warning voters 0']);
     expect(bad([up(1), down(2), down(3)])).toContain('error voters 0');
     expect(bad([up(1), up(2)], three.slice(0, 2))).toEqual(['warning voters 0', 'warning voters 0']);
   });
 
-  it('counts learners for no majority, and names who is in maintenance', () => {
+  it('counts learners for no majority', () => {
     const members = [...three, member(4, { kind: 'learner' }), member(5, { kind: 'learner' })];
-    expect(bad([up(1), up(2), up(3), down(4), down(5)], members)).toEqual(['error reachable 4', 'error reachable 5']);
-    expect(bad([up(1), up(2), up(3)], [...three.slice(0, 2), member(3, { maintenance: true })])).toEqual([
-      'warning maintenance 3',
-    ]);
+    expect(bad([up(1), up(2), up(3), down(4), down(5)], members)).toEqual([]);
   });
 
   it('compares clocks, as far as the time of the question allows', () => {
@@ -111,19 +116,12 @@ describe('doctor', () => {
     expect(bad([up(1), up(2, { wallMs: 1 }), up(3, { wallMs: 2010 })])).toEqual([]);
   });
 
-  it('finds versions that differ, no master, settings that were changed, peers that are cut off', () => {
+  it('finds versions that differ, and links that are cut between nodes that are up', () => {
     expect(bad([up(1), up(2, { version: '1.1.0' }), up(3)])).toEqual(['warning versions 0']);
-    expect(bad([up(1, {}, { open: false }), up(2), up(3)])).toEqual(['error master 0']);
-    const agent = { servingWrites: false, warnings: ['t has no primary key'], pinned: 'sync_binlog is 0' };
-    expect(bad([up(1), up(2, {}, { agent }), up(3)])).toEqual(['warning mysql 2', 'error settings 2']);
     expect(bad([up(1, { peers: [{ node: 3, connected: false, reason: '' }] }), up(2), up(3)])).toEqual([
       'warning peers 1',
     ]);
-  });
-
-  it('tells no one to number rows by ALTER TABLE: each node would do it in its own order', () => {
-    const agent = { servingWrites: false, warnings: [slowTablesIn([{ name: 'd.t' }])], pinned: '' };
-    const [finding] = judgeCluster([up(1), up(2, {}, { agent }), up(3)], []).filter(({ check }) => check === 'mysql');
-    expect(finding?.remedy).toMatch(/never ADD … AUTO_INCREMENT.*CREATE TABLE new LIKE t/);
+    const peers = [{ node: 3, connected: false, reason: '' }];
+    expect(bad([up(1, { peers }), up(2), down(3)])).toEqual(['warning voters 0']);
   });
 });

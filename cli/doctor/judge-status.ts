@@ -1,0 +1,33 @@
+import { keyRemedy } from '../../agent/tasks/slow-tables.ts';
+import type { NodeId } from '../../base/brands.ts';
+import type { Reply } from '../../node/status/reply.ts';
+import type { ClusterStatus } from '../../node/status/status.ts';
+import { problemsOf } from '../../node/status/verdict.ts';
+import { type Finding, ok } from './finding.ts';
+
+/** Turns every problem that `phxsql status` shows into a finding. Both commands get them from problemsOf. */
+export function judgeStatus(
+  status: ClusterStatus,
+  replies: ReadonlyMap<NodeId, Reply>,
+  where: string,
+): readonly Finding[] {
+  const isOfMysql = (node: number, what: string): boolean => {
+    const reply = replies.get(node as NodeId);
+    return reply !== undefined && 'status' in reply && reply.status.view.agent?.warnings?.includes(what) === true;
+  };
+  const problems = problemsOf(status, where).map(({ level, check, node, what, next }) => ({
+    level,
+    check: isOfMysql(node, what) ? 'mysql' : check,
+    node,
+    what,
+    remedy: next || (keyRemedy(what) ?? SEE_WARNING),
+  }));
+  return [
+    ...problems,
+    ...(status.master === null ? [] : [ok('master', status.master, 'is the master and accepts writes')]),
+    ...status.nodes.filter(({ serving }) => serving).map(({ id }) => ok('service', id, 'is in service')),
+  ];
+}
+
+/** The remedy of a warning that says what to do in its own text. It is not printed. */
+export const SEE_WARNING = 'do what the warning says';
