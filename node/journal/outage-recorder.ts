@@ -1,6 +1,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import { reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { durationText } from '../../base/wording.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
@@ -114,16 +115,15 @@ export class OutageRecorder {
 
   /** Records the start of a period, or that a majority was lost in the middle of one. */
   async #explain(outage: Outage): Promise<void> {
-    const { collector, self, dataDir } = this.#o;
+    const { self } = this.#o;
     const { last, since, cause: known } = outage;
-    const [status, journals, own] = await Promise.all([
-      collector.collect(ASK_MS),
-      collector.each((client) => client.events(since - CAUSE_BEFORE_MS, EVENTS_MAX, ASK_MS)),
-      // This node does not answer calls while it stops.
-      readJournal(dataDir, since - CAUSE_BEFORE_MS, EVENTS_MAX),
-    ]);
-    const recent = [...journals.flat().flatMap((line) => decodeEntry(line) ?? []), ...own];
-    const cause = causeOfOutage(self, last, status, known === null ? recent : []);
+    const cause = await this.#lookUp(outage).catch(
+      (error): OutageCause => ({
+        text: `unknown (${reasonOf(error)})`,
+        local: self !== last.node,
+        majorityLost: false,
+      }),
+    );
     if (known !== null && (known.majorityLost || !cause.majorityLost)) return;
     outage.cause = cause;
     const writes = cause.local ? `writes through node ${self}` : 'writes';
@@ -137,6 +137,18 @@ export class OutageRecorder {
       });
     }
     await this.#save({ epoch: last.epoch, stop: { since, cause: cause.text } });
+  }
+
+  async #lookUp({ last, since, cause: known }: Outage): Promise<OutageCause> {
+    const { collector, self, dataDir } = this.#o;
+    if (known !== null) return causeOfOutage(self, last, await collector.collect(ASK_MS), []);
+    const [status, journals, own] = await Promise.all([
+      collector.collect(ASK_MS),
+      collector.each((client) => client.events(since - CAUSE_BEFORE_MS, EVENTS_MAX, ASK_MS)),
+      // This node does not answer calls while it stops.
+      readJournal(dataDir, since - CAUSE_BEFORE_MS, EVENTS_MAX),
+    ]);
+    return causeOfOutage(self, last, status, [...journals.flat().flatMap((line) => decodeEntry(line) ?? []), ...own]);
   }
 
   #recordEnd(master: LastMaster, at: number, stoppedEpoch: number, { since, cause }: Stop, exact: boolean): void {
