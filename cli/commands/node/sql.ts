@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { existsSync, mkdtempDisposableSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { constants, tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { createConnection } from 'mysql2/promise';
 import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
@@ -116,7 +117,6 @@ async function choosePassword(
 ): Promise<string | null> {
   const [likeliest = null, other] = passwords;
   if (likeliest === null || other === undefined) return likeliest;
-  const { createConnection } = await import('mysql2/promise');
   try {
     const secure = tls === null ? {} : mysqlTls(tls, login.host, login.port);
     await (await createConnection({ ...login, ...secure, password: likeliest })).end();

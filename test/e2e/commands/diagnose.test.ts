@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import type { Finding } from '../../../cli/doctor/finding.ts';
 import type { MergedEntry } from '../../../node/journal/merge.ts';
+import { findProgram } from '../../../node/process/launcher.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -79,6 +80,14 @@ describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
     expect(await once(shell.child, 'exit')).toEqual([0, null]);
   });
 
+  test.runIf(findProgram('mysql'))('sql uses the client in PATH if none came with the server', async () => {
+    const file = join(cluster.dir, 'mysql.json');
+    const install = readFileSync(file, 'utf8');
+    onTestFinished(() => writeFileSync(file, install));
+    writeFileSync(file, JSON.stringify({ ...JSON.parse(install), client: null }));
+    expect(await cluster.cli(['sql', '-e', "SHOW STATUS LIKE 'Ssl_version'"])).toContain('TLSv');
+  });
+
   test('logs follows a node on another host, and events records a switchover once', async () => {
     const { master } = await cluster.healthy();
     const next = master === 2 ? 3 : 2;
@@ -125,6 +134,16 @@ describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
     await cluster.healthy();
     const [stopped, resumed] = await outage(since, /^only 1 of 3/);
     expect(resumed?.facts['stoppedMs']).toBe(resumed!.at - stopped!.at);
+  });
+
+  test('events records a stop of the whole cluster', async () => {
+    const { master } = await cluster.healthy();
+    const since = new Date(Date.now() - 3000); // the start may be dated back by up to one lease
+    await cluster.cli(['cluster', 'stop']);
+    await cluster.resume();
+    const found = await outage(since, /was stopped$/);
+    expect(found.map(({ facts }) => facts['state'])).toEqual(['stopped', 'resumed']);
+    expect(found[0]?.what).toBe(`writes stopped: the master, node ${master}, was stopped`);
   });
 
   test('events records a period in which every node was dead', async () => {
