@@ -1,4 +1,4 @@
-/** Every operating error this system raises, defined once. A bug is an InvariantError instead (base/invariant.ts). */
+/** The codes of all operating errors. A bug is an InvariantError instead (base/invariant.ts). */
 export type ErrorCode =
   | 'CONFIG_INVALID'
   | 'DIR_IN_USE'
@@ -42,7 +42,7 @@ const RETRYABLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'NOT_SUCCESSOR',
 ]);
 
-/** An operating error: `verb object: cause`, lower case, no full stop; `hint` says what the operator can do about it. */
+/** An operating error. Its message says what is wrong and where, and `hint` says what the operator can do about it. */
 export class PhxError extends Error {
   override readonly name = 'PhxError';
   readonly code: ErrorCode;
@@ -59,12 +59,12 @@ export class PhxError extends Error {
   }
 }
 
-/** The message of whatever was thrown, for logs and `reason` fields. */
+/** Returns the message of whatever was thrown, for logs and `reason` fields. */
 export function reasonOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** With what the operator can do about it, where the error says that. */
+/** Returns the message, followed by the hint if the error has one. */
 export function adviceOf(error: unknown): string {
   const hint = error instanceof PhxError ? error.hint : undefined;
   return hint === undefined ? reasonOf(error) : `${reasonOf(error)}; ${hint}`;

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 
-/** A command, by the words that lead to it, and what may come next. */
+/** The words that lead to a command, and the words that may follow it. */
 type Node = Readonly<{ path: string; words: readonly string[] }>;
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;
 export type Shell = (typeof SHELLS)[number];
@@ -8,11 +8,17 @@ export type Shell = (typeof SHELLS)[number];
 function nodesOf(command: Command, path: string): readonly Node[] {
   const options = command.options.filter(({ hidden }) => !hidden).map(({ long }) => long ?? '');
   const choices = command.registeredArguments.flatMap(({ argChoices = [] }) => argChoices);
-  const words = [...command.commands.map((child) => child.name()), ...choices, ...options, '--help'];
+  const words = [
+    ...command.commands.map((child) => child.name()),
+    ...choices,
+    ...options,
+    ...(path === '' ? [] : ['--verbose']),
+    '--help',
+  ];
   return [{ path, words }, ...command.commands.flatMap((child) => nodesOf(child, `${path} ${child.name()}`.trim()))];
 }
 
-/** Made of the program, so that it knows every command and option there is. */
+/** Generates a shell completion script from the program, so that it knows every command and option. */
 export function completionScript(program: Command, shell: Shell): string {
   const nodes = nodesOf(program, '');
   switch (shell) {
@@ -25,7 +31,7 @@ export function completionScript(program: Command, shell: Shell): string {
   }
 }
 
-/** The longest known path among the words before the cursor decides; after an option that wants a file, files. */
+/** The longest known command among the words before the cursor decides. An option that takes a file completes files. */
 function bash(nodes: readonly Node[]): string {
   const cases = nodes.map(({ path, words }) => `    '${path}') words='${words.join(' ')}' ;;`).join('\n');
   const paths = nodes.map(({ path }) => `'${path}'`).join('|');

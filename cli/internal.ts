@@ -3,8 +3,8 @@ import { givenConfig, heedConfig } from '../node/config/live-config.ts';
 const GIVEN_MS_MAX = 2_000;
 
 /**
- * What supervisors and `cluster start --detach` run, for nobody to type: `internal NAME`. The commands people use are not even loaded.
- * What follows says whose process it is, for who looks at a list of processes.
+ * The processes that supervisors and `cluster start --detach` run as `phxsql internal NAME`. They do not load the
+ * commands that people use. The arguments after NAME show in a process list which node a process belongs to.
  */
 const PROCESSES: Readonly<Record<string, (of: string) => Promise<void>>> = {
   binlogsvr: async () => (await import('../node/main/binlogsvr.ts')).runBinlogsvr(),
@@ -19,7 +19,10 @@ export async function startInternal([name = '', flag = '', of = '']: readonly st
   await PROCESSES[name]?.(of);
 }
 
-/** A supervisor of an older build, under which this one was installed, says nothing: its components read the file themselves. */
+/**
+ * An older supervisor that is still running after an upgrade sends no configuration, so its components read the file
+ * themselves.
+ */
 function readUnlessGiven(file: string): void {
   const timer = setTimeout(async () => {
     const { readNodeConfig } = await import('../node/config/config.ts');

@@ -2,11 +2,11 @@ import type { ClusterStatus } from '../node/status/status.ts';
 import { type Paint, paintFor } from './output.ts';
 import { painted, statusLine, statusLines } from './status-text.ts';
 
-/** What a terminal has that does not know its size, and says 0. */
+/** The size of a terminal that reports 0. */
 const WIDTH = 80;
 const HEIGHT = 24;
 
-/** Live state of a cluster in the foreground: a table redrawn in place on a terminal, else a line per change. */
+/** Shows a cluster's status continuously: as a table that is redrawn on a terminal, or else as one line per change. */
 export class LiveView {
   readonly #out: NodeJS.WriteStream;
   readonly #paint: Paint;
@@ -29,7 +29,7 @@ export class LiveView {
       return;
     }
     const { columns, rows } = this.#out;
-    // What has scrolled out of sight cannot be redrawn; the cursor takes a line.
+    // Lines that have scrolled out of sight cannot be redrawn, and the cursor needs a line too.
     const lines = statusLines(status, this.#where)
       .slice(0, Math.max(1, (rows || HEIGHT) - 1))
       .map(({ text, colour }) => painted({ text: text.slice(0, columns || WIDTH), colour }, this.#paint));
@@ -38,7 +38,7 @@ export class LiveView {
     this.#linesShown = lines.length;
   }
 
-  /** A line that stays, above the table. */
+  /** Prints a line that stays above the table. */
   say(text: string): void {
     this.#erase();
     this.#out.write(`${text}\n`);

@@ -4,7 +4,7 @@ import { completionScript, SHELLS, type Shell } from './completion.ts';
 export function addCompletionCommand(program: Command): void {
   program
     .command('completion')
-    .description('a script with which the shell completes commands and options')
+    .description('print a shell completion script')
     .addArgument(new Argument('<shell>').choices([...SHELLS]))
     .addHelpText(
       'after',

@@ -24,8 +24,8 @@ import { addCompletionCommand } from './program-completion.ts';
 import { DEFAULT_DIR, integer, portOffset } from './program-flags.ts';
 
 /**
- * The commands and their flags. Each action loads its code when it is called, so that `status` does not wait for what only
- * a node needs.
+ * Declares the commands and their flags. Each action loads its code when it is called, so that `status` does not load
+ * what only a node needs.
  */
 export async function run(argv: readonly string[]): Promise<void> {
   await buildProgram().parseAsync([...argv]);
@@ -34,28 +34,37 @@ export async function run(argv: readonly string[]): Promise<void> {
 export function buildProgram(): Command {
   const program = new Command('phxsql');
   program
-    .description('A MySQL cluster on unmodified MySQL: a Paxos-replicated binlog, no acknowledged commit lost.')
+    .description(
+      'High availability for unmodified MySQL. Paxos replicates the binlog, so no acknowledged commit is lost.',
+    )
     .version(version())
     .option('--verbose', 'with any command: also show internal terms and raw errors')
     .exitOverride()
-    .showHelpAfterError('(phxsql --help tells more)')
+    .showHelpAfterError('(add --help to see how the command is used)')
     .addHelpText(
       'after',
       `
 Examples:
-  phxsql cluster start               three nodes on this machine, in ./.phxsql, until Ctrl-C
-  phxsql cluster start --detach      the same in the background
-  phxsql status                      who is master, and how every node is
-  phxsql switchover                  another node becomes master
-  phxsql node --config node.toml     one node of a cluster of several machines
-  phxsql member add                  one more node, in ./.phxsql, while clients go on writing
-  phxsql events --since 12h          what happened last night, and why
-  phxsql doctor                      what is wrong, and what to do
+  phxsql cluster start               run three nodes on this machine, in ./.phxsql, until Ctrl-C
+  phxsql cluster start --detach      do the same in the background
+  phxsql status                      show whether the cluster is healthy and which node is the master
+  phxsql sql                         open an SQL shell on the master
+  phxsql switchover                  make another node the master
+  phxsql node --config node.toml     run one node of a cluster that spans several machines
+  phxsql member add                  add a node in ./.phxsql while clients keep writing
+  phxsql events --since 12h          show what happened last night, and why
+  phxsql doctor                      find problems and say what to do about them
 
-Exit status of every command: 0 done · 1 refused, failed, or (status, master) no master · 2 usage · 3 not known for certain (switchover:
-phxsql status tells; verify: not all nodes were compared) · 70 a bug of ours · 130 interrupted. Colours only on a terminal without NO_COLOR.
+Exit status:
+  0    success
+  1    refused or failed; for status and master, there is no master
+  2    wrong usage
+  3    the result is uncertain: a switchover is still undecided, or verify could not compare all nodes
+  70   a bug in phxsql
+  130  interrupted
 
-PHXSQL_CONFIG names the configuration of the node that commands are about which are given neither --config nor --dir.
+A command without --config and --dir uses the configuration file that PHXSQL_CONFIG names, if it is set.
+Colours are used only on a terminal. NO_COLOR turns them off.
 `,
     );
   program.hook('preAction', (_, command) => {
@@ -83,7 +92,7 @@ PHXSQL_CONFIG names the configuration of the node that commands are about which 
   return program;
 }
 
-/** Where a machine has one node (a container, a host), its commands are about that one, unless they are told otherwise. */
+/** On a machine with one node, such as a container, PHXSQL_CONFIG makes that node the default for every command. */
 function takeConfigFromEnvironment(command: Command): void {
   const file = process.env.PHXSQL_CONFIG;
   if (file === undefined || file === '' || command.name() === 'init') return;
@@ -93,24 +102,25 @@ function takeConfigFromEnvironment(command: Command): void {
 }
 
 function addClusterCommands(program: Command): void {
-  const cluster = program.command('cluster').description('a whole cluster on this machine');
+  const cluster = program.command('cluster').description('run a whole cluster on this machine');
   cluster
     .command('start')
-    .description('start the cluster in DIR; the first time, make it')
+    .description('start the cluster in DIR, creating it the first time')
     .option('--nodes <n>', 'number of nodes, 3 or 5 (default: 3, or what the cluster in DIR has)', integer)
-    .option('--dir <dir>', 'where the cluster keeps everything', DEFAULT_DIR)
-    .option('--detach', 'return when it serves writes and all nodes are up; it goes on in the background')
-    .option('--port-offset <n>', 'added to every port', portOffset)
-    .option('--settings <file>', 'of a new cluster: tables for the configuration of every node (TOML)')
+    .option('--dir <dir>', 'the directory for all of its data', DEFAULT_DIR)
+    .option('--detach', 'run in the background, and return when all nodes are up and writes work')
+    .option('--port-offset <n>', 'add this number to every port', portOffset)
+    .option('--settings <file>', 'settings for every node of a new cluster (TOML, or a my.cnf)')
     .option('--timeout <seconds>', 'with --detach: how long to wait until it is up', integer, 120)
     .option('--json', 'with --detach: print the status as JSON when it is up')
     .addHelpText(
       'after',
       `
-Ports of the first node: RW 54321, RO 54322, statement-aware 54323, dump 6000, RPC 17000, mysqld 11111, HTTP 18080; each further node adds 10.
-root's password is taken from PHXSQL_ROOT_PASSWORD when the cluster is made, or generated, and kept in DIR/root.password.
-Another start in the same DIR resumes it with all its data. --settings may hold any table of docs/CONFIG.md but [[nodes]],
-[join] and [tls]; later each node's own DIR/node-N/node.toml is edited.
+The first node has these ports, and each further node adds 10: read-write 54321, read-only 54322, statement-aware 54323,
+dump 6000, RPC 17000, mysqld 11111, HTTP 18080.
+A new cluster takes root's password from PHXSQL_ROOT_PASSWORD or generates one, and keeps it in DIR/root.password.
+Starting again in the same DIR resumes the cluster with all its data.
+--settings may contain any table of docs/CONFIG.md except [[nodes]], [join] and [tls].
 
 Examples:
   phxsql cluster start
@@ -122,18 +132,18 @@ Examples:
   addStatusCommand(cluster, 'cluster status');
   cluster
     .command('stop')
-    .description('stop the cluster in DIR; its data stays')
-    .option('--dir <dir>', 'the cluster', DEFAULT_DIR)
-    .option('--json', 'print whether it ran as JSON')
+    .description('stop the cluster in DIR and keep its data')
+    .option('--dir <dir>', 'the directory of the cluster', DEFAULT_DIR)
+    .option('--json', 'print as JSON whether it was running')
     .addHelpText('after', '\nExample:\n  phxsql cluster stop --dir /var/tmp/five\n')
     .action(async (flags: { dir: string; json?: true }) =>
       (await import('./commands/cluster/cluster-stop.ts')).clusterStop(flags),
     );
   cluster
     .command('destroy')
-    .description('end the cluster in DIR at once and remove DIR with all data')
-    .option('--dir <dir>', 'the cluster', DEFAULT_DIR)
-    .option('--yes', 'do not ask')
+    .description('kill the cluster in DIR and delete DIR with all its data')
+    .option('--dir <dir>', 'the directory of the cluster', DEFAULT_DIR)
+    .option('--yes', 'do not ask for confirmation')
     .option('--json', 'print what was destroyed as JSON')
     .addHelpText('after', '\nExample:\n  phxsql cluster destroy --yes\n')
     .action(async (flags: { dir: string; yes?: true; json?: true }) =>
@@ -145,11 +155,12 @@ function addNodeCommand(program: Command): void {
   const node = program
     .command('node')
     .description('run one node: its MySQL server, log store, agent and proxies')
-    .option('--config <file>', 'its configuration (TOML)')
+    .option('--config <file>', 'its configuration file (TOML)')
     .addHelpText(
       'after',
       `
-Runs in the foreground, logs JSON lines to stdout (to a terminal: for people), reads its configuration again on SIGHUP, ends in order on SIGTERM or SIGINT and at once on a second one.
+The node runs in the foreground and logs to stdout: as JSON lines, or as text on a terminal. SIGHUP reloads its
+configuration. SIGTERM or SIGINT shuts it down cleanly, and a second one kills it.
 
 Examples:
   phxsql node --config /etc/phxsql/node.toml
@@ -168,17 +179,17 @@ Examples:
 function addStatusCommand(parent: Command, name: string): void {
   parent
     .command('status')
-    .description('show the state of the cluster; exit status 0 if it has a master')
-    .option('--json', 'as JSON, for scripts')
-    .option('--last-failover', 'instead: where the time went in the last change of master')
-    .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
-    .option('--config <file>', 'or the configuration of one of its nodes')
-    .option('--timeout <seconds>', 'how long a node has for its answer', integer)
+    .description('show whether the cluster is healthy, and the state of each node')
+    .option('--json', 'print JSON, for scripts')
+    .option('--last-failover', 'show instead how long each step of the last change of master took')
+    .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
+    .option('--config <file>', "a node's configuration file, instead of --dir")
+    .option('--timeout <seconds>', 'how long to wait for each node', integer)
     .addHelpText(
       'after',
       `
-Without --timeout it answers within 2 s whatever is down; a node that takes longer counts as down, which on a very busy
-machine says little.
+Without --timeout it answers within 2 s, whatever is down. A node that takes longer counts as down, so give a longer
+timeout on a very busy machine. Exit status: 0 if the cluster accepts writes, 1 if it does not.
 
 Examples:
   phxsql ${name}

@@ -27,12 +27,12 @@ import { StatusCollector, type StatusSource } from '../node/status/status-collec
 const STATUS_MS = 5000;
 const SWITCHOVER_MS = 10_000;
 const MEMBERS_MS = 240_000;
-/** Behind more than this a node is not well. */
+/** A replica that lags more than this is not healthy. */
 const LAG_MS_MAX = 1000;
 
 /**
- * A running cluster as chaos sees it, by its status: signals go to processes of nodes whose directories are on this machine, members
- * are changed where `dir` holds the cluster.
+ * A running cluster as a target for `phxsql chaos`. It signals the processes of nodes whose directories are on this
+ * machine, and it changes members if `dir` holds the cluster.
  */
 export class RunningTarget implements ChaosTarget, AsyncDisposable {
   readonly name: string;
@@ -42,7 +42,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   readonly #collector: StatusCollector;
   readonly #dir: string | null;
   #last: ClusterStatus | null = null;
-  /** Stopped by SIGSTOP and not yet continued, by node and kind: a process may stand still on more than one account. */
+  /** The processes that are stopped by SIGSTOP, by node and kind. Several faults may have stopped the same process. */
   readonly #stopped = new Map<string, readonly ProcessId[]>();
 
   constructor(
@@ -78,7 +78,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   }
 
   endpoints(kind: PortKind): readonly Endpoint[] {
-    // The log does not carry it: known of those that are configured.
+    // The log does not carry the statement-aware port, so it is known only for configured nodes.
     const split = (id: number): number | undefined => this.#source.nodes.find((node) => node.id === id)?.split;
     const nodes = this.#last?.nodes ?? this.#source.nodes.map(({ id, host, rw, ro }) => fresh(id, host, rw, ro));
     return nodes.flatMap((node): readonly Endpoint[] => {
@@ -109,7 +109,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
     };
   }
 
-  /** As the node itself tells; undefined: it is not known. */
+  /** Returns the process ids that the node reports, or undefined for an unknown node. */
   async pids(node: number): Promise<NodePids | undefined> {
     const { nodes } = await this.#collector.collect(STATUS_MS);
     return nodes.find(({ id }) => id === node)?.pids;
@@ -126,7 +126,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
     }
   }
 
-  /** Asks nobody any more. */
+  /** Closes the connections to the nodes. */
   protected close(): Promise<void> {
     return this.#collector.close();
   }
@@ -142,11 +142,11 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   async #signal(node: number, kind: ProcessKind, signal: Signal): Promise<boolean> {
     const what = `${kind} of ${node}`;
     if (signal === 'SIGCONT') {
-      // Whoever was stopped: perhaps it is not in the status any more.
+      // Continue the processes that were stopped, which may no longer be in the status.
       this.#continue(what);
       return true;
     }
-    // The numbers of another machine's processes are others' here.
+    // The process ids of another machine mean other processes here.
     if (!this.#source.nodeDirs.has(node as NodeId)) return false;
     const pids = await this.pids(node);
     if (pids === undefined) return false;
@@ -179,7 +179,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
     const before = new Set((await this.#collector.collect(STATUS_MS)).nodes.map(({ id }) => id));
     await this.#member('add');
     const added = (await this.#collector.collect(STATUS_MS)).nodes.find(({ id }) => !before.has(id));
-    if (added === undefined) throw new PhxError('UNAVAILABLE', 'add a member: nobody tells of the new one');
+    if (added === undefined) throw new PhxError('UNAVAILABLE', 'no node lists the member that was added');
     return added.id;
   }
 
@@ -187,7 +187,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
     await this.#member('remove', String(node), '--delete-data');
   }
 
-  /** As an operator does it, who gives the command again when it could not be done yet. */
+  /** Runs `phxsql member` as an operator would. The command itself retries until its timeout. */
   async #member(...args: readonly string[]): Promise<void> {
     const command = [ENTRY, 'member', ...args, '--dir', this.#dir ?? '', '--timeout', String(MEMBERS_MS / 1000)];
     try {
@@ -208,7 +208,7 @@ const fresh = (id: number, host: string, rw: number, ro: number): Ports => ({
 
 const endpointOf = (node: Ports, kind: 'rw' | 'ro'): Endpoint => ({ node: node.id, kind, ...node[kind] });
 
-/** The supervisor first, or it starts again what it sees die. */
+/** The supervisor comes first, or it would restart the processes that it sees die. */
 export function pidsOf(pids: NodePids, kind: ProcessKind): readonly number[] {
   if (kind === 'node') return allPids(pids);
   if (kind === 'proxy') return pids.proxy;

@@ -7,12 +7,12 @@ import { LOG_BYTES_MAX } from './files.ts';
 
 const LOOK_MS = 60_000;
 
-/** What LevelDB says about its own work: a few hundred MB per TB logged, of use to nobody by then. */
+/** LevelDB's own log grows by a few hundred MB per TB of binlog, and its old lines are of no use. */
 const LEVELDB_LOGS = ['acceptor', 'state'].map((database) => join(database, 'LOG'));
 
 /**
- * Looks at the logs of a node while it runs: whoever writes them has them open, mysqld included, and is not asked to open another one.
- * `store`: where binlogsvr has its databases.
+ * Rotates a running node's logs once a minute. The writers, mysqld included, keep their files open and are never asked
+ * to reopen them. `store` is the folder of binlogsvr's databases.
  */
 export function rotateLogs(folder: string, clock: Clock, log: Logger, store: string | null = null): void {
   clock.after(LOOK_MS, async () => {
@@ -21,23 +21,26 @@ export function rotateLogs(folder: string, clock: Clock, log: Logger, store: str
       for (const name of logs) await rotateLog(join(folder, name), LOG_BYTES_MAX);
       if (store !== null) for (const name of LEVELDB_LOGS) emptyLog(join(store, name), LOG_BYTES_MAX);
     } catch (error) {
-      log.warn('logs not begun anew', { folder, reason: reasonOf(error) });
+      log.warn('could not rotate the logs', { folder, reason: reasonOf(error) });
     }
     rotateLogs(folder, clock, log, store);
   });
 }
 
-/** What a log beyond `bytesMax` holds goes to `.1`, and it begins anew: it is appended to, so who writes need not know. */
+/** Copies a log that exceeds `bytesMax` to `.1` and truncates it. Its writer appends, so it need not know. */
 export async function rotateLog(path: string, bytesMax: number): Promise<void> {
   if (statSync(path).size <= bytesMax) return;
   const kept = `${path}.1`;
   await copyFile(path, kept);
-  // The little that came meanwhile, and then at once:
+  // Copy what was written during the copy, and truncate right afterwards.
   appendFileSync(kept, readFrom(path, statSync(kept).size));
   truncateSync(path, 0);
 }
 
-/** For one that is not appended to: its writer goes on where it was, behind a hole, so that only what is on disk tells how much it is. */
+/**
+ * For a log whose writer does not append. It continues at its old offset and leaves a hole, so the size on disk counts
+ * and not the length.
+ */
 export function emptyLog(path: string, bytesMax: number): void {
   const onDisk = (statSync(path, { throwIfNoEntry: false })?.blocks ?? 0) * 512;
   if (onDisk > bytesMax) truncateSync(path, 0);

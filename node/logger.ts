@@ -5,16 +5,16 @@ import type { Logger } from '../base/ports.ts';
 import type { JournalFile } from './journal/journal-file.ts';
 import { onLevel, startLevel } from './log-level.ts';
 
-/** For people only: loaded where stdout is a terminal (phxsql node, by hand). */
+/** It is loaded only if stdout is a terminal, as when `phxsql node` is run by hand. */
 const pretty = process.stdout.isTTY ? (await import('pino-pretty')).default : null;
 
-/** Lines that wait while the disk of the log is full; what comes beyond them is lost. */
+/** This much is buffered while the log's disk is full. Further lines are lost. */
 const LOG_WAITING_BYTES_MAX = 64 * 1024;
 
 /**
- * A component's log: JSON lines (on a terminal, for people: pino-pretty) on stdout, which its supervisor has pointed at DIR/log/<component>.log. Written at once, so
- * that the last words of a process that dies are there. `fd` for a process whose stdout is a person's. Events go into the
- * journal, too, if there is one.
+ * Creates a component's logger. It writes JSON lines to stdout, which the supervisor has pointed at
+ * DIR/log/<component>.log, or readable text on a terminal. Writes are synchronous, so the last lines of a process that
+ * dies are kept. `fd` is for a process whose stdout belongs to a person. Events also go to `journal`.
  */
 export function createLogger(component: string, node: number, fd = 1, journal: JournalFile | null = null): Logger {
   const level = startLevel();
@@ -48,7 +48,7 @@ export function createLogger(component: string, node: number, fd = 1, journal: J
   };
 }
 
-/** Writes at once. A disk that is full costs log lines, never the process that would have written them. */
+/** Writes synchronously. A full disk loses log lines, but never ends the process. */
 class LineWriter {
   readonly #fd: number;
   #waiting: Buffer = Buffer.alloc(0);
@@ -64,7 +64,7 @@ class LineWriter {
     try {
       while (this.#waiting.length > 0) this.#waiting = this.#waiting.subarray(writeSync(this.#fd, this.#waiting));
     } catch {
-      // the next line tries again
+      // The next line tries again.
     }
   }
 }

@@ -7,40 +7,43 @@ import { diskSpace } from '../../base/system/disk-space.ts';
 import { findProgram } from '../../node/process/launcher.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
 
+/** The checks that can only be made on a node's own machine: its disks, its programs, and its MySQL. */
+
 const GIB = 1024 ** 3;
-/** Below 64 MiB mysqld is not started (docs/ARCHITECTURE.md, grey failures): well before that somebody should know. */
+/** mysqld is not started with less than 64 MiB free, and the operator should know well before that. */
 const FREE_BYTES_MIN = GIB;
 const FREE_PART_MIN = 0.1;
 const SQL_MS = 5_000;
 const NAMED_MAX = 20;
 
-/** What only the machine itself can tell of a node that runs on it. */
+/** Checks that `path` is writable and has enough free space. */
 export async function judgeDisk(node: number, path: string): Promise<Finding> {
   try {
     await access(path, constants.W_OK);
     const { freeBytes, sizeBytes } = await diskSpace(path);
     return judgeSpace(node, path, freeBytes, sizeBytes);
   } catch (error) {
-    const what = `cannot look at ${path}: ${reasonOf(error)}`;
-    return fault('disk', node, what, 'run phxsql doctor as the user the node runs as');
+    const what = `cannot check ${path}: ${reasonOf(error)}`;
+    return fault('disk', node, what, 'Run `phxsql doctor` as the user that runs the node.');
   }
 }
 
-/** Pure. */
 export function judgeSpace(node: number, path: string, freeBytes: number, sizeBytes: number): Finding {
   const part = freeBytes / sizeBytes;
   const what = `${(freeBytes / GIB).toFixed(1)} GiB (${Math.round(part * 100)} %) free under ${path}`;
   if (freeBytes < FREE_BYTES_MIN) {
-    const remedy = 'free some space: without any the node leaves service; [log] cap_gib bounds the log';
+    const remedy = 'Free some space, or the node will go out of service. [log] cap_gib limits the size of the log.';
     return fault('disk', node, what, remedy);
   }
-  if (part < FREE_PART_MIN) return warning('disk', node, what, 'free some space, or move it to a larger disk');
+  if (part < FREE_PART_MIN) return warning('disk', node, what, 'Free some space, or move the node to a larger disk.');
   return ok('disk', node, what);
 }
 
 export function judgePrograms(): readonly Finding[] {
-  if (findProgram('setpriv') !== null) return [ok('programs', 0, 'setpriv is there')];
-  return [warning('programs', 0, 'setpriv is missing: processes outlive a killed supervisor', 'install util-linux')];
+  if (findProgram('setpriv') !== null) return [ok('programs', 0, 'setpriv is installed')];
+  return [
+    warning('programs', 0, 'setpriv is missing, so processes outlive a killed supervisor', 'Install util-linux.'),
+  ];
 }
 
 export const ENGINES_SQL = `SELECT CONCAT(table_schema, '.', table_name) AS name, ENGINE AS engine FROM information_schema.tables
@@ -50,7 +53,7 @@ const accountsText = (found: readonly Curb[]): string => {
   return `${named.join('; ')}${found.length > NAMED_MAX ? `; and ${found.length - NAMED_MAX} more` : ''}`;
 };
 
-/** Looks into the MySQL of a node over its local socket. */
+/** Checks a node's MySQL over its local socket. */
 export async function judgeMysql(node: number, socketPath: string, clusterSecret: string): Promise<readonly Finding[]> {
   let connection: Connection;
   try {
@@ -58,7 +61,12 @@ export async function judgeMysql(node: number, socketPath: string, clusterSecret
     connection = await createConnection({ socketPath, ...account, connectTimeout: SQL_MS });
   } catch (error) {
     return [
-      warning('mysql', node, `cannot look into its MySQL: ${reasonOf(error)}`, 'phxsql status says what it does'),
+      warning(
+        'mysql',
+        node,
+        `its MySQL could not be checked: ${reasonOf(error)}`,
+        'Run `phxsql status` to see its state.',
+      ),
     ];
   }
   try {
@@ -74,8 +82,8 @@ export async function judgeMysql(node: number, socketPath: string, clusterSecret
         : fault(
             'engines',
             node,
-            `not InnoDB: ${engines.map(({ name, engine }) => `${name} (${engine})`).join(', ')}`,
-            'ALTER TABLE … ENGINE=InnoDB: nothing else can be cut back or cloned',
+            `has tables that are not InnoDB: ${engines.map(({ name, engine }) => `${name} (${engine})`).join(', ')}`,
+            'Convert them with ALTER TABLE … ENGINE=InnoDB. Other engines cannot be rolled back after a crash, or cloned.',
           ),
       grants.length === 0
         ? ok('grants', node, 'no account can go around the log')
@@ -83,12 +91,17 @@ export async function judgeMysql(node: number, socketPath: string, clusterSecret
             'grants',
             node,
             `accounts that could go around the log: ${accountsText(grants)}`,
-            'REVOKE these: with them SET sql_log_bin=0 or SHUTDOWN loses what others see',
+            'REVOKE these privileges. With them, SET sql_log_bin=0 or SHUTDOWN can leave data on one node that the others lack.',
           ),
     ];
   } catch (error) {
     return [
-      warning('mysql', node, `cannot look into its MySQL: ${reasonOf(error)}`, 'phxsql status says what it does'),
+      warning(
+        'mysql',
+        node,
+        `its MySQL could not be checked: ${reasonOf(error)}`,
+        'Run `phxsql status` to see its state.',
+      ),
     ];
   } finally {
     connection.destroy();

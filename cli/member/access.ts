@@ -8,7 +8,7 @@ import type { MemberChange, MemberOutcome } from '../../proto/binlogsvr-types.ts
 import type { MemberAccess } from './reach.ts';
 import { type Seen, seenOf } from './seen.ts';
 
-/** The members over the network. */
+/** Reaches the members of a real cluster by RPC. */
 export class RemoteMembers implements MemberAccess, AsyncDisposable {
   readonly #source: StatusSource;
   readonly #collector: StatusCollector;
@@ -27,7 +27,7 @@ export class RemoteMembers implements MemberAccess, AsyncDisposable {
 
   async change(node: NodeId, change: MemberChange, timeoutMs: number): Promise<MemberOutcome> {
     const address = this.#seen?.nodes.find(({ id }) => id === node);
-    if (address === undefined) throw new PhxError('UNAVAILABLE', `ask node ${node}: its address is not known yet`);
+    if (address === undefined) throw new PhxError('UNAVAILABLE', `The address of node ${node} is not known yet.`);
     await using client = createBinlogsvrClient(rpcAddress(address), this.#source.security, node);
     return await client.changeMember(change, timeoutMs);
   }

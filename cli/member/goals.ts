@@ -3,25 +3,25 @@ import type { ElectionRule, MemberKind } from '../../proto/binlogsvr-types.ts';
 import type { Goal } from './reach.ts';
 import { behindOf, isSettled, memberIn, type Seen, statusIn, unfinished } from './seen.ts';
 
-/** What `phxsql member` wants to be true, step by step. Pure. */
+/** The conditions that the `phxsql member` commands wait for, one for each step. All functions are pure. */
 
-/** Who is stopped now may be the only one who knows. */
-const UNSETTLED = 'is decided, and a majority of the voters has yet to say that it knows';
+/** The removed node must not be stopped yet, because it may be the only one that knows of the change. */
+const UNSETTLED = 'waiting for a majority of the voters to confirm the change';
 
-/** Taken in as a learner: the cluster does that by itself with a node that joins. */
-export function seated(node: number, hint: string): Goal {
+/** The node is a learner. The cluster accepts a node that joins without being asked to. */
+export function joined(node: number, hint: string): Goal {
   return {
     what: `node ${node} joins`,
     change: null,
     hint,
     missing: (seen) => {
       refuseRemoved(seen, node);
-      return memberIn(seen, node) === undefined ? unfinished(seen, node, 'learner') || 'is not taken in yet' : '';
+      return memberIn(seen, node) === undefined ? unfinished(seen, node, 'learner') || 'has not been accepted yet' : '';
     },
   };
 }
 
-/** A vote, once it has caught up; a learner stays what it is. */
+/** The node gets its vote when it has caught up. A learner needs no further change. */
 export function added(node: number, kind: MemberKind, election: ElectionRule, hint: string): Goal {
   return {
     what: `add node ${node}`,
@@ -31,18 +31,18 @@ export function added(node: number, kind: MemberKind, election: ElectionRule, hi
       const now = memberIn(seen, node);
       if (now?.kind === kind) return '';
       if (now !== undefined && now.kind !== 'learner') {
-        throw new PhxError('MEMBER_REFUSED', `add node ${node} as a ${kind}: it is a ${now.kind} already`, {
-          hint: 'remove it first, and add a node with an empty data directory',
+        throw new PhxError('MEMBER_REFUSED', `Cannot add node ${node} as a ${kind}: it is a ${now.kind} already.`, {
+          hint: 'Remove it first, then add a node with an empty data directory.',
         });
       }
       const left = behindOf(seen, node)?.log;
       if (left === undefined) return 'does not answer';
-      return left === 0 ? `becomes a ${kind}` : `catches up: its log lacks ${left} instances`;
+      return left === 0 ? `becoming a ${kind}` : `is catching up: its log lacks ${left} entries`;
     },
   };
 }
 
-/** It votes, and its MySQL follows. */
+/** The node votes, and its MySQL replicates. */
 export function serving(node: number, kind: MemberKind, hint: string): Goal {
   return { what: `node ${node}`, change: null, hint, missing: (seen) => unfinished(seen, node, kind) };
 }
@@ -55,12 +55,12 @@ export function removed(node: number, hint: string): Goal {
     missing: (seen) => {
       if (seen.members.length > 0 && memberIn(seen, node) === undefined) return isSettled(seen) ? '' : UNSETTLED;
       const master = isMaster(seen, node);
-      return master ? 'it is the master: hands over first' : 'is asked of the master';
+      return master ? 'it is the master, so it switches over first' : 'waiting for the master to make the change';
     },
   };
 }
 
-/** While `node` lives, what its MySQL holds is a copy that counts: `by` has one of its own before it takes that seat. */
+/** While `node` is alive its data is a copy that counts, so `by` needs a copy of its own before it replaces `node`. */
 export function copied(node: number, by: number, kind: MemberKind, hint: string): Goal {
   return {
     what: `node ${by}`,
@@ -73,7 +73,7 @@ export function copied(node: number, by: number, kind: MemberKind, hint: string)
   };
 }
 
-/** `by` takes the seat of `node`, with its vote. */
+/** `by` replaces `node` and takes over its vote. */
 export function replaced(node: number, by: number, hint: string): Goal {
   return {
     what: `replace node ${node} by node ${by}`,
@@ -83,14 +83,16 @@ export function replaced(node: number, by: number, hint: string): Goal {
       const gone = seen.members.length > 0 && memberIn(seen, node) === undefined;
       if (gone && memberIn(seen, by) !== undefined) return isSettled(seen) ? '' : UNSETTLED;
       if (gone) {
-        throw new PhxError('MEMBER_REFUSED', `replace node ${node}: it is not a member`, {
-          hint: 'phxsql member list shows who is; phxsql member add makes a node one more',
+        throw new PhxError('MEMBER_REFUSED', `Cannot replace node ${node}: it is not a member.`, {
+          hint: 'List the members with `phxsql member list`, or add a node with `phxsql member add`.',
         });
       }
-      if (isMaster(seen, node)) return `node ${node} is the master: hands over first`;
+      if (isMaster(seen, node)) return `node ${node} is the master, so it switches over first`;
       const left = behindOf(seen, by)?.log;
       if (left === undefined) return `node ${by} does not answer`;
-      return left === 0 ? 'is asked of the master' : `node ${by} catches up: its log lacks ${left} instances`;
+      return left === 0
+        ? 'waiting for the master to make the change'
+        : `node ${by} is catching up: its log lacks ${left} entries`;
     },
   };
 }
@@ -101,9 +103,9 @@ export function elected(node: number, election: ElectionRule, hint: string): Goa
     change: { change: 'setElection', node, election },
     hint,
     missing: (seen) => {
-      const seat = memberIn(seen, node);
-      if (seat === undefined && seen.members.length > 0) throw noMember(seen, node);
-      return seat?.election === election ? '' : `becomes ${election}`;
+      const member = memberIn(seen, node);
+      if (member === undefined && seen.members.length > 0) throw noMember(seen, node);
+      return member?.election === election ? '' : `changing it to ${election}`;
     },
   };
 }
@@ -114,17 +116,19 @@ export function maintained(node: number, on: boolean, hint: string): Goal {
     change: { change: 'setMaintenance', node, on },
     hint,
     missing: (seen) => {
-      const seat = memberIn(seen, node);
-      if (seat === undefined && seen.members.length > 0) throw noMember(seen, node);
-      if (seat !== undefined && (seat.maintenance === true) === on) return '';
-      return on && isMaster(seen, node) ? `node ${node} is the master: hands over first` : `goes ${on ? 'on' : 'off'}`;
+      const member = memberIn(seen, node);
+      if (member === undefined && seen.members.length > 0) throw noMember(seen, node);
+      if (member !== undefined && (member.maintenance === true) === on) return '';
+      return on && isMaster(seen, node)
+        ? `node ${node} is the master, so it switches over first`
+        : `turning it ${on ? 'on' : 'off'}`;
     },
   };
 }
 
 export function noMember(seen: Seen, node: number): PhxError {
   const ids = seen.members.map((member) => member.node).join(', ');
-  return new PhxError('MEMBER_REFUSED', `find node ${node}: it is not a member (members: ${ids})`);
+  return new PhxError('MEMBER_REFUSED', `Node ${node} is not a member (members: ${ids}).`);
 }
 
 function isMaster(seen: Seen, node: number): boolean {
@@ -134,7 +138,11 @@ function isMaster(seen: Seen, node: number): boolean {
 
 function refuseRemoved(seen: Seen, node: number): void {
   if (statusIn(seen, node)?.view.membership?.kind !== 'removed') return;
-  throw new PhxError('MEMBER_REFUSED', `add node ${node}: its store was removed from the cluster, for ever`, {
-    hint: 'stop it, empty its data_dir, start it again',
-  });
+  throw new PhxError(
+    'MEMBER_REFUSED',
+    `Cannot add node ${node}: it was removed, and cannot return with its old data.`,
+    {
+      hint: 'Stop it, empty its data_dir, and start it again.',
+    },
+  );
 }

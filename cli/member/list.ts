@@ -1,12 +1,15 @@
+import { oneLine } from '../../base/one-line.ts';
+import { addressText, countOf } from '../../base/wording.ts';
 import type { MemberStatus } from '../../proto/binlogsvr-types.ts';
+import { isVerbose, worded } from '../output.ts';
 import { columns } from '../status-text.ts';
 import { behindOf, memberIn, type Seen, statusIn } from './seen.ts';
 
-/** `phxsql member list --json`. Others script against the names. */
+/** What `phxsql member list --json` prints. Scripts depend on these names. */
 export type MemberList = Readonly<{
-  /** Raised by each change of the members. */
+  /** Each change of the members raises it. */
   configVersion: number;
-  /** How many vote, witnesses included, and how many of them may be lost. */
+  /** The number of voters, witnesses included, and how many of them may be lost. */
   voters: number;
   mayLose: number;
   members: readonly MemberEntry[];
@@ -25,12 +28,12 @@ export type MemberEntry = Readonly<{
   dump: number;
   mysql: number;
   reachable: boolean;
-  /** Its store is the one the log names and has a vote; null while it does not answer. */
+  /** Whether its store is the one that the log names, and has a vote. Null if it does not answer. */
   voting: boolean | null;
-  /** Instances of the log it lacks, and of those its MySQL; null while nobody can tell. */
+  /** How many log entries its store and its MySQL lack. Null if that is not known. */
   logBehind: number | null;
   mysqlBehind: number | null;
-  /** Why it does not do what it is a member for, '' if there is nothing to say. */
+  /** Why it does not work as a member, or ''. */
   reason: string;
 }>;
 
@@ -51,14 +54,15 @@ export function listText(seen: Seen): string {
     member.kind,
     member.maintenance ? 'maintenance' : member.kind === 'voter' ? member.election : '-',
     member.voting === null ? '?' : member.voting ? 'yes' : 'no',
-    `${member.host}:${member.rpc}`,
+    addressText({ host: member.host, port: member.rpc }),
     member.logBehind === null ? '-' : String(member.logBehind),
     member.mysqlBehind === null ? '-' : String(member.mysqlBehind),
-    member.reason,
+    oneLine(worded(member.reason)),
   ]);
   const head = ['node', 'kind', 'election', 'votes', 'address', 'log behind', 'mysql behind', ''];
-  const may = `${list.voters} vote, ${list.mayLose} of them may be lost`;
-  return [`configuration ${list.configVersion}: ${may}`, '', ...columns([head, ...rows])].join('\n');
+  const version = isVerbose() ? ` This is configuration ${list.configVersion}.` : '';
+  const summary = `${countOf(list.voters, 'voter')}; the cluster survives the loss of ${list.mayLose || 'none'}.`;
+  return [`${summary}${version}`, '', ...columns([head, ...rows])].join('\n');
 }
 
 function entryOf(seen: Seen, member: MemberStatus): MemberEntry {

@@ -6,6 +6,7 @@ import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { FileLock } from '../../base/system/file-lock.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
+import { nodeList, shellWord } from '../../base/wording.ts';
 import { type JoinConfig, readNodeConfig } from '../../node/config/config.ts';
 import { checkDisk, checkPorts, portsOf } from '../../node/process/host-checks.ts';
 import { provideClusterCertificates } from '../local/cluster-certificates.ts';
@@ -22,28 +23,28 @@ import {
 import { endAllOf, managedNodes, managerOf, NODE_STOP_MS } from '../local/manager.ts';
 
 /**
- * The nodes of a one-machine cluster that come and go. cluster.json says which there are; its manager starts and stops them
- * accordingly (manager.ts), also at the next `cluster start`.
+ * Adds and removes the nodes of a cluster on this machine. cluster.json lists them, and the cluster's manager starts
+ * and stops them to match it, also at the next `cluster start`.
  */
 const POLL_MS = 100;
 
-/** One change of the directory at a time. Throws DIR_IN_USE, UNAVAILABLE. */
+/** Allows one change of the directory at a time. @throws PhxError DIR_IN_USE */
 export async function lockMembers(dir: string): Promise<FileLock> {
   const lock = await FileLock.tryAcquire(join(dir, 'run', 'member.lock'));
   if (lock !== null) return lock;
-  throw new PhxError('DIR_IN_USE', `change members of ${dir}: another phxsql member is at work there`, {
-    hint: 'wait for it; phxsql member list shows how far it is',
+  throw new PhxError('DIR_IN_USE', `Another phxsql command is changing the nodes in ${dir}.`, {
+    hint: 'Wait until it is done. `phxsql member list` shows its progress.',
   });
 }
 
 export function requireManager(dir: string): void {
   if (managerOf(dir) !== null) return;
-  throw new PhxError('UNAVAILABLE', `change members of ${dir}: the cluster does not run`, {
-    hint: `phxsql cluster start --detach --dir ${dir}`,
+  throw new PhxError('UNAVAILABLE', `The cluster in ${dir} is not running.`, {
+    hint: `Start it with \`phxsql cluster start --detach --dir ${shellWord(dir)}\`.`,
   });
 }
 
-/** Makes the next node, which its manager then starts, or goes on with the one named. */
+/** Creates the next node, which the manager then starts, or continues with the node that is named. */
 export async function beginNode(
   dir: string,
   wanted: number | undefined,
@@ -60,16 +61,16 @@ export async function beginNode(
   ensureNode(dir, cluster, node.id, join);
   readNodeConfig(configFileOf(dir, node.id));
   writeCluster(dir, cluster);
-  say(`node ${node.id} is started in ${nodeDirOf(dir, node.id)}`);
+  say(`Node ${node.id} is starting in ${nodeDirOf(dir, node.id)}.`);
   return { node: node.id, join };
 }
 
-/** As what a node of this directory joined; null: it is a founder. */
+/** Returns the [join] table of a node in this directory, or null for one of the cluster's first nodes. */
 export function joinOf(dir: string, id: number): JoinConfig | null {
   return existsSync(configFileOf(dir, id)) ? readNodeConfig(configFileOf(dir, id)).join : null;
 }
 
-/** The manager stops the node; when this returns no process of it is there, and with `deleteData` no file either. */
+/** Has the manager stop the node. Afterwards none of its processes is left, and with `deleteData` none of its files. */
 export async function dropNode(dir: string, id: number, deleteData: boolean, clock: Clock): Promise<void> {
   const nodeDir = nodeDirOf(dir, id);
   writeCluster(dir, withoutNode(existingCluster(dir), id));
@@ -81,8 +82,8 @@ export async function dropNode(dir: string, id: number, deleteData: boolean, clo
 
 function ownNode(cluster: Cluster, dir: string, id: number): NodeId {
   if (cluster.nodes.some((node) => node.id === id)) return nodeId(id);
-  const ids = cluster.nodes.map((node) => node.id).join(', ');
-  throw new PhxError('CONFIG_INVALID', `find node ${id}: the cluster in ${dir} has ${ids}`, {
-    hint: 'without a number phxsql member add makes the next node',
+  const known = nodeList(cluster.nodes.map((node) => node.id));
+  throw new PhxError('CONFIG_INVALID', `There is no node ${id}. The cluster in ${dir} has ${known}.`, {
+    hint: 'Without a number, `phxsql member add` creates the next node.',
   });
 }

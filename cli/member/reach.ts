@@ -5,29 +5,33 @@ import type { Clock } from '../../base/ports.ts';
 import type { MemberChange, MemberOutcome } from '../../proto/binlogsvr-types.ts';
 import { type Seen, whomToAsk } from './seen.ts';
 
-/** Looking at the members again. */
+/** How often the members are polled. */
 const LOOK_MS = 300;
-const WONDER_MS = 1_000;
-/** One call of a change; the server gives up a little earlier, and what it has done so far is not lost. */
+const PROGRESS_MS = 1_000;
+/** The limit for one request. The server gives up a little earlier and keeps its progress. */
 const CALL_MS_MAX = 20_000;
-/** A refusal may be of a moment (a peer is connecting, a configuration was read late): it counts when it stands this long. */
+/** A refusal may be temporary, for example while a peer connects. It is final when it has lasted this long. */
 const REFUSED_MS = 10_000;
-/** No member has answered in this long: nobody is there. Those who have, and are silent now, are waited for until the deadline. */
+/**
+ * If no member has answered by then, the cluster is not running. Once one has answered, the deadline applies instead.
+ */
 const SILENT_MS_MAX = 15_000;
 
-/** The members as far as they can be asked. */
+/** Polls the members and sends them changes. */
 export interface MemberAccess {
   look(): Promise<Seen>;
   change(node: NodeId, change: MemberChange, timeoutMs: number): Promise<MemberOutcome>;
 }
 
-/** Something that is to be true of the members, and the change that makes it so (null: the cluster does it by itself). */
+/**
+ * A condition on the members, and the change that brings it about. `change` is null if the cluster needs no request.
+ */
 export type Goal = Readonly<{
   what: string;
-  /** '' when reached; else what is missing, for people. Throws PhxError when it never will be. */
+  /** Says what is missing, or returns '' if the goal is reached. Throws PhxError if it never will be. */
   missing: (seen: Seen) => string;
   change: MemberChange | null;
-  /** What to do when time is over. */
+  /** What the operator can do after a timeout. */
   hint: string;
 }>;
 
@@ -39,32 +43,28 @@ export type ReachOptions = Readonly<{
 }>;
 
 /**
- * Asks the master's node for the change, again where the answer may be another one next time, until the log shows that it
- * was made. A change names the configuration it changes, so asking twice does no harm; what became of a call whose answer
- * was lost is seen in the log.
- *
- *   look ──reached──► done
- *    ▲ └─not yet──► ask ──accepted, unknown, busy, ask another──┐
- *    └──────────────────────────────────────────────────────────┘   refused for 10 s, nobody there, time over: error
+ * Asks the master's node for the change, and retries until the log shows that it was made. A change names the
+ * configuration that it applies to, so asking twice does no harm, and the log shows the result of a call whose answer
+ * was lost. It fails when a refusal has lasted 10 s, when no member answers, or at the deadline.
  */
 export async function reach(goal: Goal, { access, clock, deadline, say }: ReachOptions): Promise<Seen> {
   const { what, change } = goal;
   let why = '';
   let said = '';
   let refusedSince: number | null = null;
-  let nobodyAt = clock.now() + SILENT_MS_MAX;
+  let giveUpAt = clock.now() + SILENT_MS_MAX;
   let ask: NodeId | null = null;
   for (;;) {
     const seen = await access.look();
     const missing = goal.missing(seen);
     if (missing === '') return seen;
-    if (seen.members.length > 0) nobodyAt = deadline;
+    if (seen.members.length > 0) giveUpAt = deadline;
     if (missing !== said) say(`${what}: ${missing}`);
     said = missing;
-    if (seen.members.length === 0 && clock.now() >= nobodyAt) throw nobody(what, seen);
+    if (seen.members.length === 0 && clock.now() >= giveUpAt) throw noMemberAnswers(what, seen);
     if (clock.now() >= deadline) {
       const last = why === '' || missing.includes(why) ? missing : `${missing} (last answer: ${why})`;
-      throw new PhxError('TIMEOUT', `${what}: not in time: ${last}`, { hint: goal.hint });
+      throw new PhxError('TIMEOUT', `${what}: timed out: ${last}`, { hint: goal.hint });
     }
     const target = ask ?? whomToAsk(seen, change === null ? 0 : leavingBy(change));
     ask = null;
@@ -75,7 +75,7 @@ export async function reach(goal: Goal, { access, clock, deadline, say }: ReachO
     const call = asked(access, target, change, Math.min(CALL_MS_MAX, deadline - clock.now()));
     let outcome = await firstOf(clock, call);
     while (outcome === null) {
-      // A newcomer that catches up may take its time: show how far it is.
+      // A new node may take long to catch up, so show its progress.
       const left = goal.missing(await access.look());
       if (left !== said && left !== '') say(`${what}: ${left}`);
       said = left;
@@ -94,17 +94,17 @@ export async function reach(goal: Goal, { access, clock, deadline, say }: ReachO
   }
 }
 
-/** Who gives a seat away by that change; 0: nobody. */
+/** Returns the node that leaves by this change, or 0. */
 function leavingBy(change: MemberChange): number {
   return change.change === 'remove' || change.change === 'replace' ? change.node : 0;
 }
 
-/** The call's outcome, or null when it takes longer than it takes people to wonder. */
+/** Returns the call's outcome, or null when it is time to show progress. */
 function firstOf<T>(clock: Clock, call: Promise<T>): Promise<T | null> {
-  return Promise.race([call, delay(clock, WONDER_MS).then(() => null)]);
+  return Promise.race([call, delay(clock, PROGRESS_MS).then(() => null)]);
 }
 
-/** A call that fails has changed something or nothing: the next look tells. */
+/** A call that fails may or may not have made the change. The next poll shows which. */
 async function asked(
   access: MemberAccess,
   target: NodeId,
@@ -118,20 +118,20 @@ async function asked(
       return { accepted: false, code: error.code, reason: reasonOf(error), ask: 0 };
     }
     if (!(error instanceof PhxError) || error.code !== 'MEMBER_REFUSED') throw error;
-    // Refusals come as outcomes: it does not know what it is asked for.
+    // A real refusal is an outcome and not an error, so the node does not know this kind of change.
     throw new PhxError(error.code, `${error.message} (node ${target} runs an older build)`, {
-      hint: `upgrade node ${target} first`,
+      hint: `Upgrade node ${target} first.`,
     });
   }
 }
 
-function nobody(what: string, seen: Seen): PhxError {
-  const asked = seen.nodes.map(({ id, host, rpc }) => {
+function noMemberAnswers(what: string, seen: Seen): PhxError {
+  const asked = seen.nodes.map(({ id }) => {
     const reply = seen.replies.get(id);
     const why = reply !== undefined && 'error' in reply ? reply.error : 'knows of no members';
-    return `node ${id} at ${host}:${rpc} ${why}`;
+    return `node ${id}: ${why}`;
   });
   return new PhxError('UNAVAILABLE', `${what}: no member of the cluster answers: ${asked.join('; ')}`, {
-    hint: 'is the cluster running, are the addresses in [[nodes]] and the secret file those of the cluster?',
+    hint: 'Check that the cluster is running, and that [[nodes]] and the secret file match it.',
   });
 }

@@ -4,7 +4,7 @@ import type { Reply } from '../../node/status/reply.ts';
 import { membersIn } from '../../node/status/status.ts';
 import type { MemberStatus, NodeStatus } from '../../proto/binlogsvr-types.ts';
 
-/** What one round of questions showed of the members. Pure from here on. */
+/** What one poll of the nodes showed about the members. The functions in this file are pure. */
 export type Seen = Readonly<{
   nodes: readonly NodeAddress[];
   members: readonly MemberStatus[];
@@ -27,16 +27,17 @@ export function statusIn(seen: Seen, node: number): NodeStatus | null {
 }
 
 /**
- * A majority of the voters has the newest change of them on disk, so that it outlives whoever was removed: somebody leads under
- * them, which takes just that (binlogsvr/members/membership-change.ts).
+ * Tells whether a majority of the voters has the newest membership change on disk, so that it survives the loss of a
+ * removed node. A node can only lead under the new configuration once that is so
+ * (binlogsvr/members/membership-change.ts).
  */
 export function isSettled(seen: Seen): boolean {
   return statuses(seen.replies).some(({ view, configVersion }) => view.leader && configVersion === seen.configVersion);
 }
 
 /**
- * Which node to ask for a change: the master of the newest epoch, else whoever votes and answers; but not `leaves`, which would
- * have to take its own seat away.
+ * Returns the node to ask for a change: the master of the newest epoch, or else a voter that answers. That voter is
+ * never `leaves`, which would have to remove itself.
  */
 export function whomToAsk(seen: Seen, leaves = 0): NodeId | null {
   const up = statuses(seen.replies).map(({ view }) => view);
@@ -47,7 +48,7 @@ export function whomToAsk(seen: Seen, leaves = 0): NodeId | null {
   return (asked?.node ?? null) as NodeId | null;
 }
 
-/** How much of the log a node still lacks, in instances, and how much of that its MySQL; null where nobody can tell. */
+/** Returns how many log entries a node's store and its MySQL lack, or null if that is not known. */
 export function behindOf(seen: Seen, node: number): Readonly<{ log: number; mysql: number | null }> | null {
   const status = statusIn(seen, node);
   if (status === null) return null;
@@ -59,14 +60,15 @@ export function behindOf(seen: Seen, node: number): Readonly<{ log: number; mysq
   };
 }
 
-/** What a node that was added does, in words; '' once it is what it is to be: its store votes, its MySQL serves. */
+/** Says what a new node is still waiting for. Returns '' once its store votes and its MySQL serves. */
 export function unfinished(seen: Seen, node: number, kind: MemberStatus['kind']): string {
   const reply = seen.replies.get(node as NodeId);
   if (reply === undefined) return 'not asked yet';
   if ('error' in reply) return `does not answer: ${reply.error}`;
   const { view } = reply.status;
   const behind = behindOf(seen, node);
-  if (memberIn(seen, node) === undefined) return view.votingReason === '' ? 'is not taken in yet' : view.votingReason;
+  if (memberIn(seen, node) === undefined)
+    return view.votingReason === '' ? 'has not been accepted yet' : view.votingReason;
   if (kind !== 'learner' && !view.voting) return behindText(behind?.log ?? 0, 'its log') || view.votingReason;
   if (kind === 'witness') return '';
   if (view.needsClone !== '') return `${view.needsClone}; it has to be cloned`;
@@ -78,11 +80,10 @@ export function unfinished(seen: Seen, node: number, kind: MemberStatus['kind'])
   return `its MySQL is ${agent.role}${agent.reason === '' ? '' : `: ${agent.reason}`}`;
 }
 
-/** A MySQL that lacks no more than this follows: under load it is never equal. */
+/** A MySQL that lacks at most this many entries has caught up. Under load it always lacks a few. */
 const CAUGHT_UP_MAX = 64;
 
-const behindText = (instances: number, what: string): string =>
-  instances === 0 ? '' : `${what} lacks ${instances} instances`;
+const behindText = (entries: number, what: string): string => (entries === 0 ? '' : `${what} lacks ${entries} entries`);
 
 function statuses(replies: ReadonlyMap<NodeId, Reply>): readonly NodeStatus[] {
   return [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status] : []));

@@ -2,9 +2,9 @@ import { EVENT_KINDS, type EventKind } from '../../base/journal.ts';
 
 /** One line of a node's journal. */
 export type JournalEntry = Readonly<{
-  /** Wall ms of that node's clock. */
+  /** Wall ms by that node's clock. */
   at: number;
-  /** Who says so, and which of its processes. */
+  /** The node and the process that recorded it. */
   node: number;
   process: string;
   pid: number;
@@ -15,7 +15,7 @@ export type JournalEntry = Readonly<{
   facts: Readonly<Record<string, unknown>>;
 }>;
 
-/** Longer texts of facts are cut: a line stays a line. */
+/** Longer facts are truncated, to keep entries short. */
 const TEXT_MAX = 500;
 
 export function encodeEntry(entry: JournalEntry): string {
@@ -31,13 +31,13 @@ export function encodeEntry(entry: JournalEntry): string {
 
 const BEGINNING = /^\{"at":(\d+(?:\.\d+)?),"node":\d+,"process":"[^"]*","pid":\d+,"seq":(\d+),/;
 
-/** Where a line belongs, without decoding it; null for one that is none of ours. */
+/** Returns a line's time and number without decoding it, or null if it is not a journal entry. */
 export function placeOf(line: string): Readonly<{ at: number; seq: number }> | null {
   const match = BEGINNING.exec(line);
   return match === null ? null : { at: Number(match[1]), seq: Number(match[2]) };
 }
 
-/** Null for a line that is none of ours: torn by a full disk, or of a later version. */
+/** Returns null for a line that was torn by a full disk, or whose kind comes from a later version. */
 export function decodeEntry(line: string): JournalEntry | null {
   let value: Partial<JournalEntry> | null;
   try {
@@ -54,6 +54,6 @@ export function decodeEntry(line: string): JournalEntry | null {
   return value as JournalEntry;
 }
 
-/** The same entry, read twice. */
+/** Identifies an entry, so that one which was read twice is shown once. */
 export const keyOf = ({ node, process, pid, seq, at }: JournalEntry): string =>
   `${node}/${process}/${pid}/${seq}/${at}`;

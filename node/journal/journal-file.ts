@@ -6,12 +6,10 @@ import type { Clock } from '../../base/ports.ts';
 import { decodeEntry, encodeEntry, type JournalEntry, placeOf } from './entry.ts';
 
 /**
- * What a process of a node did that people look for later, in a file of its own, so that no two write to one:
- *
- *    DATA_DIR/journal/agent.jsonl  agent.1.jsonl    binlogsvr.jsonl …    supervisor.jsonl …
- *
- * Kept on each node's disk and not in the replicated log: what is looked for most happened while there was no majority. What the log
- * itself decided every node writes down as it applies it.
+ * A node's journal holds the events that `phxsql events` shows. Each process appends to its own file, such as
+ * DATA_DIR/journal/agent.jsonl, which becomes agent.1.jsonl at this size. The journal is on each node's disk and not in
+ * the replicated log, because the most important events happen while there is no majority. Every node records the log's
+ * decisions as it applies them.
  */
 export const JOURNAL_BYTES_MAX = 512 * 1024;
 
@@ -38,7 +36,7 @@ export class JournalFile {
     this.#bytes = statSync(this.#path, { throwIfNoEntry: false })?.size ?? 0;
   }
 
-  /** How many of each kind since the process began. */
+  /** The number of entries of each kind since the process started. */
   get counts(): ReadonlyMap<EventKind, number> {
     return this.#counts;
   }
@@ -57,18 +55,18 @@ export class JournalFile {
       appendFileSync(this.#path, line, { mode: 0o600 });
       this.#bytes += Buffer.byteLength(line);
     } catch {
-      // A disk that is full or fails costs entries, never the process: the log has the same line.
+      // A full or failing disk loses the entry, but must not end the process.
     }
   }
 }
 
 /**
- * The entries since a time (wall ms), oldest first, at most the newest `max`. Pages that are open ask binlogsvr for them every few seconds:
- * what is not wanted is not decoded.
+ * Returns the newest `max` entries since a time (wall ms), oldest first. An open status page asks binlogsvr for them
+ * every few seconds, so lines that are not wanted are not decoded.
  */
 export async function readJournal(dataDir: string, since: number, max: number): Promise<readonly JournalEntry[]> {
   const folder = folderOf(dataDir);
-  const names = await readdir(folder).catch(() => []); // nothing has ever happened here
+  const names = await readdir(folder).catch(() => []); // no event has been recorded yet
   const lines: Line[] = [];
   for (const name of names) {
     if (name.endsWith('.jsonl')) lines.push(...(await newestLines(join(folder, name), since, max)));
@@ -84,7 +82,7 @@ export async function readJournal(dataDir: string, since: number, max: number): 
 
 type Line = Readonly<{ at: number; seq: number; text: string }>;
 
-/** The time of a file comes from a coarser clock than its entries'. */
+/** A file's modification time comes from a coarser clock than the times of its entries. */
 const FILE_TIME_MS_OFF = 1_000;
 
 async function newestLines(path: string, since: number, max: number): Promise<readonly Line[]> {
@@ -97,7 +95,7 @@ async function newestLines(path: string, since: number, max: number): Promise<re
       if (place !== null && place.at >= since) found.push({ ...place, text });
     }
   } catch {
-    // rotated away in between
+    // The file was rotated in the meantime.
   }
   return found;
 }

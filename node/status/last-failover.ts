@@ -3,15 +3,17 @@ import { oneLine } from '../../base/one-line.ts';
 import type { TurnAccount } from '../../proto/binlogsvr-types.ts';
 import type { Reply } from './reply.ts';
 
-/** What the nodes tell of the last change of master; each by its own clock. */
+/** What the nodes report about the last change of master, each by its own clock. */
 export type LastFailover = Readonly<{
   /** The epoch that began with it. */
   epoch: number;
   kind: TurnAccount['kind'];
-  /** 0: nobody remembers. */
+  /** 0 if no node remembers it. */
   from: number;
   to: number;
-  /** From the first mark to the first write as the next master counts it; null: nobody wrote yet, or it is not known. */
+  /**
+   * The time from the new master's first mark to the first write. Null if nothing was written yet, or it is not known.
+   */
   toFirstWriteMs: number | null;
   accounts: readonly NodeAccount[];
 }>;
@@ -19,21 +21,21 @@ export type LastFailover = Readonly<{
 export type NodeAccount = Readonly<{
   node: number;
   side: TurnAccount['side'];
-  /** Its first mark, ISO 8601, by that node's wall clock. */
+  /** The time of its first mark by that node's wall clock, in ISO 8601. */
   beganAt: string;
   /** Milliseconds since then. */
   ms: Readonly<Record<string, number>>;
   end: string;
 }>;
 
-/** Since when the master serves writes, and why it is the one; by its own account. */
+/** Since when the master has accepted writes and why it became master, as it reports itself. */
 export type Mastership = Readonly<{
   /** ISO 8601, by its wall clock. */
   since: string;
   why: string;
 }>;
 
-/** Pure: of the master of `epoch`. Null: its agent was restarted since, and nobody else tells. */
+/** For the master of `epoch`. Returns null if its agent has restarted since and so has forgotten. */
 export function mastershipOf(epoch: number, replies: ReadonlyMap<NodeId, Reply>): Mastership | null {
   const last = lastFailover(replies);
   const next = last?.accounts.find(({ side }) => side === 'next');
@@ -51,7 +53,7 @@ function whyMaster({ epoch, kind, from, to, accounts }: LastFailover, next: Node
   return died ? `mysqld of node ${from} ended` : `node ${from} stepped down`;
 }
 
-/** Pure: the newest epoch anybody tells of, with every account of it; null: nothing is told. Undone hand-overs do not count. */
+/** Returns the newest change of master that any node reports, or null. A switchover that was undone does not count. */
 export function lastFailover(replies: ReadonlyMap<NodeId, Reply>): LastFailover | null {
   const told: { node: number; turn: TurnAccount }[] = [];
   for (const [node, reply] of replies) {
@@ -82,9 +84,10 @@ function account(node: number, { side, atWall, marks, end }: TurnAccount): NodeA
 }
 
 export function lastFailoverText(last: LastFailover | null): string {
-  if (last === null) return 'no node remembers a change of master (they were all restarted since)';
+  if (last === null)
+    return 'There is nothing to show: no node remembers a change of master, as all have restarted since.';
   const { epoch, kind, from, to, accounts } = last;
-  const nodes = `${to === 0 ? 'a node that does not tell' : `node ${to}`}${from === 0 ? '' : ` after node ${from}`}`;
+  const nodes = `${to === 0 ? 'an unknown node' : `node ${to}`}${from === 0 ? '' : ` after node ${from}`}`;
   return [
     `last change of master: ${nodes}, epoch ${epoch}, ${epoch === 1 ? 'first start of the cluster' : kind}`,
     ...accounts.flatMap(({ node, side, beganAt, ms, end }) => [
@@ -94,7 +97,7 @@ export function lastFailoverText(last: LastFailover | null): string {
       ...Object.entries(ms).map(([name, at]) => `    ${String(at).padStart(6)} ms  ${name}`),
     ]),
     '',
-    'Each node counts from its own first mark; how far their wall clocks are apart nobody knows.',
+    'Each node counts from its own first step. The clocks of the nodes may differ.',
   ]
     .map(oneLine)
     .join('\n');

@@ -4,11 +4,12 @@ import type { ConnectionOptions } from 'mysql2/promise';
 import type { TlsFiles } from '../../base/topology.ts';
 import { namesCount } from '../../proto/tls-files.ts';
 
-/** For a connection to `host`, whose certificate is checked before any password is sent. */
+/** Returns the mysql2 options with which the certificate of `host` is checked before any password is sent. */
 export function mysqlTls(tls: TlsFiles, host: string, port: number): Pick<ConnectionOptions, 'ssl' | 'stream'> {
   const ca = readFileSync(tls.mysqlCa);
-  // Who holds a certificate of the cluster's authority may be spoken to, wherever it has moved: as between nodes.
+  // As between nodes, any certificate from the cluster's own authority is accepted, whatever host it names.
   if (!namesCount(tls)) return { ssl: { ca, verifyIdentity: false } };
-  // mysql2 names no address to Node, which then looks for the one the socket was dialled by, and knows that only of a name.
+  // mysql2 passes no host to Node's TLS, which then checks the socket's `_host`. Node sets that only for a name, not
+  // for an IP address.
   return { ssl: { ca, verifyIdentity: true }, stream: () => Object.assign(connect(port, host), { _host: host }) };
 }

@@ -8,7 +8,7 @@ import { StatusCollector, type StatusSource } from './status-collector.ts';
 type Client = ReturnType<typeof createBinlogsvrClient>;
 export type Answered<T> = Readonly<{ node: NodeId } & ({ value: T } | { error: string })>;
 
-/** One client per member, for commands that ask several nodes more than their status. */
+/** Holds one client per member, for commands that ask several nodes for more than their status. */
 export class NodeClients implements AsyncDisposable {
   readonly nodes: readonly NodeAddress[];
   readonly #clients: ReadonlyMap<NodeId, Client>;
@@ -18,7 +18,7 @@ export class NodeClients implements AsyncDisposable {
     this.#clients = clients;
   }
 
-  /** Of the members by the log, as far as anybody answers; else of those that are configured. */
+  /** Opens clients for the members in the log, or for the configured nodes if none answers. */
   static async open(source: StatusSource, clock: Clock, timeoutMs: number): Promise<NodeClients> {
     const collector = new StatusCollector(source, clock);
     const { nodes } = await collector.ask(timeoutMs);
@@ -34,7 +34,7 @@ export class NodeClients implements AsyncDisposable {
     return this.#clients.get(node as NodeId);
   }
 
-  /** All at once; who does not answer says why. */
+  /** Asks all nodes in parallel. A node that does not answer yields its error. */
   each<T>(ask: (client: Client, node: NodeAddress) => Promise<T>): Promise<readonly Answered<T>[]> {
     return Promise.all(
       this.nodes.map(async (node): Promise<Answered<T>> => {

@@ -11,25 +11,29 @@ import type { StatusCollector, StatusSource } from './status-collector.ts';
 const POLL_MS = 100;
 /** A busy machine may take longer to answer than `phxsql status` waits. */
 const FIRST_MS_MAX = 5_000;
-/** Nodes that may say "ask another one" in turn. */
+/** How many nodes are asked at most, when each refers to another. */
 const ASKED_MAX = 3;
-/** Nobody may be writing. */
-const TOLD_MS_MAX = 1500;
+/** How long to wait for the first write, which never comes on an idle cluster. */
+const TIMELINE_MS_MAX = 1500;
 
 export type SwitchoverResult = Readonly<{
   result: 'done' | 'refused' | 'unknown';
   reason: string;
-  /** Before, and as far as known after; 0: none. */
+  /** The master before, and the master afterwards as far as that is known. 0 means none. */
   from: number;
   to: number;
   epoch: number;
-  /** From asking until the new master served writes. */
+  /** The time from the request until the new master accepted writes. */
   tookMs: number;
-  /** Where the time went, as both nodes tell it; null while nobody does. */
+  /** The steps as both nodes report them, or null if neither has yet. */
   timeline: LastFailover | null;
 }>;
 
-/** Asks the master to switch over to node `to` (0: the freshest) and waits for the result. @throws PhxError NO_MASTER */
+/**
+ * Asks the master to switch over to node `to`, or to the replica with the least lag if that is 0, and waits for the
+ * result.
+ * @throws PhxError NO_MASTER
+ */
 export async function requestSwitchover(
   source: StatusSource,
   collector: StatusCollector,
@@ -39,21 +43,19 @@ export async function requestSwitchover(
 ): Promise<SwitchoverResult> {
   const before = await collector.collect(FIRST_MS_MAX);
   if (before.master === null) {
-    throw new PhxError('NO_MASTER', `switch over: there is no master (epoch ${before.epoch})`, {
-      hint: 'phxsql status says what each node waits for',
+    throw new PhxError('NO_MASTER', `Cannot switch over, because there is no master: ${before.writesStopped}`, {
+      hint: 'Run `phxsql status` to see what to do.',
     });
   }
   const began = systemClock.now();
-  progress(
-    `node ${before.master} is master of epoch ${before.epoch}; asks it to hand over${to === 0 ? '' : ` to node ${to}`}`,
-  );
+  progress(`Asking the master, node ${before.master}, to switch over${to === 0 ? '' : ` to node ${to}`}.`);
   const end = async (
     result: SwitchoverResult['result'],
     reason: string,
     now: Readonly<{ to: number; epoch: number }>,
   ): Promise<SwitchoverResult> => {
     const tookMs = Math.round(systemClock.now() - began);
-    const timeline = result === 'done' ? await told(collector, now.epoch) : null;
+    const timeline = result === 'done' ? await awaitTimeline(collector, now.epoch) : null;
     return { result, reason, from: before.master ?? 0, ...now, tookMs, timeline };
   };
   let outcome: SwitchoverOutcome;
@@ -65,11 +67,11 @@ export async function requestSwitchover(
   }
   const now = { to: outcome.master, epoch: outcome.epoch };
   if (!outcome.accepted) return await end('refused', outcome.reason, now);
-  progress(`node ${outcome.master} has epoch ${outcome.epoch}; opens its mysqld`);
+  progress(`Node ${outcome.master} is elected, and is opening for writes.`);
   const status = await serving(collector, outcome.epoch, began + timeoutMs);
   if (status.master === outcome.master) return await end('done', '', now);
   const reason = status.nodes.find(({ id }) => id === outcome.master)?.reason ?? '';
-  return await end('unknown', `node ${outcome.master} was made master and does not serve writes yet: ${reason}`, now);
+  return await end('unknown', `node ${outcome.master} was elected but does not accept writes yet: ${reason}`, now);
 }
 
 async function ask(
@@ -82,7 +84,8 @@ async function ask(
   let node = master;
   for (let asked = 1; ; asked += 1) {
     const rpc = nodes.find(({ id }) => id === node)?.rpc;
-    if (rpc === undefined) throw new PhxError('NO_MASTER', `switch over: nobody knows where node ${node} is`);
+    if (rpc === undefined)
+      throw new PhxError('NO_MASTER', `Cannot switch over: the address of node ${node} is not known.`);
     await using client = createBinlogsvrClient(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, node);
     const outcome = await client.switchover(to, timeoutMs);
     if (outcome.accepted || outcome.ask === 0 || asked === ASKED_MAX) return outcome;
@@ -98,9 +101,9 @@ async function serving(collector: StatusCollector, epoch: number, deadline: numb
   }
 }
 
-/** The nodes' accounts come with their agents' next reports; the first write, if there is one, somewhat later. */
-async function told(collector: StatusCollector, epoch: number): Promise<LastFailover | null> {
-  const deadline = systemClock.now() + TOLD_MS_MAX;
+/** The timelines arrive with the agents' next reports, and the first write, if there is one, a little later. */
+async function awaitTimeline(collector: StatusCollector, epoch: number): Promise<LastFailover | null> {
+  const deadline = systemClock.now() + TIMELINE_MS_MAX;
   for (;;) {
     const last = lastFailover((await collector.ask()).replies);
     const whole = last?.epoch === epoch && last.from !== 0 && last.toFirstWriteMs !== null;

@@ -12,7 +12,7 @@ import { type ClusterNodes, type ClusterStatus, membersIn, mergeStatus } from '.
 
 /** A node that has not answered by then counts as down. */
 export const STATUS_TIMEOUT_MS = 1000;
-/** What members that only the first answers told of get at least. */
+/** Members that are learned from the first replies get at least this long to answer. */
 const ROUND_MS_MIN = 200;
 
 export type StatusSource = ClusterNodes &
@@ -20,18 +20,18 @@ export type StatusSource = ClusterNodes &
     security: Security;
     /** Directories of nodes on this machine, by node. */
     nodeDirs: ReadonlyMap<NodeId, string>;
-    /** The node whose configuration is asked: shown even where it is no member any more. */
+    /** The node whose configuration is used. It is shown even if it is no longer a member. */
     self?: NodeId;
   }>;
 
 type Client = ReturnType<typeof createBinlogsvrClient>;
 type Asked = Readonly<{ address: NodeAddress; client: Client }>;
-/** What came of one round: who is asked next time, too. */
+/** The result of one poll. `nodes` are also the ones that the next poll asks. */
 export type Collected = Readonly<{ nodes: readonly NodeAddress[]; replies: ReadonlyMap<NodeId, Reply> }>;
 
 /**
- * Asks every node, in parallel, over connections it keeps: first those that are known, then the members they tell of. From
- * then on the members of the log are asked, for as long as one of them answers.
+ * Polls every node in parallel, over connections that it keeps. It asks the known nodes first, and then any members
+ * that they report. From then on it asks the members in the log, for as long as one of them answers.
  */
 export class StatusCollector {
   readonly #source: StatusSource;
@@ -49,7 +49,7 @@ export class StatusCollector {
     return (await this.look(timeoutMs)).status;
   }
 
-  /** The status together with what each node said. */
+  /** Returns the status together with each node's reply. */
   async look(
     timeoutMs = STATUS_TIMEOUT_MS,
   ): Promise<Readonly<{ status: ClusterStatus; replies: Collected['replies'] }>> {
@@ -60,7 +60,7 @@ export class StatusCollector {
     return { status: mergeStatus({ cluster, nodes }, replies, pids), replies };
   }
 
-  /** The members by the log (as far as anybody answers, else those that are configured), and what each said. */
+  /** Returns the members and their replies. If no node answers, the configured nodes stand in for the members. */
   async ask(timeoutMs = STATUS_TIMEOUT_MS): Promise<Collected> {
     const end = this.#clock.now() + timeoutMs;
     const replies = new Map<NodeId, Reply>();
@@ -76,7 +76,7 @@ export class StatusCollector {
     return { nodes, replies };
   }
 
-  /** Asks every node that is known now something else; who does not answer is left out. */
+  /** Makes another call to every known node, and leaves out those that do not answer. */
   async each<T>(ask: (client: Client) => Promise<T>): Promise<readonly T[]> {
     const asked = this.#nodes.map((node) => ask(this.#clientOf(node)));
     return (await Promise.allSettled(asked)).flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
@@ -95,7 +95,7 @@ export class StatusCollector {
     await Promise.all(
       nodes.map(async (node) => {
         try {
-          // The call has its deadline; ours is for a connection that does not even get that far.
+          // The call has its own deadline. This one is for a connection that does not get as far as the call.
           const call = this.#clientOf(node).status(timeoutMs);
           const status = await withDeadline(this.#clock, timeoutMs + 100, 'status', call);
           replies.set(node.id, { status });

@@ -15,40 +15,45 @@ import { type Mastership, mastershipOf } from './last-failover.ts';
 import type { Reply } from './reply.ts';
 
 /**
- * The state of the cluster as `phxsql status --json` prints it. Others script against the names. What nobody could be asked
- * is null, never a guess.
+ * The state of the cluster, merged from the nodes' replies, as `phxsql status --json` prints it. Scripts depend on the
+ * names. A value that no node could supply is null, never a guess.
  */
 export type ClusterStatus = Readonly<{
   cluster: string;
   epoch: number;
-  /** Serves writes now: elected, open, its lease runs, and a majority of nodes answers. Else null. */
+  /**
+   * The node that accepts writes now: it is elected and open, it holds its lease, and a majority answers. Else null.
+   */
   master: number | null;
   /** Why there is no master that accepts writes. Null if there is one. */
   writesStopped: string | null;
   /** Voters include witnesses. Writes need more than half of them. */
   voters: Readonly<{ total: number; reachable: number }>;
-  /** Since when, and why. Null without a master, or if nobody remembers. */
+  /** Since when it has been master, and why. Null without a master, or if no node remembers. */
   mastership: Mastership | null;
-  /** As the holder itself says. */
+  /** As its holder reports it. */
   lease: Readonly<{ holder: number | null; remainingMs: number }>;
   /** All transactions in the log. */
   gtid: string;
   chosenIndex: number;
   /** Null without a master that answers. */
   flow: FlowState | null;
-  /** What endangers the cluster though it serves, in words. */
+  /** Risks that do not stop the cluster from serving. `phxsql doctor` and the verdict include all of them. */
   warnings: readonly string[];
   nodes: readonly NodeState[];
 }>;
 
-/** How soon another node could be master, and what is done to keep that soon. */
+/** How soon another node could take over, and what flow control does to keep that time short. */
 export type FlowState = Readonly<{
-  /** Between two acknowledgements; 0: commits are not delayed. */
+  /** The delay between two acknowledgements. 0 if commits are not delayed. */
   delayMs: number;
   /** The least-lagged node that may be elected, and how long it has been behind. */
   candidate: number | null;
   candidateLagMs: number | null;
-  /** Until clients write again if the master's node dies now; null: nobody could take over, or it is not known yet. */
+  /**
+   * The time until clients could write again if the master's node died now. Null if no node could take over, or it is
+   * not known yet.
+   */
   predictedFailoverMs: number | null;
 }>;
 
@@ -62,9 +67,9 @@ export type NodeNote = Readonly<{
 
 export type NodeState = Readonly<{
   id: number;
-  /** removed: it answers, and is no member any more (shown only where its own configuration is asked). */
+  /** 'removed' means that it answers but is no longer a member. Only its own configuration shows such a node. */
   state: 'master' | 'slave' | 'witness' | 'recovering' | 'failed' | 'down' | 'removed';
-  /** Why it is in that state, '' if there is nothing to say. */
+  /** Why it is in that state, or ''. */
   reason: string;
   reachable: boolean;
   kind: MemberKind;
@@ -78,25 +83,27 @@ export type NodeState = Readonly<{
   mysqlVersion: string | null;
   rw: HostPort;
   ro: HostPort;
-  /** The statement-aware port; null: it has none, or nobody asked knows of it. */
+  /** The statement-aware port. Null if it has none, or it is not known here. */
   split: HostPort | null;
   dump: HostPort;
   rpc: HostPort;
   mysql: HostPort;
   http: HostPort;
   gtidExecuted: string | null;
-  /** Everything in the log up to here is executed by its MySQL. */
+  /** Its MySQL has executed the log up to this entry. */
   executedIndex: number | null;
   chosenIndex: number | null;
   lagMs: number | null;
-  /** What of the log it keeps on disk, and for whom. */
+  /** How much of the log it keeps on disk, and for whom. */
   log: PurgeStatus | null;
   pids: NodePids;
 }>;
 
 export type ClusterNodes = Readonly<{ cluster: string; nodes: readonly NodeAddress[] }>;
 
-/** The members of the newest configuration among the replies; none before the cluster is founded. */
+/**
+ * Returns the members of the newest configuration in the replies. There are none before the cluster is bootstrapped.
+ */
 export function membersIn(replies: ReadonlyMap<NodeId, Reply>): readonly MemberStatus[] {
   let newest: NodeStatus | null = null;
   for (const reply of replies.values()) {
@@ -106,7 +113,7 @@ export function membersIn(replies: ReadonlyMap<NodeId, Reply>): readonly MemberS
   return newest?.members ?? [];
 }
 
-/** Pure: what the nodes say, put together. `livePids` is for nodes that do not answer, of those whose directory we see. */
+/** Merges the nodes' replies. `livePids` comes from node directories on this machine, for nodes that do not answer. */
 export function mergeStatus(
   cluster: ClusterNodes,
   replies: ReadonlyMap<NodeId, Reply>,
@@ -161,7 +168,9 @@ function warningsOf({ node, agent }: View): readonly string[] {
   return (agent?.warnings ?? []).map((warning) => `node ${node}: ${warning}`);
 }
 
-/** Of the master's node: what nobody but an operator, or the application, can end. */
+/**
+ * Warns of old prepared XA transactions, which only an operator or the application can end. `reply` is the master's.
+ */
 function xaWarnings(reply: Reply | undefined): readonly string[] {
   if (reply === undefined || 'error' in reply) return [];
   const { preparedXa = [], preparedXaMore = 0 } = reply.status;
@@ -170,11 +179,10 @@ function xaWarnings(reply: Reply | undefined): readonly string[] {
     ({ xid, gtid, ms }) =>
       `XA transaction ${xid} has been prepared for ${duration(ms)} (${gtid}); end it through a read-write port with XA COMMIT ${xid} or XA ROLLBACK ${xid}`,
   );
-  const more =
-    preparedXaMore === 0 ? '' : `, and of ${preparedXaMore} or more others that XA RECOVER CONVERT XID lists`;
+  const more = preparedXaMore === 0 ? '' : `; XA RECOVER CONVERT XID lists at least ${preparedXaMore} more`;
   return [
     ...named,
-    `until the end of what is prepared${more} the log behind it is kept, beyond its cap too, and a failover takes longer`,
+    `until every prepared XA transaction has ended, the log is kept beyond its size limit and a failover takes longer${more}`,
   ];
 }
 
@@ -186,26 +194,26 @@ function duration(ms: number): string {
   return hours < 24 ? `${hours} h ${minutes % 60} min` : `${Math.floor(hours / 24)} d ${hours % 24} h`;
 }
 
-/** Weeks before a certificate ends people are told: who has to copy files to hosts needs some. */
+/** The warning comes weeks before a certificate expires, because new files may have to be copied to every host. */
 export const CERTIFICATE_ENDS_MS = 30 * 86_400_000;
 
 function certificateWarnings([node, reply]: readonly [NodeId, Reply]): readonly string[] {
   if ('error' in reply) return [];
   return (reply.status.certificates ?? []).flatMap(({ use, endsInMs, problem, renewal }) => [
-    ...(problem === '' ? [] : [`node ${node}: the ${use} certificate that lies there is not used: ${problem}`]),
+    ...(problem === '' ? [] : [`node ${node}: the ${use} certificate on disk is not used: ${problem}`]),
     ...(endsInMs > CERTIFICATE_ENDS_MS
       ? []
       : [`node ${node}: its ${use} certificate ${ends(endsInMs)}: ${nextCertificate(renewal)}`]),
   ]);
 }
 
-/** Where one comes from that lasts longer. */
+/** Says how to get a certificate that lasts longer. */
 export function nextCertificate(renewal: CertificateStatus['renewal']): string {
   switch (renewal) {
     case 'authority':
-      return 'so does the authority; phxsql ca rotate --authority makes another';
+      return 'the certificate authority expires too; phxsql ca rotate --authority makes a new one';
     case 'user':
-      return 'it is not of the cluster; put another in its place';
+      return 'the cluster did not issue it, so replace the file yourself';
     default:
       return 'phxsql ca rotate issues new ones';
   }
@@ -213,7 +221,7 @@ export function nextCertificate(renewal: CertificateStatus['renewal']): string {
 
 const ends = (ms: number): string => (ms <= 0 ? 'has ended' : `ends in ${Math.floor(ms / 86_400_000)} days`);
 
-/** Whose majority counts. */
+/** Returns the nodes that count towards a majority. */
 function votersOf({ nodes }: ClusterNodes, members: readonly MemberStatus[]): readonly number[] {
   const voters = members.filter(({ kind }) => kind !== 'learner').map(({ node }) => node);
   return voters.length === 0 ? nodes.map(({ id }) => id) : voters;
@@ -238,7 +246,7 @@ function newestOf(views: readonly View[]): View | null {
 const holdsLease = (view: View, newest: View): boolean =>
   view.leaseRemainingMs > 0 && view.epoch === newest.epoch && view.node === newest.master;
 
-/** Which node serves writes, or why the elected one does not. */
+/** Returns the node that accepts writes, or why the elected one does not. */
 function servingMaster(voters: ClusterStatus['voters'], newest: View, views: ReadonlyMap<NodeId, View>): MasterVerdict {
   if (newest.master === 0) return { why: 'no master elected yet' };
   if (!newest.open) return { why: `epoch ${newest.epoch} is closed: an election is due` };
@@ -360,7 +368,7 @@ function notesOf(
   return notes.filter(({ text }) => text !== '');
 }
 
-/** Exactly one node is `master` if the cluster has one, none otherwise: an elected one that does not serve is recovering. */
+/** At most one node is `master`. A node that is elected but does not accept writes is `recovering`. */
 function stateOf(view: View, newest: View, master: MasterVerdict | null): Pick<NodeState, 'state' | 'reason'> {
   const agent = view.agent;
   if (master !== null && 'id' in master && master.id === view.node)
@@ -401,7 +409,7 @@ function stateOf(view: View, newest: View, master: MasterVerdict | null): Pick<N
   }
 }
 
-/** Facts that go with any state: settings found changed, and a store that may not vote. */
+/** Adds what may hold in any state: maintenance, changed settings, and a store that may not vote. */
 function withStandingFacts(reason: string, view: View): string {
   const maintenance = view.membership?.maintenance ? 'in maintenance: not elected, takes no readers' : '';
   const voteless = view.voting ? '' : `does not vote: ${view.votingReason}`;
@@ -415,6 +423,6 @@ function parsePids(json: string): NodePids | null {
     const pids = JSON.parse(json) as NodePids;
     return Array.isArray(pids.proxy) ? { ...NO_PIDS, ...pids } : null;
   } catch {
-    return null; // from another version
+    return null; // written by another version
   }
 }

@@ -2,6 +2,7 @@ import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { nodeList } from '../../../base/wording.ts';
 import { SURVIVORS_MAX } from '../../../binlogsvr/members/force-quorum.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { Reply } from '../../../node/status/reply.ts';
@@ -30,11 +31,10 @@ const ASK_MS = 3_000;
 const POLL_MS = 300;
 
 /**
- * `phxsql force-quorum`: those who are left go on without the others, for ever.
- *
- *   look: no majority, the lost ones do not answer ─► each survivor notes it and begins anew ─► a master ─► the lost are removed by the log
- *
- * Where it stops after the survivors have noted it, `phxsql member remove` does the rest.
+ * `phxsql force-quorum`: the surviving voters continue without the others, for good. It checks that there is no
+ * majority and that the lost voters do not answer. Each survivor then records them as lost and restarts its log store.
+ * Once there is a master, the lost voters are removed through the log. If the command is interrupted after the
+ * survivors have recorded them, `phxsql member remove` does the rest.
  */
 export async function forceQuorum(survivors: readonly number[], flags: ForceOptions): Promise<void> {
   const source = sourceOf(flags);
@@ -44,66 +44,66 @@ export async function forceQuorum(survivors: readonly number[], flags: ForceOpti
   const lost = plan(seen, survivors);
   for (const line of warnings(seen, survivors, lost)) say(line);
   if (!flags.othersAreLostForEver) {
-    throw new PhxError('MEMBER_REFUSED', 'force quorum: not done', {
-      hint: 'where all of that is true, give --others-are-lost-for-ever, too',
+    throw new PhxError('MEMBER_REFUSED', 'Nothing was changed.', {
+      hint: 'If you accept all of that, repeat the command with --others-are-lost-for-ever.',
     });
   }
   await order(source, survivors, lost, seen.configVersion);
   await serving(source, survivors, deadline);
   let last: Seen = seen;
   for (const { node } of lost) {
-    const hint = `the survivors serve; phxsql member remove ${node} does the rest`;
+    const hint = `The survivors accept writes. Finish with \`phxsql member remove ${node}\`.`;
     last = await reach(removed(node, hint), { access, clock: systemClock, deadline, say });
-    say(`node ${node} is removed: its store is refused for ever`);
+    say(`Node ${node} is removed, and cannot return with its old data.`);
     if (flags.config === undefined) await drop(absoluteDir(flags.dir), node);
   }
   if (flags.json) await printJson(memberList(last));
   else await print(listText(last));
-  say('next: phxsql member add, until enough nodes vote; hosts that come back begin with an empty data_dir');
+  say('Next, run `phxsql member add` until there are enough voters. A host that returns needs an empty data_dir.');
   process.exit(0);
 }
 
-/** Who is lost: the voters that are not to survive. @throws PhxError MEMBER_REFUSED */
+/** Returns the lost voters: all that are not named as survivors. @throws PhxError MEMBER_REFUSED */
 export function plan(seen: Seen, survivors: readonly number[]): readonly MemberStatus[] {
   const refuse = (why: string, hint?: string): never => {
-    throw new PhxError('MEMBER_REFUSED', `force quorum: ${why}`, hint === undefined ? {} : { hint });
+    throw new PhxError('MEMBER_REFUSED', `Cannot force a quorum: ${why}`, hint === undefined ? {} : { hint });
   };
   const voters = seen.members.filter(({ kind }) => kind !== 'learner');
   if (voters.length === 0) {
     const empty = [...seen.replies.keys()].filter((node) => statusIn(seen, node)?.view.baseline === false);
-    if (empty.length === 0) refuse('no node tells who belongs to the cluster');
-    // Nothing is left that could be counted on: not who votes, nor what was acknowledged.
+    if (empty.length === 0) refuse('no reachable node knows the members of the cluster');
+    // No log is left, so it is known neither who votes nor what was acknowledged.
     refuse(
       `no node that answers has a log: ${empty.join(', ')}`,
-      'if one node still has its store, start that one alone and name it. If all are lost, the data is still in their MySQLs: stop them, start a mysqld on a copy ' +
-        'of mysql in data_dir, and load a dump of the one with the most in gtid_executed into a new cluster',
+      'If one node still has its store, start only that node and name it. If all stores are lost, the data is still ' +
+        'in MySQL: stop the nodes, start a mysqld on a copy of each data_dir/mysql, and load a dump of the one with ' +
+        'the largest gtid_executed into a new cluster.',
     );
   }
   if (survivors.length > SURVIVORS_MAX) refuse(`at most ${SURVIVORS_MAX} nodes may be named`);
   for (const node of survivors) {
-    if (!voters.some((voter) => voter.node === node)) refuse(`node ${node} is no voter`);
+    if (!voters.some((voter) => voter.node === node)) refuse(`node ${node} is not a voter`);
     const status = statusIn(seen, node);
-    if (status === null) refuse(`node ${node} does not answer: it has to run`);
-    if (status?.view.quorum) refuse('there is a majority: nothing is to be forced');
+    if (status === null) refuse(`node ${node} does not answer, and a survivor has to be running`);
+    if (status?.view.quorum) refuse('there is a majority already');
   }
   const lost = voters.filter(({ node }) => !survivors.includes(node));
-  if (lost.length === 0) refuse('nobody would be lost');
+  if (lost.length === 0) refuse('every voter is named as a survivor');
   for (const { node } of lost) {
     if (statusIn(seen, node) !== null)
-      refuse(`node ${node} is not lost: it answers`, 'name it as a survivor, or stop it');
+      refuse(`node ${node} answers, so it is not lost`, 'Name it as a survivor, or stop it.');
   }
   return lost;
 }
 
 function warnings(seen: Seen, survivors: readonly number[], lost: readonly MemberStatus[]): readonly string[] {
-  const names = (nodes: readonly number[]): string => `node${nodes.length > 1 ? 's' : ''} ${nodes.join(', ')}`;
   const gone = lost.map(({ node }) => node);
   const upTo = Math.max(...survivors.map((node) => statusIn(seen, node)?.view.chosenIndex ?? 0));
   return [
-    `${names(survivors)} will go on without ${names(gone)}, for ever.`,
-    `- Commits that were acknowledged by ${names(gone)} alone are lost. What is known here ends at instance ${upTo}.`,
-    `- Were ${names(gone)} still running somewhere, clients could write there, too: two clusters, which nothing can bring together again.`,
-    `- ${names(gone)} may come back only with an empty data directory, as new nodes.`,
+    `The cluster will continue with ${nodeList(survivors)} and without ${nodeList(gone)}, for good.`,
+    `- Commits that only ${nodeList(gone)} acknowledged are lost. The surviving log ends at entry ${upTo}.`,
+    '- If a lost node is still running somewhere, clients could write there too. The two clusters could never be merged.',
+    '- A lost node may return only as a new node, with an empty data directory.',
   ];
 }
 
@@ -118,11 +118,15 @@ async function order(
   for (const node of survivors) {
     const refusal = await clients.get(node)?.forceQuorum(stores, configVersion, ASK_MS);
     if (refusal !== '') {
-      throw new PhxError('MEMBER_REFUSED', `force quorum: node ${node}: ${refusal ?? 'not reached'}`, {
-        hint: 'phxsql status; while there is no master, give the same command again: who counts without the lost ones already goes on so',
-      });
+      throw new PhxError(
+        'MEMBER_REFUSED',
+        `Node ${node} did not give up the lost voters: ${refusal ?? 'it is unreachable'}`,
+        {
+          hint: 'If `phxsql status` shows no master, repeat this command. Survivors that have accepted it keep their state.',
+        },
+      );
     }
-    say(`node ${node} counts without them`);
+    say(`Node ${node} no longer counts the lost voters.`);
   }
 }
 
@@ -134,21 +138,21 @@ async function serving(
   const collector = new StatusCollector(source, systemClock);
   for (let said = ''; ; ) {
     const { status, replies } = await collector.look();
-    // The lost ones still are members: what status would say is that no majority is up.
+    // The lost voters are still members, so the merged status would say that there is no majority.
     const master = survivors.find((node) => serves(replies.get(node as NodeId)));
     if (master !== undefined) {
-      say(`node ${master} is master of epoch ${status.epoch}`);
+      say(`Node ${master} is the master.`);
       return await collector.close();
     }
     const why = status.nodes
       .filter(({ id }) => survivors.includes(id))
       .map(({ id, reason }) => `node ${id}: ${reason}`)
       .join('; ');
-    if (why !== said) say(`waiting for a master: ${why}`);
+    if (why !== said) say(`Waiting for a master: ${why}`);
     said = why;
     if (systemClock.now() >= deadline) {
-      throw new PhxError('TIMEOUT', `force quorum: no master yet: ${said}`, {
-        hint: 'the survivors go on trying; phxsql status tells, and when there is a master phxsql member remove does the rest',
+      throw new PhxError('TIMEOUT', `There is no master yet: ${said}`, {
+        hint: 'The survivors keep trying. When `phxsql status` shows a master, finish with `phxsql member remove`.',
       });
     }
     await delay(systemClock, POLL_MS);

@@ -10,19 +10,21 @@ import {
   added,
   copied,
   elected,
+  joined,
   maintained,
   noMember,
   removed,
   replaced,
-  seated,
   serving,
 } from '../../member/goals.ts';
 import { listText, memberList } from '../../member/list.ts';
 import { beginNode, dropNode, lockMembers, requireManager } from '../../member/one-machine.ts';
 import { type Goal, type MemberAccess, type ReachOptions, reach } from '../../member/reach.ts';
 import { memberIn, type Seen } from '../../member/seen.ts';
-import { say } from '../../output.ts';
-import { sourceOf } from '../../status-source.ts';
+import { print, printJson, say } from '../../output.ts';
+import { sourceOf, whereFlag } from '../../status-source.ts';
+
+/** The `phxsql member`, `learner` and `maintenance` commands. */
 
 export type MemberOptions = Readonly<{ dir: string; config?: string; json?: true; timeout: number }>;
 
@@ -39,9 +41,11 @@ export async function memberListed(flags: MemberOptions): Promise<void> {
   const access = new RemoteMembers(sourceOf(flags), systemClock);
   const seen = await access.look();
   if (seen.members.length === 0) {
-    const why = [...seen.replies.values()].map((reply) => ('error' in reply ? reply.error : 'not founded yet'));
-    throw new PhxError('UNAVAILABLE', `list members: no node tells: ${why.join('; ')}`, {
-      hint: 'phxsql status shows how every node is',
+    const why = [...seen.replies.values()].map((reply) =>
+      'error' in reply ? reply.error : 'the cluster has not been bootstrapped yet',
+    );
+    throw new PhxError('UNAVAILABLE', `No node can list the members: ${why.join('; ')}`, {
+      hint: 'Run `phxsql status` to see the state of each node.',
     });
   }
   await finish(flags, seen);
@@ -82,23 +86,23 @@ export async function memberSet(node: number, flags: SetOptions): Promise<void> 
 /** `phxsql maintenance on|off` */
 export async function setMaintenance(on: boolean, node: number, flags: MemberOptions): Promise<void> {
   const { options } = begin(flags, sourceOf(flags));
-  const hint = `phxsql maintenance ${on ? 'on' : 'off'} ${node} goes on where this stopped`;
+  const hint = `Continue with \`phxsql maintenance ${on ? 'on' : 'off'} ${node}${whereFlag(flags)}\`.`;
   await finish(flags, await reach(maintained(node, on, hint), options));
 }
 
-/** `phxsql learner remove`: of a learner only. */
+/** `phxsql learner remove`: refuses any other kind of member. */
 export async function learnerRemove(node: number, flags: RemoveOptions): Promise<void> {
   const access = new RemoteMembers(sourceOf(flags), systemClock);
-  const seat = memberIn(await access.look(), node);
-  if (seat !== undefined && seat.kind !== 'learner') {
-    throw new PhxError('MEMBER_REFUSED', `remove learner ${node}: it is a ${seat.kind}`, {
-      hint: `phxsql member remove ${node}`,
+  const member = memberIn(await access.look(), node);
+  if (member !== undefined && member.kind !== 'learner') {
+    throw new PhxError('MEMBER_REFUSED', `Node ${node} is a ${member.kind}, not a learner.`, {
+      hint: `Remove it with \`phxsql member remove ${node}${whereFlag(flags)}\`.`,
     });
   }
   await memberRemove(node, flags);
 }
 
-/** One more node in the directory of a one-machine cluster. */
+/** Adds a node to the directory of a cluster on this machine. */
 async function addHere(wanted: number | undefined, flags: AddOptions): Promise<Seen> {
   const dir = absoluteDir(flags.dir);
   await using _lock = await lockMembers(dir);
@@ -109,7 +113,7 @@ async function addHere(wanted: number | undefined, flags: AddOptions): Promise<S
   return add(node, join, again(`add ${node}`, flags), options);
 }
 
-/** The node of the configuration (started if it does not run), or one that is connected already. */
+/** Adds the node of the configuration, starting it if necessary, or another node that is already running. */
 async function addRemote(wanted: number | undefined, flags: AddOptions, config: NodeConfig): Promise<Seen> {
   const node = wanted ?? config.node;
   const { options } = begin(flags, sourceOf(flags));
@@ -123,13 +127,13 @@ async function addRemote(wanted: number | undefined, flags: AddOptions, config: 
 
 async function add(node: number, join: JoinConfig, hint: string, options: ReachOptions): Promise<Seen> {
   const steps: readonly Goal[] = [
-    seated(node, hint),
+    joined(node, hint),
     added(node, join.kind, join.election, hint),
     serving(node, join.kind, hint),
   ];
   let seen: Seen | null = null;
   for (const step of steps) seen = await reach(step, options);
-  say(`node ${node} is a ${join.kind} of the cluster`);
+  say(`Node ${node} is now a ${join.kind} of the cluster.`);
   return seen as Seen;
 }
 
@@ -142,7 +146,7 @@ async function removeHere(node: number, flags: RemoveOptions): Promise<Seen> {
   if (!isOurs) return seen;
   const deleted = flags.deleteData === true;
   await dropNode(dir, node, deleted, systemClock);
-  say(`node ${node} was removed and stopped; its data is ${deleted ? 'deleted' : `in ${nodeDirOf(dir, node)}`}`);
+  say(`Node ${node} was removed and stopped. Its data is ${deleted ? 'deleted' : `in ${nodeDirOf(dir, node)}`}.`);
   return seen;
 }
 
@@ -150,11 +154,11 @@ async function removeRemote(node: number, flags: RemoveOptions, file: string): P
   const own = readNodeConfig(file);
   const seen = await removeMember(node, flags, false);
   const stopping = own.node === node && askNodeToStop(own.dataDir);
-  say(`node ${node} was removed; ${stopping ? 'it is being stopped' : 'stop it on its host'}`);
+  say(`Node ${node} was removed. ${stopping ? 'It is stopping.' : 'Stop it on its host.'}`);
   return seen;
 }
 
-/** `known`: a node of ours, though perhaps it never became a member. */
+/** `known` says that the node has a directory here, although it may never have become a member. */
 async function removeMember(node: number, flags: RemoveOptions, known: boolean): Promise<Seen> {
   const { access, options } = begin(flags, sourceOf(flags));
   const before = await access.look();
@@ -172,7 +176,7 @@ async function replaceHere(old: number, flags: ReplaceOptions): Promise<Seen> {
   const seen = await replace(old, node, join, again(`replace ${old} --by ${node}`, flags), options);
   if (existingCluster(dir).nodes.some(({ id }) => id === old)) {
     await dropNode(dir, old, false, systemClock);
-    say(`node ${old} is stopped; its data is in ${nodeDirOf(dir, old)}`);
+    say(`Node ${old} is stopped. Its data is in ${nodeDirOf(dir, old)}.`);
   }
   return seen;
 }
@@ -185,38 +189,41 @@ async function replaceRemote(old: number, flags: ReplaceOptions, config: NodeCon
   if (by !== config.node) return replace(old, by, join, hint, options);
   const own = requireJoin(config, flags);
   if (own.kind !== join.kind) {
-    throw new PhxError('CONFIG_INVALID', `replace node ${old}: it is a ${join.kind}, ${config.file} says ${own.kind}`, {
-      hint: `kind = "${join.kind}" in its [join] table`,
+    throw new PhxError('CONFIG_INVALID', `Node ${old} is a ${join.kind}, but ${config.file} describes a ${own.kind}.`, {
+      hint: `Set kind = "${join.kind}" in its [join] table.`,
     });
   }
   return replace(old, by, join, hint, { ...options, access: watching(options.access, config) });
 }
 
 async function replace(old: number, by: number, join: JoinConfig, hint: string, options: ReachOptions): Promise<Seen> {
-  await reach(seated(by, hint), options);
+  await reach(joined(by, hint), options);
   await reach(copied(old, by, join.kind, hint), options);
   await reach(replaced(old, by, hint), options);
   const seen = await reach(serving(by, join.kind, hint), options);
-  say(`node ${by} took the seat of node ${old}`);
+  say(`Node ${by} has replaced node ${old}.`);
   return seen;
 }
 
-/** The newcomer becomes what the member was, kind and election rule; `by` may have done so already, when the command is given again. */
+/**
+ * The new node gets the kind and election rule of the old one. If the command is repeated, `by` may have them already.
+ */
 async function joinInPlaceOf(old: number, by: number | undefined, flags: MemberOptions): Promise<JoinConfig> {
   await using access = new RemoteMembers(sourceOf(flags), systemClock);
   const seen = await access.look();
-  const seat = memberIn(seen, old) ?? (by === undefined ? undefined : memberIn(seen, by));
-  if (seat !== undefined) return { kind: seat.kind, election: seat.kind === 'voter' ? seat.election : 'neutral' };
+  const member = memberIn(seen, old) ?? (by === undefined ? undefined : memberIn(seen, by));
+  if (member !== undefined)
+    return { kind: member.kind, election: member.kind === 'voter' ? member.election : 'neutral' };
   if (seen.members.length > 0) throw noMember(seen, old);
-  throw new PhxError('UNAVAILABLE', `replace node ${old}: no member of the cluster answers`, {
-    hint: 'phxsql status shows how every node is',
+  throw new PhxError('UNAVAILABLE', `Cannot replace node ${old}: no member of the cluster answers.`, {
+    hint: 'Run `phxsql status` to see the state of each node.',
   });
 }
 
 function requireJoin(config: NodeConfig, { kind, election }: AddOptions): JoinConfig {
   if (config.join === null) {
-    throw new PhxError('CONFIG_INVALID', `add node ${config.node}: ${config.file} has no [join] table`, {
-      hint: '[join] makes a node join the cluster whose members [[nodes]] lists; without it a node founds a new one',
+    throw new PhxError('CONFIG_INVALID', `Cannot add node ${config.node}: ${config.file} has no [join] table.`, {
+      hint: 'Add a [join] table, so that the node joins the members in [[nodes]] instead of starting a new cluster.',
     });
   }
   const wrong =
@@ -224,17 +231,19 @@ function requireJoin(config: NodeConfig, { kind, election }: AddOptions): JoinCo
   if (!wrong) return config.join;
   throw new PhxError(
     'CONFIG_INVALID',
-    `add node ${config.node}: --kind or --election contradicts [join] of ${config.file}`,
+    `Cannot add node ${config.node}: --kind or --election contradicts [join] in ${config.file}.`,
     {
-      hint: 'change the file, or leave the flag out',
+      hint: 'Change the file, or leave the flag out.',
     },
   );
 }
 
-/** Looks at the members, and whether the node that is being started still runs. */
+/** Starts the node, and makes every poll of the members fail once the node has exited. */
 function watching(access: MemberAccess, config: NodeConfig): MemberAccess {
   const { started, check } = startNode(config);
-  say(`node ${config.node} ${started ? 'is started in the background' : 'runs'}; data in ${config.dataDir}`);
+  say(
+    `Node ${config.node} ${started ? 'is starting in the background' : 'is running'}, with its data in ${config.dataDir}.`,
+  );
   return {
     look: () => {
       check();
@@ -244,7 +253,7 @@ function watching(access: MemberAccess, config: NodeConfig): MemberAccess {
   };
 }
 
-/** Ids of members that this directory does not know (they joined from elsewhere). */
+/** Returns the ids of all members, including those that joined from elsewhere and have no directory here. */
 async function takenIds(flags: MemberOptions): Promise<readonly number[]> {
   await using access = new RemoteMembers(sourceOf(flags), systemClock);
   return (await access.look()).members.map(({ node }) => node);
@@ -256,14 +265,13 @@ function begin(flags: MemberOptions, source: StatusSource): { access: RemoteMemb
   return { access, options: { access, clock: systemClock, deadline, say } };
 }
 
-function again(what: string, { dir, config }: MemberOptions): string {
-  const where = config === undefined ? `--dir ${absoluteDir(dir)}` : `--config ${config}`;
-  return `what is done stays done; phxsql member ${what} ${where} goes on with it`;
+function again(command: string, flags: MemberOptions): string {
+  return `The finished steps are kept. Continue with \`phxsql member ${command}${whereFlag(flags)}\`.`;
 }
 
 async function finish({ json }: MemberOptions, seen: Seen): Promise<void> {
-  const text = json ? JSON.stringify(memberList(seen), null, 2) : listText(seen);
-  await new Promise<void>((resolve) => process.stdout.write(`${text}\n`, () => resolve()));
-  // Connections to nodes that are down would keep the process for a while.
+  if (json) await printJson(memberList(seen));
+  else await print(listText(seen));
+  // Connections to nodes that are down would keep the process alive for a while.
   process.exit(0);
 }

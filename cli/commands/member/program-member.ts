@@ -2,49 +2,54 @@ import { type Command, Option } from 'commander';
 import { DEFAULT_DIR, integer, nodeNumber } from '../../program-flags.ts';
 import type { AddOptions, MemberOptions, RemoveOptions, ReplaceOptions, SetOptions } from './member.ts';
 
+/** Declares the commands that change the members of a cluster. */
+
 export function addMemberCommands(program: Command): void {
-  const member = program.command('member').description('who belongs to the cluster: add, remove, replace nodes');
+  const member = program.command('member').description('list, add, remove and replace the nodes of the cluster');
   const common = (command: Command): Command =>
     command
-      .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
-      .option('--config <file>', 'or the configuration of one of its nodes, or of the new one')
-      .option('--timeout <seconds>', 'how long to go on trying', integer, 600)
+      .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
+      .option('--config <file>', 'the configuration file of a member or of the new node, instead of --dir')
+      .option('--timeout <seconds>', 'how long to keep trying', integer, 600)
       .option('--json', 'print the members as JSON when it is done');
   const kind = (): Option =>
-    new Option('--kind <kind>', 'voter: MySQL and a vote; learner: no vote; witness: no MySQL').choices([
+    new Option('--kind <kind>', 'a voter has MySQL and a vote, a learner has no vote, a witness has no MySQL').choices([
       ...['voter', 'learner', 'witness'],
     ]);
   const election = (): Option =>
-    new Option('--election <rule>', 'prefer: the others let it be master first; never: it is not elected').choices([
-      ...['prefer', 'neutral', 'never'],
-    ]);
+    new Option(
+      '--election <rule>',
+      'prefer: it gets the first chance to become master; never: it cannot become master',
+    ).choices([...['prefer', 'neutral', 'never']]);
   const load = async () => import('./member.ts');
-  common(program.command('members').description('as member list'))
+  common(program.command('members').description('the same as member list'))
     .addHelpText('after', '\nExample:\n  phxsql members --json\n')
     .action(async (flags: MemberOptions) => (await load()).memberListed(flags));
-  const maintenance = program
-    .command('maintenance')
-    .description('take a node out of service and keep it in the quorum');
+  const maintenance = program.command('maintenance').description('take a node out of service while it keeps its vote');
   for (const on of [true, false]) {
     const name = on ? 'on' : 'off';
     common(
       maintenance
         .command(name)
-        .description(on ? 'not elected, no new readers, its vote stays; a master hands over first' : 'in service again')
-        .argument('<node>', 'its id', nodeNumber),
+        .description(
+          on
+            ? 'keep a node from becoming master and from taking readers; a master switches over first'
+            : 'put a node back into service',
+        )
+        .argument('<node>', 'the node', nodeNumber),
     )
       .addHelpText(
         'after',
-        `\nIt is a value of the log, so it outlives restarts of everything. Readers that are there are cut after some seconds.\n\nExample:\n  phxsql maintenance ${name} 3\n`,
+        `\nThe setting is stored in the replicated log, so it survives restarts. When maintenance begins, the node's readers are\ndisconnected after a few seconds.\n\nExample:\n  phxsql maintenance ${name} 3\n`,
       )
       .action(async (node: number, flags: MemberOptions) => (await load()).setMaintenance(on, node, flags));
   }
-  const learner = program.command('learner').description('nodes that follow the log without a vote');
+  const learner = program.command('learner').description('add and remove replicas that have no vote');
   common(
     learner
       .command('add')
-      .description('as member add --kind learner')
-      .argument('[node]', 'a node that is connected already, or whose addition was broken off', nodeNumber),
+      .description('the same as member add --kind learner')
+      .argument('[node]', 'a node that is already running, or whose addition was interrupted', nodeNumber),
   )
     .addHelpText('after', '\nExamples:\n  phxsql learner add\n  phxsql learner add --config /etc/phxsql/node.toml\n')
     .action(async (node: number | undefined, flags: AddOptions) =>
@@ -54,27 +59,28 @@ export function addMemberCommands(program: Command): void {
     learner
       .command('remove')
       .description('remove a learner')
-      .argument('<node>', 'its id', nodeNumber)
-      .option('--delete-data', 'on this machine: delete its directory, too'),
+      .argument('<node>', 'the node', nodeNumber)
+      .option('--delete-data', 'also delete its directory, if it is on this machine'),
   )
     .addHelpText('after', '\nExample:\n  phxsql learner remove 4\n')
     .action(async (node: number, flags: RemoveOptions) => (await load()).learnerRemove(node, flags));
-  common(member.command('list').description('who is a member, who votes, how far behind each is'))
+  common(member.command('list').description('list the members, whether they vote, and how far behind they are'))
     .addHelpText('after', '\nExamples:\n  phxsql member list\n  phxsql member list --json | jq .members\n')
     .action(async (flags: MemberOptions) => (await load()).memberListed(flags));
   common(
     member
       .command('add')
-      .description('add a node; returns when it has caught up and votes')
-      .argument('[node]', 'a node that is connected already, or whose addition was broken off', nodeNumber),
+      .description('add a node, and wait until it has caught up and votes')
+      .argument('[node]', 'a node that is already running, or whose addition was interrupted', nodeNumber),
   )
     .addOption(kind())
     .addOption(election())
     .addHelpText(
       'after',
       `
-On a cluster on this machine it makes the next node in DIR and starts it. With --config FILE, on a new host, it starts the node
-of FILE in the background if it does not run yet; FILE has a [join] table, and [[nodes]] lists the node and members to ask.
+For a cluster on this machine, it creates the next node in DIR and starts it. On a new host, give --config FILE: it
+starts that node in the background unless it is running. FILE needs a [join] table, and its [[nodes]] must list the new
+node and some existing members.
 
 Examples:
   phxsql member add
@@ -86,29 +92,29 @@ Examples:
   common(
     member
       .command('remove')
-      .description('remove a node; a master hands over first')
-      .argument('<node>', 'its id', nodeNumber)
-      .option('--delete-data', 'on this machine: delete its directory, too'),
+      .description('remove a node; a master switches over first')
+      .argument('<node>', 'the node', nodeNumber)
+      .option('--delete-data', 'also delete its directory, if it is on this machine'),
   )
     .addHelpText('after', '\nExamples:\n  phxsql member remove 4\n  phxsql member remove 4 --delete-data\n')
     .action(async (node: number, flags: RemoveOptions) => (await load()).memberRemove(node, flags));
   common(
     member
       .command('replace')
-      .description('a new node takes the seat of one that is gone')
-      .argument('<node>', 'the id of the one that leaves', nodeNumber)
-      .option('--by <id>', 'a node that is connected already, or whose replacement was broken off', nodeNumber),
+      .description('replace a member with a new node')
+      .argument('<node>', 'the node that leaves', nodeNumber)
+      .option('--by <id>', 'the new node, if it is already running or the replacement was interrupted', nodeNumber),
   )
     .addHelpText(
       'after',
-      '\nThe new node is made and started as by `member add`.\n\nExamples:\n  phxsql member replace 3\n  phxsql member replace 3 --config /etc/phxsql/node.toml\n',
+      '\nThe new node is created and started as with `member add`.\n\nExamples:\n  phxsql member replace 3\n  phxsql member replace 3 --config /etc/phxsql/node.toml\n',
     )
     .action(async (node: number, flags: ReplaceOptions) => (await load()).memberReplace(node, flags));
   common(
     member
       .command('set')
       .description('change the election rule of a member')
-      .argument('<node>', 'its id', nodeNumber)
+      .argument('<node>', 'the node', nodeNumber)
       .addOption(election().makeOptionMandatory()),
   )
     .addHelpText('after', '\nExample:\n  phxsql member set 3 --election never\n')

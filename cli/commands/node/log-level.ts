@@ -1,21 +1,17 @@
-import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import type { LogLevel } from '../../../node/log-level.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
-import { print, printJson } from '../../output.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
+import { print, printJson, worded } from '../../output.ts';
+import { requireNode, sourceOf, type Where } from '../../status-source.ts';
 
 export type LogLevelOptions = Where & Readonly<{ json?: true; node?: number; process?: string }>;
 
 const ASK_MS = 3_000;
 
-/** `phxsql log level`: exits 1 if a node could not be told. */
+/** `phxsql log level`: exits with 1 if a node could not be reached. */
 export async function setLogLevel(level: LogLevel, flags: LogLevelOptions): Promise<void> {
   await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
-  if (flags.node !== undefined && clients.get(flags.node) === undefined) {
-    const known = clients.nodes.map(({ id }) => id).join(', ');
-    throw new PhxError('CONFIG_INVALID', `set log level: the cluster has nodes ${known}`);
-  }
+  if (flags.node !== undefined) requireNode(clients.nodes, flags.node);
   const answers = await clients.each(async (client, node) => {
     if (flags.node !== undefined && node.id !== flags.node) return false;
     await client.logLevel(level, flags.process ?? '', ASK_MS);
@@ -27,7 +23,7 @@ export async function setLogLevel(level: LogLevel, flags: LogLevelOptions): Prom
     .map((answer) => ({ node: answer.node, ...('error' in answer ? { error: answer.error } : { level }) }));
   if (flags.json) await printJson(told);
   for (const { node, ...answer } of flags.json ? [] : told) {
-    await print(`node ${node}: ${'error' in answer ? answer.error : `${whose} log ${level}`}`);
+    await print(`node ${node}: ${'error' in answer ? worded(answer.error) : `${whose} log ${level}`}`);
   }
   process.exit(told.some((answer) => 'error' in answer) ? 1 : 0);
 }

@@ -6,25 +6,27 @@ import type { NodeStopOptions } from './node-stop.ts';
 import type { SwitchoverOptions } from './switchover.ts';
 import type { FinalizeOptions } from './upgrade.ts';
 
+/** Declares the commands that operate a running cluster: switchover, node restart, force-quorum and upgrade. */
+
 export function addSwitchoverCommand(program: Command): void {
   program
     .command('switchover')
-    .description('make another node the master, as planned: its sessions are cut, nothing else is lost')
+    .description('make another node the master; sessions on the old master are closed, and no commit is lost')
     .argument(
       '[node]',
-      'the next master (default: a preferred node, else the freshest slave that may be elected)',
+      'the next master (default: a preferred node, or else the eligible replica with the least lag)',
       nodeNumber,
     )
-    .option('--json', 'print what came of it as JSON')
-    .option('--timeout <seconds>', 'how long it may take before it is given up', integer, 10)
-    .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
-    .option('--config <file>', 'or the configuration of one of its nodes')
+    .option('--json', 'print the result as JSON')
+    .option('--timeout <seconds>', 'give up after this long', integer, 10)
+    .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
+    .option('--config <file>', "a node's configuration file, instead of --dir")
     .addHelpText(
       'after',
       `
-Nothing is closed before the next master is close behind; if a step fails the old one goes on as master.
-The master carries it out: Ctrl-C ends the waiting, not the switchover.
-Exit status: 0 done, 1 refused or undone (the master is the same), 3 nobody can tell yet (phxsql status will).
+Writes continue until the next master has nearly caught up. If a step fails, the old master stays the master.
+The master carries out the switchover, so Ctrl-C only ends the waiting. --verbose shows how long each step took.
+Exit status: 0 if it is done, 1 if it was refused or undone, 3 if the result is not known yet (see phxsql status).
 
 Examples:
   phxsql switchover
@@ -36,27 +38,25 @@ Examples:
     );
 }
 
-/** `node` is the command it belongs to; that has --config, too. */
+/** `node` is the parent command, which has its own --config flag. */
 export function addRestartCommand(node: Command): void {
   node
     .command('restart')
-    .description('restart nodes of this machine, one after the other, the master after a switchover')
-    .argument('[node]', 'which one (default: that of --config)', nodeNumber)
-    .option('--all', 'all nodes, the master last')
-    .option(
-      '--new-data',
-      "its MySQL takes another node's data; what it has is kept beside it, as with data that diverged",
-    )
-    .option('--timeout <seconds>', 'how long each may take to be healthy again', integer, 120)
-    .option('--json', 'print which were restarted as JSON')
-    .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
-    .option('--config <file>', 'or the configuration of the node')
+    .description('restart nodes on this machine one at a time; a master switches over first')
+    .argument('[node]', 'the node (default: that of --config)', nodeNumber)
+    .option('--all', 'restart all nodes, the master last')
+    .option('--new-data', "clone another node's data; the old data directory is set aside, as after a divergence")
+    .option('--timeout <seconds>', 'how long to wait for each node to be healthy again', integer, 120)
+    .option('--json', 'print the restarted nodes as JSON')
+    .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
+    .option('--config <file>', "a node's configuration file, instead of --dir")
     .addHelpText(
       'after',
       `
-Refused where the others would be no majority. Whoever runs the nodes (phxsql cluster start, systemd) starts them again, with what
-is installed by then. It may be broken off: the node that is under way comes back by itself, the others are left as they are.
-With --new-data it returns when the copy is there (mind --timeout), and the data stays as it is where nobody else has it.
+It refuses if the other nodes would not be a majority. Whatever runs a node (phxsql cluster start, systemd) starts it
+again, with the version that is installed by then. If you interrupt it, the current node comes back by itself and the
+rest are left alone. With --new-data it returns when the clone is done, so give a long --timeout. A node keeps its data
+if no other node has that data.
 
 Examples:
   phxsql node restart 2
@@ -74,17 +74,18 @@ Examples:
 export function addStartStopCommands(node: Command): void {
   const where = (command: Command): Command =>
     command
-      .argument('[node]', 'which one, of a cluster on this machine', nodeNumber)
-      .option('--timeout <seconds>', 'how long it may take', integer, 120)
-      .option('--json', 'print what came of it as JSON')
-      .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
-      .option('--config <file>', 'or the configuration of the node');
-  where(node.command('stop').description('stop a node of this machine, the master after a switchover'))
-    .option('--force', 'although the others would be no majority')
+      .argument('[node]', 'the node (default: that of --config)', nodeNumber)
+      .option('--timeout <seconds>', 'how long to wait', integer, 120)
+      .option('--json', 'print the result as JSON')
+      .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
+      .option('--config <file>', "a node's configuration file, instead of --dir");
+  where(node.command('stop').description('stop a node on this machine; a master switches over first'))
+    .option('--force', 'stop it even if the other nodes are no majority')
     .addHelpText(
       'after',
       `
-It stays stopped until node start (or cluster start); under a service manager stop the service instead, which would start it again.
+The node stays stopped until phxsql node start or phxsql cluster start. If a service manager runs the node, stop the
+service instead, because the manager would start the node again.
 
 Examples:
   phxsql node stop 3
@@ -94,7 +95,7 @@ Examples:
     .action(async (which: number | undefined, _: unknown, command: Command) =>
       (await import('./node-stop.ts')).stopNode(which, command.optsWithGlobals<NodeStopOptions>()),
     );
-  where(node.command('start').description('start a node of this machine in the background'))
+  where(node.command('start').description('start a node on this machine in the background'))
     .addHelpText('after', '\nExamples:\n  phxsql node start 3\n  phxsql node start --config /etc/phxsql/node.toml\n')
     .action(async (which: number | undefined, _: unknown, command: Command) =>
       (await import('./node-stop.ts')).startStopped(which, command.optsWithGlobals<NodeStopOptions>()),
@@ -104,22 +105,23 @@ Examples:
 export function addForceCommand(program: Command): void {
   program
     .command('force-quorum')
-    .description('a majority is lost for ever: go on with those that are left. Dangerous')
+    .description('dangerous: continue with the surviving voters after a majority is lost for good')
     .argument('<survivors...>', 'the one or two voters that are left', (text: string, before: number[] = []) => [
       ...before,
       nodeNumber(text),
     ])
-    .option('--others-are-lost-for-ever', 'you have made sure that they never run again with their data')
+    .option('--others-are-lost-for-ever', 'confirm that the other voters will never run again with their data')
     .option('--timeout <seconds>', 'how long to wait for a master and for the removals', integer, 120)
-    .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
-    .option('--config <file>', 'or the configuration of one of its nodes')
+    .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
+    .option('--config <file>', "a node's configuration file, instead of --dir")
     .option('--json', 'print the members as JSON when it is done')
     .addHelpText(
       'after',
       `
-Only when the disks of the others are gone: while they may live, repair them, or wait. What they alone had acknowledged is lost; if they
-run on somewhere there are two clusters. Of five voters with two left name both: what either of them has is kept. Without
---others-are-lost-for-ever it only says what it would do. It is refused while there is a majority, and while one of the others answers.
+Use this only when the disks of the other voters are gone. If they might come back, repair them or wait. Commits that
+only they had acknowledged are lost, and if they are still running somewhere there will be two clusters. If two of five
+voters are left, name both, so that what either has is kept. Without --others-are-lost-for-ever the command only says
+what it would do. It refuses while there is a majority, and while one of the other voters answers.
 
 Example:
   phxsql force-quorum 1 --others-are-lost-for-ever
@@ -133,18 +135,18 @@ Example:
 export function addUpgradeCommand(program: Command): void {
   program
     .command('upgrade')
-    .description('what belongs to upgrading the nodes one after the other')
+    .description('finish a rolling upgrade')
     .command('finalize')
-    .description('say that all nodes run their new version: from here on there is no way back')
-    .option('--json', 'print what came of it as JSON')
-    .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
-    .option('--config <file>', 'or the configuration of one of its nodes')
+    .description('declare that all nodes run the new MySQL series; this cannot be undone')
+    .option('--json', 'print the result as JSON')
+    .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
+    .option('--config <file>', "a node's configuration file, instead of --dir")
     .addHelpText(
       'after',
       `
-While nodes run different series of MySQL (8.4 and 9.7) the newer ones are not elected as long as an older voter is alive: an older
-MySQL cannot follow a newer one. Upgrade all (phxsql node restart), then finalize; it is refused until all members are connected
-and have reached the same series.
+An older MySQL cannot replicate from a newer one. So while nodes run different MySQL series, such as 8.4 and 9.7, the
+newer ones cannot become master as long as an older voter is alive. Upgrade every node with phxsql node restart, then
+finalize. The command refuses until all members are connected and run the same series.
 
 Example:
   phxsql upgrade finalize

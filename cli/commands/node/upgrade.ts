@@ -3,7 +3,7 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { rpcAddress } from '../../../base/topology.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
-import { print, printJson } from '../../output.ts';
+import { print, printJson, worded } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
 
 export type FinalizeOptions = Readonly<{ json?: true; dir: string; config?: string }>;
@@ -16,13 +16,13 @@ export async function finalizeUpgrade(flags: FinalizeOptions): Promise<void> {
   const { master, nodes } = await new StatusCollector(source, systemClock).collect(FINALIZE_MS_MAX);
   const rpc = nodes.find(({ id }) => id === master)?.rpc;
   if (rpc === undefined) {
-    throw new PhxError('NO_MASTER', 'finalize upgrade: there is no master', {
-      hint: 'phxsql status says what each node waits for',
+    throw new PhxError('NO_MASTER', 'Cannot finalize the upgrade, because there is no master.', {
+      hint: 'Run `phxsql status` to see why.',
     });
   }
   const client = createBinlogsvrClient(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, master);
   const { accepted, reason } = await client.finalizeUpgrade(FINALIZE_MS_MAX);
   if (flags.json) await printJson({ finalized: accepted, reason });
-  else await print(accepted ? `finalized: ${reason}` : `not finalized: ${reason}`);
+  else await print(worded(`The upgrade is ${accepted ? '' : 'not '}finalized: ${reason}`));
   process.exit(accepted ? 0 : 1);
 }

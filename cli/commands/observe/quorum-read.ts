@@ -1,11 +1,14 @@
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { addressText } from '../../../base/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { NodeStatus, View } from '../../../proto/binlogsvr-types.ts';
-import { print, printJson } from '../../output.ts';
+import { isVerbose, print, printJson, worded } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';
+
+/** `phxsql master` and `phxsql gtid`, whose answers a majority of the voters has confirmed. */
 
 export type QuorumOptions = Where & Readonly<{ json?: true }>;
 
@@ -13,8 +16,7 @@ const ASK_MS = 1_000;
 const BARRIER_MS = 3_000;
 
 /**
- * The state of the log as a majority has it: everything chosen before the question is applied on the node that answers. Whichever
- * node is first.
+ * Returns the view of the first node that has applied everything which was committed before the question.
  * @throws PhxError NO_QUORUM
  */
 async function agreed(clients: NodeClients): Promise<View> {
@@ -24,13 +26,13 @@ async function agreed(clients: NodeClients): Promise<View> {
   } catch {
     const answers = await clients.each((client) => client.barrier(BARRIER_MS));
     const why = answers.map((answer) => `node ${answer.node}: ${'error' in answer ? answer.error : 'answers now'}`);
-    throw new PhxError('NO_QUORUM', `ask a majority: ${why.join('; ')}`, {
-      hint: 'without a majority of voters nobody can tell; phxsql status shows what each node believes',
+    throw new PhxError('NO_QUORUM', `No majority of the voters answers: ${why.join('; ')}`, {
+      hint: 'Run `phxsql status` to see which nodes are down.',
     });
   }
 }
 
-/** `phxsql master`: exits 1 if the log names none, or no majority answers. */
+/** `phxsql master`: exits with 1 if there is no master, or no majority answers. */
 export async function showMaster(flags: QuorumOptions): Promise<void> {
   await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
   const view = await agreed(clients);
@@ -44,7 +46,7 @@ export async function showMaster(flags: QuorumOptions): Promise<void> {
   const answer = {
     master,
     epoch: view.epoch,
-    /** By the holder's own word, asked after the majority was. */
+    /** The master itself reports this, after the majority has answered. */
     leaseRemainingMs: serves ? Math.floor(lease?.remainingMs ?? 0) : 0,
     appliedIndex: view.appliedIndex,
     host: master === null ? null : (node?.host ?? null),
@@ -52,15 +54,17 @@ export async function showMaster(flags: QuorumOptions): Promise<void> {
     mysql: master === null ? null : (node?.mysql ?? null),
   };
   if (flags.json) await printJson(answer);
-  else if (master === null) await print(`epoch ${view.epoch} is closed: an election is due`);
+  else if (master === null) await print('There is no master. A new one has to be elected.');
   else {
-    const held = serves ? `lease ${answer.leaseRemainingMs} ms` : 'it does not confirm its lease';
-    await print(`node ${master}  ${answer.host}:${answer.rw}  epoch ${view.epoch}  ${held}`);
+    const address = addressText({ host: answer.host ?? '?', port: answer.rw ?? 0 });
+    const doubt = serves ? '' : '  (it does not confirm its lease)';
+    const details = isVerbose() ? `  epoch ${view.epoch}  lease ${answer.leaseRemainingMs} ms` : '';
+    await print(`node ${master}  ${address}${doubt}${details}`);
   }
   process.exit(master === null ? 1 : 0);
 }
 
-/** `phxsql gtid`: what the log holds, by a majority, and what each MySQL has executed of it. */
+/** `phxsql gtid`: shows the committed GTIDs, and which of them each MySQL lacks. */
 export async function showGtid(flags: QuorumOptions): Promise<void> {
   await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
   const view = await agreed(clients);
@@ -76,7 +80,7 @@ export async function showGtid(flags: QuorumOptions): Promise<void> {
     const rows = nodes.map(({ node, transactions, lacks, reason }) => [
       String(node),
       transactions === null ? '-' : String(transactions),
-      reason || (lacks === null ? 'has no MySQL' : lacks === '' ? 'nothing' : lacks),
+      worded(reason) || (lacks === null ? 'has no MySQL' : lacks === '' ? 'nothing' : lacks),
     ]);
     const head = [`log: ${log.count()} transactions`, ...lines(view.gtidSet), ''];
     await print([...head, ...columns([['node', 'behind', 'lacks'], ...rows])].join('\n'));

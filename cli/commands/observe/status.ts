@@ -15,25 +15,25 @@ export type StatusOptions = Readonly<{
   timeout?: number;
 }>;
 
-/** The whole command answers within 2 s, so what a busy machine took to start it is taken from the nodes' time. */
+/** The command answers within 2 s, so the time that a busy machine took to start it is taken from the nodes' time. */
 const ASKING_ENDS_MS = 1700;
 const ASKING_MS_MIN = 400;
-/** Then in all, where it would not have an answer otherwise. */
+/** The time for a second poll, if every node was too late for the first. */
 const BUSY_MS_MAX = 5000;
 
-/** `phxsql status`: exits 0 if there is a master, 1 if not. */
+/** `phxsql status`: exits with 0 if there is a master, and with 1 if there is none. */
 export async function showStatus(flags: StatusOptions): Promise<void> {
   const collector = new StatusCollector(sourceOf(flags), systemClock);
   const timeoutMs = flags.timeout === undefined ? askingMs() : flags.timeout * 1000;
   if (flags.lastFailover) return await showLastFailover(collector, timeoutMs, flags.json === true);
   const { status, replies } = await collector.look(timeoutMs);
-  // Nobody had the time to answer: that says nothing of the nodes.
+  // If no node answered in time, this machine is probably too busy, which says nothing about the nodes.
   const busy = flags.timeout === undefined && [...replies.values()].every((reply) => isLate(reply));
   const shown = busy ? await collector.collect(BUSY_MS_MAX) : status;
   const where = whereFlag(flags);
   if (flags.json) await printJson({ ...shown, verdict: verdictOf(shown, where) });
   else await print(statusText(shown, paintFor(process.stdout), where));
-  // Connections to nodes that are down would keep the process for a while.
+  // Connections to nodes that are down would keep the process alive for a while.
   process.exit(shown.master === null ? 1 : 0);
 }
 
@@ -43,7 +43,7 @@ function askingMs(): number {
   return Math.max(ASKING_MS_MIN, Math.min(STATUS_TIMEOUT_MS, ASKING_ENDS_MS - performance.now()));
 }
 
-/** `phxsql status --last-failover`: exits 1 if nobody remembers one. */
+/** `phxsql status --last-failover`: exits with 1 if no node remembers one. */
 async function showLastFailover(collector: StatusCollector, timeoutMs: number, json: boolean): Promise<void> {
   const last = lastFailover((await collector.ask(timeoutMs)).replies);
   if (json) await printJson(last);

@@ -6,11 +6,11 @@ import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
 
 export type WatchOptions = Where & Readonly<{ json?: true; interval: number }>;
 
-/** `phxsql watch`: until Ctrl-C; on a terminal a table in place, else a line for each change. */
+/** `phxsql watch`: shows the status until Ctrl-C. */
 export async function watch(flags: WatchOptions): Promise<void> {
   const collector = new StatusCollector(sourceOf(flags), systemClock);
   const view = new LiveView(process.stdout, whereFlag(flags));
-  process.stdout.on('error', () => process.exit(0)); // whoever read it has seen enough
+  process.stdout.on('error', () => process.exit(0)); // the reader has seen enough
   for (;;) {
     const status = await collector.collect();
     if (flags.json) process.stdout.write(`${JSON.stringify(status)}\n`);

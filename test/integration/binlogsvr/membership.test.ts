@@ -12,7 +12,7 @@ import type { LeaseTimes, NodeAddress } from '../../../base/topology.ts';
 import { type Binlogsvr, type BinlogsvrOptions, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
 import type { Applied } from '../../../binlogsvr/state/state-types.ts';
 import { RemoteMembers } from '../../../cli/member/access.ts';
-import { added, elected, removed, replaced, seated } from '../../../cli/member/goals.ts';
+import { added, elected, joined, removed, replaced } from '../../../cli/member/goals.ts';
 import { reach } from '../../../cli/member/reach.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { MemberChange, MemberOutcome, NodeStatus } from '../../../proto/binlogsvr-types.ts';
@@ -176,7 +176,7 @@ test('phxsql member: a node that joins is added, its address is in every view, o
   const source = { cluster: 'members', nodes: known, security: SECURITY, nodeDirs: new Map(), self: nodeId(4) };
   await using access = new RemoteMembers(source, systemClock);
   const options = { access, clock: systemClock, deadline: systemClock.now() + 15_000, say: () => {} };
-  await reach(seated(4, ''), options);
+  await reach(joined(4, ''), options);
   const { members } = await reach(added(4, 'voter', 'never', ''), options);
   expect(members).toMatchObject([{ node: 1 }, { node: 2 }, { node: 3 }, { node: 4, kind: 'voter', election: 'never' }]);
   await expect
@@ -190,7 +190,7 @@ test('phxsql member: a node that joins is added, its address is in every view, o
   const { members: left } = await reach(removed(3, ''), options);
   expect(left.map(({ node }) => node)).toEqual([1, 2, 4]);
   await start(5, [4], true);
-  await reach(seated(5, ''), { ...options });
+  await reach(joined(5, ''), { ...options });
   const { members: replacedOnes } = await reach(replaced(2, 5, ''), options);
   expect(replacedOnes.map(({ node }) => node).sort()).toEqual([1, 4, 5]);
 });

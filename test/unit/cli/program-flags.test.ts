@@ -4,6 +4,7 @@ import { buildProgram } from '../../../cli/program.ts';
 import { nodeNumber, pastTime } from '../../../cli/program-flags.ts';
 
 const NOW = Date.UTC(2026, 5, 1, 12);
+const all = (command: Command): Command[] => [command, ...command.commands.flatMap(all)];
 
 it.each([
   ['90', '2026-06-01T11:58:30.000Z'],
@@ -21,11 +22,19 @@ it.each(['', 'yesterday', '2026-02-30', '2026-13-01', '2026-01-31 25:00', '31.1.
 );
 
 it('every argument that names a node takes node-2 as well as 2', () => {
-  const all = (command: Command): Command[] => [command, ...command.commands.flatMap(all)];
   const parsers = all(buildProgram())
     .flatMap((command) => [...command.registeredArguments, ...command.options])
     .filter((each) => ['node', 'by'].includes(each.name()));
   expect(parsers.length).toBeGreaterThan(12);
   for (const { parseArg } of parsers) expect(parseArg?.('node-2', undefined)).toBe(2);
   expect(() => nodeNumber('db2')).toThrow(/such as 2 or node-2/);
+});
+
+it('no help text uses a term of the protocol, or calls a replica a slave', () => {
+  const lines = all(buildProgram()).flatMap((command) => {
+    let help = '';
+    command.configureOutput({ writeOut: (text) => (help += text) }).outputHelp();
+    return help.split('\n');
+  });
+  expect(lines.filter((line) => /\b(epoch|instance|ballot|slave)s?\b/.test(line))).toEqual([]);
 });

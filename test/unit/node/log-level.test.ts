@@ -31,7 +31,7 @@ describe('log level', () => {
   });
 
   it('is refused when there is no such level', () => {
-    expect(() => askForLevel('loud', '')).toThrow(/'loud' is none of debug, info, warn, error/);
+    expect(() => askForLevel('loud', '')).toThrow(/'loud' is not one of debug, info, warn, error/);
     expect(() => startLevel({ PHXSQL_LOG_LEVEL: 'verbose' })).toThrow(/PHXSQL_LOG_LEVEL/);
     expect(isLevelMessage({ kind: 'logLevel', level: 'loud', process: '' })).toBe(false);
   });

@@ -41,7 +41,7 @@ test('the newest one, put together from both nodes', () => {
         90 ms  promoted
        120 ms  first write
 
-Each node counts from its own first mark; how far their wall clocks are apart nobody knows.`);
+Each node counts from its own first step. The clocks of the nodes may differ.`);
 });
 
 test('since when the master is master, and why', () => {

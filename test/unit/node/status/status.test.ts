@@ -78,9 +78,9 @@ describe('status', () => {
     expect(told(0)).toEqual([
       "XA transaction X'61',X'62',7 has been prepared for 3 h 5 min (u:5); end it through a read-write port with XA COMMIT X'61',X'62',7 or XA ROLLBACK X'61',X'62',7",
       "XA transaction X'63',X'',1 has been prepared for 1 min (u:6); end it through a read-write port with XA COMMIT X'63',X'',1 or XA ROLLBACK X'63',X'',1",
-      'until the end of what is prepared the log behind it is kept, beyond its cap too, and a failover takes longer',
+      'until every prepared XA transaction has ended, the log is kept beyond its size limit and a failover takes longer',
     ]);
-    expect(told(4)[2]).toContain('and of 4 or more others that XA RECOVER CONVERT XID lists');
+    expect(told(4)[2]).toContain('XA RECOVER CONVERT XID lists at least 4 more');
     expect(merge(up(1, {}, {}, { preparedXa: [], preparedXaMore: 2 }), up(2), up(3)).warnings).toEqual([]);
   });
 

@@ -4,7 +4,7 @@ import { PhxError } from '../../../../../base/errors.ts';
 import type { Clock } from '../../../../../base/ports.ts';
 import { plan } from '../../../../../cli/commands/member/force-quorum.ts';
 import { planCluster, withNewNode, withoutNode } from '../../../../../cli/local/cluster-dir.ts';
-import { added, copied, elected, removed, replaced, seated, serving } from '../../../../../cli/member/goals.ts';
+import { added, copied, elected, joined, removed, replaced, serving } from '../../../../../cli/member/goals.ts';
 import { listText, memberList } from '../../../../../cli/member/list.ts';
 import { type Goal, type MemberAccess, reach } from '../../../../../cli/member/reach.ts';
 import { type Seen, seenOf, whomToAsk } from '../../../../../cli/member/seen.ts';
@@ -59,9 +59,9 @@ it('force-quorum without any log says where the data still is', () => {
     }
   };
   expect(refusal({ 1: up(1, [], 0, forgot), 2: up(2, [], 0, forgot), 3: DOWN })).toMatch(
-    /no node that answers has a log: 1, 2; if one node still has its store, .* the data is still in their MySQLs/,
+    /no node that answers has a log: 1, 2; If one node still has its store, .* the data is still in MySQL/,
   );
-  expect(refusal({ 1: DOWN, 2: DOWN, 3: DOWN })).toMatch(/no node tells who belongs/);
+  expect(refusal({ 1: DOWN, 2: DOWN, 3: DOWN })).toMatch(/no reachable node knows the members/);
 });
 
 describe('what a member lacks', () => {
@@ -74,23 +74,23 @@ describe('what a member lacks', () => {
   const witness = [...THREE, seat(4, 'witness')];
 
   it.each([
-    ['down', seated(4, ''), three(THREE, 1, { 4: DOWN }), /does not answer: connection refused/],
+    ['down', joined(4, ''), three(THREE, 1, { 4: DOWN }), /does not answer: connection refused/],
     [
       'starting',
-      seated(4, ''),
+      joined(4, ''),
       three(THREE, 1, { 4: up(4, [], 0, { baseline: false, voting: false, votingReason: 'joining: waiting' }) }),
       /^joining: waiting/,
     ],
-    ['taken in', seated(4, ''), learner({}), /^$/],
-    ['behind', added(4, 'voter', 'neutral', ''), learner({ appliedIndex: 60 }), /catches up: its log lacks 40/],
-    ['caught up', added(4, 'voter', 'neutral', ''), learner({}), /becomes a voter/],
+    ['taken in', joined(4, ''), learner({}), /^$/],
+    ['behind', added(4, 'voter', 'neutral', ''), learner({ appliedIndex: 60 }), /is catching up: its log lacks 40/],
+    ['caught up', added(4, 'voter', 'neutral', ''), learner({}), /becoming a voter/],
     ['silent', added(4, 'voter', 'neutral', ''), three(FOUR, 2, { 4: DOWN }), /^does not answer$/],
     ['its successor silent', replaced(3, 4, ''), three(FOUR, 2, { 4: DOWN }), /^node 4 does not answer$/],
     ['a learner for good', added(4, 'learner', 'neutral', ''), learner({}), /^$/],
     ['a member with a vote', added(4, 'voter', 'neutral', ''), fourth({}), /^$/],
     ['its vote not counted yet', serving(4, 'voter', ''), fourth({ voting: false, votingReason: 'x' }), /^x$/],
     ['mysqld starting', serving(4, 'voter', ''), fourth({ role: 'recovering' }), /its MySQL is recovering/],
-    ['mysqld behind', serving(4, 'voter', ''), fourth({ executed: 1 }), /its MySQL lacks 99 instances/],
+    ['mysqld behind', serving(4, 'voter', ''), fourth({ executed: 1 }), /its MySQL lacks 99 entries/],
     ['to be cloned', serving(4, 'voter', ''), fourth({ needsClone: 'lacks a' }), /lacks a; it has to be cloned/],
     ['no agent yet', serving(4, 'voter', ''), fourth({ role: null }), /agent has not reported/],
     ['all there', serving(4, 'voter', ''), fourth({}), /^$/],
@@ -100,14 +100,24 @@ describe('what a member lacks', () => {
       three(witness, 3, { 4: up(4, witness, 3, { role: null }) }),
       /^$/,
     ],
-    ['the master to be removed', removed(1, ''), three(), /hands over first/],
-    ['another one', removed(3, ''), three(), /asked of the master/],
+    ['the master to be removed', removed(1, ''), three(), /switches over first/],
+    ['another one', removed(3, ''), three(), /waiting for the master/],
     ['removed', removed(3, ''), three([seat(1), seat(2)], 2), /^$/],
-    ['removed, and a majority has yet to say so', removed(3, ''), unled([seat(1), seat(2)], 2), /yet to say/],
-    ['replaced, and a majority has yet to say so', replaced(3, 4, ''), unled([seat(1), seat(4)], 2), /yet to say/],
-    ['removed, but nobody answers', removed(3, ''), seen({ 1: DOWN, 2: DOWN }), /asked/],
+    [
+      'removed, and a majority has yet to say so',
+      removed(3, ''),
+      unled([seat(1), seat(2)], 2),
+      /to confirm the change/,
+    ],
+    [
+      'replaced, and a majority has yet to say so',
+      replaced(3, 4, ''),
+      unled([seat(1), seat(4)], 2),
+      /to confirm the change/,
+    ],
+    ['removed, but nobody answers', removed(3, ''), seen({ 1: DOWN, 2: DOWN }), /waiting for the master/],
     ['replaced', replaced(3, 4, ''), three([seat(1), seat(2), seat(4)], 3), /^$/],
-    ['to be replaced', replaced(3, 4, ''), learner({ appliedIndex: 1 }), /node 4 catches up: its log lacks 99/],
+    ['to be replaced', replaced(3, 4, ''), learner({ appliedIndex: 1 }), /node 4 is catching up: its log lacks 99/],
     [
       'a living one is not replaced before there is a copy',
       copied(3, 4, 'voter', ''),
@@ -123,7 +133,7 @@ describe('what a member lacks', () => {
       seen({ 1: up(1, FOUR, 2, MASTER), 3: DOWN, 4: up(4, FOUR, 2, { executed: 1 }) }),
       /^$/,
     ],
-    ['another rule', elected(3, 'never', ''), three(), /becomes never/],
+    ['another rule', elected(3, 'never', ''), three(), /changing it to never/],
     ['the rule it has', elected(3, 'neutral', ''), three(), /^$/],
   ] as readonly (readonly [string, Goal, Seen, RegExp])[])('%s', (_, goal, now, missing) => {
     expect(goal.missing(now)).toMatch(missing);
@@ -132,7 +142,7 @@ describe('what a member lacks', () => {
   it('what will never be is an error that says what to do', () => {
     const membership = { kind: 'removed', election: 'neutral', standRefusal: '', standInMs: 0, handOverTo: 0 } as const;
     const gone = three(THREE, 2, { 4: up(4, THREE, 2, { membership }) });
-    expect(() => seated(4, '').missing(gone)).toThrow(
+    expect(() => joined(4, '').missing(gone)).toThrow(
       expect.objectContaining({ hint: expect.stringMatching(/empty/) }),
     );
     expect(() => added(3, 'witness', 'neutral', '').missing(three())).toThrow(/it is a voter already/);
@@ -229,7 +239,8 @@ describe('a change is asked for until the log shows it', () => {
     members.answers = Array.from({ length: 999 }, () => ({ code: 'BUSY', reason: 'binding a fresh store' }));
     await expect(run(members)).rejects.toMatchObject({
       code: 'TIMEOUT',
-      message: 'remove node 3: not in time: is asked of the master (last answer: binding a fresh store)',
+      message:
+        'remove node 3: timed out: waiting for the master to make the change (last answer: binding a fresh store)',
       hint: 'ask again',
     });
   });
@@ -271,7 +282,7 @@ describe('a change is asked for until the log shows it', () => {
         }),
     };
     const { said } = await run(looking, added(4, 'voter', 'neutral', ''));
-    expect(said).toEqual([90, 70, 50, 30].map((left) => `add node 4: catches up: its log lacks ${left} instances`));
+    expect(said).toEqual([90, 70, 50, 30].map((left) => `add node 4: is catching up: its log lacks ${left} entries`));
   });
 });
 
@@ -322,7 +333,7 @@ describe('the list', () => {
       'node kind election maintenance storeId host rpc rw ro dump mysql reachable voting logBehind mysqlBehind reason';
     for (const member of list.members) expect(Object.keys(member)).toEqual(names.split(' '));
     const text = listText(now);
-    expect(text).toContain('configuration 7: 3 vote, 1 of them may be lost');
+    expect(text).toContain('3 voters; the cluster survives the loss of 1.');
     expect(text).toMatch(/3 +voter +neutral +\? +127\.0\.0\.1:17020 +- +- +connection refused/);
     expect(text).toMatch(/4 +learner +- +no +127\.0\.0\.1:17030 +0 +10/);
   });
