@@ -14,7 +14,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { createServer } from 'node:net';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { Command } from 'commander';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
@@ -222,7 +222,7 @@ describe.runIf(OLD_NODE !== undefined)('under an older Node', () => {
     const installed = join(realpathSync(arena.dir), 'node_modules', 'phxsql');
     mkdirSync(join(installed, 'dist', 'cli'), { recursive: true });
     mkdirSync(join(installed, 'bin'));
-    cpSync(BIN, join(installed, 'bin', 'phxsql.js'));
+    cpSync(dirname(BIN), join(installed, 'bin'), { recursive: true });
     writeFileSync(join(installed, 'package.json'), '{"type":"module"}');
     writeFileSync(join(installed, 'dist', 'cli', 'main.js'), main);
     return installed;
