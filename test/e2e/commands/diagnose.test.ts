@@ -153,7 +153,7 @@ describe.runIf(FULL)('diagnosing a cluster', { timeout: 240_000 }, () => {
     await cluster.resume();
     const [resumed] = await outage(since, /^the nodes were down/);
     expect(resumed?.what).toMatch(/^writes resumed after at most /);
-    expect(await cluster.cli(['events'])).not.toMatch(INTERNAL);
+    expect((await cluster.cli(['events'])).split('\n').filter((line) => INTERNAL.test(line))).toEqual([]);
   });
 
   /** Waits until doctor fails, and both reports the node and gives the cause from its logs. */
