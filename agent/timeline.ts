@@ -162,7 +162,9 @@ class Track {
     if (this.#began === null) return;
     const kind = this.#marks.has('asked') ? 'switchover' : 'failover';
     const marks = [...this.#marks].map(([name, ms]) => ({ name, ms }));
-    this.#log.event(kind, `timeline of a ${kind}`, {
+    // A cluster's first election follows no failure.
+    const first = epoch === 1 && kind === 'failover';
+    this.#log.event(first ? 'election' : kind, `timeline of ${first ? 'the first start' : `a ${kind}`}`, {
       side: this.#side,
       epoch,
       end,

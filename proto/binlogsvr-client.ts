@@ -8,6 +8,7 @@ import type {
   HoldReply,
   HoldRequest,
   LeaseReply,
+  LogsRequest,
   MemberChange,
   MemberOutcome,
   MembershipClient,
@@ -130,6 +131,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   async events(since: number, max: number, timeoutMs: number): Promise<readonly string[]> {
     return (await this.#call<{ lines: readonly string[] }>(this.#admin, 'events', { since, max }, timeoutMs)).lines;
+  }
+
+  async logs(request: LogsRequest, timeoutMs: number): Promise<string> {
+    return (await this.#call<{ pageJson: string }>(this.#admin, 'logs', request, timeoutMs)).pageJson;
   }
 
   async logLevel(level: string, process: string, timeoutMs: number): Promise<void> {

@@ -368,6 +368,8 @@ export interface NodeToolClient {
   events(since: number, max: number, timeoutMs: number): Promise<readonly string[]>;
   /** How much the processes of the node log (`process` '': all of them), until they are started again. @throws PhxError CONFIG_INVALID */
   logLevel(level: string, process: string, timeoutMs: number): Promise<void>;
+  /** Returns a page of the node's log files as JSON (node/log-reader.ts). */
+  logs(request: LogsRequest, timeoutMs: number): Promise<string>;
 }
 
 /** Administration of who belongs to the cluster and who leads it. */
@@ -405,3 +407,5 @@ export interface BinlogsvrClient extends AsyncDisposable {
   lease(timeoutMs: number): Promise<LeaseReply>;
   status(timeoutMs: number): Promise<NodeStatus>;
 }
+
+export type LogsRequest = Readonly<{ lines: number; process: string; cursor: string }>;

@@ -19,6 +19,7 @@ import type {
   HoldReply,
   HoldRequest,
   LeaseReply,
+  LogsRequest,
   MemberChange,
   TailTransaction,
   View,
@@ -92,6 +93,7 @@ type Unary<Request> = ServerUnaryCall<Request, unknown>;
 export type NodeTools = Readonly<{
   /** As NodeToolClient. */
   events: (since: number, max: number) => Promise<readonly string[]>;
+  logs: (request: LogsRequest) => Promise<string>;
   logLevel: (level: string, process: string) => void;
   /** Notes it where the next process finds it, and ends this one once the answer is out. */
   forceQuorum: (lost: readonly StoreName[]) => void;
@@ -203,6 +205,7 @@ export function registerRpc(
         return { refusal };
       },
     ),
+    logs: unary('administrators', async (request: LogsRequest) => ({ pageJson: await toolsOf(tools).logs(request) })),
     logLevel: unary('administrators', ({ level, process }: { level: string; process: string }) => {
       toolsOf(tools).logLevel(level, process);
       return {};

@@ -21,6 +21,7 @@ import { readReplicaPassword, replicaPasswordFileOf } from '../config/replica-pa
 import { version } from '../entry.ts';
 import { JournalFile, readJournal } from '../journal/journal-file.ts';
 import { askForLevel } from '../log-level.ts';
+import { readLogs } from '../log-reader.ts';
 import { createLogger } from '../logger.ts';
 import type { Sample } from '../metrics/measures.ts';
 import { binlogsvrSamples } from '../metrics/of-binlogsvr.ts';
@@ -92,6 +93,7 @@ export async function runBinlogsvr(): Promise<void> {
     tools: {
       events: async (since, max) =>
         (await readJournal(dataDir, since, Math.min(max, EVENTS_MAX))).map((entry) => JSON.stringify(entry)),
+      logs: async (request) => JSON.stringify(await readLogs(dataDir, request)),
       logLevel: askForLevel,
       hold: async (request) => {
         if (holds === null) throw new PhxError('BUSY', 'hold: this node is about to start');

@@ -8,6 +8,7 @@ import { givenConfig, LiveConfig } from '../config/live-config.ts';
 import { parseSecret, readSecret } from '../config/secret-file.ts';
 import { version } from '../entry.ts';
 import { JournalFile } from '../journal/journal-file.ts';
+import { OutageRecorder } from '../journal/outage-recorder.ts';
 import { createLogger } from '../logger.ts';
 import { HttpServer } from '../monitor/http-server.ts';
 import { Monitor } from '../monitor/monitor.ts';
@@ -56,6 +57,9 @@ export async function runMonitor(): Promise<void> {
   });
   // What came meanwhile has waited for this listener.
   process.on('message', (message: ToMonitor) => monitor.heard(message));
+  const { dataDir, lease } = config;
+  const outages = new OutageRecorder({ dataDir, self: config.node, leaseMs: lease.leaseMs, collector, clock });
+  process.on('message', (message: ToMonitor) => message.kind === 'view' && outages.seen(message.view));
   const admin = { ...source, security: config.adminSecurity, self: config.node };
   const serve = async (): Promise<HttpServer> => {
     const token = tokenIn(http.tokenFile, 'token_file', log);
@@ -92,7 +96,7 @@ export async function runMonitor(): Promise<void> {
   const server = http.enabled ? await serve() : null;
   monitor.start();
   onStop(STOP_MS.monitor, log, async () => {
-    await monitor.close();
+    await Promise.all([monitor.close(), outages.close()]);
     await server?.close();
     await collector.close();
     await own[Symbol.asyncDispose]();

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { DEFAULT_DIR, integer } from '../../program-flags.ts';
+import { DEFAULT_DIR, integer, nodeNumber } from '../../program-flags.ts';
 import type { CaOptions, IssueOptions, RotateOptions } from './ca.ts';
 
 export function addCaCommands(program: Command): void {
@@ -13,7 +13,7 @@ export function addCaCommands(program: Command): void {
   ca.command('issue')
     .description('issue the certificates of one more node, or of an administrator')
     .option('--dir <dir>', 'a cluster on this machine, or what phxsql init --hosts made', DEFAULT_DIR)
-    .option('--node <id>', 'the node, whose id nobody ever had', integer)
+    .option('--node <id>', 'the node, whose id nobody ever had', nodeNumber)
     .option('--host <host>', 'with --node: its name or address')
     .option('--admin', 'an administrator, who may change the cluster')
     .option('--out <dir>', 'where the files go, for that host or person')

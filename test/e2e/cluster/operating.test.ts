@@ -21,6 +21,9 @@ const ELSEWHERE: Readonly<Record<string, readonly [string, RegExp]>> = {
   'cluster start': ['test/support/cluster.ts', /'cluster', 'start'/],
   'cluster stop': ['test/support/cluster.ts', /'cluster', 'stop'/],
   'cluster destroy': ['test/support/cluster.ts', /'cluster', 'destroy'/],
+  'cluster status': ['test/e2e/commands/diagnose.test.ts', /'cluster', 'status'/],
+  sql: ['test/e2e/commands/diagnose.test.ts', /'sql', /],
+  logs: ['test/e2e/commands/diagnose.test.ts', /'logs', /],
   'force-quorum': ['test/e2e/cluster/force-quorum.test.ts', /'force-quorum', '1'/],
   init: ['test/e2e/cluster/adopt.test.ts', /'init', '--adopt'/],
   verify: ['test/e2e/cluster/verify.test.ts', /'verify', '--json'/],
@@ -146,7 +149,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     expect(findings.filter(({ level }) => level === 'error')).toEqual([]);
     for (const { id, split } of status.nodes) {
       const of = (check: string) => findings.find((each) => each.check === check && each.node === id)?.what;
-      expect(of('ports')).toContain(`split ${split.port}`);
+      expect(of('ports')).toContain(`statement-aware ${split.port}`);
       expect([of('engines'), of('grants')]).toEqual(['all tables are InnoDB', 'no account can go around the log']);
       expect(of('disk')).toMatch(/GiB .* free under/);
     }

@@ -177,6 +177,7 @@ test("what this node's own components say, nobody else may; what changes the clu
       hold: await outcome(client.hold({ what: 'appends', ms: 1 }, 15_000)),
       endHold: await outcome(client.endHold(1, 15_000)),
       noteVerify: await outcome(client.noteVerify('', {}, 15_000)),
+      logs: await outcome(client.logs({ lines: 1, process: '', cursor: '' }, 15_000)),
       logLevel: await outcome(client.logLevel('info', '', 15_000)),
       forceQuorum: await outcome(client.forceQuorum([], 0, 15_000)),
     };
@@ -184,7 +185,7 @@ test("what this node's own components say, nobody else may; what changes the clu
   const refused = 'PEER_REFUSED';
   const own = ['renew', 'fence', 'stand', 'report', 'compareTail'];
   const admin = [
-    ...['switchover', 'changeMember', 'finalize', 'hold', 'endHold', 'noteVerify', 'logLevel', 'forceQuorum'],
+    ...['switchover', 'changeMember', 'finalize', 'hold', 'endHold', 'noteVerify', 'logs', 'logLevel', 'forceQuorum'],
   ];
   const byOther = await calls(await asNode(2));
   const byAdmin = await calls(await asAdmin());
