@@ -6,10 +6,11 @@ import { WITH_MACHINE_CODE } from './machine-code.ts';
 import { withoutRuleSwitches } from './rule-switches.ts';
 
 /**
- * Makes dist/: the program with all it imports in few files, since a node starts half a dozen processes, and reading some hundred files
- * was half of what each costs to start; and beside it what is read as it is: .proto files, the status page. What brings machine code
- * stays a package of its own. `npm run build`; types are checked by `npm run typecheck`. An argument names another folder
- * than dist/, in which what is there stays: processes may run it.
+ * `npm run build` bundles the program and its imports into a few files in dist/. A node starts half a dozen processes,
+ * and reading several hundred source files took half of their start-up time. The .proto files and the status page are
+ * copied as they are, and packages with machine code stay separate. Types are checked by `npm run typecheck`, not here.
+ *
+ * An argument names another output folder. That one is not emptied first, because processes may be running from it.
  */
 const root = fileURLToPath(new URL('..', import.meta.url));
 const [, , folder = 'dist'] = process.argv;
@@ -21,7 +22,7 @@ await build({
   entryPoints: ['cli/main.ts'],
   outdir: out,
   bundle: true,
-  // Each command still loads what it needs only.
+  // Each command still loads only the code that it needs.
   splitting: true,
   chunkNames: 'part-[hash]',
   format: 'esm',
@@ -33,7 +34,7 @@ await build({
   plugins: [withoutRuleSwitches],
   // This drops the branches that only run while a rule is switched off.
   minifySyntax: true,
-  // Packages that are CommonJS ask for Node's own modules.
+  // Bundled CommonJS packages call require() for Node's own modules.
   banner: {
     js: "import { createRequire as requireFor } from 'node:module'; const require = requireFor(import.meta.url);",
   },
