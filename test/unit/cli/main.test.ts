@@ -196,9 +196,10 @@ describe.runIf(OLD_NODE !== undefined)('under an older Node', () => {
 
   it('says what is missing', () => {
     const installed = install();
-    const { status, stderr } = runWith(old, join(installed, 'bin', 'phxsql.js'));
+    const env = { PHXSQL_CACHE: arena.dir }; // this user's own cache may hold a newer Node.js
+    const { status, stderr } = spawnSync(old, [join(installed, 'bin', 'phxsql.js')], { encoding: 'utf8', env });
     expect(status).toBe(1);
-    expect(stderr).toMatch(/Node\.js 24 is needed, this is /);
+    expect(stderr).toMatch(/Node\.js 24 or newer is required, but this is /);
   });
 
   it('passes signals and the way it ended on', async () => {
