@@ -21,7 +21,7 @@ import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 
 const SWITCHOVER_MS = 10_000;
 
-/** What the node says over HTTP, and its hooks: alone these with `[http] enabled = false`. */
+/** The monitor process serves the HTTP port and calls the hooks. With `[http] enabled = false` it only calls hooks. */
 export async function runMonitor(): Promise<void> {
   dieWithSupervisor();
   answerSupervisor('monitor');
@@ -39,7 +39,7 @@ export async function runMonitor(): Promise<void> {
   const source = { cluster: config.cluster, nodes, security, nodeDirs: new Map([[config.node, config.dataDir]]) };
   const collector = new StatusCollector({ ...source, self: config.node }, clock);
   const certificate = security.tls === null ? null : certificateFiles(security.tls);
-  // Browsers compare names: of the node's certificates the one for clients has them all.
+  // Browsers check the host name, and the certificate for MySQL clients has all names of the cluster.
   const mysqlCertificate = security.tls === null ? null : mysqlCertificateFiles(security.tls);
   const shown = mysqlCertificate ?? certificate;
   const monitor = new Monitor({
@@ -55,7 +55,7 @@ export async function runMonitor(): Promise<void> {
     clock,
     log,
   });
-  // What came meanwhile has waited for this listener.
+  // Node has queued the messages that arrived before this listener was added.
   process.on('message', (message: ToMonitor) => monitor.heard(message));
   const { dataDir, lease } = config;
   const outages = new OutageRecorder({ dataDir, self: config.node, leaseMs: lease.leaseMs, collector, clock });
@@ -103,7 +103,9 @@ export async function runMonitor(): Promise<void> {
   });
 }
 
-/** Load balancers and Prometheus need none: without it the monitor still answers those. */
+/**
+ * Returns null if the file cannot be used. The monitor still starts, because health checks and metrics need no token.
+ */
 function tokenIn(file: string | null, setting: string, log: Logger): string | null {
   if (file === null) return null;
   try {

@@ -2,26 +2,28 @@ import type { Command } from 'commander';
 import { DEFAULT_DIR, integer, nodeNumber } from '../../program-flags.ts';
 import type { CaOptions, IssueOptions, RotateOptions } from './ca.ts';
 
+/** Declares the `phxsql ca` commands and their help. */
 export function addCaCommands(program: Command): void {
-  const ca = program.command('ca').description("the cluster's own certificate authority");
+  const ca = program.command('ca').description("manage the cluster's own certificate authority");
   ca.command('show')
-    .description('whose certificates there are, and when they end')
-    .option('--dir <dir>', 'a cluster on this machine, or what phxsql init --hosts made', DEFAULT_DIR)
-    .option('--json', 'as JSON, for scripts')
+    .description('list the certificates and when they expire')
+    .option('--dir <dir>', 'a cluster on this machine, or the output of phxsql init --hosts', DEFAULT_DIR)
+    .option('--json', 'print JSON, for scripts')
     .addHelpText('after', '\nExample:\n  phxsql ca show --dir ./prod\n')
     .action(async (flags: CaOptions) => (await import('./ca.ts')).showCertificates(flags));
   ca.command('issue')
-    .description('issue the certificates of one more node, or of an administrator')
-    .option('--dir <dir>', 'a cluster on this machine, or what phxsql init --hosts made', DEFAULT_DIR)
-    .option('--node <id>', 'the node, whose id nobody ever had', nodeNumber)
-    .option('--host <host>', 'with --node: its name or address')
-    .option('--admin', 'an administrator, who may change the cluster')
-    .option('--out <dir>', 'where the files go, for that host or person')
+    .description('issue certificates for a new node or an administrator')
+    .option('--dir <dir>', 'a cluster on this machine, or the output of phxsql init --hosts', DEFAULT_DIR)
+    .option('--node <id>', 'the id of the new node; it must never have been used', nodeNumber)
+    .option('--host <host>', 'with --node: its host name or address')
+    .option('--admin', 'issue a certificate for an administrator, who may change the cluster')
+    .option('--out <dir>', 'the directory to write the files to')
     .option('--json', 'print which files were written as JSON')
     .addHelpText(
       'after',
       `
-Writes ca.pem, and node.pem and mysql.pem, or admin.pem; each of the latter holds a key: copy them by a safe way, keep mode 0600.
+For a node this writes ca.pem, node.pem and mysql.pem. For an administrator it writes ca.pem and admin.pem.
+All files but ca.pem hold a private key, so copy them securely and keep their mode 0600.
 
 Examples:
   phxsql ca issue --node 4 --host db4.example.com --out ./db4
@@ -30,18 +32,22 @@ Examples:
     )
     .action(async (flags: IssueOptions) => (await import('./ca.ts')).issueCertificates(flags));
   ca.command('rotate')
-    .description('issue all certificates anew; nodes take them into use without a restart')
-    .option('--dir <dir>', 'a cluster on this machine, or what phxsql init --hosts made', DEFAULT_DIR)
-    .option('--authority', 'also replace the authority, whose key may have leaked or which ends')
-    .option('--finish', 'of another authority, on several hosts: trust it only')
+    .description('reissue all certificates; nodes load them without a restart')
+    .option('--dir <dir>', 'a cluster on this machine, or the output of phxsql init --hosts', DEFAULT_DIR)
+    .option('--authority', 'also replace the authority, because it expires or its key may have leaked')
+    .option('--finish', 'on several hosts: stop trusting the old authority')
     .option('--timeout <seconds>', 'how long to wait until the nodes use them', integer, 60)
     .option('--json', 'print which files were written as JSON')
     .addHelpText(
       'after',
       `
-On one machine it waits for the running nodes. On several hosts copy the files it names to each host: nodes look at theirs every two
-seconds. There another authority takes three steps, each copied before the next: ca rotate --authority (everybody trusts both), ca
-rotate (certificates of the new one), ca rotate --finish (the old one is trusted no more).
+On one machine, the command waits until the running nodes use the new certificates. On several hosts, copy the files
+that it lists to each host. Nodes check their files every two seconds.
+
+On several hosts, replacing the authority takes three steps. Copy the files after each one:
+1. With --authority, the nodes trust both the old and the new authority.
+2. Without a flag, the nodes get certificates from the new authority.
+3. With --finish, the nodes stop trusting the old authority.
 
 Examples:
   phxsql ca rotate
