@@ -13,7 +13,10 @@ export const withWhere = (command: Command): Command =>
 const UNITS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };
 const DATE = /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d(?:\.\d{1,6})?)?)? ?(Z|UTC|[+-]\d\d:?\d\d)?$/;
 
-/** Parses a time in the past into wall ms: a duration before now, such as `30m`, or a date. A date without a zone is UTC. */
+/**
+ * Parses a time in the past into wall ms: a duration before now, such as `30m`, or a date. A date without a zone is
+ * UTC.
+ */
 export function pastTime(text: string, now: number): number {
   const ago = /^(\d{1,9})([smhd])?$/.exec(text);
   if (ago !== null) return now - Number(ago[1]) * (UNITS[ago[2] ?? 's'] as number) * 1000;

@@ -21,7 +21,9 @@ const NEWLINE = 0x0a;
 /** Our own lines are JSON with a `time` field, and those of mysqld begin with the time. */
 const TIME = /^(?:\{"level":"\w+","time":")?(\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d))/;
 
-/** Without a cursor, returns the newest `lines`. With the cursor of a page, returns what was written after that page. */
+/**
+ * Without a cursor, returns the newest `lines`. With the cursor of a page, returns what was written after that page.
+ */
 export async function readLogs(dataDir: string, request: LogsRequest): Promise<LogPage> {
   const folder = join(dataDir, 'log');
   const names = await readdir(folder).catch(ifMissing([]));

@@ -2,7 +2,9 @@ import { countOf, durationText } from '../../base/wording.ts';
 import type { MemberStatus, NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
 
-/** The checks of the nodes' answers that go beyond `phxsql status`: clocks, links, versions and the number of voters. */
+/**
+ * The checks of the nodes' answers that go beyond `phxsql status`: clocks, links, versions and the number of voters.
+ */
 
 export type Answer = Readonly<{
   node: number;

@@ -41,7 +41,9 @@ export async function judgeLogs(
   return findings;
 }
 
-/** Returns the first error of the last start that failed, unless mysqld has come up since. Later errors follow from it. */
+/**
+ * Returns the first error of the last start that failed, unless mysqld has come up since. Later errors follow from it.
+ */
 export function mysqldError(lines: readonly LogLine[]): string {
   let [error, ready, isNewStart] = ['', false, true];
   for (const { text } of lines) {

@@ -89,7 +89,9 @@ function findClient(installFile: string): readonly [string, ...string[]] {
   });
 }
 
-/** Every node's ports lead to the right server. This host's own node comes first, as a firewall may close the others. */
+/**
+ * Every node's ports lead to the right server. This host's own node comes first, as a firewall may close the others.
+ */
 export function choosePort(status: ClusterStatus, flags: SqlOptions, self: number | undefined): HostPort {
   const where = whereFlag(flags);
   const named = flags.node === undefined ? undefined : requireNode(status.nodes, flags.node);
