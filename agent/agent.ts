@@ -4,6 +4,8 @@ import { adviceOf, PhxError, reasonOf } from '../base/errors.ts';
 import { InvariantError, unreachable } from '../base/invariant.ts';
 import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
 import { ApplierStop } from './applier/applier-stop.ts';
+import { CascadeRepair } from './applier/cascade-repair.ts';
+import { hasNewSkips } from './applier/skips.ts';
 import { ConditionTimer } from './condition-timer.ts';
 import type { Agent, AgentContext, AgentOptions, Exposure } from './context.ts';
 import { type Action, decide, type Observation } from './decide.ts';
@@ -68,6 +70,7 @@ class AgentRunner implements Agent {
   readonly #recloner: Recloner | null;
   readonly #aside: TaskRunner;
   readonly #applierStop: ApplierStop;
+  readonly #cascadeRepair = new CascadeRepair();
   #role: AgentRole = 'stopped';
   #reason = 'starts';
   #exposure: Exposure = { servingWrites: false, attachEpoch: 0, reachable: true };
@@ -152,6 +155,7 @@ class AgentRunner implements Agent {
     const { server, watch, log } = this.#context;
     try {
       await this.#recloner?.load();
+      await server.skipped?.load();
     } catch (error) {
       this.#failure = reasonOf(error);
       this.#become('failed', this.#failure);
@@ -197,6 +201,9 @@ class AgentRunner implements Agent {
       applying: this.#aside.chores.applying,
       ddl: this.#aside.chores.ddl,
       applierError: this.#applierStop.error,
+      repairDeletes: this.#cascadeRepair.request,
+      skipped: this.#context.server.skipped?.gtids ?? '',
+      dataBytes: this.#aside.chores.dataBytes,
       readersWait: this.#aside.batchedApply.readersWait,
     });
   }
@@ -285,6 +292,9 @@ class AgentRunner implements Agent {
       suspended: this.#suspend.look(),
       failure: this.#failure,
       cure: this.#cure,
+      blockedAt: this.#applierStop.blockedAt,
+      mayRepairDeletes: this.#cascadeRepair.mayHelp(watch.channel),
+      newSkips: hasNewSkips(this.#context),
       ...(this.#recloner === null ? {} : { reprovision: this.#recloner.facts(now) }),
       trustedMs: Math.max(0, this.#trustedUntil - now),
       attachedMs: now - this.#attachedAt,
@@ -311,6 +321,7 @@ class AgentRunner implements Agent {
         this.#ignored = await context.server.ignoredSettings();
         return;
       case 'settle':
+        this.#applierStop.setPermanent(false);
         await settle(context, action.reason);
         await this.#recloner?.settled(context);
         this.#attachedAt = context.clock.now();
@@ -360,8 +371,12 @@ class AgentRunner implements Agent {
       }
       case 'reprovision':
         this.#leave();
-        return await this.#recloner?.run(context, action.kind, action.reason);
+        return await this.#recloner?.run(context, action.kind, action.reason, this.#applierStop.blockedAt);
+      case 'repairDeletes':
+        if (await this.#cascadeRepair.tryNext(context)) await this.#perform({ do: 'settle', reason: action.reason });
+        return;
       case 'fail':
+        this.#applierStop.setPermanent(true);
         throw new NeedsRepairError(action.reason, action.cure);
       default:
         return unreachable(action);
@@ -380,6 +395,7 @@ class AgentRunner implements Agent {
     const { probe, channel } = this.#context.watch;
     if (probe !== null) this.#applierStop.look(probe, channel);
     if (!this.#stopping) this.#aside.look();
+    if (!this.#stopping) this.#recloner?.watchReplay(this.#context);
     this.#rest.wake();
     if (this.#takeOver.epoch !== 0) void this.#context.views.push(); // the master waits for how far mysqld is
   }
@@ -433,7 +449,6 @@ class AgentRunner implements Agent {
     } else if (error instanceof NeedsRepairError) {
       this.#failure = reason;
       this.#cure = error.cure;
-      this.#applierStop.giveUp();
       this.#leave();
       this.#become('failed', reason);
       void this.#expose({ servingWrites: false, attachEpoch: 0 });

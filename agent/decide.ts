@@ -1,6 +1,7 @@
 import { unreachable } from '../base/invariant.ts';
 import { ruleHolds } from '../base/rules.ts';
 import type { LeaseTimes } from '../base/topology.ts';
+import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { AgentRole, View } from '../proto/binlogsvr-types.ts';
 import type { Remedy } from './errors.ts';
 import type { Channel, Probe } from './mysqld/mysqld-admin.ts';
@@ -55,6 +56,12 @@ export type Observation = Readonly<{
   /** Why role failed, and who can end that. */
   failure: string;
   cure?: Remedy;
+  /** The GTID at which the applier has stopped for good; '' or absent: there is none. */
+  blockedAt?: string;
+  /** The applier's error may be one that applier/cascade-repair.ts can get past. */
+  mayRepairDeletes?: boolean;
+  /** An operator has skipped a transaction, and this node has not followed that yet (applier/skips.ts). */
+  newSkips?: boolean;
   /** Absent: this agent does not replace its node's data. */
   reprovision?: RecloneFacts;
   /**
@@ -101,6 +108,8 @@ export type Action =
   | Readonly<{ do: 'demote'; epoch: number; release: boolean; reason: string }>
   /** A planned switchover: mysqld is closed, `to` is made master. */
   | Readonly<{ do: 'handOver'; id: number; epoch: number; to: number }>
+  /** Have the dump server repair the DELETE at which the applier has stopped, and attach the applier again. */
+  | Readonly<{ do: 'repairDeletes'; reason: string }>
   | Readonly<{ do: 'fail'; reason: string; cure: Remedy }>
   /** Take the data anew from another node, or go on with that. */
   | Readonly<{ do: 'reprovision'; kind: RecloneKind; reason: string }>;
@@ -110,6 +119,7 @@ const kill = (reason: string, suspects = false): Action => ({ do: 'recover', rea
 
 /** The reason in the report of a node that is no member any more. */
 export const REMOVED = 'removed from the cluster';
+const SKIPPED = 'an operator has skipped a transaction';
 
 export function decide(o: Observation): Action {
   if (o.view?.membership?.kind === 'removed' && !BUSY_ROLES.has(o.role)) {
@@ -249,6 +259,9 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
   if (!asked && probe.logsReplicated === true) {
     return kill(`node ${view.master} is master: mysqld need not log any more what it replicates`);
   }
+  const { cloneIsFaster = '', retryInMs } = o.reprovision ?? {};
+  if (!asked && cloneIsFaster !== '' && retryInMs === 0)
+    return { do: 'reprovision', kind: 'empty', reason: cloneIsFaster };
   const partly = view.xa?.complete === false && (probe.prepared?.length ?? 0) > 0;
   const note = partly ? '; the log does not know all XA transactions that are prepared: compared in part only' : '';
   return wait(`follows node ${view.master}, master of epoch ${view.epoch}${note}`);
@@ -283,6 +296,8 @@ export function troubleOfReplica(o: Observation): Action | null {
   const { difference, sure } = mysqld.xa ?? NO_DIFFERENCE;
   const ofXa = sure && ruleHolds('xa-prepared-as-logged') ? difference : null;
   if (ofXa?.kind === 'more') return kill(ofXa.words);
+  if (o.newSkips) return { do: 'settle', reason: SKIPPED };
+  if (o.mayRepairDeletes && o.view !== null) return { do: 'repairDeletes', reason: mysqld.channel?.error ?? '' };
   const diverged = divergence(mysqld) ?? ofXa?.words ?? null;
   if (diverged !== null) return { do: 'fail', reason: diverged, cure: 'reprovision' };
   if (mysqld.relation === 'extra' && mysqld.judged) {
@@ -399,6 +414,10 @@ function decideFailed(o: Observation): Action {
   if (ownsOpenEpoch(o) && o.view !== null) {
     const open = o.mysqld.state === 'running' && o.mysqld.probe?.superReadOnly === false;
     if (!open) return { do: 'release', epoch: o.view.epoch, reason: o.failure };
+  }
+  if (o.blockedAt && GtidSet.parse(o.view?.skipped ?? '').contains(o.blockedAt)) {
+    const answers = o.mysqld.state === 'running' && !o.mysqld.condemned && o.mysqld.silentMs <= SILENT_MS_MAX;
+    return answers ? { do: 'settle', reason: SKIPPED } : kill(SKIPPED);
   }
   return o.cure === 'reprovision' ? replaceData(o, 'diverged', o.failure) : wait(o.failure);
 }

@@ -30,9 +30,14 @@ export class ApplierStop {
     }
   }
 
-  /** The agent will not retry any more. */
-  giveUp(): void {
-    if (this.#error !== null) this.#error = { ...this.#error, permanent: true };
+  /** Says whether the agent has given up retrying. */
+  setPermanent(permanent: boolean): void {
+    if (this.#error !== null) this.#error = { ...this.#error, permanent };
+  }
+
+  /** The transaction that the agent has given up on; '' if there is none. */
+  get blockedAt(): string {
+    return this.#error?.permanent === true ? this.#error.gtid : '';
   }
 
   #stoppedAt(error: ApplierError): void {

@@ -22,6 +22,7 @@ import { cut, finishCut, readRemoved } from './datadir/binlog-truncator.ts';
 import { initialiseDatadir } from './datadir/datadir.ts';
 import { exists, isMissing, makePrivateDirectory, removeDurably, writeDurably } from './datadir/durable-file.ts';
 import { claimServerUuid } from './datadir/server-uuid.ts';
+import { SkippedFile } from './datadir/skipped-file.ts';
 import { deleteDiscarded, discardBinlog, markUnsynced, syncNewestBinlog } from './datadir/unsynced-binlog.ts';
 import { sectorsWritten } from './disk-writes.ts';
 import { mysqldComplaint } from './mysqld-complaint.ts';
@@ -61,6 +62,7 @@ export class LocalMysqld implements MysqldServer {
   readonly processes: MysqldProcesses;
   readonly unlogged: NonNullable<MysqldServer['unlogged']>;
   readonly binlog: LocalBinlog;
+  readonly skipped: SkippedFile;
   readonly #options: LocalMysqldOptions;
   readonly #paths: NodePaths;
 
@@ -88,6 +90,7 @@ export class LocalMysqld implements MysqldServer {
       kill,
       lockHolders: () => lockHolders(paths.ibdata),
     };
+    this.skipped = new SkippedFile(paths.skipped);
     this.unlogged = {
       file: paths.unlogged,
       read: async () => (await readFile(paths.unlogged, 'utf8').catch(() => '')).trim(),

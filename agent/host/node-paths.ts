@@ -26,6 +26,8 @@ export type NodePaths = Readonly<{
   unsynced: string;
   /** GTIDs this data held for good some time ago, XA PREPAREs that mysqld forgets among them. */
   noted: string;
+  /** The skipped transactions whose changes this data does not contain. */
+  skipped: string;
   /** That something was written into this data around the log. */
   unlogged: string;
   /** Somebody wants another node's data instead of this. */
@@ -62,6 +64,7 @@ export function nodePaths(dataDir: string): NodePaths {
     unlogged: join(datadir, 'phxsql_unlogged'),
     unwanted: join(datadir, 'phxsql_unwanted'),
     noted: join(datadir, 'phxsql_noted_gtids'),
+    skipped: join(datadir, 'phxsql_skipped_gtids'),
     reprovision: join(runDir, 'reprovision.json'),
     openedMark: join(runDir, 'opened.json'),
     diskProbe: join(datadir, 'phxsql_probe'),

@@ -32,6 +32,14 @@ export interface LocalBinlog {
   discard(serverUuid: string | null): Promise<void>;
 }
 
+/** The skipped transactions whose changes the data does not contain (applier/skips.ts). */
+export interface SkippedNote {
+  /** As last loaded or saved. */
+  readonly gtids: string;
+  load(): Promise<string>;
+  save(gtids: string): Promise<void>;
+}
+
 /**
  * All that the agent touches of its node: mysqld's connections, its processes, its files. The agent decides, this does;
  * the real one is host/local-mysqld.ts, a simulator has another. What fails is rejected, as PhxError where somebody can act
@@ -75,6 +83,9 @@ export interface MysqldServer {
    */
   note?(gtids: string): Promise<void>;
   noted?(): Promise<string>;
+
+  /** Absent: this server cannot follow a skip. */
+  readonly skipped?: SkippedNote;
 
   /** That something was written around the log, as long as the data it was written into is there. Absent: nothing is kept. */
   unlogged?: Readonly<{ file: string; read: () => Promise<string>; write: (found: string) => Promise<void> }>;

@@ -187,6 +187,11 @@ export class MysqldWatch {
     if (this.#watched !== null) this.#watched.attachedWith ??= GtidSet.parse(gtidExecuted);
   }
 
+  /** The mysqld that runs had executed nothing when it was first attached. */
+  get beganEmpty(): boolean {
+    return this.#watched?.attachedWith?.isEmpty ?? false;
+  }
+
   opened(epoch: number): void {
     if (this.#watched !== null) this.#watched.openedFor = epoch;
   }

@@ -26,6 +26,8 @@ export type Donor = Readonly<{
   gtidExecuted: string;
   /** A copy ends with the process it is made from. */
   mysqldPid: number;
+  /** The skipped transactions whose changes its data does not contain, and so neither does the copy. */
+  skipped: string;
 }>;
 
 export type DonorQuestion = Readonly<{
@@ -36,6 +38,8 @@ export type DonorQuestion = Readonly<{
   purged: string;
   /** This node's own MySQL holds data, or may: nobody could look. */
   holdsData: boolean;
+  /** A transaction that this node could not apply. A copy from before it would stop there again. */
+  blockedAt?: string;
   /** Copies that failed, by the node they were made from. */
   failures: ReadonlyMap<number, number>;
 }>;
@@ -74,6 +78,7 @@ export function chooseDonor(question: DonorQuestion): DonorChoice {
         master,
         gtidExecuted: agent.gtidExecuted,
         mysqldPid: agent.mysqldPid,
+        skipped: agent.skipped ?? '',
       },
       cost:
         (failures.get(node) ?? 0) +
@@ -89,7 +94,7 @@ export function chooseDonor(question: DonorQuestion): DonorChoice {
 }
 
 /** Why its data cannot stand in for this node's; '' if it can. */
-function refusalOf(look: NodeLook, { mysqlVersion, purged, holdsData }: DonorQuestion): string {
+function refusalOf(look: NodeLook, { mysqlVersion, purged, holdsData, blockedAt }: DonorQuestion): string {
   if (look.answer === null) return `cannot be asked (${look.error})`;
   const { agent, logSet } = look.answer;
   if (agent === null) return 'has an agent that does not report';
@@ -101,6 +106,7 @@ function refusalOf(look: NodeLook, { mysqlVersion, purged, holdsData }: DonorQue
   const executed = GtidSet.parse(agent.gtidExecuted);
   if (!executed.isSubsetOf(GtidSet.parse(logSet))) return 'has executed what its log does not hold';
   if (!GtidSet.parse(purged).isSubsetOf(executed)) return 'lacks what the log no longer holds';
+  if (blockedAt && !executed.contains(blockedAt)) return `has not applied ${blockedAt} either`;
   // Where nobody has executed anything, the data of this node is from before the cluster: there is no other copy of it.
   if (executed.isEmpty && holdsData) return 'has executed nothing';
   return '';

@@ -59,6 +59,8 @@ export type RecloneFacts = Readonly<{
   retryInMs: number;
   /** What became of the last try, in words; '' if there was none. */
   said: string;
+  /** Why a new node should stop replaying the log and clone; '' or absent: it should not. */
+  cloneIsFaster?: string;
 }>;
 
 export type DataFacts = Readonly<{

@@ -22,6 +22,8 @@ import {
   stallMs,
 } from './reclone-plan.ts';
 import { type EndedAtStart, startMysqld, takeDown } from './recovery.ts';
+import { ReplayOrClone } from './replay-or-clone.ts';
+import { refusesSetting, signatureOf } from './start-failure.ts';
 
 const BARRIER_MS_MAX = 3_000;
 /** Nothing was touched: asked again after this. */
@@ -36,6 +38,14 @@ const DONOR_SILENT_MS_MAX = 5_000;
 const END_MS_MAX = 60_000;
 /** Data with which mysqld ends at its start so many times in a row is replaced: a copy, or what the node had. */
 const STARTS_MAX = 3;
+/** So many copies from replicas may turn out unfit for the same reason. By then the master has been the donor, if it can. */
+const UNFIT_COPIES_MAX = 4;
+/** A node whose applier keeps stopping with the same error is cloned at most so often within so long. */
+const SAME_ERROR_COPIES_MAX = 2;
+const SAME_ERROR_MS = 3_600_000;
+
+const NO_MORE_COPIES =
+  'a fresh copy fails in the same way, so the node has stopped cloning: remove the cause and restart the node';
 
 const STATEMENT_MS_MAX = 5_000;
 const USER_SCHEMAS = `SELECT COUNT(*) AS \`schemas\` FROM information_schema.schemata
@@ -55,6 +65,18 @@ export class Recloner {
   #starts = 0;
   /** Why the data is kept all the same, '' if nobody asked yet. */
   #kept = '';
+  /** The transaction at which the applier has stopped for good; '' if that is not the reason for the copy. */
+  #blockedAt = '';
+  /** The signatures of the failures since the node was last a replica. A restart of the node allows new attempts. */
+  #seen: string[] = [];
+  #copiedFromMaster = false;
+  /** The recent copies that an applier error made necessary. */
+  #afterErrors: readonly Readonly<{ signature: string; at: number }>[] = [];
+  /** Not null while a node that began without data replays the log. */
+  #replay: ReplayOrClone | null = null;
+  #replayLookDue = 0;
+  #hasReplayed = false;
+  #cloneIsFaster = '';
 
   constructor({ host, policy }: RecloneOptions) {
     this.#host = host;
@@ -72,6 +94,7 @@ export class Recloner {
       underWay: this.#journal !== null && this.#journal.step !== 'settle',
       retryInMs: Math.max(0, this.#notBefore - now),
       said: this.#said,
+      cloneIsFaster: this.#cloneIsFaster,
     };
   }
 
@@ -85,11 +108,18 @@ export class Recloner {
   }
 
   /** Begins, or goes on with what was begun. Throws RetryLaterError with the reason; `facts` then say when to come again. */
-  async run(context: AgentContext, kind: RecloneKind, reason: string): Promise<void> {
+  async run(context: AgentContext, kind: RecloneKind, reason: string, blockedAt = ''): Promise<void> {
     const { clock, log } = context;
+    this.#blockedAt = blockedAt;
+    this.#cloneIsFaster = '';
     try {
       if (this.#journal === null) await this.#begin(context, kind, reason);
       else if (this.#journal.step === 'settle') {
+        const times = this.#timesSeen(reason);
+        if (times > 0 && (this.#copiedFromMaster || times + 1 >= UNFIT_COPIES_MAX)) {
+          throw new RetryLaterError(`${reason}; ${NO_MORE_COPIES}`);
+        }
+        this.#seen.push(signatureOf(reason));
         // Another copy from there may be no better: what its own mysqld holds in memory only comes with none (agent/recovery/prefix-holes.ts).
         this.#failed(this.#journal.donor);
         await this.#again(`the copy from node ${this.#journal.donor}: ${reason}`);
@@ -115,6 +145,11 @@ export class Recloner {
     this.#starts = 0;
     this.#kept = '';
     const journal = this.#journal;
+    if (journal === null) this.#seen = [];
+    if (journal === null && this.#policy.mode === 'auto' && context.watch.beganEmpty && !this.#hasReplayed) {
+      this.#hasReplayed = true;
+      this.#replay = new ReplayOrClone(this.#policy.cloneMaxMiBPerS);
+    }
     if (journal?.step !== 'settle') return;
     const executed = GtidSet.parse(context.watch.probe?.gtidExecuted ?? '');
     // What the donor held prepared, mysqld rolled back at its start, its GTIDs too: the log sends it (agent/roles/xa.ts).
@@ -125,6 +160,7 @@ export class Recloner {
     await this.#host.removeJournal();
     this.#journal = null;
     this.#failures.clear();
+    this.#seen = [];
     context.log.event('reprovision', 're-provisioned', {
       donor: journal.donor,
       attempts: journal.attempts,
@@ -132,17 +168,45 @@ export class Recloner {
     });
   }
 
+  /** Called after each probe. While a new node replays the log, it checks every second whether cloning is faster. */
+  watchReplay({ clock, role, watch, views, log }: AgentContext): void {
+    const replay = this.#replay;
+    if (replay === null || role() !== 'replica' || clock.now() < this.#replayLookDue) return;
+    this.#replayLookDue = Number.POSITIVE_INFINITY;
+    this.#host
+      .look()
+      .then((looks) => {
+        if (watch.probe === null || replay !== this.#replay) return;
+        const verdict = replay.judge(clock.now(), watch.probe.gtidExecuted, looks);
+        if (verdict === 'done') this.#replay = null;
+        const question = { looks, mysqlVersion: this.mysqlVersion, holdsData: true, failures: this.#failures };
+        const { donor } = chooseDonor({ ...question, purged: views.view?.purged ?? '' });
+        this.#cloneIsFaster = typeof verdict === 'string' || donor === null ? '' : verdict.clone;
+      })
+      .catch((error: unknown) => log.debug('cannot compare replaying with cloning', { reason: reasonOf(error) }))
+      .finally(() => {
+        this.#replayLookDue = clock.now() + LOOK_MS;
+      });
+  }
+
   /** mysqld did not come up. Data it cannot be started with is taken anew; answers with what is to be said of it. */
   async startFailed(context: AgentContext, error: EndedAtStart): Promise<Error> {
     const journal = this.#journal;
     if (context.stopping() || (journal === null && !error.byItself)) return error;
+    if (refusesSetting(error.complaint) && ruleHolds('refused-setting-is-not-damage')) {
+      return new RetryLaterError(`${error.message}; mysqld refuses a setting, so the data is kept: correct [mysqld]`);
+    }
     this.#starts += 1;
     if (this.#starts % STARTS_MAX === 0) {
       if (journal === null) this.#kept = await this.#replaceUnstartable(context, error.message);
-      else {
+      else if (this.#timesSeen(error.message) > 0) {
+        if (this.#kept !== NO_MORE_COPIES) context.log.event('reprovision', NO_MORE_COPIES, { reason: error.message });
+        this.#kept = NO_MORE_COPIES;
+      } else {
         this.#failed(journal.donor);
         await this.#again(`mysqld does not start with the copy from node ${journal.donor}`);
       }
+      if (this.#kept === '') this.#seen.push(signatureOf(error.message));
     }
     return this.#kept === '' ? error : new RetryLaterError(`${error.message}; ${this.#kept}`);
   }
@@ -171,6 +235,8 @@ export class Recloner {
     const kind = suspected === 'behind' && (await isEmpty(context)) ? 'empty' : suspected;
     const { donor, soleWith } = await this.#findAnother(context, reason, kind !== 'empty');
     if (kind !== 'empty') this.#takeTurns(clock.now(), reason, soleWith);
+    // While only the master can be the donor, the cluster has no replica and needs this one, whatever it costs.
+    if (donor?.master === false) this.#refuseEndlessCopies(clock.now(), reason);
     const facts = await this.#host.measure();
     const disposal = dispose(kind, this.#policy.divergedData, facts);
     if (disposal.do === 'refuse') throw new RetryLaterError(`${reason}; ${disposal.reason}`);
@@ -189,6 +255,16 @@ export class Recloner {
     }
     this.#waitsSince = null;
     log.event('reprovision', 're-provisioning this node', { kind, reason, donor: donor?.node, aside, ...facts });
+    this.#replay = null;
+    if (this.#blockedAt !== '')
+      this.#afterErrors = [...this.#afterErrors, { signature: signatureOf(reason), at: clock.now() }];
+  }
+
+  /** If fresh copies stop at the same error while another replica runs, the cause is on this node. @throws RetryLaterError */
+  #refuseEndlessCopies(now: MonoMs, reason: string): void {
+    this.#afterErrors = this.#afterErrors.filter(({ at }) => now - at < SAME_ERROR_MS);
+    const same = this.#afterErrors.filter(({ signature }) => signature === signatureOf(reason));
+    if (same.length >= SAME_ERROR_COPIES_MAX) throw new RetryLaterError(`${reason}; ${NO_MORE_COPIES}`);
   }
 
   /** Two nodes that replace their data at once leave the cluster with one copy, and nobody to take over. @throws RetryLaterError */
@@ -265,6 +341,8 @@ export class Recloner {
     this.#starts = 0;
     // The copy has all of it, though its mysqld will not count the XA PREPAREs that the donor had in memory only.
     await server.note?.(donor.gtidExecuted);
+    await server.skipped?.save(donor.skipped);
+    this.#copiedFromMaster = donor.master;
     await this.#write({ ...begun, step: 'settle', donor: donor.node, base: donor.gtidExecuted, attempts });
     log.event('reprovision', 'cloned', { donor: donor.node, tookMs: Math.round(clock.now() - began) });
   }
@@ -341,6 +419,7 @@ export class Recloner {
       mysqlVersion: this.#host.mysqlVersion,
       purged: view.purged ?? '',
       holdsData,
+      blockedAt: this.#blockedAt,
       failures: this.#failures,
     });
   }
@@ -348,6 +427,10 @@ export class Recloner {
   async #again(reason: string): Promise<void> {
     const journal = this.#journal as RecloneJournal;
     await this.#write({ ...journal, step: 'clone', reason });
+  }
+
+  #timesSeen(reason: string): number {
+    return this.#seen.filter((signature) => signature === signatureOf(reason)).length;
   }
 
   /** How often copies failed, all together. */

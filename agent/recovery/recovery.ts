@@ -3,6 +3,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { TailReply, TailTransaction, View } from '../../proto/binlogsvr-types.ts';
+import { followSkips } from '../applier/skips.ts';
 import type { AgentContext } from '../context.ts';
 import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../errors.ts';
 import { describeExit, type MysqldExit, type MysqldProcess } from '../mysqld/mysqld-host.ts';
@@ -20,11 +21,14 @@ import { discardUnsyncedBinlog, resumeSyncing } from './unsynced-master.ts';
 export class EndedAtStart extends RetryLaterError {
   /** Nobody stopped or killed it. */
   readonly byItself: boolean;
+  /** mysqld's own reason; '' if it gave none. */
+  readonly complaint: string;
 
   /** `complaint`: what it said itself. */
   constructor(errorLog: string, exit: MysqldExit | undefined, complaint = '') {
     const how = exit === undefined ? '' : ` (${describeExit(exit)})`;
     super(`mysqld ended while it started${how}${complaint === '' ? '' : `: ${complaint}`}; see ${errorLog}`);
+    this.complaint = complaint;
     this.byItself = exit !== undefined && exit.code !== 0 && exit.signal !== 'SIGKILL' && exit.signal !== 'SIGTERM';
   }
 }
@@ -266,6 +270,7 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
   const closed = relation === 'behind' && (await closePrefixHoles(context, probe));
   watch.holesJudged(probe.gtidExecuted);
   if (closed) await watch.probeNow();
+  await followSkips(context, view.skipped ?? '');
   await resumeSyncing(context);
   await attach(context);
   context.become('replica', 'replicates from the local store');

@@ -31,6 +31,8 @@ const SESSIONS_MS_MAX = 2_000;
 const EVENT_MS_MAX = 5_000;
 const EVENTS_RETRY_MS = 1_000;
 
+const DATA_BYTES_SQL = 'SELECT SUM(FILE_SIZE) AS bytes FROM information_schema.INNODB_TABLESPACES';
+
 /** Background work on a running mysqld that no guarantee depends on. */
 export class Housekeeping {
   readonly #context: TaskContext;
@@ -43,6 +45,7 @@ export class Housekeeping {
   #showsStages: number | null = null;
   #tablesDue: number;
   #slowTables = '';
+  #dataBytes = 0;
   #noteDue: number;
   #executed: Readonly<{ pid: number; gtids: string }> = { pid: 0, gtids: '' };
   /** The last note, with the mysqld that it is about. */
@@ -83,6 +86,11 @@ export class Housekeeping {
   /** What the applier executes, as last seen; null unless it is behind. */
   get applying(): Applying | null {
     return this.#behind ? this.#applying : null;
+  }
+
+  /** The size of the data that a clone would copy, as last measured while this node was master; 0 if it never was. */
+  get dataBytes(): number {
+    return this.#dataBytes;
   }
 
   get ddl(): RunningDdl | null {
@@ -234,7 +242,8 @@ export class Housekeeping {
     const { admin, clock } = this.#context;
     const began = clock.now();
     this.#tablesDue = began + TABLES_SELDOM_MS; // if it fails
-    const [rows = []] = await admin.aside([SLOW_TABLES_SQL], TABLES_MS_MAX);
+    const [rows = [], size = []] = await admin.aside([SLOW_TABLES_SQL, DATA_BYTES_SQL], TABLES_MS_MAX);
+    this.#dataBytes = Number(size[0]?.['bytes'] ?? 0);
     this.#slowTables = slowTablesIn(rows);
     const took = clock.now() - began;
     this.#tablesDue = clock.now() + (took < TABLES_SLOW_MS ? TABLES_EVERY_MS : TABLES_SELDOM_MS);

@@ -5,7 +5,7 @@ import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Outcome } from '../../proto/binlogsvr-types.ts';
 import type { ReplicatedLog } from '../replicated-log.ts';
-import { LOG_VERSION, logVersionObjection } from '../state/log-version.ts';
+import { LOG_VERSION, LOG_VERSION_OF, logVersionObjection } from '../state/log-version.ts';
 import { isElectable, memberAt, unelectable } from '../state/membership.ts';
 import type { Applied } from '../state/state-types.ts';
 import type { LogValue } from '../state/values.ts';
@@ -150,6 +150,21 @@ export class LeaseService {
     });
     if (outcome.accepted || !proposed) return outcome;
     throw new PhxError('UNAVAILABLE', `transfer: the lease is given up, and the log refused it: ${outcome.reason}`);
+  }
+
+  /** An operator gives up transactions that no replica can apply. The lost master's `epoch` is closed first. */
+  async skip(gtids: string, epoch: number, timeoutMs: number): Promise<Outcome> {
+    const fenced = await this.fence(epoch, false, timeoutMs / 2);
+    if (!fenced.accepted) return fenced;
+    return this.#decide(timeoutMs / 2, async (left) => {
+      const replica = this.#replica;
+      // The lost master is not there to say which log version it knows, so the log must have reached this one before.
+      if (replica.state.logVersion < LOG_VERSION_OF.skip) {
+        throw new PhxError('MEMBER_REFUSED', 'some members may still run an older PhxSQL, which cannot skip');
+      }
+      await replica.lead(left());
+      return { kind: 'skip', epoch: epochOf(epoch), gtids: GtidSet.parse(gtids).toString() };
+    });
   }
 
   #assertMaster(epoch: number): void {

@@ -10,6 +10,12 @@ import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, parseEventHeader } fro
 export class RowCounter {
   readonly #tables = new Map<number, readonly Column[]>();
   #rows: number | null = 0;
+  readonly #onRow: ((offset: number) => void) | undefined;
+
+  /** `onRow` is told where each row begins in the body of its event. */
+  constructor(onRow?: (offset: number) => void) {
+    this.#onRow = onRow;
+  }
 
   /** null: there is an event in it whose rows cannot be counted (compressed, partial JSON). */
   get rows(): number | null {
@@ -63,8 +69,11 @@ export class RowCounter {
     const bitmap = (): Uint8Array => reader.bytes((width + 7) >> 3);
     const images = (update ? [bitmap(), bitmap()] : [bitmap()]).map((there) => columns.filter((_, i) => bit(there, i)));
     if (columns.length !== width || columns.some((size) => size === null)) return null;
+    // Rows without any column take no bytes, so the loop below would never end.
+    if (images.every((image) => image.length === 0)) return null;
     let rows = 0;
     for (let at = body.length - reader.remaining; at < body.length; rows += 1) {
+      this.#onRow?.(at);
       for (const image of images) at = stepOver(body, at, image as readonly Size[]);
       if (at > body.length) return null;
     }

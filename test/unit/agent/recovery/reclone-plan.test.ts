@@ -43,6 +43,7 @@ describe('whom to copy from', () => {
       master: false,
       gtidExecuted: `${U}:1-95`,
       mysqldPid: 43,
+      skipped: '',
     });
     expect(ask(looks.slice(0, 1)).donor).toMatchObject({ node: 1, master: true });
   });

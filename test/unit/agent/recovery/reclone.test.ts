@@ -50,9 +50,9 @@ class Scene {
     return this.#life.base;
   }
 
-  run(kind: RecloneKind = 'diverged'): Promise<string> {
+  run(kind: RecloneKind = 'diverged', blockedAt = ''): Promise<string> {
     return this.world.done(
-      this.#life.run(this.agent.context, kind, 'T9 is in no log').then(
+      this.#life.run(this.agent.context, kind, 'T9 is in no log', blockedAt).then(
         () => 'copied',
         (error: Error) => error.message,
       ),
@@ -68,9 +68,9 @@ class Scene {
   }
 
   /** What the agent says after an end of mysqld at its start. */
-  async startFailed(signal: string | null = null): Promise<string> {
+  async startFailed(signal: string | null = null, complaint = ''): Promise<string> {
     const exit = { pid: 7, code: signal === null ? 1 : null, signal };
-    const error = new EndedAtStart('error.log', exit);
+    const error = new EndedAtStart('error.log', exit, complaint);
     return (await this.world.done(this.#life.startFailed(this.agent.context, error))).message;
   }
 
@@ -156,6 +156,7 @@ describe('a node that diverged', () => {
       underWay: true,
       retryInMs: 1000,
       said: 'copy 1 failed: clone from node 2: its donor is gone',
+      cloneIsFaster: '',
     });
     expect(await scene.run()).toBe('copied');
     await scene.comeBack();
@@ -372,5 +373,66 @@ describe('a node that diverged', () => {
     expect(donors.length).toBeLessThan(5);
     await scene.comeBack();
     expect(scene.agent.context.role()).toBe('replica');
+  });
+});
+
+describe('a node that a copy does not cure', () => {
+  const failsToStart = async (scene: Scene, complaint: string, times = 3): Promise<string> => {
+    for (let n = 1; n < times; n += 1) await scene.startFailed(null, complaint);
+    return await scene.startFailed(null, complaint);
+  };
+  const REFUSED = "Different lower_case_table_names settings for server ('1') and data dictionary ('0').";
+
+  test('keeps its data if mysqld refuses a setting, and says what mysqld said', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    expect(await failsToStart(scene, REFUSED, 9)).toMatch(/Different lower_case_table_names.*the data is kept/);
+    expect(scene.host.done).toEqual([]);
+  });
+
+  test('without refused-setting-is-not-damage it gives sound data up', async () => {
+    onTestFinished(switchOff('refused-setting-is-not-damage'));
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    await failsToStart(scene, REFUSED);
+    expect(scene.facts.underWay).toBe(true);
+  });
+
+  test('stops cloning when mysqld fails with the copy as it did before, and recovers once it starts', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    await failsToStart(scene, 'Cannot read page 17');
+    expect(await scene.run()).toBe('copied');
+    expect(await failsToStart(scene, 'Cannot read page 4', 12)).toMatch(/Cannot read page 4.*has stopped cloning/);
+    expect(scene.facts.underWay).toBe(false);
+    await scene.comeBack();
+    expect(scene.host.journal).toBeNull();
+  });
+
+  test('stops cloning when a second copy from the master is unfit for the same reason', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(1, LOGGED, { role: 'master', servingWrites: true });
+    expect([await scene.run(), await scene.run()]).toEqual(['copied', 'copied']);
+    expect(await scene.run()).toMatch(/T9 is in no log; .*has stopped cloning/);
+    expect(scene.host.done.filter((step) => step === 'clone')).toHaveLength(2);
+  });
+
+  test('stops cloning when its applier fails alike after two copies, unless the cluster has no other replica', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    for (let n = 0; n < 2; n += 1) {
+      expect(await scene.run('diverged', T(2).gtid)).toBe('copied');
+      await scene.comeBack();
+    }
+    expect(await scene.run('diverged', T(2).gtid)).toMatch(/has stopped cloning/);
+    scene.host.offer(2, LOGGED, { role: 'master', servingWrites: true });
+    expect(await scene.run('diverged', T(2).gtid)).toBe('copied');
+  });
+
+  test('is not copied from a replica that has yet to apply the transaction that it stopped at', async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, [T(1)]);
+    expect(await scene.run('diverged', T(2).gtid)).toContain(`node 2 has not applied ${T(2).gtid} either`);
+    expect(scene.host.done).toEqual([]);
   });
 });

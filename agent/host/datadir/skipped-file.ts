@@ -1,0 +1,31 @@
+import { readFile } from 'node:fs/promises';
+import type { SkippedNote } from '../../mysqld/mysqld-server.ts';
+import { isMissing, writeDurably } from './durable-file.ts';
+
+/** The list of skipped transactions in a data directory (applier/skips.ts): one line with a GTID set. */
+export class SkippedFile implements SkippedNote {
+  readonly #path: string;
+  #gtids = '';
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  get gtids(): string {
+    return this.#gtids;
+  }
+
+  async load(): Promise<string> {
+    const text = await readFile(this.#path, 'utf8').catch((error: unknown) => {
+      if (isMissing(error)) return '';
+      throw error;
+    });
+    this.#gtids = text.trim();
+    return this.#gtids;
+  }
+
+  async save(gtids: string): Promise<void> {
+    await writeDurably(this.#path, `${gtids}\n`);
+    this.#gtids = gtids;
+  }
+}

@@ -1,0 +1,26 @@
+/** Judges why mysqld did not start, from its own first error message. */
+
+/**
+ * A message that names an option, or something that only an option can supply. Some of these come only with existing
+ * data, because the setting is fixed when a data directory is created. mysqld then starts with an empty directory,
+ * and the data looks guilty although a copy of it would fail in the same way.
+ */
+const ABOUT_A_SETTING = new RegExp(
+  [
+    'unknown (variable|option)',
+    'error while setting value',
+    'lower_case_table_names',
+    'innodb[_-](page[_-]size|data[_-]file[_-]path|read[_-]only|undo[_-]tablespaces)',
+    'start-?up (parameter|option)',
+    '\\.cnf file',
+    'read[- ]only mode',
+    '--upgrade',
+    'keyring',
+  ].join('|'),
+  'i',
+);
+
+export const refusesSetting = (complaint: string): boolean => ABOUT_A_SETTING.test(complaint);
+
+/** Two failures with the same signature are the same failure. Page numbers, positions and GTIDs differ between copies. */
+export const signatureOf = (reason: string): string => reason.replace(/[0-9a-f-]{36}|\d+/g, '#');

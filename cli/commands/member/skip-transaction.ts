@@ -1,0 +1,57 @@
+/** `phxsql skip-transaction`: records in the log that the cluster gives up a transaction that blocks the election. */
+import { PhxError } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { type StoppedAppliers, stoppedAppliers } from '../../../node/status/applier-status.ts';
+import { NodeClients } from '../../../node/status/node-clients.ts';
+import type { View } from '../../../proto/binlogsvr-types.ts';
+import { print, printJson, say } from '../../output.ts';
+import { sourceOf } from '../../status-source.ts';
+
+export type SkipOptions = Readonly<{ discardItsChanges?: true; json?: true; dir: string; config?: string }>;
+
+const ASK_MS = 3_000;
+const SKIP_MS = 15_000;
+
+export async function skipTransaction(text: string, flags: SkipOptions): Promise<void> {
+  const gtids = GtidSet.parse(text);
+  await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
+  const answers = await clients.each((client) => client.status(ASK_MS));
+  const views = answers.flatMap((answer) => ('value' in answer ? [answer.value.view] : []));
+  const { what, nodes } = blockerIn(gtids, views);
+  say(what);
+  if (!flags.discardItsChanges) {
+    throw new PhxError('MEMBER_REFUSED', `Nothing was skipped. Skipping loses the committed changes of ${gtids}.`, {
+      hint: 'Bring the former master back if you can. Otherwise run the command again with --discard-its-changes.',
+    });
+  }
+  const view = views.find(({ node, voting }) => voting && nodes.includes(node)) ?? views.find(({ voting }) => voting);
+  const outcome = await clients.get(view?.node ?? 0)?.skipTransactions(gtids.toString(), view?.epoch ?? 0, SKIP_MS);
+  if (outcome?.accepted !== true) {
+    throw new PhxError('MEMBER_REFUSED', `Nothing was skipped: ${outcome?.reason ?? 'no voting node answers'}.`);
+  }
+  if (flags.json) await printJson({ skipped: gtids.toString() });
+  else await print(`Skipped ${gtids}. Run phxsql status to see the new master, or the next transaction that blocks.`);
+  process.exit(0);
+}
+
+/** Returns the stopped appliers that skipping `gtids` would free. @throws PhxError MEMBER_REFUSED */
+export function blockerIn(gtids: GtidSet, views: readonly View[]): StoppedAppliers {
+  const refuse = (why: string, hint: string): never => {
+    throw new PhxError('MEMBER_REFUSED', `Nothing was skipped: ${why}.`, { hint });
+  };
+  const master = views.find(({ open, takeoverDue }) => open && !takeoverDue)?.master;
+  if (master !== undefined) {
+    refuse(`node ${master} is master`, 'Replicas that cannot apply a transaction are re-cloned from the master.');
+  }
+  const blockers = stoppedAppliers(views).filter(({ blocksElection }) => blocksElection);
+  const blocker = blockers.find(({ error }) => gtids.contains(error.gtid));
+  if (blocker !== undefined) return blocker;
+  const other = blockers[0]?.error.gtid;
+  return refuse(
+    `'${gtids}' does not block the election`,
+    other === undefined
+      ? 'Run phxsql status to see what each node waits for.'
+      : `The blocking transaction is ${other}.`,
+  );
+}

@@ -1,0 +1,174 @@
+/**
+ * Works around MySQL bugs 80821 and 102586. If one statement deletes a parent row and also a child row that the parent's
+ * ON DELETE CASCADE has just removed, MySQL logs the child's deletion although the row was already gone. Every replica
+ * then stops with error 1032. This file rewrites such a statement so that it deletes the same rows, each of them once.
+ *
+ * No error is ignored. Each row that the master logged must still be found on the replica, so a replica that really
+ * lacks a row stops as before.
+ */
+import { ByteReader } from '../byte-reader.ts';
+import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, encodeEvent, parseEventHeader } from './binlog-event.ts';
+import { RowCounter } from './row-count.ts';
+import { clockOf, editGtidEvent, typeOfEvent } from './row-transaction.ts';
+
+/** A table with a primary key, and the tables whose deletes cascade into it. All are named as by qualifiedName. */
+export type CascadeChild = Readonly<{ table: string; ancestors: readonly string[] }>;
+
+export const qualifiedName = (schema: string, table: string): string => JSON.stringify([schema, table]);
+
+/** The body of a rows event begins with: table id u48 | flags u16. */
+const TABLE_ID_BYTES = 6;
+const FLAGS_AT = EVENT_HEADER_BYTES + TABLE_ID_BYTES;
+const ENDS_STATEMENT = 0x01;
+const NO_FOREIGN_KEY_CHECKS = 0x02;
+/** From MySQL 9.6 on the master logs the rows that a cascade changes. */
+const CASCADES_ARE_LOGGED = 0x10;
+
+const ROWS_EVENTS: ReadonlySet<number | undefined> = new Set([
+  EVENT_TYPE.WRITE_ROWS,
+  EVENT_TYPE.UPDATE_ROWS,
+  EVENT_TYPE.PARTIAL_UPDATE_ROWS,
+  EVENT_TYPE.DELETE_ROWS,
+]);
+
+type TableMap = Readonly<{ table: string; event: Buffer }>;
+type Change = Readonly<{ table: string; map: Buffer; event: Buffer }>;
+type Ancestors = ReadonlyMap<string, readonly string[]>;
+
+/**
+ * Takes the events of one whole transaction. Statements that need no repair keep their bytes.
+ * @throws PhxError BINLOG_CORRUPT
+ */
+export function repairCascadedDeletes(events: readonly Buffer[], children: readonly CascadeChild[]): Buffer[] {
+  const ancestors: Ancestors = new Map(children.map(({ table, ancestors }) => [table, ancestors]));
+  const maps = new Map<string, TableMap>();
+  const out: Buffer[] = [];
+  let changes: Change[] = [];
+  const keep = (kept: readonly Buffer[]): void => {
+    for (const event of kept) out.push(event);
+    changes = [];
+  };
+  for (const event of events) {
+    const map = ROWS_EVENTS.has(typeOfEvent(event)) ? maps.get(tableIdOf(event)) : undefined;
+    if (map === undefined) {
+      if (typeOfEvent(event) === EVENT_TYPE.TABLE_MAP) maps.set(tableIdOf(event), { table: tableOf(event), event });
+      keep([...changes.map((change) => change.event), event]);
+      continue;
+    }
+    changes.push({ table: map.table, map: map.event, event });
+    if (hasFlag(event, ENDS_STATEMENT)) keep(repairStatement(changes, ancestors));
+  }
+  keep(changes.map((change) => change.event));
+  return withLength(out, events);
+}
+
+function repairStatement(changes: readonly Change[], ancestors: Ancestors): readonly Buffer[] {
+  const logged = changes.some(({ event }) => hasFlag(event, CASCADES_ARE_LOGGED));
+  const events = logged
+    ? withoutSecondDeletes(withoutCascading(changes, ancestors), ancestors)
+    : childrenFirst(changes, ancestors);
+  return events.map((event, i) => withFlag(event, ENDS_STATEMENT, i === events.length - 1));
+}
+
+/**
+ * The master marks the rows of a logged cascade, so that the replica does not cascade from them again. The mark belongs
+ * to an event, and is missing if such a row joins the event of a row that the statement deleted itself. The replica then
+ * removes the row's children before their own, logged deletion. So the mark is added wherever such a deletion follows.
+ */
+function withoutCascading(changes: readonly Change[], ancestors: Ancestors): readonly Change[] {
+  const childFollows = new Set<string>();
+  const backwards = changes.toReversed().map((change) => {
+    const { table, event } = change;
+    if (!isDelete(event)) return change;
+    const marked = childFollows.has(table)
+      ? { ...change, event: withFlag(event, NO_FOREIGN_KEY_CHECKS, true) }
+      : change;
+    if (hasFlag(event, NO_FOREIGN_KEY_CHECKS)) for (const each of ancestors.get(table) ?? []) childFollows.add(each);
+    return marked;
+  });
+  return backwards.reverse();
+}
+
+/**
+ * Where cascades are logged, the child's deletion is there twice. Two equal rows of a table with a primary key are the
+ * same row, unless something was written to the table in between.
+ */
+function withoutSecondDeletes(changes: readonly Change[], ancestors: Ancestors): readonly Buffer[] {
+  const deleted = new Map<string, Set<string>>();
+  return changes.flatMap(({ table, map, event }) => {
+    const split = ancestors.has(table) && isDelete(event) ? splitRows(map, event) : null;
+    if (split === null) {
+      deleted.delete(table);
+      return [event];
+    }
+    const seen = deleted.get(table) ?? new Set<string>();
+    deleted.set(table, seen);
+    // The head ends with the list of the columns that the rows hold, which must be the same too.
+    const columns = split.head.toString('latin1', TABLE_ID_BYTES + 2);
+    const rows = split.rows.filter((row) => seen.size < seen.add(columns + row.toString('latin1')).size);
+    if (rows.length === split.rows.length) return [event];
+    return rows.length === 0 ? [] : [withBody(event, Buffer.concat([split.head, ...rows]))];
+  });
+}
+
+/**
+ * Where the replica runs the cascade itself, the child's deletion moves ahead of its ancestors'. Deleting a row just
+ * before a cascade would reach it has the same effect as that cascade.
+ */
+function childrenFirst(changes: readonly Change[], ancestors: Ancestors): readonly Buffer[] {
+  const ordered: Change[] = [];
+  for (const change of changes) {
+    const above = isDelete(change.event) ? ancestors.get(change.table) : undefined;
+    let place = ordered.length;
+    for (let i = ordered.length - 1; above !== undefined && i >= 0; i -= 1) {
+      const { table, event } = ordered[i] as Change;
+      if (isDelete(event) && table !== change.table && above.includes(table)) place = i;
+      else if (table === change.table || isUpdate(event) || ancestors.get(table)?.includes(change.table)) break;
+    }
+    ordered.splice(place, 0, change);
+  }
+  return ordered.map(({ event }) => event);
+}
+
+/** Returns null if the rows cannot be told apart, as with a column type that is not known here. */
+function splitRows(map: Buffer, event: Buffer): Readonly<{ head: Buffer; rows: readonly Buffer[] }> | null {
+  const body = bodyOf(event);
+  const starts: number[] = [];
+  const counter = new RowCounter((start) => starts.push(start));
+  counter.push(map);
+  counter.push(event);
+  if (!counter.rows) return null;
+  return { head: body.subarray(0, starts[0]), rows: starts.map((start, i) => body.subarray(start, starts[i + 1])) };
+}
+
+/** The GTID event states the length of its transaction. */
+function withLength(events: Buffer[], original: readonly Buffer[]): Buffer[] {
+  const bodyBytes = (all: readonly Buffer[]): number => all.slice(1).reduce((sum, { length }) => sum + length, 0);
+  const [head] = events;
+  const clock = head === undefined ? null : clockOf(head);
+  if (head === undefined || clock === null || bodyBytes(events) === bodyBytes(original)) return events;
+  return events.with(0, editGtidEvent(head, { clock, bodyBytes: bodyBytes(events) }));
+}
+
+function withFlag(event: Buffer, flag: number, on: boolean): Buffer {
+  if (hasFlag(event, flag) === on) return event;
+  const body = Buffer.from(bodyOf(event));
+  body[TABLE_ID_BYTES] = (body[TABLE_ID_BYTES] ?? 0) ^ flag;
+  return withBody(event, body);
+}
+
+/** table id u48 | flags u16 | then schema and table, each as: length u8, text, 0 */
+function tableOf(map: Buffer): string {
+  const reader = new ByteReader(bodyOf(map), 'table map event', 'BINLOG_CORRUPT');
+  reader.skip(TABLE_ID_BYTES + 2);
+  const schema = reader.text(reader.u8());
+  reader.skip(1);
+  return qualifiedName(schema, reader.text(reader.u8()));
+}
+
+const bodyOf = (event: Buffer): Buffer => event.subarray(EVENT_HEADER_BYTES, event.length - EVENT_CRC_BYTES);
+const withBody = (event: Buffer, body: Buffer): Buffer => encodeEvent({ ...parseEventHeader(event), body });
+const tableIdOf = (event: Buffer): string => event.toString('hex', EVENT_HEADER_BYTES, FLAGS_AT);
+const hasFlag = (event: Buffer, flag: number): boolean => ((event[FLAGS_AT] ?? 0) & flag) !== 0;
+const isDelete = (event: Buffer): boolean => typeOfEvent(event) === EVENT_TYPE.DELETE_ROWS;
+const isUpdate = (event: Buffer): boolean => !isDelete(event) && typeOfEvent(event) !== EVENT_TYPE.WRITE_ROWS;

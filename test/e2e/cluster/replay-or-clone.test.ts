@@ -1,0 +1,47 @@
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import { FULL } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
+
+test.runIf(FULL)('a node without data replays a short log, and clones where the replay is slow', async () => {
+  await using cluster = await TestCluster.start({ config: '[flow]\nkill_blockers_after_ms = 0\n' });
+  const master = await cluster.master();
+  const [{ id }] = (await cluster.slaves()) as [NodeStatus];
+  const inserts = Array.from({ length: 2000 }, (_, n) => `INSERT INTO d.t VALUES (${n})`).join('; ');
+  await cluster.sql(master.rw, 'CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY)');
+  const events = (): Promise<string> => cluster.cli(['events', '--json']);
+  const startWithoutData = async (): Promise<void> => {
+    await cluster.converged();
+    await cluster.cli(['node', 'stop', String(id)]);
+    rmSync(join(cluster.nodeDir(id), 'mysql'), { recursive: true });
+    await cluster.cli(['node', 'start', String(id)]);
+  };
+
+  await startWithoutData();
+  await cluster.converged();
+  expect(await events()).not.toContain('cloning');
+
+  // The row that a reader holds stands in for a long log: the replay gets no further, and the data is small.
+  await cluster.sql(master.rw, inserts);
+  const started = startWithoutData();
+  const reader = await eventually(
+    'the table is there, and not all of its rows',
+    120_000,
+    async () => {
+      const connection = await cluster.admin(id);
+      connection.on('error', () => {});
+      const locked = await connection.query('BEGIN; SELECT id FROM d.t WHERE id = 1999 FOR SHARE').then(
+        ([results]) => (results as unknown[][])[1]?.length === 0,
+        () => false,
+      );
+      if (!locked) connection.destroy();
+      return locked && connection;
+    },
+    5,
+  );
+  await Promise.all([started, cluster.converged(180_000)]).finally(() => reader.destroy());
+  expect(await events()).toMatch(/replaying the log would take about \d+ s more, and cloning about \d+ s[^]*"cloned"/);
+  expect(new Set(await cluster.checksums('d')).size).toBe(1);
+});
