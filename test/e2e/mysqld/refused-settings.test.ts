@@ -28,6 +28,7 @@ describe.runIf(FULL)("mysqld's reason for not starting", () => {
       `--socket=${home}/s`,
       `--log-error=${log}`,
       '--skip-networking',
+      '--secure-file-priv=NULL',
       '--mysqlx=OFF',
     ];
     const user = process.getuid?.() === 0 ? ['--user=root'] : [];
@@ -45,9 +46,9 @@ describe.runIf(FULL)("mysqld's reason for not starting", () => {
     '--innodb-page-size=8192',
     '--innodb-data-file-path=ibdata1:64M',
     '--innodb-data-file-path=ibdata1:64M:autoextend',
-    '--innodb-data-file-path=other:12M:autoextend',
     '--max-conections=500',
     '--transaction-isolation=none',
+    '--secure-file-priv=/no/such/folder',
   ])('is a setting with %s', async (setting) => {
     const complaint = await complaintWith(setting);
     expect([complaint, refusesSetting(complaint)]).toEqual([complaint, true]);
