@@ -42,6 +42,6 @@ test.runIf(FULL)('a node without data replays a short log, and clones where the 
     5,
   );
   await Promise.all([started, cluster.converged(180_000)]).finally(() => reader.destroy());
-  expect(await events()).toMatch(/replaying the log would take about \d+ s more, and cloning about \d+ s[^]*"cloned"/);
+  expect(await events()).toMatch(/replaying the log would take about \d+ s more, and cloning about \d+ s.*"cloned"/s);
   expect(new Set(await cluster.checksums('d')).size).toBe(1);
 });

@@ -173,7 +173,7 @@ describe.runIf(FULL)('a transaction that no replica can apply', () => {
     await scene.allEqual('gone');
     expect(await cluster.adminQuery(former.id, 'SELECT id FROM gone.t')).toEqual([{ id: 2 }]);
     expect(readdirSync(cluster.nodeDir(former.id)).join()).toContain('mysql.set-aside-');
-    expect(await scene.events()).toMatch(/an operator skipped[^]*which the cluster has skipped/);
+    expect(await scene.events()).toMatch(/an operator skipped.*which the cluster has skipped/s);
     expect(await scene.clones()).toBe(3);
   });
 });
