@@ -108,6 +108,10 @@ export const RULES = {
   'extra-behind-barrier': 'what MySQL has executed is called extra only by a store that knows all that was chosen',
   'never-the-last-copy': "a node's data is replaced only while somebody else is known to have all of it",
   'one-copy-at-a-time': "a node's data is not replaced while another's is, unless two others have all of it",
+  'refused-setting-is-not-damage': 'a node whose mysqld refuses a setting keeps its data',
+  'skip-needs-no-master': 'a transaction is skipped only while no epoch is open',
+  'skipped-changes-are-removed': 'a node whose data has the changes of a skipped transaction is re-cloned',
+  'delete-repair-ends-at-ddl': 'deletes are repaired only while the keys of their tables are known',
   'former-master-stays-offline':
     'a former master takes readers only once every bound of its lease has run out, at every proxy',
   'release-after-closing': 'the epoch of a live mysqld is given back only with every session on it closed',

@@ -10,6 +10,7 @@ import { SERVER_OPTIONS, serverCredentials } from '../proto/rpc-channel.ts';
 import { certificateStatus } from '../proto/tls-files.ts';
 import { openWhenPossible } from './api/closed-store.ts';
 import { type NodeTools, registerRpc } from './api/rpc-server.ts';
+import type { RepairedTables } from './dump/delete-repair.ts';
 import type { Waiting } from './dump/feed.ts';
 import type { RowTotals } from './dump/row-totals.ts';
 import type { PurgePolicy } from './log/purge-policy.ts';
@@ -76,6 +77,7 @@ export type Binlogsvr = Readonly<{
   candidateLagMs: () => number | null;
   /** For the dump server. */
   rowTotals: RowTotals;
+  repairedTables: RepairedTables;
   waiting: () => Waiting;
   meters: LogMeters;
   status: () => NodeStatus;
@@ -149,6 +151,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
     view: () => services.view(),
     candidateLagMs: () => services.candidateLagMs,
     rowTotals: services.rowTotals,
+    repairedTables: services.repairedTables,
     waiting: () => services.waiting,
     meters: services.meters,
     status: () => services.status(),

@@ -19,6 +19,7 @@ import { needsClone, sureToHave } from './api/needs-clone.ts';
 import { PreparedXaWatch } from './api/prepared-xa.ts';
 import { buildView } from './api/view.ts';
 import { ViewFeed } from './api/view-feed.ts';
+import { RepairedTables } from './dump/delete-repair.ts';
 import type { Waiting } from './dump/feed.ts';
 import { RowTotals } from './dump/row-totals.ts';
 import { Candidacy } from './election/candidacy.ts';
@@ -63,6 +64,7 @@ export class NodeServices {
   readonly feed: ViewFeed;
   /** The dump server counts into it what it sends to mysqld. */
   readonly rowTotals = new RowTotals();
+  readonly repairedTables = new RepairedTables();
   readonly meters: LogMeters;
   readonly #node: ReplicatedLogOptions['self'];
   readonly #runs: ReplicatedLogOptions['runs'];
@@ -311,6 +313,7 @@ export class NodeServices {
     const executed = this.#executedIn(report);
     this.#report = { report, atMs: this.#clock.now() };
     this.#turns = turns ?? [];
+    this.repairedTables.reported(report);
     this.#trackExecuted(report, executed);
     this.#keepWhatIsNeeded(report);
     for (const listener of this.#reportListeners) listener(report);

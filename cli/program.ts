@@ -5,6 +5,7 @@ import { addChaosCommand } from './commands/cluster/program-chaos.ts';
 import { addConfigCommands } from './commands/cluster/program-config.ts';
 import { addInitCommand } from './commands/cluster/program-init.ts';
 import { addMemberCommands } from './commands/member/program-member.ts';
+import { addSkipCommand } from './commands/member/program-skip.ts';
 import {
   addForceCommand,
   addRestartCommand,
@@ -80,6 +81,7 @@ Colours are used only on a terminal. NO_COLOR turns them off.
   addSwitchoverCommand(program);
   addMemberCommands(program);
   addForceCommand(program);
+  addSkipCommand(program);
   addConfigCommands(program);
   addUpgradeCommand(program);
   addInitCommand(program);

@@ -116,6 +116,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     return this.#call(this.#admin, 'changeMember', change, timeoutMs);
   }
 
+  skipTransactions(gtids: string, epoch: number, timeoutMs: number): Promise<Outcome> {
+    return this.#call(this.#admin, 'skipTransactions', { gtids, epoch }, timeoutMs);
+  }
+
   finalizeUpgrade(timeoutMs: number): Promise<MemberOutcome> {
     return this.#call(this.#admin, 'finalizeUpgrade', {}, timeoutMs);
   }

@@ -158,6 +158,12 @@ export type AgentReport = Readonly<{
   ddl?: RunningDdl | null;
   /** The error that the applier has stopped at. It stays during retries, until the applier is past it. */
   applierError?: ApplierError | null;
+  /** Asks the dump server to repair cascaded deletes in these tables (binlogsvr/dump/delete-repair.ts). */
+  repairDeletes?: Readonly<{ children: readonly Readonly<{ table: string; ancestors: readonly string[] }>[] }> | null;
+  /** The skipped transactions whose changes this node's data does not contain. */
+  skipped?: string;
+  /** The size of the data that a clone would copy. Only a master measures it; 0 or absent: not known. */
+  dataBytes?: number;
 }>;
 
 export type RunningDdl = Readonly<{
@@ -247,6 +253,8 @@ export type View = Readonly<{
   xa?: XaView | null;
   /** Events of the event scheduler that are disabled, by the log: `schema`.`event`, in lower case the latter. Absent: none. */
   disabledEvents?: readonly string[];
+  /** GTIDs that an operator has skipped. Absent: none. */
+  skipped?: string;
 }>;
 
 export type LeaseReply = Readonly<{ node: number; epoch: number; remainingMs: number }>;
@@ -374,6 +382,8 @@ export interface NodeToolClient {
 
 /** Administration of who belongs to the cluster and who leads it. */
 export interface MembershipClient {
+  /** Gives up transactions that no replica can apply, after the master of `epoch` was lost. */
+  skipTransactions(gtids: string, epoch: number, timeoutMs: number): Promise<Outcome>;
   /** To node `to`, 0: whoever is freshest. Not accepted: the master goes on. @throws PhxError TIMEOUT, UNAVAILABLE: unknown */
   switchover(to: number, timeoutMs: number): Promise<SwitchoverOutcome>;
   /** Accepted: `reason` names what was finalized. @throws PhxError TIMEOUT, UNAVAILABLE: unknown, ask again */

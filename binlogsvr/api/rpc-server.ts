@@ -216,6 +216,9 @@ export function registerRpc(
       toolsOf(tools).noteVerify(text, JSON.parse(factsJson) as Record<string, unknown>);
       return {};
     }),
+    skipTransactions: unary('administrators', ({ gtids, epoch }: { gtids: string; epoch: number }, ms) =>
+      services.lease.skip(gtids, epoch, ms),
+    ),
     finalizeUpgrade: unary('administrators', (_: object, ms) => services.finalizeUpgrade(ms)),
     switchover: unary('administrators', ({ to, timeoutMs }: { to: number; timeoutMs: number }) =>
       services.switchover(to, timeoutMs),

@@ -66,6 +66,7 @@ export function buildView(facts: ViewFacts): View {
     purged: facts.purged?.toString() ?? '',
     xa: xaOf(state.xa),
     disabledEvents: state.disabledEvents,
+    skipped: state.skipped,
   };
 }
 

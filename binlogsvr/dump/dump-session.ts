@@ -28,6 +28,7 @@ import {
 import { encodePacket, PacketReader } from '../../mysql/protocol/packet.ts';
 import { encodeEof, encodeErr, encodeOk, encodeResultSet } from '../../mysql/protocol/result.ts';
 import type { LogSource } from '../log/log-source.ts';
+import type { RepairedTables } from './delete-repair.ts';
 import { answerQuery, type DumpFacts } from './dump-queries.ts';
 import type { DumpSlots } from './dump-slots.ts';
 import { type DumpStart, dumpFileName, endPosition, purgedOf } from './dump-stream.ts';
@@ -55,6 +56,7 @@ export type DumpServerOptions = Readonly<{
   waiting?: () => Waiting;
   /** What is sent is counted there. */
   totals?: RowTotals;
+  repaired?: RepairedTables;
   clock: Clock;
   log: Logger;
 }>;
@@ -330,13 +332,14 @@ export class DumpSession {
       await flush();
     };
     try {
-      const { source, totals, waiting, clock, log } = this.#options;
+      const { source, totals, repaired, waiting, clock, log } = this.#options;
       const stream = await DumpFeed.open(source, start, {
         serverId: ownId,
         // mysqlbinlog says NONE.
         crc: checksum.toUpperCase() === 'CRC32',
         ...(totals === undefined ? {} : { totals }),
         ...(own && this.#user === BATCH_USER && waiting !== undefined ? { batches: { waiting } } : {}),
+        ...(own && repaired !== undefined ? { repaired } : {}),
         outsideReplica: !own && this.#replicaUuid !== '',
         clock,
         log,

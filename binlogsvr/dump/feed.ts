@@ -7,7 +7,9 @@ import type { LogSource } from '../log/log-source.ts';
 import { LOG_VERSION_OF } from '../state/log-version.ts';
 import { BatchedSeed, possibleBatchMembers } from './batched-seed.ts';
 import { Batcher } from './batcher.ts';
+import { DeleteRepair, RepairedTables } from './delete-repair.ts';
 import { type DumpStart, DumpStream, type DumpStreamOptions } from './dump-stream.ts';
+import { SkippedTransactions } from './skipped-transactions.ts';
 
 /** Transactions are held back only while a block fills within this time, which takes 170 of them a second. */
 export const BLOCK_MS_MAX = 100;
@@ -50,6 +52,8 @@ export type FeedOptions = DumpStreamOptions &
   Readonly<{
     /** Present if the client is the node's own mysqld and has asked for batches. */
     batches?: Readonly<{ waiting: () => Waiting }>;
+    /** Present if the client is the node's own mysqld. */
+    repaired?: RepairedTables;
     /** The client is a MySQL replica outside the cluster, for which no agent closes holes in gtid_executed. */
     outsideReplica?: boolean;
     clock: Clock;
@@ -68,12 +72,15 @@ export class DumpFeed {
   readonly #options: FeedOptions;
   readonly #batcher = new Batcher();
   readonly #gauge = new LoadGauge();
+  readonly #skipped = new SkippedTransactions();
+  readonly #repair: DeleteRepair;
   #underLoad = false;
 
   private constructor(source: LogSource, stream: DumpStream, holes: GtidSet, options: FeedOptions) {
     this.#source = source;
     this.#stream = stream;
     this.#options = options;
+    this.#repair = new DeleteRepair(options.repaired ?? new RepairedTables());
     this.#seed = new BatchedSeed(holes, options.outsideReplica === true, (members) =>
       options.log.info('the client holds these transactions from a batch, so their rows are not sent again', {
         gtids: members.toString(),
@@ -107,14 +114,14 @@ export class DumpFeed {
     const joins = waiting !== undefined && waiting !== 'readers' && this.#allMembersKnowBatches;
     let arrived = 0;
     for await (const piece of this.#stream.events()) {
-      if (piece.length === 0) {
-        yield piece;
-        continue;
-      }
-      arrived += 1;
-      for (const each of this.#seed.push(piece)) {
-        const ready = batches === undefined ? each : this.#batcher.push(each, joins);
-        if (ready.length > 0) yield ready;
+      if (piece.length > 0) arrived += 1;
+      for (const kept of this.#skipped.push(piece, this.#source.state.skipped)) {
+        for (const seeded of kept.length === 0 ? [kept] : this.#seed.push(kept)) {
+          for (const each of this.#repair.push(seeded)) {
+            const ready = batches === undefined || each.length === 0 ? each : this.#batcher.push(each, joins);
+            if (ready.length > 0 || each.length === 0) yield ready;
+          }
+        }
       }
     }
     this.#underLoad = joins && this.#gauge.update(arrived, clock.now()) && waiting === 'nobody';

@@ -46,6 +46,8 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
       return member(`node ${value.node} votes again, with a new store`, value.node);
     case 'finalizeUpgrade':
       return member(`the upgrade to MySQL ${value.mysqlSeries} was finalized`, 0);
+    case 'skip':
+      return election(`an operator skipped ${value.gtids}, whose changes are lost`, value.epoch);
     case 'allowBatches':
       return member('every member supports batched apply, so replicas are sent batches from now on', 0);
     case 'noop':

@@ -28,6 +28,7 @@ export const LOG_VERSION_OF = {
   setElection: 0,
   setMaintenance: 1,
   allowBatches: 2,
+  skip: 2,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
 /** The newest this build knows. */

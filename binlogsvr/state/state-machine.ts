@@ -10,6 +10,7 @@ import { compareSeries, seriesOf } from '../election/mysql-series.ts';
 import { afterTransaction } from './disabled-events.ts';
 import { LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
 import { judgeMembership, unelectable } from './membership.ts';
+import { judgeSkip } from './skip.ts';
 import {
   type Accepted,
   type Applied,
@@ -57,6 +58,7 @@ export function initialState(): ReplicatedState {
     logVersion: 0,
     mysqlSeries: '',
     disabledEvents: [],
+    skipped: '',
     xa: NO_XA,
   };
 }
@@ -108,6 +110,8 @@ function judge(state: ReplicatedState, instance: InstanceId, value: LogValue): V
     case 'setElection':
     case 'setMaintenance':
       return judgeMembership(state, instance, value);
+    case 'skip':
+      return judgeSkip(state, value);
     case 'finalizeUpgrade':
       return judgeFinalize(state, value.mysqlSeries);
     default:
@@ -353,6 +357,7 @@ const StateJson = z.object({
   logVersion: count.default(0),
   mysqlSeries: z.string().default(''),
   disabledEvents: z.array(z.string()).default([]),
+  skipped: z.string().default(''),
   xa: UnresolvedXaJson.optional(),
 });
 
@@ -386,6 +391,8 @@ function toSave(
       return state.logVersion === 0 ? undefined : state.logVersion;
     case 'mysqlSeries':
       return state.mysqlSeries === '' ? undefined : state.mysqlSeries;
+    case 'skipped':
+      return state.skipped === '' ? undefined : state.skipped;
     case 'disabledEvents':
       return state.disabledEvents.length === 0 ? undefined : state.disabledEvents;
     case 'xa':

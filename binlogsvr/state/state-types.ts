@@ -45,6 +45,8 @@ export type ReplicatedState = Readonly<{
   xa: UnresolvedXa;
   /** Events of the event scheduler that are disabled (disabled-events.ts). */
   disabledEvents: DisabledEvents;
+  /** The GTIDs that an operator has skipped (skip.ts). */
+  skipped: string;
 }>;
 
 export type Refusal = Readonly<{ code: ErrorCode; reason: string }>;

@@ -20,6 +20,7 @@ const MEMBER_TAGS: ReadonlySet<number | undefined> = new Set([2, 8, 9, 10, 11, 1
 type ValuePlain = Readonly<{
   noop?: object | null;
   allowBatches?: object | null;
+  skip?: Readonly<{ epoch: number; gtids: string }> | null;
   baseline?: Readonly<{
     node: number;
     gtidSet: string;
@@ -94,6 +95,8 @@ function toPlain(value: LogValue): ValuePlain {
   switch (value.kind) {
     case 'noop':
       return { noop: {} };
+    case 'skip':
+      return { skip: value };
     case 'allowBatches':
       return { allowBatches: {} };
     case 'baseline':
@@ -193,6 +196,7 @@ function fromPlain(plain: ValuePlain, length: number): LogValue {
     return { kind: 'replaceStore', node: nodeId(node), oldStoreId, newStoreId, configVersion: count(configVersion) };
   }
   if (plain.noop) return { kind: 'noop' };
+  if (plain.skip) return { kind: 'skip', epoch: epochOf(count(plain.skip.epoch)), gtids: plain.skip.gtids };
   if (plain.allowBatches) return { kind: 'allowBatches' };
   if (plain.finalizeUpgrade) return { kind: 'finalizeUpgrade', mysqlSeries: plain.finalizeUpgrade.mysqlSeries };
   return membershipFromPlain(plain, length);

@@ -22,6 +22,8 @@ export type LogValue =
   | Readonly<{ kind: 'finalizeUpgrade'; mysqlSeries: string }>
   /** Every member's build understands the holes that batches leave in a GTID set, so replicas may be sent batches from here on. */
   | Readonly<{ kind: 'allowBatches' }>
+  /** An operator gives up these transactions, after `epoch` was closed (skip.ts). */
+  | Readonly<{ kind: 'skip'; epoch: Epoch; gtids: string }>
   | MembershipValue;
 
 /**

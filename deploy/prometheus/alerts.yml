@@ -27,6 +27,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} sees no majority of cluster {{ $labels.cluster }}"
           description: "This node cannot commit. Check the network between the nodes, then the nodes themselves (phxsql_paxos_peer_connected)."
+      - alert: PhxsqlApplierStopped
+        expr: phxsql_applier_error == 1
+        for: 30s
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} cannot apply {{ $labels.gtid }} on table {{ $labels.table }}: MySQL error {{ $labels.errno }}"
+          description: "This node cannot take over until it is past that transaction. phxsql status shows MySQL's message and what to do."
       - alert: PhxsqlNotVoting
         expr: phxsql_paxos_voting == 0 unless phxsql_paxos_learner == 1
         for: 5m

@@ -29,6 +29,20 @@ tests:
       - {eval_time: 10m, alertname: PhxsqlCommitsWait}
       - {eval_time: 10m, alertname: PhxsqlDiskFull}
       - {eval_time: 10m, alertname: PhxsqlMysqldRestarts}
+  - name: an applier has stopped
+    interval: 15s
+    input_series:
+      - series: 'phxsql_applier_error{cluster="c", instance="a", gtid="u:7", table="d.t", errno="13146"}'
+        values: "1x8"
+    alert_rule_test:
+      - {eval_time: 15s, alertname: PhxsqlApplierStopped}
+      - eval_time: 1m
+        alertname: PhxsqlApplierStopped
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster: c, instance: a, gtid: "u:7", table: d.t, errno: "13146"}
+            exp_annotations:
+              summary: "a cannot apply u:7 on table d.t: MySQL error 13146"
+              description: "This node cannot take over until it is past that transaction. phxsql status shows MySQL's message and what to do."
   - name: all nodes are down, so that nobody says there is no master
     interval: 15s
     input_series:

@@ -181,6 +181,7 @@ export async function runBinlogsvr(): Promise<void> {
         tls: security.tls === null ? null : mysqlCertificateFiles(security.tls),
         source: held,
         totals: binlogsvr.rowTotals,
+        repaired: binlogsvr.repairedTables,
         waiting: binlogsvr.waiting,
         clock,
         log,

@@ -46,6 +46,12 @@ export const METRICS = {
   phxsql_is_master: gauge('1 while this node is master and serves writes'),
   phxsql_is_replica: gauge('1 while this node serves reads as a healthy replica'),
   phxsql_has_master: gauge('1 while this node knows a master that serves writes'),
+  phxsql_applier_error: gauge(
+    '1 while replication has stopped at an error; absent otherwise',
+    'gtid',
+    'table',
+    'errno',
+  ),
   phxsql_failover_duration_seconds: histogram(
     'Time from the last sign of the previous master (lease release, last renewal or switchover request) until this node accepted writes',
     'cause',

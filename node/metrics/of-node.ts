@@ -2,6 +2,7 @@ import type { HealthFacts } from '../monitor/health.ts';
 import { primary, replica } from '../monitor/health.ts';
 import { residentBytes } from '../process/processes.ts';
 import { flag, type Sample } from './measures.ts';
+import { applierSamples } from './of-applier.ts';
 
 export type NodeFacts = HealthFacts &
   Readonly<{
@@ -29,6 +30,7 @@ export function nodeSamples(facts: NodeFacts): readonly Sample[] {
     { name: 'phxsql_is_master', value: flag(primary(facts).passed) },
     { name: 'phxsql_is_replica', value: flag(replica(facts, Number.POSITIVE_INFINITY).passed) },
     { name: 'phxsql_has_master', value: flag((view?.master ?? null) !== null) },
+    ...applierSamples(typeof status === 'string' ? null : status.view.agent),
     ...disks.flatMap(diskSamples),
     ...Object.entries(certificatesExpireAt).map(
       ([use, at]): Sample => ({
