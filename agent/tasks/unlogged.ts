@@ -1,20 +1,52 @@
+/**
+ * Notices writes that were made with sql_log_bin off. They exist on one node only, and no GTID shows them.
+ *
+ * MySQL does not count such writes. They are inferred from two facts about the time between two looks: some session
+ * had the variable off, and an account that is allowed to turn it off changed data.
+ */
 import type { Row } from '../mysqld/mysqld-admin.ts';
 
-/**
- * How often a statement of somebody switched sql_log_bin off since this mysqld started, or now has. Only who has the privileges of the
- * agent can; a write in between is on this node alone, with no GTID that would ever show it.
- */
-export const UNLOGGED_SQL = `SELECT
-  (SELECT COALESCE(SUM(COUNT_STAR), 0) FROM performance_schema.events_statements_summary_by_digest
-    WHERE DIGEST_TEXT LIKE 'SET %sql_log_bin%') AS said,
-  (SELECT COUNT(*) FROM performance_schema.variables_by_thread
-    WHERE VARIABLE_NAME = 'sql_log_bin' AND VARIABLE_VALUE = 'OFF') AS now`;
+/** The digest of a statement that assigns sql_log_bin. It does not match one that reads it or sets it to ON. */
+const ASSIGNMENT = '(^SET|,) (SESSION |LOCAL |@@ ?((SESSION|LOCAL) [.] )?)?`sql_log_bin` :?= (?!ON|TRUE|DEFAULT)';
+const DEFINITIONS =
+  '^statement/sql/(create_|alter_(?!instance)|drop_|rename_|truncate|grant|revoke|set_password|import)';
 
-/** The warning about it; '' if there is nothing to warn of. */
-export function unloggedIn(rows: readonly Row[]): string {
-  const said = Number(rows[0]?.['said'] ?? 0);
-  const now = Number(rows[0]?.['now'] ?? 0);
-  if (said === 0 && now === 0) return '';
-  const sessions = now === 0 ? '' : `, and is off in ${now} session${now === 1 ? '' : 's'} now`;
-  return `sql_log_bin was set ${said} times${sessions}: what was written with it off is on this node alone; phxsql verify compares its tables with the other nodes'`;
+/**
+ * The counters since mysqld started. The hint makes it fail, and not hang, while a restore locks the grant tables.
+ * Statements of an account that no longer exists count as privileged, because nobody can tell any more.
+ */
+export const UNLOGGED_SQL = `WITH RECURSIVE privileged (name) AS (
+    SELECT User FROM mysql.user WHERE Super_priv = 'Y'
+    UNION SELECT USER FROM mysql.global_grants WHERE PRIV IN ('SYSTEM_VARIABLES_ADMIN', 'SESSION_VARIABLES_ADMIN')
+    UNION SELECT TO_USER FROM mysql.role_edges JOIN privileged ON FROM_USER = name)
+  SELECT /*+ SET_VAR(lock_wait_timeout = 1) */
+  (SELECT COALESCE(SUM(IF(EVENT_NAME RLIKE '${DEFINITIONS}', COUNT_STAR - SUM_ERRORS, SUM_ROWS_AFFECTED)), 0)
+     FROM performance_schema.events_statements_summary_by_user_by_event_name AS counted
+    WHERE COUNT_STAR > 0 AND EVENT_NAME <> 'statement/sql/select' AND counted.USER IS NOT NULL
+      AND (counted.USER IN (SELECT name FROM privileged) OR counted.USER NOT IN (SELECT User FROM mysql.user))) AS writes,
+  (SELECT COALESCE(SUM(COUNT_STAR - SUM_ERRORS), 0) FROM performance_schema.events_statements_summary_by_digest
+    WHERE DIGEST_TEXT LIKE 'SET %' AND REGEXP_LIKE(DIGEST_TEXT, '${ASSIGNMENT}', 'i')) AS assignments,
+  (SELECT COUNT(*) FROM performance_schema.variables_by_thread
+    WHERE VARIABLE_NAME = 'sql_log_bin' AND VARIABLE_VALUE = 'OFF') AS sessions`;
+
+const WARNING =
+  'a privileged account changed data while sql_log_bin was off: such changes exist on this node only; ' +
+  'phxsql verify compares its tables with those of the other nodes';
+
+type Counters = Readonly<{ pid: number | null; writes: number; assignments: number; sessions: number }>;
+
+const AT_START: Counters = { pid: null, writes: 0, assignments: 0, sessions: 0 };
+
+export class UnloggedWrites {
+  #last = AT_START;
+
+  /** Takes the answer of mysqld `pid` to UNLOGGED_SQL. Returns the warning for the time since the last look, or ''. */
+  look(rows: readonly Row[], pid: number | null): string {
+    const count = (name: string): number => Number(rows[0]?.[name] ?? 0);
+    const before = this.#last.pid === pid ? this.#last : AT_START;
+    const now = { pid, writes: count('writes'), assignments: count('assignments'), sessions: count('sessions') };
+    this.#last = now;
+    const wasOff = now.assignments > before.assignments || now.sessions > 0 || before.sessions > 0;
+    return wasOff && now.writes > before.writes ? WARNING : '';
+  }
 }

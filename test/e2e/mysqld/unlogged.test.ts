@@ -1,0 +1,69 @@
+import { type Connection, createConnection } from 'mysql2/promise';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { UNLOGGED_SQL, UnloggedWrites } from '../../../agent/tasks/unlogged.ts';
+import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
+import { eventually } from '../../support/wait.ts';
+
+let server: TestMysqld;
+const writes = new UnloggedWrites();
+
+beforeAll(async () => {
+  server = await startTestMysqld({ cnfOverrides: ['rpl_semi_sync_source_enabled=OFF'] });
+  await server.query(`SET GLOBAL read_only = OFF, offline_mode = OFF;
+    CREATE DATABASE d; CREATE TABLE d.t (id INT AUTO_INCREMENT PRIMARY KEY);
+    CREATE USER app, dba; GRANT ALL ON d.* TO app, dba;
+    CREATE ROLE admins; GRANT SESSION_VARIABLES_ADMIN ON *.* TO admins; GRANT admins TO dba;
+    SET DEFAULT ROLE admins TO dba`);
+  expect(await warns()).toBe(false);
+});
+afterAll(() => server?.[Symbol.asyncDispose]());
+
+const INSERT = 'INSERT INTO d.t VALUES ()';
+const warns = async (): Promise<boolean> => writes.look(await server.query(UNLOGGED_SQL), server.pid) !== '';
+const logIn = (user: string): Promise<Connection> =>
+  createConnection({ host: '127.0.0.1', port: server.port, user, multipleStatements: true });
+
+async function logOut(connection: Connection): Promise<void> {
+  await connection.end();
+  await eventually('the session is gone', 10_000, async () => {
+    const sql = `SELECT 1 FROM performance_schema.threads WHERE PROCESSLIST_ID = ${connection.threadId}`;
+    return (await server.query(sql)).length === 0;
+  });
+}
+
+async function run(user: string, sql: string): Promise<void> {
+  const connection = await logIn(user);
+  await connection.query(sql).finally(() => logOut(connection));
+}
+
+test('a refused SET sql_log_bin is no unlogged write, and neither is reading the variable', async () => {
+  await expect(run('app', 'SET @@SESSION.SQL_LOG_BIN = 0')).rejects.toMatchObject({ errno: 1227 });
+  await run('app', `SET @old = @@SESSION.SQL_LOG_BIN; ${INSERT}`);
+  await run('dba', `SET @old = @@sql_log_bin; SET @on = @@sql_log_bin = 1; SET sql_log_bin = ON; ${INSERT}`);
+  expect(await warns()).toBe(false);
+});
+
+test('a session that turns it off and only reads has written nothing, whatever applications write', async () => {
+  await run('dba', 'SET sql_log_bin = 0; SELECT * FROM d.t; DELETE FROM d.t WHERE id < 0');
+  await run('app', INSERT);
+  expect(await warns()).toBe(false);
+});
+
+test.each([
+  `SET sql_log_bin = 0; ${INSERT}`,
+  `SET @@SESSION.SQL_LOG_BIN= 0; ${INSERT}`,
+  `SET LOCAL sql_log_bin = OFF; ${INSERT}`,
+  'SET @a = 1, @@sql_log_bin := 0; CREATE TABLE d.u (id INT)',
+])('warns once of: %s', async (sql) => {
+  await run('dba', sql);
+  expect([await warns(), await warns()]).toEqual([true, false]);
+});
+
+test('warns of a write long after the variable was turned off', async () => {
+  const connection = await logIn('dba');
+  await connection.query('SET sql_log_bin = 0');
+  expect(await warns()).toBe(false);
+  await connection.query(INSERT);
+  await logOut(connection);
+  expect(await warns()).toBe(true);
+});
