@@ -1,7 +1,8 @@
+/** Decides which scheduled events need an ALTER EVENT, and writes that statement. event-keeper.ts runs it. */
 import type { Row } from '../mysqld/mysqld-admin.ts';
 import { sqlText } from '../mysqld/sql-text.ts';
 
-/** Looked at when a node becomes master; more than any server has. */
+/** This is more than any real server has. */
 const EVENTS_MAX = 10_000;
 
 export const EVENTS_SQL = `SELECT EVENT_SCHEMA AS s, EVENT_NAME AS e, STATUS AS status,
@@ -9,35 +10,49 @@ export const EVENTS_SQL = `SELECT EVENT_SCHEMA AS s, EVENT_NAME AS e, STATUS AS 
     AND EXECUTE_AT < CONVERT_TZ(UTC_TIMESTAMP(), '+00:00', TIME_ZONE)) AS past
   FROM information_schema.EVENTS LIMIT ${EVENTS_MAX}`;
 
-/** The session as it was. */
-export const EVENTS_DONE: readonly string[] = [
+/** Undoes what showEvent and eventStatements change in the session. */
+export const RESET_SESSION: readonly string[] = [
   'SET SESSION sql_mode = DEFAULT, time_zone = DEFAULT',
   'SET NAMES utf8mb4',
 ];
 
-/** `was`: how SHOW CREATE EVENT says the state it has. */
+/** `was` matches the present state as SHOW CREATE EVENT spells it, and `state` is the one to set. */
 export type EventState = Readonly<{ name: string; was: RegExp; state: 'ENABLE' | 'DISABLE' }>;
 
+const nameOf = (row: Row): string => `${quoted(String(row['s']))}.${quoted(String(row['e']))}`;
+/** The name as the replicated state lists it. */
+const keyOf = (row: Row): string => nameOf({ s: row['s'], e: String(row['e']).toLowerCase() });
+
 /**
- * The events a new master has to give the state they had on the one before. What came through replication is REPLICA_SIDE_DISABLED
- * (SLAVESIDE_DISABLED before 8.4): `disabled` tells which of these the log disabled. Any other state was given here, and is as it should
- * be; one disabled before there was a log (an adopted server) is said again, for the next master. A one-time event that is kept and whose
- * time is past has run on another master, which alone notes that: enabled here it would run again.
+ * The events whose state a new master has to set. An event that came through replication is REPLICA_SIDE_DISABLED
+ * (SLAVESIDE_DISABLED before 8.4), and `disabled` lists those that the log has as disabled.
+ *
+ * A preserved one-time event whose time is past stays disabled. It has run on another master, and would run again.
+ * An event that was disabled before there was a log, on an adopted server, is logged as disabled for the next master.
  */
-export function eventStates(rows: readonly Row[], disabled: readonly string[]): readonly EventState[] {
-  const known = new Set(disabled);
-  return rows.flatMap((row) => {
-    const text = (name: string): string => String(row[name] ?? '');
-    const name = `${quoted(text('s'))}.${quoted(text('e'))}`;
-    const isKnown = known.has(`${quoted(text('s'))}.${quoted(text('e').toLowerCase())}`);
-    const isUnheardOf = text('status') === 'DISABLED' && !isKnown;
-    if (!isUnheardOf && !/^(?:REPLICA_?SIDE|SLAVE_?SIDE)_DISABLED$/.test(text('status'))) return [];
-    const state = isKnown || isUnheardOf || Number(row['past']) === 1 ? 'DISABLE' : 'ENABLE';
-    return [{ name, was: isUnheardOf ? /^DISABLE$/ : /^DISABLE ON /, state }];
+export function statesToRestore(rows: readonly Row[], disabled: readonly string[]): readonly EventState[] {
+  const listed = new Set(disabled);
+  const replicated = rows
+    .filter((row) => /^(?:REPLICA_?SIDE|SLAVE_?SIDE)_DISABLED$/.test(String(row['status'])))
+    .map((row): EventState => {
+      const state = listed.has(keyOf(row)) || Number(row['past']) === 1 ? 'DISABLE' : 'ENABLE';
+      return { name: nameOf(row), was: /^DISABLE ON /, state };
+    });
+  return [...replicated, ...statesToLog(rows, disabled).filter(({ state }) => state === 'DISABLE')];
+}
+
+/** The events that have another state on this master than in the log. Setting the state again corrects the log. */
+export function statesToLog(rows: readonly Row[], disabled: readonly string[]): readonly EventState[] {
+  const listed = new Set(disabled);
+  return rows.flatMap((row): readonly EventState[] => {
+    const isListed = listed.has(keyOf(row));
+    if (row['status'] === 'DISABLED' && !isListed) return [{ name: nameOf(row), was: /^DISABLE$/, state: 'DISABLE' }];
+    if (row['status'] === 'ENABLED' && isListed) return [{ name: nameOf(row), was: /^ENABLE$/, state: 'ENABLE' }];
+    return [];
   });
 }
 
-/** Names in backquotes, whatever the server's mode is. */
+/** The answer has its names in backquotes, whatever the server's sql_mode is. */
 export const showEvent = ({ name }: EventState): readonly string[] => [
   "SET SESSION sql_mode = '', sql_quote_show_create = ON",
   `SHOW CREATE EVENT ${name}`,
@@ -53,10 +68,12 @@ const SHOWN = new RegExp(
 );
 
 /**
- * `shown`: the answer to showEvent. ALTER EVENT would make the agent its definer and take mode, time zone and character set of the session,
- * so these are said; and the body, as clients are in by now: where somebody puts another event in its place in this moment, that one must
- * not run with the rights of this one's definer. (Not by information_schema, which has lost what was escaped in texts.) Empty: somebody
- * gave it a state meanwhile. It is logged, and thereby disables the event on whoever was master before (docs/SCHEDULES.md 25).
+ * The statements that set an event's state, given the answer to showEvent. There are none if somebody has changed
+ * the state meanwhile. The ALTER is logged, which also disables the event on the previous master.
+ *
+ * ALTER EVENT would make the agent the definer and take sql_mode, time zone and character set from the session, so
+ * all of these are repeated. So is the body: if a client replaces the event at this moment, the new body must not run
+ * with the old definer's privileges. It comes from SHOW CREATE EVENT, because information_schema loses escapes.
  */
 export function eventStatements({ name, was, state }: EventState, shown: Row | undefined): readonly string[] {
   const text = (column: string): string => String(shown?.[column] ?? '');

@@ -1,3 +1,7 @@
+/**
+ * The part of the replicated state that lists the disabled events of the event scheduler. A replica's MySQL does not
+ * keep that state, so a new master needs this list to know which events to enable.
+ */
 import { PhxError } from '../../base/errors.ts';
 import {
   EVENT_HEADER_BYTES,
@@ -6,38 +10,42 @@ import {
   parseEventHeader,
   parseQuery,
 } from '../../mysql/binlog/binlog-event.ts';
-import { type EventChange, type EventName, eventChangesOf } from '../../mysql/binlog/event-statement.ts';
+import {
+  DISABLED_EVENTS_MAX,
+  type EventChange,
+  type EventName,
+  eventChangesOf,
+} from '../../mysql/binlog/event-statement.ts';
+import { hasDdlXid } from '../../mysql/binlog/query-status.ts';
 
-/** Beyond it the oldest are forgotten, and enabled by the next master. */
-export const DISABLED_EVENTS_MAX = 4096;
-/** Of MySQL's identifiers. */
+/** MySQL's limit for an identifier. */
 const NAME_CHARS_MAX = 64;
 
-/**
- * The events of the event scheduler that are disabled, by the log: `schema`.`event` of each, quoted. A slave's MySQL does not keep
- * that, so whoever becomes master needs it to know which of them to enable.
- */
+/** Each entry is `schema`.`event`, with the backquotes. */
 export type DisabledEvents = readonly string[];
 
-/** Pure: the list after a completed transaction, whose bytes are `events`; the same one if it is not about events. */
+/** The list after the transaction whose bytes are `events`. It is the same object if no event is concerned. */
 export function afterTransaction(disabled: DisabledEvents, events: Uint8Array): DisabledEvents {
-  const query = readable(() => definitionIn(events));
-  if (query === null) return disabled;
-  return eventChangesOf(query.sql, query.schema).reduce(afterChange, disabled);
+  const ddl = readable(() => definitionIn(events));
+  if (ddl === null) return disabled;
+  return eventChangesOf(ddl.sql, ddl.schema, ddl.changedDictionary).reduce(afterChange, disabled);
 }
 
-/** The statement of a transaction that consists of one: a definition follows its GTID event without a BEGIN. */
-function definitionIn(events: Uint8Array): Readonly<{ sql: string; schema: string }> | null {
+type Definition = Readonly<{ sql: string; schema: string; changedDictionary: boolean }>;
+
+/** The statement of a DDL transaction, which follows its GTID event without a BEGIN. Null for any other transaction. */
+function definitionIn(events: Uint8Array): Definition | null {
   if (events.length < EVENT_HEADER_BYTES) return null;
   const first = parseEventHeader(events);
   if (!isGtidEvent(first.type) || first.size + EVENT_HEADER_BYTES > events.length) return null;
   const second = parseEventHeader(events, first.size);
   if (second.type !== EVENT_TYPE.QUERY || first.size + second.size !== events.length) return null;
-  const { sql, database } = parseQuery(events.subarray(first.size));
-  return { sql, schema: database };
+  const query = events.subarray(first.size);
+  const { sql, database } = parseQuery(query);
+  return { sql, schema: database, changedDictionary: hasDdlXid(query) };
 }
 
-/** What cannot be read says nothing about events; it must not stop any node. */
+/** A transaction that cannot be parsed is ignored, because an error here would stop every node. */
 function readable<T>(read: () => T): T | null {
   try {
     return read();
@@ -48,7 +56,7 @@ function readable<T>(read: () => T): T | null {
 }
 
 function afterChange(disabled: DisabledEvents, change: EventChange): DisabledEvents {
-  // No event has such a name: the statement was misread, and what is noted here every node keeps.
+  // A name this long means that the statement was misread. Every node would store it for ever.
   if (namesIn(change).some((name) => name.length > NAME_CHARS_MAX)) return disabled;
   switch (change.kind) {
     case 'set':
@@ -84,7 +92,7 @@ function without(disabled: DisabledEvents, event: EventName): DisabledEvents {
   return disabled.includes(key) ? disabled.filter((each) => each !== key) : disabled;
 }
 
-/** Names of events know no case, those of schemas do. */
+/** Event names are case-insensitive, and schema names are not. */
 const keyOf = ({ schema, name }: EventName): string => `${quoted(schema)}.${quoted(name.toLowerCase())}`;
 
 const quoted = (name: string): string => `\`${name.replaceAll('`', '``')}\``;

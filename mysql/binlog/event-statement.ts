@@ -12,6 +12,9 @@ export type EventChange =
 
 export type EventName = Readonly<{ schema: string; name: string }>;
 
+/** The replicated state lists at most this many disabled events. The next master enables those that it has forgotten. */
+export const DISABLED_EVENTS_MAX = 4096;
+
 type Token = Readonly<{ kind: 'word' | 'name' | 'text' | 'sign'; text: string }>;
 
 /** No statement about an event is as long before the part that matters: its body comes last, and is not read. */
@@ -22,10 +25,13 @@ const TOKENS_MAX = 10_000;
  */
 const MAY_CONCERN_EVENTS = /^(?:\s|\/\*[^*]*\*+(?:[^/*][^*]*\*+)*\/)*(?:\/\*!\d*\s*)?(?:CREATE|ALTER|DROP)\b/i;
 
-/** Pure. `schema`: the session's, '' = none. Empty for any other statement. */
-export function eventChangesOf(statement: string, schema: string): readonly EventChange[] {
+/**
+ * Returns nothing for a statement that is not about events. `schema` is the session's default schema, or ''.
+ * `changedDictionary` is false for a CREATE EVENT IF NOT EXISTS that found the event, which MySQL logs all the same.
+ */
+export function eventChangesOf(statement: string, schema: string, changedDictionary = true): readonly EventChange[] {
   if (!MAY_CONCERN_EVENTS.test(statement)) return [];
-  return new StatementReader(statement, schema).read();
+  return new StatementReader(statement, schema).read(changedDictionary);
 }
 
 class StatementReader {
@@ -40,18 +46,17 @@ class StatementReader {
     this.#next = this.#following();
   }
 
-  read(): readonly EventChange[] {
+  read(changedDictionary: boolean): readonly EventChange[] {
     if (this.#skip('DROP')) return this.#drop();
     const creates = this.#skip('CREATE');
     if (!creates && !this.#skip('ALTER')) return [];
     if (this.#skip('DEFINER')) this.#definer();
     if (!this.#skip('EVENT')) return [];
-    const exists = creates && this.#ifExists();
+    if (creates && this.#ifExists() && !changedDictionary) return [];
     const event = this.#name();
     if (event === null) return [];
     const { enabled, renamed } = this.#clauses();
-    // One that is there already is left as it is; whether it is, the statement does not tell.
-    const status = creates ? (enabled ?? (exists ? null : true)) : enabled;
+    const status = creates ? (enabled ?? true) : enabled;
     const to = renamed ?? event;
     return [
       ...(renamed === null ? [] : [{ kind: 'rename', from: event, to: renamed } as const]),

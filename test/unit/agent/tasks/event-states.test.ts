@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { eventStatements, eventStates, showEvent } from '../../../../agent/tasks/event-states.ts';
-import { unloggedIn } from '../../../../agent/tasks/unlogged.ts';
+import { eventStatements, showEvent, statesToLog, statesToRestore } from '../../../../agent/tasks/event-states.ts';
 
 const row = (e: string, status: string, more: object = {}) => ({ s: 'd', e, status, ...more });
 
@@ -25,16 +24,24 @@ describe('the events of a new master', () => {
       row('own', 'ENABLED'),
       row('Off', 'DISABLED'),
     ];
-    expect(eventStates(rows, ['`d`.`stopped`', '`d`.`off`'])).toMatchObject([
+    expect(statesToRestore(rows, ['`d`.`stopped`', '`d`.`off`'])).toMatchObject([
       { name: '`d`.`runs`', state: 'ENABLE' },
       { name: '`d`.`Stopped`', state: 'DISABLE' },
     ]);
   });
 
   test('one that an adopted server had disabled is said, so that the next master knows', () => {
-    const [off, ...more] = eventStates([row('off', 'DISABLED')], []);
+    const [off, ...more] = statesToRestore([row('off', 'DISABLED')], []);
     expect(eventStatements(off!, shown('DISABLE')).at(-1)).toMatch(/ EVENT `d`\.`off` DISABLE DO /);
     expect(more).toEqual([]);
+  });
+
+  test('a master corrects the log where that has another state than its MySQL', () => {
+    const rows = [row('a', 'ENABLED'), row('b', 'ENABLED'), row('c', 'DISABLED'), row('x', 'DISABLED')];
+    expect(statesToLog([...rows, row('y', 'REPLICA_SIDE_DISABLED')], ['`d`.`b`', '`d`.`c`'])).toMatchObject([
+      { name: '`d`.`b`', state: 'ENABLE' },
+      { name: '`d`.`x`', state: 'DISABLE' },
+    ]);
   });
 
   test('a one-time event that is kept and whose time is past does not run again', () => {
@@ -42,11 +49,11 @@ describe('the events of a new master', () => {
       row('close_year', 'REPLICA_SIDE_DISABLED', { past: 1 }),
       row('next', 'REPLICA_SIDE_DISABLED', { past: 0 }),
     ];
-    expect(eventStates(rows, []).map(({ state }) => state)).toEqual(['DISABLE', 'ENABLE']);
+    expect(statesToRestore(rows, []).map(({ state }) => state)).toEqual(['DISABLE', 'ENABLE']);
   });
 
   test('keep mode, time zone, character set and definer, who is definer of the body that was read and of no other', () => {
-    const [event] = eventStates([row('e`x', 'REPLICA_SIDE_DISABLED')], []);
+    const [event] = statesToRestore([row('e`x', 'REPLICA_SIDE_DISABLED')], []);
     expect(showEvent(event!).at(-1)).toBe('SHOW CREATE EVENT `d`.`e``x`');
     expect(eventStatements(event!, shown(REPLICATED))).toEqual([
       "SET SESSION sql_mode = 'ANSI_QUOTES,STRICT_TRANS_TABLES', time_zone = '+02:00'",
@@ -60,26 +67,17 @@ describe('the events of a new master', () => {
     [REPLICATED, " COMMENT 'it''s no \\\\ DO ENABLE'", 'CALL p()'],
     [REPLICATED, '', "SELECT 1 COMMENT ' DO x'"],
   ])('their body is found behind %s%s', (was, comment, body) => {
-    const [event] = eventStates([row('e', 'REPLICA_SIDE_DISABLED')], []);
+    const [event] = statesToRestore([row('e', 'REPLICA_SIDE_DISABLED')], []);
     expect(eventStatements(event!, shown(was, { comment, body })).at(-1)).toMatch(
       new RegExp(`ENABLE DO ${escaped(body)}$`),
     );
   });
 
   test('one that was made anew meanwhile is left as it is', () => {
-    const [event] = eventStates([row('e', 'REPLICA_SIDE_DISABLED')], []);
+    const [event] = statesToRestore([row('e', 'REPLICA_SIDE_DISABLED')], []);
     for (const now of ['ENABLE', 'DISABLE']) expect(eventStatements(event!, shown(now))).toEqual([]);
     expect(() => eventStatements(event!, undefined)).toThrow(/SHOW CREATE EVENT/);
   });
 });
 
 const escaped = (text: string): string => text.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&');
-
-describe('writes around the log', () => {
-  test('are warned of', () => {
-    expect(unloggedIn([{ said: '0', now: '0' }])).toBe('');
-    expect(unloggedIn([])).toBe('');
-    expect(unloggedIn([{ said: '2', now: '0' }])).toMatch(/sql_log_bin was set 2 times/);
-    expect(unloggedIn([{ said: '1', now: '1' }])).toMatch(/off in 1 session now/);
-  });
-});

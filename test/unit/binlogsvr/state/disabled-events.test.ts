@@ -1,17 +1,24 @@
 import { describe, expect, test } from 'vitest';
-import {
-  afterTransaction,
-  DISABLED_EVENTS_MAX,
-  type DisabledEvents,
-} from '../../../../binlogsvr/state/disabled-events.ts';
+import { Prng } from '../../../../base/prng.ts';
+import { afterTransaction, type DisabledEvents } from '../../../../binlogsvr/state/disabled-events.ts';
 import { EVENT_TYPE, encodeEvent } from '../../../../mysql/binlog/binlog-event.ts';
+import { DISABLED_EVENTS_MAX } from '../../../../mysql/binlog/event-statement.ts';
 
-/** A definition as it is in the binlog: a GTID event, and the statement. */
-function definition(sql: string, schema = 'd'): Buffer {
+/** The flags, the catalog, the time zone, the invoker, two updated schemas and the microseconds. */
+const STATUS = Buffer.from(
+  '\0\0\0\0\0\x06\x03std\x05\x03UTC\x0b\x01\x11\x01%\x0c\x02d\0\x11\0\x0d\x11\x11\x11',
+  'latin1',
+);
+const XID = Buffer.from([17, 1, 0, 0, 0, 0, 0, 0, 0]);
+const WITH_XID = Buffer.concat([STATUS, XID]);
+
+/** A DDL transaction as it is in the binlog: a GTID event, and the statement. */
+function definition(sql: string, status: Buffer = WITH_XID): Buffer {
   const gtid = encodeEvent({ type: EVENT_TYPE.GTID, serverId: 1, timestamp: 0, body: Buffer.alloc(42) });
   const head = Buffer.alloc(13);
-  head.writeUInt8(schema.length, 8);
-  const body = Buffer.concat([head, Buffer.from(`${schema}\0${sql}`)]);
+  head.writeUInt8(1, 8);
+  head.writeUInt16LE(status.length, 11);
+  const body = Buffer.concat([head, status, Buffer.from(`d\0${sql}`)]);
   return Buffer.concat([gtid, encodeEvent({ type: EVENT_TYPE.QUERY, serverId: 1, timestamp: 0, body })]);
 }
 
@@ -34,6 +41,22 @@ describe('disabled events, by the log', () => {
     [['ALTER EVENT e DISABLE', 'CREATE TABLE t (id INT)'], ['`d`.`e`']],
   ])('%j', (statements, disabled) => {
     expect(following(...statements)).toEqual(disabled);
+  });
+
+  test('CREATE EVENT IF NOT EXISTS counts only if it created the event', () => {
+    const create = (state: string): string => `CREATE EVENT IF NOT EXISTS e ${EVERY} ${state} DO SELECT 1`;
+    expect(afterTransaction(['`d`.`e`'], definition(create('ENABLE'), STATUS))).toEqual(['`d`.`e`']);
+    expect(afterTransaction([], definition(create('DISABLE'), STATUS))).toEqual([]);
+    expect(afterTransaction([], definition(create('DISABLE')))).toEqual(['`d`.`e`']);
+  });
+
+  test('damaged status variables stop no node', () => {
+    const random = new Prng(1);
+    for (let round = 0; round < 2000; round += 1) {
+      const status = Buffer.from(WITH_XID.subarray(0, 1 + random.below(WITH_XID.length)));
+      status[random.below(status.length)] = random.below(round % 2 === 0 ? 20 : 256);
+      expect([[], ['`d`.`e`']]).toContainEqual(afterTransaction([], definition('ALTER EVENT e DISABLE', status)));
+    }
   });
 
   test('are bounded: the newest stay', () => {

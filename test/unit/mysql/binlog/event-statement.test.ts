@@ -20,7 +20,7 @@ describe('statements about events', () => {
     ['CREATE DEFINER=`root`@`%` EVENT `e` ON SCHEDULE EVERY 1 DAY ENABLE DO SELECT 1', [set('e', true)]],
     ["create definer = 'a'@'b' event x.e on schedule at now() disable do begin end", [set('e', false, 'x')]],
     ['CREATE DEFINER=CURRENT_USER() EVENT e ON SCHEDULE EVERY 1 DAY DISABLE ON SLAVE DO SELECT 1', [set('e', false)]],
-    ['CREATE EVENT IF NOT EXISTS e ON SCHEDULE EVERY 1 DAY DO SELECT 1', [set('e', null)]],
+    ['CREATE EVENT IF NOT EXISTS e ON SCHEDULE EVERY 1 DAY DO SELECT 1', [set('e', true)]],
     ['CREATE EVENT IF NOT EXISTS e ON SCHEDULE EVERY 1 DAY DISABLE DO SELECT 1', [set('e', false)]],
     // Words that mean nothing where they stand.
     ["CREATE EVENT e ON SCHEDULE EVERY 1 DAY COMMENT 'DISABLE' DO UPDATE t SET a = 'DISABLE'", [set('e', true)]],
