@@ -1,29 +1,40 @@
-import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
+/** The accounts and procedures that a master creates before it opens: root@'%' once, and the cluster's own always. */
+import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
+import { ADMIN_PROCEDURE_STATEMENTS, ADMIN_PROCEDURES, ADMIN_VERSION } from './admin-procedures.ts';
 import { KILL_PROCEDURE_STATEMENTS, KILL_PROCEDURES, KILL_VERSION } from './kill-procedures.ts';
+import { type Row, sqlErrno } from './mysqld-admin.ts';
 import type { MysqldServer } from './mysqld-server.ts';
+import { CREATE_WILDCARD_MARKER, GRANT_MODE_SQL, grantModeIn, SET_PARTIAL_REVOKES } from './partial-revokes.ts';
+import {
+  accountName,
+  CLUSTER_ACCOUNTS,
+  grantStatements,
+  HIDDEN_FROM_VERIFY,
+  hashOf,
+  hashUnder,
+  type ServiceAccount,
+  VERIFY_ACCOUNT,
+} from './service-accounts.ts';
 import { sqlText } from './sql-text.ts';
 
-/** Each statement waits for its ack. */
+/** Each statement waits for its acknowledgement. */
 const STATEMENT_MS_MAX = 10_000;
+const ER_NOT_VALID_PASSWORD = 1819;
 
 const ROOT = `'root'@'%'`;
-/** Accounts of the cluster that are known to every MySQL, what each may do beside logging in, and where it may not. */
-const REMOTE = [
-  { account: 'clone', privileges: 'BACKUP_ADMIN', notIn: [] },
-  // Tables of users, whatever they are called: not passwords' hashes, nor the statements of others.
-  { account: 'verify', privileges: 'SELECT', notIn: ['mysql', 'performance_schema', 'sys'] },
-  { account: 'proxy', privileges: 'USAGE', notIn: [] },
-] as const;
+/** The cluster's other accounts are part of every data directory from its creation on. */
+const REMOTE = CLUSTER_ACCOUNTS.filter(({ host }) => host === '%');
 
 /**
- * What the clients' root may do: everything an administrator of data needs, and nothing that goes around the log
- * (docs/SCHEDULES.md 4, 9.15). Named one by one, so that a privilege a later MySQL invents is not given unseen.
- * Not among them, on purpose: SUPER, SHUTDOWN, RELOAD, FILE, REPLICATION SLAVE, SYSTEM_USER (with it root could change
- * the agent's account), SYSTEM_VARIABLES_ADMIN, SESSION_VARIABLES_ADMIN, PERSIST_RO_VARIABLES_ADMIN, BINLOG_ADMIN,
+ * Root has what an administrator of data needs, and nothing that could bypass the log. The privileges are listed one
+ * by one, so that one that a later MySQL adds is not granted unseen.
+ *
+ * These are left out on purpose: SUPER, SHUTDOWN, RELOAD, FILE, REPLICATION SLAVE, SYSTEM_USER (root could alter the
+ * agent's account), SYSTEM_VARIABLES_ADMIN, SESSION_VARIABLES_ADMIN, PERSIST_RO_VARIABLES_ADMIN, BINLOG_ADMIN,
  * REPLICATION_APPLIER, REPLICATION_SLAVE_ADMIN, CONNECTION_ADMIN, SERVICE_CONNECTION_ADMIN, CLONE_ADMIN, BACKUP_ADMIN,
- * OPTIMIZE_LOCAL_TABLE, TRANSACTION_GTID_TAG, GROUP_REPLICATION_*, *_ENCRYPTION_*, INNODB_REDO_LOG_*.
+ * OPTIMIZE_LOCAL_TABLE, TRANSACTION_GTID_TAG, GROUP_REPLICATION_*, *_ENCRYPTION_* and INNODB_REDO_LOG_*.
  */
 export const ROOT_PRIVILEGES: readonly string[] = [
   'SELECT',
@@ -53,7 +64,7 @@ export const ROOT_PRIVILEGES: readonly string[] = [
   'DROP ROLE',
 ];
 
-/** Given where this server knows them. */
+/** Root gets those of these that the server knows. */
 export const ROOT_DYNAMIC_PRIVILEGES: readonly string[] = [
   'ALLOW_NONEXISTENT_DEFINER',
   'APPLICATION_PASSWORD_ADMIN',
@@ -73,129 +84,142 @@ export const ROOT_DYNAMIC_PRIVILEGES: readonly string[] = [
   'XA_RECOVER_ADMIN',
 ];
 
-/** Writes on schema `mysql` would go around GRANT: taken back by a partial revoke (partial_revokes=ON). */
+/** With partial_revokes ON, these are revoked on schema mysql, which protects the cluster's accounts. */
 export const WRITES_ON_MYSQL: readonly string[] = [
   ...['INSERT', 'UPDATE', 'DELETE', 'CREATE', 'DROP', 'ALTER', 'INDEX', 'TRIGGER'],
   ...['CREATE ROUTINE', 'ALTER ROUTINE', 'EVENT', 'CREATE VIEW'],
 ];
 
-/** Root may write these tables of schema mysql all the same: mysql_tzinfo_to_sql fills them. */
+/** Root can write these tables of schema mysql in any case, because mysql_tzinfo_to_sql fills them. */
 export const TIME_ZONE_TABLES: readonly string[] = ['', '_name', '_transition', '_transition_type', '_leap_second'].map(
   (name) => `time_zone${name}`,
 );
-/** Beside accounts in what is missing: root may not write them yet, as in a cluster from before it could. */
-const TIME_ZONES = 'time zones';
 const TIME_ZONE_GRANTS = TIME_ZONE_TABLES.map((table) => `GRANT INSERT, DROP ON mysql.${table} TO ${ROOT}`);
 
-/** Beside accounts in what is missing, too. */
+/** What can be missing besides an account. */
+const FIRST_SETUP = 'first setup';
 const KILLS = 'kill procedures';
+const ADMIN = 'administration procedures';
 
-const EVERYWHERE = ['root', ...REMOTE.map(({ account }) => INTERNAL_ACCOUNTS[account])];
+/** An attribute of root until it has all its privileges. It tells a half-made root from one that was locked. */
+const UNFINISHED = 'phxsql_unfinished';
 
-/** Of the accounts every node has to have, those that are not there, or not usable yet; and TIME_ZONES, KILLS. */
+const countOf = (procedures: readonly string[], version: string): string =>
+  `(SELECT COUNT(*) FROM information_schema.ROUTINES WHERE ROUTINE_SCHEMA = 'mysql'
+     AND ROUTINE_NAME IN (${procedures.map(sqlText).join(', ')}) AND ROUTINE_COMMENT LIKE ${sqlText(`%${version}`)})`;
+
+/** There is one row even if none of the accounts exists. */
+const PRESENT_SQL = `SELECT user, account_locked AS locked,
+    JSON_CONTAINS_PATH(User_attributes, 'one', '$.metadata.${UNFINISHED}') AS unfinished,
+    ${countOf(KILL_PROCEDURES, KILL_VERSION)} AS kills, ${countOf(ADMIN_PROCEDURES, ADMIN_VERSION)} AS admin
+  FROM (SELECT 1) AS always LEFT JOIN mysql.user
+    ON host = '%' AND user IN ('root', ${REMOTE.map(({ user }) => sqlText(user)).join(', ')})`;
+
+/**
+ * The accounts and procedures that this master has to create.
+ *
+ * Root belongs to the administrator, who may lock, rename or drop it, so it can be missing only during the first
+ * setup. That is over once the procedures or the cluster's remote accounts exist, which are created after root.
+ */
 export async function missingAccounts({ admin }: Pick<MysqldServer, 'admin'>): Promise<readonly string[]> {
-  const [found = []] = await admin.work(
-    [
-      `SELECT user, account_locked AS locked,
-          (SELECT COUNT(*) FROM mysql.tables_priv AS t WHERE t.user = u.user AND t.host = u.host
-            AND t.db = 'mysql' AND t.table_name LIKE 'time_zone%' AND FIND_IN_SET('Insert', t.table_priv)) AS zones,
-          (SELECT COUNT(*) FROM information_schema.ROUTINES
-            WHERE ROUTINE_SCHEMA = 'mysql' AND ROUTINE_NAME IN (${KILL_PROCEDURES.map(sqlText).join(', ')})
-              AND ROUTINE_COMMENT LIKE ${sqlText(`%${KILL_VERSION}`)}) AS kills
-        FROM mysql.user AS u WHERE host = '%' AND user IN (${EVERYWHERE.map(sqlText).join(', ')})`,
-    ],
-    STATEMENT_MS_MAX,
-  );
-  const usable = (user: string): boolean => found.some((row) => row['user'] === user && row['locked'] !== 'Y');
-  const withoutZones = found.some((row) => row['user'] === 'root' && Number(row['zones']) < TIME_ZONE_TABLES.length);
-  const withoutKills = Number(found[0]?.['kills'] ?? 0) < KILL_PROCEDURES.length;
+  const [found = []] = await admin.work([PRESENT_SQL], STATEMENT_MS_MAX);
+  const rowOf = (user: string): Row | undefined => found.find((row) => row['user'] === user);
+  const count = (column: string): number => Number(found[0]?.[column] ?? 0);
+  const isFirst = count('kills') === 0 && REMOTE.every(({ user }) => rowOf(user) === undefined);
+  const root = rowOf('root');
   return [
-    ...EVERYWHERE.filter((user) => !usable(user)),
-    ...(withoutZones ? [TIME_ZONES] : []),
-    ...(withoutKills ? [KILLS] : []),
+    ...(isFirst ? [FIRST_SETUP] : []),
+    ...(isFirst && (root === undefined || Number(root['unfinished']) === 1) ? ['root'] : []),
+    ...REMOTE.filter(({ user }) => rowOf(user)?.['locked'] !== 'N').map(({ user }) => user),
+    ...(count('kills') < KILL_PROCEDURES.length ? [KILLS] : []),
+    ...(count('admin') < ADMIN_PROCEDURES.length ? [ADMIN] : []),
   ];
 }
 
-/**
- * On a master that opens; they replicate through the log like anything else. root@'%' on the first master; the cluster's own, and
- * root's time zones, also in clusters from before there was one.
- */
+/** Creates what is `missing`, through the log. Every step can be repeated by the next master if this one dies. */
 export async function makeAccounts(
-  server: Pick<MysqldServer, 'admin' | 'rootPassword'>,
+  server: Pick<MysqldServer, 'admin' | 'rootPassword' | 'startup'>,
   missing: readonly string[],
   security: Security,
   log: Logger,
 ): Promise<void> {
+  const query: Query = async (sql) => (await server.admin.work([sql], STATEMENT_MS_MAX))[0] ?? [];
+  const { marked, restricted } = grantModeIn(await query(GRANT_MODE_SQL));
+  // An adopted server that uses partial revokes keeps them.
+  const marks = missing.includes(FIRST_SETUP) && !marked && !restricted && server.startup?.partialRevokes !== true;
+  const wildcards = marked || marks;
+  await oneByOne(query, [...(marks ? [CREATE_WILDCARD_MARKER] : []), SET_PARTIAL_REVOKES]);
   if (missing.includes('root')) {
-    const [known = []] = await server.admin.work(
-      [
-        `SELECT PRIVILEGE_TYPE AS name FROM information_schema.USER_PRIVILEGES
-          WHERE GRANTEE = '''${INTERNAL_ACCOUNTS.agent}''@''localhost'''`,
-      ],
-      STATEMENT_MS_MAX,
-    );
-    await makeRoot(server, new Set(known.map((row) => String(row['name']))), log);
-  } else if (missing.includes(TIME_ZONES)) await oneByOne(server, TIME_ZONE_GRANTS);
-  if (missing.includes(KILLS)) await oneByOne(server, KILL_PROCEDURE_STATEMENTS);
-  for (const remote of REMOTE) {
-    if (missing.includes(INTERNAL_ACCOUNTS[remote.account])) await makeAccount(server, remote, security, log);
+    await makeRoot(query, await server.rootPassword(), security, wildcards);
+    log.info(`created ${ROOT}`, { partialRevokes: !wildcards });
+  } else if (missing.includes(FIRST_SETUP) && !wildcards) await oneByOne(query, TIME_ZONE_GRANTS);
+  if (missing.includes(KILLS)) await oneByOne(query, KILL_PROCEDURE_STATEMENTS);
+  if (missing.includes(ADMIN)) await oneByOne(query, ADMIN_PROCEDURE_STATEMENTS);
+  for (const account of REMOTE.filter(({ user }) => missing.includes(user))) {
+    await oneByOne(query, accountStatements(account, security, wildcards));
+    log.info(`created ${accountName(account)}`);
   }
 }
 
-/** Made in steps that can be repeated, the password last, so that a master that dies in between leaves no usable half. */
-async function makeRoot(
-  server: Pick<MysqldServer, 'admin' | 'rootPassword'>,
-  known: ReadonlySet<string>,
-  log: Logger,
-): Promise<void> {
-  const password = await server.rootPassword();
-  const dynamic = ROOT_DYNAMIC_PRIVILEGES.filter((name) => known.has(name));
-  await oneByOne(server, [
-    `CREATE USER IF NOT EXISTS ${ROOT} IDENTIFIED BY ${sqlText(password)} ACCOUNT LOCK`,
-    `GRANT ${[...ROOT_PRIVILEGES, ...dynamic].join(', ')} ON *.* TO ${ROOT} WITH GRANT OPTION`,
-    `REVOKE ${WRITES_ON_MYSQL.join(', ')} ON mysql.* FROM ${ROOT}`,
-    ...TIME_ZONE_GRANTS,
-    `ALTER USER ${ROOT} ACCOUNT UNLOCK`,
-  ]);
-  log.info(`created root@'%'`, { dynamicPrivileges: dynamic });
-}
+/** Runs one statement as the agent's account. */
+export type Query = (sql: string) => Promise<readonly Row[]>;
 
-/** SYSTEM_USER gives nothing; it keeps administrators without it from changing or dropping the account. */
-async function makeAccount(
-  server: Pick<MysqldServer, 'admin'>,
-  { account, privileges, notIn }: (typeof REMOTE)[number],
-  security: Security,
-  log: Logger,
-): Promise<void> {
-  const user = `'${INTERNAL_ACCOUNTS[account]}'@'%'`;
-  const password = internalPassword(security.clusterSecret, account);
-  await oneByOne(server, [
-    `CREATE USER IF NOT EXISTS ${user} IDENTIFIED BY ${sqlText(password)} PASSWORD EXPIRE NEVER ACCOUNT LOCK`,
-    `GRANT ${privileges}, SYSTEM_USER ON *.* TO ${user}`,
-    ...notIn.map((schema) => `REVOKE ${privileges} ON ${schema}.* FROM ${user}`),
-    ...(account === 'proxy' ? [`GRANT SELECT ON mysql.user TO ${user}`] : []),
-    `ALTER USER ${user} ACCOUNT UNLOCK`,
-  ]);
-  log.info(`created ${user}`);
-}
-
-/** The cluster's secret is being replaced: on a master, from where all MySQLs learn it. */
-export function passwordStatements({ clusterSecret }: Security): readonly string[] {
-  const accounts = [
-    ['agent', 'localhost'],
-    ['sync', 'localhost'],
-    ['clone', '%'],
-    ['verify', '%'],
-    ['proxy', '%'],
-  ] as const;
-  return accounts.map(([account, host]) => {
-    const password = sqlText(internalPassword(clusterSecret, account));
-    // A cluster from before there was one of them gets it with its next master.
-    return `ALTER USER IF EXISTS '${INTERNAL_ACCOUNTS[account]}'@'${host}' IDENTIFIED WITH caching_sha2_password BY ${password}`;
+/**
+ * Creates root, or unlocks an existing root and gives it its privileges back. A new root stays locked until the last
+ * step, so that nobody can use a half-made one.
+ */
+export async function makeRoot(query: Query, password: string, security: Security, wildcards: boolean): Promise<void> {
+  const known = await query(`SELECT PRIVILEGE_TYPE AS name FROM information_schema.USER_PRIVILEGES
+    WHERE GRANTEE = '''${INTERNAL_ACCOUNTS.agent}''@''localhost'''`);
+  const dynamic = ROOT_DYNAMIC_PRIVILEGES.filter((name) => known.some((row) => row['name'] === name));
+  const hashed = (): string => identifiedAs(hashUnder(security.clusterSecret, 'root', password));
+  const create = (identified: string): Promise<unknown> =>
+    query(`CREATE USER IF NOT EXISTS ${ROOT} ${identified} ACCOUNT LOCK ATTRIBUTE '{"${UNFINISHED}": true}'`);
+  // BY follows the server's authentication_policy. A password policy must not keep the cluster from opening, though.
+  await create(`IDENTIFIED BY ${sqlText(password)}`).catch((error: unknown) => {
+    if (sqlErrno(error) !== ER_NOT_VALID_PASSWORD) throw error;
+    return create(hashed());
   });
+  await oneByOne(query, [
+    `GRANT ${[...ROOT_PRIVILEGES, ...dynamic].join(', ')} ON *.* TO ${ROOT} WITH GRANT OPTION`,
+    ...(wildcards ? [] : [`REVOKE ${WRITES_ON_MYSQL.join(', ')} ON mysql.* FROM ${ROOT}`, ...TIME_ZONE_GRANTS]),
+    `ALTER USER ${ROOT} ACCOUNT UNLOCK ATTRIBUTE '{"${UNFINISHED}": null}'`,
+  ]);
 }
 
-/** One round trip each: every statement waits for its ack, and a missed deadline must not leave a queue behind it. */
-async function oneByOne({ admin }: Pick<MysqldServer, 'admin'>, statements: readonly string[]): Promise<void> {
-  for (const statement of statements) await admin.work([statement], STATEMENT_MS_MAX);
+/** Gives an existing root `password`, whatever the policies for passwords say. */
+export const rootPasswordStatement = (password: string, { clusterSecret }: Security): string =>
+  `ALTER USER IF EXISTS ${ROOT} ${identifiedAs(hashUnder(clusterSecret, 'root', password))}`;
+
+const identifiedAs = (hash: string): string => `IDENTIFIED WITH caching_sha2_password AS ${sqlText(hash)}`;
+
+const identified = ({ login }: ServiceAccount, { clusterSecret }: Security): string =>
+  login === null ? '' : identifiedAs(hashOf(clusterSecret, login));
+
+function accountStatements(account: ServiceAccount, security: Security, wildcards: boolean): readonly string[] {
+  const name = accountName(account);
+  const grants =
+    account === VERIFY_ACCOUNT && !wildcards
+      ? [
+          `GRANT SELECT, SYSTEM_USER ON *.* TO ${name}`,
+          ...HIDDEN_FROM_VERIFY.map((schema) => `REVOKE SELECT ON ${schema}.* FROM ${name}`),
+        ]
+      : grantStatements(account);
+  return [
+    `CREATE USER IF NOT EXISTS ${name} ${identified(account, security)} PASSWORD EXPIRE NEVER ACCOUNT LOCK`,
+    ...grants,
+    `ALTER USER ${name} ACCOUNT UNLOCK`,
+  ];
+}
+
+/** The master runs these while the cluster's secret is replaced. An older cluster may lack one of the accounts. */
+export function passwordStatements(security: Security): readonly string[] {
+  return CLUSTER_ACCOUNTS.map(
+    (account) => `ALTER USER IF EXISTS ${accountName(account)} ${identified(account, security)}`,
+  );
+}
+
+/** Each statement is a round trip of its own, so that a missed deadline leaves no queue of statements behind. */
+async function oneByOne(query: Query, statements: readonly string[]): Promise<void> {
+  for (const statement of statements) await query(statement);
 }

@@ -1,24 +1,34 @@
 /**
- * Ending other accounts' sessions takes CONNECTION_ADMIN, with which a session also outlives the closing of a former master: nobody but the agent
- * may have it. What an administrator needs of it are these two, made with the agent's account as their definer:
+ * Procedures that end the sessions and statements of other accounts. KILL needs CONNECTION_ADMIN for that, but a
+ * session with that privilege also survives offline_mode on a former master, so no client may have it.
  *
- *   CALL mysql.phxsql_kill(ID)         the session (ids as SHOW PROCESSLIST tells them)
- *   CALL mysql.phxsql_kill_query(ID)   the statement it runs
- *
- * EXECUTE on everything is what many applications have, so it is not enough: sessions of others take PROCESS, with which one sees them, or
- * EXECUTE on the procedure by name; either may come from a role. Who calls is known by name alone, which is how KILL itself knows its own.
+ *   CALL mysql.phxsql_kill(ID)         ends the session with this id in SHOW PROCESSLIST
+ *   CALL mysql.phxsql_kill_query(ID)   ends the statement that it runs
  */
 const PROCEDURES = { phxsql_kill: 'KILL', phxsql_kill_query: 'KILL QUERY' } as const;
 
 export const KILL_PROCEDURES: readonly string[] = Object.keys(PROCEDURES);
 
-/** Ends the comment of each: with another body goes another number, so that clusters that exist get it with their next master. */
+/** Raise it with any change of a body, so that the next master of an existing cluster replaces the procedures. */
 export const KILL_VERSION = '(version 2)';
 
-/** Root may call them, and let others. They replicate through the log like anything else. */
+/**
+ * SQL that sets the local variables `caller` and `allowed` of procedure `name`. Many applications have EXECUTE on *.*,
+ * so that is not enough. The caller needs the privilege in `column` of mysql.user, or EXECUTE on the procedure by name,
+ * and either may come from a role. The caller is known by user name only, as it is to KILL.
+ */
+export const callerMay = (name: string, column: string): string =>
+  `SELECT PROCESSLIST_USER INTO caller FROM performance_schema.threads WHERE PROCESSLIST_ID = CONNECTION_ID();
+       SELECT COUNT(*) INTO allowed FROM mysql.user AS u
+         WHERE (u.User = caller OR u.User IN (SELECT r.FROM_USER FROM mysql.role_edges AS r WHERE r.TO_USER = caller))
+           AND (u.${column} = 'Y' OR EXISTS (SELECT 1 FROM mysql.procs_priv AS p
+             WHERE p.User = u.User AND p.Host = u.Host AND p.Db = 'mysql' AND p.Routine_name = '${name}'
+               AND FIND_IN_SET('Execute', p.Proc_priv)));`;
+
+/** The master runs these, and they replicate like any other statement. */
 export const KILL_PROCEDURE_STATEMENTS: readonly string[] = Object.entries(PROCEDURES).flatMap(([name, kill]) => [
   `DROP PROCEDURE IF EXISTS mysql.${name}`,
-  // A session of the cluster's own is no application's.
+  // The cluster's own sessions cannot be ended this way.
   `CREATE PROCEDURE mysql.${name} (IN session BIGINT UNSIGNED) SQL SECURITY DEFINER
        COMMENT 'ends what an application does: ${kill} of any account but those of the cluster ${KILL_VERSION}'
      BEGIN
@@ -29,12 +39,7 @@ export const KILL_PROCEDURE_STATEMENTS: readonly string[] = Object.entries(PROCE
        IF owner IS NULL OR LEFT(owner, 7) = 'phxsql_' THEN
          SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'no application has a session of this id here';
        END IF;
-       SELECT PROCESSLIST_USER INTO caller FROM performance_schema.threads WHERE PROCESSLIST_ID = CONNECTION_ID();
-       SELECT COUNT(*) INTO allowed FROM mysql.user AS u
-         WHERE (u.User = caller OR u.User IN (SELECT r.FROM_USER FROM mysql.role_edges AS r WHERE r.TO_USER = caller))
-           AND (u.Process_priv = 'Y' OR EXISTS (SELECT 1 FROM mysql.procs_priv AS p
-             WHERE p.User = u.User AND p.Host = u.Host AND p.Db = 'mysql' AND p.Routine_name = '${name}'
-               AND FIND_IN_SET('Execute', p.Proc_priv)));
+       ${callerMay(name, 'Process_priv')}
        IF NOT (owner <=> caller) AND allowed = 0 THEN
          SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'a session of another account: PROCESS is needed, or EXECUTE on this procedure by name';
        END IF;

@@ -40,6 +40,8 @@ export type MyCnfOptions = Readonly<{
    * semi-sync is off; the agent switches it on before it opens this mysqld.
    */
   logReplicaUpdates?: boolean;
+  /** Statements that mysqld runs when it starts. */
+  initFile?: string | null;
   settings?: UserSettings;
 }>;
 
@@ -92,6 +94,7 @@ export function renderMyCnf(options: MyCnfOptions): string {
     line({ name: 'report_host', value: options.reportHost }),
     `report_port=${options.port}`,
     'relay_log=relay',
+    ...(options.initFile == null ? [] : [line({ name: 'init_file', value: options.initFile })]),
     ...tlsLines(options.tls ?? null),
     '',
     '# Defaults and the [mysqld] section.',

@@ -79,8 +79,9 @@ export const PINNED: readonly Setting[] = [
   { name: 'secure_file_priv', value: 'NULL' },
   word('disabled_storage_engines', ENGINES_DISABLED),
   { name: 'mysqlx', value: 'OFF', loose: true },
-  // The clients' root has no writes on schema `mysql`: that is a partial revoke, and REVOKE replicates.
-  on('partial_revokes'),
+  // Whoever can write mysql.plugin may say UNINSTALL PLUGIN, and root can where partial_revokes is OFF.
+  { name: 'rpl_semi_sync_source', value: 'FORCE_PLUS_PERMANENT' },
+  { name: 'clone', value: 'FORCE_PLUS_PERMANENT' },
   // replication_* tables tell how the appliers are doing.
   on('performance_schema'),
 ];
@@ -96,6 +97,8 @@ export const BOOT: readonly Setting[] = [
   { name: 'event_scheduler', value: 'OFF' },
   { name: 'innodb_flush_log_at_trx_commit', value: '1' },
   { name: 'sync_binlog', value: '1' },
+  // The data decides this one (partial-revokes.ts).
+  { name: 'partial_revokes', value: 'OFF' },
 ];
 
 export const DEFAULTS: readonly Setting[] = [
@@ -198,6 +201,7 @@ function modernise(name: string): string {
 export function refusalOf(name: string, value: string): string | null {
   const bare = normaliseSettingName(name);
   const full = modernise(name).replace(/^(?:loose_)+/, '');
+  if (bare === 'partial_revokes') return 'all nodes must agree: set partial_revokes in [server] for a new cluster';
   for (const candidate of [bare, full]) {
     const table = [...PINNED, ...BOOT].find(
       (setting) => setting.name === candidate || setting.name === `skip_${candidate}`,

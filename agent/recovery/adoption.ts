@@ -1,6 +1,7 @@
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES, TIME_ZONE_TABLES, WRITES_ON_MYSQL } from '../mysqld/accounts.ts';
 import type { Row } from '../mysqld/mysqld-admin.ts';
+import { grantModeIn } from '../mysqld/partial-revokes.ts';
 
 /**
  * May an existing server become node 1 of a cluster? Pure: judged by what was read from its files and, started by us on a
@@ -101,20 +102,22 @@ const SPARED = ['mysql.sys', 'mysql.session', 'mysql.infoschema', ...Object.valu
 /** `taken`: what goes around the log, in words. */
 export type Curb = Readonly<{ grantee: string; taken: readonly string[]; statements: readonly string[] }>;
 
-/** `query` is of an account that sees those of all others. */
+/** `query` runs as an account that can see the privileges of all others. */
 export async function findCurbs(query: (sql: string) => Promise<readonly Row[]>): Promise<readonly Curb[]> {
-  const rows = await query(GRANTS_SQL);
-  return curbs(
-    rows.map((row) => ({
-      grantee: String(row['grantee']),
-      privilege: String(row['privilege']).toUpperCase(),
-      on: String(row['place']),
-    })),
-  );
+  const { enabled } = grantModeIn(await query('SELECT @@GLOBAL.partial_revokes AS enabled'));
+  const grants = (await query(GRANTS_SQL)).map((row) => ({
+    grantee: String(row['grantee']),
+    privilege: String(row['privilege']).toUpperCase(),
+    on: String(row['place']),
+  }));
+  return curbs(grants, enabled);
 }
 
-/** What is to be taken from accounts, so that none can bypass the log. */
-export function curbs(grants: readonly Grant[]): readonly Curb[] {
+/**
+ * The privileges that accounts have to lose, so that none can bypass the log. Writes to schema mysql are among them
+ * only with `partialRevokes`. Otherwise they cannot be revoked, and the master repairs what they damage.
+ */
+export function curbs(grants: readonly Grant[], partialRevokes = true): readonly Curb[] {
   const others = grants.filter(({ grantee }) => !SPARED.some((user) => grantee.startsWith(`'${user}'@`)));
   return [...Map.groupBy(others, ({ grantee }) => grantee)].flatMap(([grantee, held]) => {
     const of = (on: string): readonly string[] => held.flatMap((each) => (each.on === on ? [each.privilege] : []));
@@ -122,7 +125,7 @@ export function curbs(grants: readonly Grant[]): readonly Curb[] {
     const taken = of('*.*').filter((privilege) => !HARMLESS.has(privilege));
     const places = new Set(held.map(({ on }) => on).filter((on) => on !== '*.*' && on !== EXCEPTED));
     // Schema mysql is excepted from what is held on *.* only once nothing is granted on the schema itself: that comes last.
-    const writes = [...places, '*.*'].flatMap((on) => {
+    const writes = (partialRevokes ? [...places, '*.*'] : []).flatMap((on) => {
       const found = of(on).filter(
         (privilege) =>
           WRITES_ON_MYSQL.includes(privilege) &&

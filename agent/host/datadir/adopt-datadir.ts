@@ -6,6 +6,7 @@ import type { Clock } from '../../../base/ports.ts';
 import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { UserSettings } from '../../mysqld/my-cnf.ts';
+import { HAS_PARTIAL_REVOKES } from '../../mysqld/partial-revokes.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import {
   type Fault,
@@ -38,6 +39,8 @@ export type AdoptOptions = Readonly<{
   agentAccount: DatadirAccount;
   syncAccount: DatadirAccount;
   settings: UserSettings;
+  /** The cluster is to run with partial_revokes ON even if the server has no partial revoke. */
+  partialRevokes?: boolean;
   clock: Clock;
   say: (line: string) => void;
 }>;
@@ -239,6 +242,10 @@ async function factsOf(server: OfflineServer, logged: GtidSet): Promise<ServerFa
 async function changeAccounts(server: OfflineServer, options: AdoptOptions): Promise<Adopted> {
   const { agentAccount, syncAccount, install, say } = options;
   await server.query('FLUSH PRIVILEGES');
+  const [found] = await server.query(`SELECT ${HAS_PARTIAL_REVOKES} AS restricted`);
+  if (options.partialRevokes === true || Number(found?.['restricted']) === 1) {
+    say('keeps partial_revokes ON, so _ and % in grants are no wildcards; phxsql doctor lists grants without effect');
+  } else await server.query('SET GLOBAL partial_revokes = OFF');
   for (const statement of internalAccountStatements(options)) await server.query(statement);
   for (const { user, password } of [agentAccount, syncAccount]) {
     await server.query(

@@ -1,0 +1,97 @@
+/**
+ * Procedures for harmless administration that MySQL ties to a dangerous privilege. RELOAD would also allow RESET
+ * BINARY LOGS, and the privileges for setting variables would also allow sql_log_bin = 0. The procedures run as the
+ * agent's account and do one thing each:
+ *
+ *   CALL mysql.phxsql_flush_logs('slow')                      also 'general', 'error' and 'engine'
+ *   CALL mysql.phxsql_flush_privileges()
+ *   CALL mysql.phxsql_set_session('innodb_strict_mode', 'OFF')
+ *   CALL mysql.phxsql_set_global('slow_query_log', 'ON')      on this mysqld only, until it restarts
+ */
+import { callerMay } from './kill-procedures.ts';
+
+/** Raise it with any change of a body, so that the next master of an existing cluster replaces the procedures. */
+export const ADMIN_VERSION = '(version 1)';
+
+const LOGS = ['slow', 'general', 'error', 'engine'];
+
+type Variables = Readonly<Record<string, 'switch' | 'integer' | 'seconds'>>;
+const SESSION_VARIABLES: Variables = {
+  innodb_strict_mode: 'switch',
+  sql_require_primary_key: 'switch',
+  histogram_generation_max_mem_size: 'integer',
+};
+const GLOBAL_VARIABLES: Variables = {
+  slow_query_log: 'switch',
+  long_query_time: 'seconds',
+  log_queries_not_using_indexes: 'switch',
+  general_log: 'switch',
+  innodb_print_all_deadlocks: 'switch',
+  innodb_status_output_locks: 'switch',
+};
+
+/** MESSAGE_TEXT holds 128 characters. */
+const refuse = (message: string): string => `SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = '${message.slice(0, 128)}';`;
+
+const ASSIGNMENTS = {
+  switch: { valid: '^(ON|OFF|0|1)$', value: `UPPER(setting) IN ('ON', '1')`, expected: 'ON or OFF' },
+  integer: { valid: '^[0-9]+$', value: 'CAST(setting AS UNSIGNED)', expected: 'a whole number' },
+  seconds: { valid: '^[0-9]+([.][0-9]+)?$', value: 'CAST(setting AS DECIMAL(20, 6))', expected: 'a number' },
+} as const;
+
+function setVariable(scope: 'SESSION' | 'GLOBAL', variables: Variables): string {
+  const cases = Object.entries(variables).map(([name, kind]) => {
+    const { valid, value, expected } = ASSIGNMENTS[kind];
+    return `WHEN '${name}' THEN
+      IF NOT COALESCE(UPPER(setting) RLIKE '${valid}', 0) THEN ${refuse(`${name} must be ${expected}`)} END IF;
+      SET ${scope} ${name} = ${value};`;
+  });
+  const other = refuse('This variable cannot be set here. SHOW PROCEDURE STATUS lists the variables that can.');
+  return `CASE LOWER(variable) ${cases.join(' ')} ELSE ${other} END CASE;`;
+}
+
+const VARIABLE_PARAMETERS = 'IN variable VARCHAR(64), IN setting VARCHAR(64)';
+const PROCEDURES = [
+  {
+    name: 'phxsql_flush_logs',
+    parameters: 'IN kind VARCHAR(64)',
+    comment: `Flushes one log of this mysqld: ${LOGS.join(', ')}`,
+    body: `CASE LOWER(kind) ${LOGS.map((log) => `WHEN '${log}' THEN FLUSH LOCAL ${log} LOGS;`).join(' ')}
+      ELSE ${refuse(`The log must be one of: ${LOGS.join(', ')}`)} END CASE;`,
+  },
+  {
+    name: 'phxsql_flush_privileges',
+    parameters: '',
+    comment: 'Reloads the grant tables',
+    // On a replica, a logged statement would be an errant transaction.
+    body: 'IF @@GLOBAL.read_only THEN FLUSH LOCAL PRIVILEGES; ELSE FLUSH PRIVILEGES; END IF;',
+  },
+  {
+    name: 'phxsql_set_session',
+    parameters: VARIABLE_PARAMETERS,
+    comment: `Sets one of these for the session: ${Object.keys(SESSION_VARIABLES).join(', ')}`,
+    body: setVariable('SESSION', SESSION_VARIABLES),
+  },
+  {
+    name: 'phxsql_set_global',
+    parameters: VARIABLE_PARAMETERS,
+    comment: `Sets one of these on this mysqld until it restarts: ${Object.keys(GLOBAL_VARIABLES).join(', ')}`,
+    body: setVariable('GLOBAL', GLOBAL_VARIABLES),
+  },
+] as const;
+
+export const ADMIN_PROCEDURES: readonly string[] = PROCEDURES.map(({ name }) => name);
+
+export const ADMIN_PROCEDURE_STATEMENTS: readonly string[] = PROCEDURES.flatMap(
+  ({ name, parameters, comment, body }) => [
+    `DROP PROCEDURE IF EXISTS mysql.${name}`,
+    `CREATE PROCEDURE mysql.${name} (${parameters}) SQL SECURITY DEFINER COMMENT '${comment} ${ADMIN_VERSION}'
+     BEGIN
+       DECLARE caller VARCHAR(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin;
+       DECLARE allowed INT DEFAULT 0;
+       ${callerMay(name, 'Create_user_priv')}
+       IF allowed = 0 THEN ${refuse('You need the CREATE USER privilege, or EXECUTE on this procedure by name.')} END IF;
+       ${body}
+     END`,
+  ],
+);

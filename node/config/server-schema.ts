@@ -1,0 +1,43 @@
+/** The [server] section: what each node sets up in its MySQL and that no my.cnf can express. */
+import { z } from 'zod';
+import type { ServerSettings } from '../../agent/mysqld/server-objects.ts';
+
+const component = z
+  .string()
+  .regex(/^(?!component_)\w{1,64}$/, 'expected a name such as "validate_password", without "component_" or "file://"');
+const resourceGroup = z
+  .string()
+  .regex(
+    /^\w{1,64}( VCPU ?= ?\d+(-\d+)?(, ?\d+(-\d+)?)*)?( THREAD_PRIORITY ?= ?\d+)?$/i,
+    'expected a name and its attributes, such as "batch VCPU = 2-3 THREAD_PRIORITY = 10"',
+  );
+
+export const serverSchema = z.strictObject({
+  components: z
+    .array(component)
+    .default([])
+    .describe(
+      'MySQL components to install when mysqld starts, such as "validate_password". From MySQL 9.6 on, "classic_hashing" is installed as well, for MD5() and SHA1().',
+    ),
+  uninstall_components: z
+    .array(component)
+    .default([])
+    .describe('Components to remove when mysqld starts. This overrides `components` and the default.'),
+  resource_groups: z
+    .array(resourceGroup)
+    .default([])
+    .describe('User resource groups to create when mysqld starts, such as "batch VCPU = 2-3 THREAD_PRIORITY = 10".'),
+  partial_revokes: z
+    .boolean()
+    .default(false)
+    .describe(
+      'Read only when a cluster is created or adopted. true: privileges can be revoked for single schemas, root cannot write schema mysql, and `_` and `%` in a GRANT are no wildcards.',
+    ),
+});
+
+export const serverSettingsOf = (raw: z.infer<typeof serverSchema>): ServerSettings => ({
+  components: raw.components,
+  uninstallComponents: raw.uninstall_components,
+  resourceGroups: raw.resource_groups,
+  partialRevokes: raw.partial_revokes,
+});
