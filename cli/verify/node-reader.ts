@@ -4,6 +4,14 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
 import { mysqlTls } from '../../node/status/mysql-tls.ts';
 import type { RowHash } from './compare.ts';
+import {
+  DEFINITION_SQL,
+  type Definition,
+  definitionOf,
+  definitionValues,
+  fulltextIndexes,
+  stopwordProbeSql,
+} from './definition.ts';
 import { boundSql, checksumSql, type KeyRange, type KeyValue, rowsSql, type Table, tableOf } from './table.ts';
 
 const CONNECT_MS_MAX = 5_000;
@@ -25,6 +33,8 @@ export const isTableChange = (error: unknown): boolean =>
 const WRONG: ReadonlySet<number> = new Set([1064, 1305, 1046]);
 export const isWrongSql = (error: unknown): boolean =>
   WRONG.has((error as Partial<Readonly<{ errno: number }>>).errno ?? 0);
+/** A full-text search ran out of its result cache (188) or of its time (3024). */
+const TOO_MANY_MATCHES: ReadonlySet<number> = new Set([188, 3024]);
 
 /** One node's MySQL, read as `phxsql_verify`; rows are seen as they were when the snapshot was taken. */
 export class NodeReader {
@@ -53,6 +63,7 @@ export class NodeReader {
         `SET SESSION time_zone = '+00:00', sql_mode = '', lock_wait_timeout = 5, net_write_timeout = 600`,
       );
       await reader.#run('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ');
+      await reader.#requireAccess();
       return reader;
     } catch (error) {
       const reason = reasonOf(error);
@@ -63,6 +74,18 @@ export class NodeReader {
       }
       throw new PhxError('UNAVAILABLE', `read node ${id} at ${host}:${mysql}: ${reason}`);
     }
+  }
+
+  /**
+   * Where the account has a wildcard grant, it sees no table while partial_revokes is ON. That must not pass for a
+   * node without tables.
+   */
+  async #requireAccess(): Promise<void> {
+    const [row] = await this.#run(`SELECT @@GLOBAL.partial_revokes AND NOT EXISTS
+      (SELECT 1 FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE = 'SELECT') AS blind`);
+    if (Number(row?.['blind']) !== 1) return;
+    this.destroy();
+    throw new Error('partial_revokes is still ON there; phxsql status says why');
   }
 
   async executed(): Promise<string> {
@@ -92,7 +115,7 @@ export class NodeReader {
   /** Null: there is no such table. */
   async table(schema: string, name: string): Promise<Table | null> {
     const columns = await this.#run(
-      `SELECT COLUMN_NAME AS name, DATA_TYPE AS type, CHARACTER_SET_NAME AS charset, GENERATION_EXPRESSION <> '' AS computed
+      `SELECT COLUMN_NAME AS name, DATA_TYPE AS type, CHARACTER_SET_NAME AS charset, EXTRA LIKE 'VIRTUAL GENERATED%' AS computed
          FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? ORDER BY ORDINAL_POSITION`,
       [schema, name],
     );
@@ -109,10 +132,26 @@ export class NodeReader {
         name: String(row['name']),
         type: String(row['type']).toLowerCase(),
         charset: row['charset'] === null ? null : String(row['charset']),
-        generated: Number(row['computed']) === 1,
+        virtual: Number(row['computed']) === 1,
       })),
       primary.map((row) => ({ name: String(row['name']), part: row['part'] === null ? null : Number(row['part']) })),
     );
+  }
+
+  async definition(schema: string, name: string): Promise<Definition> {
+    const rows = await this.#run(DEFINITION_SQL, definitionValues(schema, name));
+    const parts = definitionOf(rows);
+    for (const [part, columns] of fulltextIndexes(rows)) {
+      const indexed = await this.#chunk(stopwordProbeSql(schema, name, columns)).then(
+        (found) => found.length > 0,
+        (error: unknown) => {
+          if (TOO_MANY_MATCHES.has((error as Partial<Readonly<{ errno: number }>>).errno ?? 0)) return true;
+          throw error;
+        },
+      );
+      parts.set(part, indexed ? 'indexed' : 'not indexed');
+    }
+    return parts;
   }
 
   /** Null: fewer than `rows` are left behind `after`. */

@@ -2,6 +2,7 @@ import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { isDisputed, judge, rowDifference } from './compare.ts';
+import { type Definition, definitionDifference } from './definition.ts';
 import { isTableChange, isWrongSql, type NodeReader } from './node-reader.ts';
 import type { Difference, Progress, ProgressFile } from './progress.ts';
 import type { Opened, Readers } from './readers.ts';
@@ -68,6 +69,8 @@ export class Verification {
   readonly #nodes = new Set<number>();
   readonly #isolated = new Set<number>();
   readonly #tries = new Map<string, number>();
+  /** The tables whose definitions have been compared in this run. */
+  readonly #defined = new Set<string>();
   #rowsPerChunk = CHUNK_ROWS_FIRST;
   #suspect: Suspect | null = null;
   #snapshots = 0;
@@ -177,6 +180,7 @@ export class Verification {
     if (after !== null && after.length !== table.key.length) after = null;
     if (after === null) this.#tableRows = 0;
     try {
+      if (!(await this.#compareDefinitions(table, master, all))) return 'look again';
       for (;;) {
         const next = await this.#chunk(full, table, after, master, all);
         if (next === 'look again') return next;
@@ -188,6 +192,26 @@ export class Verification {
       if (!isTableChange(error) || this.#triedEnough(full)) throw error;
       return 'look again';
     }
+  }
+
+  /** Returns false if they differ and have to be read again: an ALTER may be on its way through the log. */
+  async #compareDefinitions({ schema, name }: Table, master: NodeReader, all: readonly NodeReader[]): Promise<boolean> {
+    const full = `${schema}.${name}`;
+    if (this.#defined.has(full)) return true;
+    const definitions = new Map(
+      await Promise.all(all.map(async (reader) => [reader.node, await reader.definition(schema, name)] as const)),
+    );
+    const texts = new Map([...definitions].map(([node, parts]) => [node, JSON.stringify([...parts])]));
+    const { right, wrong } = judge(texts, master.node);
+    if (wrong.length > 0 && !this.#triedEnough(full)) return false;
+    this.#defined.add(full);
+    this.#tries.delete(full);
+    const of = (node: number | undefined): Definition => definitions.get(node ?? 0) ?? new Map();
+    for (const node of wrong) {
+      const what = definitionDifference(of(right[0]), of(node));
+      await this.#found({ node, table: full, what, from: null, to: null, right: [...right], master: master.node });
+    }
+    return true;
   }
 
   #triedEnough(full: string): boolean {

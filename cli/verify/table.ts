@@ -6,7 +6,8 @@
  * hashes, so that the order in which they are read does not matter and equal rows do not cancel out, as they do in an exclusive or.
  */
 
-export type ColumnRow = Readonly<{ name: string; type: string; charset: string | null; generated: boolean }>;
+/** A virtual column is computed by the reader, so it is left out. A stored one can differ between nodes. */
+export type ColumnRow = Readonly<{ name: string; type: string; charset: string | null; virtual: boolean }>;
 
 /** How a value of the key is read as text, and written as a literal. */
 type KeyKind = 'number' | 'text' | 'bytes' | 'time';
@@ -155,7 +156,7 @@ function first(key: readonly KeyColumn[], value: KeyValue, how: '>=' | '<='): st
 }
 
 function rowText({ columns }: Table): string {
-  const parts = columns.filter(({ generated }) => !generated).map(columnText);
+  const parts = columns.filter(({ virtual }) => !virtual).map(columnText);
   return parts.length === 0 ? `''` : `CONCAT(${parts.join(`, ',', `)})`;
 }
 

@@ -1,10 +1,11 @@
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { makeAccounts } from '../../../agent/mysqld/accounts.ts';
+import { makeAccounts, missingAccounts } from '../../../agent/mysqld/accounts.ts';
 import type { MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { silentLogger } from '../../../base/ports.ts';
+import { definitionDifference } from '../../../cli/verify/definition.ts';
 import { NodeReader } from '../../../cli/verify/node-reader.ts';
 import type { KeyRange, KeyValue, Table } from '../../../cli/verify/table.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
@@ -24,11 +25,12 @@ describe('what phxsql verify asks a real mysqld', () => {
     await admin.query('SET sql_log_bin = 0; SET GLOBAL super_read_only = 0; SET GLOBAL offline_mode = 0');
     await admin.query(VERIFIED_TABLES);
     const work = async (statements: readonly string[]) => {
-      for (const statement of statements) await admin.query(statement);
-      return [];
+      const results: unknown[] = [];
+      for (const statement of statements) results.push((await admin.query(statement))[0]);
+      return results;
     };
     const made = { admin: { work }, rootPassword: async () => '' } as unknown as MysqldServer;
-    await makeAccounts(made, [INTERNAL_ACCOUNTS.verify], SECURITY, silentLogger);
+    await makeAccounts(made, await missingAccounts(made), SECURITY, silentLogger);
     const address = { rw: 0, ro: 0, dump: 0, rpc: 0, http: 0, mysql: server.port };
     reader = await NodeReader.open({ id: nodeId(1), host: '127.0.0.1', ...address }, SECURITY);
   });
@@ -78,13 +80,48 @@ describe('what phxsql verify asks a real mysqld', () => {
 
   test('another value in any column is another sum', async () => {
     const table = (await reader.table('v', 'kinds')) as Table;
-    const columns = table.columns.filter(({ name, generated }) => name !== 'id' && !generated);
+    const columns = table.columns.filter(({ name, virtual }) => name !== 'id' && !virtual);
     expect(columns.length).toBe(16);
     for (const { name } of columns) {
       const before = await sumOf(table);
       await admin.query('UPDATE v.kinds SET ?? = NULL WHERE id = -5', [name]);
       expect([name, await sumOf(table)]).not.toEqual([name, before]);
     }
+  });
+
+  test('each change of a definition is named, and a new AUTO_INCREMENT value or a rebuild is none', async () => {
+    await admin.query(`CREATE DATABASE w; CREATE TABLE w.p (id INT PRIMARY KEY);
+      CREATE TABLE w.t (id INT PRIMARY KEY AUTO_INCREMENT, p INT, v VARCHAR(20), KEY (p), CONSTRAINT c CHECK (v <> 'x'));
+      INSERT INTO w.t (v) VALUES ('about this')`);
+    const changeOf = async (sql: string, table = 't'): Promise<string> => {
+      const read = async () => {
+        await reader.snapshot();
+        return reader.definition('w', table).finally(() => reader.leave());
+      };
+      const before = await read();
+      await admin.query(sql);
+      return definitionDifference(before, await read()).replace('its definition differs: ', '');
+    };
+    const addKey = 'ALTER TABLE w.t ADD CONSTRAINT k FOREIGN KEY (p) REFERENCES w.p (id)';
+    for (const [sql, named] of [
+      ['SET NAMES latin1; ALTER TABLE w.t AUTO_INCREMENT = 50, FORCE; SET NAMES utf8mb4', ''],
+      ['ALTER TABLE w.t MODIFY v VARCHAR(30)', 'column `v`'],
+      ['ALTER TABLE w.t ALTER p SET DEFAULT 1', 'column `p`'],
+      ['ALTER TABLE w.t CHARSET latin1', 'options'],
+      ['ALTER TABLE w.t ALTER CHECK c NOT ENFORCED', 'check `c`'],
+      ['ALTER TABLE w.t DROP CHECK c', 'check `c` (missing)'],
+      [addKey, 'foreign key `k` (extra)'],
+      [`ALTER TABLE w.t DROP FOREIGN KEY k; ${addKey} ON DELETE CASCADE`, 'foreign key `k`'],
+      ['CREATE FULLTEXT INDEX f ON w.t (v)', 'index `f` (extra), stopwords of index `f` (extra)'],
+      [
+        'DROP INDEX f ON w.t; SET innodb_ft_enable_stopword = OFF; ALTER TABLE w.t ADD FULLTEXT f (v), FORCE',
+        'stopwords of index `f`',
+      ],
+    ] as const) {
+      expect(await changeOf(sql), sql).toBe(named);
+    }
+    const partition = 'DROP TABLE w.t; ALTER TABLE w.p PARTITION BY HASH (id) PARTITIONS 1';
+    expect(await changeOf(partition, 'p')).toBe('partition `p0` (extra)');
   });
 
   test('its account reads the tables of users only', async () => {

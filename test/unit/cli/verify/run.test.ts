@@ -19,7 +19,7 @@ async function msAt(load: number): Promise<number> {
   const table = tableOf(
     's',
     't',
-    [{ name: 'id', type: 'int', charset: null, generated: false }],
+    [{ name: 'id', type: 'int', charset: null, virtual: false }],
     [{ name: 'id', part: null }],
   );
   const reader: Partial<NodeReader> = {
@@ -28,6 +28,7 @@ async function msAt(load: number): Promise<number> {
     snapshot: async () => {},
     leave: async () => {},
     tables: async () => [['s', 't']],
+    definition: async () => new Map(),
     table: async () => table,
     bound: async (_, after) => {
       const next = Number(after?.[0] ?? 0) + 1;
@@ -82,7 +83,8 @@ async function verified(...contents: readonly string[]): Promise<Readonly<{ isol
       snapshot: async () => {},
       leave: async () => {},
       tables: async () => [['s', 't']],
-      table: async () => tableOf('s', 't', [{ name: 'n', type: 'int', charset: null, generated: false }], []),
+      definition: async () => new Map(),
+      table: async () => tableOf('s', 't', [{ name: 'n', type: 'int', charset: null, virtual: false }], []),
       checksum: async () => ({ rows: 1, text }),
     };
     return { reader, client };

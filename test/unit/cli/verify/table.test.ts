@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { judge, rowDifference } from '../../../../cli/verify/compare.ts';
 import { boundSql, type ColumnRow, checksumSql, keyText, rowsSql, tableOf } from '../../../../cli/verify/table.ts';
 
-const column = (name: string, type: string): ColumnRow => ({ name, type, charset: null, generated: false });
+const column = (name: string, type: string): ColumnRow => ({ name, type, charset: null, virtual: false });
 const whole = (name: string) => ({ name, part: null });
 
 describe('the statements of a chunk', () => {
@@ -44,8 +44,8 @@ describe('the statements of a chunk', () => {
     expect(checksumSql(tableOf('s', 't', columns, []), { after: null, upTo: null })).not.toContain('FORCE INDEX');
   });
 
-  it('leave generated columns out, and names in quotes', () => {
-    const odd = tableOf('s`', 't', [column('a`b', 'int'), { ...column('g', 'int'), generated: true }], []);
+  it('leave virtual columns out, and names in quotes', () => {
+    const odd = tableOf('s`', 't', [column('a`b', 'int'), { ...column('g', 'int'), virtual: true }], []);
     const sql = checksumSql(odd, { after: null, upTo: null });
     expect(sql).toContain('FROM `s```.`t`');
     expect(sql).toContain('CAST(`a``b` AS BINARY)');
