@@ -7,7 +7,9 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
 import { RetryLaterError } from '../errors.ts';
+import { masterSettings } from '../mysqld/applier-settings.ts';
 import { GRANT_ROWS_SQL, GrantTableCheck, rescueScript } from '../mysqld/grant-tables.ts';
+import type { UserSettings } from '../mysqld/my-cnf.ts';
 import { type MysqldAdmin, sqlErrno } from '../mysqld/mysqld-admin.ts';
 import type { MysqldStartup } from '../mysqld/mysqld-server.ts';
 import { WILDCARD_MARKER } from '../mysqld/partial-revokes.ts';
@@ -23,6 +25,7 @@ export type StartupOptions = Readonly<{
   admin: MysqldAdmin;
   security: Security;
   settings: ServerSettings;
+  userMysqldSettings: UserSettings;
   version: string;
   runDir: string;
   log: Logger;
@@ -39,6 +42,10 @@ export class LocalStartup implements MysqldStartup {
 
   get partialRevokes(): boolean {
     return this.#options.settings.partialRevokes;
+  }
+
+  get masterSettings(): readonly string[] {
+    return masterSettings(this.#options.userMysqldSettings);
   }
 
   /** The init file for the start that is being prepared. Usually there is none. */

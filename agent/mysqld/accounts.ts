@@ -164,32 +164,42 @@ export async function makeAccounts(
 /** Runs one statement as the agent's account. */
 export type Query = (sql: string) => Promise<readonly Row[]>;
 
-/**
- * Creates root, or unlocks an existing root and gives it its privileges back. A new root stays locked until the last
- * step, so that nobody can use a half-made one.
- */
-export async function makeRoot(query: Query, password: string, security: Security, wildcards: boolean): Promise<void> {
+/** Root stays locked until it has its privileges, so that nobody can use a half-made one. */
+const createRoot = (identified: string): string =>
+  `CREATE USER IF NOT EXISTS ${ROOT} ${identified} ACCOUNT LOCK ATTRIBUTE '{"${UNFINISHED}": true}'`;
+
+/** A password policy does not apply to a hash. */
+const rootHash = (password: string, { clusterSecret }: Security): string =>
+  identifiedAs(hashUnder(clusterSecret, 'root', password));
+
+async function makeRoot(query: Query, password: string, security: Security, wildcards: boolean): Promise<void> {
+  // BY follows the server's authentication_policy. A password policy must not keep the cluster from opening, though.
+  await query(createRoot(`IDENTIFIED BY ${sqlText(password)}`)).catch((error: unknown) => {
+    if (sqlErrno(error) !== ER_NOT_VALID_PASSWORD) throw error;
+    return query(createRoot(rootHash(password, security)));
+  });
+  await finishRoot(query, wildcards);
+}
+
+/** Makes root usable with `password`, whether it was dropped, locked or changed. */
+export async function restoreRoot(query: Query, password: string, security: Security): Promise<void> {
+  const { enabled } = grantModeIn(await query(GRANT_MODE_SQL));
+  const identified = rootHash(password, security);
+  // Somebody may have changed root's row without a flush. Account statements need the memory and the tables to agree.
+  await oneByOne(query, ['FLUSH PRIVILEGES', `ALTER USER IF EXISTS ${ROOT} ${identified}`, createRoot(identified)]);
+  await finishRoot(query, !enabled);
+}
+
+async function finishRoot(query: Query, wildcards: boolean): Promise<void> {
   const known = await query(`SELECT PRIVILEGE_TYPE AS name FROM information_schema.USER_PRIVILEGES
     WHERE GRANTEE = '''${INTERNAL_ACCOUNTS.agent}''@''localhost'''`);
   const dynamic = ROOT_DYNAMIC_PRIVILEGES.filter((name) => known.some((row) => row['name'] === name));
-  const hashed = (): string => identifiedAs(hashUnder(security.clusterSecret, 'root', password));
-  const create = (identified: string): Promise<unknown> =>
-    query(`CREATE USER IF NOT EXISTS ${ROOT} ${identified} ACCOUNT LOCK ATTRIBUTE '{"${UNFINISHED}": true}'`);
-  // BY follows the server's authentication_policy. A password policy must not keep the cluster from opening, though.
-  await create(`IDENTIFIED BY ${sqlText(password)}`).catch((error: unknown) => {
-    if (sqlErrno(error) !== ER_NOT_VALID_PASSWORD) throw error;
-    return create(hashed());
-  });
   await oneByOne(query, [
     `GRANT ${[...ROOT_PRIVILEGES, ...dynamic].join(', ')} ON *.* TO ${ROOT} WITH GRANT OPTION`,
     ...(wildcards ? [] : [`REVOKE ${WRITES_ON_MYSQL.join(', ')} ON mysql.* FROM ${ROOT}`, ...TIME_ZONE_GRANTS]),
     `ALTER USER ${ROOT} ACCOUNT UNLOCK ATTRIBUTE '{"${UNFINISHED}": null}'`,
   ]);
 }
-
-/** Gives an existing root `password`, whatever the policies for passwords say. */
-export const rootPasswordStatement = (password: string, { clusterSecret }: Security): string =>
-  `ALTER USER IF EXISTS ${ROOT} ${identifiedAs(hashUnder(clusterSecret, 'root', password))}`;
 
 const identifiedAs = (hash: string): string => `IDENTIFIED WITH caching_sha2_password AS ${sqlText(hash)}`;
 

@@ -1,17 +1,20 @@
-/** The global variables that have to be right at the moment when the applier starts. */
-import { SET_PARTIAL_REVOKES } from './partial-revokes.ts';
-
 /**
- * Wraps the statements that start replication.
+ * The global variables that an applier needs.
  *
  * The binlog does not say that a session had innodb_strict_mode off, so a strict applier would refuse a table that the
- * master has created. The applier's threads copy the global value when they start, and clients keep the configured one.
+ * master has created. A thread copies that variable only when it first uses it, so it stays off until a promotion.
  */
-export function withApplierSettings(start: readonly string[]): readonly string[] {
-  return [
-    SET_PARTIAL_REVOKES,
-    'SET @strict_mode = @@GLOBAL.innodb_strict_mode, GLOBAL innodb_strict_mode = OFF',
-    ...start,
-    'SET GLOBAL innodb_strict_mode = @strict_mode',
-  ];
+import type { UserSettings } from './my-cnf.ts';
+import { normaliseSettingName } from './mysql-settings.ts';
+import { SET_PARTIAL_REVOKES } from './partial-revokes.ts';
+
+/** These come before START REPLICA. */
+export const APPLIER_SETTINGS: readonly string[] = [SET_PARTIAL_REVOKES, 'SET GLOBAL innodb_strict_mode = OFF'];
+
+/** Gives a new master's clients what the [mysqld] section asks for. */
+export function masterSettings(settings: UserSettings): readonly string[] {
+  const [name = '', value = true] =
+    Object.entries(settings).findLast(([each]) => normaliseSettingName(each) === 'innodb_strict_mode') ?? [];
+  const strict = /^(?:0|off|false)$/i.test(String(value)) === /skip|disable/i.test(name);
+  return [`SET GLOBAL innodb_strict_mode = ${strict ? 'ON' : 'OFF'}`];
 }

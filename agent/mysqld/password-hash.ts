@@ -51,7 +51,7 @@ const repeated = (bytes: Buffer, times: number): readonly Buffer[] => Array.from
 function crypt(passwordText: string, saltText: string, rounds: number): string {
   const [password, salt] = [Buffer.from(passwordText), Buffer.from(saltText)];
   const alternate = sha256([password, salt, password]);
-  const first = [password, salt, Buffer.alloc(password.length, alternate)];
+  const first: Buffer[] = [password, salt, Buffer.alloc(password.length, alternate)];
   for (let bits = password.length; bits > 0; bits >>= 1) first.push(bits % 2 === 1 ? alternate : password);
   let digest = sha256(first);
   const passwordMix = Buffer.alloc(password.length, sha256(repeated(password, password.length)));

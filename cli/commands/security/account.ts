@@ -1,5 +1,7 @@
+/** The commands for root's account and for the account with which binlog clients read the log. */
 import { readFileSync, rmSync } from 'node:fs';
 import { type Connection, createConnection } from 'mysql2/promise';
+import { restoreRoot } from '../../../agent/mysqld/accounts.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
@@ -12,8 +14,11 @@ import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { absoluteDir, newPassword, passwordFileOf } from '../../local/cluster-dir.ts';
 import { print, printJson, report } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';
+import { openMasterSession } from './master-session.ts';
 
 export type AdminSetOptions = Where & Readonly<{ passwordFile?: string; json?: true }>;
+
+export type AdminRestoreOptions = Where & Readonly<{ json?: true }>;
 
 export type ReplicaSetOptions = AdminSetOptions;
 
@@ -65,8 +70,18 @@ export async function setAdmin(flags: AdminSetOptions): Promise<void> {
     process.exit(0);
   }
   throw new PhxError('UNAVAILABLE', `set the password of root: ${faults.join('; ')}`, {
-    hint: `the one that counts now has to be in ${file}`,
+    hint: `the present password has to be in ${file}; phxsql account admin restore gives root that one`,
   });
+}
+
+/** `phxsql account admin restore` brings root back after it was locked, dropped or overwritten by a dump. */
+export async function restoreAdmin(flags: AdminRestoreOptions): Promise<void> {
+  const source = sourceOf(flags);
+  const file = rootPasswordFileOf(flags);
+  const password = readSecret(file).replace(/\r?\n$/, '');
+  using master = await openMasterSession(source, 'restore root');
+  await restoreRoot(master.query, password, source.security);
+  await report(flags.json, { file }, `root@'%' can log in with the password in ${file}`);
 }
 
 const rootPasswordFileOf = (flags: Readonly<{ dir: string; config?: string }>): string =>

@@ -96,6 +96,8 @@ describe('an existing server becomes node 1 of a cluster', () => {
       'CREATE EVENT shop.off ON SCHEDULE EVERY 1 SECOND DISABLE DO DELETE FROM shop.t',
       "CREATE USER root@'%' IDENTIFIED BY 'test root password'",
       "GRANT ALL ON *.* TO root@'%' WITH GRANT OPTION",
+      'CREATE USER app',
+      'GRANT SELECT ON `sh%`.* TO app',
     );
     const [own] = await server.query<{ gtids: string; uuid: string }>(
       'SELECT @@gtid_executed AS gtids, @@server_uuid AS uuid',
@@ -116,7 +118,9 @@ describe('an existing server becomes node 1 of a cluster', () => {
     const [row] = await cluster!.sql(nodes[0]!.rw, 'SELECT COUNT(*) AS n, @@server_uuid AS uuid FROM shop.t');
     expect(row).toEqual({ n: ROWS, uuid: own!.uuid });
     await cluster!.sql(nodes[0]!.rw, 'INSERT INTO shop.t VALUES (0, ?)', ['by a client of the cluster']);
-    for (const statement of ['SET SESSION sql_log_bin=0', 'SHUTDOWN', "UPDATE mysql.user SET Host='x'"]) {
+    const app = await cluster!.connect(nodes[0]!.rw, 'shop', { user: 'app', password: '' });
+    await app.query('SELECT * FROM t LIMIT 1').finally(() => app.destroy());
+    for (const statement of ['SET SESSION sql_log_bin=0', 'SHUTDOWN', 'DROP USER phxsql_agent@localhost']) {
       await expect(cluster!.sql(nodes[0]!.rw, statement), statement).rejects.toThrow(/denied/i);
     }
   });

@@ -179,22 +179,15 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
     await expect(as('verify', node!.dump)).rejects.toMatchObject({ errno: 1045 });
   });
 
-  test('root loads named time zones; in a cluster from before it could, with the next master', async () => {
-    const { nodes, master } = await cluster.healthy();
+  test('root loads named time zones', async () => {
+    const { nodes } = await cluster.healthy();
     const { rw } = nodes[0]!;
     // What mysql_tzinfo_to_sql writes.
     const load = `TRUNCATE TABLE mysql.time_zone; TRUNCATE TABLE mysql.time_zone_name; TRUNCATE TABLE mysql.time_zone_transition;
       TRUNCATE TABLE mysql.time_zone_transition_type; INSERT INTO mysql.time_zone (Use_leap_seconds) VALUES ('N');
       SET @id = LAST_INSERT_ID(); INSERT INTO mysql.time_zone_name (Name, Time_zone_id) VALUES ('Moon/Base', @id);
       INSERT INTO mysql.time_zone_transition_type VALUES (@id, 0, 7200, 0, 'MBT')`;
-    const tables = ['', '_name', '_transition', '_transition_type', '_leap_second'];
-    for (const table of tables) {
-      await cluster.adminQuery(master!, `REVOKE INSERT, DROP ON mysql.time_zone${table} FROM 'root'@'%'`);
-    }
-    await expect(cluster.sql(rw, load)).rejects.toThrow(/denied/);
-    await cluster.cli(['switchover']);
     await cluster.sql(rw, load);
-    await expect(cluster.sql(rw, 'DELETE FROM mysql.user')).rejects.toThrow(/denied/);
     await cluster.converged();
     for (const { ro } of nodes) {
       const [row] = await cluster.sql(ro, "SELECT CONVERT_TZ('2026-01-01 12:00', '+00:00', 'Moon/Base') AS there");

@@ -1,0 +1,101 @@
+/** `phxsql account wildcards enable` turns partial_revokes off in a running cluster (agent/mysqld/partial-revokes.ts). */
+import { type Query, WRITES_ON_MYSQL } from '../../../agent/mysqld/accounts.ts';
+import {
+  CREATE_WILDCARD_MARKER,
+  GRANT_MODE_SQL,
+  grantModeIn,
+  SET_PARTIAL_REVOKES,
+} from '../../../agent/mysqld/partial-revokes.ts';
+import { accountName, grantStatements, VERIFY_ACCOUNT } from '../../../agent/mysqld/service-accounts.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { oneLine } from '../../../base/one-line.ts';
+import { grantText, patternGrants } from '../../doctor/wildcard-grants.ts';
+import { report } from '../../output.ts';
+import { sourceOf, type Where } from '../../status-source.ts';
+import { openMasterSession } from './master-session.ts';
+
+export type WildcardsOptions = Where & Readonly<{ yes?: true; json?: true }>;
+
+const ACTION = 'enable wildcard grants';
+/** A log of this version admits only nodes that follow the marker. An older node would keep partial_revokes ON. */
+const LOG_VERSION_MIN = 2;
+
+const PARTIAL_REVOKES_SQL = `SELECT CONCAT(QUOTE(User), '@', QUOTE(Host)) AS account, r.db, r.privilege FROM mysql.user,
+  JSON_TABLE(User_attributes, '$.Restrictions[*]' COLUMNS (db VARCHAR(64) CHARACTER SET utf8mb4 PATH '$.Database',
+    NESTED PATH '$.Privileges[*]' COLUMNS (privilege VARCHAR(64) PATH '$'))) AS r
+  WHERE User <> '${VERIFY_ACCOUNT.user}' ORDER BY 1, 2`;
+
+type Revoke = Readonly<{ account: string; schema: string; privileges: readonly string[] }>;
+
+async function partialRevokes(query: Query): Promise<readonly Revoke[]> {
+  const groups = Map.groupBy(await query(PARTIAL_REVOKES_SQL), (row) => JSON.stringify([row['account'], row['db']]));
+  return [...groups.values()].map((rows) => ({
+    account: String(rows[0]?.['account']),
+    schema: String(rows[0]?.['db']),
+    privileges: rows.map((row) => String(row['privilege'])),
+  }));
+}
+
+/** The cluster made these, for root or an adopted account, and an account inherits them with a global grant. */
+const isOurs = ({ schema, privileges }: Revoke): boolean =>
+  schema === 'mysql' && privileges.every((privilege) => WRITES_ON_MYSQL.includes(privilege));
+
+/** A grant on the schema removes a partial revoke. */
+const liftStatement = ({ account, schema, privileges }: Revoke): string =>
+  `GRANT ${privileges.join(', ')} ON \`${schema.replaceAll('`', '``')}\`.* TO ${account}`;
+
+export async function enableWildcards(flags: WildcardsOptions): Promise<void> {
+  using master = await openMasterSession(sourceOf(flags), ACTION);
+  const { query, view } = master;
+  const { enabled, marked } = grantModeIn(await query(GRANT_MODE_SQL));
+  if (marked && !enabled) {
+    return await report(flags.json, { enabled: true, grants: [], writers: [] }, 'Wildcard grants already work.');
+  }
+  if ((view.logVersion ?? 0) < LOG_VERSION_MIN) {
+    throw new PhxError('MEMBER_REFUSED', `${ACTION}: not every node is known to run this release`, {
+      hint: 'upgrade and start all nodes first',
+    });
+  }
+  const revokes = await partialRevokes(query);
+  refuseOwnRevokes(revokes.filter((revoke) => !isOurs(revoke)));
+  const grants = await patternGrants(query);
+  const writers = revokes.map(({ account }) => account);
+  if (flags.yes) await switchOver(query, revokes, marked);
+  const lines = [
+    ...grants.map(
+      (grant) => `The grant to ${grantText(grant)} gains: ${grant.gains.join(', ') || 'no existing schema'}`,
+    ),
+    ...writers.map((account) => `${account} gains writes to schema mysql, as on stock MySQL`),
+    flags.yes
+      ? 'partial_revokes is OFF on the master. Each replica follows within seconds of applying this change.'
+      : 'Nothing was changed. The switch cannot be undone; add --yes to make it.',
+  ];
+  await report(flags.json, { enabled: flags.yes === true, grants, writers }, lines.map(oneLine).join('\n'));
+}
+
+/** Removing a revoke that the administrator made would open a schema to the account. */
+function refuseOwnRevokes(revokes: readonly Revoke[]): void {
+  const [first] = revokes;
+  if (first === undefined) return;
+  const named = revokes.map(({ account, schema, privileges }) => `${account} on ${schema} (${privileges.join(', ')})`);
+  throw new PhxError(
+    'MYSQL_UNSUITABLE',
+    `${ACTION}: these partial revokes need partial_revokes ON: ${named.join('; ')}`,
+    {
+      hint: `revoke each of those privileges on *.* and grant it by schema, or lift the revoke: ${liftStatement(first)}`,
+    },
+  );
+}
+
+/** The marker comes last, so a run that is interrupted can be repeated. */
+async function switchOver(query: Query, revokes: readonly Revoke[], marked: boolean): Promise<void> {
+  const statements = [
+    ...revokes.map(liftStatement),
+    `REVOKE SELECT ON *.* FROM ${accountName(VERIFY_ACCOUNT)}`,
+    ...grantStatements(VERIFY_ACCOUNT),
+    ...(marked ? [] : [CREATE_WILDCARD_MARKER]),
+    SET_PARTIAL_REVOKES,
+    'FLUSH LOCAL PRIVILEGES',
+  ];
+  for (const statement of statements) await query(statement);
+}
