@@ -155,6 +155,8 @@ export async function makeAccounts(
   } else if (missing.includes(FIRST_SETUP) && !wildcards) await oneByOne(query, TIME_ZONE_GRANTS);
   if (missing.includes(KILLS)) await oneByOne(query, KILL_PROCEDURE_STATEMENTS);
   if (missing.includes(ADMIN)) await oneByOne(query, ADMIN_PROCEDURE_STATEMENTS);
+  // The grant tables may be damaged, which would make CREATE USER fail. tasks/account-guard.ts repairs them.
+  if (marked && !missing.includes(FIRST_SETUP)) return;
   for (const account of REMOTE.filter(({ user }) => missing.includes(user))) {
     await oneByOne(query, accountStatements(account, security, wildcards));
     log.info(`created ${accountName(account)}`);

@@ -81,7 +81,6 @@ export const PINNED: readonly Setting[] = [
   { name: 'mysqlx', value: 'OFF', loose: true },
   // Whoever can write mysql.plugin may say UNINSTALL PLUGIN, and root can where partial_revokes is OFF.
   { name: 'rpl_semi_sync_source', value: 'FORCE_PLUS_PERMANENT' },
-  { name: 'clone', value: 'FORCE_PLUS_PERMANENT' },
   // replication_* tables tell how the appliers are doing.
   on('performance_schema'),
 ];
@@ -119,6 +118,8 @@ export const DEFAULTS: readonly Setting[] = [
   // Accounts made under 8.0 may have this plugin. Without it they could not log in once 8.4 is master, and an ALTER USER of one, at a
   // master of 8.0, would stop the appliers of those that are 8.4 already (1524).
   { name: 'mysql_native_password', value: 'ON', loose: true, since: [8, 4, 0], until: [9, 0, 0] },
+  // Without this plugin no node could be cloned from this one.
+  { name: 'clone', value: 'FORCE_PLUS_PERMANENT' },
   // A donor keeps the place of a recipient that is gone for so many minutes, and takes no other: ours begins again instead.
   { name: 'clone_donor_timeout_after_network_failure', value: '0', loose: true },
   // Without SUPER the clients' root could create no trigger or function; rows are what we log, so it is safe.

@@ -4,6 +4,7 @@ import { type Connection, createConnection } from 'mysql2/promise';
 import { restoreRoot } from '../../../agent/mysqld/accounts.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { parsePassword } from '../../../base/secret-text.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readReplicaPassword, replicaPasswordFileOf } from '../../../node/config/replica-password.ts';
@@ -78,7 +79,7 @@ export async function setAdmin(flags: AdminSetOptions): Promise<void> {
 export async function restoreAdmin(flags: AdminRestoreOptions): Promise<void> {
   const source = sourceOf(flags);
   const file = rootPasswordFileOf(flags);
-  const password = readSecret(file).replace(/\r?\n$/, '');
+  const password = parsePassword(readSecret(file), file);
   using master = await openMasterSession(source, 'restore root');
   await restoreRoot(master.query, password, source.security);
   await report(flags.json, { file }, `root@'%' can log in with the password in ${file}`);

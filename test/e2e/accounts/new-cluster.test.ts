@@ -170,7 +170,9 @@ describe.runIf(FULL)('a new cluster', () => {
       },
     ).finally(() => stock.kill());
     const before = await cluster.converged();
-    await cluster.sql(rw, dump.replaceAll('FLUSH PRIVILEGES', 'CALL mysql.phxsql_flush_privileges()'));
+    // Root is refused the dump's SET GLOBAL, which `mysql --force` passes over.
+    const allowed = dump.replaceAll(/^.*SET GLOBAL .*$/gm, '');
+    await cluster.sql(rw, allowed.replaceAll('FLUSH PRIVILEGES', 'CALL mysql.phxsql_flush_privileges()'));
     await eventually('the repair', 60_000, async () =>
       /repaired the cluster's accounts/.test(await cluster.cli(['events'])),
     );
