@@ -187,17 +187,16 @@ describe.runIf(FULL)('a new cluster', () => {
     const session = await cluster.connect(rw, 'mysql');
     session.on('error', () => {});
     const { nodes } = await cluster.converged();
+    const sql = "SELECT COUNT(*) AS n FROM mysql.user WHERE User LIKE 'phxsql%' OR User LIKE 'mysql.%'";
     // The master puts the repair off for as long as this session is at work in schema mysql.
     await session.query("DELETE FROM user WHERE User <> 'root' AND User <> 'app'");
     await eventually('every node has the damage', 20_000, async () => {
       await session.query('DO 1');
-      const sql = 'SELECT COUNT(*) AS n FROM mysql.user';
       const counts = await Promise.all(nodes.map(({ mysql }) => cluster.sql<{ n: number }>(mysql, sql)));
-      return counts.every(([row]) => row?.n === 2);
+      return counts.every(([row]) => row?.n === 0);
     });
     await cluster.killAll();
     await cluster.resume();
-    const sql = "SELECT COUNT(*) AS n FROM mysql.user WHERE User LIKE 'phxsql%' OR User LIKE 'mysql.%'";
     await eventually('the repair', 60_000, async () => (await cluster.sql<{ n: number }>(rw, sql))[0]?.n === 8);
     expect(await onAll(sql)).toEqual(thrice({ n: 8 }));
     expect(await cluster.cli(['verify'])).toContain('no difference');
