@@ -139,6 +139,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     expect((await cluster.master()).id).toBe(id);
     await wrote();
     await cluster.healthy();
+    expect(await cluster.refused('account', 'wildcards', 'enable', '--yes')).toContain('not every node');
   });
 
   /** `phxsql maintenance on` of a slave, which has to fail; what it said, and that no binlogsvr ended over it. */
@@ -188,6 +189,20 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     await cluster.converged(120_000);
     for (const id of [1, 2, 3]) expect(await writers.check(id), `node ${id}`).toEqual({ lost: [], invented: [] });
     expect(new Set(await cluster.checksums('builds')).size).toBe(1);
+  });
+
+  test('the upgraded cluster keeps partial_revokes ON until the operator switches it', async () => {
+    const values = async (): Promise<string> => {
+      const rows = await Promise.all([1, 2, 3].map((id) => cluster.adminQuery(id, 'SELECT @@partial_revokes AS v')));
+      return rows.map(([row]) => row?.['v']).join();
+    };
+    expect(await values()).toBe('1,1,1');
+    await expect(cluster.sql((await cluster.master()).rw, 'DELETE FROM mysql.user')).rejects.toThrow(/denied/);
+    await eventually('the switch', 30_000, () =>
+      cluster.cli(['account', 'wildcards', 'enable', '--yes']).then(() => true),
+    );
+    await eventually('OFF on all nodes', 30_000, async () => (await values()) === '0,0,0');
+    expect(await cluster.cli(['verify'])).toContain('no difference');
   });
 
   test('the older build refuses a migrated store by its format number, and leaves it as it is', async () => {
