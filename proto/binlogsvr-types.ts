@@ -255,6 +255,8 @@ export type View = Readonly<{
   disabledEvents?: readonly string[];
   /** GTIDs that an operator has skipped. Absent: none. */
   skipped?: string;
+  /** The version that the log has reached. An older build does not say. */
+  logVersion?: number;
 }>;
 
 export type LeaseReply = Readonly<{ node: number; epoch: number; remainingMs: number }>;

@@ -16,6 +16,7 @@ import { mysqldCommand, mysqldEnv } from '../mysqld/mysqld-command.ts';
 import type { MysqldHost, MysqldProcess } from '../mysqld/mysqld-host.ts';
 import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../mysqld/mysqld-server.ts';
 import { ignoredSettings } from '../mysqld/persisted-settings.ts';
+import { NO_SERVER_SETTINGS, type ServerSettings } from '../mysqld/server-objects.ts';
 import { placeholderFor } from '../tasks/binlog-numbers.ts';
 import { readBinlogFile, readBinlogIndex } from './datadir/binlog-files.ts';
 import { cut, finishCut, readRemoved } from './datadir/binlog-truncator.ts';
@@ -27,6 +28,7 @@ import { deleteDiscarded, discardBinlog, markUnsynced, syncNewestBinlog } from '
 import { sectorsWritten } from './disk-writes.ts';
 import { mysqldComplaint } from './mysqld-complaint.ts';
 import { findMysqlds, kill, lockHolders, runsWith } from './mysqld-process.ts';
+import { LocalStartup } from './mysqld-startup.ts';
 import { type NodePaths, nodePaths } from './node-paths.ts';
 import { readOpenedMark, removeOpenedMark, writeOpenedMark } from './opened-mark.ts';
 import { prepareSocketPath } from './socket-path.ts';
@@ -52,6 +54,7 @@ export type LocalMysqldOptions = Readonly<{
   /** Holds the password root@'%' gets on the first master of a cluster. */
   rootPasswordFile: string;
   userMysqldSettings: UserSettings;
+  serverSettings?: ServerSettings;
   clock: Clock;
   log: Logger;
 }>;
@@ -63,6 +66,7 @@ export class LocalMysqld implements MysqldServer {
   readonly unlogged: NonNullable<MysqldServer['unlogged']>;
   readonly binlog: LocalBinlog;
   readonly skipped: SkippedFile;
+  readonly startup: LocalStartup;
   readonly #options: LocalMysqldOptions;
   readonly #paths: NodePaths;
 
@@ -81,6 +85,9 @@ export class LocalMysqld implements MysqldServer {
       clock,
       log,
     );
+    const { serverSettings: settings = NO_SERVER_SETTINGS, mysqlInstall } = options;
+    const { version } = mysqlInstall;
+    this.startup = new LocalStartup({ ...options, admin: this.admin, settings, version, runDir: paths.runDir });
     this.processes = {
       current: () => host.current(),
       onExit: (listener) => host.onExit(listener),
@@ -175,6 +182,7 @@ export class LocalMysqld implements MysqldServer {
       reportHost: self.host,
       runAsRoot: process.getuid?.() === 0,
       logReplicaUpdates: logsReplicated,
+      initFile: await this.startup.initFile(),
       settings: userMysqldSettings,
     });
     await writeDurably(paths.myCnf, myCnf);

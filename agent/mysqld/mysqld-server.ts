@@ -40,6 +40,20 @@ export interface SkippedNote {
   save(gtids: string): Promise<void>;
 }
 
+/** What has to happen between the start of mysqld and its first use (host/mysqld-startup.ts). */
+export interface MysqldStartup {
+  /** A new cluster is to run with partial_revokes ON. */
+  readonly partialRevokes: boolean;
+  /** The statements that undo a replica's settings when it is promoted. */
+  readonly masterSettings: readonly string[];
+  /** Throws RetryLaterError if another start may let the agent in. */
+  loginFailed(error: unknown): void;
+  /** Sets up components and resource groups. Throws RetryLaterError if mysqld has to be started again. */
+  finish(): Promise<void>;
+  /** How the running mysqld differs from the [server] section. */
+  warnings(): Promise<readonly string[]>;
+}
+
 /**
  * All that the agent touches of its node: mysqld's connections, its processes, its files. The agent decides, this does;
  * the real one is host/local-mysqld.ts, a simulator has another. What fails is rejected, as PhxError where somebody can act
@@ -49,6 +63,7 @@ export interface MysqldServer {
   readonly admin: MysqldAdmin;
   readonly processes: MysqldProcesses;
   readonly binlog: LocalBinlog;
+  readonly startup?: MysqldStartup;
   /** Where clients of this host (sync, proxy) reach mysqld. */
   readonly socket: string;
   /** Where mysqld says what is wrong with it; for messages. */

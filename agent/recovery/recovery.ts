@@ -6,6 +6,7 @@ import type { TailReply, TailTransaction, View } from '../../proto/binlogsvr-typ
 import { followSkips } from '../applier/skips.ts';
 import type { AgentContext } from '../context.ts';
 import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../errors.ts';
+import { APPLIER_SETTINGS } from '../mysqld/applier-settings.ts';
 import { describeExit, type MysqldExit, type MysqldProcess } from '../mysqld/mysqld-host.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { attachStatements } from '../mysqld/replica-channel.ts';
@@ -202,6 +203,7 @@ export async function startMysqld(context: AgentContext, logsReplicated = false)
   try {
     const mysqld = await server.start();
     await untilItAnswers(context, mysqld, exits);
+    await server.startup?.finish();
     log.info('mysqld answers', { mysqld: mysqld.pid, tookMs: Math.round(clock.now() - began) });
     return mysqld;
   } finally {
@@ -222,6 +224,7 @@ async function untilItAnswers(context: AgentContext, { pid }: MysqldProcess, exi
       return await admin.connect();
     } catch (error) {
       admin.reset();
+      server.startup?.loginFailed(error);
       if (error instanceof PhxError && error.code === 'MYSQL_AUTH') {
         throw new NeedsRepairError(`${error.message}: is this the data directory of another cluster?`, 'reprovision');
       }
@@ -321,12 +324,14 @@ export async function attach({ admin, options, watch }: AgentContext): Promise<v
   }
   await admin
     .work(
-      attachStatements(
-        { host: options.dumpHost ?? '127.0.0.1', port: options.self.dump },
-        options.security,
-        logsReplicated,
-        channel,
-        options.batchApply,
+      APPLIER_SETTINGS.concat(
+        attachStatements(
+          { host: options.dumpHost ?? '127.0.0.1', port: options.self.dump },
+          options.security,
+          logsReplicated,
+          channel,
+          options.batchApply,
+        ),
       ),
       ATTACH_MS_MAX,
     )

@@ -129,7 +129,8 @@ export async function openForWrites(context: AgentContext, epoch: number, signal
 }
 
 async function open({ admin, server, options, log }: AgentContext): Promise<void> {
-  const { writes, clients } = OPEN_STATEMENTS;
+  const { writes } = OPEN_STATEMENTS;
+  const clients = [...(server.startup?.masterSettings ?? []), ...OPEN_STATEMENTS.clients];
   const missing = await missingAccounts(server);
   if (missing.length === 0) {
     await admin.work([...writes, ...clients], STATEMENT_MS_MAX);

@@ -1,15 +1,15 @@
-import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { Applying, RunningDdl } from '../../proto/binlogsvr-types.ts';
 import { endSessions, isServing, openEpoch, type TaskContext } from '../context.ts';
 import { passwordStatements } from '../mysqld/accounts.ts';
+import { AccountGuard } from './account-guard.ts';
 import { ApplierGuard, BLOCKERS_SQL, blockersIn } from './applier-guard.ts';
 import { applyingIn, PROGRESS_SQL } from './applier-progress.ts';
 import { CONNECTIONS_SQL, Connections } from './connections.ts';
-import { EVENTS_DONE, EVENTS_SQL, eventStatements, eventStates, showEvent } from './event-states.ts';
+import { EventKeeper } from './event-keeper.ts';
 import { RUNNING_DDL_SQL, runningDdlIn, SHOW_STAGES_SQL } from './running-ddl.ts';
 import { SLOW_TABLES_SQL, slowTablesIn } from './slow-tables.ts';
-import { UNLOGGED_SQL, unloggedIn } from './unlogged.ts';
+import { UNLOGGED_SQL, UnloggedWrites } from './unlogged.ts';
 
 /** While it is behind by this, an applier is looked at so often: what it executes, and who is in its way. */
 const BEHIND_MS_MIN = 300;
@@ -62,16 +62,18 @@ export class Housekeeping {
   #certificateDue: number;
   /** Which mysqld has read which certificate. A process of ours that begins cannot know, and has it read once more. */
   #certificateRead = '';
-  /** The epoch whose events are as they should be, and when that is tried again. */
-  #eventsOf = 0;
-  #eventsDue: number;
+  readonly #events: EventKeeper;
+  readonly #accounts: AccountGuard;
+  #setup: readonly string[] = [];
+  readonly #unloggedWrites = new UnloggedWrites();
 
   constructor(context: TaskContext) {
     this.#context = context;
     this.#guard = new ApplierGuard(context.options.killBlockersAfterMs ?? 0);
     this.#tablesDue = context.clock.now();
     this.#noteDue = this.#tablesDue;
-    this.#eventsDue = this.#tablesDue;
+    this.#events = new EventKeeper(context);
+    this.#accounts = new AccountGuard(context);
     this.#certificateDue = this.#tablesDue;
     this.#passwordsDue = this.#tablesDue;
     this.#masterDdlDue = this.#tablesDue + MASTER_DDL_EVERY_MS;
@@ -80,7 +82,9 @@ export class Housekeeping {
   /** What was found, in words. All nodes have the master's tables: only it speaks of them. */
   get warnings(): readonly string[] {
     const tables = this.#context.role() === 'master' ? this.#slowTables : '';
-    return [tables, this.#unlogged, this.#refused].filter((warning) => warning !== '');
+    return [tables, this.#unlogged, this.#refused, ...this.#accounts.warnings, ...this.#setup].filter(
+      (warning) => warning !== '',
+    );
   }
 
   /** What the applier executes, as last seen; null unless it is behind. */
@@ -107,7 +111,8 @@ export class Housekeeping {
       return () => this.#lookAtApplier();
     }
     const epoch = openEpoch(this.#context);
-    if (epoch !== 0 && epoch !== this.#eventsOf && now >= this.#eventsDue) return () => this.#startEvents(epoch);
+    const eventWork = this.#events.due();
+    if (eventWork !== null) return eventWork;
     const replacing = (this.#context.options.security.otherSecrets ?? []).length > 0;
     if (replacing && epoch !== 0 && epoch !== this.#passwordsOf && now >= this.#passwordsDue)
       return () => this.#setPasswords(epoch);
@@ -118,7 +123,7 @@ export class Housekeeping {
     if (now >= this.#noteDue && this.#mayForgetGtids) return () => this.#note();
     if (now >= this.#certificateDue) return () => this.#lookAtCertificate();
     if (epoch !== 0 && now >= this.#masterDdlDue) return () => this.#lookAtMasterDdl();
-    return null;
+    return this.#accounts.due();
   }
 
   get #behind(): boolean {
@@ -131,29 +136,6 @@ export class Housekeeping {
     const { options, views } = this.#context;
     const seat = views.view?.membership;
     return (options.killBlockersAfterMs ?? 0) > 0 && seat?.kind === 'voter' && seat.election !== 'never';
-  }
-
-  /** The event scheduler of a master runs from its promotion on; this is what it has to run. */
-  async #startEvents(epoch: number): Promise<void> {
-    const { admin, clock, log, views } = this.#context;
-    this.#eventsDue = clock.now() + EVENTS_RETRY_MS;
-    const [rows = []] = await admin.aside([EVENTS_SQL], EVENT_MS_MAX);
-    const events = eventStates(rows, views.view?.disabledEvents ?? []);
-    for (const event of events) {
-      if (openEpoch(this.#context) !== epoch) return;
-      try {
-        const shown = (await admin.aside(showEvent(event), EVENT_MS_MAX)).at(-1)?.[0];
-        const statements = eventStatements(event, shown);
-        if (statements.length > 0) await admin.aside(statements, EVENT_MS_MAX);
-      } catch (error) {
-        // What mysqld itself refuses it will refuse again: its definer may be gone.
-        if (error instanceof PhxError) throw error;
-        log.warn('an event cannot be given its state', { event: event.name, reason: reasonOf(error) });
-      }
-    }
-    if (events.length > 0) await admin.aside(EVENTS_DONE, EVENT_MS_MAX);
-    this.#eventsOf = epoch;
-    if (events.length > 0) log.info('events are as they were on the last master', { epoch, events: events.length });
   }
 
   /** A replica forgets the GTIDs of XA PREPAREs. An unsynced master forgets those of statements that change nothing in InnoDB. */
@@ -180,7 +162,7 @@ export class Housekeeping {
     const refused = this.#connections.look(connections);
     if (refused !== '' && this.#refused === '') log.warn('clients are refused', { reason: refused });
     this.#refused = refused;
-    const found = unloggedIn(rows);
+    const found = this.#unloggedWrites.look(rows, this.#context.watch.pid);
     if (found !== '' && found !== this.#unloggedFound) {
       log.event('recovery', 'writes may have gone around the log', { found });
       await server.unlogged?.write(found);
@@ -190,6 +172,7 @@ export class Housekeeping {
     const kept = (await server.unlogged?.read()) ?? found;
     const remedy = server.unlogged === undefined ? '' : `; if they are equal, remove ${server.unlogged.file}`;
     this.#unlogged = kept === '' ? '' : `${kept}${remedy}`;
+    this.#setup = (await server.startup?.warnings()) ?? [];
   }
 
   /** Everybody accepts both meanwhile, so nothing depends on when this is done. */

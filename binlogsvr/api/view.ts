@@ -67,6 +67,7 @@ export function buildView(facts: ViewFacts): View {
     xa: xaOf(state.xa),
     disabledEvents: state.disabledEvents,
     skipped: state.skipped,
+    logVersion: state.logVersion,
   };
 }
 

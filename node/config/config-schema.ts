@@ -7,6 +7,7 @@ import { DEFAULT_PROXY_LIMITS } from '../../proxy/limits.ts';
 import { networkFault } from '../../proxy/networks.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../proxy/split/host.ts';
 import { DEFAULT_GROUP_COMMIT_MS } from '../../sync/group-commit.ts';
+import { serverSchema } from './server-schema.ts';
 
 /**
  * The node's configuration file as written: TOML, names with the unit last. Every table is strict, so that a misspelt name
@@ -465,6 +466,7 @@ export const fileSchema = z.strictObject({
     .describe(
       'Options for mysqld, in TOML or as in my.cnf. include = "FILE" reads an existing my.cnf. Options that the cluster manages are refused.',
     ),
+  server: serverSchema.prefault({}).describe('What this node sets up in its MySQL. Give all nodes the same values.'),
   tls: tlsSchema
     .optional()
     .describe(
@@ -485,6 +487,7 @@ const TABLES: Readonly<Record<string, z.ZodObject>> = {
   proxy: proxySchema,
   split: splitSchema,
   recovery: recoverySchema,
+  server: serverSchema,
   chaos: chaosSchema,
   http: httpSchema,
   hooks: hooksSchema,

@@ -1,6 +1,7 @@
 import { dirname, resolve } from 'node:path';
 import { checkUserSettings, type UserSettings } from '../../agent/mysqld/my-cnf.ts';
 import { refusalOf } from '../../agent/mysqld/mysql-settings.ts';
+import type { ServerSettings } from '../../agent/mysqld/server-objects.ts';
 import type { ReclonePolicy } from '../../agent/recovery/reclone-plan.ts';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
@@ -28,6 +29,7 @@ import { describeIssue } from './input/schema-faults.ts';
 import { parseSettingsFile } from './input/settings-file.ts';
 import { mayHaveOldSecrets, oldSecretWarnings } from './old-secrets.ts';
 import { parseSecret, readSecret, readText, secretWarnings } from './secret-file.ts';
+import { serverSettingsOf } from './server-schema.ts';
 
 /** One node's configuration, checked, with defaults filled in and paths absolute. Frozen. */
 export type NodeConfig = Readonly<{
@@ -66,6 +68,7 @@ export type NodeConfig = Readonly<{
   warnings: readonly string[];
   /** Its secret or root's password was read verbatim by an earlier release (old-secrets.ts). */
   hasOldSecrets: boolean;
+  server: ServerSettings;
 }>;
 
 export type HooksConfig = Readonly<{ commands: Readonly<Record<HookName, string | null>>; timeoutMs: number }>;
@@ -230,6 +233,7 @@ export function nodeConfigOf(
     mysqld: raw.mysqld,
     warnings: [...oldSecrets, ...secretWarnings(secretText, at(raw.secret_file))],
     hasOldSecrets: oldSecrets.length > 0,
+    server: serverSettingsOf(raw.server),
   });
 }
 

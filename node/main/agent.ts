@@ -50,6 +50,7 @@ export async function runAgent(): Promise<void> {
       security,
       rootPasswordFile: config.rootPasswordFile,
       userMysqldSettings: config.mysqld,
+      serverSettings: config.server,
       clock,
       log,
     }),

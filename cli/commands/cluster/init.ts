@@ -100,7 +100,14 @@ async function adoptRemote(flags: InitOptions, file: string): Promise<void> {
   await using _lock = await DirLock.take(config.dataDir, () => readLivePids(config.dataDir).supervisor);
   const install =
     config.mysqlInstallFile === null ? await findMysqld({ env: process.env, progress: say }) : readMysqlInstall(config);
-  const adopted = await adopt(flags, config.dataDir, install, config.security.clusterSecret, config.mysqld);
+  const adopted = await adopt(
+    flags,
+    config.dataDir,
+    install,
+    config.security.clusterSecret,
+    config.mysqld,
+    config.server.partialRevokes,
+  );
   await tell(flags, adopted, [
     `if it has no account root@'%', the cluster makes one: its password is in ${config.rootPasswordFile}`,
     `next: phxsql node --config ${config.file}; then phxsql member add --config FILE on each further host`,
@@ -113,6 +120,7 @@ function adopt(
   install: MysqlInstall,
   clusterSecret: string,
   settings: UserSettings,
+  partialRevokes = false,
 ): Promise<Adopted> {
   const account = (name: 'agent' | 'sync') => ({
     user: INTERNAL_ACCOUNTS[name],
@@ -126,6 +134,7 @@ function adopt(
     agentAccount: account('agent'),
     syncAccount: account('sync'),
     settings,
+    partialRevokes,
     clock: systemClock,
     say,
   });

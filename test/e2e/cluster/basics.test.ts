@@ -113,7 +113,7 @@ describe('a running cluster', () => {
       'RESET BINARY LOGS AND GTIDS',
       'STOP REPLICA',
       'SHUTDOWN',
-      "UPDATE mysql.user SET Host='x'",
+      'DROP USER phxsql_agent@localhost',
     ]) {
       await expect(cluster.sql(at, statement), statement).rejects.toThrow(/denied/i);
     }

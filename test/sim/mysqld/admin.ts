@@ -1,3 +1,4 @@
+import { ADMIN_PROCEDURES } from '../../../agent/mysqld/admin-procedures.ts';
 import { KILL_PROCEDURES } from '../../../agent/mysqld/kill-procedures.ts';
 import type { Channel, MysqldAdmin, Probe, Row, Waiter } from '../../../agent/mysqld/mysqld-admin.ts';
 import { BATCH_USER } from '../../../base/accounts.ts';
@@ -282,15 +283,18 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
   [
     /^SELECT user, account_locked AS locked,/,
     (mysqld) => {
-      const kills = KILL_PROCEDURES.filter((name) => mysqld.read(procedureKey(name)) === 'Y').length;
+      const [kills, admin] = [KILL_PROCEDURES, ADMIN_PROCEDURES].map(
+        (names) => names.filter((name) => mysqld.read(procedureKey(name)) === 'Y').length,
+      );
       return ACCOUNTS.flatMap((user) => {
         const locked = mysqld.read(accountKey(user));
-        return locked === undefined ? [] : [{ user, locked, kills }];
+        return locked === undefined ? [] : [{ user, locked, unfinished: Number(locked === 'Y'), kills, admin }];
       });
     },
   ],
   [/^DROP PROCEDURE IF EXISTS mysql\.(\w+)$/, (mysqld, [, name = '']) => mysqld.write({ [procedureKey(name)]: 'N' })],
   [/^CREATE PROCEDURE mysql\.(\w+) /, (mysqld, [, name = '']) => mysqld.write({ [procedureKey(name)]: 'Y' })],
+  [/^SET GLOBAL (partial_revokes|innodb_strict_mode) |@@GLOBAL.partial_revokes AS/, () => []],
   [/^SELECT PRIVILEGE_TYPE AS name FROM information_schema/, () => []],
   [
     /^CREATE USER IF NOT EXISTS '(\w+)'@'%'/,
@@ -298,7 +302,7 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
   ],
   [/^(GRANT|REVOKE) /, (mysqld) => mysqld.write({}, { acl: true })],
   [
-    /^ALTER USER '(\w+)'@'%' ACCOUNT UNLOCK$/,
+    /^ALTER USER '(\w+)'@'%' ACCOUNT UNLOCK/,
     (mysqld, [, user = '']) => mysqld.write({ [accountKey(user)]: 'N' }, { acl: true }),
   ],
   [
