@@ -10,6 +10,7 @@ import { SchemaChecker } from './schema.ts';
 import { SessionChecker } from './session.ts';
 import { TablesChecker } from './tables.ts';
 import type { Verdict } from './verdict.ts';
+import { VisibilityChecker } from './visibility.ts';
 
 /** Which checker judges which workload of a history. */
 const CHECKERS: Readonly<Record<string, (workload: string) => Checker>> = {
@@ -19,6 +20,7 @@ const CHECKERS: Readonly<Record<string, (workload: string) => Checker>> = {
   bank: (name) => new BankChecker(name),
   inserts: (name) => new InsertsChecker(name),
   session: (name) => new SessionChecker(name),
+  visibility: (name) => new VisibilityChecker(name),
   schema: (name) => new SchemaChecker(name),
   tables: (name) => new TablesChecker(name),
 };

@@ -11,13 +11,14 @@ import { RegisterWorkload } from '../workloads/register.ts';
 import { SchemaWorkload } from '../workloads/schema.ts';
 import { SessionWorkload } from '../workloads/session.ts';
 import { TablesWorkload } from '../workloads/tables.ts';
+import { VisibilityWorkload } from '../workloads/visibility.ts';
 import { DATABASE, type Stage, type Workload } from '../workloads/workload.ts';
 import { type FaultKind, possible } from './fault.ts';
 import { inflict } from './inflict.ts';
 import { Link } from './link.ts';
 import { planSchedule, QUIET_MS } from './schedule.ts';
 import { type Summary, summarize } from './summary.ts';
-import type { ChaosTarget, ClusterView, PortKind } from './target.ts';
+import type { ChaosTarget, ClusterView, Consistency, PortKind } from './target.ts';
 
 export type RunOptions = Readonly<{
   target: ChaosTarget;
@@ -30,6 +31,8 @@ export type RunOptions = Readonly<{
   say: (line: string) => void;
   /** Between two operations of a client. */
   paceMs?: number;
+  /** What the statement-aware ports must keep across connections. Without it that is not checked. */
+  consistency?: Consistency | undefined;
   /** Ends the load early, in order. */
   signal?: AbortSignal;
 }>;
@@ -74,7 +77,9 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
   mkdirSync(out, { recursive: true });
   const history = join(out, 'history.jsonl');
   const counted = { ok: 0, fail: 0, info: 0 };
-  const all = workloads();
+  const { consistency } = options;
+  const visibility = consistency !== undefined && has(target, 'third') ? [new VisibilityWorkload(consistency)] : [];
+  const all: readonly Workload[] = [...workloads(), ...visibility];
   const header = {
     ...{ seed, target: target.name, startedAt: new Date().toISOString(), commit: options.commit },
     ...{ workloads: all.map(({ name }) => name), kinds: options.kinds.map(({ name }) => name) },

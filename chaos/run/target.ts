@@ -4,6 +4,9 @@
  */
 export type PortKind = 'rw' | 'ro' | 'third' | 'node';
 
+/** The values of `[split] consistency` that promise something across connections. */
+export type Consistency = 'node' | 'global';
+
 /** `node`: the mysqld itself, for a look at the end. */
 export type Endpoint = Readonly<{ node: number; kind: PortKind; host: string; port: number }>;
 

@@ -64,10 +64,15 @@ export class Client {
     while (!this.#stage.stopped()) {
       const asked = next();
       if (asked !== null) await this.ask(asked);
-      const mean = this.#stage.paceMs * paceTimes;
-      await pause(mean / 2 + this.random.below(Math.max(1, mean)));
+      await this.rest(paceTimes);
     }
     this.link.drop();
+  }
+
+  /** Pauses between two operations, on average for `paceTimes` times the stage's pace. */
+  async rest(paceTimes: number): Promise<void> {
+    const mean = this.#stage.paceMs * paceTimes;
+    await pause(mean / 2 + this.random.below(Math.max(1, mean)));
   }
 
   /** Writes down what was asked and what came of it. A connection that cannot be had is no operation. */

@@ -19,8 +19,8 @@ export class MachineTarget extends RunningTarget {
     this.cluster = cluster;
   }
 
-  static async start(nodes: 3 | 5): Promise<MachineTarget> {
-    const cluster = await TestCluster.start({ nodes });
+  static async start(nodes: 3 | 5, config?: string): Promise<MachineTarget> {
+    const cluster = await TestCluster.start({ nodes, ...(config === undefined ? {} : { config }) });
     await cluster.healthy();
     return new MachineTarget(cluster);
   }

@@ -18,8 +18,10 @@ import { GroupTarget } from './group-target.ts';
 import { MachineTarget } from './machine-target.ts';
 
 type Target = ChaosTarget & AsyncDisposable;
-const TARGETS: Readonly<Record<string, Readonly<{ what: string; start: (nodes: 3 | 5) => Promise<Target> }>>> = {
-  machine: { what: 'nodes as processes of this machine', start: (nodes) => MachineTarget.start(nodes) },
+const TARGETS: Readonly<
+  Record<string, Readonly<{ what: string; start: (nodes: 3 | 5, config: string) => Promise<Target> }>>
+> = {
+  machine: { what: 'nodes as processes of this machine', start: (nodes, config) => MachineTarget.start(nodes, config) },
   'group-replication': {
     what: "MySQL's own, three mysqlds of this machine: the same load and faults for a peer",
     start: () => GroupTarget.start((line) => console.log(line)),
@@ -48,6 +50,7 @@ const USAGE = `usage: npm run chaos -- [--minutes M] [--seed S] [--faults F,…]
     .join('; ')} (default machine)
   --out DIR      for history.jsonl, report.html, verdict.json (default chaos-results/TARGET-SEED)
   --pace MS      between two operations of a client (default 40)
+  --consistency C  [split] consistency of the target machine: node (default), global, or session, which must fail the check of node
 
 groups: ${Object.keys(FAULT_GROUPS).join(', ')}
 kinds:  ${FAULT_KINDS.map(({ name }) => name).join(', ')}`;
@@ -73,6 +76,7 @@ async function main(): Promise<number> {
       nodes: { type: 'string', default: '3' },
       out: { type: 'string' },
       pace: { type: 'string' },
+      consistency: { type: 'string', default: 'node' },
       check: { type: 'string' },
       help: { type: 'boolean' },
     },
@@ -93,7 +97,8 @@ async function main(): Promise<number> {
     !(minutes! > 0) ||
     !Number.isSafeInteger(seed) ||
     (nodes !== 3 && nodes !== 5) ||
-    !(pace! > 0)
+    !(pace! > 0) ||
+    !(values.target === 'machine' ? ['session', 'node', 'global'] : ['node']).includes(values.consistency)
   ) {
     console.error(USAGE);
     return 2;
@@ -107,10 +112,14 @@ async function main(): Promise<number> {
   const interrupted = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => interrupted.abort());
   console.log(`starting: ${target.what}`);
-  await using cluster = await target.start(nodes);
+  await using cluster = await target.start(
+    nodes,
+    `[split]\nconsistency = "${values.consistency}"\n[proxy]\nworkers = 2\n`,
+  );
   const summary = await runChaos({
     target: cluster,
     ...{ kinds, seed: seed!, durationMs: minutes! * 60_000, out, commit: commitNow(), paceMs: pace! },
+    consistency: values.consistency === 'global' ? 'global' : 'node',
     say: (line) => console.log(line),
     signal: interrupted.signal,
   });
