@@ -8,6 +8,8 @@ export type Run = Readonly<{
   threads: number;
   /** Through the statement-aware port instead of the read-write port. */
   port?: 'split';
+  /** Every statement commits by itself, so that the statement-aware port can send the reads to replicas. */
+  autocommit?: true;
   /** With a delay added to every sync. */
   slowFsync?: true;
 }>;
@@ -85,11 +87,15 @@ export function workOf(plan: Plan, rig: string): Work {
 }
 
 export function sameRun(a: Run, b: Run): boolean {
-  return a.workload === b.workload && a.threads === b.threads && a.port === b.port && a.slowFsync === b.slowFsync;
+  return (['workload', 'threads', 'port', 'autocommit', 'slowFsync'] as const).every((key) => a[key] === b[key]);
 }
 
-export function titleOfRun({ workload, threads, port, slowFsync }: Run): string {
-  const how = [...(port === 'split' ? ['statement-aware port'] : []), ...(slowFsync ? ['slow fsync'] : [])];
+export function titleOfRun({ workload, threads, port, autocommit, slowFsync }: Run): string {
+  const how = [
+    ...(port === 'split' ? ['statement-aware port'] : []),
+    ...(autocommit ? ['autocommit'] : []),
+    ...(slowFsync ? ['slow fsync'] : []),
+  ];
   return [`${workload.replace('oltp_', '')} ${threads}`, ...how].join(', ');
 }
 

@@ -42,6 +42,7 @@ export async function measure(
   threads: number,
   seconds: number,
   tables: Tables = USUAL_TABLES,
+  autocommit = false,
 ): Promise<SysbenchResult> {
   const args = [
     workload,
@@ -50,6 +51,8 @@ export async function measure(
     `--time=${seconds}`,
     '--percentile=99',
     '--histogram=on',
+    // Without transactions, two threads may insert the same row after they have deleted it.
+    ...(autocommit ? ['--skip-trx=on', '--mysql-ignore-errors=1062,1213,1205'] : []),
     'run',
   ];
   return parseSysbench(await runToEnd('sysbench', args, seconds * 1000 + MARGIN_MS));

@@ -3,7 +3,16 @@ import type { Workload } from './sysbench.ts';
 import { GAPS, OURS, type Side, TARGETS } from './targets.ts';
 
 /** Set-ups that are compared with each other follow each other closely, because a machine's speed drifts. */
-const RIG_ORDER = ['haproxy', OURS, 'semi-sync', 'semi-sync-haproxy', 'semi-sync-tuned', 'group-replication'];
+const RIG_ORDER = [
+  'haproxy',
+  'phxsql-session',
+  'phxsql-global',
+  OURS,
+  'semi-sync',
+  'semi-sync-haproxy',
+  'semi-sync-tuned',
+  'group-replication',
+];
 /** Their table takes long to load, so they stay up for all their rounds. */
 const KEPT_UP = ['small-pool', 'small-pool-unbatched'];
 /** Inserts come last, so the other workloads find tables of the same size in every set-up. */

@@ -1,4 +1,4 @@
-import { median, type Results, type Run, summarise } from './matrix.ts';
+import { median, type Results, type Run, summarise, titleOfRun } from './matrix.ts';
 import { BACKLOGS, type BacklogKind } from './probes/backlog.ts';
 import type { Workload } from './sysbench.ts';
 
@@ -15,7 +15,8 @@ export type Target = Readonly<{
   ours: Side;
   peer: Side;
   measure: 'tps' | 'latencyMs';
-  must: number;
+  /** Null for a row that only shows a cost. */
+  must: number | null;
   aim: number | null;
 }>;
 
@@ -57,6 +58,24 @@ function noSlowerThanUnbatched(backlog: BacklogKind): Target {
   };
 }
 
+/** What a value of `[split] consistency` costs, for reads alone and for reads among writes. */
+function consistencyCost(level: string, rig: string): readonly Target[] {
+  const runs: readonly Run[] = [
+    { workload: 'oltp_point_select', threads: 1, port: 'split' },
+    { workload: 'oltp_point_select', threads: 16, port: 'split' },
+    { workload: 'oltp_read_write', threads: 16, port: 'split', autocommit: true },
+  ];
+  return runs.map((run) => ({
+    name: 'consistency',
+    title: `${titleOfRun(run)}: consistency \`${level}\`, to \`session\``,
+    ours: { rig, run },
+    peer: { rig: 'phxsql-session', run },
+    measure: 'tps',
+    must: null,
+    aim: null,
+  }));
+}
+
 const SEMI_SYNC = ['semi-sync', 'semi-sync'] as const;
 
 export const TARGETS: readonly Target[] = [
@@ -80,6 +99,8 @@ export const TARGETS: readonly Target[] = [
   noSlowerThanUnbatched('one-row'),
   ...throughput('point-select', 'oltp_point_select', ['haproxy', 'HAProxy'], [0.9, 0.9], 1),
   ...throughput('split', 'oltp_point_select', [OURS, 'our read-write port'], [0.75, 0.75], 0.9, { port: 'split' }),
+  ...consistencyCost('node', OURS),
+  ...consistencyCost('global', 'phxsql-global'),
 ];
 
 /** The name under which `--only` measures the write gaps. */
@@ -96,15 +117,24 @@ export const GAP_MS_MAX: Readonly<Record<string, number>> = {
 /** Nor may memory: this is what our processes on the master's node had under load in release 0.1.0. */
 export const PSS_MIB_MAX = 419;
 
-export type Verdict = Readonly<{ ours: number; peer: number; ratio: number; must: boolean; aim: boolean | null }>;
+export type Verdict = Readonly<{
+  ours: number;
+  peer: number;
+  ratio: number;
+  must: boolean | null;
+  aim: boolean | null;
+}>;
 
 /** Returns null if one of the two sides was not measured. */
 export function judge(results: Results, target: Target): Verdict | null {
   const [ours, peer] = [figureOf(results, target.ours, target), figureOf(results, target.peer, target)];
   if (ours === null || peer === null) return null;
   const ratio = ours / peer;
-  const meets = (bound: number): boolean => (target.measure === 'tps' ? ratio >= bound : ratio <= bound);
-  return { ours, peer, ratio, must: meets(target.must), aim: target.aim === null ? null : meets(target.aim) };
+  const meets = (bound: number | null): boolean | null => {
+    if (bound === null) return null;
+    return target.measure === 'tps' ? ratio >= bound : ratio <= bound;
+  };
+  return { ours, peer, ratio, must: meets(target.must), aim: meets(target.aim) };
 }
 
 function figureOf(results: Results, side: Side, { measure }: Target): number | null {

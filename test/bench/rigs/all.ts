@@ -1,4 +1,5 @@
 import { GroupTarget } from '../../chaos/group-target.ts';
+import { CONSISTENCY_RIGS } from './consistency.ts';
 import { groupReplication } from './group-replication.ts';
 import { haproxy, semiSyncHaproxy } from './haproxy.ts';
 import { mysqlRouter } from './mysql-router.ts';
@@ -29,7 +30,7 @@ export const MATRIX_RIGS: readonly Rig[] = [
   mysqlRouter,
   ours,
 ];
-export const RIGS: readonly Rig[] = [...MATRIX_RIGS, smallPool, smallPoolUnbatched];
+export const RIGS: readonly Rig[] = [...MATRIX_RIGS, ...CONSISTENCY_RIGS, smallPool, smallPoolUnbatched];
 
 export function rigNamed(name: string): Rig {
   const rig = RIGS.find((each) => each.name === name);

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { type AddressInfo, createServer } from 'node:net';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
+import { parse, stringify, type TomlTable } from 'smol-toml';
 import { MachineTarget } from '../../chaos/machine-target.ts';
 import { kill, type Status, TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
@@ -15,6 +16,15 @@ export const ours: Rig = {
   mayLose: 'nothing while a majority of the disks lives',
   up: ({ env, settings }) => startOurs({ startEnv: env, ...(settings === '' ? {} : { config: settings }) }),
 };
+
+/** Returns the TOML text `settings` with the values of `more` added to its tables. */
+export function withSettings(settings: string, more: Readonly<Record<string, TomlTable>>): string {
+  const config = parse(settings);
+  for (const [name, values] of Object.entries(more)) {
+    config[name] = { ...(config[name] as TomlTable | undefined), ...values };
+  }
+  return stringify(config);
+}
 
 export async function startOurs(
   options?: Parameters<typeof TestCluster.start>[0],

@@ -1,6 +1,6 @@
-import { parse, stringify, type TomlTable } from 'smol-toml';
+import type { TomlTable } from 'smol-toml';
 import { LARGE_TABLE, prepare } from '../sysbench.ts';
-import { ours, startOurs } from './ours.ts';
+import { ours, startOurs, withSettings } from './ours.ts';
 import { DATABASE, type Rig, type RunningRig, type UpOptions } from './rig.ts';
 
 const POOL_BYTES = 8 * 1024 * 1024;
@@ -22,11 +22,8 @@ export const smallPoolUnbatched: Rig = {
 };
 
 async function start({ env, settings }: UpOptions, more: Readonly<Record<string, TomlTable>>): Promise<RunningRig> {
-  const config = parse(settings);
-  for (const [name, values] of Object.entries({ mysqld: { innodb_buffer_pool_size: POOL_BYTES }, ...more })) {
-    config[name] = { ...(config[name] as TomlTable | undefined), ...values };
-  }
-  const rig = await startOurs({ config: stringify(config), startEnv: env });
+  const config = withSettings(settings, { mysqld: { innodb_buffer_pool_size: POOL_BYTES }, ...more });
+  const rig = await startOurs({ config, startEnv: env });
   const load = async (): Promise<void> => {
     await prepare(rig.endpoint, LARGE_TABLE);
     await rig.cluster.sql(rig.endpoint, `ANALYZE TABLE ${DATABASE}.sbtest1`);

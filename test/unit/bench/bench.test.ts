@@ -198,7 +198,7 @@ describe('the plan of targets', () => {
       backlogs: Object.fromEntries(backlogs.map((kind) => [kind, { transactions: 1, ms: 1 }])),
     }));
     expect(TARGETS.filter((target) => judge({ plan, machine: {} as Machine, passes }, target) === null)).toEqual([]);
-    expect(plan.work!['phxsql']!.runs).toHaveLength(12);
+    expect(plan.work!['phxsql']!.runs).toHaveLength(14);
   });
 
   test('the set-ups that stay up have their rounds after all others', () => {

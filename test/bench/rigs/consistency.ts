@@ -1,0 +1,10 @@
+import { ours, startOurs, withSettings } from './ours.ts';
+import type { Rig } from './rig.ts';
+
+/** Ours with the other two values of `[split] consistency`. The default, `node`, is the set-up `phxsql`. */
+export const CONSISTENCY_RIGS: readonly Rig[] = ['session', 'global'].map((consistency) => ({
+  name: `phxsql-${consistency}`,
+  title: `PhxSQL with consistency = "${consistency}"`,
+  mayLose: ours.mayLose,
+  up: ({ env, settings }) => startOurs({ config: withSettings(settings, { split: { consistency } }), startEnv: env }),
+}));
