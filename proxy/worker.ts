@@ -11,34 +11,34 @@ import type { ReadFloor } from './split/consistency/read-floor.ts';
 import type { SplitLimits } from './split/host.ts';
 import { SplitPort, type SplitSettings, type SplitStats } from './split/split-port.ts';
 
-/** One chunk of a server's bytes; mysqld itself writes 16 KiB at a time. */
+/** The most that is read from a socket at once. mysqld itself writes 16 KiB at a time. */
 const READ_BUFFER_BYTES = 64 * 1024;
 const LEASE_WATCH_MS = 250;
 
 export type ProxyWorkerOptions = Readonly<{
   self: NodeAddress;
-  /** Port 0 takes a free one (tests). */
+  /** Port 0 takes any free port, which tests use. */
   listen: Readonly<{ host: string; rw: number; ro: number; split?: number }>;
   limits: ProxyLimits;
   /** Networks whose connections begin with a PROXY header. */
   headersFrom?: readonly string[];
-  /** mysqld is told the client's address in such a header, which only Percona Server takes. */
+  /** Sends mysqld the client's address in a PROXY header, which only Percona Server accepts. */
   sendsHeader?: boolean;
   masterServesReads?: boolean;
-  /** fresh_reads = "quorum": puts the question to a majority; its answer comes by confirmed(). */
+  /** With fresh_reads = "quorum", sends a request to a majority. The answer comes back through `confirmed`. */
   confirm?: (ticket: number) => void;
-  /** The statement-aware port; absent: there is none. */
+  /** The statement-aware port, if the node has one. */
   split?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
   /** If set, the master serves the read-only port while no replica is healthy, in connections that cannot write. */
   readOnlyFallback?: Readonly<{ limits: SplitLimits; settings: SplitSettings }>;
-  /** fastClock in production: it is read once per chunk. */
+  /** This is fastClock in production, because it is read for every chunk. */
   clock: Clock;
   log: Logger;
 }>;
 
 export type ProxyStats = Readonly<{ view: ProxyView; rw: PortStats; ro: PortStats; split: SplitStats | null }>;
 
-/** The listeners of one worker process. It knows nothing of gRPC: views come over IPC from the supervisor's feed. */
+/** The listeners of one worker process. It needs no gRPC, because its views come from the supervisor over IPC. */
 export class ProxyWorker implements AsyncDisposable {
   readonly #guard: LeaseGuard;
   readonly #confirmer: ReadConfirmer | null;
@@ -93,7 +93,7 @@ export class ProxyWorker implements AsyncDisposable {
     this.#watchLease();
   }
 
-  /** 0: not there. */
+  /** The number is 0 for a port that does not exist. */
   get ports(): Readonly<{ rw: number; ro: number; split: number }> {
     return { rw: this.#rwPort, ro: this.#roPort, split: this.#splitPort };
   }
@@ -102,7 +102,7 @@ export class ProxyWorker implements AsyncDisposable {
     return { view: this.#view, rw: this.#rw.stats, ro: this.#ro.stats, split: this.#split?.stats ?? null };
   }
 
-  /** The guard goes first: while sessions are being cut, none of them may forward what it reads. */
+  /** Updates the guard first, so that no session forwards anything while others are still being closed. */
   setView(view: ProxyView): void {
     if (view.seq < this.#view.seq) return;
     this.#view = view;
@@ -113,14 +113,15 @@ export class ProxyWorker implements AsyncDisposable {
     this.#split?.setView(view);
   }
 
-  /** A majority has answered the question with this ticket. */
+  /** Passes on a majority's answer to the request with this ticket. */
   confirmed(ticket: number, confirmation: Confirmation): void {
     this.#confirmer?.answered(ticket, confirmation);
   }
 
   /**
-   * A lease bound that ran out without a word (the supervisor is gone, or this node is alone): the guard stops results at
-   * once; idle sessions get `leaseLostMs` for the holder to be heard again, then they are closed so that pools look elsewhere.
+   * Handles a lease bound that passes without any news, because the supervisor is gone or this node is isolated. The
+   * guard stops results at once. Idle sessions wait `leaseLostMs` for the holder to be heard again, and are then closed
+   * so that pools connect elsewhere.
    */
   #watchLease(): void {
     this.#cancelWatch = this.#clock.after(LEASE_WATCH_MS, () => {
@@ -149,7 +150,7 @@ export class ProxyWorker implements AsyncDisposable {
   }
 }
 
-/** Rejects with PORT_IN_USE; nothing is left listening then. */
+/** Starts a worker. Rejects with PORT_IN_USE, and then leaves nothing listening. */
 export async function startProxyWorker(options: ProxyWorkerOptions): Promise<ProxyWorker> {
   const worker = new ProxyWorker(options);
   await worker.listen(options.listen);

@@ -4,14 +4,14 @@ import type { ProxyStats } from '../../proxy/worker.ts';
 import type { MetricName } from './catalogue.ts';
 import type { Sample } from './measures.ts';
 
-/** What one proxy worker has counted; the workers of a node are added up. */
+/** Returns the metrics of one proxy worker. The monitor adds up the workers of a node. */
 export function proxySamples(worker: Readonly<{ stats: ProxyStats }> | null): readonly Sample[] {
   if (worker === null) return [];
   const { rw, ro, split } = worker.stats;
   return [...portSamples('rw', rw), ...portSamples('ro', ro), ...(split === null ? [] : splitSamples(split))];
 }
 
-/** A client of the statement-aware port may have a session with the master and one with a slave. */
+/** A client of the statement-aware port may have one session on the master and one on a replica. */
 function splitSamples(stats: SplitStats): readonly Sample[] {
   const { masterSessions, replicaSessions } = stats;
   const nodes = new Set([...Object.keys(masterSessions), ...Object.keys(replicaSessions)].map(Number));

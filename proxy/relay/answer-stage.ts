@@ -1,14 +1,14 @@
 import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 
-/** Of a packet's payload what has to be seen: as far as the status of an OK can be. */
+/** How much of a packet's payload must be seen. The status of an OK packet ends here at the latest. */
 export const SEEN_BYTES = 1 + 9 + 9 + 2;
 
 const [OK, FILE, END, ERR] = [0x00, 0xfb, 0xfe, 0xff];
 const FULL = 0xff_ffff;
 const EOF_BYTES_MAX = 9;
 
-/** Where the answer to a command begins. Not listed: nothing is said of that session any more. */
+/** The stage in which the answer to each command begins. After any other command the stage stays unclear. */
 const BEGINS: Readonly<Record<number, Stage>> = {
   [COMMAND.INIT_DB]: 'first',
   [COMMAND.QUERY]: 'first',
@@ -29,50 +29,50 @@ const BEGINS: Readonly<Record<number, Stage>> = {
 type Stage = 'login' | 'idle' | 'first' | 'file' | 'columns' | 'rows' | 'prepared' | 'packet' | 'unclear';
 
 /**
- * Whether a client waits for something, told by how each packet begins:
+ * Tracks whether a client is waiting for an answer, from the first bytes of each packet:
  *
  *   login ─OK─► idle ─command─► first ─OK, ERR─► idle      (where it says 'more results': first again)
  *                                 ├─count─► columns ─► rows ─EOF, OK, ERR─► idle
  *                                 └─a file is wanted─► file ─► first
  *                               prepared ─counts─► columns ─► idle
  *
- * unclear, and for good: the client sends a command before it has the answer to the last one, or leaves; the server speaks unasked, or
- * says that the connection is over (SQLSTATE 08...), to which there is nothing to add.
+ * The stage becomes unclear for good if the client sends a command before the previous one is answered, or quits. The
+ * same holds if the server speaks unasked, or itself says that the connection is over (SQLSTATE 08...).
  */
 export class AnswerStage {
-  /** The client has not negotiated DEPRECATE_EOF: an EOF stands behind columns too. */
+  /** The client has not negotiated DEPRECATE_EOF, so an EOF packet also follows the columns. */
   eofPackets = false;
   #stage: Stage = 'login';
-  /** Packets of columns still to come, with their EOFs. */
+  /** How many column packets are still to come, including their EOF packets. */
   #columnsLeft = 0;
   #rowsFollow = false;
 
-  /** Everything the client has asked for was answered. */
+  /** True if every request of the client has been answered. */
   get idle(): boolean {
     return this.#stage === 'idle';
   }
 
-  /** Rows of a result are under way: mysqld itself may say at any of them that there will be no more. */
+  /** True while rows are being sent. An error packet may take the place of any row. */
   get inRows(): boolean {
     return this.#stage === 'rows';
   }
 
-  /** Until a packet begins with this or more there is nothing to be told. */
+  /** Packets whose first byte is below this cannot change the stage. */
   get quietBelow(): number {
     return this.inRows ? END : 0;
   }
 
-  /** What the client sends is a file, no commands. */
+  /** True while the client sends a file instead of commands. */
   get takesFile(): boolean {
     return this.#stage === 'file';
   }
 
   command(type: number): void {
-    if (type === COMMAND.STMT_CLOSE || type === COMMAND.STMT_SEND_LONG_DATA) return; // not answered
+    if (type === COMMAND.STMT_CLOSE || type === COMMAND.STMT_SEND_LONG_DATA) return; // These get no answer.
     this.#stage = this.idle ? (BEGINS[type] ?? 'unclear') : 'unclear';
   }
 
-  /** A packet of the server: of its `length` bytes as many as SEEN_BYTES lie in `bytes` from `at` on. */
+  /** Takes a packet from the server. Up to SEEN_BYTES of its `length` bytes are in `bytes`, from `at` on. */
   answer(bytes: Buffer, at: number, length: number): void {
     const marker = length === 0 ? OK : bytes[at]!;
     const stage = this.#stage;
@@ -86,7 +86,7 @@ export class AnswerStage {
     else if (marker === ERR) this.#stage = endsConnection(bytes, at) ? 'unclear' : 'idle';
     else if (stage === 'rows') {
       if (marker < END) return;
-      // Else a row that begins with a value of 16 MiB and more.
+      // A longer packet is a row that begins with a value of 16 MiB or more.
       if (length < (this.eofPackets ? EOF_BYTES_MAX : FULL))
         this.#done(this.eofPackets ? eofStatus(bytes, at) : okStatus(bytes, at));
     } else if (stage === 'prepared') {
@@ -105,7 +105,7 @@ export class AnswerStage {
   }
 
   #columnsEnd(bytes: Buffer, at: number): void {
-    // A cursor's rows do not follow: they are fetched.
+    // The rows of a cursor do not follow the columns. The client fetches them.
     const cursor = this.eofPackets && (eofStatus(bytes, at) & SERVER_STATUS.CURSOR_EXISTS) !== 0;
     this.#stage = this.#rowsFollow && !cursor ? 'rows' : 'idle';
   }
@@ -129,5 +129,5 @@ function okStatus(bytes: Buffer, at: number): number {
 
 const lenencBytes = (first: number): number => (first < 0xfb ? 1 : first === 0xfc ? 3 : first === 0xfd ? 4 : 9);
 
-/** Of a number of columns: at most 4096. */
+/** Reads a column count, which is at most 4096. */
 const lenencAt = (bytes: Buffer, at: number): number => (bytes[at]! < 0xfb ? bytes[at]! : bytes.readUInt16LE(at + 1));

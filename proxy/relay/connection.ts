@@ -17,7 +17,7 @@ import { Splice } from './splice.ts';
 import { Wire, type WireOwner } from './wire.ts';
 
 /**
- * One client connection, from the moment it was admitted to its end.
+ * One client connection to the read-write or the read-only port, from its admission to its end.
  *
  *            ┌─ target ──────────────┐           first bytes
  *   waiting ─┤                       ▼ ┌─ of the server ─► spliced ─┐ server ended
@@ -25,8 +25,9 @@ import { Wire, type WireOwner } from './wire.ts';
  *    │  └─ deadline: ERR ─► closing      │                  │     closing ─► closed
  *    └─── not reachable, epoch over ─────┘                  └─ cut, client gone ─► closed
  *
- * A MySQL server speaks first, so until its first bytes the client has seen nothing and another server may be tried; what
- * the client sent too early is kept and sent behind. From then on bytes pass unread (splice.ts).
+ * A MySQL server speaks first. Until its first bytes the client has seen nothing, so another server may be tried, or
+ * the read-only port's fallback may take the client over. What the client sends too early is kept and sent later. After
+ * the first bytes, splice.ts relays both directions.
  */
 export type ConnectionState = 'waiting' | 'opening' | 'spliced' | 'closing' | 'closed';
 
@@ -38,38 +39,38 @@ const NEXT: Readonly<Record<ConnectionState, readonly ConnectionState[]>> = {
   closed: [],
 };
 
-/** What a client may send before its server has spoken; more stays in the kernel. */
+/** How much a client may send before its server has spoken. The rest stays in the kernel. */
 const EARLY_BYTES_MAX = 16 * 1024;
-/** Between two tries to reach a backend that is said to be up. */
+/** The pause between two attempts to reach a server that is reported to be up. */
 const RETRY_MS = 100;
-/** A read-only connection leaves a slave that accepts but does not greet this long, if there is another. */
+/** A read-only connection tries another replica if one accepts it but does not greet within this time. */
 const READ_GREETING_MS = 1000;
 const KEEPALIVE_MS = 30_000;
 
-/** What a connection asks of its port (port.ts). */
+/** What a connection needs from its port (port.ts). */
 export interface ConnectionHost {
   readonly kind: 'rw' | 'ro';
   readonly clock: Clock;
   readonly limits: ProxyLimits;
   readonly guard: LeaseGuard;
   readonly logins: Logins;
-  /** Set where what a master said is held back until a majority has confirmed its epoch. */
+  /** Set if the master's answers are held back until a majority has confirmed its epoch. */
   readonly confirmer: ReadConfirmer | null;
-  /** Servers are told whom they speak with (PROXY protocol). */
+  /** Servers get the client's address in a PROXY header. */
   readonly sendsHeader: boolean;
-  /** All connections of a worker read into it; what stays is copied before the event loop turns. */
+  /** All connections of a worker read into this buffer. What must be kept is copied before the event loop turns. */
   readonly readBuffer: Buffer;
   /** Takes over the clients of the read-only port for which there is no replica. */
   readonly fallback: Readonly<{ serve(client: Admitted): () => void }> | null;
   route(avoid: ReadonlySet<number>): Route;
   /** Says whether a client without a replica goes to the fallback now. */
   fallsBack(waitedEnough: boolean): boolean;
-  /** Lists a connection that has nowhere to go now, to be told by retry(); false when too many wait already. */
+  /** Registers a connection that has no target, whose `retry` is called later. Returns false if too many wait. */
   startWait(connection: ProxyConnection): boolean;
   readonly waiting: number;
-  /** Closes a wire soon, when there is nothing more urgent. */
+  /** Closes a wire once there is nothing more urgent to do. */
   discard(wire: Wire): void;
-  /** After each change of `connection.state`. */
+  /** Called after each change of `connection.state`. */
   moved(connection: ProxyConnection, from: ConnectionState): void;
 }
 
@@ -89,12 +90,12 @@ export class ProxyConnection implements WireOwner {
   #splice: Splice | null = null;
   #leaving: LingeringClose | null = null;
   #reason = '';
-  /** Read-only: slaves tried in vain since the last pause. */
+  /** The replicas that a read-only connection has tried in vain since its last pause. */
   readonly #avoid = new Set<number>();
   #wasCut = false;
-  /** It is one of those of its address that have not logged in. */
+  /** The connection counts among its address's logins in progress. */
   #loggingIn = false;
-  /** Set while it waits for one of these to be over. */
+  /** Set while the connection waits for another login from its address to finish. */
   #cancelTurn: (() => void) | null = null;
   #clientStarted = false;
   /** Set once the fallback has taken the client over. */
@@ -146,12 +147,12 @@ export class ProxyConnection implements WireOwner {
     return this.#state;
   }
 
-  /** Where it is connected or connecting to, 0 = nowhere. */
+  /** The node that it is connected or connecting to, or 0. */
   get node(): number {
     return this.#target?.node ?? 0;
   }
 
-  /** The epoch its target was chosen under. */
+  /** The epoch in which its target was chosen. */
   get epoch(): number {
     return this.#epoch;
   }
@@ -160,42 +161,42 @@ export class ProxyConnection implements WireOwner {
     return this.#acceptedAt;
   }
 
-  /** What the client has sent and was sent. */
+  /** How many bytes the client has sent and received. */
   get bytes(): Readonly<{ fromClient: number; toClient: number }> {
     return { fromClient: this.#client.bytesRead, toClient: this.#client.bytesWritten };
   }
 
-  /** It goes to a master, for as long as that is one. */
+  /** True if its target is a master, which it may use only while that node is master. */
   get guarded(): boolean {
     return this.#guarded;
   }
 
-  /** Its session was ended by cut(). */
+  /** True if `cut` ended its session. */
   get wasCut(): boolean {
     return this.#wasCut;
   }
 
-  /** Something changed: look again for a target. */
+  /** Looks for a target again after something has changed. */
   retry(): void {
     if (this.#state === 'waiting') this.#tryOpen();
   }
 
   /**
-   * The server this session talks to may no longer be talked to. The client gets `farewell` (an error packet) where that is
-   * possible (idle, plain text), else it only sees its connection closed; nothing queued is waited for.
+   * Ends a session whose server may no longer be used. An idle client without TLS gets the error packet `farewell`. Any
+   * other client only sees its connection closed. Queued bytes are not waited for.
    */
   cut(reason: string, farewell: Buffer | null): void {
     if (this.#state === 'opening') this.#openFailed(reason);
     else if (this.#state === 'spliced') {
       this.#wasCut = true;
       this.#splice?.farewell(farewell);
-      // Clients first, and only their direction: of thousands of sessions each waits for the ones before it.
+      // Only the client's direction is closed now, because each of thousands of sessions waits for those before it.
       this.#client.end();
       this.#finish();
     }
   }
 
-  /** Without a word, whatever its state. */
+  /** Closes the connection in any state, without an error packet. */
   close(): void {
     this.#closeFallback?.();
     this.#finish();
@@ -225,13 +226,15 @@ export class ProxyConnection implements WireOwner {
       return;
     }
     if (this.#fallBack(false)) return;
-    // All slaves were tried in vain: a pause, then all over again. The failed try is the more telling reason.
+    // If all replicas have failed, we pause and try them all again. The last failure is the more useful reason.
     const pause = this.#avoid.size > 0;
     this.#avoid.clear();
     this.#wait(pause ? this.#reason : route.reason, pause);
   }
 
-  /** Mysqld has only so many connections for those who have not logged in: an address beyond its share waits for itself. */
+  /**
+   * Takes one of the address's login slots, or waits for one. Each unfinished login occupies a connection of mysqld.
+   */
   #beginLogin(): boolean {
     const { address } = this.#admitted.source;
     this.#loggingIn = this.#host.logins.begin(address);
@@ -250,7 +253,7 @@ export class ProxyConnection implements WireOwner {
     this.#cancelTurn = null;
   }
 
-  /** Until the next view, or with `pause` for a moment. */
+  /** Waits for the next view or, with `pause`, for a moment at most. */
   #wait(reason: string, pause: boolean): void {
     const { clock, limits } = this.#host;
     this.#reason = reason;
@@ -259,7 +262,7 @@ export class ProxyConnection implements WireOwner {
       return;
     }
     this.#cancelTimer();
-    // The more wait, the less often each tries: at most about a thousand attempts a second, whatever the number.
+    // The more connections wait, the less often each one tries. That keeps the total near 1,000 attempts a second.
     if (pause) this.#cancelTimer = clock.after(RETRY_MS + this.#host.waiting, () => this.#tryOpen());
   }
 
@@ -279,7 +282,7 @@ export class ProxyConnection implements WireOwner {
       keepAliveInitialDelay: KEEPALIVE_MS,
       allowHalfOpen: true,
     });
-    socket.pause(); // the wire reads it
+    socket.pause(); // The wire does the reading.
     const backend = new Wire(socket);
     backend.owner = this;
     this.#backend = backend;
@@ -303,7 +306,7 @@ export class ProxyConnection implements WireOwner {
     else if (this.#state === 'spliced') this.#serverEnded(null);
   }
 
-  /** A server that is merely slow is worth waiting for, unless another one may be quicker. */
+  /** A server that is merely slow is worth waiting for, unless there is another one. */
   #onSlowGreeting(target: Backend): void {
     const others = new Set(this.#avoid).add(target.node);
     if (this.#host.route(others).kind === 'target') this.#openFailed(`mysqld of node ${target.node} does not greet`);
@@ -312,7 +315,7 @@ export class ProxyConnection implements WireOwner {
   #openFailed(reason: string): void {
     const node = this.node;
     this.#dropBackend();
-    this.#move('waiting'); // while `node` still tells the registry where it was
+    this.#move('waiting'); // The port still needs `node` here, to unregister the connection.
     this.#target = null;
     if (this.#host.kind === 'ro') {
       this.#reason = reason;
@@ -346,11 +349,11 @@ export class ProxyConnection implements WireOwner {
       this.#refuse('TOO_MANY_CONNECTIONS', this.#reason);
       return;
     }
-    const what = kind === 'rw' ? 'no master' : 'no healthy slave';
+    const what = kind === 'rw' ? 'no master' : 'no healthy replica';
     this.#refuse(kind === 'rw' ? 'NO_MASTER' : 'NO_SLAVE', `${what} within ${waitedMs} ms: ${this.#reason}`);
   }
 
-  /** Says why and closes; only before the client has seen anything. */
+  /** Sends an error and closes. This is possible only before the client has seen anything. */
   #refuse(code: RefusalCode, reason: string): void {
     this.#dropBackend();
     this.#leave(encodeRefusal(code, reason));
@@ -371,7 +374,7 @@ export class ProxyConnection implements WireOwner {
   }
 
   onReadEnd(wire: Wire, reason: string): void {
-    // Before the greeting there is nothing to answer: a client that closes has left.
+    // Before the greeting there is nothing to answer, so a client that closes its side has left.
     if (wire === this.#client) this.#finish();
     else this.#backendGone(wire, reason === '' ? 'it closed the connection without a word' : reason);
   }
@@ -405,10 +408,13 @@ export class ProxyConnection implements WireOwner {
     return splice;
   }
 
-  /** mysqld closed or died, and everything it had sent is with the client's wire: then the client sees the end of the stream. */
+  /**
+   * Called when mysqld has closed or died, and all that it sent is queued for the client. The client's stream then
+   * ends.
+   */
   #serverEnded(last: Buffer | null): void {
-    if (this.#state !== 'spliced') return; // it is leaving already
-    this.#splice?.close(); // its time-outs too: the client may linger for longer
+    if (this.#state !== 'spliced') return; // It is already closing.
+    this.#splice?.close(); // This cancels its timeouts too, because the client may linger for longer.
     this.#dropBackend();
     this.#leave(last);
   }
@@ -427,7 +433,7 @@ export class ProxyConnection implements WireOwner {
     this.#endLogin();
   }
 
-  /** Closes both sides. Idempotent. */
+  /** Closes both sides. It may be called more than once. */
   #finish(): void {
     if (this.#state === 'closed') return;
     this.#move('closed');
@@ -436,7 +442,7 @@ export class ProxyConnection implements WireOwner {
     this.#leaving?.end();
     this.#early = [];
     for (const wire of this.#backend === null ? [this.#client] : [this.#client, this.#backend]) {
-      wire.abandon(); // no byte passes from here on
+      wire.abandon(); // No byte passes from here on.
       if (this.#wasCut) this.#host.discard(wire);
       else wire.destroy();
     }

@@ -25,8 +25,9 @@ export function tryWriteTo(socket: Socket, bytes: Buffer, length: number): numbe
 }
 
 /**
- * Gives an accepted socket what `onread` of net.connect gives an outgoing one. Instead of allocating 64 KiB and emitting
- * 'data' for each read, it reads into `buffer`, where the bytes stay until `onBytes` returns. Call it once for a socket.
+ * Gives an accepted socket what `onread` of net.connect gives an outgoing one. Instead of allocating 64 KiB and
+ * emitting 'data' for each read, it reads into `buffer`, where the bytes stay until `onBytes` returns. Call it once for
+ * a socket.
  */
 export function readInto(socket: Socket, buffer: Buffer, onBytes: (length: number) => void): void {
   // What the stream has buffered comes first, and each read emits it as 'data'.

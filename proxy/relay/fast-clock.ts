@@ -3,10 +3,10 @@ import type { Clock } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 
 /**
- * systemClock for the splice: looked at once per chunk, so it must not allocate (hrtime.bigint costs 4 times as much).
- * performance.now() and hrtime read the same CLOCK_MONOTONIC and differ by a constant. Taking performance.now() first
- * makes the constant too large by the time between the two calls: this clock may be microseconds fast, never slow, and
- * a fast clock only ends a lease bound early.
+ * The system clock for the splice. It is read for every chunk, so it must not allocate, and hrtime.bigint costs four
+ * times as much. performance.now() and hrtime both read CLOCK_MONOTONIC and differ by a constant. Reading
+ * performance.now() first makes that constant slightly too large. So this clock may be microseconds fast but never
+ * slow, and a fast clock only ends a lease bound early.
  */
 const beforeMs = performance.now();
 const offsetMs = systemClock.now() - beforeMs;

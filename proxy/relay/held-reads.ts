@@ -1,7 +1,9 @@
-/** Beyond this no more is read from the server until some of it is confirmed. */
+/** Beyond this, nothing more is read from the server until some of it is confirmed. */
 const HELD_BYTES_MAX = 256 * 1024;
 
-/** What one session read from the master and may not send yet, oldest first, each piece with its ticket (read-confirmer.ts). */
+/**
+ * Holds what a session has read from the master and may not forward yet, in order and by ticket (read-confirmer.ts).
+ */
 export class HeldReads {
   #pieces: { ticket: number; bytes: Buffer }[] = [];
   #size = 0;
@@ -19,13 +21,13 @@ export class HeldReads {
     this.#size += bytes.length;
   }
 
-  /** Whether something was read under `ticket` or before. */
+  /** Returns true if something was read under `ticket` or an earlier one. */
   covers(ticket: number): boolean {
     const first = this.#pieces[0];
     return first !== undefined && first.ticket <= ticket;
   }
 
-  /** Takes out what was read under `ticket` or before. */
+  /** Removes and returns what was read under `ticket` or an earlier one. */
   release(ticket: number): readonly Buffer[] {
     const end = this.#pieces.findIndex((piece) => piece.ticket > ticket);
     const released = this.#pieces.splice(0, end < 0 ? this.#pieces.length : end).map(({ bytes }) => bytes);

@@ -1,14 +1,15 @@
 import type { Clock } from '../../base/ports.ts';
 import type { Wire, WireOwner } from './wire.ts';
 
-/** How long a client may take to read what was queued for it, and to stop sending. */
+/** How long a client may take to read what is queued for it, and to stop sending. */
 const FLUSH_MS = 30_000;
-/** After our last byte was taken by the kernel: how long a client that sends nothing has to close its side. */
+/** How long a silent client has to close its side after the kernel has taken our last byte. */
 const LINGER_MS = 1000;
 
 /**
- * The end of a client's connection: what is queued goes out, then our direction is closed, then what it still sends is read and
- * dropped. Unread bytes would turn our close into a reset, and the client might never see the last packet.
+ * Ends a client's connection gracefully. It sends what is queued, closes our direction, and then reads and drops what
+ * the client still sends. Unread bytes would turn our close into a reset, and the client might never see the last
+ * packet.
  *
  *   flushing ──kernel has all──► lingering ──it closed, or was silent for LINGER_MS──► over
  *      └───────────────FLUSH_MS in all────────────┴────────────────────────────────────▲
@@ -22,7 +23,7 @@ export class LingeringClose implements WireOwner {
   #cancelFlush: () => void;
   #cancelLinger: () => void = () => {};
 
-  /** `last`: a packet behind what is queued. `over`: once the wire is destroyed. */
+  /** `last` is sent after what is queued. `over` is called once the wire is destroyed. */
   constructor(wire: Wire, clock: Clock, last: Buffer | null, over: () => void) {
     this.#wire = wire;
     this.#clock = clock;
@@ -39,13 +40,13 @@ export class LingeringClose implements WireOwner {
   }
 
   onReadEnd(_wire: Wire, reason: string): void {
-    // It closed its side: the rest of what is queued is still for it. A connection that is lost takes nothing.
+    // A client that has only closed its side still gets what is queued. A lost connection cannot.
     if (reason !== '' || !this.#wire.queued) this.end();
   }
 
   onDrained(): void {}
 
-  /** Now. */
+  /** Closes the connection at once. */
   end(): void {
     if (this.#done) return;
     this.#done = true;

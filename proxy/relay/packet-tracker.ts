@@ -3,42 +3,45 @@ import { AnswerStage, SEEN_BYTES } from './answer-stage.ts';
 import { PacketWalk } from './packet-walk.ts';
 
 const HEADER_BYTES = 4;
-/** With any of these what follows the handshake is not plain packets, or not as read here. */
+/** With any of these capabilities, the bytes after the handshake are not packets that we can follow. */
 const OPAQUE =
   CAPABILITY.SSL | CAPABILITY.COMPRESS | CAPABILITY.ZSTD_COMPRESSION_ALGORITHM | CAPABILITY.OPTIONAL_RESULTSET_METADATA;
 
-/** Of the client's first packet: header and capability flags. */
+/** The header and the capability flags of the client's first packet. */
 const FLAGS_BYTES = 8;
 const LOGIN_BYTES_MIN = HEADER_BYTES + 32;
-/** Who has logged in over TLS was answered at least so often since he asked for it; with compression alone, once. */
+/** A login over TLS takes at least this many answers after the SSLRequest. With compression alone it takes one. */
 const TLS_ANSWERS_MIN = 2;
 /**
- * Within TLS: who was answered so often is logged in. TLS itself takes up to three answers (a retry, the handshake, tickets), a login
- * that comes to nothing two (another plugin, the password in full) and the refusal, behind which mysqld closes.
+ * Inside TLS, a client that has had more answers than this is logged in. TLS itself takes up to three (a retry, the
+ * handshake, tickets). A failing login takes two more (a plugin switch, full authentication), and then comes the
+ * refusal, after which mysqld closes.
  */
 const LOGIN_ANSWERS_MAX = 5;
 
 /**
- * Knows whether a spliced session is plain MySQL at a point where a packet of ours may be put in front of the client, and
- * whether its login is through.
+ * Tracks whether a spliced session has finished its login, and whether the proxy could send the client an error packet
+ * now.
  *
- * Looks at how each packet begins (a few ns each) and at the capability flags of the client's first one; whatever it does not
- * understand makes the session opaque for good, which only means a close without a word.
+ * It inspects the beginning of each packet, which takes a few nanoseconds, and the client's capability flags. Anything
+ * that it does not understand makes the session opaque for good. An opaque session is closed without an error packet.
  */
 export class PacketTracker {
   #opaque = false;
-  /** The client's first packet: its beginning, until that has come; and how much of it is still to come, -1: not known yet. */
+  /**
+   * The beginning of the client's first packet while that is incomplete. `#firstLeft` is -1 until its length is known.
+   */
   #first: Buffer | null = null;
   #firstLeft = -1;
   #loggedIn = false;
-  /** Of an opaque session: how often the server has answered, and how often at least if the client has logged in. */
+  /** How often the server has answered an opaque session, and how many answers a login takes at least. */
   #answers = 0;
   #answersMin = 1;
   #answered = true;
   readonly #stage = new AnswerStage();
   readonly #server = new PacketWalk(SEEN_BYTES, (bytes, at, length) => this.#answer(bytes, at, length));
   readonly #client = new PacketWalk(1, (bytes, at, length) => {
-    // What does not begin a sequence answers the server: a login, a file.
+    // A packet that does not begin a sequence is part of a login or of a file, and is no command.
     if (this.#client.sequence !== 0 || this.#stage.takesFile) return;
     this.#stage.command(length === 0 ? 0 : bytes[at]!);
     this.#server.sequence = -1;
@@ -48,17 +51,22 @@ export class PacketTracker {
     return this.#opaque;
   }
 
-  /** The server took the login; of an opaque session: the client's first packet was complete, what follows is the server's to bound. */
+  /**
+   * True once the server has accepted the login. For an opaque session, true once the client's first packet is
+   * complete.
+   */
   get loggedIn(): boolean {
     return this.#loggedIn;
   }
 
-  /** As far as can be told the server has let the client in. Who asked for TLS and then says nothing is not. */
+  /**
+   * True if the server has probably accepted the login. That excludes a client that asks for TLS and then stays silent.
+   */
   get mayBeIn(): boolean {
     return this.#loggedIn && (!this.#opaque || this.#answers >= this.#answersMin);
   }
 
-  /** The server has let the client in for certain: mysqld does not close it for want of a login any more. */
+  /** True if the server has certainly accepted the login, so that its connect_timeout no longer applies. */
   get letIn(): boolean {
     return this.#opaque ? this.#answers > LOGIN_ANSWERS_MAX : this.#loggedIn;
   }
@@ -72,11 +80,11 @@ export class PacketTracker {
   }
 
   #answer(bytes: Buffer, at: number, length: number): void {
-    if (!this.#loggedIn && this.#firstLeft !== 0) return; // the greeting
+    if (!this.#loggedIn && this.#firstLeft !== 0) return; // This is the greeting.
     try {
       this.#stage.answer(bytes, at, length);
     } catch {
-      this.#opaque = true; // a packet shorter than its kind
+      this.#opaque = true; // The packet is too short for its kind.
     }
     if (this.#stage.idle) this.#loggedIn = true;
     this.#server.quietBelow = this.#stage.quietBelow;
@@ -88,7 +96,7 @@ export class PacketTracker {
       if (!this.#opaque) this.#client.push(chunk);
       return;
     }
-    // The first packet: handshake response or SSL request, `length u24 | sequence | capabilities u32 | ...`.
+    // The first packet is a handshake response or an SSLRequest: `length u24 | sequence | capabilities u32 | ...`.
     if (this.#firstLeft > 0) {
       if (chunk.length > this.#firstLeft) this.#opaque = true;
       this.#firstLeft = Math.max(0, this.#firstLeft - chunk.length);
@@ -110,17 +118,15 @@ export class PacketTracker {
     if (this.#opaque && this.#firstLeft === 0) this.#loggedIn = true;
   }
 
-  /** Nothing of a server's packet is under way, and what follows is plain. */
+  /** True if the session is not opaque and no packet from the server is partly sent. */
   get betweenPackets(): boolean {
     return !this.#opaque && this.#server.between;
   }
 
   /**
-   * The error packet as the client may get it now, or null: nothing of a packet is under way either way, and whatever it has asked was
-   * answered to the end, or its rows are coming. (Any other request in flight must hear a lost connection: a COMMIT's outcome is then
-   * unknown, not a failure.)
-   *
-   * @param packet of sequence 0
+   * Takes an error packet with sequence 0, and returns it as the client may get it now, or null if it may not. No
+   * packet may be partly sent in either direction, and the client must be idle or receiving rows. With any other
+   * request in flight it must see a lost connection, because the outcome of a COMMIT is then unknown and not a failure.
    */
   interject(packet: Buffer): Buffer | null {
     if (!this.#loggedIn || !this.betweenPackets || !this.#client.between) return null;

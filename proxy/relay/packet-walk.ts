@@ -1,31 +1,31 @@
 const HEADER_BYTES = 4;
 const FULL = 0xff_ffff;
 
-/** `at`: where its payload begins in `bytes`, of which as much is there as was asked for. */
+/** The packet's payload begins at `at` in `bytes`, which holds as much of it as was asked for. */
 type OnPacket = (bytes: Buffer, at: number, length: number) => void;
 
-/** Goes through the packets of one direction, in whatever pieces they come, and looks at how each begins: a few ns a packet. */
+/** Finds the packets in one direction of a stream, however it is cut into chunks, and reports how each one begins. */
 export class PacketWalk {
   readonly #seen: number;
   readonly #onPacket: OnPacket;
-  /** Bytes of the current packet that pass unseen. */
+  /** How many bytes of the current packet are still to be skipped. */
   #left = 0;
-  /** The next packet goes on with it. */
+  /** The next packet continues the current one. */
   #continued = false;
-  /** The beginning of a packet that was cut before enough of it could be seen. */
+  /** The beginning of a packet whose chunk ended before enough of it was seen. */
   #head: Buffer | null = null;
-  /** Packets that begin with less need not be told of: rows are many. */
+  /** Packets whose first byte is below this need not be reported, which saves a call for each row. */
   quietBelow = 0;
-  /** Of the last packet; -1: none since somebody said so. */
+  /** The sequence number of the last packet. The owner resets it to -1. */
   sequence = -1;
 
-  /** `seen`: how much of a payload is looked at. */
+  /** `seen` is how many bytes of each payload `onPacket` needs. */
   constructor(seen: number, onPacket: OnPacket) {
     this.#seen = seen;
     this.#onPacket = onPacket;
   }
 
-  /** Nothing of a packet is under way. */
+  /** True if no packet is partly through. */
   get between(): boolean {
     return this.#left === 0 && !this.#continued && this.#head === null;
   }
@@ -54,7 +54,7 @@ export class PacketWalk {
     }
   }
 
-  /** One byte more of a packet's beginning, until there is enough to be seen. */
+  /** Collects one more byte of a packet's beginning, and reports the packet once there are enough. */
   #keep(chunk: Buffer, at: number): number {
     const head = Buffer.concat([this.#head ?? Buffer.alloc(0), chunk.subarray(at, at + 1)]);
     this.#head = head;

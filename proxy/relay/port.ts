@@ -13,25 +13,25 @@ import { NO_VIEW, type ProxyView } from '../routing/view.ts';
 import { type ConnectionHost, type ConnectionState, ProxyConnection } from './connection.ts';
 import type { Wire } from './wire.ts';
 
-/** Cutting many sessions, only those reached within this time are told why: an error packet doubles the cost of a close. */
+/** When many sessions are closed, only those reached within this time get an error packet, which doubles the cost. */
 const FAREWELL_MS = 80;
-/** So long beyond the bound: a hiccup ends no session. */
+/** A replica must lag beyond the bound for this long before its sessions are closed. */
 const LATE_MS = 3000;
 const DISCARD_SLICE = 200;
 
 export type PortStats = Readonly<{
-  /** Connections now, in whatever state. */
+  /** Current connections, in any state. */
   connections: number;
   waiting: number;
-  /** Connections with a server, by node. */
+  /** Connections that have a server, by node. */
   sessions: Readonly<Record<number, number>>;
   accepted: number;
   refused: number;
-  /** Sessions, by the node they were with. */
+  /** Sessions that the proxy has closed, by the node that they used. */
   cut: Readonly<Record<number, number>>;
-  /** Of all clients since the start. */
+  /** The totals of all clients since the start. */
   bytes: Readonly<{ fromClients: number; toClients: number }>;
-  /** Seconds from accept until a server spoke. */
+  /** Seconds from accept until a server's greeting. */
   opened: HistogramCounts;
 }>;
 
@@ -46,22 +46,22 @@ export interface ReadOnlyFallback {
 export type PortOptions = Readonly<{
   kind: 'rw' | 'ro';
   guard: LeaseGuard;
-  /** Of all ports of the worker. */
+  /** Shared by all ports of the worker. */
   logins: Logins;
   confirmer: ReadConfirmer | null;
   readBuffer: Buffer;
   limits: ProxyLimits;
-  /** Who sends a PROXY header first, and is believed. */
+  /** The networks whose connections begin with a PROXY header, which is trusted. */
   headersFrom: Networks;
   sendsHeader: boolean;
-  /** A read-only connection goes to the master where there is no slave to go to. */
+  /** `ro_from_master`: without a healthy replica, a read-only connection is spliced to the master, and can write. */
   masterServesReads: boolean;
   fallback: ReadOnlyFallback | null;
   clock: Clock;
   log: Logger;
 }>;
 
-/** One listener and its connections. */
+/** The read-write or the read-only port of one worker: a listener and its connections. */
 export class ProxyPort implements ConnectionHost {
   readonly kind: 'rw' | 'ro';
   readonly clock: Clock;
@@ -76,19 +76,19 @@ export class ProxyPort implements ConnectionHost {
   readonly #log: Logger;
   readonly #admission: Admission;
   readonly #connections = new Set<ProxyConnection>();
-  /** In the order they came. */
+  /** In order of arrival. */
   readonly #waiting = new Set<ProxyConnection>();
-  /** Opening or spliced, by the node they go to: the registry views are checked against. */
+  /** The opening and spliced connections by their node. Each new view is checked against them. */
   readonly #sessions = new Map<number, Set<ProxyConnection>>();
-  /** At most two per session that was cut. */
+  /** Wires that are still to be destroyed, at most two for each session that was cut. */
   readonly #discarded: Wire[] = [];
   #view: ProxyView = NO_VIEW;
   #noReplicaSince: MonoMs | null = null;
   #refused = 0;
   readonly #cut: Record<number, number> = {};
-  /** Since when a slave has been beyond the bound, and another one not. */
+  /** Since when each replica has lagged beyond the bound while another one has not. */
   #lateSince: ReadonlyMap<number, MonoMs> = new Map();
-  /** Of connections that are closed. */
+  /** The totals of closed connections. */
   #bytesRead = 0;
   #bytesWritten = 0;
   readonly #opened = new Histogram(SECONDS);
@@ -116,12 +116,12 @@ export class ProxyPort implements ConnectionHost {
     });
   }
 
-  /** Binds; the port number it got. Rejects with PORT_IN_USE. */
+  /** Starts listening and returns the port number. Rejects with PORT_IN_USE. */
   listen(host: string, port: number): Promise<number> {
     return this.#admission.listen(host, port);
   }
 
-  /** Ends sessions the new view forbids, then lets those that wait look again. */
+  /** Ends the sessions that the new view forbids, and then lets waiting connections try again. */
   setView(view: ProxyView): void {
     const before = this.#view;
     this.#view = view;
@@ -148,16 +148,16 @@ export class ProxyPort implements ConnectionHost {
 
   #cutLostReplicas(): void {
     const { elected, epoch, lostSlaves } = this.#view;
-    // Its mysqld takes writes now or soon; what is connected here was promised a read-only one.
+    // The elected node's mysqld takes writes now or soon, but these clients were promised a read-only server.
     const promised = [...(this.#sessions.get(elected) ?? [])].filter((session) => !session.guarded);
     this.#cutAll(promised, `node ${elected} becomes master (epoch ${epoch})`);
     for (const { node, reason } of lostSlaves) {
       const attached = [...(this.#sessions.get(node) ?? [])].filter((session) => !session.guarded);
-      this.#cutAll(attached, `node ${node} is no healthy slave any more: ${reason}`);
+      this.#cutAll(attached, `node ${node} is no longer a healthy replica: ${reason}`);
     }
   }
 
-  /** Sessions of a pool never connect anew by themselves. */
+  /** Closes the sessions on replicas that lag too much, because a pool never reconnects by itself. */
   #cutLateReplicas(): void {
     const { lagMsMax } = this.limits;
     const now = this.clock.now();
@@ -170,7 +170,7 @@ export class ProxyPort implements ConnectionHost {
     }
   }
 
-  /** All sessions with a master: the lease bound passed long ago and nobody said a word. */
+  /** Closes all sessions on a master. It is called when the lease bound has passed long ago without any news. */
   cutGuarded(reason: string): void {
     for (const sessions of this.#sessions.values()) {
       this.#cutAll(
@@ -197,7 +197,7 @@ export class ProxyPort implements ConnectionHost {
     if (this.#discarded.length === 1) setImmediate(() => this.#destroyDiscarded());
   }
 
-  /** In slices, so that clients which come back meanwhile are served. */
+  /** Destroys discarded wires in slices, so that clients which reconnect meanwhile are served. */
   #destroyDiscarded(): void {
     for (const wire of this.#discarded.splice(0, DISCARD_SLICE)) wire.destroy();
     if (this.#discarded.length > 0) setImmediate(() => this.#destroyDiscarded());
@@ -217,7 +217,7 @@ export class ProxyPort implements ConnectionHost {
 
   fallsBack(waitedEnough: boolean): boolean {
     const now = this.clock.now();
-    // A replica may be back in a moment. Once that hope has failed, new clients no longer wait for it.
+    // A replica may be back in a moment. Once none has come for `readWaitMs`, new clients no longer wait.
     const due = waitedEnough || now - (this.#noReplicaSince ?? Number.POSITIVE_INFINITY) >= this.limits.readWaitMs;
     return due && this.fallback !== null && routeWrite(this.#view, now, this.clock.wall()).kind === 'target';
   }

@@ -8,36 +8,36 @@ import { staged } from './staging.ts';
 import type { Wire, WireOwner } from './wire.ts';
 
 /**
- * Within TLS a login that succeeds, and is followed by nothing, looks like one that takes long. By then it counts as over, so that a pool of
- * a hundred sessions is there again soon after a failover.
+ * Inside TLS, a successful login followed by silence looks like a slow login. After this time it counts as finished, so
+ * that a pool of a hundred connections is back soon after a failover.
  */
 const OPAQUE_LOGIN_MS = 1_500;
-/** How long a server may go on answering a client that has closed its side; one that is gone altogether looks the same. */
+/** How long a server may go on answering a client that has closed its side. A client that is gone looks the same. */
 const HALF_CLOSED_MS = 60_000;
 
 export type SpliceOptions = Readonly<{
   client: Wire;
   server: Wire;
-  /** What the client had sent already. */
+  /** What the client sent before the server spoke. */
   early: readonly Buffer[];
   node: number;
-  /** Of a session with a master: what the server says may be sent on only under it (I5). */
+  /** Set for a session on a master, whose answers may be forwarded only under its lease (I5). */
   lease: Readonly<{ guard: LeaseGuard; confirmer: ReadConfirmer | null; epoch: number }> | null;
   readBuffer: Buffer;
   clock: Clock;
   handshakeMs: number;
-  /** The server has let the client in, or would have closed by now. Once. */
+  /** Called once when the server has accepted the login, or would have closed the connection by now. */
   loggedIn: () => void;
-  /** The client is gone. */
+  /** Called when the client is gone. */
   over: () => void;
-  /** No more comes from the server, and the client's wire has all there was; `last` is to follow. */
+  /** Called when the server has ended and all its bytes are queued for the client. `last` should follow them. */
   ended: (last: Buffer | null) => void;
   cut: (reason: string, farewell: Buffer | null) => void;
 }>;
 
 /**
- * Two wires and the bytes between them. While one side does not take what it gets, the other one is not read: at most one chunk
- * each way is ours. Only packet headers of the server are looked at (packet-tracker.ts).
+ * Relays bytes between a client and a server. While one side does not accept more, the other is not read, so at most
+ * one chunk is buffered in each direction. Only the beginning of each packet is inspected (packet-tracker.ts).
  *
  *   server ──read──► lease guard ──► [held until a majority confirms] ──► tracker ──► client
  *   client ──read──► tracker ──► server
@@ -68,7 +68,7 @@ export class Splice implements WireOwner, ReadHolder {
   }
 
   onBytes(wire: Wire, length: number): void {
-    // Copied: where the kernel takes only some of it, the rest waits until after the next read into the buffer.
+    // The bytes are copied, because what the kernel does not take at once must survive the next read into the buffer.
     const bytes = staged(this.#options.readBuffer, length);
     if (wire === this.#server) this.#fromServer(bytes);
     else this.#toServer(bytes);
@@ -81,7 +81,7 @@ export class Splice implements WireOwner, ReadHolder {
     } else if (reason !== '') {
       this.#options.over();
     } else {
-      // Half-closed: what it asked before is still answered.
+      // The client has closed only its direction, so its earlier requests are still answered.
       this.#server.end();
       this.#cancelHalfClosed = this.#options.clock.after(HALF_CLOSED_MS, this.#options.over);
     }
@@ -94,21 +94,21 @@ export class Splice implements WireOwner, ReadHolder {
 
   #toServer(bytes: Buffer): void {
     this.#tracker.fromClient(bytes);
-    // A server that takes nothing any more may have said why: what it sent is read to its end, what the client sends is dropped.
-    if (this.#server.write(bytes) === 'queued') this.#client.pause(); // until onDrained
+    // A server that accepts nothing more may have said why. So we read it to its end, and drop what the client sends.
+    if (this.#server.write(bytes) === 'queued') this.#client.pause(); // `onDrained` resumes it.
   }
 
   #fromServer(bytes: Buffer): void {
     const { lease, node } = this.#options;
     if (lease !== null) {
-      // I5: the clock is looked at after the bytes were read from the master's socket, for each chunk.
+      // I5: the clock is checked for each chunk, after it was read from the master's socket.
       if (!lease.guard.mayForward(lease.epoch)) {
         this.#cut(`the lease of node ${node} (epoch ${lease.epoch}) is not confirmed`);
         return;
       }
       if (this.#held !== null && lease.confirmer !== null) {
         this.#held.add(lease.confirmer.hold(this), Buffer.from(bytes));
-        if (this.#held.full) this.#server.pause(); // until confirmed
+        if (this.#held.full) this.#server.pause(); // `confirmed` resumes it.
         return;
       }
     }
@@ -120,11 +120,11 @@ export class Splice implements WireOwner, ReadHolder {
     if (!this.#letIn) this.#lookAtLogin();
     const written = this.#client.write(bytes);
     if (written === 'queued')
-      this.#server.pause(); // until onDrained
+      this.#server.pause(); // `onDrained` resumes it.
     else if (written === 'failed') this.#options.over();
   }
 
-  /** ReadHolder: a majority has answered. */
+  /** Releases what a majority has confirmed, or ends the session if the epoch is over. */
   confirmed(ticket: number, epoch: number): boolean {
     const held = this.#held;
     const { lease, node } = this.#options;
@@ -151,7 +151,7 @@ export class Splice implements WireOwner, ReadHolder {
     this.#options.loggedIn();
   }
 
-  /** mysqld died, or ended this session. A client that waits for nothing would only see the end of the stream. */
+  /** mysqld has died or ended this session. An idle client gets an error packet that says so. */
   #serverEnded(): void {
     const { node, ended } = this.#options;
     const last = encodeSessionOver(`mysqld of node ${node} is gone, or has ended the session`);
@@ -162,7 +162,9 @@ export class Splice implements WireOwner, ReadHolder {
     this.#options.cut(reason, encodeSessionOver(reason));
   }
 
-  /** Tells the client, where that is possible. What the kernel does not take at once is not worth waiting for. */
+  /**
+   * Sends the client a last error packet if that is possible. We do not wait for what the kernel does not take at once.
+   */
   farewell(packet: Buffer | null): void {
     const last = packet === null || this.#client.queued ? null : this.#tracker.interject(packet);
     if (last !== null) this.#client.write(last);
@@ -174,7 +176,7 @@ export class Splice implements WireOwner, ReadHolder {
       return;
     }
     const { handshakeMs, ended } = this.#options;
-    // Held back by a majority that does not answer: the client has not even been greeted.
+    // The greeting is still held back, because no majority answers.
     if (this.#client.bytesWritten === 0) {
       ended(encodeRefusal('NO_MASTER', `no majority confirms the master within handshake_ms = ${handshakeMs}`));
       return;
@@ -183,7 +185,7 @@ export class Splice implements WireOwner, ReadHolder {
     ended(this.#tracker.betweenPackets ? last : null);
   }
 
-  /** Nothing passes any more. The wires are their owner's again. */
+  /** Stops the splice's timers. The wires belong to the connection again. */
   close(): void {
     this.#cancelLogin();
     this.#cancelHalfClosed();

@@ -4,31 +4,34 @@ import { PhxError } from '../../base/errors.ts';
 import { keepStaged } from './staging.ts';
 
 /**
- * One TCP connection as the splice needs it, below Node's streams: bytes are read into a buffer all connections of a worker
- * share, and written with one system call while the kernel takes them. What differs from a net.Socket:
+ * A TCP connection for the splice, below Node's streams. Bytes are read into a buffer that all connections of a worker
+ * share, and are written with one system call as long as the kernel takes them. It differs from net.Socket in two ways:
  *
- *   - nothing is allocated and no event is made for a read or a write (streams cost as much as the two system calls);
- *   - a write that fails does not end the reading. Who closes with unread bytes resets the connection: the next write fails, while
- *     his last words (mysqld's error 1153 for a packet that is too large) still lie in our kernel. Linux gives them out after a reset.
+ * - A read or write allocates nothing and emits no event. Streams cost as much as the two system calls.
+ * - A failed write does not end the reading. A peer that closes with unread bytes resets the connection, and our next
+ *   write fails. Its last packet, such as mysqld's error 1153, is then still in our kernel, and Linux delivers it after
+ *   the reset.
  *
- * It uses what Node's own net.Socket stands on, which is no public interface: Node 24 comes with the package, and the tests
- * of the proxy fail where this changes.
+ * It uses the internals of net.Socket, which are not a public interface. Node 24 comes with the package, and the
+ * proxy's tests fail if those internals change.
  */
 export interface WireOwner {
-  /** `length` bytes lie at the beginning of the read buffer, until this returns. */
+  /** The read buffer begins with `length` new bytes, which stay valid until this returns. */
   onBytes(wire: Wire, length: number): void;
-  /** Nothing more will come: the other side has closed its direction (''), or why the connection is gone. Once. */
+  /** Called once when nothing more will come. `reason` is '' if the peer has closed its direction in an orderly way. */
   onReadEnd(wire: Wire, reason: string): void;
-  /** After a write that returned 'queued': the kernel has taken all of it. */
+  /** Called after a write that returned 'queued', once the kernel has taken all of it. */
   onDrained(wire: Wire): void;
 }
 
-/** 'sent': the kernel has it all. 'queued': the rest waits in us. 'failed': the other side takes nothing any more. */
+/**
+ * With 'sent' the kernel has all bytes, with 'queued' some wait in this process, and with 'failed' the peer is gone.
+ */
 export type Written = 'sent' | 'queued' | 'failed';
 
-/** node:net's handle: libuv's stream. Errors are negative numbers. */
+/** The handle behind a net.Socket, which is a libuv stream. Errors are negative numbers. */
 type Handle = {
-  /** What net.Socket looks at before it starts reading by itself. */
+  /** net.Socket checks this before it starts reading by itself. */
   reading: boolean;
   onread: () => void;
   useUserBuffer(buffer: Buffer): void;
@@ -39,7 +42,7 @@ type Handle = {
 };
 type WriteRequest = {
   handle: Handle;
-  /** Kept from the garbage collector: libuv has only their address. */
+  /** Keeps the bytes from the garbage collector, because libuv holds only their address. */
   buffer: Buffer;
   oncomplete(status: number): void;
 };
@@ -67,14 +70,14 @@ function streamBinding(): StreamBinding {
 const { WriteWrap, ShutdownWrap, streamBaseState, kReadBytesOrError, kLastWriteWasAsync } = streamBinding();
 const UV_EOF = -4095;
 
-/** A write that is done at once leaves its request as it was: one serves for all of them. */
+/** A write that completes at once leaves its request unchanged, so all such writes share one. */
 let request = new WriteWrap();
 
 const NOBODY: WireOwner = { onBytes() {}, onReadEnd() {}, onDrained() {} };
 
 export class Wire {
   readonly #socket: Socket;
-  /** Who hears of it. */
+  /** Receives the wire's events. */
   owner: WireOwner = NOBODY;
   #handle: Handle | null = null;
   #reading = false;
@@ -84,25 +87,25 @@ export class Wire {
   #bytesWritten = 0;
   #writeFailed = false;
 
-  /** `socket`: connected or being connected, and paused from the start on (pauseOnConnect, pause()); ours alone from now on. */
+  /** `socket` is connected or connecting, and must be paused. Once `start` is called, only the wire may use it. */
   constructor(socket: Socket) {
     this.#socket = socket;
-    socket.on('error', () => {}); // of connecting, which who connects hears too
+    socket.on('error', () => {}); // The code that connects has its own listener for errors.
   }
 
-  /** Of a socket that is connected: begins to read. `readBuffer` stays the caller's, who may use it for all. */
+  /** Begins to read from a connected socket. The caller may use the same `readBuffer` for all wires. */
   start(readBuffer: Buffer): void {
     const { _handle: handle } = this.#socket as unknown as { _handle: Handle | null };
-    if (handle === null) return; // destroyed: its 'close' is on the way
+    if (handle === null) return; // The socket is destroyed, and its 'close' event will follow.
     this.#handle = handle;
-    handle.readStop(); // it may have been read as a stream until now
+    handle.readStop(); // It may have been read as a stream until now.
     handle.reading = true;
     handle.useUserBuffer(readBuffer);
     handle.onread = () => this.#onRead();
     this.resume();
   }
 
-  /** Some of what was written waits in us. */
+  /** True while written bytes wait for the kernel to take them. */
   get queued(): boolean {
     return this.#queued > 0;
   }
@@ -111,17 +114,17 @@ export class Wire {
     return this.#bytesRead;
   }
 
-  /** Handed to us to be written. */
+  /** Includes the bytes that are still queued. */
   get bytesWritten(): number {
     return this.#bytesWritten;
   }
 
-  /** Nothing more will come. */
+  /** True once nothing more will come. */
   get readEnded(): boolean {
     return this.#readEnded;
   }
 
-  /** `bytes` must stay as they are until they are taken: 'sent', or onDrained. Staged bytes are kept for so long. */
+  /** `bytes` must not change until 'sent' is returned or `onDrained` is called. Staged bytes are kept for that long. */
   write(bytes: Buffer): Written {
     const handle = this.#handle;
     if (handle === null || this.#writeFailed) return 'failed';
@@ -157,7 +160,10 @@ export class Wire {
     this.#handle.readStart();
   }
 
-  /** Closes our direction behind what is queued; `done` once all of that is with the kernel, or cannot be, unless destroyed. */
+  /**
+   * Closes our direction after what is queued. Calls `done` once that is sent or has failed, unless the wire is
+   * destroyed.
+   */
   end(done: () => void = () => {}): void {
     const handle = this.#handle;
     if (handle === null) return;
@@ -168,12 +174,12 @@ export class Wire {
     if (handle.shutdown(last) !== 0) done();
   }
 
-  /** Nobody hears of it any more; what it reads is dropped. */
+  /** Detaches the owner. Whatever is read from now on is dropped. */
   abandon(): void {
     this.owner = NOBODY;
   }
 
-  /** Both directions, at once. */
+  /** Closes both directions at once. */
   destroy(): void {
     this.#handle = null;
     this.#reading = false;

@@ -5,44 +5,46 @@ import type { View } from '../../proto/binlogsvr-types.ts';
 type LeaseKnown = Readonly<{ askedAt: MonoMs; until: MonoMs; untilWall: number }>;
 
 /**
- * What this host's proxy believes about the cluster, from reports of every node's binlogsvr. Pure: events in, state out.
+ * What this node's proxy knows about the cluster, from the reports of every node's binlogsvr. The functions in
+ * master-view.ts derive each new state from an event, without I/O.
  *
  *   epoch E:   elected ──own agent serves writes in E, lease runs──► master ──┐
  *      ▲          │                                                           │ any node shows E fenced
  *      │          └───────────────── any node shows E fenced ──► closed ◄─────┘
  *      └────────────────── any node shows an epoch > E ───────────┘
  *
- * Within an epoch "closed" is final: a node that has not applied the fence yet still shows it open. Only the elected
- * node's own report makes it the master; only its own word, counted from the time of asking, says how long its lease runs.
+ * A closed epoch stays closed, even though a node that has not applied the fence yet still reports it as open. A node
+ * counts as master only by its own report. Only its own answer, counted from when we asked, says how long its lease
+ * runs.
  */
 export type ClusterKnown = Readonly<{
   self: number;
-  /** This node is no member any more: its proxy sends nobody anywhere. */
+  /** This node is no longer a member, so its proxy routes no client anywhere. */
   removed: boolean;
-  /** What the configuration says, for what the log does not. */
+  /** The configured nodes, which supply whatever the log does not say about a member. */
   configured: readonly NodeAddress[];
-  /** Of the members in `nodes`; 0: they are the configured ones. */
+  /** The version of the member list in `nodes`, or 0 if those are the configured nodes. */
   configVersion: number;
   times: MasterViewTimes;
   nodes: readonly NodeKnown[];
   epoch: number;
   elected: number;
   closed: boolean;
-  /** The elected node's own agent said so in `epoch`, in its newest report. */
+  /** The newest report of the elected node's own agent says that it serves writes in `epoch`. */
   claimed: boolean;
-  /** The elected node's words on what it does while it does not serve. */
+  /** What the elected node says it is doing while it does not serve writes. */
   claimReason: string;
   lease: LeaseKnown | null;
 }>;
 
 export type MasterViewTimes = Readonly<{
-  /** Taken off each lease bound: difference in clock rate over one lease. */
+  /** Subtracted from each lease bound, to allow for clocks that run at different rates. */
   leaseMarginMs: number;
-  /** A slave leaves the rotation this long after its report stream broke ... */
+  /** A replica gets no new connections this long after its report stream has broken. */
   streamLostMs: number;
-  /** ... or after its last report on a stream that looks whole (they come every 500 ms at least). */
+  /** The same after its last report on a stream that looks intact. Reports come at least every 500 ms. */
   silentMs: number;
-  /** Read-only sessions on a slave are over when it has not been a healthy one for this long. */
+  /** Read-only connections to a replica are closed when it has been unhealthy for this long. */
   replicaLostMs: number;
 }>;
 
@@ -50,10 +52,10 @@ export type NodeKnown = Readonly<{
   address: NodeAddress;
   view: View | null;
   viewAt: MonoMs;
-  /** The last report that said it is a healthy slave; null: none did. */
+  /** When it last reported that it is a healthy replica, or null if it never did. */
   servedAt: MonoMs | null;
-  /** When its report stream broke; null while it runs. */
+  /** When its report stream broke, or null while the stream is intact. */
   lostAt: MonoMs | null;
-  /** Some node had applied `appendSeq` at `since`, this one had not: it has been behind since then. */
+  /** At `since`, another node had applied `appendSeq` and this one had not. It has been behind since then. */
   behind: Readonly<{ appendSeq: number; since: MonoMs }> | null;
 }>;

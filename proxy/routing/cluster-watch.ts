@@ -20,18 +20,18 @@ import { type FromProxy, NO_VIEW, type ProxyView, type ToProxy } from './view.ts
 
 const RESUBSCRIBE_MS_MIN = 100;
 const RESUBSCRIBE_MS_MAX = 1000;
-/** Views that differ only in the lease bound are told no more often than this. */
+/** Views that differ only in the lease bound are published at most this often. */
 const LEASE_NEWS_MS = 100;
-/** How often things that happen by waiting (a silent node, a bound running out) are noticed. */
+/** How often we check for a node that has fallen silent, or a lease bound that has passed. */
 const TICK_MS = 250;
-/** Asked again this soon while the elected node says it holds no lease yet, or does not answer. */
+/** We ask again this soon while the elected node holds no lease yet, or does not answer. */
 const LEASE_RETRY_MS = 50;
 const POSITION_TRIES = 2;
 
 type Watch = Readonly<{ address: NodeAddress; client: BinlogsvrClient; end: () => Promise<void> }>;
 
 export type ClusterWatchOptions = Readonly<{
-  /** As configured; the members of the log replace them as soon as a node tells. */
+  /** The configured nodes. The log's members replace them as soon as a node reports those. */
   nodes: readonly NodeAddress[];
   self: NodeAddress;
   connect: (node: NodeAddress) => BinlogsvrClient;
@@ -40,7 +40,7 @@ export type ClusterWatchOptions = Readonly<{
   log: Logger;
 }>;
 
-/** Watches the binlogsvr of every member and tells this node's proxy workers what changed. Lives in the supervisor. */
+/** Runs in the supervisor, watches every member's binlogsvr, and tells this node's proxy workers what has changed. */
 export class ClusterWatch implements AsyncDisposable {
   readonly #lease: LeaseTimes;
   readonly #clock: Clock;
@@ -63,7 +63,7 @@ export class ClusterWatch implements AsyncDisposable {
     this.#lease = options.lease;
     this.#clock = options.clock;
     this.#log = options.log;
-    // Rates of two hosts' clocks differ by far less than 1 %; takeover waits 10 % and more.
+    // The clock rates of two hosts differ by far less than 1 %, and a takeover waits at least 10 % longer.
     const times = { ...MASTER_VIEW_TIMES, leaseMarginMs: options.lease.leaseMs / 100 };
     this.#known = initialKnown(options.nodes, options.self.id, times);
     this.#connect = options.connect;
@@ -75,14 +75,14 @@ export class ClusterWatch implements AsyncDisposable {
     return this.#view;
   }
 
-  /** Calls `listener` with the view of now and with each new one; the result ends that. */
+  /** Calls `listener` with the current view and with each new one. Returns a function that unsubscribes. */
   onView(listener: (view: ProxyView) => void): () => void {
     this.#listeners.add(listener);
     listener(this.#view);
     return () => this.#listeners.delete(listener);
   }
 
-  /** The newest epoch by the word of a majority, asked after this call. Never rejects. */
+  /** Returns the newest epoch according to a majority that is asked after this call. Never rejects. */
   confirmEpoch(): Promise<Confirmation> {
     return this.#confirmer.ask();
   }
@@ -131,7 +131,7 @@ export class ClusterWatch implements AsyncDisposable {
     await Promise.all([...this.#watches.values()].map((watch) => watch.end()));
   }
 
-  /** The nodes of the log are watched, others not any more. */
+  /** Starts watching new members, and stops watching nodes that are no longer members. */
   #watchAll(): void {
     const { nodes } = this.#known;
     for (const [id, watch] of this.#watches) {
@@ -155,7 +155,7 @@ export class ClusterWatch implements AsyncDisposable {
     }
   }
 
-  /** Reads one node's reports, again and again. Never rejects. */
+  /** Reads one node's reports, and subscribes again whenever the stream ends. Never rejects. */
   async #watch(node: NodeAddress, client: BinlogsvrClient, signal: AbortSignal): Promise<void> {
     let waitMs = RESUBSCRIBE_MS_MIN;
     let heard = false;
@@ -182,7 +182,7 @@ export class ClusterWatch implements AsyncDisposable {
       try {
         await delay(this.#clock, waitMs, signal);
       } catch {
-        return; // closing
+        return; // The watch is being closed.
       }
       waitMs = Math.min(waitMs * 2, RESUBSCRIBE_MS_MAX);
     }
@@ -201,7 +201,7 @@ export class ClusterWatch implements AsyncDisposable {
     this.#publish();
   }
 
-  /** Asks the holder for its lease now and from now on; a newer turn ends the older one's repetition. */
+  /** Asks the holder for its lease, now and at intervals. A newer call stops the repetition of an older one. */
   #ask(): void {
     this.#cancelAsk();
     this.#askTurn += 1;
@@ -209,7 +209,7 @@ export class ClusterWatch implements AsyncDisposable {
     const holder = leaseHolderOf(this.#known);
     const client = holder === null ? undefined : this.#watches.get(holder)?.client;
     if (client === undefined) return;
-    // Both clocks are read before the question leaves: whatever delays it or its answer only shortens the bound (I5).
+    // Both clocks are read before the request is sent, so any delay can only shorten the bound (I5).
     const askedAt = this.#clock.now();
     const askedWall = this.#clock.wall();
     const again = (ms: number): void => {
@@ -220,14 +220,14 @@ export class ClusterWatch implements AsyncDisposable {
         if (this.#stop.signal.aborted) return;
         this.#learn({ kind: 'lease', askedAt, askedWall, reply });
         const holds = reply.epoch === this.#known.epoch && reply.remainingMs > 0;
-        // A holder whose renewals are late grants little: the next answer has to be there before that is used up.
+        // If the holder's renewals are late, little of its lease is left. The next answer must arrive before that ends.
         again(holds ? Math.min(this.#lease.leaseMs / 4, reply.remainingMs / 2) : LEASE_RETRY_MS);
       },
-      () => again(LEASE_RETRY_MS), // the bound runs out by itself; the view's reason then says so
+      () => again(LEASE_RETRY_MS), // The bound expires by itself, and the view then gives the reason.
     );
   }
 
-  /** Passed by this node's own binlogsvr, or if that is away by the master's. */
+  /** Passes a quorum barrier at this node's own binlogsvr, or at the master's if ours is unavailable. */
   async #barrier(): Promise<View> {
     const clients = [this.#known.self, this.#known.elected].map((id) => this.#watches.get(id)?.client);
     let failure: unknown = new PhxError('UNAVAILABLE', 'confirm the epoch: no binlogsvr to ask');

@@ -4,20 +4,20 @@ import type { View } from '../../proto/binlogsvr-types.ts';
 import type { Confirmation } from './read-confirmer.ts';
 
 /**
- * Which epoch is the newest, by the word of a majority: answers the workers' questions (read-confirmer.ts) by quorum barriers. A
- * question is answered only by a barrier that begins after it; whatever was chosen before a barrier began, an election for
- * one, is applied by the binlogsvr that passed it. So an epoch that is still the newest in its view was so when the question was
- * put, whatever any clock says: what had been read from that epoch's master by then had missed no acknowledged commit.
+ * Answers the workers' requests (read-confirmer.ts) for the newest epoch, with quorum barriers. A request is answered
+ * only by a barrier that begins after it. The binlogsvr that passes a barrier has applied everything chosen before the
+ * barrier began, including any election. So an epoch that is still the newest there was also the newest when the
+ * request was made, whatever any clock says. What had been read from that epoch's master by then cannot have missed an
+ * acknowledged commit.
  *
- *   ask, ask ──► barrier 1        one at a time; who asks while it runs is answered by the next one
- *        ask, ask ───────► barrier 2
+ * One barrier runs at a time. All requests that arrive meanwhile share the next one.
  */
 export class EpochConfirmer {
   readonly #barrier: () => Promise<View>;
   #running: Promise<Confirmation> | null = null;
   #next: Promise<Confirmation> | null = null;
 
-  /** `barrier`: of any member, rejects when no majority answers in time. */
+  /** `barrier` may be passed at any member. It rejects if no majority answers in time. */
   constructor(barrier: () => Promise<View>) {
     this.#barrier = barrier;
   }

@@ -3,15 +3,16 @@ import type { Clock } from '../../base/ports.ts';
 import type { ProxyView } from './view.ts';
 
 /**
- * Invariant I5 for one worker: may bytes just read from the master's socket be sent on? Asked AFTER the read, once per
- * chunk, hence plain numbers. A worker that was frozen holds an old view, whose bound has then passed: it forwards nothing.
+ * Enforces invariant I5 for one worker: it decides whether bytes that were just read from the master's socket may be
+ * forwarded. It is asked after the read and for every chunk, so it keeps plain numbers. A worker that was frozen holds
+ * an old view whose bound has passed, and therefore forwards nothing.
  */
 export class LeaseGuard {
   readonly #clock: Clock;
   #epoch = 0;
   #untilMs = 0;
   #untilWallMs = 0;
-  /** When the wall clock was first found beyond its bound. */
+  /** When the wall clock was first seen beyond its bound. */
   #wallOverAt: MonoMs | null = null;
 
   constructor(clock: Clock) {
@@ -25,14 +26,15 @@ export class LeaseGuard {
     this.#untilWallMs = over ? 0 : view.readUntilWall;
   }
 
-  /** `epoch`: the one the session was opened under. */
+  /** `epoch` is the one in which the session was opened. */
   mayForward(epoch: number): boolean {
     return epoch === this.#epoch && this.#clock.now() <= this.#untilMs && this.#clock.wall() <= this.#untilWallMs;
   }
 
   /**
-   * For how long the bound has been over; not above 0 while it runs. Only for who is patient, and asks again and again: by the wall clock
-   * that counts from when it was first seen, as a clock that was set forward says nothing of how long the holder has been silent.
+   * Returns how long ago the bound passed, or at most 0 while it holds. Callers must poll it. By the wall clock the
+   * time counts from when we first saw the bound passed, because a clock that was set forward says nothing about how
+   * long the holder has been silent.
    */
   pastMs(): number {
     const now = this.#clock.now();

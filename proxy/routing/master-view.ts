@@ -1,3 +1,4 @@
+/** Derives from the nodes' reports who is master, and makes the view that the proxy workers route by. */
 import type { MonoMs } from '../../base/brands.ts';
 import { unreachable } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
@@ -18,7 +19,7 @@ export const MASTER_VIEW_TIMES: MasterViewTimes = {
 export type ClusterEvent =
   | Readonly<{ kind: 'view'; at: MonoMs; view: View }>
   | Readonly<{ kind: 'lost'; at: MonoMs; node: number }>
-  /** Asked at `askedAt`/`askedWall`, both read before the question was sent. */
+  /** `askedAt` and `askedWall` were both read before the request was sent. */
   | Readonly<{ kind: 'lease'; askedAt: MonoMs; askedWall: number; reply: LeaseReply }>;
 
 export function initialKnown(
@@ -76,7 +77,7 @@ function learnView(known: ClusterKnown, at: MonoMs, view: View): ClusterKnown {
   if (view.epoch === next.epoch) {
     if (!view.open && !next.closed) next = { ...next, closed: true, claimed: false, lease: null };
     if (view.node === next.elected && view.open && !next.closed && view.agent !== null) {
-      // A missing agent report (binlogsvr restarted) takes nothing back: the lease bound ends what is no longer true.
+      // A missing agent report, as after a restart of binlogsvr, changes nothing. The lease bound ends a stale claim.
       const { agent } = view;
       const claimed = agent.servingWrites && agent.epoch === view.epoch;
       const claimReason = claimed ? '' : `${agent.role}${agent.reason === '' ? '' : `, ${agent.reason}`}`;
@@ -91,7 +92,7 @@ function learnView(known: ClusterKnown, at: MonoMs, view: View): ClusterKnown {
   return { ...next, nodes: measureBehind(next.nodes, at) };
 }
 
-/** The members of the log replace the configured nodes, a newer configuration an older one; this node itself always stays. */
+/** The log's members replace the configured nodes, and a newer member list an older one. This node always stays. */
 function learnMembers(known: ClusterKnown, { members, configVersion = 0 }: View): ClusterKnown {
   if (members === undefined || members.length === 0 || configVersion <= known.configVersion) return known;
   const addresses = nodesOf(members, known.configured);
@@ -104,7 +105,7 @@ function learnMembers(known: ClusterKnown, { members, configVersion = 0 }: View)
   return { ...known, configVersion, nodes: [...nodes, ...stays] };
 }
 
-/** A node cut off from its peers sees no lag of its own: compare what each node has applied with the furthest one. */
+/** A node that is cut off from its peers sees no lag of its own, so each node is compared with the furthest one. */
 function measureBehind(nodes: readonly NodeKnown[], at: MonoMs): readonly NodeKnown[] {
   let furthest = 0;
   for (const node of nodes) furthest = Math.max(furthest, node.view?.appendSeq ?? 0);
@@ -119,7 +120,7 @@ function measureBehind(nodes: readonly NodeKnown[], at: MonoMs): readonly NodeKn
 function learnLease(known: ClusterKnown, askedAt: MonoMs, askedWall: number, reply: LeaseReply): ClusterKnown {
   if (reply.epoch !== known.epoch || known.closed) return known;
   if (reply.node !== known.elected && ruleHolds('only-the-holder-states-its-lease')) return known;
-  // The newest question counts, even where its answer is shorter (a lease given back); answers may overtake each other.
+  // Answers may overtake each other. The newest request counts, even if its lease is shorter because it was released.
   if (known.lease !== null && askedAt < known.lease.askedAt) return known;
   const leftMs = Math.max(0, reply.remainingMs - known.times.leaseMarginMs);
   const lease = { askedAt, until: (askedAt + leftMs) as MonoMs, untilWall: askedWall + leftMs };
@@ -130,12 +131,15 @@ function replaceNode(known: ClusterKnown, id: number, change: (node: NodeKnown) 
   return { ...known, nodes: known.nodes.map((node) => (node.address.id === id ? change(node) : node)) };
 }
 
-/** The node whose lease to ask for, or null. It is asked from its election on, so that the bound is there when it opens. */
+/**
+ * Returns the node to ask for its lease, or null. We ask from its election on, so that the bound is known when it
+ * opens.
+ */
 export function leaseHolderOf(known: ClusterKnown): number | null {
   return known.closed || known.elected === 0 ? null : known.elected;
 }
 
-/** What workers are to know at `now`. `seq` is the caller's. */
+/** Returns the view for the workers at `now`. The caller adds `seq`. */
 export function proxyViewOf(known: ClusterKnown, now: MonoMs, wall: number): Omit<ProxyView, 'seq'> {
   const { epoch, closed, lease } = known;
   if (known.removed) {
@@ -189,7 +193,9 @@ function whyNoMaster(known: ClusterKnown, now: MonoMs): string {
   return `node ${elected} (epoch ${epoch}) does not confirm its lease; waiting for it or for an election${without}${missing}`;
 }
 
-/** Equal but for `seq` and the lease bound. Lag counts in steps of a second, or no view would ever equal the one before. */
+/**
+ * Compares two views, ignoring `seq` and the lease bound. Lag counts in whole seconds, or no two views would be equal.
+ */
 export function sameView(a: Omit<ProxyView, 'seq'>, b: Omit<ProxyView, 'seq'>): boolean {
   return (
     a.epoch === b.epoch &&
@@ -200,9 +206,9 @@ export function sameView(a: Omit<ProxyView, 'seq'>, b: Omit<ProxyView, 'seq'>): 
     a.lostSlaves.length === b.lostSlaves.length &&
     a.lostSlaves.every(({ node }, i) => node === b.lostSlaves[i]?.node) &&
     a.slaves.length === b.slaves.length &&
-    a.slaves.every((slave, i) => {
+    a.slaves.every((replica, i) => {
       const other = b.slaves[i];
-      return slave.node === other?.node && Math.floor(slave.lagMs / 1000) === Math.floor(other.lagMs / 1000);
+      return replica.node === other?.node && Math.floor(replica.lagMs / 1000) === Math.floor(other.lagMs / 1000);
     })
   );
 }

@@ -1,41 +1,44 @@
 import type { Clock } from '../../base/ports.ts';
 
-/** What a majority said: `epoch` was the newest, and open, at some time after the question; 0: no majority answered, and why. */
+/**
+ * A majority's answer: `epoch` was the newest and open at some time after the request. If no majority answered, `epoch`
+ * is 0 and `reason` says why.
+ */
 export type Confirmation = Readonly<{ epoch: number; reason: string }>;
 
-/** A session that holds back what it read. */
+/** A session that holds back what it has read from the master. */
 export interface ReadHolder {
-  /** What was read under `ticket` or an earlier one is confirmed for `epoch`; true while it still holds something. */
+  /** Confirms for `epoch` what was read up to `ticket`. Returns true if the session still holds something. */
   confirmed(ticket: number, epoch: number): boolean;
 }
 
-/** After a question no majority answered. */
+/** The pause after a request that no majority answered. */
 const RETRY_MS = 50;
 
 /**
- * `fresh_reads = "quorum"`, for those who do not trust clocks: what is read from the master's socket is held back until a
- * majority has confirmed, asked after it was read, that the session's epoch is still the newest. One question is under way at a
- * time and serves all sessions of the worker; what is read meanwhile waits for the next one.
+ * Implements `fresh_reads = "quorum"`, which trusts no clock. What is read from the master's socket is held back until
+ * a majority, asked after the read, confirms that the session's epoch is still the newest. One request is in flight at
+ * a time and serves all sessions of the worker. What is read meanwhile waits for the next one.
  *
- *   read (ticket n+1) ──► question n+1 leaves ──► answer ──► forwarded, or the session is cut
- *                 └─ read later: ticket n+2 ─► question n+2, once n+1 was answered
+ *   read (ticket n+1) ──► request n+1 is sent ──► answer ──► forwarded, or the session is closed
+ *                 └─ read later: ticket n+2 ─► request n+2, once n+1 was answered
  */
 export class ReadConfirmer {
   readonly #clock: Clock;
   readonly #ask: (ticket: number) => void;
   readonly #holders = new Set<ReadHolder>();
-  /** Of the last question that left. */
+  /** The ticket of the last request that was sent. */
   #asked = 0;
   #state: 'idle' | 'soon' | 'asking' = 'idle';
   #cancel: () => void = () => {};
 
-  /** `ask` sends the question; its answer comes by answered(). */
+  /** `ask` sends a request, whose answer comes back through `answered`. */
   constructor(clock: Clock, ask: (ticket: number) => void) {
     this.#clock = clock;
     this.#ask = ask;
   }
 
-  /** `holder` has just read something; the ticket under which that is confirmed. */
+  /** Registers that `holder` has just read something. Returns the ticket that will confirm it. */
   hold(holder: ReadHolder): number {
     this.#holders.add(holder);
     if (this.#state === 'idle') {
@@ -45,7 +48,7 @@ export class ReadConfirmer {
     return this.#asked + 1;
   }
 
-  /** `holder` is over. */
+  /** Called when the session of `holder` has ended. */
   forget(holder: ReadHolder): void {
     this.#holders.delete(holder);
   }

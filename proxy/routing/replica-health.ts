@@ -3,9 +3,9 @@ import type { View } from '../../proto/binlogsvr-types.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
 import type { LostReplica, ReplicaBackend } from './view.ts';
 
-/** Which nodes are healthy slaves at a moment, and which have not been for so long that sessions on them are over. */
+/** Decides which nodes are healthy replicas, and which have been unhealthy for so long that their sessions must end. */
 
-/** Its agent says so, and binlogsvr has heard from that agent; nobody has taken it out of service. */
+/** A node serves reads if its agent is alive and says so, and the node is not in maintenance. */
 export const servesReads = ({ agent, agentAlive, membership }: View): boolean =>
   agent !== null && agentAlive && agent.servingReads && agent.role !== 'master' && !membership?.maintenance;
 
@@ -18,13 +18,13 @@ function freshUntil(times: MasterViewTimes, { viewAt, lostAt }: NodeKnown): numb
 }
 
 export function replicasOf(known: ClusterKnown, now: MonoMs): readonly ReplicaBackend[] {
-  const slaves: ReplicaBackend[] = [];
+  const replicas: ReplicaBackend[] = [];
   for (const node of known.nodes) {
     const { address, view } = node;
     if (view === null || address.mysql === 0 || !isFresh(known.times, node, now)) continue;
     if (!servesReads(view) || isElected(known, node)) continue;
     const behindMs = node.behind === null ? 0 : now - node.behind.since;
-    slaves.push({
+    replicas.push({
       node: address.id,
       host: address.host,
       port: address.mysql,
@@ -32,10 +32,13 @@ export function replicasOf(known: ClusterKnown, now: MonoMs): readonly ReplicaBa
       local: address.id === known.self,
     });
   }
-  return slaves;
+  return replicas;
 }
 
-/** A hiccup (an agent restarted, a stream that broke) ends no session; a slave that is stopped, frozen, diverged or copied anew does. */
+/**
+ * Returns the replicas that are stopped, frozen, diverged or being cloned. A short interruption, such as a restarted
+ * agent or a broken stream, ends no session.
+ */
 export function lostReplicasOf(known: ClusterKnown, now: MonoMs): readonly LostReplica[] {
   const { times } = known;
   const lost: LostReplica[] = [];

@@ -1,13 +1,16 @@
+/** Chooses the server for a new connection from a view, without I/O. */
 import type { MonoMs } from '../../base/brands.ts';
 import type { Backend, ProxyView, ReplicaBackend } from './view.ts';
 
 export type Route =
-  /** `guarded`: it is the master, and what it says may be sent on only while it is (I5). */
+  /** `guarded` means that the target is the master, whose answers may be forwarded only while it is master (I5). */
   | Readonly<{ kind: 'target'; target: Backend; epoch: number; guarded: boolean }>
-  /** Nothing to go to now; `reason` says what is waited for. */
+  /** There is no target now, and `reason` says what is missing. */
   | Readonly<{ kind: 'wait'; reason: string }>;
 
-/** Where a read-write connection goes. The view may be old (its supervisor frozen), so its lease bound is looked at here too. */
+/**
+ * Routes a read-write connection. The view is old if the supervisor is frozen, so the lease bound is checked here too.
+ */
 export function routeWrite(view: ProxyView, now: MonoMs, wall: number): Route {
   const { master } = view;
   if (master === null) return { kind: 'wait', reason: view.reason };
@@ -17,13 +20,13 @@ export function routeWrite(view: ProxyView, now: MonoMs, wall: number): Route {
   return { kind: 'target', target: master, epoch: view.epoch, guarded: true };
 }
 
-/** Slaves this much further behind than the least-lagged one are as good as it. */
+/** A replica counts as equal to the least-lagged one if it is at most this much further behind. */
 const SAME_LAG_MS = 1000;
 
 /**
- * Where a read-only connection goes: of the slaves that are about as close to the log as the least-lagged one the local one,
- * else the one with the fewest connections (`sessionsOf`, this worker's count); never one that lags more than `lagMsMax` or is in
- * `avoid` (just tried in vain).
+ * Routes a read-only connection. Among the replicas with about the least lag it prefers the local one, and then the one
+ * with the fewest connections from this worker (`sessionsOf`). It never chooses one that lags more than `lagMsMax`, or
+ * one in `avoid`, which holds those that have just failed.
  */
 export function routeRead(
   view: ProxyView,
@@ -31,12 +34,12 @@ export function routeRead(
   sessionsOf: (node: number) => number,
   avoid: ReadonlySet<number>,
 ): Route {
-  const near = view.slaves.filter((slave) => slave.lagMs <= lagMsMax);
-  const usable = near.filter((slave) => !avoid.has(slave.node));
+  const near = view.slaves.filter((replica) => replica.lagMs <= lagMsMax);
+  const usable = near.filter((replica) => !avoid.has(replica.node));
   if (usable.length === 0) return { kind: 'wait', reason: whyNone(view, lagMsMax, avoid) };
-  const least = Math.min(...usable.map((slave) => slave.lagMs));
+  const least = Math.min(...usable.map((replica) => replica.lagMs));
   const best = usable
-    .filter((slave) => slave.lagMs <= least + SAME_LAG_MS)
+    .filter((replica) => replica.lagMs <= least + SAME_LAG_MS)
     .reduce((a, b) => {
       if (a.local !== b.local) return a.local ? a : b;
       return sessionsOf(b.node) < sessionsOf(a.node) ? b : a;
@@ -47,7 +50,7 @@ export function routeRead(
 export const hasHealthyReplica = ({ slaves }: ProxyView, lagMsMax: number): boolean =>
   slaves.some(({ lagMs }) => lagMs <= lagMsMax);
 
-/** Slaves beyond the bound while another one is within it: whoever reads there would be served better elsewhere. */
+/** Returns the replicas that lag more than the bound, provided that another one is within it and would serve better. */
 export function lateReplicas({ slaves }: ProxyView, lagMsMax: number): readonly ReplicaBackend[] {
   const late = slaves.filter(({ lagMs }) => lagMs > lagMsMax);
   return late.length < slaves.length ? late : [];
@@ -60,5 +63,5 @@ function whyNone({ slaves, closed }: ProxyView, lagMsMax: number, avoid: Readonl
       details.push(`node ${node} is ${(lagMs / 1000).toFixed(1)} s behind (bound ${lagMsMax / 1000} s)`);
     } else if (avoid.has(node)) details.push(`mysqld of node ${node} does not answer`);
   }
-  return closed ?? (details.length === 0 ? 'no node reports a healthy slave' : details.join('; '));
+  return closed ?? (details.length === 0 ? 'no node reports a healthy replica' : details.join('; '));
 }

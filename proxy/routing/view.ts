@@ -1,6 +1,6 @@
 import type { MonoMs } from '../../base/brands.ts';
 
-/** A node's mysqld as the proxy dials it. */
+/** The address at which the proxy connects to a node's mysqld. */
 export type Backend = Readonly<{ node: number; host: string; port: number }>;
 
 export type ReplicaBackend = Backend & Readonly<{ lagMs: number; local: boolean }>;
@@ -8,37 +8,40 @@ export type ReplicaBackend = Backend & Readonly<{ lagMs: number; local: boolean 
 export type LostReplica = Readonly<{ node: number; reason: string }>;
 
 /**
- * What a node's proxy workers know of the cluster. Made by the supervisor's ClusterWatch, replaced as a whole, never patched;
- * plain JSON, since it crosses IPC. All times are of this host's clocks (CLOCK_MONOTONIC is shared by its processes).
+ * What a node's proxy workers know about the cluster. The supervisor's ClusterWatch makes it, and always replaces it as
+ * a whole. It is plain JSON, because it crosses IPC. All times are by this host's clocks, and all of the host's
+ * processes share CLOCK_MONOTONIC.
  */
 export type ProxyView = Readonly<{
   /** Grows with every view of one ClusterWatch. */
   seq: number;
-  /** Newest election heard of; 0 = none. */
+  /** The newest epoch that any node has reported, or 0. */
   epoch: number;
-  /** Node that won `epoch`, while no fence of it was heard; 0 = none. Its read-only sessions are over: it takes writes. */
+  /** The node that won `epoch`, or 0 once that is fenced. It takes writes, so its read-only sessions must end. */
   elected: number;
-  /** Sessions of the RW port made in this epoch or an earlier one are over: it was fenced, or a newer one exists. */
+  /** Sessions on a master of this or an earlier epoch must end, because the epoch was fenced or a newer one exists. */
   closedEpoch: number;
-  /** Set only when the elected node's own agent says it serves writes in `epoch`, `epoch` is open and its lease runs. */
+  /**
+   * Set only while `epoch` is open, its lease runs, and the elected node's own agent says that it serves writes in it.
+   */
   master: Backend | null;
-  /** Why there is no master, in words; '' when there is one. */
+  /** Why there is no master, or '' if there is one. */
   reason: string;
   /**
-   * Conservative end of the lease of `epoch`'s master: time of asking + what the holder said is left - margin. 0 = none.
-   * Both clocks count (I5): monotonic time stands still while a guest is suspended, wall time does not.
+   * A safe end for the master's lease, or 0: the time of asking, plus what the holder said was left, minus a margin.
+   * Both clocks count (I5), because monotonic time stands still while a virtual machine is suspended.
    */
   readUntil: MonoMs;
   readUntilWall: number;
-  /** Healthy slaves, whatever their lag; the router applies the bound. */
+  /** The healthy replicas, whatever their lag. The router applies the bound. */
   slaves: readonly ReplicaBackend[];
-  /** Slaves that have not been healthy for a while, and why: read-only sessions on them are over. */
+  /** Replicas that have been unhealthy for a while. Read-only sessions on them must end. */
   lostSlaves: readonly LostReplica[];
-  /** Set when this node sends nobody anywhere, and why. */
+  /** Set if this node routes no client anywhere. It gives the reason. */
   closed?: string;
 }>;
 
-/** Supervisor -> proxy worker. `confirmed` answers the question with the same ticket (read-confirmer.ts). */
+/** Messages from the supervisor to a worker. `confirmed` and `position` answer the request with the same ticket. */
 export type ToProxy =
   | Readonly<{ kind: 'view'; view: ProxyView }>
   | Readonly<{ kind: 'confirmed'; ticket: number; epoch: number; reason: string }>

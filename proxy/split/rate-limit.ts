@@ -1,12 +1,12 @@
 import type { MonoMs } from '../../base/brands.ts';
 
-/** Statements a second for one database, on one worker; null = no bound. */
+/** How many statements a second one worker allows for a database. Null means no limit. */
 export type DatabaseLimit = Readonly<{ database: string; readsPerS: number | null; writesPerS: number | null }>;
 
-/** How many statements may come at once after a pause: those of this long. */
+/** After a pause, the statements of this many seconds may come at once. */
 const BURST_S = 1;
 
-/** A bucket fills with `perS` tokens a second up to one second's worth (at least one); each statement takes one. Time is handed in. */
+/** Fills with `perS` tokens a second, up to one second's worth but at least one. Each statement takes a token. */
 class TokenBucket {
   readonly perS: number;
   readonly #most: number;
@@ -20,7 +20,7 @@ class TokenBucket {
     this.#at = now;
   }
 
-  /** 0: taken. Otherwise in how many milliseconds there will be one. */
+  /** Takes a token and returns 0, or returns the milliseconds until there is one. */
   take(now: number): number {
     this.#tokens = Math.min(this.#most, this.#tokens + (Math.max(0, now - this.#at) * this.perS) / 1000);
     this.#at = now;
@@ -34,7 +34,7 @@ class TokenBucket {
 
 type Buckets = Readonly<{ read: TokenBucket | null; write: TokenBucket | null }>;
 
-/** The limits of one worker. A statement counts for the session's database, whatever it names. */
+/** The rate limits of one worker. A statement counts for the session's current database, whichever tables it names. */
 export class RateLimits {
   readonly #byDatabase: ReadonlyMap<string, Buckets>;
 
@@ -45,7 +45,7 @@ export class RateLimits {
     );
   }
 
-  /** Null: go on. Otherwise what to tell the client. */
+  /** Returns null if the statement may run, and otherwise the error message for the client. */
   take(database: string, cost: 'read' | 'write' | 'none', now: MonoMs): string | null {
     if (cost === 'none' || this.#byDatabase.size === 0) return null;
     const bucket = this.#byDatabase.get(database)?.[cost];

@@ -2,8 +2,8 @@ import { PhxError } from '../../base/errors.ts';
 import { excerpt, isTag, isUuid, parseGno } from '../../mysql/gtid/gtid.ts';
 
 /**
- * How much of the log a session has seen: of each server's transactions the newest. All nodes execute the one log in its order, so
- * who has executed that one has executed what came before it; gaps and intervals do not matter.
+ * A position in the log, given as the newest transaction of each server UUID. All nodes execute the same log in order,
+ * so a server that has executed that transaction has executed everything before it. Gaps and intervals do not matter.
  */
 export class Watermark {
   static readonly NONE = new Watermark(new Map());
@@ -13,7 +13,7 @@ export class Watermark {
     this.#newest = newest;
   }
 
-  /** Of a GTID set as MySQL prints it. Throws GTID_INVALID. */
+  /** Parses a GTID set as MySQL prints it. Throws GTID_INVALID. */
   static of(gtidSet: string): Watermark {
     const newest = new Map<string, number>();
     for (const item of gtidSet.toLowerCase().split(',')) {
@@ -38,7 +38,7 @@ export class Watermark {
     return true;
   }
 
-  /** The higher of both, for each server. */
+  /** Returns the higher of both numbers for each UUID. */
   with(other: Watermark): Watermark {
     if (this === other || this.covers(other)) return this;
     if (other.covers(this)) return other;
@@ -47,7 +47,7 @@ export class Watermark {
     return new Watermark(newest);
   }
 
-  /** The transactions to wait for who has executed `known`, as a GTID set; '' = none. */
+  /** Returns the GTID set that a server which has executed `known` must still wait for, or '' if there is none. */
   beyond(known: Watermark): string {
     const missing: string[] = [];
     for (const [sid, gno] of this.#newest) if ((known.#newest.get(sid) ?? 0) < gno) missing.push(`${sid}:${gno}`);

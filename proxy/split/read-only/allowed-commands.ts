@@ -37,9 +37,13 @@ const HARMLESS = words('SHOW HELP USE BEGIN COMMIT ROLLBACK SAVEPOINT RELEASE UN
 const NOT_OF_THE_SESSION = words('GLOBAL PERSIST PERSIST_ONLY');
 const DIAGNOSTIC_FUNCTIONS = words('FOUND_ROWS ROW_COUNT');
 
-/** Connection ids from here on are the proxy's. A smaller id came from a replica and names somebody else on the master. */
+/**
+ * Connection ids from here on are the proxy's. A smaller id came from a replica and names somebody else on the master.
+ */
 const PROXY_IDS_FROM = 2 ** 31;
-/** Every supported server runs an executable comment up to this version. It might skip a newer one, and we would not. */
+/**
+ * Every supported server runs an executable comment up to this version. It might skip a newer one, and we would not.
+ */
 const ALWAYS_EXECUTED_VERSION = 80_000;
 
 /** Judges a command that carries no SQL text. */

@@ -34,7 +34,9 @@ const COMMITS: readonly (readonly string[])[] = [
   ["ALTER TABLE t COMMENT 'changed'"],
 ];
 
-/** The replica executes nothing until `replicate` is called, so a read that must see a write has to go to the master. */
+/**
+ * The replica executes nothing until `replicate` is called, so a read that must see a write has to go to the master.
+ */
 describe.runIf(FULL)('consistency across connections and workers', () => {
   let servers: TwoServers;
   let barriers = 0;

@@ -214,7 +214,9 @@ describe.runIf(FULL)('the read-only port without a healthy replica', () => {
   });
 });
 
-/** Sends a command that mysql2 has no method for, on an idle connection. Returns the payload of its one-packet answer. */
+/**
+ * Sends a command that mysql2 has no method for, on an idle connection. Returns the payload of its one-packet answer.
+ */
 async function sendRaw(connection: Connection, payload: readonly number[]): Promise<Buffer> {
   const { stream } = (connection as unknown as { connection: { stream: NodeJS.ReadWriteStream } }).connection;
   const listeners = stream.listeners('data') as ((chunk: Buffer) => void)[];

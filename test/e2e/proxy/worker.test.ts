@@ -65,7 +65,7 @@ describe('proxy worker before a real mysqld', () => {
     });
     await expect(dial(ro)).rejects.toMatchObject({
       errno: 1053,
-      message: expect.stringContaining('phxsql: no healthy slave within') as string,
+      message: expect.stringContaining('phxsql: no healthy replica within') as string,
     });
     if (existsSync(CLI)) expect(await cli(rw, 'SELECT 1')).toContain('epoch 3 is fenced; waiting for an election');
   });

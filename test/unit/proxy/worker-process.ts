@@ -7,7 +7,10 @@ import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
 import { startProxyWorker } from '../../../proxy/worker.ts';
 import { nodes } from './fakes.ts';
 
-/** A proxy worker alone in its process, fed over IPC as by a supervisor; tells its ports and ends with its parent. Argument: where to listen. */
+/**
+ * Runs a proxy worker in its own process and feeds it views over IPC. Its argument says where to listen. It reports its
+ * ports, and ends with its parent.
+ */
 const worker = await startProxyWorker({
   self: nodes(1)[0]!,
   listen: { host: process.argv[2] ?? '127.0.0.1', rw: 0, ro: 0 },

@@ -10,7 +10,7 @@ import { GREETING, LOGIN, OK, saysNow } from '../fakes.ts';
 const { MORE_RESULTS, CURSOR_EXISTS, AUTOCOMMIT } = SERVER_STATUS;
 const COLUMN = Buffer.from('\x03def and more of a column');
 const ROW = encodeLenencBytes('a value');
-/** An empty string first: begins as an OK does. */
+/** A row that starts with an empty string begins like an OK packet. */
 const EMPTY = Buffer.concat([encodeLenencBytes(''), ROW]);
 const NO_TABLE = encodeErr({ errno: 1146, sqlState: '42S02', message: 'no such table' });
 const TOO_LARGE = encodeErr({ errno: 1153, sqlState: '08S01', message: 'Got a packet bigger than allowed' });
@@ -32,7 +32,7 @@ function session(eofPackets: boolean): PacketTracker {
 const ask = (tracker: PacketTracker, type: number, more = ' text'): void =>
   tracker.fromClient(encodePacket(Buffer.concat([Buffer.from([type]), Buffer.from(more)]), 0));
 
-/** The packets of an answer; behind columns an EOF for who wants them. */
+/** The packets of each answer, with an EOF after the columns for clients that want one. */
 const ANSWERS: readonly (readonly [string, number, (eof: boolean) => readonly Buffer[]])[] = [
   ['OK', COMMAND.QUERY, () => [encodeOk({ affectedRows: 70_000, insertId: 300 })]],
   ['an error', COMMAND.QUERY, () => [NO_TABLE]],

@@ -229,7 +229,7 @@ describe('sessions of a slave', () => {
     expect(proxy.worker.stats.ro.sessions).toEqual({ 3: 1 });
     await until(() => clients.some((client) => client.ended), 'the session on node 2 to end');
     const over = clients.find((client) => client.ended);
-    expect(over?.error.text).toContain('session closed: node 2 is no healthy slave any more: no word from it');
+    expect(over?.error.text).toContain('session closed: node 2 is no longer a healthy replica: no word from it');
     for (const client of clients) client[Symbol.dispose]();
   });
 
@@ -297,7 +297,7 @@ describe('the master as the last resort for reads', () => {
     proxy.master(1, master.port, 4);
     using client = proxy.ro();
     await client.end();
-    expect(client.error.text).toMatch(/no healthy slave within/);
+    expect(client.error.text).toMatch(/no healthy replica within/);
   });
 });
 

@@ -8,7 +8,7 @@ import { type Client, FakeBackend, GREETING, LOGIN, OK, TestWorker, until } from
 const QUERY = encodePacket(Buffer.from('\x03select 1'), 0);
 const result = (text: string): Buffer => encodePacket(Buffer.from(text), 1);
 
-/** A worker that asks; what it asked, and the server's answers, are the test's to give. */
+/** Starts a worker with fresh_reads = "quorum". The test answers its requests and plays the server. */
 async function start(leaseMs = 60_000, limits: Partial<ProxyLimits> = {}) {
   const asked: number[] = [];
   const server = { say: (_bytes: Buffer): void => {}, queries: 0 };
@@ -24,7 +24,7 @@ async function start(leaseMs = 60_000, limits: Partial<ProxyLimits> = {}) {
   const proxy = await TestWorker.start(limits, { confirm: (ticket) => asked.push(ticket) });
   proxy.master(1, backend.port, 4, leaseMs);
   const answer = (epoch: number, reason = ''): void => proxy.worker.confirmed(asked.at(-1) ?? 0, { epoch, reason });
-  // What the proxy has read and holds back shows nowhere: what was there before this went through it was read before.
+  // Held bytes are not visible anywhere. Once a later exchange has passed the proxy, the earlier bytes have been read.
   const slave = await FakeBackend.start((socket) => socket.on('data', (chunk) => socket.write(chunk)), OK);
   proxy.slaves({ node: 2, port: slave.port });
   const turn = async (): Promise<void> => {

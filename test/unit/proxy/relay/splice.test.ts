@@ -79,7 +79,7 @@ describe('splice', () => {
     await until(() => downloaded === blocks * MIB && uploaded === blocks * MIB, 'both transfers', 60_000);
     expect(download.digest('hex')).toBe(hash);
     expect(upload.digest('hex')).toBe(hash);
-    // Measured 75-85, garbage included, with 200 MB as with 2 GB passed on; without back-pressure it would be all of them.
+    // We measured 75-85 including garbage, for both 200 MB and 2 GB. Without back-pressure it would hold all of them.
     expect(residentMib('VmHWM') - restMib).toBeLessThan(130);
     socket.destroy();
     child.disconnect();
@@ -128,7 +128,8 @@ describe('splice', () => {
   });
 
   it('what a server says before it closes with bytes unread arrives, though its reset overtakes what is written to it', async () => {
-    // As mysqld does with a packet beyond max_allowed_packet: an error, and the end. A reset follows, since it read no further.
+    // mysqld answers a packet beyond max_allowed_packet with an error and closes. A reset follows, because bytes are
+    // unread.
     await using backend = await FakeBackend.start((socket) => {
       socket.once('data', () => {
         socket.write(OK);

@@ -153,12 +153,12 @@ describe('read-only port', () => {
     using third = proxy.ro();
     await third.end();
     expect(third.error.errno).toBe(1053);
-    expect(third.error.text).toMatch(/no healthy slave within \d+ ms: mysqld of node 1: connect ECONNREFUSED/);
+    expect(third.error.text).toMatch(/no healthy replica within \d+ ms: mysqld of node 1: connect ECONNREFUSED/);
 
     proxy.slaves();
     using fourth = proxy.ro();
     await fourth.end();
-    expect(fourth.error.text).toMatch(/no healthy slave within \d+ ms: no node reports a healthy slave/);
+    expect(fourth.error.text).toMatch(/no healthy replica within \d+ ms: no node reports a healthy replica/);
   });
 
   it('spreads over remote slaves and does not need a master', async () => {

@@ -218,7 +218,7 @@ describe('ClusterWatch', () => {
     server(4).push({ ...replica(4, 3, 2), configVersion: 3, members: seats(1, 2, 4) });
     await until(() => server(3).ended === 1, 'node 3 to be let go');
     expect(last().slaves.map(({ node }) => node)).toEqual([1, 4]);
-    // Whoever is behind does not bring it back.
+    // A node that is behind does not reopen the epoch.
     server(1).push({ ...replica(1, 3, 2), configVersion: 2, members: seats(1, 2, 3, 4), appliedIndex: 1 });
     await until(() => last().slaves.some(({ lagMs }) => lagMs === 0), 'that view');
     expect(server(3).subscriptions).toBe(1);

@@ -17,7 +17,7 @@ function barriers() {
   return { confirmer, pass, fail: (why: string) => waiting.shift()?.reject(new Error(why)), begun: () => begun };
 }
 
-/** A master of epoch 1 is asked something, barrier 1 begins; epoch 2 begins; then it is asked again: what it answers may be old. */
+/** Starts a barrier in epoch 1, begins epoch 2, and asks again. The second request must not get the first answer. */
 async function askedAgain(): Promise<readonly number[]> {
   const { confirmer, pass, begun } = barriers();
   const first = confirmer.ask();

@@ -11,7 +11,7 @@ import {
 } from '../../../../proxy/routing/master-view.ts';
 import { nodes, view } from '../fakes.ts';
 
-/** proxy/testdata/*.json: what is reported at a time, and what the proxy then believes. A `reason` is a part of the text. */
+/** A file in proxy/testdata: the reports at each time, and the view that they must give. A `reason` is a substring. */
 type Story = Readonly<{ story: string; self: number; phases: readonly Phase[] }>;
 type Phase = Readonly<{
   at: number;

@@ -60,7 +60,7 @@ describe('routeRead', () => {
   });
 
   it('says why there is none', () => {
-    expect(pick([])).toBe('no node reports a healthy slave');
+    expect(pick([])).toBe('no node reports a healthy replica');
     expect(pick([slave(1, 15_000), slave(3)], {}, new Set([3]))).toBe(
       'node 1 is 15.0 s behind (bound 10 s); mysqld of node 3 does not answer',
     );

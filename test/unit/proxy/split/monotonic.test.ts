@@ -9,7 +9,10 @@ const READ = 'SELECT name';
 const MASTER_READ = '/*phxsql:master*/ SELECT name';
 const LONG_MS = 60_000;
 
-/** A master and two slaves, which have executed the log up to here; a session that has read at the first slave, with `limits`. */
+/**
+ * Starts a master and two replicas that have executed the log this far, and a session that has read at the first
+ * replica.
+ */
 async function session([master, slave, other]: readonly [number, number, number], limits: Partial<SplitLimits> = {}) {
   const servers = await Promise.all(['master', 'slave', 'other'].map((name) => FakeMysqld.start(name)));
   const [first, second, third] = servers as [FakeMysqld, FakeMysqld, FakeMysqld];
