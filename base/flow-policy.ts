@@ -1,21 +1,22 @@
-/** How a cluster keeps the time bounded in which another node can become master. */
+/** The settings of flow control, which bounds how long a replica needs to become master. */
 export type FlowPolicy = Readonly<{
-  /** Behind more than this, the least-lagged node that may be elected has acknowledgements delayed. */
+  /** Acknowledgements are delayed while the least-lagged electable replica lags more than this. */
   maxCandidateLagMs: number;
-  /** Longest delay between two acknowledgements; 0: there is no flow control. */
+  /** The longest delay between two acknowledgements. 0 switches flow control off. */
   maxDelayMs: number;
-  /** A session that keeps a candidate's applier waiting for so long is killed; 0: none is. */
+  /** A session that blocks a candidate's applier for this long is killed. With 0, none is. */
   killBlockersAfterMs: number;
 }>;
 
 /**
- * How far a slave is comes with its agent's report, every 200 ms, of a probe that may be as old again: a bound below that would
- * delay the acknowledgements of a slave that keeps up.
+ * A replica's agent reports its progress every 200 ms, from a probe that may be another 200 ms old. A lower bound would
+ * delay acknowledgements although the replica keeps up.
  */
 export const CANDIDATE_LAG_MS_MIN = 500;
 /**
- * The master's agent gives a lease up when commits wait for 3 s without progress (agent/roles/lease-keeper.ts): well below, so that a
- * delay, the append after it and a late look of the agent together are never taken for a stuck master.
+ * The master's agent gives up its lease when commits wait for 3 s without progress (agent/roles/lease-keeper.ts). The
+ * delay stays well below that, so that a delay, the next append and a late probe together never look like a stuck
+ * master.
  */
 export const DELAY_MS_MAX = 1_000;
 

@@ -5,13 +5,13 @@ import { FlowControl, STEP_MS } from './flow-control.ts';
 
 export type FlowOptions = Readonly<{
   policy: FlowPolicy;
-  /** How far the least-lagged node behind is that may be elected; null: there is none. */
+  /** Returns the lag that delaying commits should reduce, or null if no replica could be elected. */
   candidateLagMs: () => number | null;
 }>;
 
 /**
- * Lets acks leave with the delay of flow-control.ts between them. An ack is cumulative: while one waits, only the newest position is
- * kept. What waits is never dropped but with its stream, which the next stream's heartbeat makes good.
+ * Sends acks with the delay of flow-control.ts between them. An ack is cumulative, so only the newest position is kept
+ * while one waits. A waiting ack is dropped only when its stream ends, and the next stream's heartbeat makes up for it.
  */
 export class AckPacer {
   readonly #flow: FlowOptions;
@@ -31,7 +31,7 @@ export class AckPacer {
       flow: FlowOptions;
       clock: Clock;
       send: (position: BinlogPosition) => void;
-      /** The delay is another one. */
+      /** Called when the delay changes. */
       changed: (delayMs: number) => void;
     }>,
   ) {
@@ -61,7 +61,7 @@ export class AckPacer {
     });
   }
 
-  /** The stream is over. */
+  /** Called when the stream has ended. */
   close(): void {
     this.#waiting = null;
     this.#cancelSend();
@@ -74,7 +74,7 @@ export class AckPacer {
     this.#send(position);
   }
 
-  /** With a delay it goes on stepping by itself: it has to end although nobody writes any more. */
+  /** Updates the delay. While there is one, a timer keeps updating it, because it must end even if nobody writes. */
   #step(): number {
     const delayMs = this.#control.step(this.#flow.candidateLagMs(), this.#clock.now());
     if (Math.round(delayMs) !== this.#told) {

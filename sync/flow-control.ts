@@ -1,22 +1,23 @@
 import type { FlowPolicy } from '../base/flow-policy.ts';
 
-/** The delay moves once in this time, so that the slaves' answer to one step is seen before the next. */
+/** The delay changes at most once in this time, so that the effect of one step is seen before the next. */
 export const STEP_MS = 250;
-/** From none to the longest delay, or back, in so many steps. */
+/** The number of steps from no delay to the longest one, or back. */
 export const STEPS = 8;
 
 /**
- * How long the next acknowledgement waits after the last one, decided without I/O. The delay belongs to the lag: none up to
- * `maxCandidateLagMs`, the longest at twice that, in between in proportion, so that it settles where commits come no faster than
- * the least-lagged candidate executes them. It goes there step by step.
+ * Decides, without I/O, how long an acknowledgement waits after the previous one. There is no delay up to a lag of
+ * `maxCandidateLagMs`, and the longest delay at twice that lag. In between it is proportional, so it settles where
+ * commits come no faster than the least-lagged candidate executes them. The delay moves towards its target in steps.
  *
  *   delay  max ┤            ┌──────
  *              │          ╱
  *            0 ┼────────╱──────────► lag of the least-lagged candidate
  *                     max   2 max
  *
- * No candidate: no delay. Nobody could take over however slowly clients write, and who waits for a node that is down, or is being
- * copied, would make an outage of the second node one of the first.
+ * Without a candidate there is no delay. No node could take over however slowly clients write, and waiting for a
+ * replica that is down or being cloned would turn its outage into one of the master. Lag that a long DDL causes does
+ * not count either (binlogsvr/election/excused-lag.ts).
  */
 export class FlowControl {
   readonly #policy: FlowPolicy;
@@ -32,12 +33,12 @@ export class FlowControl {
     return this.#delayMs;
   }
 
-  /** The delay by now; `lagMs`: of the least-lagged candidate, null if there is none. */
+  /** Returns the current delay. `lagMs` is that of the least-lagged candidate, or null if there is none. */
   step(lagMs: number | null, now: number): number {
     const steps = Math.min(STEPS, Math.floor((now - this.#steppedAt) / STEP_MS));
     if (steps < 1) return this.#delayMs;
     this.#steppedAt = now;
-    // A bound that was lowered to nothing while delays were on leaves no steps down.
+    // If the bound is lowered to 0 during a delay, the step size is 0 too, and the delay would never end.
     if (this.#policy.maxDelayMs === 0) this.#delayMs = 0;
     const target = targetMs(this.#policy, lagMs);
     const most = (this.#policy.maxDelayMs / STEPS) * steps;
