@@ -3,9 +3,9 @@ import { at, type Checker, isInteger, malformed, Tally } from './checker.ts';
 import { Findings, type Verdict } from './verdict.ts';
 
 /**
- * A bank: `open` [accounts, balance of each] once; `transfer` [from, to, amount] moves money in one transaction; `read` (in one
- * statement, or one snapshot) answers the balances of all accounts in order. Money is neither made nor lost, in any read through any
- * port at any time.
+ * Checks that no read, through any port, sees money made or lost. `open` [accounts, balance of each] happens once.
+ * `transfer` [from, to, amount] moves money in one transaction. `read` returns the balances of all accounts in order,
+ * from one statement or one snapshot.
  */
 export class BankChecker implements Checker {
   readonly #workload: string;
@@ -14,7 +14,7 @@ export class BankChecker implements Checker {
   #accounts = 0;
   #total = 0;
   #reads = 0;
-  /** Of before `open` ended; cannot be: kept to be judged then. */
+  /** Reads that ended before `open` did. They should not exist, and are judged once the total is known. */
   readonly #early: Operation[] = [];
 
   constructor(workload: string) {

@@ -2,7 +2,7 @@ import { PhxError } from '../../base/errors.ts';
 import type { Operation, Outcome } from '../history/event.ts';
 import type { Verdict } from './verdict.ts';
 
-/** Judges one workload's operations: heard one by one in the order in which they ended, judged at the end. */
+/** Judges one workload. It gets the operations in the order in which they ended, and gives its verdict at the end. */
 export interface Checker {
   /** @throws PhxError CONFIG_INVALID if its value is not what the workload writes */
   add(operation: Operation): void;
@@ -23,10 +23,10 @@ export class Tally {
   }
 }
 
-/** `rw:2` -> rw */
+/** Returns `rw` for `rw:2`. */
 export const portKind = (port: string): string => port.split(':')[0] ?? '';
 
-/** ns -> `12.345 s`, as messages say it. */
+/** Formats nanoseconds for a message, as in `12.345 s`. */
 export const at = (ns: number): string => (Number.isFinite(ns) ? `${(ns / 1e9).toFixed(3)} s` : 'never');
 
 export const isInteger = (value: unknown): value is number => Number.isSafeInteger(value);

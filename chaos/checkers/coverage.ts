@@ -3,17 +3,17 @@ import type { Operation, Outcome } from '../history/event.ts';
 import { portKind } from './checker.ts';
 import type { Verdict } from './verdict.ts';
 
-/** What a workload's verdict rests on: a checker praises what it was shown, however little that was. */
+/** Makes sure that a verdict rests on enough operations. A checker alone would pass a history with hardly any. */
 export class Coverage {
   readonly #ports: readonly string[];
-  /** Kinds of ports that answered. */
+  /** The kinds of ports that answered. */
   readonly #heard = new Set<string>();
   #reads = 0;
   #writes = 0;
-  /** Of each node's own mysqld, which is asked at the end only: what came of the last question. */
+  /** The outcome of the last query to each node's own mysqld, which is asked only at the end. */
   readonly #lastLooks = new Map<string, Outcome>();
 
-  /** `ports`: kinds it was to ask. */
+  /** `ports` are the kinds of ports that the workload should have used. */
   constructor(ports: readonly string[] = []) {
     this.#ports = ports;
   }
@@ -31,7 +31,7 @@ export class Coverage {
   judge(verdict: Verdict): Verdict {
     const silent = [...this.#lastLooks].filter(([, outcome]) => outcome !== 'ok').map(([port]) => port);
     const dead = this.#ports.filter((kind) => !this.#heard.has(kind));
-    // Who asks the nodes themselves only, at the end, has nothing to write.
+    // A workload that only queries the nodes themselves at the end has nothing to write.
     const writes = this.#ports.length === 0 || this.#ports.some((kind) => kind !== 'node');
     const unchecked = [
       ...verdict.unchecked,
@@ -44,7 +44,7 @@ export class Coverage {
   }
 }
 
-/** Of a workload nobody judged. */
+/** Returns the verdict for a workload that no checker judged. */
 export const notJudged = (workload: string, operations: number, why: string): Verdict => ({
   ...{ workload, checks: 'nothing', valid: null, unchecked: [why] },
   ...{ operations: { ok: 0, fail: 0, info: 0 }, counts: {}, anomalies: [], notes: { operations } },

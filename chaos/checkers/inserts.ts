@@ -4,14 +4,14 @@ import { hasNumber, isRanges, type Ranges } from './ranges.ts';
 import { Findings, type Verdict } from './verdict.ts';
 
 /**
- * Rows (client, n), each client's n counted up: `insert` [client, n].
+ * Checks numbered rows. `insert` [client, n] writes a row, and each client counts its n up.
  *
- * - `final`, answered with { client: [[first n, last n], …] }: all rows of one node's mysqld after everything was healed. Every
- *   acknowledged row is there, on every node; one that nobody knows the fate of is on every node or on none; no row is there that nobody
- *   tried to write, or whose write failed.
- * - `read` [client, floor], answered with [client, floor, [[first n, last n], …]]: the client's rows above `floor`. A row is only seen with
- *   all those of the client acknowledged before it (what is read is a prefix of the order of commits); through a read-write port also
- *   everything that was acknowledged before the read began.
+ * - `final` returns all rows of one node's mysqld after everything was healed, as { client: [[first n, last n], …] }.
+ *   Every acknowledged row must be on every node. A row with an unknown outcome must be on all nodes or on none. No row
+ *   may exist that was never written, or whose write failed.
+ * - `read` [client, floor] returns the client's rows above `floor`, as [client, floor, [[first n, last n], …]]. It must
+ *   see a prefix of the commit order, so a row appears only with all of the client's earlier acknowledged rows. Through
+ *   a read-write port it must also see everything that was acknowledged before it began.
  */
 export class InsertsChecker implements Checker {
   readonly #workload: string;
@@ -19,7 +19,7 @@ export class InsertsChecker implements Checker {
   readonly #findings = new Findings();
   readonly #clients = new Map<number, Rows>();
   readonly #reads: Operation[] = [];
-  /** Of rows that nobody knows the fate of, whether the first node that was looked at has them in the end. */
+  /** For each row with an unknown outcome, whether the first node that was checked has it in the end. */
   readonly #unknown = new Map<string, Readonly<{ port: string; there: boolean }>>();
 
   constructor(workload: string) {
@@ -107,7 +107,7 @@ export class InsertsChecker implements Checker {
 const FAILED = Number.NEGATIVE_INFINITY;
 const N_MAX = 100_000_000;
 
-/** One client's rows by n: when the write began, when it was acknowledged (Infinity: never, FAILED: it failed). */
+/** When each write of one client began and when it was acknowledged. The latter is Infinity for never, or FAILED. */
 class Rows {
   readonly #invoked: number[] = [];
   readonly #acked: number[] = [];
@@ -123,7 +123,7 @@ class Rows {
     return this.#acked.length - 1;
   }
 
-  /** Infinity: nobody ever tried. */
+  /** Returns Infinity for a row that was never attempted. */
   invoked(n: number): number {
     return this.#invoked[n] ?? Number.POSITIVE_INFINITY;
   }

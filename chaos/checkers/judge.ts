@@ -25,15 +25,15 @@ const CHECKERS: Readonly<Record<string, (workload: string) => Checker>> = {
   tables: (name) => new TablesChecker(name),
 };
 
-/** All that is promised, judged together: each workload by its own checker. */
+/** Judges a whole history, each workload with its own checker. */
 export class Judge {
   readonly #checkers = new Map<string, Readonly<{ checker: Checker; coverage: Coverage }>>();
-  /** Workloads nobody here knows, with the number of their operations. */
+  /** The workloads without a checker, and how many operations each had. */
   readonly #unknown = new Map<string, number>();
   #expected: readonly string[] = [];
   #ports: NonNullable<HistoryHeader['ports']> = {};
 
-  /** Its header says which workloads there were to be, and through which ports. */
+  /** Takes from the history's header which workloads should have run, and through which ports. */
   event(event: HistoryEvent): void {
     if (event.type !== 'history') return;
     this.#expected = event.workloads ?? [];
@@ -61,12 +61,12 @@ export class Judge {
     return [
       ...[...this.#checkers.values()].map(({ checker, coverage }) => coverage.judge(checker.finish())),
       ...silent.map((name) => notJudged(name, 0, 'it asked for nothing')),
-      ...[...this.#unknown].map(([name, count]) => notJudged(name, count, 'nobody here knows what it promises')),
+      ...[...this.#unknown].map(([name, count]) => notJudged(name, count, 'there is no checker for it')),
     ].sort((a, b) => (a.workload < b.workload ? -1 : 1));
   }
 }
 
-/** A recorded history, judged. @throws PhxError CONFIG_INVALID where it is none */
+/** Judges a recorded history. Throws CONFIG_INVALID if the file is not one. */
 export async function judgeFile(file: string): Promise<Verdict[]> {
   const judge = new Judge();
   await readHistory(file, { event: (event) => judge.event(event), operation: (operation) => judge.add(operation) });

@@ -1,41 +1,45 @@
 /**
- * Linearizability of one object (Herlihy and Wing 1990): is there an order of the operations, each at a moment between its
- * call and its return, in which a single copy would have given the same answers?
+ * Checks the linearizability of one object (Herlihy and Wing 1990). It looks for an order of the operations, each
+ * placed between its call and its return, in which a single copy would have given the same answers.
  *
- * The search is Wing and Gong's (1993) with Lowe's cache ("Testing for linearizability", 2017): take the calls in order of time,
- * linearize one that the model allows, go back when a return comes up whose call is not linearized yet, and never enter a
- * configuration (set of linearized operations, state) twice.
+ * The search is Wing and Gong's (1993) with Lowe's cache ("Testing for linearizability", 2017). It takes the calls in
+ * order of time and linearizes one that the model allows. It backtracks when it meets a return whose call is not
+ * linearized yet. It never enters the same configuration (set of linearized operations, state) twice.
  *
- *     calls and returns by time:   c1 c2 r1 c3 r3 r2
- *                                  ▲ entry: call  -> linearize it (lift it and its return out, begin at the front), or pass over it
- *                                           return -> its operation had to be before here: undo the last one linearized
+ *   calls and returns by time:   c1 c2 r1 c3 r3 r2
+ *   at a call:    linearize it (remove it and its return, and restart at the front), or skip it
+ *   at a return:  its operation should have come earlier, so undo the last one that was linearized
  *
- * An operation with unknown result has no return: it may come at any time after its call, or never.
+ * An operation with an unknown outcome has no return. It may take effect at any time after its call, or never.
  */
 export interface SequentialModel<State, Op> {
   readonly initial: State;
-  /** The state after `op`, or undefined if it cannot have had that answer in `state`. With an unknown answer any will do. */
+  /**
+   * Returns the state after `op`, or undefined if `state` rules out its answer. An unknown answer rules out nothing.
+   */
   step(state: State, op: Op, known: boolean): State | undefined;
   key(state: State): string;
 }
 
 export type TimedOperation<Op> = Readonly<{
   op: Op;
-  /** ns */
+  /** In nanoseconds. */
   invoked: number;
-  /** Infinity: unknown whether it happened, and nothing bounds when. */
+  /** Infinity if it is unknown whether and when the operation happened. */
   completed: number;
-  /** Whether its answer is known; an unknown one may yet be bounded in time, by what others have seen of it. */
+  /**
+   * Whether its answer is known. An operation with an unknown answer may still be bounded in time by what others saw.
+   */
   known: boolean;
 }>;
 
 export type Linearization =
   | Readonly<{ result: 'yes'; configurations: number }>
-  /** `stuck`: the operation that no order found a place for, of the longest attempt; `before`: linearized before it. */
+  /** In the longest attempt, `stuck` is the operation that found no place, and `before` were linearized before it. */
   | Readonly<{ result: 'no'; configurations: number; stuck: number; before: readonly number[] }>
   | Readonly<{ result: 'gave up'; configurations: number }>;
 
-/** Configurations looked at before the search gives up; each is a short string in memory. */
+/** The search gives up after this many configurations. Each is a short string in memory. */
 export const CONFIGURATIONS_MAX = 2_000_000;
 
 type Entry = {
@@ -59,7 +63,7 @@ export function linearize<State, Op>(
   let deepest: Readonly<{ stuck: number; before: readonly number[] }> = { stuck: 0, before: [] };
   let deepestSize = -1;
   let entry = list.first;
-  // Nothing left, or only calls that never returned: all that is known has its place.
+  // Only calls that never returned are left, if any, so every known operation has its place.
   while (entry !== null) {
     if (entry.call) {
       const { op, known } = operations[entry.op]!;
@@ -95,7 +99,7 @@ export function linearize<State, Op>(
   return { result: 'yes', configurations: seen.size };
 }
 
-/** Calls and returns by time; lifted out and put back in the reverse order, so that no place has to be looked for. */
+/** The calls and returns in order of time. They are put back in reverse order of removal, which needs no search. */
 class EntryList {
   first: Entry | null = null;
 
@@ -108,7 +112,7 @@ class EntryList {
       call.partner = { op, call: false, prev: null, next: null, partner: call };
       times.push({ time: completed, entry: call.partner });
     }
-    // At the same moment calls come first: such operations overlap.
+    // At equal times calls come first, because such operations overlap.
     times.sort((a, b) => a.time - b.time || Number(b.entry.call) - Number(a.entry.call));
     let last: Entry | null = null;
     for (const { entry } of times) {
@@ -143,11 +147,11 @@ class EntryList {
 }
 
 /**
- * Which operations are linearized, as a short key whatever their number: of those that returned, how many from the front all are, and
- * which beyond that (no more than overlap); those that never returned by name.
+ * Encodes the set of linearized operations as a short key. For those that returned, it holds the length of the complete
+ * prefix and the few overlapping ones beyond it. Those that never returned are listed one by one.
  */
 class DoneSet {
-  /** By time of call, operations with a return; -1 for the others. */
+  /** The rank by time of call for operations that returned, and -1 for the others. */
   readonly #rank: Int32Array;
   readonly #done: Uint8Array;
   readonly #open = new Set<number>();

@@ -1,4 +1,4 @@
-/** A set of numbers as a list of [first, last], in order, nothing touching: what a table of counters looks like. */
+/** A set of numbers as an ordered list of [first, last], in which no two ranges touch. */
 export type Ranges = readonly (readonly [number, number])[];
 
 export function toRanges(sorted: Iterable<number>): [number, number][] {

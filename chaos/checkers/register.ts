@@ -4,8 +4,8 @@ import { linearize, type SequentialModel, type TimedOperation } from './lineariz
 import { Findings, type Verdict } from './verdict.ts';
 
 /**
- * A register per key: `read` [key, value], `write` [key, value], `cas` [key, from, to] (ok: it was `from` and is `to` now; one that
- * did not find `from` is noted as fail: it did nothing). Keys begin as null.
+ * The operations on one register per key: `read` [key, value], `write` [key, value] and `cas` [key, from, to]. A `cas`
+ * that did not find `from` changed nothing and is recorded as failed. Keys begin as null.
  */
 export type RegisterOp =
   | Readonly<{ f: 'read'; value: number | null }>
@@ -24,7 +24,7 @@ export const registerModel: SequentialModel<number | null, RegisterOp> = {
 
 type Entry = TimedOperation<RegisterOp> & Readonly<{ process: number; port: string; outcome: Operation['outcome'] }>;
 
-/** Every key by itself is linearizable, hence all are (locality, Herlihy and Wing, theorem 1). */
+/** Checks that each key is linearizable, which makes the whole history so (Herlihy and Wing, theorem 1). */
 export class RegisterChecker implements Checker {
   readonly #workload: string;
   readonly #keys = new Map<number, Entry[]>();
@@ -46,7 +46,7 @@ export class RegisterChecker implements Checker {
       if (op.f !== 'read') setOf(this.#failed, key).add(op.value);
       return;
     }
-    if (op.f === 'read' && outcome === 'info') return; // told nothing, did nothing
+    if (op.f === 'read' && outcome === 'info') return; // It returned nothing and changed nothing.
     const entries = this.#keys.get(key) ?? [];
     if (entries.length === 0) this.#keys.set(key, entries);
     entries.push({ op, invoked, completed, known: outcome === 'ok', process, port, outcome });
@@ -77,8 +77,9 @@ export class RegisterChecker implements Checker {
   }
 
   /**
-   * Where each value has one writer: an unknown write that nobody saw is left out (an order with it is one without it, too), and one
-   * that was seen happened before the first who saw it had its answer. null: something was read that nobody can have written.
+   * Simplifies a history in which each value has one writer. An unknown write that no read saw is left out, since any
+   * valid order stays valid without it. One that was seen happened before the first read that saw it returned. Returns
+   * null if a value was read that cannot have been written.
    */
   #pruned(key: number, entries: readonly Entry[]): Entry[] | null {
     const writers = new Map<number, number>();

@@ -4,10 +4,12 @@ import { linearize, type SequentialModel, type TimedOperation } from './lineariz
 import { Findings, type Verdict } from './verdict.ts';
 
 /**
- * Tables whose definition changes all the time: `create` [table], `drop` [table], `add` [table, column], `remove` [table, column],
- * `read` [table, columns in order, or null: there is no such table]. Through read-write ports each table's definition is linearizable;
- * what read-only ports show has no column that nobody added. `final` (of one node after everything was healed; [table, columns]): the
- * same on every node, and one that some order of what was acknowledged or unknown ends with.
+ * The operations on tables whose definitions keep changing: `create` [table], `drop` [table], `add` [table, column],
+ * `remove` [table, column], and `read` [table, columns in order or null for no table].
+ *
+ * Through read-write ports, each table's definition must be linearizable. Read-only ports may show no column that was
+ * never added. `final` [table, columns] is read from each node after everything was healed. It must be the same
+ * everywhere, and the result of some order of the acknowledged and unknown operations.
  */
 type SchemaOp =
   | Readonly<{ f: 'create' }>
@@ -16,7 +18,7 @@ type SchemaOp =
   | Readonly<{ f: 'remove'; column: string }>
   | Readonly<{ f: 'read'; columns: string | null }>;
 
-/** The columns, joined by spaces; null: no table. All tables begin so. */
+/** The state is the column names joined by spaces, or null if the table does not exist, as at the start. */
 export const schemaModel: SequentialModel<string | null, SchemaOp> = {
   initial: null,
   step(state, op) {
@@ -55,7 +57,7 @@ export class SchemaChecker implements Checker {
     const by = `process ${process} through ${port} at ${at(completed)}`;
     if (op.f === 'read' && (f === 'final' || portKind(port) === 'ro')) {
       append(f === 'final' ? this.#finals : this.#replicaReads, table, { columns: op.columns, by });
-      // Nobody writes any more: what is there at the end has to be what an order ends with.
+      // Writes have stopped, so the final definition must be the result of a valid order.
       if (f !== 'final') return;
     }
     append(this.#tables, table, { op, invoked, completed, known: outcome === 'ok', by });

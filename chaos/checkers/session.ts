@@ -3,22 +3,23 @@ import { at, type Checker, isInteger, malformed, portKind, Tally } from './check
 import { Findings, type Verdict } from './verdict.ts';
 
 /**
- * What one connection sees (Terry et al. 1994). Keys hold counters that only grow; each key has one writer at a time: `write` [key, n]
- * (n larger than any before), `read` [key, n, 'master' | 'slave'] (0: no row yet; who answered). A process is a connection.
+ * Checks what one connection sees (Terry et al. 1994). A process in the history is a connection. Each key holds a
+ * counter that only grows and has one writer at a time. A `write` is [key, n]. A `read` is [key, n, server], where n is
+ * 0 without a row, and the server is 'master' or, for a replica, 'slave'.
  *
- * - monotonic reads: what a connection has read it does not read an older version of; on every port;
- * - read your writes: nor of what it has written; on the third and read-write ports;
- * - a version that nobody wrote is never read.
+ * - Monotonic reads: on every port, a connection never reads an older version than it has read.
+ * - Read your writes: on the read-write and statement-aware ports, it never reads an older one than it has written.
+ * - No connection reads a version that was never written.
  *
- * A third port that sends everything to the master keeps all that without trying: it is not checked then.
+ * A statement-aware port that sent every read to the master would pass trivially, so that counts as unchecked.
  */
 export class SessionChecker implements Checker {
   readonly #workload: string;
   readonly #tally = new Tally();
   readonly #findings = new Findings();
-  /** process -> key -> newest version read, written */
+  /** The newest version that each process has read and written, by key. */
   readonly #sessions = new Map<number, Map<number, { read: number; wrote: number }>>();
-  /** key -> newest version that somebody tried to write, with all that failed; filled as operations end, so judged at the end. */
+  /** The versions of each key whose write may have happened. Reads are compared with them only at the end. */
   readonly #tried = new Map<number, Set<number>>();
   readonly #failed = new Map<number, Set<number>>();
   readonly #reads = new Map<number, Map<number, string>>();
@@ -69,7 +70,7 @@ export class SessionChecker implements Checker {
     return this.#findings.verdict(
       {
         workload: this.#workload,
-        checks: 'sessions: monotonic reads on every port, read your writes on read-write and third ports',
+        checks: 'sessions: monotonic reads on every port, read your writes on read-write and statement-aware ports',
         operations: this.#tally.counts,
         notes: {
           sessions: this.#sessions.size,
@@ -78,7 +79,7 @@ export class SessionChecker implements Checker {
           ofThemBySlaves: byReplicas,
         },
       },
-      reads > 0 && byReplicas === 0 ? ['no read through a third port was answered by a slave'] : [],
+      reads > 0 && byReplicas === 0 ? ['no read through a statement-aware port was answered by a replica'] : [],
     );
   }
 

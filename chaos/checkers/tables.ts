@@ -5,8 +5,9 @@ import { Findings, type Verdict } from './verdict.ts';
 type Look = Readonly<{ port: string; executed: string; tables: Readonly<Record<string, unknown>> }>;
 
 /**
- * What the other workloads left: `final`, of one node's mysqld after everything was healed, answered with { executed, tables: { table:
- * checksum } }. Nodes that have executed the same hold the same, in all that nobody knows the fate of as well.
+ * Checks that nodes which have executed the same transactions hold the same data, including writes with an unknown
+ * outcome. `final` reads one node's mysqld after everything was healed, and returns { executed, tables: { table:
+ * checksum } }.
  */
 export class TablesChecker implements Checker {
   readonly #workload: string;
@@ -46,7 +47,7 @@ export class TablesChecker implements Checker {
       },
       [
         ...(compared < nodes ? ['the nodes had not executed the same when they were asked'] : []),
-        // mysqld's checksum of a table it cannot read is NULL.
+        // CHECKSUM TABLE returns NULL for a table that it cannot read.
         ...(this.#looks.some(({ tables }) => Object.keys(tables).length === 0 || Object.values(tables).includes(null))
           ? ['a node had no tables, or one it could not read']
           : []),

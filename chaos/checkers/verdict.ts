@@ -1,32 +1,32 @@
-/** Something the history shows. */
+/** An anomaly that a history shows. */
 export type Anomaly = Readonly<{
-  /** The literature's name where there is one: `G0`, `lost-update`, … */
+  /** Its name in the literature if it has one, such as `G0` or `lost-update`. */
   kind: string;
-  /** false: the isolation level allows it; told, not held against anybody. */
+  /** False if the isolation level allows it. It is then reported but does not fail the run. */
   violation: boolean;
-  /** In words, with what shows it. */
+  /** A description with the evidence. */
   message: string;
 }>;
 
-/** valid: true, false, or null where something was not looked at, which is no praise. */
+/** A checker's result. `valid` is null if something was not checked, which does not count as a pass. */
 export type Verdict = Readonly<{
   workload: string;
-  /** What was promised and looked at. */
+  /** The promise that was checked. */
   checks: string;
   valid: boolean | null;
-  /** What was not looked at, in words. */
+  /** What could not be checked. */
   unchecked: readonly string[];
   operations: Readonly<{ ok: number; fail: number; info: number }>;
-  /** By kind, all of them; `anomalies` keeps the first of each. */
+  /** The number of anomalies of each kind. `anomalies` keeps only the first few. */
   counts: Readonly<Record<string, number>>;
   anomalies: readonly Anomaly[];
-  /** Numbers worth knowing: keys, edges, states looked at, … */
+  /** Statistics, such as the number of keys, edges or states. */
   notes: Readonly<Record<string, number>>;
 }>;
 
 const KEPT_PER_KIND = 5;
 
-/** Collects what a checker finds: counts all, keeps a few of each kind. */
+/** Collects a checker's findings. It counts all of them and keeps a few of each kind. */
 export class Findings {
   readonly #counts = new Map<string, number>();
   readonly #kept: Anomaly[] = [];

@@ -25,15 +25,15 @@ export type RunOptions = Readonly<{
   kinds: readonly FaultKind[];
   seed: number;
   durationMs: number;
-  /** history.jsonl, report.html, verdict.json and the nodes' logs go there; made if missing. */
+  /** The folder for history.jsonl, report.html, verdict.json and the nodes' logs. It is created if it is missing. */
   out: string;
   commit: string;
   say: (line: string) => void;
-  /** Between two operations of a client. */
+  /** The average pause between two operations of a client. */
   paceMs?: number;
   /** What the statement-aware ports must keep across connections. Without it that is not checked. */
   consistency?: Consistency | undefined;
-  /** Ends the load early, in order. */
+  /** Ends the load early. The run still heals the cluster and judges the history. */
   signal?: AbortSignal;
 }>;
 
@@ -55,12 +55,13 @@ export const workloads = (): readonly Workload[] => [
 ];
 
 /**
- * Load, faults by schedule, everything healed, a last look at every node, judgement.
+ * Runs the workloads under scheduled faults, heals everything, reads every node once more, and judges the history.
  *
  *     tables ─► clients ──────────────────────────────► stop ─► last reads ─► judge ─► report
  *                  └─► fault, fault, … ─► heal ─► well ──┘
  *
- * @throws PhxError CONFIG_INVALID where the target can have none of the kinds asked for, UNAVAILABLE where it takes no tables
+ * Throws CONFIG_INVALID if the target supports none of the requested faults, and UNAVAILABLE if the tables cannot be
+ * created.
  */
 export async function runChaos(options: RunOptions): Promise<Summary> {
   const { target, seed, durationMs, out, say } = options;
@@ -122,7 +123,7 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
     await Promise.all(clients);
     const behind = await untilEqual(target, HEALED_MS_MAX);
     if (behind !== '') found(`the nodes do not hold the same: ${behind}`);
-    // Nodes that do not come to the same would not answer either.
+    // Nodes that do not converge would not answer the final reads either.
     for (const workload of behind === '' ? all : []) {
       try {
         await workload.finish?.(stage);
@@ -145,10 +146,10 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
   return summary;
 }
 
-/** A peer has no third ports. That the others answer is for the run to show. */
+/** Other products have no statement-aware port. Every other kind of port is expected to answer. */
 const has = (target: ChaosTarget, kind: PortKind): boolean => kind !== 'third' || target.endpoints(kind).length > 0;
 
-/** @throws PhxError UNAVAILABLE */
+/** Creates the tables. Throws UNAVAILABLE. */
 async function setUp(target: ChaosTarget, all: readonly Workload[]): Promise<void> {
   const statements = [
     `DROP DATABASE IF EXISTS ${DATABASE}`,
@@ -189,12 +190,12 @@ function tellHelp(target: ChaosTarget, writer: HistoryWriter): void {
 
 const nodesOf = ({ nodes }: ClusterView): string => nodes.map(({ id, state }) => `node ${id} ${state}`).join('; ');
 
-/** '' once there is a master and every node is well, else what was last seen. */
+/** Waits until there is a master and every node is healthy. Returns '', or the last state after a timeout. */
 export function untilWell(target: ChaosTarget, timeoutMs: number): Promise<string> {
   return until(target, timeoutMs, (view) => view.master !== null && view.nodes.every(({ well }) => well));
 }
 
-/** Nobody writes any more: all have executed the same. */
+/** Waits in the same way until all nodes have executed the same transactions. Writes must have stopped. */
 function untilEqual(target: ChaosTarget, timeoutMs: number): Promise<string> {
   return until(target, timeoutMs, (view) => {
     const executed = new Set(view.nodes.map((node) => node.executed));

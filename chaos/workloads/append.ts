@@ -2,15 +2,16 @@ import type { Step } from '../checkers/append/transactions.ts';
 import type { Link } from '../run/link.ts';
 import { type Asked, Client, type Stage, transaction, type Workload } from './workload.ts';
 
-/** Keys in use at once, and appends after which the next ones are taken: lists stay short. */
+/** How many keys are in use at once. After a number of appends new keys are taken, so that lists stay short. */
 const KEYS = 8;
 const APPENDS_PER_KEY = 48;
 const STEPS_MAX = 4;
 const KEYS_PER_LAST_READ = 100;
 
 /**
- * Transactions of one to four appends and reads. `append`: at SERIALIZABLE, where a read locks what it read; `append-rr`: at REPEATABLE
- * READ, plain reads, from the transaction's snapshot. Readers at read-only ports, and at the end everything is read once more.
+ * Runs transactions of one to four appends and reads. `append` uses SERIALIZABLE, where reads take locks. `append-rr`
+ * uses REPEATABLE READ, where they see the transaction's snapshot. There are also readers on the read-only ports, and
+ * everything is read once more at the end.
  */
 export class AppendWorkload implements Workload {
   readonly name: 'append' | 'append-rr';
@@ -75,7 +76,7 @@ export class AppendWorkload implements Workload {
     return Math.floor(this.#appends / (KEYS * APPENDS_PER_KEY)) * KEYS;
   }
 
-  /** `appends` of four steps, on average. */
+  /** On average, `appends` out of four steps are appends. */
   #next(client: Client, appends: number): Asked {
     const first = this.#firstKey();
     const steps = Array.from({ length: 1 + client.random.below(STEPS_MAX) }, (): Step => {

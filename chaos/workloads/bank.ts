@@ -4,7 +4,10 @@ import { type Asked, askEveryNode, Client, type Stage, transaction, type Workloa
 const ACCOUNTS = 10;
 const BALANCE = 100;
 
-/** Money moves between ten accounts, and all of them are read through every kind of port: in one statement, or in two of one snapshot. */
+/**
+ * Moves money between ten accounts, and reads all of them through every kind of port, in one statement or in two of one
+ * snapshot.
+ */
 export class BankWorkload implements Workload {
   readonly name = 'bank';
   readonly ports = ['rw', 'ro', 'node'] as const;
@@ -41,7 +44,7 @@ export class BankWorkload implements Workload {
     const from = random.below(ACCOUNTS);
     const to = (from + 1 + random.below(ACCOUNTS - 1)) % ACCOUNTS;
     const amount = 1 + random.below(20);
-    // Rows are locked in their order, so that transfers do not wait for each other in a circle.
+    // Rows are locked in a fixed order, so that transfers cannot deadlock.
     const moves = [
       { id: from, by: -amount },
       { id: to, by: amount },

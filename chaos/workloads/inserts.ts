@@ -1,10 +1,13 @@
 import { toRanges } from '../checkers/ranges.ts';
 import { type Asked, askEveryNode, Client, type Stage, type Workload } from './workload.ts';
 
-/** How far back a read looks behind the newest row its client was told of. */
+/** How many rows a read looks back from the newest one that its client knows. */
 const LOOK_BACK = 50;
 
-/** Numbered rows, one autocommitted INSERT each; read meanwhile through read-write and read-only ports, at the end of every mysqld. */
+/**
+ * Inserts numbered rows with one autocommitted INSERT each. It reads them through the read-write and read-only ports,
+ * and at the end from every mysqld.
+ */
 export class InsertsWorkload implements Workload {
   readonly name = 'inserts';
   readonly ports = ['rw', 'ro', 'node'] as const;
@@ -63,7 +66,7 @@ export class InsertsWorkload implements Workload {
   }
 }
 
-/** Numbers in a row have the same distance to their row number (gaps and islands). */
+/** Consecutive numbers have the same distance to their row number (gaps and islands). */
 const FINAL: Asked = {
   f: 'final',
   value: null,

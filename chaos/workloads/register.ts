@@ -4,7 +4,7 @@ import { type Asked, Client, DATABASE, type Stage, type Workload } from './workl
 const KEYS = 5;
 const OPERATIONS_PER_KEY = 300;
 
-/** Single rows through read-write ports: read, write, compare-and-set, each one statement. */
+/** Reads, writes and compares-and-sets single rows through the read-write ports, with one statement each. */
 export class RegisterWorkload implements Workload {
   readonly name = 'register';
   readonly ports = ['rw'] as const;
@@ -12,7 +12,7 @@ export class RegisterWorkload implements Workload {
   readonly #count: number;
   #operations = 0;
   #value = 0;
-  /** key -> the newest value anybody was told of: what a cas begins from, so that it has a chance. */
+  /** The newest value of each key that any client has seen. A `cas` expects it, so that it has a chance to succeed. */
   readonly #seen = new Map<number, number>();
 
   constructor(clients: number) {

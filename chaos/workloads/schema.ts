@@ -1,11 +1,11 @@
 import { FIRST_COLUMN } from '../checkers/schema.ts';
 import { type Asked, askEveryNode, Client, DATABASE, type Stage, type Workload } from './workload.ts';
 
-/** Steps of one table's life before it is dropped and the next one comes. */
+/** How many steps are done to a table before it is dropped and the next one is created. */
 const STEPS_PER_TABLE = 12;
 const COLUMNS = ['a', 'b', 'c'] as const;
 
-/** Tables are created, altered and dropped all the time, each by one client, and looked at through every kind of port. */
+/** Keeps creating, altering and dropping tables, each from one client, and reads them through every kind of port. */
 export class SchemaWorkload implements Workload {
   readonly name = 'schema';
   readonly ports = ['rw', 'ro', 'node'] as const;
@@ -50,7 +50,7 @@ export class SchemaWorkload implements Workload {
     if (at === 0) this.#current[i] = this.#name(i, Math.floor(step / STEPS_PER_TABLE));
     const table = this.#current[i] as string;
     const column = random.pick(COLUMNS);
-    // Once more now and then: an answer that was lost may have left it undone.
+    // A step is sometimes repeated, because it may not have happened if its answer was lost.
     if (at <= 1) return ddl('create', [table], `CREATE TABLE ${table} (${FIRST_COLUMN} INT PRIMARY KEY)`);
     if (at >= STEPS_PER_TABLE - 1) return ddl('drop', [table], `DROP TABLE ${table}`);
     if (random.chance(1, 2)) return ddl('add', [table, column], `ALTER TABLE ${table} ADD COLUMN ${column} INT`);

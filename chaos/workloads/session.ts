@@ -1,12 +1,12 @@
 import type { PortKind } from '../run/target.ts';
 import { type Asked, Client, type Stage, type Workload } from './workload.ts';
 
-/** Who asks for a variable is sent to the master by a third port; with the hint this is a read like any other. */
+/** The statement-aware port would send a read of a variable to the master, so the hint is needed. */
 const READ = '/*phxsql:slave*/ SELECT MAX(n) AS n, @@GLOBAL.super_read_only AS slave FROM sessions WHERE k = ?';
 
 /**
- * Counters, one per writer, read over and over on connections that stay: through read-only ports by others, through read-write
- * ports, and third ports where there are some, by the writer itself.
+ * Keeps one counter for each writer, and reads it over and over on long-lived connections. The writer itself reads
+ * through the read-write or statement-aware port, and other clients read through the read-only ports.
  */
 export class SessionWorkload implements Workload {
   readonly name = 'session';
@@ -43,7 +43,7 @@ export class SessionWorkload implements Workload {
     return random.below(this.#writers);
   }
 
-  /** One that comes late (its client does not know) does not undo a later one. */
+  /** A write that arrives late, after its client has given up, does not undo a later one. */
   #write(key: number, n: number): Asked {
     return {
       f: 'write',

@@ -1,7 +1,7 @@
 import { type Link, StepFailed } from '../run/link.ts';
 import { type Asked, askEveryNode, DATABASE, type Stage, type Workload } from './workload.ts';
 
-/** Writes nothing: at the end it asks every mysqld for a checksum of each table that the others wrote to. */
+/** Writes nothing. At the end it asks every mysqld for the checksum of each table of the other workloads. */
 export class TablesWorkload implements Workload {
   readonly name = 'tables';
   readonly ports = ['node'] as const;
@@ -16,7 +16,7 @@ export class TablesWorkload implements Workload {
     for (;;) {
       const executed = new Set<string>();
       await askEveryNode(stage, this.name, () => [checksums(executed)]);
-      // Something was written between two of the looks: they say nothing of each other.
+      // Something was written between two of the queries, so their results cannot be compared.
       if (executed.size <= 1 || performance.now() >= end) return;
     }
   }

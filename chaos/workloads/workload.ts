@@ -9,37 +9,37 @@ import type { ChaosTarget, PortKind } from '../run/target.ts';
 export const DATABASE = 'phxsql_chaos';
 const AGAIN_MS = 200;
 
-/** What clients share: where to write down, when to end, chance of their own. */
+/** What all clients of a run share: the target, the history, the random seed and the signal to stop. */
 export type Stage = Readonly<{
   target: ChaosTarget;
   writer: HistoryWriter;
-  /** Numbers of processes, over the whole run. */
+  /** Returns a process number that is unique in the run. */
   nextProcess: () => number;
   seed: number;
-  /** Clients begin nothing any more. */
+  /** True once clients should begin no more operations. */
   stopped: () => boolean;
-  /** Between two operations of one client, on average, ms. */
+  /** The average pause between two operations of a client. */
   paceMs: number;
-  /** So long a last read is tried, when all is healed. */
+  /** How long a final read is retried after everything was healed. */
   lastReadMs: number;
 }>;
 
 export interface Workload {
   readonly name: string;
-  /** Tables it needs, in DATABASE. */
+  /** The statements that create its tables in DATABASE. */
   readonly tables: readonly string[];
-  /** What it asks through; third ports only where the target has some. */
+  /** The kinds of ports that it uses. 'third', the statement-aware port, applies only if the target has one. */
   readonly ports: readonly PortKind[];
-  /** Its clients; each promise ends after `stopped`. */
+  /** Starts its clients. Each promise resolves after `stopped` has turned true. */
   clients(stage: Stage): readonly Promise<void>[];
-  /** After all was healed: what is there at the end. */
+  /** Reads the final state after everything was healed. */
   finish?(stage: Stage): Promise<void>;
 }
 
-/** One operation as it is asked: what comes back is what was answered. */
+/** An operation to run. `work` returns the answer for the history. */
 export type Asked = Readonly<{ f: string; value: unknown; work: (link: Link) => Promise<unknown> }>;
 
-/** A client: one connection, one operation after the other. */
+/** A client with one connection, which runs one operation at a time. */
 export class Client {
   readonly #stage: Stage;
   readonly #workload: string;
@@ -59,7 +59,7 @@ export class Client {
     this.process = stage.nextProcess();
   }
 
-  /** Until the stage is over. null: nothing to ask now. `paceTimes`: slower than others. */
+  /** Runs operations until the run stops. `next` returns null to skip a turn, and `paceTimes` lengthens the pauses. */
   async run(next: () => Asked | null, paceTimes = 1): Promise<void> {
     while (!this.#stage.stopped()) {
       const asked = next();
@@ -75,11 +75,11 @@ export class Client {
     await pause(mean / 2 + this.random.below(Math.max(1, mean)));
   }
 
-  /** Writes down what was asked and what came of it. A connection that cannot be had is no operation. */
+  /** Runs an operation and records its outcome. If no connection can be opened, nothing is recorded. */
   async ask({ f, value, work }: Asked): Promise<Outcome | null> {
     const { writer } = this.#stage;
     try {
-      // A process is a connection: what a session saw ends with it.
+      // Each connection is a new process, because session guarantees end with the connection.
       if (await this.link.open()) this.process = this.#stage.nextProcess();
     } catch (error) {
       this.#why = reasonOf(error);
@@ -100,7 +100,7 @@ export class Client {
     }
   }
 
-  /** An answer is owed: asked until it comes. @throws if it does not; the history shows that it was wanted */
+  /** Repeats an operation until it is answered. Otherwise it throws, and the history shows the failed attempt. */
   async insist(asked: Asked): Promise<void> {
     const { writer, lastReadMs, nextProcess } = this.#stage;
     const end = performance.now() + lastReadMs;
@@ -122,14 +122,14 @@ export class Client {
   }
 }
 
-/** Statements of one transaction; what fails before its COMMIT was sent never happened. */
+/** Runs `body` in a transaction. If it fails before COMMIT is sent, it has certainly not happened. */
 export async function transaction<T>(link: Link, body: () => Promise<T>): Promise<T> {
   await link.query('START TRANSACTION', [], 'none');
   let result: T;
   try {
     result = await body();
   } catch (error) {
-    // A connection that is lost rolls back by itself.
+    // A lost connection rolls back by itself.
     if (link.connected) await link.query('ROLLBACK', [], 'none').catch(() => link.drop());
     throw error;
   }
@@ -137,9 +137,7 @@ export async function transaction<T>(link: Link, body: () => Promise<T>): Promis
   return result;
 }
 
-/**
- * Asks every node's own mysqld, whatever answers the others gave. @throws naming each that could not be checked
- */
+/** Queries every node's own mysqld, even if some fail. Throws an error that names each node it could not check. */
 export async function askEveryNode(
   stage: Stage,
   workload: string,

@@ -7,7 +7,7 @@ import { measure, USUAL_TABLES } from './sysbench.ts';
 /** What a run with `slowFsync` adds to every sync, as a network disk would. */
 const FSYNC_DELAY_MS = 1;
 
-/** One run of sysbench, and what it cost until the replicas had caught up. */
+/** Runs sysbench once, and measures what that cost until the replicas had caught up. */
 export async function measureCell(rig: RunningRig, run: Run, seconds: number): Promise<Cell> {
   const endpoint = run.port === 'split' ? rig.split : rig.endpoint;
   if (endpoint === undefined) throw new Error('This set-up has no statement-aware port.');

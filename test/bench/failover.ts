@@ -8,7 +8,7 @@ import { eventually } from '../support/wait.ts';
 import { longestGap } from '../support/writers.ts';
 import type { FailingRig } from './rigs/rig.ts';
 
-/** What happens to the master, by the names of chaos/run/fault.ts. What has ended is started again at once. */
+/** The faults that are done to the master, by their names in chaos/run/fault.ts. Killed processes restart at once. */
 export const FAULTS: Readonly<Record<string, string>> = {
   switchover: 'a planned switchover',
   'term-mysqld': "SIGTERM to the master's mysqld",
@@ -16,16 +16,16 @@ export const FAULTS: Readonly<Record<string, string>> = {
   'pause-node': "the master's node freezes",
 };
 
-/** Between two attempts of a client: how exact a gap is. */
+/** The pause between two attempts of a client, which limits the precision of a gap. */
 const PACE_MS = 20;
 const LOOK_MS = 250;
 const WAIT_MS_MAX = 180_000;
-/** Acknowledged before a fault, and after it before the gap counts as over. */
+/** This many writes must be acknowledged before a fault, and again afterwards before the gap counts as over. */
 const STEADY_WRITES = 50;
 
 /**
- * Each of FAULTS once, to a cluster that is well and lightly loaded.
- * @returns by fault, the longest time in ms in which no write was acknowledged. @throws Error where no master follows
+ * Does each of FAULTS once to a healthy, lightly loaded cluster. Returns for each the longest time without an
+ * acknowledged write, in milliseconds. Throws if no new master follows.
  */
 export async function measureGaps({ start, port }: FailingRig): Promise<Record<string, number>> {
   await using target = await start();

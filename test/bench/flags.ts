@@ -1,4 +1,4 @@
-/** The number that was given for `--flag`; where it is no positive integer that is said, and the process ends with status 2. */
+/** Parses the value of `--flag`. If it is not a positive integer, the process says so and exits with status 2. */
 export function positive(flag: string, given: string | number): number {
   const value = Number(given);
   if (Number.isSafeInteger(value) && value > 0) return value;
@@ -6,11 +6,11 @@ export function positive(flag: string, given: string | number): number {
   process.exit(2);
 }
 
-/** The same of `1,16,100`. */
+/** Does the same for a list such as `1,16,100`. */
 export const positives = (flag: string, given: string): readonly number[] =>
   given.split(',').map((each) => positive(flag, each));
 
-/** The names that were given for `--flag`; where there is none, or one is not of `all`, the same. */
+/** Checks the names given for `--flag`. If there is none, or one is not in `all`, the process exits in the same way. */
 export function known<T extends string>(flag: string, given: readonly string[], all: readonly T[]): readonly T[] {
   const unknown = given.filter((each) => !all.includes(each as T));
   if (unknown.length === 0 && given.length > 0) return given as readonly T[];

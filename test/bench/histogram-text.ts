@@ -1,7 +1,7 @@
-/** A histogram as Prometheus has it: how many were at most each bound. */
+/** A Prometheus histogram, which counts the values up to each bound. */
 export type Buckets = Readonly<{ bounds: readonly number[]; upTo: readonly number[]; sum: number; count: number }>;
 
-/** Of one that appears once in what `/metrics` said. @throws Error if it is not there */
+/** Parses a histogram that appears once in the text of `/metrics`. Throws if it is missing. */
 export function histogramIn(text: string, name: string): Buckets {
   const buckets = [...text.matchAll(new RegExp(`^${name}_bucket\\{[^}]*le="([^"]+)"[^}]*\\} (\\S+)$`, 'gm'))];
   const one = (what: string): number =>
@@ -15,7 +15,7 @@ export function histogramIn(text: string, name: string): Buckets {
   };
 }
 
-/** What was counted between two looks. */
+/** Returns what was counted between two scrapes. */
 export function between(before: Buckets, after: Buckets): Buckets {
   return {
     bounds: after.bounds,
@@ -25,7 +25,10 @@ export function between(before: Buckets, after: Buckets): Buckets {
   };
 }
 
-/** As histogram_quantile() of Prometheus: values spread evenly within a bucket. NaN of nothing. */
+/**
+ * Works like Prometheus's histogram_quantile(), which spreads values evenly within a bucket. Returns NaN without
+ * values.
+ */
 export function quantile({ bounds, upTo, count }: Buckets, q: number): number {
   const rank = q * count;
   const at = upTo.findIndex((each) => each >= rank && each > 0);

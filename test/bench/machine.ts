@@ -10,7 +10,7 @@ export type Machine = Readonly<{
   memoryGiB: number;
   kernel: string;
   fileSystem: string;
-  /** 4 KiB appended and fdatasynced, one after the other: per second. */
+  /** Returns how many times a second 4 KiB can be appended and fdatasynced in sequence. */
   fsyncsPerSecond: number;
   node: string;
   mysql: string;
@@ -45,7 +45,7 @@ export function commitNow(): string {
   return firstLine('git', ['status', '--porcelain', '--untracked-files=no']) === '' ? commit : `${commit} and changes`;
 }
 
-/** fdatasyncs per second of this machine's temporary directory: what any commit costs at least. */
+/** The fdatasyncs a second in the temporary directory, which bound the cost of any commit from below. */
 export function fsyncRate(ms = FSYNC_MS): number {
   const dir = mkdtempSync(join(tmpdir(), 'phx-fsync-'));
   try {
@@ -78,11 +78,11 @@ function firstLine(file: string, args: readonly string[]): string {
         ?.trim() ?? ''
     );
   } catch {
-    return ''; // not installed: said as nothing
+    return ''; // The program is not installed.
   }
 }
 
-/** The load of the last minute: a machine that does other work measures that too. */
+/** Returns the last minute's load average, which shows whether other work disturbed the measurement. */
 export function loadAverage(): number {
   return Number(readFileSync('/proc/loadavg', 'utf8').split(' ')[0]);
 }

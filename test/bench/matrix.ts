@@ -17,7 +17,7 @@ export type Run = Readonly<{
 /** What one pass measures, in this order. */
 export type Work = Readonly<{ runs: readonly Run[]; backlogs: readonly BacklogKind[]; gaps: boolean }>;
 
-/** What is run: every rig `rounds` times, one after the other in each round. */
+/** The plan of a benchmark. Each of `rounds` rounds runs every rig once. */
 export type Plan = Readonly<{
   rigs: readonly string[];
   workloads: readonly Workload[];
@@ -39,7 +39,7 @@ export type Plan = Readonly<{
 export type Cell = Run &
   Readonly<{
     result: SysbenchResult;
-    /** CPU seconds of the run by role, sysbench itself apart. */
+    /** The run's CPU seconds by role, without sysbench itself. */
     cpu: Readonly<Record<string, number>>;
     /** MiB at its end, by role. */
     rss: Readonly<Record<string, number>>;
@@ -50,7 +50,7 @@ export type Cell = Run &
     delayedSyncs?: Readonly<Record<string, number>>;
   }>;
 
-/** One rig brought up once. */
+/** The results of bringing one rig up once. */
 export type Pass = Readonly<{
   rig: string;
   round: number;
@@ -60,13 +60,13 @@ export type Pass = Readonly<{
   load: number;
   cells: readonly Cell[];
   backlogs?: Readonly<Partial<Record<BacklogKind, BacklogResult>>>;
-  /** By fault, how long no write was acknowledged (failover.ts); of the rigs that find a new master. */
+  /** For each fault, how long no write was acknowledged (failover.ts). Only rigs that fail over have it. */
   gapsMs?: Readonly<Record<string, number>>;
 }>;
 
 export type Results = Readonly<{ plan: Plan; machine: Machine; passes: readonly Pass[] }>;
 
-/** The passes that are missing, in the order in which they are made: rigs interleaved. */
+/** Returns the missing passes in their order of execution, which interleaves the rigs. */
 export function passesLeft(plan: Plan, done: readonly Pass[]): readonly Readonly<{ rig: string; round: number }>[] {
   const interleaved = (keptUp: boolean): { rig: string; round: number }[] => {
     const rigs = plan.rigs.filter((rig) => (plan.keptUp?.includes(rig) ?? false) === keptUp);
@@ -109,7 +109,9 @@ export type Summary = Readonly<{
   latencyMs: number;
   p99Ms: number;
   catchUpMs: number;
-  /** Transactions per second until the replicas had executed them all: what can go on for long without falling behind. */
+  /**
+   * Transactions a second until the replicas had executed them all. This rate can be kept up without falling behind.
+   */
   sustained: number;
   /** CPU milliseconds per transaction (that is seconds per 1,000) by role. */
   cpuMs: Readonly<Record<string, number>>;
@@ -150,7 +152,7 @@ export function summarise(results: Results, rig: string, run: Run): Summary | nu
   };
 }
 
-/** The lower middle one of an even number: nothing is invented between two runs. */
+/** Takes the lower middle value of an even number, so that the result is always a figure that was measured. */
 export function median(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   return sorted[Math.floor((sorted.length - 1) / 2)] ?? Number.NaN;

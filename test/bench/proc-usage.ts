@@ -7,7 +7,7 @@ const TICKS_PER_SECOND = 100;
 export type Usage = Readonly<{
   /** CPU seconds, user and system, since each process began, by role. */
   cpu: ReadonlyMap<string, number>;
-  /** MiB by role. PSS counts a page that several share by its part. */
+  /** MiB by role. PSS divides a shared page among its processes. */
   rss: ReadonlyMap<string, number>;
   pss: ReadonlyMap<string, number>;
 }>;
@@ -30,10 +30,10 @@ export function usageOf(processes: readonly RigProcess[]): Usage {
 
 export const cpuSeconds = (pid: number): number => ticksOf(pid, 11) / TICKS_PER_SECOND;
 
-/** Of all processes this one started and saw end, and likewise of theirs. */
+/** Covers the child processes that this one has waited for, and theirs. */
 export const childrenCpuSeconds = (): number => ticksOf('self', 13) / TICKS_PER_SECOND;
 
-/** User and system time, which are neighbours: utime and stime are the 12th and 13th field behind the name, cutime and cstime follow. */
+/** Adds two neighbouring fields. utime and stime are the 12th and 13th after the name, and cutime and cstime follow. */
 function ticksOf(pid: number | 'self', first: number): number {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
   // The name is in parentheses and may hold anything.
@@ -41,7 +41,7 @@ function ticksOf(pid: number | 'self', first: number): number {
   return Number(fields[first]) + Number(fields[first + 1]);
 }
 
-/** CPU seconds by role between two looks; a process that was replaced meanwhile counts as nothing. */
+/** Returns the CPU seconds by role between two samples. A process that was replaced meanwhile counts as 0. */
 export function cpuBetween(before: Usage, after: Usage): ReadonlyMap<string, number> {
   return new Map([...after.cpu].map(([role, seconds]) => [role, Math.max(0, seconds - (before.cpu.get(role) ?? 0))]));
 }

@@ -7,7 +7,7 @@ import { RIGS } from './rigs/all.ts';
 import type { Workload } from './sysbench.ts';
 import { GAP_MS_MAX, judge, masterPssMiB, OURS, PSS_MIB_MAX, TARGETS } from './targets.ts';
 
-/** What everything else is a ratio of. */
+/** The set-up that all ratios refer to. */
 const BASE = 'semi-sync';
 
 /** The lines of docs/PERFORMANCE.md between which `writeIntoPage` puts its tables. */
@@ -25,7 +25,10 @@ export function report(results: Results): string {
     .join('\n\n');
 }
 
-/** Replaces the measured tables of PERFORMANCE.md in the folder `docs`, and keeps every run in targets.json in the folder `runs`. */
+/**
+ * Replaces the measured tables of PERFORMANCE.md in the folder `docs`, and keeps every run in targets.json in the
+ * folder `runs`.
+ */
 export function writeIntoPage(results: Results, docs: string, runs: string): void {
   const file = join(docs, 'PERFORMANCE.md');
   const page = readFileSync(file, 'utf8');
@@ -145,7 +148,9 @@ function lossTable(results: Results): string {
   return table(['configuration', 'when all nodes lose their power at once, it may lose'], rows);
 }
 
-/** One row per workload and number of threads; each cell: tps (spread), ratio to the base. */
+/**
+ * Has one row for each workload and number of threads. A cell shows the rate, its spread, and its ratio to the base.
+ */
 function throughputTable(results: Results): string {
   const rigs = rigsOf(results);
   const rows = cellsOf(results.plan).map((run) => {
@@ -164,7 +169,7 @@ function throughput(summary: Summary | null, base: Summary | null, name: string)
   return `${round(tps)}${spread}${ratio}; ${p99Ms.toFixed(1)}`;
 }
 
-/** Writes only: a replica that is seconds behind makes a failover so much longer, and falls further behind with every second. */
+/** Covers only writes. A replica that is seconds behind lengthens a failover by as much, and keeps falling behind. */
 function sustainedTable(results: Results): string {
   const rigs = rigsOf(results);
   const writes = cellsOf(results.plan).filter(
@@ -185,7 +190,7 @@ function sustainedTable(results: Results): string {
   return rows.length === 0 ? '' : table([heading, ...rigs.map(({ title }) => title)], rows);
 }
 
-/** Where the CPU time goes: at the highest common number of threads below 256, where it matters. */
+/** Shows where the CPU time goes, at the highest number of threads below 256 that all set-ups ran. */
 function costTable(results: Results): string {
   const threads = results.plan.threads.filter((each) => each <= 64).at(-1) ?? results.plan.threads[0];
   if (threads === undefined) return '';

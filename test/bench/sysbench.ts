@@ -15,7 +15,7 @@ export const WORKLOADS = [
 ] as const;
 export type Workload = (typeof WORKLOADS)[number];
 
-/** Four tables of 20,000 rows fit into the smallest buffer pool: what is compared is the commit, not the disk's reads. */
+/** Four tables of 20,000 rows fit into the smallest buffer pool, so that commits are compared and not disk reads. */
 export const USUAL_TABLES: Tables = { count: 4, rows: 20_000 };
 /** About 85 MiB of rows. */
 export const LARGE_TABLE: Tables = { count: 1, rows: 400_000 };
@@ -110,7 +110,7 @@ function optionsOf({ host, port, user, password }: Endpoint, { count, rows }: Ta
   ];
 }
 
-/** What sysbench 1.0 prints, with its latency histogram. @throws Error if it is something else */
+/** Parses the output of sysbench 1.0, with its latency histogram. Throws on anything else. */
 export function parseSysbench(text: string): SysbenchResult {
   const number = (what: string, pattern: RegExp): number => {
     const value = Number(pattern.exec(text)?.[1] ?? Number.NaN);
@@ -136,7 +136,7 @@ export function parseSysbench(text: string): SysbenchResult {
   };
 }
 
-/** `histogram`: upper bound of each bucket, and how many fell into it. */
+/** `histogram` holds each bucket's upper bound and count. */
 function percentile(histogram: readonly (readonly [number, number])[], q: number): number {
   const total = histogram.reduce((sum, [, count]) => sum + count, 0);
   let seen = 0;

@@ -4,7 +4,7 @@ import { existingCluster, passwordFileOf, statusSourceOf } from '../../cli/local
 import { RunningTarget } from '../../cli/running-target.ts';
 import { TestCluster } from '../support/cluster.ts';
 
-/** Three (or five) nodes on this machine, started as a user starts them; links and disks are the machine's own. */
+/** Three or five nodes on this machine, started as a user starts them. Their network and disks cannot be faulted. */
 export class MachineTarget extends RunningTarget {
   readonly cluster: TestCluster;
 

@@ -1,6 +1,7 @@
 /**
- * `npm run chaos -- --minutes M --seed S --faults F`: a cluster of its own, load, faults, healing, judgement. Exit status: 0 nothing found,
- * 1 something was or not everything was checked, 2 it could not be run. `npm run chaos -- --check FILE` judges a recorded history.
+ * `npm run chaos -- --minutes M --seed S --faults F` starts a cluster, loads it under faults, heals it and judges the
+ * history. `npm run chaos -- --check FILE` judges a recorded history. The exit status is 0 if nothing was found, 1 if
+ * something was found or not checked, and 2 if the run was not possible.
  */
 import { execFileSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -128,7 +129,7 @@ async function main(): Promise<number> {
   return summary.ok ? 0 : 1;
 }
 
-// Whoever read our lines may be gone: Ctrl-C ends it at once, and us when the containers are removed.
+// Ctrl-C ends the reader of our output at once, but we go on until the containers are removed.
 for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
 // 1 would say that something was found.
 process.once('uncaughtException', (error) => {

@@ -10,14 +10,17 @@ import { stepsOf } from './transactions.ts';
 import { Versions } from './versions.ts';
 
 /**
- * serializable: of transactions through read-write ports strictly (real time counts), of readers elsewhere without real time.
- * repeatable-read: as InnoDB does it. A transaction writes what is newest, not what its snapshot showed: lost updates, read skew
- * in what it writes, write skew and own rows newer than the snapshot are told as allowed. What is not allowed: G0, G1, a snapshot
- * that is none (in a transaction that only reads), and one that lacks what was acknowledged before the transaction began.
+ * With `serializable`, transactions through read-write ports must be strictly serializable, so real time counts. For
+ * readers on other ports it does not.
+ *
+ * `repeatable-read` is InnoDB's variant, in which a transaction changes the newest row and not the one in its snapshot.
+ * Lost updates, read skew in what it writes, write skew, and own rows that are newer than the snapshot are reported as
+ * allowed. Forbidden are G0, G1, an inconsistent snapshot in a read-only transaction, and a snapshot that lacks what
+ * was acknowledged before the transaction began.
  */
 export type Isolation = 'serializable' | 'repeatable-read';
 
-/** Transactions of appends to lists and reads of them (Kingsbury and Alvaro, "Elle", 2020). */
+/** Checks transactions that append to lists and read them (Kingsbury and Alvaro, "Elle", 2020). */
 export class AppendChecker implements Checker {
   readonly #workload: string;
   readonly #isolation: Isolation;
@@ -104,7 +107,7 @@ export class AppendChecker implements Checker {
     return edges;
   }
 
-  /** What lists show of transactions that failed, were not done, or do not exist. */
+  /** Finds list elements from transactions that failed, had not finished, or do not exist. */
   #judgeElements(version: Versions): void {
     const { key, order } = version;
     for (const element of order) {
@@ -128,7 +131,7 @@ export class AppendChecker implements Checker {
     }
   }
 
-  /** Acknowledged, in no list, though one was read through a read-write port afterwards. */
+  /** Finds acknowledged appends that are in no list, although a read-write port returned that list afterwards. */
   #lostAppends(): ReadonlySet<string> {
     const lost = new Set<string>();
     for (const version of this.#versions.values()) {
@@ -150,10 +153,10 @@ export class AppendChecker implements Checker {
     return lost;
   }
 
-  /** Two that read the same version of a key and both appended to it. */
+  /** Finds two transactions that read the same version of a key and both appended to it. */
   #lostUpdates(): void {
     for (const [key, { transactions }] of this.#reads) {
-      /** length of the list a transaction read before it changed it -> that transaction */
+      /** Maps the length of a list to the first transaction that read that version and then changed it. */
       const first = new Map<number, number>();
       for (const transaction of new Set(transactions)) {
         const [before, ...after] = [...this.#store.steps(transaction)].filter((step) => step.key === key);
@@ -208,7 +211,7 @@ export class AppendChecker implements Checker {
     };
     const links: string[] = [];
     let from = -1;
-    // It begins in a transaction, not in the chain of real time.
+    // The cycle should begin at a transaction and not in the chain of real time.
     const start = edges.findIndex((edge) => transactionOf(graph.from(edge)) >= 0);
     for (const edge of [...edges.slice(start), ...edges.slice(0, start)]) {
       if (transactionOf(graph.from(edge)) >= 0) from = transactionOf(graph.from(edge));

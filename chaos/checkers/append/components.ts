@@ -1,8 +1,8 @@
 import type { Graph } from './graph.ts';
 
 /**
- * Strongly connected components with more than one node, by edges whose kind is in `mask` (Tarjan 1972), without recursion: chains
- * here are as long as histories. `within`: only these nodes.
+ * Returns the strongly connected components with more than one node (Tarjan 1972). It follows only edges whose kind is
+ * in `mask`, and only nodes in `within`. It uses no recursion, because paths can be as long as the history.
  */
 export function cyclicComponents(graph: Graph, mask: number, within?: readonly number[]): number[][] {
   const { nodes } = graph;
@@ -10,7 +10,7 @@ export function cyclicComponents(graph: Graph, mask: number, within?: readonly n
   const low = new Int32Array(nodes);
   const onStack = new Uint8Array(nodes);
   const allowed = within === undefined ? null : marked(nodes, within);
-  /** Per node of the path: which of its edges is next. */
+  /** The next edge to follow for each node on the path. */
   const next = new Int32Array(nodes);
   const stack: number[] = [];
   const path: number[] = [];
@@ -71,8 +71,8 @@ export function marked(nodes: number, which: readonly number[]): Uint8Array {
 }
 
 /**
- * The way from `from` to `to` by edges in `mask` with the fewest edges that are not real time (breadth first, real time for nothing:
- * its chain has many short links). As edges; null: there is none.
+ * Returns the edges of a shortest path from `from` to `to` over the kinds in `mask`, or null if there is none. The
+ * search is breadth first. Real-time edges cost nothing, because their chain has many short links.
  */
 export function shortestPath(
   graph: Graph,
@@ -98,7 +98,7 @@ export function shortestPath(
         const next = graph.to(edge);
         if ((kind & mask) === 0 || allowed[next] === 0 || settled.has(next)) continue;
         if ((kind & free) !== 0) {
-          // Reached without cost: takes the place of a way that was only planned.
+          // A path without extra cost replaces one that was only queued.
           cameBy.set(next, edge);
           now.push(next);
         } else {

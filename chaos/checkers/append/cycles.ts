@@ -1,17 +1,17 @@
 import { cyclicComponents, marked, shortestPath } from './components.ts';
 import { ALL, type Graph, RT, RW, SELF, WR, WW } from './graph.ts';
 
-/** A cycle as edges, and what it is called (Adya 1999; `-realtime`: only with what is known of time). */
+/** A cycle's edges and its name (Adya 1999). The suffix `-realtime` means that it needs a real-time edge. */
 export type Cycle = Readonly<{ kind: string; edges: readonly number[] }>;
 
 export type Cycles = Readonly<{ components: readonly (readonly number[])[]; cycles: readonly Cycle[] }>;
 
-/** More of them are counted, not explained. */
+/** Further components are counted but not explained. */
 const COMPONENTS_EXPLAINED_MAX = 50;
 const EDGES_TRIED_MAX = 200;
 const FREE = RT | SELF;
 
-/** Every strongly connected component, and of each a shortest cycle of the worst kind it holds. */
+/** Finds every strongly connected component, and in each a shortest cycle of its worst kind. */
 export function findCycles(graph: Graph): Cycles {
   const components = cyclicComponents(graph, ALL);
   const cycles = components
@@ -21,7 +21,7 @@ export function findCycles(graph: Graph): Cycles {
   return { components, cycles };
 }
 
-/** Whether kind by kind: the fewer kinds of edges it takes, the worse. */
+/** Tries the kinds of cycle in turn. The fewer kinds of edges a cycle needs, the worse it is. */
 function worstCycle(graph: Graph, component: readonly number[]): Cycle | null {
   for (const mask of [WW, WW | WR, WW | WR | RT]) {
     const [inner] = cyclicComponents(graph, mask | SELF, component);
@@ -37,7 +37,7 @@ function worstCycle(graph: Graph, component: readonly number[]): Cycle | null {
   return null;
 }
 
-/** A shortest cycle with an edge of `first`, the rest of `mask`. */
+/** Returns a shortest cycle that has one edge of `first` and otherwise edges of `mask`. */
 function cycleThrough(
   graph: Graph,
   component: readonly number[],

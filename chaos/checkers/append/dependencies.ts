@@ -3,9 +3,10 @@ import { type TransactionStore, UNFIT } from './store.ts';
 import type { Versions } from './versions.ts';
 
 /**
- * Where a transaction lies in the graph. Serializable: it is one moment. InnoDB's REPEATABLE READ: its reads see a snapshot, taken after
- * it began; its writes see, and wait for, what is committed when they come to a row; so it has two moments, and what depends on
- * what it read begins at the first of them. A transaction that only reads is at its snapshot altogether.
+ * Places transactions in the graph. A serializable transaction is one moment. Under InnoDB's REPEATABLE READ, reads see
+ * a snapshot taken after the transaction began, while writes wait for and see the newest committed row. Such a
+ * transaction has two moments, its snapshot S and its commit C, and dependencies on what it read begin at S. A
+ * read-only transaction lies entirely at its snapshot.
  *
  *     one moment:    T            two moments:   S ──self──► C
  *     ww  T1 ─► T2                ww  C1 ─► C2
@@ -27,10 +28,10 @@ export function twoMoments(transactions: number): Moments {
   return { begin: (t) => 2 * t, commit: (t) => 2 * t + 1, count: 2 * transactions };
 }
 
-/** Reads of one key that fit its order: who, and how long the list was. */
+/** The reads of one key that fit its order: the transactions, and the length of the list that each one saw. */
 export type KeyReads = Readonly<{ transactions: number[]; lengths: number[] }>;
 
-/** `lost`: elements that were acknowledged and are in no list: they take no part. */
+/** Builds the graph. `lost` holds the acknowledged elements that are in no list, which are left out. */
 export function dependencies(
   store: TransactionStore,
   versions: ReadonlyMap<number, Versions>,
@@ -71,7 +72,7 @@ function addKey(
       graph.add(moments.commit(before), moments.commit(after), WW, key);
     }
   }
-  // What no list shows comes after all that one shows.
+  // An element that no list shows comes after all elements that were seen.
   const seen = new Set(order);
   const unseen = [...version.writers].filter(
     ([element, writer]) => store.committed(writer) && !seen.has(element) && !lost.has(`${key}:${element}`),
@@ -103,8 +104,8 @@ function addKey(
 type ChainEvent = Readonly<{ transaction: number; link: number; into: boolean }>;
 
 /**
- * Real time in a number of edges that is linear: a chain of links, each transaction of a fresh port leads into the first link made
- * after it ended, and out of the last one made before it began.
+ * Represents real time with a linear number of edges, as a chain of links. Each transaction on a port that leads to the
+ * master has an edge to the first link after its end, and one from the last link before its start.
  */
 function realTimeEvents(store: TransactionStore): Readonly<{ events: readonly ChainEvent[]; links: number }> {
   const ends: number[] = [];

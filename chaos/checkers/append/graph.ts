@@ -1,20 +1,20 @@
-/** Kinds of dependency between transactions, as bits (Adya 1999, section 3.2; real time as in strict serializability). */
+/** The kinds of dependency between transactions, as bits (Adya 1999, section 3.2). */
 export const WW = 1;
 export const WR = 2;
 export const RW = 4;
-/** Ended before the other began. */
+/** Real time, as in strict serializability: one transaction ended before the other began. */
 export const RT = 8;
-/** Within one transaction, from its snapshot to its commit. */
+/** Leads from a transaction's snapshot to its own commit. */
 export const SELF = 16;
 export const ALL = WW | WR | RW | RT | SELF;
 
-/** A directed graph of many nodes in little memory: edges are added, then looked up by where they begin. */
+/** A compact directed graph. All edges are added first, and are then looked up by their source. */
 export class Graph {
   readonly nodes: number;
   #from: Int32Array = new Int32Array(1024);
   #to: Int32Array = new Int32Array(1024);
   #kind: Uint8Array = new Uint8Array(1024);
-  /** The key by which they depend; -1: none. */
+  /** The key that causes each dependency, or -1. */
   #why: Int32Array = new Int32Array(1024);
   #edges = 0;
   #offsets: Int32Array | null = null;
@@ -51,7 +51,7 @@ export class Graph {
     this.#kind = more(this.#kind, (length) => new Uint8Array(length));
   }
 
-  /** Where the edges of `node` begin and end in `edgeAt`. */
+  /** The edges of `node` are those from `begin` to `end` in the order of `edgeAt`. */
   begin(node: number): number {
     return this.#index()[node]!;
   }
@@ -60,7 +60,7 @@ export class Graph {
     return this.#index()[node + 1]!;
   }
 
-  /** The i-th edge in the order of where they begin. */
+  /** Returns the i-th edge in the order of their sources. */
   edgeAt(i: number): number {
     return this.#sorted[i]!;
   }
@@ -81,7 +81,7 @@ export class Graph {
     return this.#from[edge]!;
   }
 
-  /** Counting sort by `from`. */
+  /** Sorts the edges by their source, with a counting sort. */
   #index(): Int32Array {
     if (this.#offsets !== null) return this.#offsets;
     const offsets = new Int32Array(this.nodes + 1);

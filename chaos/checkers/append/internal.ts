@@ -1,15 +1,18 @@
 import type { Step } from './transactions.ts';
 
-/** `allowed`: InnoDB does so at REPEATABLE READ. */
+/** `allowed` means that InnoDB behaves this way at REPEATABLE READ. */
 export type InternalFault = Readonly<{ message: string; allowed: boolean }>;
 
 /**
- * A transaction sees what it did itself and what it saw before. At REPEATABLE READ a row the transaction changed is read as it is now,
- * so what others appended before that may come into view.
+ * Checks that a transaction sees its own writes and its earlier reads. At REPEATABLE READ it reads the newest version
+ * of a row that it has changed, so earlier appends of others may come into view.
  */
 export function internalFaults(steps: readonly Step[]): readonly InternalFault[] {
   const faults: InternalFault[] = [];
-  /** Per key: what was seen or done so far; `whole`: the list, not only its end; `changed`: appended to since the last read. */
+  /**
+   * What the transaction knows of each key. `whole` means the entire list and not only its end. `changed` means that it
+   * has appended since its last read.
+   */
   const known = new Map<number, { list: number[]; whole: boolean; changed: boolean }>();
   for (const [f, key, what] of steps) {
     const before = known.get(key);
@@ -36,7 +39,7 @@ export function internalFaults(steps: readonly Step[]): readonly InternalFault[]
   return faults;
 }
 
-/** What was seen before is its beginning, and the end is what was appended: something of others is between. */
+/** True if the list begins with what was seen before and ends with the own appends, with those of others in between. */
 function ownRowReadNew(before: readonly number[], now: readonly number[]): boolean {
   if (now.length <= before.length) return false;
   let shared = 0;

@@ -3,17 +3,17 @@ import { at, portKind } from '../checker.ts';
 import type { Step } from './transactions.ts';
 import type { Versions } from './versions.ts';
 
-/** A read that does not fit the order of its key. */
+/** Marks a read that does not fit the order of its key. */
 export const UNFIT = -1;
 
 const APPEND = 0;
 const READ = 1;
 const OUTCOMES: readonly Outcome[] = ['ok', 'fail', 'info'];
 
-/** One step as it is kept: of a read only how long the list was, the key's order has the rest. */
+/** A stored step. A read keeps only the length of its list, because the key's order gives the elements. */
 export type KeptStep = Readonly<{ append: boolean; key: number /** element, or length of the list */; what: number }>;
 
-/** All transactions of a history in little memory: a million of them are judged at once. */
+/** Stores all transactions of a history compactly, so that a million can be judged at once. */
 export class TransactionStore {
   readonly #flat: number[] = [];
   readonly #offsets: number[] = [0];
@@ -22,14 +22,14 @@ export class TransactionStore {
   readonly #invoked: number[] = [];
   readonly #completed: number[] = [];
   readonly #ports: string[] = [];
-  /** Those with unknown result of which somebody has seen something. */
+  /** The transactions with an unknown outcome whose writes were seen. */
   readonly #seen = new Set<number>();
 
   get size(): number {
     return this.#outcomes.length;
   }
 
-  /** `lengths`: of the lists its reads answered, in their order, or UNFIT. */
+  /** `lengths` holds the length of the list that each read returned, or UNFIT. */
   add(operation: Operation, steps: readonly Step[], lengths: readonly number[]): number {
     let reads = 0;
     for (const [f, key, what] of steps) {
@@ -63,7 +63,7 @@ export class TransactionStore {
     if (this.outcome(transaction) === 'info') this.#seen.add(transaction);
   }
 
-  /** It happened, as its client was told or others have seen. */
+  /** True if the transaction was acknowledged, or others have seen its writes. */
   committed(transaction: number): boolean {
     return this.outcome(transaction) === 'ok' || this.#seen.has(transaction);
   }
@@ -76,7 +76,7 @@ export class TransactionStore {
     return this.#completed[transaction]!;
   }
 
-  /** Real time is promised where a port leads to the master. */
+  /** True if it used a port that leads to the master, where real time is promised. */
   fresh(transaction: number): boolean {
     return portKind(this.#ports[transaction]!) === 'rw';
   }

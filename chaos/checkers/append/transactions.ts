@@ -1,12 +1,12 @@
 import type { Operation } from '../../history/event.ts';
 import { isInteger, malformed } from '../checker.ts';
 
-/** One step of a transaction: an element appended to the list of a key, or the list read (null: not known). */
+/** One step of a transaction: it appends an element to a key's list, or reads the list. An unknown list is null. */
 export type Step =
   | readonly ['append', key: number, element: number]
   | readonly ['r', key: number, list: readonly number[] | null];
 
-/** The steps of a `txn`. @throws PhxError CONFIG_INVALID */
+/** Returns the steps of a `txn`. Throws CONFIG_INVALID. */
 export function stepsOf(operation: Operation): readonly Step[] {
   const { output, outcome } = operation;
   if (operation.f === 'txn' && Array.isArray(output) && output.every((step) => isStep(step, outcome === 'ok'))) {

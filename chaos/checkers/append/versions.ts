@@ -1,10 +1,10 @@
 /**
- * The order of a key's versions, inferred from what was read (Kingsbury and Alvaro, "Elle", 2020, section 4): every list is the order
- * of all appends before it, so the longest one that was read orders them all, and every other one has to be its beginning.
+ * Infers the order of a key's versions from its reads (Kingsbury and Alvaro, "Elle", 2020, section 4). Each list shows
+ * the order of all earlier appends. So the longest list orders them all, and every other must be a prefix of it.
  */
 export class Versions {
   readonly #key: number;
-  /** element -> index of the transaction that appended it */
+  /** Maps each element to the index of the transaction that appended it. */
   readonly #writers = new Map<number, number>();
   #longest: readonly number[] = [];
 
@@ -16,12 +16,12 @@ export class Versions {
     return this.#key;
   }
 
-  /** Elements in the order in which they were appended, as far as anybody has seen. */
+  /** The elements that have been seen, in the order in which they were appended. */
   get order(): readonly number[] {
     return this.#longest;
   }
 
-  /** @returns false if the element was appended before: then nothing can be inferred from lists */
+  /** Returns false if the element was appended before, in which case nothing can be inferred from the lists. */
   appended(element: number, transaction: number): boolean {
     if (this.#writers.has(element)) return false;
     this.#writers.set(element, transaction);
@@ -36,7 +36,7 @@ export class Versions {
     return this.#writers;
   }
 
-  /** What is wrong with a list that was read; '' if it fits with all others. */
+  /** Returns what is wrong with a list that was read, or '' if it fits all others. */
   read(list: readonly number[]): '' | 'duplicate-elements' | 'incompatible-order' {
     const [shorter, longer] = list.length <= this.#longest.length ? [list, this.#longest] : [this.#longest, list];
     for (let i = 0; i < shorter.length; i += 1) {

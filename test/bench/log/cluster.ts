@@ -17,7 +17,10 @@ const CALL_MS_MAX = 5_000;
 const FOUNDED_MS_MAX = 60_000;
 const CAUGHT_UP_MS_MAX = 600_000;
 
-/** The log without MySQL: binlogsvrs as processes on loopback, without TLS, their stores on this machine's disk. Node 1 holds the lease. */
+/**
+ * Runs the log without MySQL: binlogsvr processes on loopback, without TLS, on this machine's disk. Node 1 holds the
+ * lease.
+ */
 export class LogCluster implements AsyncDisposable {
   readonly #dir = mkdtempSync(join(tmpdir(), 'phxsql-bench-'));
   readonly #nodes: readonly NodeAddress[];
@@ -30,7 +33,7 @@ export class LogCluster implements AsyncDisposable {
     this.#listen = listen;
   }
 
-  /** `between`: what the nodes say to each other goes through it. */
+  /** If `between` is given, all traffic between the nodes goes through it. */
   static async start(voters: number, between: WideArea | null = null): Promise<LogCluster> {
     const nodes = await rpcNodes(voters);
     const cluster = new LogCluster(nodes, between === null ? '127.0.0.1' : BEHIND);
@@ -75,7 +78,7 @@ export class LogCluster implements AsyncDisposable {
     return answerOf(leader);
   }
 
-  /** Resolves when `node` has applied so many appends, and so has them on its disk. */
+  /** Resolves when `node` has applied this many appends, and therefore has them on disk. */
   async applied(node: number, appends: number): Promise<void> {
     await using client = this.#clientOf(node);
     await eventually(`node ${node} has ${appends} appends`, CAUGHT_UP_MS_MAX, async () => {
@@ -83,7 +86,7 @@ export class LogCluster implements AsyncDisposable {
     });
   }
 
-  /** What `work` gives, and the CPU seconds of each node meanwhile. */
+  /** Returns the result of `work`, and the CPU seconds that each node used meanwhile. */
   async cpuDuring<T>(work: () => Promise<T>): Promise<readonly [T, readonly number[]]> {
     const cpu = (): number[] => this.#nodes.map(({ id }) => cpuSeconds(this.#running.get(id)?.pid ?? 0));
     const before = cpu();

@@ -1,4 +1,6 @@
-/** The process of one binlogsvr of a LogCluster. Its argument is a Setup; it says 'up', and answers each Task with what it has Proposed. */
+/**
+ * One binlogsvr process of a LogCluster. Its argument is a Setup. It sends 'up', and answers each Task with a Proposed.
+ */
 import { createHash, randomBytes } from 'node:crypto';
 import { crc32 } from 'node:zlib';
 import { silentLogger } from '../../../base/ports.ts';
@@ -11,7 +13,7 @@ import type { AppendValue } from '../../../binlogsvr/state/values.ts';
 const PROPOSE_MS_MAX = 30_000;
 
 export type Setup = Pick<BinlogsvrOptions, 'self' | 'nodes' | 'listen' | 'dataDir' | 'security'>;
-/** Appends of `bytes` each, `inFlight` at a time, for so many `seconds` or until there are `count`. */
+/** Asks for appends of `bytes` each, `inFlight` at a time, for `seconds` or until there are `count`. */
 export type Task = Readonly<{ bytes: number; inFlight: number; seconds?: number; count?: number }>;
 export type Proposed = Readonly<{ proposals: number; seconds: number; p50Ms: number; p99Ms: number }>;
 
@@ -25,7 +27,7 @@ const { replica } = await startBinlogsvr({
   configChecksum: createHash('sha256').update('bench').digest(),
 });
 
-/** Within the process, as sync does it. */
+/** Appends within the process, as sync does. */
 async function propose({ bytes, inFlight, seconds = Infinity, count = Infinity }: Task): Promise<Proposed> {
   const events = randomBytes(bytes);
   const crc = crc32(events);

@@ -5,7 +5,7 @@ import type { DelayAnswer, DelayCommand } from '../../chaos/docker/delay-proxy.t
 import { median } from '../matrix.ts';
 
 const PINGS = 21;
-/** Where nodes are dialled, and where they listen when the proxy stands in between. */
+/** The address that peers connect to, and the one on which nodes listen behind the delay proxy. */
 const FRONT = '127.0.0.1';
 export const BEHIND = '127.0.0.2';
 
@@ -13,12 +13,15 @@ export const BEHIND = '127.0.0.2';
 export class WideArea implements Disposable {
   readonly #proxy = fork(new URL('../../chaos/docker/delay-proxy.ts', import.meta.url));
 
-  /** Who dials `port` reaches who listens there at BEHIND. */
+  /** Connections to `port` are forwarded to the same port at BEHIND. */
   async lead(port: number): Promise<void> {
     await this.#open(port, port);
   }
 
-  /** Resolves to the round trip that there is then, in ms: timers count whole milliseconds, and the proxy takes its own time. */
+  /**
+   * Returns the resulting round trip in ms. It differs from the request, because timers are coarse and the proxy takes
+   * time.
+   */
   async setRoundTrip(ms: number): Promise<number> {
     this.#proxy.send({ delay: ms / 2 } satisfies DelayCommand);
     await using echo = createServer({ noDelay: true }, (socket) => socket.pipe(socket)).listen(0, BEHIND);

@@ -1,10 +1,10 @@
 /**
- * How fast a node that was away gets the log into its store:
+ * Measures how fast a node that was away fetches the log into its store:
  *
  *   node test/bench/probes/catch-up.ts [--mb 1000] [--bytes 10240,262144]
  *
- * For each size of an append: node 3 of three is stopped, the others take so many MB, node 3 is started. Counted from when it listens
- * until it has applied the last append.
+ * For each append size, node 3 of three is stopped, the others take `--mb` MB, and node 3 is started again. The time
+ * runs from when it listens until it has applied the last append.
  */
 import { parseArgs } from 'node:util';
 import { positive, positives } from '../flags.ts';

@@ -1,6 +1,10 @@
 /**
- * How long the checkers take for a long history: `node test/bench/probes/chaos-checkers.ts [TRANSACTIONS]` makes one of list-append, registers
- * and inserts as a healthy database would have answered (seeded, 20 clients at once, now and then unknown results), and judges it.
+ * Measures how long the checkers take for a long history:
+ *
+ *   node test/bench/probes/chaos-checkers.ts [TRANSACTIONS]
+ *
+ * It generates a seeded history of list appends, registers and inserts as a healthy database would answer them, with 20
+ * concurrent clients and some unknown outcomes, and judges it.
  */
 import { Prng } from '../../../base/prng.ts';
 import { Judge } from '../../../chaos/checkers/judge.ts';
@@ -13,7 +17,7 @@ const APPENDS_PER_KEY = 64;
 const OPS_PER_REGISTER = 400;
 const random = new Prng(1);
 
-/** The i-th to take effect; it began somewhat before, and its client heard of it somewhat later. */
+/** Records the i-th operation to take effect. It begins a little earlier and is answered a little later. */
 const operation = (workload: string, f: string, i: number, value: unknown, unknown = false): Operation => {
   const invoked = 1000 * i - random.below(500 * CLIENTS);
   const completed = unknown ? Number.POSITIVE_INFINITY : 1000 * i + random.below(500 * CLIENTS);

@@ -1,9 +1,9 @@
 /**
- * What the codecs on the way of every commit cost: CPU time of this process per operation, the best of five rounds.
+ * Measures the CPU time per operation of the codecs on the commit path, as the best of five rounds:
  *
  *   npm run bench:codecs
  *
- * A transaction is three events of together some 400 bytes, an append holds 24 of them, which is what 64 clients make of it.
+ * A transaction is three events of about 400 bytes in total. An append holds 24 of them, as it does with 64 clients.
  */
 import { crc32 } from 'node:zlib';
 import { epochOf, instanceId, nodeId } from '../../../base/brands.ts';
@@ -27,7 +27,7 @@ const BATCH = 24;
 const ROUNDS = 5;
 const ROUND_MS = 200;
 
-/** CPU nanoseconds of one `run`; the best round, as the others were disturbed. */
+/** Returns the CPU nanoseconds of one `run` in the best round, because the other rounds were disturbed. */
 function cost(what: string, perRun: number, run: () => void): void {
   let best = Number.POSITIVE_INFINITY;
   for (let round = 0; round < ROUNDS; round += 1) {
@@ -87,7 +87,7 @@ const file: AppendValue = {
   follows: 0,
   items: [{ kind: 'file', name: 'binlog.000001', formatDescription: opening[1] as Buffer, tellsXa: true }],
 };
-/** Elected, in a file, with the next append to come. */
+/** A state with an elected master and an open binlog file, ready for the next append. */
 const elected = { ...initialState(), epoch: epochOf(1), master: nodeId(1), open: true };
 const begun = apply(elected, instanceId(1), file).state;
 const next: AppendValue = { ...append, follows: begun.appendSeq };

@@ -1,7 +1,11 @@
 /**
- * Where the time of one commit goes: `node test/bench/probes/commit-stages.ts [--clients 16] [--seconds 20]`. A cluster of three nodes on this
- * machine, each client inserting a row at a time through the master's read-write port. Our stages are the histograms the nodes keep anyway
- * (/metrics), so their quantiles are as fine as the buckets; mysqld's are its own (mysqld-stages.ts). Quantiles do not add up; means do.
+ * Shows where the time of one commit goes:
+ *
+ *   node test/bench/probes/commit-stages.ts [--clients 16] [--seconds 20]
+ *
+ * It starts three nodes on this machine, and each client inserts one row at a time through the master's read-write
+ * port. Our stages come from the histograms in /metrics, so their quantiles are only as fine as the buckets. mysqld's
+ * stages come from mysqld-stages.ts. The means add up, but the quantiles do not.
  */
 import { parseArgs } from 'node:util';
 import { positive } from '../flags.ts';
@@ -14,7 +18,7 @@ import { recordedStages, recordStages } from './mysqld-stages.ts';
 const { values: flags } = parseArgs({
   options: { clients: { type: 'string', default: '16' }, seconds: { type: 'string', default: '20' } },
 });
-/** Until connections, caches and compiled code are there. */
+/** The warm-up lets connections open, caches fill and V8 compile. */
 const WARM_UP_MS = 3000;
 const QUANTILES = [0.1, 0.5, 0.9, 0.99];
 const [count, seconds] = [positive('clients', flags.clients), positive('seconds', flags.seconds)];
@@ -88,7 +92,7 @@ try {
 }
 process.exit(0);
 
-/** Prints the row of these times; their mean. */
+/** Prints a row for these times and returns their mean. */
 function sampled(what: string, times: readonly number[]): number {
   const sorted = times.toSorted((a, b) => a - b);
   const mean = sorted.reduce((sum, each) => sum + each, 0) / sorted.length;
@@ -97,7 +101,7 @@ function sampled(what: string, times: readonly number[]): number {
   return mean;
 }
 
-/** Since /metrics was read before. */
+/** Covers the time since /metrics was last read. */
 function loopDelayMs(metrics: string, name: string, which: string): number {
   const line = new RegExp(`^phxsql_process_event_loop_delay_${which}_seconds\\{.*process="${name}".*\\} (\\S+)$`, 'm');
   return Number(line.exec(metrics)?.[1]) * 1000;

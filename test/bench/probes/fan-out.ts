@@ -1,4 +1,4 @@
-/** What replicas outside the cluster cost it, at the dump ports of learners. */
+/** Measures what outside replicas cost the cluster when they attach to the dump ports of learners. */
 import { parseArgs } from 'node:util';
 import { DUMP_CLIENTS_MAX } from '../../../binlogsvr/dump/dump-slots.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
@@ -25,7 +25,7 @@ const LAST_WORDS = 'the last transaction of the benchmark';
 const { values: flags } = parseArgs({
   options: {
     learners: { type: 'string', default: '4' },
-    // The learner's own mysqld has a place, too.
+    // The learner's own mysqld takes a slot too.
     replicas: { type: 'string', default: String(DUMP_CLIENTS_MAX - 1) },
     seconds: { type: 'string', default: '10' },
     help: { type: 'boolean', default: false },

@@ -1,7 +1,10 @@
 /**
- * What a cluster costs to start, and while nobody uses it: `node test/bench/probes/idle.ts [--seconds 30] [--settle 15]`. Three nodes on this
- * machine; processor time until all nodes are up, then as a part of one core, and memory (PSS: a page that several processes share
- * counts by its part), by process, for each node.
+ * Measures what three nodes on this machine cost to start and to keep idle:
+ *
+ *   node test/bench/probes/idle.ts [--seconds 30] [--settle 15]
+ *
+ * For each process it prints the CPU time until all nodes are up, the share of one core afterwards, and the memory as
+ * PSS, which divides a shared page among its processes.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -13,7 +16,7 @@ import { processesOf } from '../rigs/ours.ts';
 const { values: flags } = parseArgs({
   options: {
     seconds: { type: 'string', default: '30' },
-    // What a start leaves to do (tables that are compacted, buffers that are given back) is over by then; V8 goes on compiling for minutes.
+    // By then the work after a start, such as compaction, is over. V8 goes on compiling for minutes.
     settle: { type: 'string', default: '15' },
   },
 });
@@ -24,7 +27,7 @@ try {
   const processes = processesOf(await cluster.healthy());
   const up = usageOf(processes);
   const upAfter = (performance.now() - began) / 1000;
-  // The command, and what it started and saw end.
+  // This covers the command and the child processes that it waited for.
   const command = childrenCpuSeconds();
   await pause(Number(flags.settle) * 1000);
   const load = loadAverage();

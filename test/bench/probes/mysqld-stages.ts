@@ -1,6 +1,7 @@
 /**
- * A commit as the master's mysqld sees it (manual, "Performance Schema Stage Event Tables"). Of each group of commits one session goes
- * through these stages for all; the newest 10,000 stages are kept, which are some hundred statements.
+ * Measures the stages of a commit in the master's mysqld (manual, "Performance Schema Stage Event Tables"). In each
+ * commit group one session goes through these stages for all. MySQL keeps the newest 10,000 stages, which cover a few
+ * hundred statements.
  *
  *   waiting for handler commit ──► Waiting for semi-sync ACK ──► waiting for handler commit
  *   flush                          ack                           engine
@@ -14,7 +15,7 @@ const STAGES_SQL = `SELECT * FROM (
     FROM performance_schema.events_stages_history_long WINDOW w AS (PARTITION BY THREAD_ID ORDER BY EVENT_ID)
   ) stages WHERE name LIKE '%semi-sync ACK%' AND earlier LIKE '%handler commit' AND engine IS NOT NULL`;
 
-/** Milliseconds. `flush`: prepared, redo log and binlog written and synced, with the wait for the group before. */
+/** In milliseconds. `flush` covers waiting for the previous group, preparing, and writing and syncing both logs. */
 export type GroupStages = Readonly<{ flush: number; ack: number; engine: number }>;
 
 export async function recordStages(admin: Connection): Promise<void> {

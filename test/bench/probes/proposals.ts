@@ -1,11 +1,13 @@
 /**
- * What the log itself does, without MySQL:
+ * Measures the log alone, without MySQL:
  *
- *   npm run bench:proposals [-- --bytes 100,1024,10240,102400 --in-flight 1,16,100 --seconds 3 --voters 3] [--rtt 1,5,30]
+ *   npm run bench:proposals [-- --bytes 100,1024,10240,102400 --in-flight 1,16,100 --seconds 3 --voters 3]
+ *                           [--rtt 1,5,30]
  *
- * Proposals per second and their latency by size of the value and by how many are under way, CPU time per proposal of the leader and of
- * a follower, and beside it how many fdatasyncs of 4 KiB the disk takes one after the other. First what the nodes cost when nobody
- * proposes anything but the renewals of the lease. With --rtt all that for each of these round trips between the nodes (ms).
+ * First it prints what the nodes cost while only the lease is renewed. Then it prints proposals a second and their
+ * latency, by value size and by how many are in flight, with the CPU time per proposal of the leader and of a follower.
+ * For comparison it gives the disk's rate of sequential 4 KiB fdatasyncs. With --rtt it repeats all that for each round
+ * trip between the nodes, in ms.
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -16,7 +18,7 @@ import { fsyncRate } from '../machine.ts';
 import { table } from '../table.ts';
 
 const IDLE_MS = 5_000;
-/** Not measured: V8 compiles what is hot. */
+/** This time is not measured. It lets V8 compile the hot code. */
 const WARM_UP = { bytes: 1024, inFlight: 4, seconds: 3 };
 const COLUMNS = [
   ' bytes',

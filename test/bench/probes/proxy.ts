@@ -1,12 +1,12 @@
 /**
- * Point selects through the read-write port of the master's node, beside HAProxy (TCP mode), MySQL Router and a direct
- * connection, all before the same mysqld, in the same run:
+ * Compares point selects through the read-write port of the master's node with HAProxy in TCP mode, MySQL Router and a
+ * direct connection, all in front of the same mysqld:
  *
  *   node test/bench/probes/proxy.ts [--threads 1,16,64] [--rounds 5] [--seconds 4] [--workers N] [--json FILE]
  *
- * A cluster of three nodes on this machine. Each round measures all of them, so that what else the machine does meets all alike;
- * what is told is the median of the rounds, least and most, and ratios of medians. CPU is that of the proxies' own processes.
- * Exit status 1: ours is slower beside the others than it may be.
+ * It starts three nodes on this machine. Each round measures all four, so other load on the machine affects them alike.
+ * It prints the median, minimum and maximum of the rounds, and the ratios of the medians. CPU time is that of the
+ * proxies' own processes. It exits with status 1 if ours misses its bounds.
  */
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
@@ -29,7 +29,10 @@ const { values: flags } = parseArgs({
 });
 const threadCounts = flags.threads.split(',').map(Number);
 const NAMES = ['direct', 'phxsql', 'haproxy', 'mysqlrouter'] as const;
-/** With several threads, in parts of what the other forwards; with one, beside what HAProxy adds to a query. */
+/**
+ * With several threads the bound is a share of the other proxy's rate. With one it is relative to HAProxy's added
+ * latency.
+ */
 const TO_HAPROXY_MIN = 0.9;
 const TO_ROUTER_MIN = 1;
 const MORE_MICROS_MAX = 30;

@@ -1,6 +1,10 @@
 /**
- * What purging costs whoever writes: `node test/bench/probes/purge-stall.ts [MiB]`. A store is filled, then written to one synced 4 KiB
- * value at a time, first alone, then while all but the newest 16 MiB is purged and reclaimed slice by slice as a Purger does.
+ * Measures how much purging slows down writes:
+ *
+ *   node test/bench/probes/purge-stall.ts [MiB]
+ *
+ * It fills a store and then writes one synced 4 KiB value at a time. It does so first alone, and then while all but the
+ * newest 16 MiB is purged and reclaimed in slices, as the Purger does.
  */
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

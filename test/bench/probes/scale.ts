@@ -1,4 +1,6 @@
-/** What a commit costs by the size of the cluster and its round trips: counted in simulation, so the same on any machine. */
+/**
+ * Counts what a commit costs by cluster size and round trip. It runs in the simulator, so every machine gets the same.
+ */
 import { parseArgs } from 'node:util';
 import { MEMBERS_MAX, VOTERS_MAX } from '../../../binlogsvr/state/membership.ts';
 import { CalmWorld, type Costs, type Shape, type Work } from '../../sim/calm-world.ts';

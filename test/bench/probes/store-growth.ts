@@ -1,12 +1,12 @@
 /**
- * Whether the store gets dearer as it grows:
+ * Measures whether the store gets slower as it grows:
  *
- *   npm run bench:store [-- --entries 1000000 --bytes 100 --batch 64]     CPU time per entry at 1,000, 10,000, … entries
+ *   npm run bench:store [-- --entries 1000000 --bytes 100 --batch 64]     CPU time per entry
  *   npm run bench:store -- --entries 20000 --bytes 1048576 --batch 4      20 GB of store
  *
- * Entries are written as an acceptor writes them, so many per synced write, and the applied state is saved along. Each time the number of
- * entries has grown tenfold, and at the end: what an entry of the last part cost, how many times its bytes were written, how long the
- * store takes to open, and how fast a part of it is read.
+ * Entries are written as an acceptor writes them, `--batch` per synced write, together with the applied state. After
+ * each tenfold growth and at the end, it prints the cost of a recent entry, the write amplification, how long the store
+ * takes to open, and how fast a part of it is read.
  */
 import { readFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -52,10 +52,10 @@ async function write(count: number): Promise<void> {
   if (last % 1024 < count) await store.saveState({ appliedIndex: instanceId(last), json: '{}' }, []);
 }
 
-/** By all threads of this process, LevelDB's among them (proc(5)). */
+/** Counts all threads of this process, including LevelDB's (proc(5)). */
 const bytesWritten = (): number => Number(/^wchar: (\d+)/m.exec(readFileSync('/proc/self/io', 'utf8'))?.[1]);
 
-/** Reads from the middle on, as a peer that catches up does; MiB per second. */
+/** Reads from the middle on, as a peer that catches up does. Returns MiB a second. */
 async function read(): Promise<number> {
   const began = performance.now();
   let bytes = 0;

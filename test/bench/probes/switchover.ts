@@ -1,11 +1,13 @@
 /**
- * How long nobody can write when the master changes, under a sysbench load through the read-write ports:
+ * Measures the write gap when the master changes, under a sysbench load through the read-write ports:
  *
- *   node test/bench/probes/switchover.ts [--load oltp_insert] [--threads 16] [--switchovers 20] [--mysqld-kills 10] [--node-kills 5]
+ *   node test/bench/probes/switchover.ts [--load oltp_insert] [--threads 16] [--switchovers 20]
+ *                                        [--mysqld-kills 10] [--node-kills 5]
  *
- * A cluster of three nodes on this machine. The gap is the longest silence of four clients of our own beside the load, each
- * inserting a row at a time; whatever they hear that is not a row acknowledged is counted by kind. The timelines are the nodes' own.
- * Exits 1 if a median is beyond its bound, if a row was lost, or if the load heard anything but that its session was cut.
+ * It starts three nodes on this machine. Four more clients insert one row at a time, and the gap is the longest time in
+ * which none of them gets an acknowledgement. Their errors are counted by kind. The timelines come from the nodes. It
+ * exits with status 1 if a median exceeds its bound, a row was lost, or the load got any error other than a closed
+ * session.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -32,13 +34,13 @@ const { values: flags } = parseArgs({
 
 /** The load runs undisturbed for this long before each event. */
 const STEADY_MS = 3000;
-/** Silence is looked for from this long before it. */
+/** The search for the gap begins this long before the event. */
 const BEFORE_MS = 500;
 const LAG_MS_MAX = 1000;
 
-/** Of the median. A node that is lost takes its lease along. */
+/** The bounds of the median. After the loss of a whole node, its lease has to expire first. */
 const BOUNDS_MS = { switchover: 300, mysqld: 1000, node: DEFAULT_LEASE.leaseMs + 1000 } as const;
-/** That its session is over, or that there is nobody to have one with yet: what a client of a cut session hears. */
+/** The errors that a client may get: its session was closed, or there is no master yet. */
 const CUT = [1053, 2002, 2003, 2006, 2013];
 
 type Run = { gapMs: number; errors: readonly string[]; timeline: LastFailover | null };
@@ -100,7 +102,7 @@ try {
   await series("kill -9 of all of the master's node", Number(flags['node-kills']), BOUNDS_MS.node, () =>
     once(async ({ master, nodes }) => {
       const pids = nodes.find(({ id }) => id === master)?.pids;
-      // A machine that is lost does not come back within the lease, as a node does whose manager is at hand.
+      // A lost machine does not return within the lease, so the manager must not restart the node at once.
       kill(cluster.managerPid, 'SIGSTOP');
       for (const pid of [pids?.supervisor, pids?.mysqld, pids?.binlogsvr, pids?.agent, ...(pids?.proxy ?? [])])
         kill(pid ?? null);

@@ -9,7 +9,7 @@ import { semiSync, semiSyncTuned } from './semi-sync.ts';
 import { single } from './single.ts';
 import { smallPool, smallPoolUnbatched } from './small-pool.ts';
 
-/** The faults are done to a group of their own, whose clients try every mysqld all the time. No router would be quicker. */
+/** The faults are done to a separate group whose clients keep trying every mysqld. No router would be quicker. */
 const failingGroup: Rig = {
   ...groupReplication,
   up: async (options) => {

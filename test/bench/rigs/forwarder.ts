@@ -3,13 +3,13 @@ import { connect } from 'node:net';
 import { dyingWithUs } from '../../../base/system/run-command.ts';
 import { eventually } from '../../support/wait.ts';
 
-/** Of what it says the end is kept. */
+/** How much of the end of its output is kept. */
 const OUTPUT_MAX = 4000;
 
-/** One that runs, and where it listens. */
+/** A running proxy and its port. */
 export type Forwarder = Readonly<{ port: number; pid: number; end: () => void }>;
 
-/** A proxy of somebody else's that forwards to `port` here; started, and answering. */
+/** Starts a third-party proxy that forwards to `port`, and waits until it answers. */
 export async function startForwarder(
   argv: readonly string[],
   port: number,

@@ -22,10 +22,10 @@ export const groupReplication: Rig = {
   up: async ({ env }) => (await startGroup(env)).rig,
 };
 
-/** A mysqld that may be of a group: as root, statements in order. */
+/** A mysqld that can join a group. It runs statements in order, as root. */
 export type GroupServer = Pick<PeerMysqld, 'query'>;
 
-/** Option file lines of the member whose group communication listens at `local`, one of `seeds` (`host:port`). */
+/** Returns the option file lines for a member whose group communication listens at `local`, one of `seeds`. */
 export function groupSettings(name: string, local: string, seeds: readonly string[]): readonly string[] {
   return [
     'plugin_load_add=group_replication.so',
@@ -38,7 +38,7 @@ export function groupSettings(name: string, local: string, seeds: readonly strin
   ];
 }
 
-/** Fresh servers become a group, the first its primary; resolves when all are online. */
+/** Makes a group of fresh servers, with the first as its primary. Resolves when all are online. */
 export async function formGroup(servers: readonly GroupServer[]): Promise<void> {
   for (const [i, server] of servers.entries()) {
     await server.query(
@@ -60,7 +60,7 @@ export async function formGroup(servers: readonly GroupServer[]): Promise<void> 
   });
 }
 
-/** Single primary, all else as the server has it by default. */
+/** A single-primary group with otherwise default settings. */
 export async function startGroup(env: NodeJS.ProcessEnv = {}): Promise<Group> {
   const name = randomUUID();
   const ports: number[] = [];

@@ -28,7 +28,7 @@ function behindHaproxy(name: string, rig: Rig): Rig {
   return { name, title: `HAProxy → ${rig.title}`, mayLose: rig.mayLose, up };
 }
 
-/** Before the MySQL server at `target`. */
+/** Starts HAProxy in front of the MySQL server at `target`. */
 export async function startHaproxy(target: number, env: NodeJS.ProcessEnv = {}): Promise<Forwarder> {
   const port = await freePort();
   const dir = mkdtempSync(join(tmpdir(), 'phx-bench-haproxy-'));

@@ -11,12 +11,12 @@ import { type Forwarder, startForwarder } from './forwarder.ts';
 import { groupReplication } from './group-replication.ts';
 import type { Rig, RunningRig } from './rig.ts';
 
-/** Packages of 60 MB, lists of 60 MB, and what is unpacked. */
+/** This covers 60 MB of packages, 60 MB of package lists, and the unpacked files. */
 const BYTES_MIN = 600 * 1024 * 1024;
 
 type Router = Readonly<{ version: string; argv: readonly string[]; env: NodeJS.ProcessEnv }>;
 
-/** MySQL Router with a static route to the primary: no metadata cache, which would only cost it. */
+/** MySQL Router with a static route to the primary. A metadata cache would only slow it down. */
 export const mysqlRouter: Rig = {
   name: 'gr-router',
   title: 'MySQL Router → Group Replication',

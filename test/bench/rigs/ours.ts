@@ -9,7 +9,7 @@ import { ACCOUNT, ACCOUNT_STATEMENTS, CATCH_UP_MS_MAX, type Rig, type RigProcess
 
 const CATCH_UP_POLL_MS = 10;
 
-/** As `npx phxsql cluster start` makes it, with every default; clients use the master's node's read-write port. */
+/** PhxSQL as `npx phxsql cluster start` makes it. Clients use the read-write port of the master's node. */
 export const ours: Rig = {
   name: 'phxsql',
   title: 'PhxSQL',

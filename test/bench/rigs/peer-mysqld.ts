@@ -30,17 +30,17 @@ const COMMON = [
   'performance_schema=ON',
 ];
 
-/** Where a mysqld keeps what it has, and how others reach it. */
+/** A mysqld's directory and addresses. */
 export type PeerPlace = Readonly<{
   dir: string;
   host: string;
   port: number;
   serverId: number;
-  /** '': its process has the right one already. */
+  /** '' if its process already has the right one. */
   user: string;
 }>;
 
-/** Its option file: the same for every peer, and then `settings`. */
+/** Returns the option file: the lines that all peers share, followed by `settings`. */
 export function peerOptionFile(place: PeerPlace, version: MysqlVersion, settings: readonly string[]): string {
   return [
     '[mysqld]',
@@ -62,7 +62,7 @@ export function peerOptionFile(place: PeerPlace, version: MysqlVersion, settings
   ].join('\n');
 }
 
-/** The mysqld of a peer: one that is not run by the cluster. root without a password on its socket. */
+/** A mysqld of a set-up that we compare with. PhxSQL does not run it. root has no password on its socket. */
 export class PeerMysqld {
   readonly dir: string;
   readonly host: string = '127.0.0.1';
@@ -87,7 +87,7 @@ export class PeerMysqld {
     this.#settings = settings;
   }
 
-  /** Started, with an empty data directory. `settings`: lines of the option file beside what all have. */
+  /** Starts one with an empty data directory. `settings` are additional lines for its option file. */
   static async start(
     serverId: number,
     settings: readonly string[] = [],
@@ -96,7 +96,7 @@ export class PeerMysqld {
     const dir = mkdtempSync(join(tmpdir(), 'phx-bench-'));
     const server = new PeerMysqld(dir, await freePort(), serverId, settings, env);
     cpSync(await template(), server.#datadir, { recursive: true });
-    rmSync(join(server.#datadir, 'auto.cnf'), { force: true }); // each has a server uuid of its own
+    rmSync(join(server.#datadir, 'auto.cnf'), { force: true }); // Each server needs its own server_uuid.
     await server.start();
     return server;
   }
@@ -142,7 +142,7 @@ export class PeerMysqld {
     if (began === 'ended') throw new Error(`mysqld ended: see ${join(this.dir, 'error.log')}`);
   }
 
-  /** As root, on one connection, in order; rows of the last statement. */
+  /** Runs the statements in order on one connection, as root. Returns the rows of the last one. */
   async query<Row = Record<string, unknown>>(...statements: readonly string[]): Promise<Row[]> {
     this.#root ??= this.#connect();
     try {
@@ -168,7 +168,7 @@ export class PeerMysqld {
     return row?.gtids ?? '';
   }
 
-  /** Until it has executed all of `gtids`; throws if that takes too long. */
+  /** Waits until it has executed all of `gtids`. Throws if that takes too long. */
   async waitFor(gtids: string): Promise<void> {
     const seconds = CATCH_UP_MS_MAX / 1000;
     const [row] = await this.query<{ late: number }>(
@@ -181,7 +181,7 @@ export class PeerMysqld {
     this.#child?.kill(signal);
   }
 
-  /** Ended, and its directory removed. */
+  /** Stops it and removes its directory. */
   async remove(): Promise<void> {
     (await this.#root?.catch(() => null))?.destroy();
     this.#root = null;
@@ -191,7 +191,9 @@ export class PeerMysqld {
   }
 }
 
-/** An initialised data directory, made once per version; members that start together wait for the one that makes it. */
+/**
+ * Returns an initialised data directory, which is made once for each version. Concurrent callers wait for the first.
+ */
 async function template(): Promise<string> {
   const install = testMysqlInstall();
   const dir = join(defaultCacheDir(process.env), 'templates', `bench-${install.version}`);

@@ -12,13 +12,13 @@ export type Endpoint = Readonly<{ host: string; port: number; user: string; pass
 /** A process whose CPU time and memory are counted; several may have the same role and are added up. */
 export type RigProcess = Readonly<{ role: string; pid: number }>;
 
-/** A configuration that is compared: how it is brought up, and what its users have to know of it. */
+/** A set-up to compare: how it is started, and what it may lose. */
 export type Rig = Readonly<{
   name: string;
   title: string;
   /** What an acknowledged commit rests on, and what is lost at worst if every node loses its power at once. */
   mayLose: string;
-  /** In a fresh directory, with an empty database sbtest. */
+  /** Starts it in a fresh directory, with an empty database sbtest. */
   up: (options: UpOptions) => Promise<RunningRig>;
 }>;
 
@@ -37,7 +37,7 @@ export type RunningRig = Readonly<{
   tables?: Tables;
   prepare?: () => Promise<void>;
   processes: () => Promise<readonly RigProcess[]>;
-  /** Resolves when every replica has executed what the master has; the milliseconds that took. */
+  /** Waits until every replica has executed what the master has, and returns the milliseconds that took. */
   catchUp: () => Promise<number>;
   /**
    * Stops one replica while `write` runs and until the other has caught up. Returns the milliseconds from its start

@@ -26,7 +26,7 @@ export const semiSync: Rig = {
   up: ({ env }) => trio(env, []),
 };
 
-/** The same with the replicas relaxed as far as their users go, and with the appliers that ours have. */
+/** The same with the relaxed replica settings that users commonly choose, and as many appliers as ours have. */
 export const semiSyncTuned: Rig = {
   name: 'semi-sync-tuned',
   title: 'semi-sync trio, tuned',
@@ -36,7 +36,7 @@ export const semiSyncTuned: Rig = {
     trio(env, ['sync_binlog=0', 'innodb_flush_log_at_trx_commit=2'], ', REQUIRE_ROW_FORMAT=1, GTID_ONLY=1'),
 };
 
-/** `relaxed`: further settings of the replicas; `channel`: further options of their channels. */
+/** `relaxed` holds further settings for the replicas, and `channel` further options for their channels. */
 async function trio(env: NodeJS.ProcessEnv, relaxed: readonly string[], channel = ''): Promise<RunningRig> {
   const [source, ...replicas] = await Promise.all([
     PeerMysqld.start(1, SOURCE, env),
