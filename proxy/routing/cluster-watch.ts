@@ -99,14 +99,18 @@ export class ClusterWatch implements AsyncDisposable {
    */
   async #logPosition(): Promise<string | null> {
     const { self, elected, nodes } = this.#known;
+    const timeoutMs = this.#lease.leaseMs / 2;
     const usable: number[] = nodes
       .filter(({ lostAt, view }) => lostAt === null && view?.quorum)
       .map(({ address }) => address.id);
     const order = [...new Set([self, elected, ...usable])].filter((id) => usable.includes(id));
     for (const id of order.slice(0, POSITION_TRIES)) {
       try {
-        const view = await this.#watches.get(id)?.client.barrier(this.#lease.leaseMs / 2);
-        if (view !== undefined) return view.gtidSet;
+        const client = this.#watches.get(id)?.client;
+        if (client === undefined) continue;
+        // Another node may still run a release that only knows the barrier.
+        const cheap = id === self ? client.logPosition?.(timeoutMs) : undefined;
+        return cheap === undefined ? (await client.barrier(timeoutMs)).gtidSet : await cheap;
       } catch (error) {
         this.#log.debug('a node did not pass a read barrier', { node: id, reason: reasonOf(error) });
       }

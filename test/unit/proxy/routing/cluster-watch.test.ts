@@ -17,6 +17,8 @@ class FakeBinlogsvr {
   lease: () => LeaseReply | Promise<LeaseReply> = () => {
     throw new PhxError('UNAVAILABLE', 'no lease here');
   };
+  /** The log's GTID set after a barrier. With null no majority answers. */
+  logEnd: string | null = null;
   up = true;
   #queue: View[] = [];
   #wake: () => void = () => {};
@@ -44,7 +46,10 @@ class FakeBinlogsvr {
       renew: unused,
       fence: unused,
       transfer: unused,
-      barrier: unused,
+      async barrier() {
+        if (self.logEnd === null) throw new PhxError('NO_QUORUM', 'no majority answered');
+        return view({ node: address.id, gtidSet: self.logEnd });
+      },
       compareTail: unused,
       prefixHoles: unused,
       report: unused,
@@ -122,6 +127,21 @@ describe('ClusterWatch', () => {
     await until(() => last().readUntil > first, 'a fresh bound');
     expect(server(1).asks + server(3).asks).toBe(0);
     for (let i = 1; i < seen.length; i += 1) expect(seen[i]!.seq).toBe(seen[i - 1]!.seq + 1);
+  });
+
+  it("asks its own node where the log ends, then the master's, and otherwise says that it does not know", async () => {
+    const { watch, server, last } = start();
+    await using _watch = watch;
+    server(1).push(replica(1, 3, 3));
+    server(2).push(replica(2, 3, 3));
+    server(3).push(master(3, 3));
+    await until(() => last().slaves.length === 2 && last().reason.includes('confirm its lease'), 'the view');
+    const request = { kind: 'position', ticket: 7 } as const;
+    expect(await watch.answer(request)).toEqual({ ...request, gtidSet: null });
+    server(3).logEnd = 'of the master';
+    expect(await watch.answer(request)).toEqual({ ...request, gtidSet: 'of the master' });
+    server(1).logEnd = 'our own';
+    expect(await watch.answer(request)).toEqual({ ...request, gtidSet: 'our own' });
   });
 
   it('tells a fence at once', async () => {
