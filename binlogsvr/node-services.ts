@@ -25,6 +25,7 @@ import { RowTotals } from './dump/row-totals.ts';
 import { Candidacy } from './election/candidacy.ts';
 import { Candidates, candidacy } from './election/candidates.ts';
 import { CatchUpEstimator } from './election/catch-up-estimator.ts';
+import { isApplierHeldUp } from './election/excused-lag.ts';
 import { flowStatus } from './election/flow-status.ts';
 import { LeaseService } from './election/lease-service.ts';
 import { seriesObjection } from './election/mysql-series.ts';
@@ -151,6 +152,7 @@ export class NodeServices {
         catchUpMs: this.#catchUpMs,
         refusal: candidacy(this.view()),
         readersWait: this.waiting === 'readers',
+        heldUp: isApplierHeldUp(this.agentReport),
       }),
     });
     replica.events.onProgress((from, message) => this.#candidates.heard(from, message));
@@ -287,9 +289,9 @@ export class NodeServices {
     };
   }
 
-  /** How far behind the least-lagged node is that could take over from this master; null: there is none. */
+  /** The lag of the least-lagged candidate that flow control should reduce, or null if there is no candidate. */
   get candidateLagMs(): number | null {
-    return this.#candidates.least()?.lagMs ?? null;
+    return this.#candidates.lagToReduceMs();
   }
 
   /** Tells the dump server who waits for this node's mysqld. */

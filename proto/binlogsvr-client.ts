@@ -100,6 +100,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     return this.#call(this.#binlogsvr, 'barrier', { timeoutMs }, timeoutMs);
   }
 
+  async logPosition(timeoutMs: number): Promise<string> {
+    return (await this.#ask('position', {}, timeoutMs)).gtidSet;
+  }
+
   report(report: AgentReport, timeoutMs: number): Promise<View> {
     return this.#ask('report', report, timeoutMs);
   }

@@ -409,6 +409,8 @@ export interface BinlogsvrClient extends AsyncDisposable {
    */
   transfer(epoch: number, to: number, timeoutMs: number): Promise<Outcome>;
   barrier(timeoutMs: number): Promise<View>;
+  /** Returns the `gtidSet` of `barrier` at a fraction of its cost. A node of release 0.1.0 answers UNAVAILABLE. */
+  logPosition?(timeoutMs: number): Promise<string>;
   /** How many leading transactions the store holds with that checksum; the rest are not in it. */
   compareTail(transactions: Iterable<TailTransaction>, timeoutMs: number): Promise<TailReply>;
   /** Returns the transactions that a mysqld with this gtid_executed holds but does not list (binlogsvr/api/prefix-holes.ts). @throws PhxError PURGED, DIVERGED (rotation-check.ts) */

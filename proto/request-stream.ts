@@ -3,8 +3,18 @@ import type { AgentReport, LeaseReply, Outcome, View } from './binlogsvr-types.t
 import { fromServiceError } from './rpc-errors.ts';
 
 /** What can be asked, and what the answer is. */
-export type Asked = Readonly<{ report: AgentReport; renew: Readonly<{ epoch: number }>; lease: object }>;
-export type Answered = Readonly<{ report: View; renew: Outcome; lease: LeaseReply }>;
+export type Asked = Readonly<{
+  report: AgentReport;
+  renew: Readonly<{ epoch: number }>;
+  lease: object;
+  position: object;
+}>;
+export type Answered = Readonly<{
+  report: View;
+  renew: Outcome;
+  lease: LeaseReply;
+  position: Readonly<{ gtidSet: string }>;
+}>;
 type Numbered = Readonly<{ number: number }>;
 export type Question = Numbered & Readonly<{ timeoutMs: number }> & Partial<Asked>;
 export type Answer = Numbered & Readonly<{ code: string; reason: string }> & Partial<Answered>;

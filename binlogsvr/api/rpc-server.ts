@@ -48,10 +48,11 @@ export function converse(call: ServerDuplexStream<Question, Answer>, answers: An
   let open = true;
   let waiting = 0;
   const answer = async (question: Question): Promise<Partial<Answered>> => {
-    const { report, renew, lease, timeoutMs } = question;
+    const { report, renew, lease, position, timeoutMs } = question;
     if (report) return { report: await answers.report(report, timeoutMs) };
     if (renew) return { renew: await answers.renew(renew, timeoutMs) };
     if (lease) return { lease: await answers.lease(lease, timeoutMs) };
+    if (position) return { position: await answers.position(position, timeoutMs) };
     throw new PhxError('UNAVAILABLE', 'a question this version does not know');
   };
   const tell = (more: Answer): void => {
@@ -180,6 +181,10 @@ export function registerRpc(
           return lease.renew(epoch, Math.min(CALL_MS_MAX, ms * ANSWERED_BY));
         },
         lease: () => services.leaseReply(),
+        position: async (_, ms) => {
+          await replica.barrier(Math.min(CALL_MS_MAX, ms * ANSWERED_BY));
+          return { gtidSet: replica.state.gtidSet.toString() };
+        },
       });
     }),
     compareTail: (

@@ -5,6 +5,7 @@ import type { Progress } from '../peers/peer-transport.ts';
 import { isElectable } from '../state/membership.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import { AppendTimes } from './append-times.ts';
+import { ExcusedLag } from './excused-lag.ts';
 
 /** A word older than this says nothing about now; one comes with every report of an agent (200 ms). */
 export const PROGRESS_MS_MAX = 2_000;
@@ -41,6 +42,7 @@ export function candidacy(view: View): string {
 export class Candidates {
   readonly #p: CandidatesPort;
   readonly #times = new AppendTimes();
+  readonly #excused = new ExcusedLag();
   /** The last transaction that came in chunks. */
   #large: Readonly<{ instance: InstanceId; at: MonoMs }> | null = null;
   readonly #words = new Map<NodeId, Readonly<{ word: Progress; at: MonoMs }>>();
@@ -71,7 +73,15 @@ export class Candidates {
   }
 
   heard(from: NodeId, word: Progress): void {
-    this.#words.set(from, { word, at: this.#p.clock.now() });
+    const at = this.#p.clock.now();
+    this.#words.set(from, { word, at });
+    this.#excused.reported(from, this.#times.lagMs(word.executed, at), word.heldUp === true || word.refusal !== '', at);
+  }
+
+  /** The least-lagged candidate's lag, without the part that is no reason to delay commits. */
+  lagToReduceMs(): number | null {
+    const least = this.least();
+    return least === null ? null : this.#excused.unexcused(least.node, least.lagMs);
   }
 
   /** The least-lagged node that may be elected; null: there is none, or this node is not the master. */

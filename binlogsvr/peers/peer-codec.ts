@@ -108,8 +108,8 @@ export function toWire(message: PeerMessage): WireMessage {
       return { successorSays: { epoch, executed, lagMs, refusal } };
     }
     case 'progress': {
-      const { executed, catchUpMs, refusal, readersWait = false } = message;
-      return { progress: { executed, catchUpMs: catchUpMs ?? -1, refusal, readersWait } };
+      const { executed, catchUpMs, refusal, readersWait = false, heldUp = false } = message;
+      return { progress: { executed, catchUpMs: catchUpMs ?? -1, refusal, readersWait, heldUp } };
     }
     case 'recall':
       return { recall: { instance: message.instance } };
@@ -159,6 +159,7 @@ type WireBody = {
   catchUpMs: number;
   refusal: string;
   readersWait: boolean;
+  heldUp: boolean;
   id: number;
   highestAccepted: number;
 };
@@ -235,9 +236,16 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
       return { kind, epoch, executed: instanceIn(body.executed), lagMs, refusal };
     }
     case 'progress': {
-      const { refusal, readersWait } = body;
+      const { refusal, readersWait, heldUp } = body;
       const catchUpMs = body.catchUpMs < 0 ? null : body.catchUpMs;
-      return { kind, executed: instanceIn(body.executed), catchUpMs, refusal, ...(readersWait ? { readersWait } : {}) };
+      return {
+        kind,
+        executed: instanceIn(body.executed),
+        catchUpMs,
+        refusal,
+        ...(readersWait ? { readersWait } : {}),
+        ...(heldUp ? { heldUp } : {}),
+      };
     }
     case 'recall':
       return { kind, instance: instanceIn(body.instance) };

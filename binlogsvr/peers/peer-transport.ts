@@ -50,6 +50,8 @@ export type Progress = Readonly<{
   refusal: string;
   /** Sessions on its MySQL wait for GTIDs, so the leader holds no message for it back (append-sender.ts). */
   readersWait?: boolean;
+  /** Its applier runs a long DDL or has stopped at an error (excused-lag.ts). */
+  heldUp?: boolean;
 }>;
 
 /** The sender knows the instance to be chosen, but its value has gone bad there: what has the receiver? */
