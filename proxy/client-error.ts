@@ -42,8 +42,12 @@ function clip(message: string): Buffer {
  * (before the handshake a client is not known to understand one and would show it as text). Checked on 9.7.4.
  */
 export function encodeRefusal(code: RefusalCode, reason: string): Buffer {
-  const errno = ERRNO[code];
-  return encodePacket([Buffer.from([0xff, errno & 0xff, errno >> 8]), clip(`phxsql: ${reason}`)], 0);
+  return encodePacket(encodeEarlyError(ERRNO[code], reason), 0);
+}
+
+/** The payload of such a packet, with any error number. */
+export function encodeEarlyError(errno: number, reason: string): Buffer {
+  return Buffer.concat([Buffer.from([0xff, errno & 0xff, errno >> 8]), clip(`phxsql: ${reason}`)]);
 }
 
 /** For an idle session about to be closed. Sequence 0, as mysqld sends its idle timeout (4031) between two commands. */

@@ -22,22 +22,21 @@ export class Logins {
     return true;
   }
 
-  /** As begin, for who can wait for it; false: not within `ms`. */
-  async beginWithin(address: string, clock: Clock, ms: number): Promise<boolean> {
+  /** Does the same as begin(), but waits for a slot. Returns false if none comes within `ms` or before `hungUp`. */
+  async beginWithin(address: string, clock: Clock, ms: number, hungUp: AbortSignal): Promise<boolean> {
     const deadline = clock.now() + ms;
     while (!this.begin(address)) {
       const leftMs = deadline - clock.now();
-      if (leftMs <= 0) return false;
-      await new Promise<void>((resolve) => {
-        const giveUp = this.wait(address, () => {
-          cancel();
-          resolve();
-        });
-        const cancel = clock.after(leftMs, () => {
-          giveUp();
-          resolve();
-        });
-      });
+      if (leftMs <= 0 || hungUp.aborted) return false;
+      const { promise, resolve } = Promise.withResolvers<void>();
+      const wake = (): void => resolve();
+      const giveUp = this.wait(address, wake);
+      const cancel = clock.after(leftMs, wake);
+      hungUp.addEventListener('abort', wake);
+      await promise;
+      hungUp.removeEventListener('abort', wake);
+      cancel();
+      giveUp();
     }
     return true;
   }

@@ -1,7 +1,11 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 
 /** Authentication plugins this code speaks. */
-export const AUTH_PLUGIN = { CACHING_SHA2: 'caching_sha2_password', NATIVE: 'mysql_native_password' } as const;
+export const AUTH_PLUGIN = {
+  CACHING_SHA2: 'caching_sha2_password',
+  NATIVE: 'mysql_native_password',
+  SHA256: 'sha256_password',
+} as const;
 
 /** Second byte of an auth-more-data packet of caching_sha2_password. */
 export const FAST_AUTH_OK = 3;
@@ -21,8 +25,19 @@ const xor = (a: Buffer, b: Buffer): Buffer => Buffer.from(a.map((byte, i) => byt
 /** SHA1(password) xor SHA1(nonce, SHA1(SHA1(password))); empty for an empty password. `nonce` has 20 bytes. */
 export function scrambleNative(password: string | Uint8Array, nonce: Uint8Array): Buffer {
   if (password.length === 0) return Buffer.alloc(0);
-  const once = sha('sha1', password);
-  return xor(once, sha('sha1', nonce, sha('sha1', once)));
+  return scrambleNativeSha1(sha('sha1', password), nonce);
+}
+
+/** Does the same as scrambleNative for a caller that knows only SHA1(password). */
+export function scrambleNativeSha1(stage1: Buffer, nonce: Uint8Array): Buffer {
+  return xor(stage1, sha('sha1', nonce, sha('sha1', stage1)));
+}
+
+/** Extracts SHA1(password) from a response, given the SHA1(SHA1(password)) of mysql.user. Null if it does not fit. */
+export function recoverNative(stage2: Uint8Array, nonce: Uint8Array, response: Uint8Array): Buffer | null {
+  if (response.length !== stage2.length) return null;
+  const stage1 = xor(Buffer.from(response), sha('sha1', nonce, stage2));
+  return sameBytes(stage2, sha('sha1', stage1)) ? stage1 : null;
 }
 
 /** SHA256(password) xor SHA256(SHA256(SHA256(password)), nonce); empty for an empty password. `nonce` has 20 bytes. */

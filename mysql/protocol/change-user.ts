@@ -1,7 +1,7 @@
 import { ByteReader } from '../byte-reader.ts';
 import { CAPABILITY, hasCapability } from './capabilities.ts';
 import { COMMAND } from './command.ts';
-import { readAttributes } from './handshake.ts';
+import { type RawNames, rawNamesOf, readAttributes, readName } from './handshake.ts';
 
 /** COM_CHANGE_USER: another login on the connection there is. */
 export type ChangeUser = Readonly<{
@@ -11,6 +11,7 @@ export type ChangeUser = Readonly<{
   charset: number | null;
   plugin: string;
   attributes: Readonly<Record<string, string>>;
+  rawNames?: RawNames;
 }>;
 
 /**
@@ -20,16 +21,24 @@ export type ChangeUser = Readonly<{
 export function parseChangeUser(payload: Uint8Array, capabilities: number): ChangeUser {
   const reader = new ByteReader(payload, 'COM_CHANGE_USER');
   if (reader.u8() !== COMMAND.CHANGE_USER) throw reader.bad('it is another command');
-  const user = reader.cstring();
+  const user = readName(reader, payload);
   const authResponse = hasCapability(capabilities, CAPABILITY.SECURE_CONNECTION)
     ? reader.bytes(reader.u8())
     : Buffer.from(reader.cstring());
-  const database = reader.cstring();
+  const database = readName(reader, payload);
   const charset = reader.remaining >= 2 ? reader.u16() : null;
   const plugin = hasCapability(capabilities, CAPABILITY.PLUGIN_AUTH) && reader.remaining > 0 ? reader.cstring() : '';
   const attributes =
     hasCapability(capabilities, CAPABILITY.CONNECT_ATTRS) && reader.remaining > 0
       ? readAttributes(reader.lenencBytes())
       : {};
-  return { user, authResponse, database, charset, plugin, attributes };
+  return {
+    user: user.toString(),
+    authResponse,
+    database: database.toString(),
+    charset,
+    plugin,
+    attributes,
+    ...rawNamesOf(user, database),
+  };
 }

@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { PhxError } from '../../base/errors.ts';
 import { ByteReader } from '../byte-reader.ts';
 import { cstring, encodeLenencBytes, u16le, u32le } from '../lenenc.ts';
@@ -15,6 +16,9 @@ export type Handshake = Readonly<{
   status: number;
 }>;
 
+/** The user and database of a login as the client wrote them, in its character set. */
+export type RawNames = Readonly<{ user: Buffer; database: Buffer }>;
+
 /** The client's answer (protocol 41). */
 export type HandshakeResponse = Readonly<{
   user: string;
@@ -28,6 +32,8 @@ export type HandshakeResponse = Readonly<{
   maxPacket: number;
   /** With ZSTD_COMPRESSION_ALGORITHM: 1 to 22. */
   zstdLevel?: number;
+  /** Present only if the names are not UTF-8, in which case `user` and `database` have lost some characters. */
+  rawNames?: RawNames | undefined;
 }>;
 
 export type AuthSwitch = Readonly<{ plugin: string; scramble: Uint8Array }>;
@@ -124,10 +130,10 @@ export function encodeHandshakeResponse(response: HandshakeResponse): Buffer {
     u32le(response.maxPacket),
     Buffer.from([response.charset & 0xff]),
     Buffer.alloc(23),
-    cstring(response.user),
+    nameBytes(response.user, response.rawNames?.user),
     encodeLenencBytes(response.authResponse),
   ];
-  if (database !== undefined) parts.push(cstring(database));
+  if (database !== undefined) parts.push(nameBytes(database, response.rawNames?.database));
   parts.push(cstring(response.plugin));
   if (attributes !== undefined) {
     const pairs = Object.entries(attributes).flatMap(([key, value]) => [
@@ -139,6 +145,22 @@ export function encodeHandshakeResponse(response: HandshakeResponse): Buffer {
   return Buffer.concat(parts);
 }
 
+function nameBytes(name: string, raw: Buffer | undefined): Buffer {
+  return raw?.toString() === name ? Buffer.concat([raw, Buffer.from([0])]) : cstring(name);
+}
+
+/** Reads a NUL-terminated name from `reader`, which reads `payload`, without decoding it. */
+export function readName(reader: ByteReader, payload: Uint8Array): Buffer {
+  const from = reader.offset;
+  reader.cstring();
+  return Buffer.from(payload.subarray(from, reader.offset - 1));
+}
+
+/** Returns the property `rawNames` if decoding the names as UTF-8 would change them. */
+export function rawNamesOf(user: Buffer, database: Buffer): Readonly<{ rawNames?: RawNames }> {
+  return isUtf8(user) && isUtf8(database) ? {} : { rawNames: { user, database } };
+}
+
 /** Throws MYSQL_PROTOCOL on anything but a protocol 41 response. An empty `plugin` means that the client named none. */
 export function parseHandshakeResponse(payload: Uint8Array): HandshakeResponse {
   const reader = new ByteReader(payload, 'handshake response');
@@ -147,14 +169,16 @@ export function parseHandshakeResponse(payload: Uint8Array): HandshakeResponse {
   const maxPacket = reader.u32();
   const charset = reader.u8();
   reader.skip(23);
-  const user = reader.cstring();
+  const user = readName(reader, payload);
   let authResponse: Buffer;
   if (hasCapability(capabilities, CAPABILITY.PLUGIN_AUTH_LENENC_CLIENT_DATA)) authResponse = reader.lenencBytes();
   else if (hasCapability(capabilities, CAPABILITY.SECURE_CONNECTION)) authResponse = reader.bytes(reader.u8());
   else authResponse = Buffer.from(reader.cstring());
   // A client may set CONNECT_WITH_DB and PLUGIN_AUTH and yet end the packet here; the server takes that as empty.
   const database =
-    hasCapability(capabilities, CAPABILITY.CONNECT_WITH_DB) && reader.remaining > 0 ? reader.cstring() : '';
+    hasCapability(capabilities, CAPABILITY.CONNECT_WITH_DB) && reader.remaining > 0
+      ? readName(reader, payload)
+      : Buffer.alloc(0);
   const plugin = hasCapability(capabilities, CAPABILITY.PLUGIN_AUTH) && reader.remaining > 0 ? reader.cstring() : '';
   const attributes =
     hasCapability(capabilities, CAPABILITY.CONNECT_ATTRS) && reader.remaining > 0
@@ -162,10 +186,11 @@ export function parseHandshakeResponse(payload: Uint8Array): HandshakeResponse {
       : {};
   const zstd = hasCapability(capabilities, CAPABILITY.ZSTD_COMPRESSION_ALGORITHM) && reader.remaining > 0;
   return {
-    user,
+    user: user.toString(),
     authResponse,
     plugin,
-    ...(database === '' ? {} : { database }),
+    ...(database.length === 0 ? {} : { database: database.toString() }),
+    ...rawNamesOf(user, database),
     attributes,
     capabilities,
     charset,

@@ -8,6 +8,7 @@ import {
   REQUEST_PUBLIC_KEY,
   scrambleCachingSha2,
   scrambleNative,
+  scrambleNativeSha1,
 } from '../../../mysql/protocol/auth.ts';
 import {
   encodeHandshakeResponse,
@@ -39,7 +40,7 @@ export type BackendLoginStep =
   | Readonly<{ kind: 'unable'; why: string }>;
 
 const PACKET_BYTES_MAX = 0x4000_0000;
-const NATIVE_PLUGINS = { SHA256: 'sha256_password', CLEAR: 'mysql_clear_password' } as const;
+const CLEAR_PLUGIN = 'mysql_clear_password';
 /** How sha256_password asks for the key; caching_sha2_password has another number. */
 const SHA256_REQUEST_PUBLIC_KEY = 1;
 
@@ -50,7 +51,9 @@ export class BackendLogin {
   #nonce: Uint8Array;
 
   constructor(options: BackendLoginOptions) {
-    this.#options = options;
+    // The session erases its password when it ends. A login in progress must not go on with a wrong one.
+    const credentials = { ...options.credentials, password: Buffer.from(options.credentials.password) };
+    this.#options = { ...options, credentials };
     this.#plugin = options.greeting.authPlugin;
     this.#nonce = options.greeting.scramble;
   }
@@ -58,10 +61,11 @@ export class BackendLogin {
   /** The handshake response. */
   first(): Buffer {
     const { credentials, database, capabilities, charset, attributes } = this.#options;
-    const native = this.#plugin === AUTH_PLUGIN.NATIVE;
-    if (!native) this.#plugin = AUTH_PLUGIN.CACHING_SHA2;
+    const native = this.#plugin === AUTH_PLUGIN.NATIVE || credentials.passwordIsSha1 === true;
+    this.#plugin = native ? AUTH_PLUGIN.NATIVE : AUTH_PLUGIN.CACHING_SHA2;
     return encodeHandshakeResponse({
       user: credentials.user,
+      rawNames: credentials.rawNames,
       authResponse: this.#scramble(),
       plugin: this.#plugin,
       ...(database === '' ? {} : { database }),
@@ -74,6 +78,12 @@ export class BackendLogin {
 
   /** Throws MYSQL_PROTOCOL. */
   next(payload: Buffer): BackendLoginStep {
+    const step = this.#answer(payload);
+    if (step.kind !== 'send' && step.kind !== 'wait') this.#options.credentials.password.fill(0);
+    return step;
+  }
+
+  #answer(payload: Buffer): BackendLoginStep {
     if (isErr(payload)) return { kind: 'refused', err: Buffer.from(payload) };
     if (isOk(payload)) return { kind: 'ok' };
     if (isAuthSwitch(payload)) {
@@ -88,7 +98,8 @@ export class BackendLogin {
   }
 
   #scramble(): Buffer {
-    const { password } = this.#options.credentials;
+    const { password, passwordIsSha1 } = this.#options.credentials;
+    if (passwordIsSha1 === true) return scrambleNativeSha1(password, this.#nonce);
     return this.#plugin === AUTH_PLUGIN.NATIVE
       ? scrambleNative(password, this.#nonce)
       : scrambleCachingSha2(password, this.#nonce);
@@ -96,16 +107,19 @@ export class BackendLogin {
 
   #answerSwitch(): BackendLoginStep {
     const { secure, credentials } = this.#options;
+    if (credentials.passwordIsSha1 === true && this.#plugin !== AUTH_PLUGIN.NATIVE) {
+      return { kind: 'unable', why: `the account no longer uses ${AUTH_PLUGIN.NATIVE}` };
+    }
     switch (this.#plugin) {
       case AUTH_PLUGIN.CACHING_SHA2:
       case AUTH_PLUGIN.NATIVE:
         return { kind: 'send', payload: this.#scramble() };
-      case NATIVE_PLUGINS.SHA256:
+      case AUTH_PLUGIN.SHA256:
         if (secure || credentials.password.length === 0) {
           return { kind: 'send', payload: clearPassword(credentials.password) };
         }
         return { kind: 'send', payload: Buffer.from([SHA256_REQUEST_PUBLIC_KEY]) };
-      case NATIVE_PLUGINS.CLEAR:
+      case CLEAR_PLUGIN:
         if (secure) return { kind: 'send', payload: clearPassword(credentials.password) };
         return {
           kind: 'unable',

@@ -9,7 +9,6 @@ import { encodeAuthMoreData, encodeAuthSwitch } from '../../../mysql/protocol/ha
 
 /** What the exchange needs of its surroundings. */
 export type ClientLoginOptions = Readonly<{
-  user: string;
   /** 20 bytes, of the handshake or the auth switch. */
   nonce: Buffer;
   /** Nobody else reads the connection: TLS. */
@@ -47,13 +46,15 @@ export class ClientLogin {
     this.#options = options;
   }
 
-  /** With what came in the handshake response or COM_CHANGE_USER. */
-  begin(plugin: string, response: Uint8Array): LoginStep {
+  /** Takes the handshake response or COM_CHANGE_USER. `response` is null if the client has not seen the nonce. */
+  begin(plugin: string, response: Uint8Array | null): LoginStep {
     const { nonce } = this.#options;
-    if (plugin !== '' && plugin !== AUTH_PLUGIN.CACHING_SHA2) {
-      return { kind: 'send', payload: encodeAuthSwitch({ plugin: AUTH_PLUGIN.CACHING_SHA2, scramble: nonce }) };
+    const usable = plugin === '' || plugin === AUTH_PLUGIN.CACHING_SHA2;
+    // mysql_native_password writes an empty password as an empty response too.
+    if (response !== null && (usable || (plugin === AUTH_PLUGIN.NATIVE && response.length === 0))) {
+      return this.#respond(response);
     }
-    return this.#respond(response);
+    return { kind: 'send', payload: encodeAuthSwitch({ plugin: AUTH_PLUGIN.CACHING_SHA2, scramble: nonce }) };
   }
 
   /** With the client's next packet. */

@@ -1,51 +1,70 @@
+/** A client's name and password, and the cache that lets a returning client log in without sending its password. */
 import { createCipheriv, createDecipheriv, createHash, createHmac, randomBytes } from 'node:crypto';
 import { recoverCachingSha2 } from '../../../mysql/protocol/auth.ts';
+import type { RawNames } from '../../../mysql/protocol/handshake.ts';
 
-/** Who a client is, for logging in to servers in its name. The bytes are overwritten when the session ends. */
-export type Credentials = Readonly<{ user: string; password: Buffer }>;
+/** What the port needs to log in at servers for a client. The password is overwritten when the session ends. */
+export type Credentials = Readonly<{
+  user: string;
+  password: Buffer;
+  /** The client used mysql_native_password, so `password` is only SHA1(password). That plugin needs no more. */
+  passwordIsSha1?: boolean;
+  /** The client's connection uses TLS, so its connections to servers must too. */
+  overTls?: boolean;
+  rawNames?: RawNames | undefined;
+}>;
 
 type Entry = Readonly<{ stage2: Buffer; iv: Buffer; sealed: Buffer; tag: Buffer }>;
 
-const ENTRIES_MAX = 1000;
+const USERS_MAX = 1000;
+/** An account has two passwords after ALTER USER … RETAIN CURRENT PASSWORD. */
+const PASSWORDS_PER_USER = 2;
 const sha256 = (bytes: Uint8Array): Buffer => createHash('sha256').update(bytes).digest();
 
 /**
- * What lets a client that has logged in here before do it again without handing over its password: SHA256(SHA256(password)), as mysqld
- * keeps it, and the password, encrypted with a key that follows from SHA256(password). That one only a client can give, by its
- * answer to a nonce; what lies here alone opens nothing. One worker's, in memory only.
+ * Serves the fast path of caching_sha2_password. Like mysqld, it keeps SHA256(SHA256(password)). It also keeps the
+ * password, encrypted with a key that is derived from SHA256(password). Only a client's answer to a nonce reveals that
+ * value, so the cache alone gives no access. Each worker has its own cache, in memory.
  */
 export class CredentialCache {
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new Map<string, readonly Entry[]>();
 
-  /** After a server took them. */
-  remember({ user, password }: Credentials): void {
-    if (password.length === 0) return;
+  /** Call it after a server has accepted the password. */
+  remember(credentials: Credentials): void {
+    const { user, password, passwordIsSha1 } = credentials;
+    if (password.length === 0 || passwordIsSha1 === true) return;
     const stage1 = sha256(password);
     const iv = randomBytes(12);
     const cipher = createCipheriv('aes-256-gcm', keyOf(stage1), iv);
     const sealed = Buffer.concat([cipher.update(password), cipher.final()]);
-    this.#entries.delete(user);
-    this.#entries.set(user, { stage2: sha256(stage1), iv, sealed, tag: cipher.getAuthTag() });
+    const entries = [{ stage2: sha256(stage1), iv, sealed, tag: cipher.getAuthTag() }, ...this.#others(credentials)];
     stage1.fill(0);
-    const oldest = this.#entries.keys().next();
-    if (this.#entries.size > ENTRIES_MAX && oldest.done !== true) this.#entries.delete(oldest.value);
+    this.#entries.delete(user);
+    this.#entries.set(user, entries.slice(0, PASSWORDS_PER_USER));
+    if (this.#entries.size > USERS_MAX) this.#entries.delete(this.#entries.keys().next().value as string);
   }
 
-  /** The password, if `response` answers `nonce` as who knows it would; null: ask the client for it. */
+  /** Returns the password if `response` proves that the client knows it. After null, ask the client for it. */
   recall(user: string, nonce: Uint8Array, response: Uint8Array): Buffer | null {
-    const entry = this.#entries.get(user);
-    if (entry === undefined) return null;
-    const stage1 = recoverCachingSha2(entry.stage2, nonce, response);
-    if (stage1 === null) return null;
-    const decipher = createDecipheriv('aes-256-gcm', keyOf(stage1), entry.iv);
-    decipher.setAuthTag(entry.tag);
-    stage1.fill(0);
-    return Buffer.concat([decipher.update(entry.sealed), decipher.final()]);
+    for (const entry of this.#entries.get(user) ?? []) {
+      const stage1 = recoverCachingSha2(entry.stage2, nonce, response);
+      if (stage1 === null) continue;
+      const decipher = createDecipheriv('aes-256-gcm', keyOf(stage1), entry.iv);
+      decipher.setAuthTag(entry.tag);
+      stage1.fill(0);
+      return Buffer.concat([decipher.update(entry.sealed), decipher.final()]);
+    }
+    return null;
   }
 
-  /** A server did not take them any more. */
-  forget(user: string): void {
-    this.#entries.delete(user);
+  /** A server has refused this password. The user's other passwords stay, so one client's typo affects no other. */
+  forget(credentials: Credentials): void {
+    if (this.#entries.has(credentials.user)) this.#entries.set(credentials.user, this.#others(credentials));
+  }
+
+  #others({ user, password }: Credentials): readonly Entry[] {
+    const stage2 = sha256(sha256(password));
+    return (this.#entries.get(user) ?? []).filter((entry) => !entry.stage2.equals(stage2));
   }
 }
 

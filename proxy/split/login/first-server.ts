@@ -1,41 +1,50 @@
+/** Finds the server at which a client's own login is tried. */
 import { reasonOf } from '../../../base/errors.ts';
-import { encodeRefusal } from '../../client-error.ts';
+import { parseErr } from '../../../mysql/protocol/result.ts';
+import { encodeEarlyError } from '../../client-error.ts';
 import type { HeaderSource } from '../../proxy-header.ts';
-import { BackendSession } from '../backend.ts';
+import { BackendSession, ServerRefused } from '../backend.ts';
 import type { ClientChannel } from '../channel.ts';
 import type { SplitHost } from '../host.ts';
+import { LOGIN_ERROR, LoginRefused, portError } from './login-errors.ts';
 
-const RETRY_MS = 100;
+export const RETRY_MS = 100;
 
-/** The server a client is greeted by: the master, or a slave while there is none. Null: the client was told why not, or is gone. */
+/**
+ * Dials the master, or a replica while there is no master. Returns null if the client has left, and rejects with
+ * LoginRefused if no server can be had in time. `sequence` is that of the error, and 0 before the greeting.
+ */
 export async function firstServer(
   channel: ClientChannel,
   host: SplitHost,
   client: HeaderSource,
+  sequence: number,
+  deadline: number = host.clock.now() + host.limits.writeWaitMs,
 ): Promise<BackendSession | null> {
-  const { clock, limits } = host;
-  const deadline = clock.now() + limits.writeWaitMs;
+  const refusal = (errno: number, sqlState: string, why: string): LoginRefused =>
+    new LoginRefused(sequence === 0 ? encodeEarlyError(errno, why) : portError(errno, sqlState, why), sequence);
   let reason = '';
-  while (!channel.closed) {
+  while (!channel.ended) {
     const master = host.routeMaster();
     const route = master.kind === 'target' ? master : host.routeReplica();
-    const leftMs = deadline - clock.now();
+    const leftMs = deadline - host.clock.now();
     if (route.kind === 'target') {
+      const epoch = master.kind === 'target' ? route.epoch : 0;
       try {
-        return await BackendSession.dial(
-          route.target,
-          master.kind === 'target' ? route.epoch : 0,
-          host.backend,
-          client,
-        );
+        return await BackendSession.dial(route.target, epoch, host.backend, client);
       } catch (error) {
         reason = reasonOf(error);
         if (master.kind !== 'target') host.pauseReplica(route.target.node);
+        else if (error instanceof ServerRefused) {
+          // The master is there and says no, for example "Too many connections". Waiting would only hide that.
+          const { errno } = parseErr(error.err);
+          if (errno !== LOGIN_ERROR.SHUTDOWN) throw refusal(errno, '08004', reason);
+        }
       }
-    } else reason = master.kind === 'wait' ? master.reason : reason;
+    } else if (master.kind === 'wait') reason = master.reason;
     if (leftMs <= 0) {
-      channel.end(encodeRefusal('NO_MASTER', `no master within ${Math.round(limits.writeWaitMs)} ms: ${reason}`));
-      return null;
+      const why = `no master within ${Math.round(host.limits.writeWaitMs)} ms: ${reason}`;
+      throw refusal(LOGIN_ERROR.SHUTDOWN, '08S01', why);
     }
     await host.nextView(Math.min(leftMs, RETRY_MS));
   }

@@ -1,26 +1,22 @@
-import { PhxError } from '../../../base/errors.ts';
+/** Greets a client in a server's name, and learns who the client is. session-login.ts goes on from there. */
 import { AUTH_PLUGIN } from '../../../mysql/protocol/auth.ts';
-import { CAPABILITY, hasCapability } from '../../../mysql/protocol/capabilities.ts';
+import { CAPABILITY, CHARSET_UTF8MB4, hasCapability } from '../../../mysql/protocol/capabilities.ts';
 import type { ChangeUser } from '../../../mysql/protocol/change-user.ts';
 import { type Compression, compressionOf, ZSTD_LEVEL_MAX } from '../../../mysql/protocol/compressed.ts';
 import {
-  encodeAuthSwitch,
   encodeHandshake,
   isSslRequest,
   parseHandshakeResponse,
   SCRAMBLE_BYTES,
 } from '../../../mysql/protocol/handshake.ts';
-import { encodePacket } from '../../../mysql/protocol/packet.ts';
-import { encodeErr } from '../../../mysql/protocol/result.ts';
+import type { HeaderSource } from '../../proxy-header.ts';
 import type { BackendSession } from '../backend.ts';
 import type { ClientChannel } from '../channel.ts';
 import type { SplitHost } from '../host.ts';
 import { newSessionId, sessionAttribute } from '../kill.ts';
 import type { Identity } from '../servers.ts';
-import { ClientLogin } from './client-login.ts';
-
-/** Connection attributes may be 64 KiB. */
-const LOGIN_PACKET_BYTES_MAX = 128 * 1024;
+import { authenticate, LoginExchange } from './authenticate.ts';
+import { LOGIN_ERROR } from './login-errors.ts';
 
 /**
  * What of a server's capabilities clients are offered. Not: a second factor (this port ends the connection), metadata left out on
@@ -82,12 +78,12 @@ export type Greeted = Readonly<{
   sequence: number;
 }>;
 
-/** Says hello in a server's name and hears who the client is. Null: it left. Rejects with what to tell the client (LoginRefused). */
-export async function greet(
+/** Returns null if the client leaves. Rejects with LoginRefused. */
+export function greet(
   channel: ClientChannel,
   server: BackendSession,
   host: SplitHost,
-  client: Readonly<{ address: string; port: number }>,
+  client: HeaderSource,
 ): Promise<Greeted | null> {
   const nonce = newNonce(host);
   const { greeting } = server;
@@ -100,122 +96,91 @@ export async function greet(
     authPlugin: AUTH_PLUGIN.CACHING_SHA2,
     capabilities: offered,
   });
-  channel.write(encodePacket(hello, 0));
-  let packet = await channel.packet(LOGIN_PACKET_BYTES_MAX);
-  if (packet === null) return null;
-  if (isSslRequest(packet.payload)) {
-    await channel.startTls(await host.keys.secureContext());
-    packet = await channel.packet(LOGIN_PACKET_BYTES_MAX);
-    if (packet === null) return null;
-  }
-  const response = parseHandshakeResponse(packet.payload);
-  const capabilities = (response.capabilities & offered) >>> 0;
-  const compression = compressionOf(capabilities, response.zstdLevel ?? 0);
-  if (compression?.algorithm === 'zstd' && (compression.level < 1 || compression.level > ZSTD_LEVEL_MAX)) {
-    const why = `zstd compression of level ${compression.level}, not 1 to ${ZSTD_LEVEL_MAX}`;
-    throw new LoginRefused(1835, 'HY000', why, packet.sequence + 1);
-  }
-  if (host.requireTls && !channel.secure) {
-    throw new LoginRefused(3159, 'HY000', 'this port takes no connections without TLS', packet.sequence + 1);
-  }
-  const said = {
-    user: response.user,
-    plugin: hasCapability(capabilities, CAPABILITY.PLUGIN_AUTH) ? response.plugin : '',
-    authResponse: response.authResponse,
-  };
-  const login = await authenticate(channel, host, client.address, said, nonce, packet.sequence);
-  if (login === null) return null;
-  return {
-    identity: {
-      client,
-      sessionId,
-      credentials: { user: response.user, password: login.password },
-      capabilities: serverCapabilities(capabilities),
-      charset: response.charset,
-      attributes: attributesFor(response.attributes ?? {}, client, sessionId),
-    },
-    capabilities,
-    database: response.database ?? '',
-    compression,
-    last: login.last,
-    sequence: login.sequence,
-  };
+  return LoginExchange.run(channel, 0, async (exchange) => {
+    let payload = await exchange.ask(hello);
+    if (isSslRequest(payload)) {
+      await channel.startTls(await host.keys.secureContext());
+      payload = await exchange.read();
+    }
+    const response = parseHandshakeResponse(payload);
+    const capabilities = (response.capabilities & offered) >>> 0;
+    const compression = compressionOf(capabilities, response.zstdLevel ?? 0);
+    if (compression?.algorithm === 'zstd' && (compression.level < 1 || compression.level > ZSTD_LEVEL_MAX)) {
+      const why = `zstd compression of level ${compression.level}, not 1 to ${ZSTD_LEVEL_MAX}`;
+      throw exchange.refusal(LOGIN_ERROR.MALFORMED_PACKET, 'HY000', why);
+    }
+    if (host.requireTls && !channel.secure) {
+      throw exchange.refusal(LOGIN_ERROR.INSECURE_TRANSPORT, 'HY000', 'this port takes no connections without TLS');
+    }
+    const canSwitch = hasCapability(capabilities, CAPABILITY.PLUGIN_AUTH);
+    const { credentials, last } = await authenticate(exchange, host, {
+      ...response,
+      plugin: canSwitch ? response.plugin : AUTH_PLUGIN.NATIVE,
+      canSwitch,
+      nonce,
+      address: client.address,
+      secure: channel.secure,
+      server: server.target,
+    });
+    return {
+      identity: {
+        client,
+        sessionId,
+        credentials,
+        capabilities: serverCapabilities(capabilities),
+        charset: response.charset,
+        attributes: attributesFor(response.attributes ?? {}, client, sessionId),
+      },
+      capabilities,
+      database: response.database ?? '',
+      compression,
+      last,
+      sequence: exchange.sequence,
+    };
+  });
 }
 
-/** COM_CHANGE_USER: as a login, with a nonce of its own. */
-export async function greetAgain(
+/** Does the same for COM_CHANGE_USER. */
+export function greetAgain(
   channel: ClientChannel,
   host: SplitHost,
-  client: Readonly<{ address: string; port: number }>,
+  client: HeaderSource,
   change: ChangeUser,
   before: Readonly<{ identity: Identity; capabilities: number }>,
 ): Promise<Greeted | null> {
-  const nonce = newNonce(host);
-  // What it sent answers the nonce of the handshake, which is not kept.
-  channel.write(encodePacket(encodeAuthSwitch({ plugin: AUTH_PLUGIN.CACHING_SHA2, scramble: nonce }), 1));
-  const answer = await channel.packet(LOGIN_PACKET_BYTES_MAX);
-  if (answer === null) return null;
-  const said = { user: change.user, plugin: AUTH_PLUGIN.CACHING_SHA2, authResponse: answer.payload };
-  const login = await authenticate(channel, host, client.address, said, nonce, answer.sequence);
-  if (login === null) return null;
-  return {
-    identity: {
-      ...before.identity,
-      credentials: { user: change.user, password: login.password },
-      charset: change.charset === null ? before.identity.charset : change.charset & 0xff,
-      attributes: attributesFor(change.attributes, client, before.identity.sessionId),
-    },
-    capabilities: before.capabilities,
-    database: change.database,
-    compression: null,
-    last: login.last,
-    sequence: login.sequence,
-  };
-}
-
-type Said = Readonly<{ user: string; plugin: string; authResponse: Uint8Array }>;
-
-async function authenticate(
-  channel: ClientChannel,
-  host: SplitHost,
-  address: string,
-  said: Said,
-  nonce: Buffer,
-  lastSequence: number,
-): Promise<Readonly<{ password: Buffer; last: Buffer | null; sequence: number }> | null> {
-  const { user } = said;
-  if (!host.access.mayConnect(user, address)) {
-    const why = `account '${user.slice(0, 64)}' may not connect from ${address} (access rules of this port)`;
-    throw new LoginRefused(1130, 'HY000', why, lastSequence + 1);
-  }
-  const login = new ClientLogin({
-    user,
-    nonce,
-    secure: channel.secure,
-    recall: (asked, response) => host.passwords.recall(user, asked, response),
-    rsa: host.keys,
+  return LoginExchange.run(channel, 1, async (exchange) => {
+    if (!hasCapability(before.capabilities, CAPABILITY.PLUGIN_AUTH)) {
+      const why = 'on this port, COM_CHANGE_USER needs a client that supports authentication plugins';
+      throw exchange.refusal(LOGIN_ERROR.UNSUPPORTED_AUTH, '08004', why);
+    }
+    const master = host.routeMaster();
+    const route = master.kind === 'target' ? master : host.routeReplica();
+    const { credentials, last } = await authenticate(exchange, host, {
+      ...change,
+      // The command answers the nonce of the handshake, which the port does not keep.
+      authResponse: null,
+      canSwitch: true,
+      nonce: newNonce(host),
+      address: client.address,
+      secure: channel.secure,
+      server: route.kind === 'target' ? route.target : null,
+    });
+    const charset = change.charset ?? before.identity.charset;
+    return {
+      identity: {
+        ...before.identity,
+        credentials,
+        // A login at a server has one byte for the collation. All collations with larger numbers belong to utf8mb4.
+        charset: charset > 0xff ? CHARSET_UTF8MB4 : charset,
+        attributes: attributesFor(change.attributes, client, before.identity.sessionId),
+      },
+      capabilities: before.capabilities,
+      database: change.database,
+      compression: null,
+      last,
+      sequence: exchange.sequence,
+    };
   });
-  let step = login.begin(said.plugin, said.authResponse);
-  let sequence = lastSequence + 1;
-  while (step.kind === 'send') {
-    channel.write(encodePacket(step.payload, sequence & 0xff));
-    const answer = await channel.packet(LOGIN_PACKET_BYTES_MAX);
-    if (answer === null) return null;
-    sequence = answer.sequence + 1;
-    step = await login.next(answer.payload);
-  }
-  if (step.kind === 'refused') throw new LoginRefused(1045, '28000', step.why, sequence);
-  return { password: step.password, last: step.last, sequence };
-}
-
-/** What to tell a client in place of OK. */
-export class LoginRefused extends PhxError {
-  readonly packet: Buffer;
-
-  constructor(errno: number, sqlState: string, message: string, sequence: number) {
-    super('MYSQL_AUTH', message);
-    this.packet = encodePacket(encodeErr({ errno, sqlState, message: `phxsql: ${message}` }), sequence & 0xff);
-  }
 }
 
 export function serverCapabilities(capabilities: number): number {

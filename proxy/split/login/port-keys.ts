@@ -22,7 +22,13 @@ export class PortKeys {
   }
 
   async secureContext(): Promise<SecureContext> {
-    if (this.#certificate !== null) return this.#certificate();
+    const context = this.#certificate?.() ?? (await this.#selfMadeContext());
+    // The port asks clients for a certificate. OpenSSL then aborts every resumed session unless the context has an id.
+    context.context.setSessionIdContext('phxsql');
+    return context;
+  }
+
+  #selfMadeContext(): Promise<SecureContext> {
     this.#selfMade ??= makeSelfSigned('phxsql', this.#wall()).then(createSecureContext);
     return this.#selfMade;
   }

@@ -51,7 +51,6 @@ function backend(secure: boolean, plugin: string = AUTH_PLUGIN.CACHING_SHA2, pas
 
 const login = (cache: CredentialCache, secure: boolean): ClientLogin =>
   new ClientLogin({
-    user: 'app',
     nonce: NONCE,
     secure,
     recall: (nonce, response) => cache.recall('app', nonce, response),
@@ -100,7 +99,9 @@ describe('a client hands over its password', () => {
     const fast = login(cache, false).begin('', scrambleCachingSha2(PASSWORD, NONCE));
     expect(fast).toEqual({ kind: 'password', password: PASSWORD, last: encodeAuthMoreData(FAST_AUTH_OK) });
     expect((await converse(cache, false, Buffer.from('other'))).turns).toBe(2);
-    cache.forget('app');
+    cache.forget({ user: 'app', password: Buffer.from('a typo') });
+    expect((await converse(cache, false)).turns).toBe(0);
+    cache.forget({ user: 'app', password: PASSWORD });
     expect((await converse(cache, false)).turns).toBe(2);
   });
 

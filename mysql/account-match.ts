@@ -1,0 +1,66 @@
+/** Finds the account that MySQL chooses for a login, on a server that runs with skip_name_resolve. */
+
+export type AccountName = Readonly<{ user: string; host: string }>;
+
+/** The forms of an IPv4 host, in the order in which MySQL tries them. */
+const FORM = { ADDRESS: 0, CIDR: 1, NETMASK: 2, OTHER: 3 } as const;
+const FULL_MASK = 0xffff_ffff;
+
+type Subnet = Readonly<{ form: number; address: number; mask: number }>;
+
+/** Returns the first matching account in MySQL's order: the most specific host, and then a named user. */
+export function matchAccount<T extends AccountName>(accounts: readonly T[], user: string, address: string): T | null {
+  const matching = accounts.filter(
+    (each) => (each.user === user || each.user === '') && hostMatches(each.host, address),
+  );
+  return matching.sort(compareAccounts)[0] ?? null;
+}
+
+/** Says whether the host part of an account admits a TCP connection from `address`. A host name never does. */
+export function hostMatches(host: string, address: string): boolean {
+  if (host === '') return true;
+  const subnet = parseSubnet(host);
+  const ipv4 = parseIpv4(address);
+  if (subnet !== null) return ipv4 !== null && (ipv4 & subnet.mask) >>> 0 === subnet.address;
+  const pattern = host.replace(/%+|\\?./gs, (part) => {
+    if (part.startsWith('%')) return '.*';
+    return part === '_' ? '.' : part.slice(-1).replace(/\W/, '\\$&');
+  });
+  return new RegExp(`^${pattern}$`, 'i').test(address);
+}
+
+function compareAccounts(a: AccountName, b: AccountName): number {
+  const [first, second] = [parseSubnet(a.host), parseSubnet(b.host)];
+  return (
+    (first?.form ?? FORM.OTHER) - (second?.form ?? FORM.OTHER) ||
+    (second?.mask ?? 0) - (first?.mask ?? 0) ||
+    specificity(b.host) - specificity(a.host) ||
+    specificity(b.user) - specificity(a.user)
+  );
+}
+
+/** A name without wildcards ranks highest. Then a later wildcard beats an earlier one, and '%' beats only ''. */
+function specificity(name: string): number {
+  if (name === '') return 0;
+  if (name === '%') return 1;
+  const wildcardAt = name.search(/(?<!\\)[%_]/);
+  return wildcardAt < 0 ? Number.MAX_SAFE_INTEGER : wildcardAt + 2;
+}
+
+function parseSubnet(host: string): Subnet | null {
+  const [text = '', suffix, ...rest] = host.split('/');
+  const address = parseIpv4(text);
+  if (address === null || rest.length > 0) return null;
+  if (suffix === undefined) return { form: FORM.ADDRESS, address, mask: FULL_MASK };
+  if (/^([1-9]|[12]\d|3[0-2])$/.test(suffix)) {
+    return { form: FORM.CIDR, address, mask: (FULL_MASK << (32 - Number(suffix))) >>> 0 };
+  }
+  const mask = parseIpv4(suffix);
+  return mask === null || mask === 0 ? null : { form: FORM.NETMASK, address, mask };
+}
+
+function parseIpv4(text: string): number | null {
+  if (!/^\d{1,3}(\.\d{1,3}){3}$/.test(text)) return null;
+  const bytes = text.split('.').map(Number);
+  return bytes.some((byte) => byte > 255) ? null : bytes.reduce((value, byte) => value * 256 + byte, 0);
+}

@@ -1,0 +1,113 @@
+/** The part of a client's login that involves a server. greet.ts has the exchange with the client before it. */
+import { PhxError } from '../../../base/errors.ts';
+import { CAPABILITY, hasCapability } from '../../../mysql/protocol/capabilities.ts';
+import { encodePackets } from '../../../mysql/protocol/packet.ts';
+import { parseErr } from '../../../mysql/protocol/result.ts';
+import { encodeTrackedOk, parseTrackedOk } from '../../../mysql/protocol/session-track.ts';
+import { encodeEarlyError } from '../../client-error.ts';
+import { type BackendSession, ServerRefused } from '../backend.ts';
+import type { ClientChannel } from '../channel.ts';
+import type { SplitHost } from '../host.ts';
+import { type Servers, SessionOver } from '../servers.ts';
+import { firstServer, RETRY_MS } from './first-server.ts';
+import type { Greeted } from './greet.ts';
+import { LOGIN_ERROR, LoginRefused, portError } from './login-errors.ts';
+import { tlsRefusal } from './tls-requirement.ts';
+
+/** A server says these while it hands over its role or stops. The next master takes the login. */
+const SERVER_IS_LEAVING: ReadonlySet<number> = new Set([LOGIN_ERROR.SHUTDOWN, LOGIN_ERROR.OFFLINE_MODE]);
+const CERTIFICATE_HINT =
+  ' (phxsql: if this account requires a client certificate, use the read-write or the read-only port. ' +
+  'The statement-aware port cannot pass a certificate on.)';
+
+/**
+ * Runs `logIn` in one of the login slots of the client's address (max_logins_per_address). A client that hangs up gives
+ * its slot back at once, whatever its login is waiting for. Rejects with LoginRefused if no slot comes free in time.
+ */
+export async function inLoginSlot(
+  channel: ClientChannel,
+  { logins, clock, limits }: SplitHost,
+  address: string,
+  logIn: () => Promise<boolean>,
+): Promise<boolean> {
+  const hungUp = new AbortController();
+  let held = false;
+  const release = (): void => {
+    if (held) logins.end(address);
+    held = false;
+  };
+  channel.onEnded = () => {
+    hungUp.abort();
+    release();
+  };
+  try {
+    held = await logins.beginWithin(address, clock, limits.writeWaitMs, hungUp.signal);
+    if (hungUp.signal.aborted) return false;
+    if (!held) throw new LoginRefused(encodeEarlyError(LOGIN_ERROR.TOO_MANY_CONNECTIONS, logins.refusal(address)), 0);
+    return await logIn();
+  } finally {
+    channel.onEnded = () => {};
+    release();
+  }
+}
+
+/**
+ * Logs the client in at `first`, or at the next server if that one goes away meanwhile. Returns the packets that end
+ * the client's login, or null if the client has left. Rejects with LoginRefused.
+ */
+export async function logInAtServer(
+  channel: ClientChannel,
+  host: SplitHost,
+  servers: Servers,
+  greeted: Greeted,
+  first: BackendSession,
+): Promise<Buffer | null> {
+  const { credentials, client } = greeted.identity;
+  const deadline = host.clock.now() + host.limits.writeWaitMs;
+  let server: BackendSession | null = first;
+  while (server !== null) {
+    const err = await tryServer(host, servers, server);
+    if (err === null) {
+      host.passwords.remember(credentials);
+      host.savedLogins.accepted(credentials);
+      return welcome(greeted, server);
+    }
+    servers.lostInUse(server);
+    servers.dropReplica();
+    server.close();
+    const { errno } = parseErr(err);
+    if (!SERVER_IS_LEAVING.has(errno) || host.clock.now() >= deadline) {
+      if (errno !== LOGIN_ERROR.ACCESS_DENIED) throw new LoginRefused(err, greeted.sequence);
+      host.passwords.forget(credentials);
+      // MySQL gives the same error for a missing certificate as for a wrong password.
+      const hint = Buffer.from(channel.hasCertificate ? CERTIFICATE_HINT : '');
+      throw new LoginRefused(Buffer.concat([err, hint]), greeted.sequence);
+    }
+    if (server.epoch === 0) host.pauseReplica(server.target.node);
+    await host.nextView(RETRY_MS);
+    server = await firstServer(channel, host, client, greeted.sequence, deadline);
+  }
+  return null;
+}
+
+/** Returns null if the session is open, and otherwise an ERR that says why it is not. */
+async function tryServer(host: SplitHost, servers: Servers, server: BackendSession): Promise<Buffer | null> {
+  const { credentials, client } = servers.identity;
+  try {
+    return (await servers.logIn(server)) ?? (await tlsRefusal(server, credentials, client.address, host.accounts));
+  } catch (error) {
+    if (error instanceof ServerRefused) return error.err;
+    if (!(error instanceof PhxError || error instanceof SessionOver)) throw error;
+    if (server.lost !== null || error instanceof SessionOver || error.code === 'MYSQL_DOWN') {
+      return portError(LOGIN_ERROR.SHUTDOWN, '08S01', error.message);
+    }
+    if (error.code === 'MYSQL_AUTH') return portError(LOGIN_ERROR.UNSUPPORTED_AUTH, '08004', error.message);
+    return portError(LOGIN_ERROR.MALFORMED_PACKET, 'HY000', error.message);
+  }
+}
+
+/** The client gets the server's own OK. Its status flags tell drivers, for example, how to escape strings. */
+function welcome({ capabilities, last, sequence }: Greeted, server: BackendSession): Buffer {
+  const ok = encodeTrackedOk(parseTrackedOk(server.loginOk), hasCapability(capabilities, CAPABILITY.SESSION_TRACK));
+  return encodePackets(last === null ? [ok] : [last, ok], sequence & 0xff);
+}

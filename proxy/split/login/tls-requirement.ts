@@ -1,0 +1,67 @@
+/**
+ * Applies REQUIRE SSL and require_secure_transport to the client's own connection.
+ *
+ * A server judges these rules on the port's connection to it. That gives the right result when both connections are
+ * alike, so the port uses TLS towards the server whenever the client does. It also uses TLS towards a server on another
+ * host when the client does not. In that one case the port has to apply the rules itself.
+ */
+import { ruleHolds } from '../../../base/rules.ts';
+import { encodeErr } from '../../../mysql/protocol/result.ts';
+import { type BackendSession, ServerRefused } from '../backend.ts';
+import type { AccountLookup } from './account-lookup.ts';
+import type { Credentials } from './credentials.ts';
+import { LOGIN_ERROR, portError } from './login-errors.ts';
+
+type Requirement = 'none' | 'account' | 'server' | 'unknown';
+
+/** The clause as SHOW CREATE USER prints it. It comes before the account's comment, which may hold any text. */
+const REQUIRE_CLAUSE = / REQUIRE (?:(NONE|SSL|X509) PASSWORD EXPIRE|(?:SUBJECT|ISSUER|CIPHER) ')/;
+
+/** `server` has accepted the login. Returns the ERR that MySQL would have given the client's connection, or null. */
+export async function tlsRefusal(
+  server: BackendSession,
+  credentials: Credentials,
+  clientAddress: string,
+  accounts: AccountLookup,
+): Promise<Buffer | null> {
+  if (credentials.overTls === true || !server.secure || !ruleHolds('tls-is-required-of-the-client')) return null;
+  let requirement = await askSession(server);
+  if (requirement === 'unknown') {
+    const account = await accounts.find(server.target, credentials.user, clientAddress);
+    if (typeof account === 'object') {
+      requirement = account.requires !== 'nothing' ? 'account' : account.serverRequiresTls ? 'server' : 'none';
+    }
+  }
+  switch (requirement) {
+    case 'none':
+      return null;
+    case 'account': {
+      const usedPassword = credentials.password.length > 0 ? 'YES' : 'NO';
+      const message = `Access denied for user '${credentials.user}'@'${clientAddress}' (using password: ${usedPassword})`;
+      return encodeErr({ errno: LOGIN_ERROR.ACCESS_DENIED, sqlState: '28000', message });
+    }
+    case 'server': {
+      const message = 'Connections using insecure transport are prohibited while --require_secure_transport=ON.';
+      return encodeErr({ errno: LOGIN_ERROR.INSECURE_TRANSPORT, sqlState: 'HY000', message });
+    }
+    case 'unknown': {
+      const message = 'cannot find out whether this account requires TLS: connect with TLS, or use the read-write port';
+      return portError(LOGIN_ERROR.INSECURE_TRANSPORT, 'HY000', message);
+    }
+  }
+}
+
+/** Every account may see its own definition, unless its password has expired or it has used up its queries. */
+async function askSession(server: BackendSession): Promise<Requirement> {
+  try {
+    const definition = (await server.query('SHOW CREATE USER CURRENT_USER()')).rows[0]?.[0] ?? '';
+    const clause = REQUIRE_CLAUSE.exec(definition);
+    if (clause === null) return 'unknown';
+    if (clause[1] !== 'NONE') return 'account';
+    const { rows } = await server.query('SELECT @@require_secure_transport LIMIT 1');
+    return rows[0]?.[0] === '0' ? 'none' : 'server';
+  } catch (error) {
+    if (error instanceof ServerRefused) return 'unknown';
+    throw error;
+  }
+}

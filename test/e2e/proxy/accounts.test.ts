@@ -1,0 +1,436 @@
+/** The rules of MySQL's accounts hold for clients of the statement-aware port as they do on the server itself. */
+import { X509Certificate } from 'node:crypto';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import { join } from 'node:path';
+import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
+import { switchOff } from '../../../base/rules.ts';
+import { matchAccount } from '../../../mysql/account-match.ts';
+import { scrambleNative } from '../../../mysql/protocol/auth.ts';
+import { CAPABILITY, CHARSET_UTF8MB4 } from '../../../mysql/protocol/capabilities.ts';
+import { parseHandshake } from '../../../mysql/protocol/handshake.ts';
+import { encodePacket, PacketReader } from '../../../mysql/protocol/packet.ts';
+import { BackendLogin, type BackendLoginOptions } from '../../../proxy/split/login/backend-login.ts';
+import type { TestMysqld } from '../../support/mysqld.ts';
+import { FULL } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
+import type { TestWorker } from '../../unit/proxy/fakes.ts';
+import { account, dial, TwoServers, who } from './two-servers.ts';
+
+const TLS = { ssl: { rejectUnauthorized: false } };
+const PROXY_PASSWORD = 'proxy password';
+const LATIN1 = 8;
+const ON_MASTER = 'SELECT name FROM who FOR UPDATE';
+const LOCKS_AT_ONCE = 'FAILED_LOGIN_ATTEMPTS 1 PASSWORD_LOCK_TIME 1';
+
+let servers: TwoServers;
+let users = 0;
+
+beforeAll(async () => {
+  servers = await TwoServers.start();
+  const user = INTERNAL_ACCOUNTS.proxy;
+  await servers.both(`CREATE USER ${user} IDENTIFIED BY '${PROXY_PASSWORD}'; GRANT SELECT ON mysql.user TO ${user}`);
+});
+afterAll(() => servers?.[Symbol.asyncDispose]());
+
+/** With `remote`, the port takes the servers for those of other hosts: 0.0.0.0 is this machine, but not loopback. */
+async function startProxy({ remote = false, readsAccounts = true } = {}): Promise<TestWorker> {
+  const proxy = await servers.proxy({ ownPasswords: () => (readsAccounts ? [PROXY_PASSWORD] : []) });
+  if (remote) {
+    proxy.set({
+      master: { node: 1, host: '0.0.0.0', port: servers.master.port },
+      slaves: [{ node: 2, host: '0.0.0.0', port: servers.slave.port, lagMs: 0, local: false }],
+    });
+  }
+  return proxy;
+}
+
+async function createUser(options = '', plugin = 'caching_sha2_password'): Promise<{ user: string; password: string }> {
+  users += 1;
+  const user = `user${users}`;
+  await servers.both(`CREATE USER ${user} IDENTIFIED WITH ${plugin} BY 'old' ${options}; GRANT ALL ON d.* TO ${user}`);
+  return { user, password: 'old' };
+}
+
+/** Sets a global variable on both servers for the rest of the test. */
+async function setGlobal(name: string, value: string): Promise<void> {
+  onTestFinished(() => servers.both(`SET GLOBAL ${name} = DEFAULT`));
+  await servers.both(`SET GLOBAL ${name} = ${value}`);
+}
+
+async function failedLogins(server: TestMysqld): Promise<number> {
+  const [row] = await server.query<{ Value: string }>("SHOW GLOBAL STATUS LIKE 'Aborted_connects'");
+  return Number(row?.Value);
+}
+
+/** Returns which server answers a read, or the error of the login. */
+async function tryRead(port: number, options: ConnectionOptions): Promise<string> {
+  try {
+    const connection = await createConnection({ host: '127.0.0.1', port, database: 'd', ...options });
+    return await who(connection).finally(() => connection.end());
+  } catch (error) {
+    const { errno, sqlState, message } = error as { errno: number; sqlState: string; message: string };
+    return `${errno} ${sqlState} ${message}`;
+  }
+}
+
+async function openSessions(proxy: TestWorker, options: ConnectionOptions): Promise<Connection[]> {
+  const sessions = await Promise.all(Array.from({ length: 8 }, () => dial(proxy, options)));
+  for (const session of sessions) session.on('error', () => {});
+  return sessions;
+}
+
+type RawLogin = Readonly<{ payload: Buffer; inSequence: boolean }>;
+
+/** Logs in without TLS and returns the last packet. `first` replaces the handshake response. */
+async function rawLogin(
+  port: number,
+  options: Partial<BackendLoginOptions>,
+  first?: (nonce: Uint8Array) => Buffer,
+): Promise<RawLogin> {
+  const socket = connect({ host: '127.0.0.1', port });
+  const reader = new PacketReader();
+  let login: BackendLogin | null = null;
+  let expected = 0;
+  let inSequence = true;
+  for await (const chunk of socket) {
+    reader.push(chunk);
+    for (let packet = reader.next(); packet !== null; packet = reader.next()) {
+      inSequence &&= packet.sequence === expected;
+      expected = packet.sequence + 1;
+      if (packet.payload[0] === 0 || packet.payload[0] === 0xff) return { payload: packet.payload, inSequence };
+      let answer: Buffer | null = null;
+      if (login === null) {
+        const greeting = parseHandshake(packet.payload);
+        const credentials = { user: account.user, password: Buffer.from(account.password) };
+        const defaults = { credentials, database: 'd', capabilities: 0, charset: CHARSET_UTF8MB4, attributes: {} };
+        login = new BackendLogin({ ...defaults, greeting, secure: false, ...options });
+        answer = first?.(greeting.scramble) ?? login.first();
+      } else {
+        const step = login.next(packet.payload);
+        if (step.kind === 'send') answer = step.payload;
+      }
+      if (answer !== null) socket.write(encodePacket(answer, expected++));
+    }
+  }
+  throw new Error('the connection was closed without an answer');
+}
+
+const errnoOf = ({ payload }: RawLogin): number => (payload[0] === 0 ? 0 : payload.readUInt16LE(1));
+
+describe.each([false, true])('TLS requirements, with servers on other hosts: %s', (remote) => {
+  it('applies REQUIRE SSL to the connection of the client', async () => {
+    const user = await createUser("REQUIRE SSL COMMENT ' REQUIRE NONE PASSWORD EXPIRE'");
+    const relaxed = await createUser("COMMENT ' REQUIRE SSL PASSWORD EXPIRE'");
+    await using proxy = await startProxy({ remote, readsAccounts: false });
+    const { split } = proxy.worker.ports;
+    expect(await tryRead(split, { ...user, ...TLS })).toBe('slave');
+    expect(await tryRead(split, relaxed)).toBe('slave');
+    const refusal = await tryRead(servers.master.port, user);
+    expect(refusal).toMatch(/^1045 /);
+    expect(await tryRead(split, user)).toBe(refusal);
+    onTestFinished(switchOff('tls-is-required-of-the-client'));
+    expect(await tryRead(split, user)).toBe(remote ? 'slave' : refusal);
+  });
+
+  it('applies require_secure_transport to the connection of the client', async () => {
+    await setGlobal('require_secure_transport', 'ON');
+    await using proxy = await startProxy({ remote });
+    expect(await tryRead(proxy.worker.ports.split, { ...account, ...TLS })).toBe('slave');
+    const refusal = await tryRead(servers.master.port, account);
+    expect(refusal).toMatch(/^3159 /);
+    expect(await tryRead(proxy.worker.ports.split, account)).toBe(refusal);
+  });
+
+  it('lets a client replace an expired password, but not without the TLS that its account requires', async () => {
+    const [user, strict] = [await createUser('PASSWORD EXPIRE'), await createUser('REQUIRE SSL PASSWORD EXPIRE')];
+    await using proxy = await startProxy({ remote });
+    const flags = ['CAN_HANDLE_EXPIRED_PASSWORDS'];
+    await expect(dial(proxy, user)).rejects.toMatchObject({ errno: 1862 });
+    await expect(dial(proxy, { ...strict, flags })).rejects.toMatchObject({ errno: 1045 });
+    const connection = await dial(proxy, { ...user, flags });
+    await expect(who(connection)).rejects.toMatchObject({ errno: 1820 });
+    await connection.query("ALTER USER USER() IDENTIFIED BY 'new'");
+    expect(await who(connection)).toBe('master');
+    await connection.end();
+    (await dial(proxy, { ...user, password: 'new' })).destroy();
+  });
+});
+
+describe('client certificates', () => {
+  it.each(['X509', "ISSUER '/CN=ISSUER'"])(
+    'REQUIRE %s works on the other ports and is explained here',
+    async (rule) => {
+      const [cert, key] = ['cert', 'key'].map((name) =>
+        readFileSync(join(servers.master.datadir, `client-${name}.pem`)),
+      );
+      const issuer = new X509Certificate(cert!).issuer;
+      const user = await createUser(`REQUIRE ${rule.replace('CN=ISSUER', issuer)}`);
+      await using proxy = await startProxy();
+      // Each server has made its own authority, so one of them serves both ports.
+      proxy.slaves({ node: 2, port: servers.master.port });
+      const { rw, ro, split } = proxy.worker.ports;
+      const options = { ...user, ssl: { ...TLS.ssl, cert: cert!, key: key! } };
+      expect([await tryRead(rw, options), await tryRead(ro, options)]).toEqual(['master', 'master']);
+      expect(await tryRead(split, options)).toMatch(
+        /^1045 28000 Access denied .* client certificate, use the read-write/,
+      );
+      expect(await tryRead(split, { ...user, ...TLS })).toBe(await tryRead(rw, { ...user, ...TLS }));
+      expect(await tryRead(split, { ...options, ...account })).toBe('master');
+    },
+  );
+});
+
+describe('a saved password', () => {
+  it.each([
+    ['was changed', "ALTER USER ? IDENTIFIED BY 'new'", /is not the one that this session logged in with/],
+    ['belongs to a locked account', 'ALTER USER ? ACCOUNT LOCK', /is locked/],
+    ['has expired', 'ALTER USER ? PASSWORD EXPIRE', /has expired/],
+    ['now needs TLS', 'ALTER USER ? REQUIRE SSL', /must connect with TLS/],
+    ['belongs to a renamed account', "RENAME USER ? TO ?@'192.0.2.1'", /no account of user/],
+  ])('that %s is tried neither at a replica nor at the next master', async (_, change, reason) => {
+    const user = await createUser(LOCKS_AT_ONCE);
+    await using proxy = await startProxy();
+    const sessions = await openSessions(proxy, user);
+    await servers.both(change.replaceAll('?', user.user));
+    const before = await failedLogins(servers.slave);
+    await Promise.all(sessions.map((session) => session.query('SELECT 1')));
+    proxy.slaves();
+    proxy.master(2, servers.slave.port, 2);
+    for (const session of sessions) await expect(who(session, ON_MASTER)).rejects.toThrow(reason);
+    expect(await failedLogins(servers.slave)).toBe(before);
+  });
+
+  it('locks the account if the port does not check it', async () => {
+    onTestFinished(switchOff('saved-password-is-checked'));
+    const user = await createUser(LOCKS_AT_ONCE);
+    await using proxy = await startProxy();
+    const session = await dial(proxy, user);
+    await servers.both(`ALTER USER ${user.user} IDENTIFIED BY 'new'`);
+    expect(await who(session)).toBe('master');
+    await session.end();
+    expect(await tryRead(servers.slave.port, { ...user, password: 'new' })).toMatch(/^3955 /);
+  });
+
+  it('waits until the replica has received it', async () => {
+    const user = await createUser(LOCKS_AT_ONCE);
+    const change = `ALTER USER ${user.user} IDENTIFIED BY 'new'`;
+    await servers.master.query(change);
+    await using proxy = await startProxy();
+    const before = await failedLogins(servers.slave);
+    const session = await dial(proxy, { ...user, password: 'new' });
+    expect(await who(session)).toBe('master');
+    await servers.both(change);
+    await eventually('a read at the replica', 10_000, async () => (await who(session)) === 'slave');
+    await session.end();
+    expect(await failedLogins(servers.slave)).toBe(before);
+  });
+
+  it('is tried once for all sessions where the port cannot read the accounts', async () => {
+    const user = await createUser('FAILED_LOGIN_ATTEMPTS 2 PASSWORD_LOCK_TIME 1');
+    await using proxy = await startProxy({ readsAccounts: false });
+    const sessions = await openSessions(proxy, user);
+    await servers.both(`ALTER USER ${user.user} IDENTIFIED BY 'new'`);
+    expect(await Promise.all(sessions.map((session) => who(session)))).toEqual(Array(8).fill('master'));
+    expect(await tryRead(proxy.worker.ports.split, { ...user, password: 'new' })).toBe('slave');
+  });
+
+  it.for([
+    ['caching_sha2_password', 'CRYPT5'],
+    ['caching_sha2_password', 'PBKDF2_SHA512'],
+    ['sha256_password', ''],
+    ['mysql_native_password', ''],
+  ] as const)('of %s %s is used for as long as the account retains it', async ([plugin, format], { skip }) => {
+    skip(!(await hasPlugin(plugin)), `this MySQL has no ${plugin}`);
+    if (format === 'PBKDF2_SHA512') {
+      const variable = 'caching_sha2_password_storage_format';
+      skip((await servers.master.query(`SHOW VARIABLES LIKE '${variable}'`)).length === 0, 'this MySQL has no PBKDF2');
+      await setGlobal(variable, `'${format}'`);
+    }
+    const user = { ...(await createUser('', plugin)), ...TLS };
+    await using proxy = await startProxy();
+    const [first, second] = [await dial(proxy, user), await dial(proxy, user)];
+    const password = 'a new password that is longer than one SHA-256 digest, with ü';
+    await servers.both(`ALTER USER ${user.user} IDENTIFIED BY '${password}' RETAIN CURRENT PASSWORD`);
+    expect(await who(first)).toBe('slave');
+    await servers.both(`ALTER USER ${user.user} DISCARD OLD PASSWORD`);
+    const before = await failedLogins(servers.slave);
+    expect(await who(second)).toBe('master');
+    expect(await tryRead(proxy.worker.ports.split, { ...user, password })).toBe('slave');
+    expect(await failedLogins(servers.slave)).toBe(before);
+  });
+
+  it('is compared with the account that MySQL itself chooses', async () => {
+    const hosts = ['%', '1%', '127.%', '127.0.0._', '127.0.0.0/8', '127.0.0.0/24', '127.0.0.0/255.255.0.0'];
+    hosts.push('127.0.0.1', '127.0.0.2', '127.0.0.1/24', 'localhost', '10.%');
+    const accounts = [...hosts.map((host) => ({ user: 'many', host })), { user: '', host: '127.0.%' }];
+    const name = ({ user, host }: (typeof accounts)[number]): string => `'${user}'@'${host}'`;
+    let left = accounts;
+    onTestFinished(async () => void (await servers.master.query(`DROP USER IF EXISTS ${left.map(name).join()}`)));
+    await servers.master.query(`CREATE USER ${left.map(name).join()}`);
+    const direct = { host: '127.0.0.1', port: servers.master.port, user: 'many' };
+    for (let best = matchAccount(left, 'many', '127.0.0.1'); best !== null; ) {
+      const connection = await createConnection(direct);
+      expect(await who(connection, 'SELECT CURRENT_USER() AS name')).toBe(`${best.user}@${best.host}`);
+      await connection.end();
+      await servers.master.query(`DROP USER ${name(best)}`);
+      left = left.filter((each) => each !== best);
+      best = matchAccount(left, 'many', '127.0.0.1');
+    }
+    expect(left.map(({ host }) => host)).toEqual(['127.0.0.2', '127.0.0.1/24', 'localhost', '10.%']);
+    await expect(createConnection(direct)).rejects.toMatchObject({ errno: 1045 });
+  });
+});
+
+async function hasPlugin(name: string): Promise<boolean> {
+  const sql = `SELECT 1 FROM information_schema.PLUGINS WHERE PLUGIN_NAME = '${name}' AND PLUGIN_STATUS = 'ACTIVE'`;
+  return (await servers.master.query(sql)).length > 0;
+}
+
+describe('kinds of login', () => {
+  it('an account that has used up its queries logs in, and works again when the limit is lifted', async () => {
+    const user = await createUser('WITH MAX_QUERIES_PER_HOUR 6');
+    await using proxy = await startProxy();
+    const first = await dial(proxy, user);
+    let error: unknown;
+    for (let i = 0; i < 7; i += 1) error = await first.query('SET NAMES latin1').catch((each: unknown) => each);
+    expect(error).toMatchObject({ errno: 1226 });
+    await first.ping();
+    const second = await dial(proxy, user);
+    await expect(who(second)).rejects.toMatchObject({ errno: 1226 });
+    await second.reset();
+    await servers.master.query('FLUSH LOCAL USER_RESOURCES');
+    expect(await who(second, ON_MASTER)).toBe('master');
+  });
+
+  it('an account with one connection can use COM_CHANGE_USER', async () => {
+    const user = await createUser('WITH MAX_USER_CONNECTIONS 1');
+    await using proxy = await startProxy();
+    const connection = await dial(proxy, user);
+    for (let i = 0; i < (FULL ? 200 : 5); i += 1) {
+      await connection.changeUser({ ...user, database: 'd' });
+      expect(await who(connection)).toBe('slave');
+    }
+    await expect(dial(proxy, user)).rejects.toMatchObject({ errno: 1226 });
+  });
+
+  it('a user and a database can be named in the character set of the client', async () => {
+    await servers.both("CREATE DATABASE bär; CREATE USER jörg IDENTIFIED BY 'old'; GRANT ALL ON bär.* TO jörg");
+    await using proxy = await startProxy();
+    const rawNames = { user: Buffer.from('jörg', 'latin1'), database: Buffer.from('bär', 'latin1') };
+    const credentials = { user: rawNames.user.toString(), password: Buffer.from('old'), rawNames };
+    const options = { credentials, database: rawNames.database.toString(), charset: LATIN1 };
+    expect(errnoOf(await rawLogin(proxy.worker.ports.split, options))).toBe(0);
+  });
+
+  it('a client that knows only mysql_native_password logs in if its account uses that plugin', async () => {
+    await using proxy = await startProxy();
+    const oldClient = (user: string, password: string): Promise<RawLogin> =>
+      rawLogin(proxy.worker.ports.split, {}, (nonce) => {
+        const head = Buffer.alloc(32);
+        head.writeUInt32LE(CAPABILITY.PROTOCOL_41 | CAPABILITY.SECURE_CONNECTION);
+        head[8] = CHARSET_UTF8MB4;
+        return Buffer.concat([head, Buffer.from(`${user}\0\x14`), scrambleNative(password, nonce)]);
+      });
+    expect(errnoOf(await oldClient(account.user, account.password))).toBe(1251);
+    if (!(await hasPlugin('mysql_native_password'))) return;
+    const user = await createUser('', 'mysql_native_password');
+    expect(errnoOf(await oldClient(user.user, user.password))).toBe(0);
+    expect(errnoOf(await oldClient(user.user, 'wrong'))).toBe(1045);
+    const connection = await dial(proxy, user);
+    expect([await who(connection), await who(connection, ON_MASTER)]).toEqual(['slave', 'master']);
+    await connection.changeUser({ ...user, database: 'd' });
+    expect(await who(connection)).toBe('slave');
+  });
+});
+
+describe('the packets that end a login', () => {
+  it.each([
+    ['sql_mode', 'DEFAULT'],
+    ['sql_mode', "'NO_BACKSLASH_ESCAPES'"],
+    ['autocommit', '0'],
+  ])('the OK is that of the server with %s = %s', async (name, value) => {
+    await setGlobal(name, value);
+    await using proxy = await startProxy();
+    for (const capabilities of [0, CAPABILITY.SESSION_TRACK, CAPABILITY.DEPRECATE_EOF]) {
+      for (const database of ['', 'd']) {
+        const options = { capabilities: capabilities | CAPABILITY.TRANSACTIONS, database };
+        const direct = await rawLogin(servers.master.port, options);
+        expect(errnoOf(direct)).toBe(0);
+        expect(await rawLogin(proxy.worker.ports.split, options)).toEqual(direct);
+      }
+    }
+  });
+
+  it('an error continues the sequence of the login', async () => {
+    const user = await createUser();
+    await using proxy = await startProxy();
+    const { split } = proxy.worker.ports;
+    const credentials = { user: user.user, password: Buffer.from(user.password) };
+    const results = [
+      await rawLogin(split, { credentials: { ...credentials, password: Buffer.from('wrong') } }),
+      await rawLogin(split, { database: 'nowhere' }),
+      await rawLogin(split, {}, () => Buffer.from('not a handshake response')),
+      await rawLogin(split, {}, () => Buffer.alloc(200_000)),
+    ];
+    await setGlobal('init_connect', "'CALL nothing()'");
+    results.push(await rawLogin(split, { credentials }));
+    expect(results.map(errnoOf)).toEqual([1045, 1049, 1043, 1043, 1184]);
+    expect(results.map(({ inSequence }) => inSequence)).toEqual(Array(5).fill(true));
+  });
+
+  it('a login that meets a master going offline is taken by the next master', async () => {
+    const user = await createUser();
+    await using proxy = await startProxy();
+    const before = await failedLogins(servers.master);
+    onTestFinished(async () => void (await servers.master.query('SET GLOBAL offline_mode = 0')));
+    await servers.master.query('SET GLOBAL offline_mode = 1');
+    const login = dial(proxy, user);
+    await eventually('a refused login', 10_000, async () => (await failedLogins(servers.master)) > before);
+    proxy.master(2, servers.slave.port, 2);
+    expect(await who(await login)).toBe('slave');
+  });
+
+  it('COM_CHANGE_USER fails with an error in sequence', async () => {
+    await using proxy = await startProxy();
+    const warnings: unknown[] = [];
+    const change = async (options: ConnectionOptions, before = (): void => {}): Promise<unknown> => {
+      const connection = await dial(proxy);
+      connection.on('error', () => {});
+      // The driver reports a wrong sequence number only as a warning.
+      (connection as unknown as { connection: Connection }).connection.on('warn', (each) => warnings.push(each));
+      before();
+      return connection.changeUser({ ...account, ...options }).catch((error: unknown) => error);
+    };
+    expect(await change({ password: 'wrong' })).toMatchObject({ errno: 1045 });
+    expect(await change({ database: 'nowhere' })).toMatchObject({ errno: 1049 });
+    const noServer = (): void => {
+      proxy.slaves();
+      proxy.fenced(1);
+    };
+    expect(await change({}, noServer)).toMatchObject({ errno: 1053, sqlState: '08S01' });
+    expect(warnings).toEqual([]);
+  });
+});
+
+describe('an abandoned connect', () => {
+  it.each(['rw', 'ro', 'split'] as const)('after the TLS request frees its slot on port %s', async (name) => {
+    await using proxy = await startProxy();
+    const port = proxy.worker.ports[name];
+    const request = Buffer.alloc(32);
+    request.writeUInt32LE(CAPABILITY.PROTOCOL_41 | CAPABILITY.SECURE_CONNECTION | CAPABILITY.SSL);
+    request[8] = CHARSET_UTF8MB4;
+    // These are more connects than max_logins_per_address allows at once.
+    for (let i = 0; i < 70; i += 1) {
+      const socket = connect({ host: '127.0.0.1', port }).on('error', () => {});
+      const [greeting] = await once(socket, 'data');
+      expect(greeting[4]).toBe(10);
+      socket.write(encodePacket(request, 1), () => (i % 2 === 0 ? socket.destroy() : socket.resetAndDestroy()));
+    }
+    expect(await tryRead(port, account)).toMatch(/^(master|slave)$/);
+    await eventually('no connection', 5000, async () => proxy.worker.stats[name]?.connections === 0);
+  });
+});
