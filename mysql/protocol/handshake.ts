@@ -1,4 +1,3 @@
-import { isUtf8 } from 'node:buffer';
 import { PhxError } from '../../base/errors.ts';
 import { ByteReader } from '../byte-reader.ts';
 import { cstring, encodeLenencBytes, u16le, u32le } from '../lenenc.ts';
@@ -158,7 +157,9 @@ export function readName(reader: ByteReader, payload: Uint8Array): Buffer {
 
 /** Returns the property `rawNames` if decoding the names as UTF-8 would change them. */
 export function rawNamesOf(user: Buffer, database: Buffer): Readonly<{ rawNames?: RawNames }> {
-  return isUtf8(user) && isUtf8(database) ? {} : { rawNames: { user, database } };
+  return [user, database].every((name) => Buffer.from(name.toString()).equals(name))
+    ? {}
+    : { rawNames: { user, database } };
 }
 
 /** Throws MYSQL_PROTOCOL on anything but a protocol 41 response. An empty `plugin` means that the client named none. */

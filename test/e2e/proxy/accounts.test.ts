@@ -394,7 +394,7 @@ describe('the packets that end a login', () => {
     expect(await who(await login)).toBe('slave');
   });
 
-  it('COM_CHANGE_USER fails with an error in sequence', async () => {
+  it.runIf(FULL)('COM_CHANGE_USER fails with an error in sequence', async () => {
     await using proxy = await startProxy();
     const warnings: unknown[] = [];
     const change = async (options: ConnectionOptions, before = (): void => {}): Promise<unknown> => {
