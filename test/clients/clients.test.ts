@@ -1,0 +1,189 @@
+/**
+ * Runs real client libraries through the three client ports of one cluster, before and after a switchover.
+ * PHXSQL_CLIENTS=short leaves out those that need a compiler. The tests of this file depend on their order.
+ */
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { TestCluster } from '../support/cluster.ts';
+import { Driver, type Reply } from './driver.ts';
+import { CLIENTS, installWordPress } from './install.ts';
+
+type PortName = 'rw' | 'ro' | 'split';
+
+const SHORT = process.env['PHXSQL_CLIENTS'] === 'short';
+const ACCOUNT = { DB_USER: 'app', DB_PASSWORD: 'app password' };
+const AWKWARD_TEXT = String.raw`it's "C:\dir", 100% größer 🐬`;
+const WHICH_SERVER = '/*phxsql:slave*/ SELECT @@server_id';
+const WRITABLE_PORTS = ['rw', 'split'] as const;
+const DUPLICATE_KEY = 1062;
+const READ_ONLY = 1290;
+
+const clients = CLIENTS.filter(({ compiled }) => !(SHORT && compiled)).map((client, index) => ({
+  ...client,
+  database: `client${index}`,
+}));
+type TestClient = (typeof clients)[number];
+
+let cluster: TestCluster;
+let ports: Readonly<Record<PortName, number>>;
+let wordPress: readonly string[];
+const drivers = new Map<TestClient, Driver>();
+const versions: Record<string, string> = {};
+
+beforeAll(async () => {
+  // Unlike Promise.all, this does not leave a starting cluster behind when an installation fails.
+  const results = await Promise.allSettled([
+    TestCluster.start().then((started) => (cluster = started)),
+    installWordPress().then((command) => (wordPress = command)),
+    ...clients.map(async (client) => {
+      drivers.set(client, new Driver(await client.install(), { ...ACCOUNT, DB_NAME: client.database }));
+    }),
+  ]);
+  for (const result of results) if (result.status === 'rejected') throw result.reason;
+  const { rw, ro, split } = await cluster.master();
+  ports = { rw: rw.port, ro: ro.port, split: split?.port ?? 0 };
+  const table = `(id INT AUTO_INCREMENT PRIMARY KEY, name VARCHAR(50) UNIQUE, note TEXT, price DECIMAL(8, 2), due DATE)`;
+  const statements = [
+    `CREATE USER app IDENTIFIED BY '${ACCOUNT.DB_PASSWORD}'`,
+    ...[...clients.map(({ database }) => database), 'wordpress'].flatMap((database) => [
+      `CREATE DATABASE ${database}`,
+      `GRANT ALL ON ${database}.* TO app`,
+    ]),
+    ...clients.map(({ database }) => `CREATE TABLE ${database}.items ${table}`),
+  ];
+  await cluster.sql(rw, statements.join(';'));
+  await cluster.converged();
+});
+
+afterAll(async () => {
+  for (const driver of drivers.values()) driver[Symbol.dispose]();
+  await cluster?.destroy();
+  console.table(versions);
+});
+
+const send = (client: TestClient, port: PortName, ...request: readonly (string | number)[]): Promise<Reply> =>
+  drivers.get(client)!.send(ports[port], ...request);
+
+async function masterServerId(): Promise<string> {
+  const [row] = await cluster.sql((await cluster.master()).rw, 'SELECT @@server_id AS id');
+  return String(row?.['id']);
+}
+
+/** Writes and reads back, with parameters that the client escapes and with statements that the server prepares. */
+async function expectWritesWork(client: TestClient, port: PortName, phase: string): Promise<void> {
+  const run = (...request: readonly (string | number)[]): Promise<Reply> => send(client, port, ...request);
+  for (const how of ['query', 'execute']) {
+    const name = `${phase} ${port} ${how}`;
+    const insert = 'INSERT INTO items (name, note, due) VALUES (?, ?, ?)';
+    const inserted = await run(how, insert, name, AWKWARD_TEXT, '2030-02-28');
+    expect(inserted).toEqual({ affected: 1, insertId: expect.any(Number) });
+    const read = (): Promise<Reply> => run(how, 'SELECT id, note, price, due FROM items WHERE name = ?', name);
+    const row = (price: string): Reply => ({ rows: [`${inserted.insertId}|${AWKWARD_TEXT}|${price}|2030-02-28`] });
+    const setPrice = (price: string): Promise<Reply> =>
+      run(how, 'UPDATE items SET price = ? WHERE name = ?', price, name);
+    expect(await read()).toEqual(row('NULL'));
+    expect(await setPrice('1.25')).toMatchObject({ affected: 1 });
+    expect(await run(how, insert, name, '', '2030-01-01')).toMatchObject({ errno: DUPLICATE_KEY });
+    for (const [end, price] of [
+      ['rollback', '1.25'],
+      ['commit', '9.75'],
+    ] as const) {
+      expect(await run('begin')).not.toHaveProperty('errno');
+      expect(await setPrice('9.75')).toMatchObject({ affected: 1 });
+      expect(await read()).toEqual(row('9.75'));
+      expect(await run(end)).not.toHaveProperty('errno');
+      expect(await read()).toEqual(row(price));
+    }
+  }
+  if (client.hasOrm) expect(await run('orm', AWKWARD_TEXT)).toEqual({ rows: [`1|${AWKWARD_TEXT}`] });
+}
+
+async function expectReadOnlyPortWorks(client: TestClient, rowCount: number): Promise<void> {
+  await cluster.converged();
+  for (const how of ['query', 'execute']) {
+    const counted = await send(client, 'ro', how, 'SELECT COUNT(*) FROM items WHERE note = ?', AWKWARD_TEXT);
+    expect(counted).toEqual({ rows: [String(rowCount)] });
+    expect(await send(client, 'ro', how, 'DELETE FROM items WHERE id > ?', 0)).toMatchObject({ errno: READ_ONLY });
+  }
+}
+
+/** The statement-aware port sends a read to the master while its replica is behind, so it gets several chances. */
+async function expectRouting(client: TestClient): Promise<void> {
+  const master = await masterServerId();
+  const server = async (port: PortName): Promise<string> => {
+    const { rows, message } = await send(client, port, 'query', WHICH_SERVER);
+    return rows === undefined ? `error: ${message}` : rows[0] === master ? 'master' : 'replica';
+  };
+  expect([await server('rw'), await server('ro')]).toEqual(['master', 'replica']);
+  await expect.poll(() => server('split'), { timeout: 15_000 }).toBe('replica');
+}
+
+async function runWordPress(port: PortName, site: PortName, action: string, title = ''): Promise<unknown> {
+  const [program = '', ...args] = [...wordPress, String(ports[port]), `${site}_`, action, title];
+  const env = { ...process.env, ...ACCOUNT, DB_NAME: 'wordpress' };
+  const { stdout, stderr } = await promisify(execFile)(program, args, { env });
+  expect(stdout, stderr).toMatch(/^\{.*\}$/);
+  const { version, ...result } = JSON.parse(stdout);
+  versions['WordPress'] = version;
+  return result;
+}
+
+const wordPressSite = (posts: number, newest: string): unknown => ({
+  site: 'A test site',
+  admin: 'admin',
+  posts,
+  newest,
+  errors: [],
+});
+
+describe('before the switchover', () => {
+  describe.each(clients)('$name', (client) => {
+    it.each(WRITABLE_PORTS)('writes and reads on port %s', (port) => expectWritesWork(client, port, 'before'));
+    it('reads and cannot write on port ro', () => expectReadOnlyPortWorks(client, 4));
+    it('reaches the right server on each port', async () => {
+      await expectRouting(client);
+      versions[client.name] = (await send(client, 'rw', 'version')).rows?.[0] ?? '';
+    });
+    it('changes its session on port split', async () => {
+      expect(await send(client, 'split', 'query', "SET time_zone = '+05:00'")).not.toHaveProperty('errno');
+    });
+  });
+
+  it.each(WRITABLE_PORTS)('WordPress installs itself and publishes a post on port %s', async (port) => {
+    expect(await runWordPress(port, port, 'install', 'Größer 🐬')).toEqual(wordPressSite(2, 'Größer 🐬'));
+  });
+});
+
+describe('after a switchover', () => {
+  beforeAll(async () => {
+    const before = await cluster.master();
+    await cluster.cli(['switchover']);
+    expect((await cluster.converged()).master).not.toBe(before.id);
+  });
+
+  describe.each(clients)('$name', (client) => {
+    it('still has its session on port split', async () => {
+      expect(await send(client, 'split', 'query', 'SELECT @@time_zone')).toEqual({ rows: ['+05:00'] });
+    });
+    it.each(['rw', 'ro'] as const)('reconnects on port %s after at most one error', async (port) => {
+      const first = await send(client, port, 'query', 'SELECT 1');
+      const reply = first.rows === undefined ? await send(client, port, 'query', 'SELECT 1') : first;
+      expect(reply).toEqual({ rows: ['1'] });
+      // A library that notices the closed connection may log that.
+      drivers.get(client)!.stderr = '';
+    });
+    it.each(WRITABLE_PORTS)('writes and reads on port %s', (port) => expectWritesWork(client, port, 'after'));
+    it('reads and cannot write on port ro', () => expectReadOnlyPortWorks(client, 8));
+    it('reaches the right server on each port, and has logged no warning', async () => {
+      await expectRouting(client);
+      expect(drivers.get(client)?.stderr).toBe('');
+    });
+  });
+
+  it.each(WRITABLE_PORTS)('WordPress publishes on port %s, and shows the post on port ro', async (port) => {
+    expect(await runWordPress(port, port, 'post', 'Later')).toEqual(wordPressSite(3, 'Later'));
+    await cluster.converged();
+    expect(await runWordPress('ro', port, 'read')).toEqual(wordPressSite(3, 'Later'));
+  });
+});

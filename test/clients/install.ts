@@ -1,0 +1,100 @@
+/** Installs the client libraries into the cache, each with its own package manager and that manager's settings. */
+import { execFile } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { defaultCacheDir } from '../../node/install/cache-dir.ts';
+
+const INSTALL_MS_MAX = 240_000;
+/** WordPress calls its own site and others while it installs. wordpress.php stops that, and so does this. */
+const NO_NETWORK = ['-d', 'allow_url_fopen=0', '-d', 'disable_functions=fsockopen,stream_socket_client,curl_init,mail'];
+const PHP = ['php', '-d', 'display_errors=stderr', '-d', 'log_errors=0'];
+
+export type Client = Readonly<{
+  name: string;
+  /** Building it takes a compiler, so the short form of the tests leaves it out. */
+  compiled?: true;
+  /** Its program also answers the request `orm`. */
+  hasOrm?: true;
+  /** Returns the command line of its program (driver.ts). */
+  install: () => Promise<readonly string[]>;
+}>;
+
+export const CLIENTS: readonly Client[] = [
+  { name: 'PHP mysqli', install: () => php('mysqli') },
+  { name: 'PHP PDO', install: () => php('pdo') },
+  { name: 'Connector/J with HikariCP', install: java },
+  { name: 'PyMySQL with SQLAlchemy', hasOrm: true, install: () => python('pymysql') },
+  { name: 'mysqlclient with SQLAlchemy', compiled: true, hasOrm: true, install: () => python('mysqldb') },
+  { name: 'Go-MySQL-Driver', compiled: true, install: go },
+  { name: 'mysql2', install: async () => [process.execPath, source('node/client.ts')] },
+];
+
+const source = (path: string): string => join(import.meta.dirname, path);
+
+async function run(cwd: string, program: string, ...args: readonly string[]): Promise<void> {
+  await promisify(execFile)(program, args, { cwd, timeout: INSTALL_MS_MAX }).catch((error) => {
+    const problem = error.code === 'ENOENT' ? `${program} is not installed` : `${error.message}${error.stdout}`;
+    throw new Error(`${problem}\ndocs/TESTING.md lists what the tests with real clients need.`);
+  });
+}
+
+/** Runs `fill` in an empty folder of the cache, unless it has succeeded before for the same `inputs`. */
+async function cached(name: string, inputs: readonly string[], fill: (dir: string) => Promise<void>): Promise<string> {
+  const digest = createHash('sha256');
+  for (const input of inputs) digest.update(readFileSync(source(input)));
+  const dir = join(defaultCacheDir(process.env), 'clients', `${name}-${digest.digest('hex').slice(0, 12)}`);
+  const complete = join(dir, 'complete');
+  if (existsSync(complete)) return dir;
+  rmSync(dir, { recursive: true, force: true });
+  mkdirSync(dir, { recursive: true });
+  await fill(dir);
+  writeFileSync(complete, '');
+  return dir;
+}
+
+async function php(extension: 'mysqli' | 'pdo'): Promise<readonly string[]> {
+  await run('.', 'php', '--ri', extension === 'pdo' ? 'pdo_mysql' : extension);
+  return [...PHP, source('php/client.php'), extension];
+}
+
+async function java(): Promise<readonly string[]> {
+  const dir = await cached('java', ['java/pom.xml'], (dir) =>
+    run(
+      dir,
+      'mvn',
+      '-B',
+      '-q',
+      '-f',
+      source('java/pom.xml'),
+      'dependency:copy-dependencies',
+      `-DoutputDirectory=${dir}`,
+    ),
+  );
+  return ['java', '-XX:TieredStopAtLevel=1', '-cp', join(dir, '*'), source('java/Client.java')];
+}
+
+async function python(dialect: 'pymysql' | 'mysqldb'): Promise<readonly string[]> {
+  const requirements = `python/requirements-${dialect}.txt`;
+  const dir = await cached(dialect, [requirements], (dir) =>
+    run(dir, 'python3', '-m', 'pip', 'install', '--no-compile', '--target', dir, '-r', source(requirements)),
+  );
+  return ['env', `PYTHONPATH=${dir}`, 'python3', source('python/client.py'), dialect];
+}
+
+async function go(): Promise<readonly string[]> {
+  const dir = await cached('go', ['go/go.mod', 'go/client.go'], (dir) =>
+    run(source('go'), 'go', 'build', '-o', join(dir, 'client'), '.'),
+  );
+  return [join(dir, 'client')];
+}
+
+/** Unpacks Debian's package without installing it, which would bring a web server. Returns the command line. */
+export async function installWordPress(): Promise<readonly string[]> {
+  const dir = await cached('wordpress', [], async (dir) => {
+    await run(dir, 'apt-get', 'download', 'wordpress');
+    await run(dir, 'dpkg-deb', '--extract', readdirSync(dir)[0] ?? '', '.');
+  });
+  return [...PHP, ...NO_NETWORK, source('php/wordpress.php'), join(dir, 'usr/share/wordpress')];
+}
