@@ -1,0 +1,94 @@
+/** The check of `phxsql doctor` for accounts whose host part does not mean behind a proxy what it seems to. */
+import { lookup } from 'node:dns/promises';
+import { createConnection } from 'mysql2/promise';
+import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
+import { isLoopback } from '../../base/topology.ts';
+import { type AccountName, hostMatches } from '../../mysql/account-match.ts';
+import { type ProxyConfig, readNodeConfig } from '../../node/config/config.ts';
+import type { Reply } from '../../node/status/reply.ts';
+import type { StatusSource } from '../../node/status/status-collector.ts';
+import { absoluteDir, configFileOf } from '../local/cluster-dir.ts';
+import type { Where } from '../status-source.ts';
+import { type Finding, ok, warning } from './finding.ts';
+
+const CHECK = 'account-hosts';
+const SQL_MS = 5_000;
+const NAMED_MAX = 10;
+/** Locked accounts are roles, definers or MySQL's own, and auth_socket is meant for the local socket. */
+const ACCOUNTS_SQL = `SELECT User AS user, Host AS host FROM mysql.user
+  WHERE account_locked = 'N' AND plugin NOT IN ('auth_socket', 'mysql_no_login') ORDER BY User, Host`;
+const EXPLANATION = "MySQL matches user@host against the address of the node's proxy, not that of the client.";
+
+/** All nodes have the same accounts, so this reads them from the first node on this machine that answers. */
+export async function judgeAccountHosts(
+  source: StatusSource,
+  nodes: readonly Readonly<{ host: string }>[],
+  replies: ReadonlyMap<number, Reply>,
+  where: Where,
+): Promise<readonly Finding[]> {
+  for (const id of source.nodeDirs.keys()) {
+    const reply = replies.get(id);
+    const socketPath = reply !== undefined && 'status' in reply ? reply.status.view.agent?.mysqlSocket : '';
+    if (!socketPath) continue;
+    try {
+      const { proxy } = readNodeConfig(where.config ?? configFileOf(absoluteDir(where.dir), id));
+      const addresses = await Promise.all(nodes.map(({ host }) => sourceAddress(host)));
+      return accountHostFindings(await readAccounts(socketPath, source.security.clusterSecret), addresses, proxy);
+    } catch {
+      // Other checks report a MySQL, a configuration or a host that cannot be reached.
+    }
+  }
+  return [];
+}
+
+/** A connection to any loopback address of IPv4 comes from 127.0.0.1. */
+async function sourceAddress(host: string): Promise<string> {
+  const { address, family } = await lookup(host);
+  return family === 4 && isLoopback(address) ? '127.0.0.1' : address;
+}
+
+async function readAccounts(socketPath: string, clusterSecret: string): Promise<readonly AccountName[]> {
+  const account = { user: INTERNAL_ACCOUNTS.agent, password: internalPassword(clusterSecret, 'agent') };
+  const connection = await createConnection({ socketPath, ...account, connectTimeout: SQL_MS });
+  const [rows] = await connection.query({ sql: ACCOUNTS_SQL, timeout: SQL_MS }).finally(() => connection.destroy());
+  return rows as AccountName[];
+}
+
+export function accountHostFindings(
+  accounts: readonly AccountName[],
+  proxyAddresses: readonly string[],
+  { sendsHeader, limits }: Pick<ProxyConfig, 'sendsHeader'> & { limits: Pick<ProxyConfig['limits'], 'allowFrom'> },
+): readonly Finding[] {
+  if (sendsHeader) return [ok(CHECK, 0, 'MySQL matches user@host against the address in the PROXY header')];
+  const addresses = [...new Set(proxyAddresses)];
+  const matchCount = (host: string): number => addresses.filter((address) => hostMatches(host, address)).length;
+  const reachable = (user: string): boolean =>
+    addresses.every((address) => accounts.some((each) => each.user === user && hostMatches(each.host, address)));
+  const internal: readonly string[] = Object.values(INTERNAL_ACCOUNTS);
+  const restricted = accounts.filter(
+    ({ user, host }) => host !== '%' && !internal.includes(user) && !(host === 'localhost' && reachable(user)),
+  );
+  const unusable = restricted.filter(({ host }) => matchCount(host) === 0);
+  const partial = restricted.filter(({ user, host }) => matchCount(host) > 0 && !reachable(user));
+  const open = restricted.filter(({ user, host }) => matchCount(host) > 0 && reachable(user));
+  const rename =
+    `${EXPLANATION} Use RENAME USER to give them a host that matches all nodes (${addresses.join(', ')}), such as '%'. ` +
+    'Limit client networks with [proxy] allow_from.';
+  const limit = `${EXPLANATION} Limit client networks with [proxy] allow_from.`;
+  const cases = [
+    [unusable, 'no client can log in to these accounts through a proxy', rename],
+    [partial, 'these accounts work through the proxies of only some nodes', rename],
+    [limits.allowFrom.length === 0 ? open : [], 'these accounts admit clients from every address', limit],
+  ] as const;
+  const findings = cases
+    .filter(([found]) => found.length > 0)
+    .map(([found, what, remedy]) => warning(CHECK, 0, `${what}: ${names(found)}`, remedy));
+  return findings.length > 0
+    ? findings
+    : [ok(CHECK, 0, 'the host of every account matches the addresses of all proxies')];
+}
+
+function names(accounts: readonly AccountName[]): string {
+  const named = accounts.slice(0, NAMED_MAX).map(({ user, host }) => `'${user}'@'${host}'`);
+  return named.join(', ') + (accounts.length > NAMED_MAX ? ` and ${accounts.length - NAMED_MAX} more` : '');
+}
