@@ -155,6 +155,31 @@ describe('before the switchover', () => {
   });
 });
 
+describe('accounts in the cluster', () => {
+  it('sessions with an old password do not lock their account, at a replica or anywhere else', async () => {
+    const { rw, split } = await cluster.master();
+    const policy = 'FAILED_LOGIN_ATTEMPTS 1 PASSWORD_LOCK_TIME 1';
+    await cluster.sql(rw, `CREATE USER rotated IDENTIFIED BY 'old' ${policy}`);
+    await cluster.converged();
+    const session = await cluster.connect(split!, undefined, { user: 'rotated', password: 'old' });
+    await cluster.sql(rw, "ALTER USER rotated IDENTIFIED BY 'new'");
+    const { nodes } = await cluster.converged();
+    await session.query('SELECT 1');
+    await session.end();
+    for (const { mysql } of nodes) {
+      const login = cluster.connect(mysql, undefined, { user: 'rotated', password: 'new' });
+      await expect(login.then((connection) => connection.end())).resolves.toBeUndefined();
+    }
+  });
+
+  it('doctor explains an account that is bound to the address of a client', async () => {
+    await cluster.sql((await cluster.master()).rw, "CREATE USER bound@'127.0.0.2'");
+    await cluster.converged();
+    const output = await cluster.cli(['doctor']).catch(({ stdout }) => stdout);
+    expect(output).toMatch(/through a proxy: 'bound'@'127.0.0.2'\s+-> MySQL matches user@host against the address/);
+  });
+});
+
 describe('after a switchover', () => {
   beforeAll(async () => {
     const before = await cluster.master();

@@ -2,7 +2,10 @@
 // Runs one request of WordPress and prints the result as JSON.
 // Arguments: the folder of WordPress, a port, a table prefix, `install`, `post` or `read`, and the title of a post.
 
-[, $folder, $port, $table_prefix, $action, $title] = $argv;
+// WordPress overwrites global variables such as $action, so these are constants.
+[, $folder, $port, $table_prefix] = $argv;
+define('ACTION', $argv[4]);
+define('TITLE', $argv[5]);
 
 define('ABSPATH', "$folder/");
 define('DB_HOST', "127.0.0.1:$port");
@@ -13,7 +16,7 @@ define('DB_CHARSET', 'utf8mb4');
 define('DB_COLLATE', '');
 define('WP_CONTENT_DIR', "$folder/wp-content");
 define('WP_SITEURL', 'http://wordpress.invalid');
-define('WP_INSTALLING', $action === 'install');
+define('WP_INSTALLING', ACTION === 'install');
 $_SERVER['HTTP_HOST'] = 'wordpress.invalid';
 
 // WordPress must contact no host other than the database.
@@ -27,15 +30,15 @@ function wp_mail(): bool
 
 require ABSPATH . 'wp-settings.php';
 
-if ($action === 'install') {
+if (ACTION === 'install') {
     require ABSPATH . 'wp-admin/includes/upgrade.php';
     wp_install('A test site', 'admin', 'admin@wordpress.invalid', false, '', 'admin password');
     // The installer looks for tables and options before it has created them. Every other error counts.
     $EZSQL_ERROR = array_filter($EZSQL_ERROR ?? [], fn ($error) => !str_contains($error['error_str'], "doesn't exist"));
 }
-if ($action !== 'read') {
+if (ACTION !== 'read') {
     $id = wp_insert_post(['post_title' => 'Draft', 'post_author' => 1]);
-    wp_update_post(['ID' => $id, 'post_title' => $title, 'post_status' => 'publish']);
+    wp_update_post(['ID' => $id, 'post_title' => TITLE, 'post_status' => 'publish']);
 }
 
 wp_cache_flush();

@@ -30,7 +30,9 @@ def engine_for(port: str) -> sqlalchemy.Engine:
     )
     # Without TLS, PyMySQL would need a further package for RSA.
     options = {"ssl": {"check_hostname": False}} if DIALECT == "pymysql" else {}
-    return sqlalchemy.create_engine(url, pool_size=1, max_overflow=0, connect_args={"charset": "utf8mb4", **options})
+    return sqlalchemy.create_engine(
+        url, pool_size=1, max_overflow=0, pool_pre_ping=True, connect_args={"charset": "utf8mb4", **options}
+    )
 
 
 def use_orm(engine: sqlalchemy.Engine, text: str) -> list[object]:
