@@ -8,12 +8,16 @@ const FULL_MASK = 0xffff_ffff;
 
 type Subnet = Readonly<{ form: number; address: number; mask: number }>;
 
-/** Returns the first matching account in MySQL's order: the most specific host, and then a named user. */
-export function matchAccount<T extends AccountName>(accounts: readonly T[], user: string, address: string): T | null {
+/**
+ * Returns the matching account with the most specific host, preferring a named user. It returns several if their subnets
+ * differ only in the mask, because versions disagree there: 9.7.4 takes the longest mask, and 8.4.2 does not.
+ */
+export function matchAccounts<T extends AccountName>(accounts: readonly T[], user: string, address: string): T[] {
   const matching = accounts.filter(
     (each) => (each.user === user || each.user === '') && hostMatches(each.host, address),
   );
-  return matching.sort(compareAccounts)[0] ?? null;
+  const [best] = matching.sort(compareAccounts);
+  return matching.filter((each) => compareAccounts(each, best!) === 0);
 }
 
 /** Says whether the host part of an account admits a TCP connection from `address`. A host name never does. */
@@ -30,13 +34,8 @@ export function hostMatches(host: string, address: string): boolean {
 }
 
 function compareAccounts(a: AccountName, b: AccountName): number {
-  const [first, second] = [parseSubnet(a.host), parseSubnet(b.host)];
-  return (
-    (first?.form ?? FORM.OTHER) - (second?.form ?? FORM.OTHER) ||
-    (second?.mask ?? 0) - (first?.mask ?? 0) ||
-    specificity(b.host) - specificity(a.host) ||
-    specificity(b.user) - specificity(a.user)
-  );
+  const form = ({ host }: AccountName): number => parseSubnet(host)?.form ?? FORM.OTHER;
+  return form(a) - form(b) || specificity(b.host) - specificity(a.host) || specificity(b.user) - specificity(a.user);
 }
 
 /** A name without wildcards ranks highest. Then a later wildcard beats an earlier one, and '%' beats only ''. */

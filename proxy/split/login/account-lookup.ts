@@ -2,7 +2,7 @@
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { plainAddress } from '../../../base/connections-by-subnet.ts';
 import { isLoopback } from '../../../base/topology.ts';
-import { matchAccount } from '../../../mysql/account-match.ts';
+import { matchAccounts } from '../../../mysql/account-match.ts';
 import { CAPABILITY, CHARSET_UTF8MB4 } from '../../../mysql/protocol/capabilities.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
 import type { Backend } from '../../routing/view.ts';
@@ -22,7 +22,7 @@ export type Account = Readonly<{
   serverRequiresTls: boolean;
 }>;
 
-/** 'unknown' means that the server does not let the port read its accounts, as in the middle of an upgrade. */
+/** 'unknown' means that the port may not read the accounts, as during an upgrade, or that two of them fit equally. */
 export type LookupResult = Account | 'none' | 'unknown';
 
 type Rows = OwnAnswer['rows'];
@@ -63,7 +63,8 @@ export class AccountLookup {
     const proxyAddress = rows[0]?.[0] ?? '';
     const serverSeesClient = this.#host.sendsHeader && !isLoopback(clientAddress);
     const address = plainAddress(serverSeesClient ? clientAddress : proxyAddress);
-    return matchAccount(rows.map(accountOf), user, address) ?? 'none';
+    const candidates = matchAccounts(rows.map(accountOf), user, address);
+    return candidates.length > 1 ? 'unknown' : (candidates[0] ?? 'none');
   }
 }
 

@@ -8,7 +8,7 @@ import { type Connection, type ConnectionOptions, createConnection } from 'mysql
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { switchOff } from '../../../base/rules.ts';
-import { matchAccount } from '../../../mysql/account-match.ts';
+import { matchAccounts } from '../../../mysql/account-match.ts';
 import { scrambleNative } from '../../../mysql/protocol/auth.ts';
 import { CAPABILITY, CHARSET_UTF8MB4 } from '../../../mysql/protocol/capabilities.ts';
 import { parseHandshake } from '../../../mysql/protocol/handshake.ts';
@@ -272,14 +272,19 @@ describe('a saved password', () => {
     onTestFinished(async () => void (await servers.master.query(`DROP USER IF EXISTS ${left.map(name).join()}`)));
     await servers.master.query(`CREATE USER ${left.map(name).join()}`);
     const direct = { host: '127.0.0.1', port: servers.master.port, user: 'many' };
-    for (let best = matchAccount(left, 'many', '127.0.0.1'); best !== null; ) {
+    const ties: string[][] = [];
+    const candidates = (): typeof accounts => matchAccounts(left, 'many', '127.0.0.1');
+    while (candidates().length > 0) {
       const connection = await createConnection(direct);
-      expect(await who(connection, 'SELECT CURRENT_USER() AS name')).toBe(`${best.user}@${best.host}`);
+      const current = await who(connection, 'SELECT CURRENT_USER() AS name');
       await connection.end();
-      await servers.master.query(`DROP USER ${name(best)}`);
-      left = left.filter((each) => each !== best);
-      best = matchAccount(left, 'many', '127.0.0.1');
+      const chosen = candidates().find(({ user, host }) => `${user}@${host}` === current);
+      expect(chosen, current).toBeDefined();
+      if (candidates().length > 1) ties.push(candidates().map(({ host }) => host));
+      await servers.master.query(`DROP USER ${name(chosen!)}`);
+      left = left.filter((each) => each !== chosen);
     }
+    expect(ties).toEqual([['127.0.0.0/8', '127.0.0.0/24']]);
     expect(left.map(({ host }) => host)).toEqual(['127.0.0.2', '127.0.0.1/24', 'localhost', '10.%']);
     await expect(createConnection(direct)).rejects.toMatchObject({ errno: 1045 });
   });
