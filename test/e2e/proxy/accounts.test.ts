@@ -198,6 +198,8 @@ describe('a saved password', () => {
     await servers.both(change.replaceAll('?', user.user));
     const before = await failedLogins(servers.slave);
     await Promise.all(sessions.map((session) => session.query('SELECT 1')));
+    // KILL looks for its target on every server.
+    await expect(sessions[0]?.query('KILL QUERY 4000000000')).rejects.toMatchObject({ errno: 1094 });
     proxy.slaves();
     proxy.master(2, servers.slave.port, 2);
     for (const session of sessions) await expect(who(session, ON_MASTER)).rejects.toThrow(reason);
