@@ -51,6 +51,10 @@ export default defineConfig({
           fileParallelism: false,
         },
       },
+      // These need PHP, Java, Python and Go, so only `npm run test:clients` runs them.
+      ...(process.env['PHXSQL_TIER'] === 'clients'
+        ? [{ test: { ...e2e, name: 'clients', include: ['test/clients/*.test.ts'] } }]
+        : []),
     ],
   },
 });

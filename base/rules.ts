@@ -141,6 +141,10 @@ export const RULES = {
   'service-accounts-are-repaired': "the master repairs the cluster's accounts after a write to the grant tables",
   'cut-no-less': 'the cut of a binlog leaves no transaction the log does not hold',
   'cut-no-more': 'the cut of a binlog takes no transaction the log holds',
+  // Logins on the statement-aware port.
+  'tls-is-required-of-the-client':
+    "REQUIRE SSL and require_secure_transport apply to the client's connection, not to the port's connection to a server",
+  'saved-password-is-checked': 'the port does not log in for a client with a password that the server would refuse',
 } as const satisfies Readonly<Record<string, string>>;
 
 export type Rule = keyof typeof RULES;

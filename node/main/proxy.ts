@@ -1,3 +1,4 @@
+import { internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { certificateFiles, mysqlCertificateFiles, namesCount } from '../../proto/tls-files.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../proxy/limits.ts';
 import { fastClock } from '../../proxy/relay/fast-clock.ts';
@@ -92,6 +93,7 @@ function splitOptions(
       certificate: shown === null ? null : () => shown.context,
       serverCa: servers === null ? null : () => servers.ca,
       serverNames: tls !== null && namesCount(tls),
+      ownPasswords: () => [internalPassword(security.clusterSecret, 'proxy'), ...otherPasswords(security, 'proxy')],
       functions: new Set(settings.functions),
       rates: settings.rates.map(({ database, readsPerS, writesPerS }) => ({
         database,

@@ -91,7 +91,9 @@ export class BackendSession implements ReadHolder {
   /** 0: a slave. Of a master the epoch it was chosen under: nothing it says counts once that is over (I5). */
   readonly epoch: number;
   readonly greeting: Handshake;
-  readonly secure: boolean;
+  secure: boolean;
+  /** The OK packet with which the server accepted the login. */
+  loginOk: Buffer = Buffer.alloc(0);
   /** What it has certainly executed. */
   executed = Watermark.NONE;
   /** Of SessionState.version: what it was told. */
@@ -236,6 +238,7 @@ export class BackendSession implements ReadHolder {
       throw new PhxError('MYSQL_AUTH', `mysqld of node ${this.target.node} lacks SESSION_TRACK or DEPRECATE_EOF`);
     }
     this.#attributes = hasCapability(capabilities, CAPABILITY.QUERY_ATTRIBUTES);
+    this.secure ||= options.credentials.overTls === true && hasCapability(this.greeting.capabilities, CAPABILITY.SSL);
     let sequence = 1;
     const said = (this.secure ? capabilities | CAPABILITY.SSL : capabilities) >>> 0;
     const { greeting, secure } = this;
@@ -251,7 +254,10 @@ export class BackendSession implements ReadHolder {
     for (;;) {
       const packet = await this.#next();
       const step = login.next(packet.payload);
-      if (step.kind === 'ok') break;
+      if (step.kind === 'ok') {
+        this.loginOk = Buffer.from(packet.payload);
+        break;
+      }
       if (step.kind === 'refused') return step.err;
       if (step.kind === 'unable') throw new PhxError('MYSQL_AUTH', `mysqld of node ${this.target.node}: ${step.why}`);
       if (step.kind === 'send') this.#send(step.payload, packet.sequence + 1);
@@ -377,6 +383,11 @@ export class BackendSession implements ReadHolder {
       return;
     }
     this.#fail('closed by us', false);
+  }
+
+  /** After close(), this resolves once the server no longer counts the session against MAX_USER_CONNECTIONS. */
+  async whenClosed(): Promise<void> {
+    if (!this.#socket.destroyed) await new Promise((resolve) => this.#socket.once('close', resolve));
   }
 
   async #startTls(): Promise<void> {

@@ -52,6 +52,8 @@ export class ClientChannel {
   bytesWrittenDirectly = 0;
   /** The connection is gone, by whomever. */
   onClosed: () => void = () => {};
+  /** The client has closed its side, or the connection is gone. */
+  onEnded: () => void = () => {};
   /** There is room for more after a write that returned false. */
   onDrain: () => void = () => {};
 
@@ -65,6 +67,14 @@ export class ClientChannel {
     return this.#closed;
   }
 
+  get ended(): boolean {
+    return this.#ended;
+  }
+
+  get hasCertificate(): boolean {
+    return this.#socket instanceof TLSSocket && this.#socket.getPeerX509Certificate() !== undefined;
+  }
+
   get secure(): boolean {
     return this.#socket instanceof TLSSocket;
   }
@@ -75,6 +85,7 @@ export class ClientChannel {
     socket.on('end', () => {
       this.#ended = true;
       this.#wakeUp();
+      this.onEnded();
     });
     socket.on('drain', () => {
       this.onDrain();
@@ -120,6 +131,7 @@ export class ClientChannel {
     this.#ended = true;
     this.#wakeUp();
     this.#releaseDrain();
+    this.onEnded();
     this.onClosed();
   }
 
@@ -294,22 +306,31 @@ export class ClientChannel {
 
   /** The client has asked for TLS, and speaks nothing else from here on. Rejects if it does not. */
   async startTls(context: SecureContext): Promise<void> {
+    if (this.#ended) throw new PhxError('MYSQL_PROTOCOL', 'start TLS: the client closed the connection');
     const plain = this.#socket;
     plain.pause();
     for (const event of ['data', 'end', 'drain', 'close'] as const) plain.removeAllListeners(event);
     const early = this.#queue.take(this.#queue.length);
     if (early.length > 0) plain.unshift(early);
-    const secure = new TLSSocket(plain, { isServer: true, secureContext: context });
+    // Like mysqld, the port asks for a certificate and does not insist on one.
+    const secure = new TLSSocket(plain, {
+      isServer: true,
+      secureContext: context,
+      requestCert: true,
+      rejectUnauthorized: false,
+    });
     this.#socket = secure;
     await new Promise<void>((resolve, reject) => {
       const failed = (error?: Error): void => {
-        this.#onClose();
+        this.destroy();
         reject(new PhxError('MYSQL_PROTOCOL', `start TLS: ${error?.message ?? 'the client closed the connection'}`));
       };
       secure.once('error', failed);
       plain.once('close', () => failed());
       secure.once('close', () => failed());
+      secure.once('end', failed);
       secure.once('secure', () => {
+        secure.off('end', failed);
         secure.removeAllListeners('error');
         secure.removeAllListeners('close');
         this.#listen();

@@ -6,8 +6,10 @@ import type { ProxyView } from '../routing/view.ts';
 import type { BackendHost } from './backend.ts';
 import type { ReadFloor } from './consistency/read-floor.ts';
 import type { Access } from './login/access.ts';
+import type { AccountLookup } from './login/account-lookup.ts';
 import type { CredentialCache } from './login/credentials.ts';
 import type { PortKeys } from './login/port-keys.ts';
+import type { SavedLogins } from './login/saved-logins.ts';
 import type { RateLimits } from './rate-limit.ts';
 import type { KnownFunctions } from './sql/classify.ts';
 
@@ -53,6 +55,8 @@ export interface SplitHost {
   readonly logins: Logins;
   readonly keys: PortKeys;
   readonly passwords: CredentialCache;
+  readonly accounts: AccountLookup;
+  readonly savedLogins: SavedLogins;
   readonly access: Access;
   readonly rates: RateLimits;
   readonly functions: KnownFunctions;

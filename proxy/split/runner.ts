@@ -9,6 +9,7 @@ import { type BackendSession, QUERY_INTERRUPTED, ServerRefused } from './backend
 import { type ClientChannel, type Command, endsCommand } from './channel.ts';
 import type { Exchange, Outcome, Outgoing } from './exchange.ts';
 import { isSessionId, killSession, sessionIdOf } from './kill.ts';
+import { restrictionOf } from './login/restricted-session.ts';
 import { LostVariables } from './lost-variables.ts';
 import type { Reply, ReplyShape } from './reply.ts';
 import { type Servers, SessionOver } from './servers.ts';
@@ -337,6 +338,7 @@ export class Runner {
     try {
       await ask();
     } catch (error) {
+      if (restrictionOf(error) !== '') return this.#servers.state.leave(restrictionOf(error), restrictionOf(error));
       if (master.lost === null) throw error;
       const why = this.#servers.state.lostWithMaster;
       this.#servers.lostInUse(master);

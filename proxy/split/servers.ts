@@ -10,6 +10,7 @@ import { CommitWatch } from './consistency/commit-watch.ts';
 import type { SplitHost } from './host.ts';
 import { type Killer, SESSION_ATTRIBUTE } from './kill.ts';
 import type { Credentials } from './login/credentials.ts';
+import { restrictionOf } from './login/restricted-session.ts';
 import { ReadOnlySession } from './read-only/master-session.ts';
 import { REPORT_COLLATION, type SessionState } from './session-state.ts';
 import { type Statement, UNKNOWN_STATEMENT } from './sql/classify.ts';
@@ -128,7 +129,7 @@ export class Servers implements Killer {
 
   /** The dialled server of the first route becomes a session; its ERR packet if it refuses the client. */
   async logIn(backend: BackendSession): Promise<Buffer | null> {
-    const refused = await this.#open(backend);
+    const refused = await this.#open(backend, true);
     if (refused !== null) return refused;
     if (backend.epoch > 0) await this.#readOnly?.open(backend);
     if (backend.epoch > 0) this.#adoptMaster(backend);
@@ -165,6 +166,7 @@ export class Servers implements Killer {
   async #tryMaster(target: Parameters<typeof BackendSession.dial>[0], epoch: number): Promise<string> {
     let backend: BackendSession | null = null;
     try {
+      await this.#host.savedLogins.check(target, this.identity);
       backend = await BackendSession.dial(target, epoch, this.#host.backend, this.identity.client);
       const refused = await this.#open(backend);
       if (refused !== null) throw new ServerRefused(`log in at node ${target.node}`, refused);
@@ -384,6 +386,7 @@ export class Servers implements Killer {
     if (route.kind === 'wait') return null;
     let backend: BackendSession | null = null;
     try {
+      await this.#host.savedLogins.check(route.target, this.identity);
       backend = await BackendSession.dial(route.target, 0, this.#host.backend, this.identity.client);
       const refused = await this.#open(backend);
       if (refused !== null) throw new ServerRefused(`log in at node ${route.target.node}`, refused);
@@ -393,7 +396,7 @@ export class Servers implements Killer {
     } catch (error) {
       // A slave that does not take the session (its accounts may be late) is no reason for the client to hear of it.
       backend?.close();
-      this.#noReplica(route.target.node, error);
+      if (!this.#closed) this.#noReplica(route.target.node, error);
       return null;
     }
   }
@@ -432,9 +435,12 @@ export class Servers implements Killer {
     }
     const { credentials, capabilities, charset, client } = this.identity;
     const { [SESSION_ATTRIBUTE]: _, ...attributes } = this.identity.attributes;
+    await this.#host.savedLogins.check(target, this.identity);
     const backend = await BackendSession.dial(target, 0, this.#host.backend, client);
     try {
-      const refused = await backend.login({ credentials, capabilities, charset, attributes, database: '' });
+      const refused = await this.#host.savedLogins.attempt(target.node, credentials, () =>
+        backend.login({ credentials, capabilities, charset, attributes, database: '' }),
+      );
       if (refused !== null) throw new ServerRefused(`log in at node ${target.node}`, refused);
       return await act(backend);
     } finally {
@@ -471,22 +477,35 @@ export class Servers implements Killer {
 
   close(): void {
     this.#closed = true;
-    for (const backend of [this.master, this.slave, this.#opening]) backend?.close();
+    for (const backend of [this.master, this.slave]) backend?.close();
+    // MySQL counts a login that is broken off as a wrong password, so the login gets time to finish.
+    if (this.#opening !== null) this.#host.clock.after(FINISH_LOGIN_MS, () => this.#opening?.close());
     this.master = null;
     this.slave = null;
   }
 
-  async #open(backend: BackendSession): Promise<Buffer | null> {
+  async #open(backend: BackendSession, clientsOwnLogin = false): Promise<Buffer | null> {
     const { credentials, charset, attributes } = this.identity;
     const withheld = this.#readOnly === null ? 0 : CAPABILITY.MULTI_STATEMENTS;
     const capabilities = (this.identity.capabilities & ~withheld) >>> 0;
     const database = this.state.database;
     this.#opening = backend;
-    const refused = await backend.login({ credentials, capabilities, charset, attributes, database });
+    const login = (): Promise<Buffer | null> => {
+      if (this.#closed) throw new SessionOver('the client is gone');
+      return backend.login({ credentials, capabilities, charset, attributes, database });
+    };
+    const refused = await (clientsOwnLogin
+      ? login()
+      : this.#host.savedLogins.attempt(backend.target.node, credentials, login));
     this.#opening = null;
     if (refused !== null) return refused;
+    if (this.#closed) throw new SessionOver('the client is gone');
     if (this.state.wasReset) await backend.command(Buffer.from([COMMAND.RESET_CONNECTION]));
-    await this.#track(backend);
+    await this.#track(backend).catch((error: unknown) => {
+      // Nothing is tracked in a restricted session, so it stays at its master and ends with it.
+      if (this.state.begun || restrictionOf(error) === '') throw error;
+      this.state.leave(restrictionOf(error), restrictionOf(error));
+    });
     return null;
   }
 
@@ -561,6 +580,7 @@ const RETRY_MS = 100;
 const WAIT_SLICE_MS = 25;
 /** Views report a replica's lag only to this precision. */
 const LAG_STEP_MS = 1000;
+const FINISH_LOGIN_MS = 1000;
 const LOOK_AGAIN_MS = 500;
 /** Of a master that keeps something for the session; wait_timeout is at least a second. */
 const SILENT_MS = 1000;

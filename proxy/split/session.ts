@@ -3,7 +3,7 @@ import { CAPABILITY, hasCapability, SERVER_STATUS } from '../../mysql/protocol/c
 import { parseChangeUser } from '../../mysql/protocol/change-user.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
-import { encodeErr, encodeOk } from '../../mysql/protocol/result.ts';
+import { encodeErr } from '../../mysql/protocol/result.ts';
 import {
   type ExecuteLayout,
   firstParameter,
@@ -13,14 +13,16 @@ import {
   statementIdOf,
   withStatementId,
 } from '../../mysql/protocol/statement.ts';
-import { encodeRefusal, encodeSessionOver } from '../client-error.ts';
+import { encodeSessionOver } from '../client-error.ts';
 import type { HeaderSource } from '../proxy-header.ts';
 import type { BackendSession } from './backend.ts';
 import type { ClientChannel, Command } from './channel.ts';
 import { Exchange, type Outgoing } from './exchange.ts';
 import type { SplitHost } from './host.ts';
 import { firstServer } from './login/first-server.ts';
-import { type Greeted, greet, greetAgain, LoginRefused, serverCapabilities } from './login/greet.ts';
+import { type Greeted, greet, greetAgain, serverCapabilities } from './login/greet.ts';
+import { LoginRefused } from './login/login-errors.ts';
+import { inLoginSlot, logInAtServer } from './login/session-login.ts';
 import { type Home, PreparedStatements } from './prepared.ts';
 import { passesReadOnlyGate } from './read-only/gate.ts';
 import { type Job, Runner } from './runner.ts';
@@ -125,7 +127,7 @@ export class SplitSession {
       if (this.#servers === null) this.#channel.destroy();
     });
     try {
-      if (await this.#logIn()) {
+      if (await inLoginSlot(this.#channel, this.#host, this.#client.address, () => this.#meet())) {
         cancel();
         loggedIn();
         this.#channel.readDirectly(this.#host.backend.readBuffer);
@@ -136,8 +138,8 @@ export class SplitSession {
       this.#endWith(error);
     } finally {
       cancel();
-      this.#servers?.close();
-      this.#servers?.identity.credentials.password.fill(0);
+      this.#entered?.close();
+      this.#entered?.identity.credentials.password.fill(0);
     }
   }
 
@@ -185,23 +187,8 @@ export class SplitSession {
 
   // --- login
 
-  async #logIn(): Promise<boolean> {
-    const { logins, clock, limits } = this.#host;
-    const { address } = this.#client;
-    if (!(await logins.beginWithin(address, clock, limits.writeWaitMs))) {
-      this.#closed = true;
-      this.#channel.end(encodeRefusal('TOO_MANY_CONNECTIONS', logins.refusal(address)));
-      return false;
-    }
-    try {
-      return await this.#meet();
-    } finally {
-      logins.end(address);
-    }
-  }
-
   async #meet(): Promise<boolean> {
-    const server = await this.#dial();
+    const server = await firstServer(this.#channel, this.#host, this.#client, 0);
     if (server === null) return false;
     let greeted: Greeted | null = null;
     try {
@@ -210,13 +197,6 @@ export class SplitSession {
       if (greeted === null) server.close();
     }
     return greeted !== null && this.#begin(greeted, server);
-  }
-
-  /** Null: the client was told why there is none, or is gone. */
-  async #dial(): Promise<BackendSession | null> {
-    const server = await firstServer(this.#channel, this.#host, this.#client);
-    if (server === null) this.#closed = true;
-    return server;
   }
 
   /** The client is known: its session on the first server. */
@@ -230,15 +210,8 @@ export class SplitSession {
       over: (reason, farewell) => this.#over(reason, farewell),
     });
     this.#entered = servers;
-    const refused = await this.#enter(servers, first);
-    if (refused !== null) {
-      this.#host.passwords.forget(identity.credentials.user);
-      this.#closed = true;
-      this.#channel.end(encodePacket(refused, greeted.sequence & 0xff));
-      servers.close();
-      return false;
-    }
-    this.#host.passwords.remember(identity.credentials);
+    const welcome = await logInAtServer(this.#channel, this.#host, servers, greeted, first);
+    if (welcome === null) return false;
     this.#servers = servers;
     this.#capabilities = greeted.capabilities;
     const exchange = new Exchange(this.#channel, servers, {
@@ -247,28 +220,9 @@ export class SplitSession {
     });
     this.#runner = new Runner(this.#channel, servers, exchange);
     if (this.#channel.closed) return false;
-    let sequence = greeted.sequence;
-    if (greeted.last !== null) {
-      this.#channel.write(encodePacket(greeted.last, sequence & 0xff));
-      sequence += 1;
-    }
-    this.#channel.write(encodePacket(encodeOk({ status: SERVER_STATUS.AUTOCOMMIT }), sequence & 0xff));
+    this.#channel.write(welcome);
     if (greeted.compression !== null) this.#channel.compress(greeted.compression);
     return true;
-  }
-
-  /** Logs in on the first server; if that goes away meanwhile, on the next master. */
-  async #enter(servers: Servers, first: BackendSession): Promise<Buffer | null> {
-    try {
-      return await servers.logIn(first);
-    } catch (error) {
-      if (first.lost === null) {
-        first.close();
-        throw error;
-      }
-      await servers.readyMaster();
-      return null;
-    }
   }
 
   #over(reason: string, farewell: Buffer | null): void {
@@ -542,16 +496,14 @@ export class SplitSession {
       identity,
       capabilities: this.#capabilities,
     });
-    if (greeted === null) {
-      this.#closed = true;
-      return;
-    }
-    const server = await this.#dial();
-    if (server === null) return;
+    const server = greeted && (await firstServer(this.#channel, this.#host, this.#client, greeted.sequence));
+    if (greeted === null || server === null) return this.#channel.destroy();
     this.#prepared = new PreparedStatements();
     this.#servers = null;
+    const old = [before.master, before.slave];
     before.close();
+    await Promise.all(old.map((backend) => backend?.whenClosed()));
     identity.credentials.password.fill(0);
-    await this.#begin(greeted, server);
+    if (!(await this.#begin(greeted, server))) this.#channel.destroy();
   }
 }

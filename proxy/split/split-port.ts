@@ -13,8 +13,10 @@ import { ClientChannel } from './channel.ts';
 import { NO_FLOOR, type ReadFloor } from './consistency/read-floor.ts';
 import type { SplitHost, SplitLimits } from './host.ts';
 import { Access, type AccessRule } from './login/access.ts';
+import { AccountLookup } from './login/account-lookup.ts';
 import { CredentialCache } from './login/credentials.ts';
 import { type PortCertificate, PortKeys } from './login/port-keys.ts';
+import { SavedLogins } from './login/saved-logins.ts';
 import { type DatabaseLimit, RateLimits } from './rate-limit.ts';
 import { SplitSession } from './session.ts';
 import type { KnownFunctions } from './sql/classify.ts';
@@ -28,6 +30,8 @@ export type SplitSettings = Readonly<{
   serverCa: (() => Buffer) | null;
   /** The names in them are checked, too. */
   serverNames: boolean;
+  /** The passwords to try for the port's own account, phxsql_proxy. */
+  ownPasswords: () => readonly string[];
   access: readonly AccessRule[];
   /** For this worker. */
   rates: readonly DatabaseLimit[];
@@ -40,6 +44,7 @@ export const DEFAULT_SPLIT_SETTINGS: SplitSettings = {
   requireTls: false,
   serverCa: null,
   serverNames: false,
+  ownPasswords: () => [],
   access: [],
   rates: [],
   functions: new Set(),
@@ -89,6 +94,8 @@ export class SplitPort implements SplitHost {
   readonly logins: Logins;
   readonly keys: PortKeys;
   readonly passwords = new CredentialCache();
+  readonly accounts: AccountLookup;
+  readonly savedLogins: SavedLogins;
   readonly access: Access;
   readonly rates: RateLimits;
   readonly functions: KnownFunctions;
@@ -127,6 +134,8 @@ export class SplitPort implements SplitHost {
       serverNames: settings.serverNames,
     };
     this.keys = new PortKeys(settings.certificate, () => clock.wall());
+    this.accounts = new AccountLookup(this.backend, settings.ownPasswords);
+    this.savedLogins = new SavedLogins(this.accounts);
     this.access = new Access(settings.access);
     this.rates = new RateLimits(settings.rates, clock.now());
     this.functions = settings.functions;

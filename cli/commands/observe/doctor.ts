@@ -7,6 +7,7 @@ import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { Reply } from '../../../node/status/reply.ts';
 import { membersIn, mergeStatus } from '../../../node/status/status.ts';
 import { problemText } from '../../../node/status/verdict.ts';
+import { judgeAccountHosts } from '../../doctor/account-hosts.ts';
 import type { Finding } from '../../doctor/finding.ts';
 import { judgeHttpAccess } from '../../doctor/http-access.ts';
 import { type Answer, judgeCluster } from '../../doctor/judge-cluster.ts';
@@ -67,6 +68,7 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
     const socket = reply !== undefined && 'status' in reply ? (reply.status.view.agent?.mysqlSocket ?? '') : '';
     if (socket !== '' && serves(id)) findings.push(...(await judgeMysql(id, socket, source.security.clusterSecret)));
   }
+  findings.push(...(await judgeAccountHosts(source, clients.nodes, replies, flags)));
   if (flags.json) await printJson(findings);
   else await print(findingsText(findings, flags.all === true, paintFor(process.stdout)));
   process.exit(findings.some(({ level }) => level === 'error') ? 1 : 0);
