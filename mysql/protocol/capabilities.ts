@@ -32,7 +32,7 @@ export const CAPABILITY = {
   SSL_VERIFY_SERVER_CERT: 0x4000_0000,
 } as const;
 
-/** What a plain client of this code base asks for: no TLS, no compression, text results that end with EOF. */
+/** The flags of this project's own clients: no TLS, no compression, and text results that end with EOF. */
 export const CLIENT_CAPABILITIES =
   CAPABILITY.LONG_PASSWORD |
   CAPABILITY.LONG_FLAG |
@@ -51,7 +51,7 @@ export const SERVER_STATUS = {
   IN_TRANS: 0x1,
   AUTOCOMMIT: 0x2,
   MORE_RESULTS: 0x8,
-  /** A cursor was opened: no rows follow its columns, they are fetched. */
+  /** A cursor was opened. No rows follow the columns, because the client fetches them. */
   CURSOR_EXISTS: 0x40,
   /** COM_STMT_FETCH has returned the last row, and the cursor is closed. */
   LAST_ROW_SENT: 0x80,

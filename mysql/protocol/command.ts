@@ -1,6 +1,8 @@
 import { ByteReader } from '../byte-reader.ts';
 import { u16le, u32le, u64le } from '../lenenc.ts';
 
+/** Encodes and parses the commands of MySQL's client protocol, mainly those that a replica sends. */
+
 /** First byte of a command packet. */
 export const COMMAND = {
   QUIT: 0x01,
@@ -46,7 +48,7 @@ export type BinlogDumpGtid = Readonly<{
   serverId: number;
   file: string;
   position: number;
-  /** As GtidSet.encode makes it; a dump sends every transaction that is not in it. */
+  /** The set as GtidSet.encode writes it. A dump sends every transaction that is not in it. */
   gtidSet: Uint8Array;
 }>;
 

@@ -3,18 +3,20 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ByteQueue } from '../byte-queue.ts';
 import { CAPABILITY, hasCapability } from './capabilities.ts';
 
-/** What a connection has agreed on; `level` of zstd is what the client asked for. */
+/** Implements MySQL's compressed protocol with zlib and zstd. */
+
+/** The compression of a connection. `level` is the zstd level that the client asked for. */
 export type Compression = Readonly<{ algorithm: 'zlib' } | { algorithm: 'zstd'; level: number }>;
 
 const HEADER_BYTES = 7;
 export const FRAME_BYTES_MAX = 0xff_ffff;
-/** Shorter ones are not worth it (MIN_COMPRESS_LENGTH). */
+/** Shorter frames are not worth compressing (MIN_COMPRESS_LENGTH). */
 const COMPRESSED_FROM_BYTES = 50;
 export const ZSTD_LEVEL_MAX = 22;
-/** What we compress with at most, whatever the client asked for: beyond it a frame costs the event loop tens of milliseconds. */
+/** We never compress harder than this. At higher levels a frame blocks the event loop for tens of milliseconds. */
 const OWN_ZSTD_LEVEL_MAX = 3;
 
-/** As mysqld chooses among what both sides have said: zlib first. Null: none. */
+/** Chooses among the negotiated algorithms as mysqld does, zlib first. Null means no compression. */
 export function compressionOf(capabilities: number, zstdLevel: number): Compression | null {
   if (hasCapability(capabilities, CAPABILITY.COMPRESS)) return { algorithm: 'zlib' };
   if (!hasCapability(capabilities, CAPABILITY.ZSTD_COMPRESSION_ALGORITHM)) return null;
@@ -22,37 +24,38 @@ export function compressionOf(capabilities: number, zstdLevel: number): Compress
 }
 
 /**
- * The compressed protocol, which begins behind the OK of the login: packets are a stream of bytes, cut into frames anywhere.
+ * Compression begins after the login's OK packet. The packets then form a stream of bytes, which may be cut into frames
+ * anywhere:
  *
- *   bytes of this frame u24 | sequence u8 | bytes before compression u24, 0 = these are not compressed | bytes
+ *   frame length u24 | sequence u8 | uncompressed length u24 (0 if the frame is not compressed) | bytes
  *
- * Both directions share one sequence, which a command begins anew. Manual: "Compression" in the protocol's documentation;
- * source: sql-common/net_serv.cc.
+ * Both directions share one sequence, which each command restarts. See "Compression" in the protocol documentation, and
+ * sql-common/net_serv.cc.
  */
 export class CompressedStream {
-  /** Of the next frame out. */
+  /** The sequence number of the next frame that we send. */
   sequence = 0;
   readonly #compression: Compression;
   readonly #queue = new ByteQueue();
-  /** What came makes no sense: nothing behind it does. */
+  /** Set after a malformed frame. Nothing after it can be read. */
   #broken: PhxError | null = null;
 
   constructor(compression: Compression) {
     this.#compression = compression;
   }
 
-  /** Takes received bytes, as they are: a hundred bytes may be 16 MiB, so they are expanded when somebody wants them. */
+  /** Stores received bytes. A hundred bytes may expand to 16 MiB, so only next() expands them. */
   push(chunk: Buffer): void {
     this.#queue.push(chunk);
   }
 
-  /** How much was received and not handed out, if next() would hand out something; else 0. */
+  /** The number of stored bytes if a whole frame is among them, otherwise 0. */
   get waiting(): number {
     const { length } = this.#queue;
     return length >= HEADER_BYTES && length >= HEADER_BYTES + this.#u24(0) ? length : 0;
   }
 
-  /** The next frame as it was before compression; null: it has not come whole. Throws MYSQL_PROTOCOL. */
+  /** Returns the next frame uncompressed, or null if it is incomplete. Throws MYSQL_PROTOCOL. */
   next(): Buffer | null {
     if (this.#broken !== null) throw this.#broken;
     if (this.waiting === 0) return null;
@@ -69,7 +72,7 @@ export class CompressedStream {
     return queue.at(at) | (queue.at(at + 1) << 8) | (queue.at(at + 2) << 16);
   }
 
-  /** Bytes as frames to send. */
+  /** Compresses bytes into frames for sending. */
   frames(bytes: Buffer): Buffer {
     const out: Buffer[] = [];
     for (let at = 0; at < bytes.length; at += FRAME_BYTES_MAX) {
@@ -93,7 +96,7 @@ export class CompressedStream {
     return zstdCompressSync(bytes, { params: { [zlib.ZSTD_c_compressionLevel]: level } });
   }
 
-  /** Never more than it says it is: 16 MiB. */
+  /** Never expands a frame beyond its stated length, which is at most 16 MiB. */
   #expand(body: Buffer, before: number): Buffer {
     const expand = this.#compression.algorithm === 'zlib' ? inflateSync : zstdDecompressSync;
     let why: string;

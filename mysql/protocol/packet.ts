@@ -1,6 +1,8 @@
 import { PhxError } from '../../base/errors.ts';
 import { asBuffer } from '../byte-reader.ts';
 
+/** Splits a byte stream into MySQL packets, and frames payloads as packets. */
+
 /** A packet of exactly this payload length is continued by the next one. */
 export const PACKET_PAYLOAD_MAX = 0xffffff;
 /** max_allowed_packet is at most 1 GiB; a binlog event of that size carries a few bytes more. */
@@ -29,7 +31,7 @@ export class PacketReader {
     this.#maxPayloadBytes = options.maxPayloadBytes ?? DEFAULT_MAX_PAYLOAD_BYTES;
   }
 
-  /** Bytes held for payloads not complete yet. 0 = the stream may end here. */
+  /** The bytes held for incomplete payloads. If it is 0, the stream may end here. */
   get pendingBytes(): number {
     return this.#available + this.#partBytes;
   }
@@ -80,12 +82,12 @@ export class PacketReader {
     }
   }
 
-  /** What was pushed and belongs to no packet that was read: whoever speaks another protocol from here on (TLS) takes it. */
+  /** Returns the bytes that belong to no packet read so far, for a protocol that takes over here, such as TLS. */
   takeRest(): Buffer {
     return this.#take(this.#available);
   }
 
-  /** The byte `ahead` positions on, ahead < available; at most four chunks are looked at. */
+  /** Peeks at the byte `ahead` positions on, which must be available. It looks at four chunks at most. */
   #peek(ahead: number): number {
     let chunk = this.#head;
     let at = this.#headOffset + ahead;
@@ -168,7 +170,7 @@ export function encodePacket(payload: Uint8Array | readonly Uint8Array[], sequen
   return out;
 }
 
-/** Frames payloads one after another, sequence numbers running on. */
+/** Frames payloads one after another, with consecutive sequence numbers. */
 export function encodePackets(payloads: readonly Uint8Array[], firstSequence: number): Buffer {
   let sequence = firstSequence;
   const framed = payloads.map((payload) => {

@@ -18,7 +18,7 @@ export type QueryResult =
   | Readonly<{ kind: 'err'; err: ErrPacket }>
   | Readonly<{ kind: 'rows'; columns: readonly string[]; rows: readonly (readonly (string | null)[])[] }>;
 
-/** Answers to our own queries have few rows; what is above is an error, not a reason to fill memory. */
+/** Our own queries return few rows. A longer result is an error, so that it cannot fill the memory. */
 export const RESULT_ROWS_MAX = 100_000;
 const COLUMNS_MAX = 4096;
 
@@ -39,7 +39,7 @@ export class ResultReader {
     this.#deprecateEof = options.deprecateEof;
   }
 
-  /** The result once its last packet is in, else null. Throws MYSQL_PROTOCOL or TOO_LARGE. */
+  /** Returns the result after its last packet, and null before. Throws MYSQL_PROTOCOL or TOO_LARGE. */
   push(payload: Uint8Array): QueryResult | null {
     if (this.#stage !== 'columns' && isErr(payload)) return this.#finish({ kind: 'err', err: parseErr(payload) });
     switch (this.#stage) {

@@ -3,6 +3,8 @@ import { encodeLenenc, encodeLenencBytes, u16le, u32le } from '../lenenc.ts';
 import { CHARSET_UTF8MB4, SERVER_STATUS } from './capabilities.ts';
 import { encodePackets } from './packet.ts';
 
+/** Encodes and parses OK, ERR and EOF packets and text result sets. */
+
 export type OkPacket = Readonly<{
   affectedRows: number;
   insertId: number;
@@ -31,12 +33,12 @@ export function isEof(payload: Uint8Array): boolean {
   return payload[0] === EOF && payload.length < EOF_BYTES_MAX;
 }
 
-/** OK as the answer to a command. At the end of a result set without EOF packets it begins with fe: see isResultEnd. */
+/** Whether this is the OK packet that answers a command. For the one that ends a result set, see isResultEnd. */
 export function isOk(payload: Uint8Array): boolean {
   return payload[0] === OK && payload.length >= 7;
 }
 
-/** EOF, or with DEPRECATE_EOF the OK packet that stands in its place. */
+/** Whether this is an EOF packet, or the OK packet that replaces it under DEPRECATE_EOF. */
 export function isResultEnd(payload: Uint8Array): boolean {
   return payload[0] === EOF && payload.length < 0xffffff;
 }
@@ -53,7 +55,7 @@ export function encodeOk(ok: Partial<OkPacket> = {}, marker: 0x00 | 0xfe = OK): 
   ]);
 }
 
-/** Session track data, which we never ask for, would show up in `info`. */
+/** Session changes would end up in `info`. To read them, use parseTrackedOk. */
 export function parseOk(payload: Uint8Array): OkPacket {
   const reader = new ByteReader(payload, 'OK packet');
   const marker = reader.u8();
@@ -74,7 +76,7 @@ export function encodeErr(err: ErrPacket): Buffer {
   ]);
 }
 
-/** An ERR sent before the handshake has no SQL state: HY000 is put in its place. */
+/** An ERR packet from before the handshake has no SQL state, and gets HY000. */
 export function parseErr(payload: Uint8Array): ErrPacket {
   const reader = new ByteReader(payload, 'ERR packet');
   const marker = reader.u8();

@@ -2,10 +2,12 @@ import { PhxError } from '../../base/errors.ts';
 import { EVENT_HEADER_BYTES } from '../binlog/binlog-event.ts';
 import { asBuffer, ByteReader } from '../byte-reader.ts';
 
+/** Reads the semi-sync header of binlog dump packets, and encodes acks. */
+
 const MAGIC = 0xef;
 const ACK_WANTED = 0x1;
 const HEADER_BYTES = 2;
-/** Where an event's own size is. */
+/** The offset of the size field in an event's header. */
 const EVENT_SIZE_AT = 9;
 
 export type DumpPacket = Readonly<{
@@ -51,7 +53,10 @@ function eventFills(bytes: Buffer, at: number): boolean {
   return bytes.length >= at + EVENT_HEADER_BYTES && bytes.readUInt32LE(at + EVENT_SIZE_AT) === bytes.length - at;
 }
 
-/** EF | position u64 | file name: a payload to frame with sequence 0 and to send in one write (the receiver is picky). */
+/**
+ * Encodes an ack: EF | position u64 | file name. Frame it with sequence 0 and send it in one write, as the source's ack
+ * receiver requires.
+ */
 export function encodeAck(file: string, position: number): Buffer {
   const ack = Buffer.allocUnsafe(9 + Buffer.byteLength(file));
   ack[0] = MAGIC;

@@ -2,17 +2,19 @@ import { ByteReader } from '../byte-reader.ts';
 import { encodeLenenc, encodeLenencBytes } from '../lenenc.ts';
 import { SERVER_STATUS } from './capabilities.ts';
 
-/** What an OK packet says has changed in the session (WL#4797, WL#6128, WL#6885); `raw` is its bytes as they came. */
+/** Parses and encodes OK packets with session state tracking, and has the statements that switch it on. */
+
+/** One change of the session in an OK packet (WL#4797, WL#6128, WL#6885). `raw` holds the entry's bytes. */
 export type SessionChange = Readonly<{ raw: Buffer }> &
   (
     | Readonly<{ kind: 'variable'; name: string; value: string }>
     | Readonly<{ kind: 'schema'; name: string }>
-    /** Something changed, whatever it is. */
+    /** The session has changed, but the server does not say how. */
     | Readonly<{ kind: 'state' }>
     | Readonly<{ kind: 'gtids'; text: string }>
-    /** Statements that would bring the transaction's characteristics about; '' = none. */
+    /** The statements that would set the transaction's characteristics, or '' if it has none. */
     | Readonly<{ kind: 'characteristics'; statements: string }>
-    /** Eight characters; the last one is L while tables are locked. */
+    /** The state has eight characters. The last one is L while tables are locked. */
     | Readonly<{ kind: 'transaction'; state: string }>
     | Readonly<{ kind: 'other' }>
   );
@@ -20,7 +22,7 @@ export type SessionChange = Readonly<{ raw: Buffer }> &
 /** An OK packet of a connection with SESSION_TRACK. */
 export type TrackedOk = Readonly<{
   marker: 0x00 | 0xfe;
-  /** Affected rows and insert id as they came: 64 bits each. */
+  /** The encoded affected rows and insert id. They stay bytes because each may need 64 bits. */
   counts: Buffer;
   status: number;
   warnings: number;
@@ -32,7 +34,9 @@ const NO_INFO = Buffer.alloc(0);
 
 const TYPE = { VARIABLE: 0, SCHEMA: 1, STATE: 2, GTIDS: 3, CHARACTERISTICS: 4, TRANSACTION: 5 } as const;
 
-/** (00 or fe) | affected rows lenenc | insert id lenenc | status u16 | warnings u16 | [info lenenc | [changes lenenc]] */
+/**
+ * (00 or fe) | affected rows lenenc | insert id lenenc | status u16 | warnings u16 | [info lenenc | [changes lenenc]]
+ */
 export function parseTrackedOk(payload: Uint8Array): TrackedOk {
   const reader = new ByteReader(payload, 'OK packet');
   const marker = reader.u8();
@@ -50,7 +54,7 @@ export function parseTrackedOk(payload: Uint8Array): TrackedOk {
   return { marker, counts, status, warnings, info, changes };
 }
 
-/** A 64-bit count: its value does not matter here. */
+/** Skips a count of up to 64 bits. */
 function skipLenenc(reader: ByteReader): void {
   const first = reader.u8();
   if (first < 0xfb) return;
@@ -69,7 +73,7 @@ function parseChanges(bytes: Buffer): SessionChange[] {
     const text = (): string => data.lenencBytes().toString('utf8');
     switch (type) {
       case TYPE.VARIABLE:
-        // One entry may name several.
+        // One entry may name several variables.
         while (data.remaining > 0) changes.push({ kind: 'variable', name: text(), value: text(), raw });
         break;
       case TYPE.SCHEMA:
@@ -103,8 +107,8 @@ export function transactionChange(state: string): SessionChange {
 }
 
 /**
- * Encodes an OK packet for a client with SESSION_TRACK (`tracks`) or without it, which gets no session changes. The info
- * text always has its length in front: MySQL's manual says otherwise, but the server (net_send_ok) writes it so.
+ * Encodes an OK packet for a client with SESSION_TRACK (`tracks`) or without it, which gets no session changes. The
+ * info text always has its length in front: MySQL's manual says otherwise, but the server (net_send_ok) writes it so.
  */
 export function encodeTrackedOk(ok: TrackedOk, tracks: boolean): Buffer {
   const told = tracks && ok.changes.length > 0;
@@ -138,8 +142,8 @@ export const INITIAL_VARIABLES: readonly string[] = [
 
 /**
  * Makes a server report every change of the session. It needs no privilege. Assigning a variable to itself changes
- * nothing, but makes the server report its value. Where sessions begin with autocommit off, the status flags say that it
- * is on until it has been on once (MySQL bug 66884). MySQL reads all values of a SET before it assigns any.
+ * nothing, but makes the server report its value. Where sessions begin with autocommit off, the status flags say that
+ * it is on until it has been on once (MySQL bug 66884). MySQL reads all values of a SET before it assigns any.
  */
 export const TRACK_EVERYTHING =
   "SET SESSION session_track_gtids='ALL_GTIDS', session_track_system_variables='*', session_track_state_change=ON, " +
@@ -148,7 +152,7 @@ export const TRACK_EVERYTHING =
   'autocommit=1, autocommit=@@SESSION.autocommit';
 
 /**
- * What is asked of a session that only reads. Tracking all variables would put the new statement_id into every answer,
- * which costs the server and its reader time for nothing.
+ * Makes a replica report its executed GTIDs only. Tracking all variables would put statement_id into every answer,
+ * which costs time on both sides.
  */
 export const TRACK_GTIDS = "SET SESSION session_track_gtids='ALL_GTIDS', autocommit=1, autocommit=@@SESSION.autocommit";

@@ -2,27 +2,30 @@ import { ByteReader } from '../byte-reader.ts';
 import { u32le } from '../lenenc.ts';
 import { COMMAND } from './command.ts';
 
-/** Layouts of the commands of prepared statements, and of query attributes (WL#12542), as far as a middleman needs them. */
+/** Parses and rewrites the commands of prepared statements and query attributes (WL#12542), as far as a proxy must. */
 
-/** PARAMETER_COUNT_AVAILABLE of COM_STMT_EXECUTE's flags: there are parameters, if only query attributes. */
+/** A flag of COM_STMT_EXECUTE: a parameter count follows, even if all parameters are query attributes. */
 const PARAMETER_COUNT_AVAILABLE = 0x08;
-/** MySQL's own bound. */
+/** This is MySQL's limit. */
 const PARAMETERS_MAX = 65_535;
 
 export type ExecuteLayout = Readonly<{
   statementId: number;
-  /** It asks for a cursor: rows come by COM_STMT_FETCH. */
+  /** The client asks for a cursor, and will get the rows with COM_STMT_FETCH. */
   cursor: boolean;
-  /** Where the byte "types follow" stands; null if there are no parameters. */
+  /** The offset of the flag that says whether types follow. Null if there are no parameters. */
   typesFlagAt: number | null;
-  /** The types that follow it; null if the server is to know them from an earlier execution. */
+  /** The types of the parameters. Null if the server has to remember them from an earlier execution. */
   types: Buffer | null;
 }>;
 
 /**
- * 17 | id u32 | flags u8 | iterations u32 | [parameter count lenenc] | [null bitmap | types flag u8 | [types] | values]
- * `parameters` is what the prepared statement has; `attributes` whether QUERY_ATTRIBUTES was negotiated. Of a long command the
- * beginning is enough as long as it holds the types. Throws MYSQL_PROTOCOL.
+ * Parses COM_STMT_EXECUTE:
+ *
+ *   17 | id u32 | flags u8 | iterations u32 | [count lenenc] | [null bitmap | types flag u8 | [types] | values]
+ *
+ * `parameters` is the prepared statement's count, and `attributes` says whether QUERY_ATTRIBUTES was negotiated. The
+ * beginning of a long command is enough if it holds the types. Throws MYSQL_PROTOCOL.
  */
 export function parseExecute(payload: Uint8Array, parameters: number, attributes: boolean): ExecuteLayout {
   const reader = new ByteReader(payload, 'COM_STMT_EXECUTE');
@@ -72,7 +75,7 @@ export function firstParameter(payload: Buffer, layout: ExecuteLayout, types: Bu
 const TYPE_FLOAT = 0x04;
 const TYPE_DOUBLE = 0x05;
 
-/** The command for another server: its statement id, and `types` put in if that one has not heard them. */
+/** Rewrites the command for another server: it gets that server's statement id, and `types` if it has none. */
 export function rewriteExecute(payload: Buffer, layout: ExecuteLayout, id: number, types: Buffer | null): Buffer {
   if (types === null || layout.types !== null || layout.typesFlagAt === null) return withStatementId(payload, id);
   const at = layout.typesFlagAt;
@@ -82,21 +85,21 @@ export function rewriteExecute(payload: Buffer, layout: ExecuteLayout, id: numbe
   );
 }
 
-/** Of COM_STMT_EXECUTE, _FETCH, _RESET, _CLOSE, _SEND_LONG_DATA: the id after the first byte. */
+/** The statement id of COM_STMT_EXECUTE, _FETCH, _RESET, _CLOSE or _SEND_LONG_DATA. */
 export function statementIdOf(payload: Uint8Array): number {
   const reader = new ByteReader(payload, 'statement command');
   reader.skip(1);
   return reader.u32();
 }
 
-/** A copy with another id. */
+/** Returns a copy with another statement id. */
 export function withStatementId(payload: Uint8Array, id: number): Buffer {
   const copy = Buffer.from(payload);
   copy.writeUInt32LE(id, 1);
   return copy;
 }
 
-/** 19 | id u32, and the like. */
+/** Encodes a command that consists of a statement id, such as COM_STMT_CLOSE. */
 export function encodeStatementCommand(command: number, id: number): Buffer {
   return Buffer.concat([Buffer.from([command]), u32le(id)]);
 }
@@ -110,7 +113,7 @@ export function parsePrepared(payload: Uint8Array): Prepared {
   return { statementId: reader.u32(), columns: reader.u16(), parameters: reader.u16() };
 }
 
-/** Bytes of a binary value whose length follows from its type; -1: a length goes first (lenenc); -2: one byte of length. */
+/** The size of a binary value by its type. -1 means that a lenenc length comes first, and -2 a one-byte length. */
 const VALUE_BYTES: ReadonlyMap<number, number> = new Map([
   ...([0x01, 0xf4] as const).map((type) => [type, 1] as const), // TINY, BOOL
   ...([0x02, 0x0d] as const).map((type) => [type, 2] as const), // SHORT, YEAR
@@ -124,9 +127,9 @@ const VALUE_BYTES: ReadonlyMap<number, number> = new Map([
 ]);
 
 /**
- * Where the SQL text of a COM_QUERY begins. With QUERY_ATTRIBUTES it is behind
- *   parameter count lenenc | set count lenenc (1) | [null bitmap | types flag u8 (1) | (type u16, name lenenc)* | values]
- * Throws MYSQL_PROTOCOL.
+ * The offset of the SQL text in a COM_QUERY. Throws MYSQL_PROTOCOL. With QUERY_ATTRIBUTES the text follows this:
+ *
+ *   count lenenc | set count lenenc (1) | [null bitmap | types flag u8 (1) | (type u16, name lenenc)* | values]
  */
 export function queryTextAt(payload: Uint8Array, attributes: boolean): number {
   if (!attributes) return 1;
@@ -153,7 +156,7 @@ export function queryTextAt(payload: Uint8Array, attributes: boolean): number {
   return reader.offset;
 }
 
-/** COM_QUERY without attributes, on a connection that has them negotiated or not. */
+/** Encodes a COM_QUERY without attributes. `attributes` says whether QUERY_ATTRIBUTES was negotiated. */
 export function encodeQueryFor(sql: string, attributes: boolean): Buffer {
   return Buffer.concat([Buffer.from(attributes ? [COMMAND.QUERY, 0, 1] : [COMMAND.QUERY]), Buffer.from(sql)]);
 }

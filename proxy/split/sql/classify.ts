@@ -11,20 +11,22 @@ import {
 import { type TableName, tableNames } from './table-names.ts';
 import { NO_USER_VARIABLES, type UserVariables, userVariables } from './user-variables.ts';
 
+/** Decides from a command's SQL text where it may run and what it may leave in the session. */
+
 /**
- * What one command's SQL text means for where it runs and for what it leaves in the session. Errs to the master, and on the
- * side of "leaves something". What the server itself tells afterwards (session-state.ts) is not guessed here.
+ * In doubt, a statement goes to the master and counts as leaving state. What the server reports afterwards is not
+ * guessed here (see session-state.ts).
  */
 export type Statement = Readonly<{
-  /** read: a slave may run it. follow: it asks about the statement before, and goes where that went. */
+  /** 'read': a replica may run it. 'follow': it asks about the previous statement, and goes to the same server. */
   route: 'read' | 'follow' | 'master';
-  /** It certainly only reads: run twice it does no harm. */
+  /** It certainly only reads, so running it twice does no harm. */
   replayable: boolean;
-  /** What it counts as for rate limits. */
+  /** The rate limit that it counts against. */
   cost: 'read' | 'write' | 'none';
-  /** After it a slave's answers might differ from the master's in this session; why. '' = no. */
+  /** Why the session's later reads must stay on the master, or '' if they need not. */
   pins: string;
-  /** It leaves what cannot be made again on another server; why. '' = no. */
+  /** Why the session cannot move to another master afterwards, or '' if it can. */
   fragile: string;
   /**
    * For each statement of the text: it cannot run a trigger or a stored function. If the server reports a change of the
@@ -32,13 +34,16 @@ export type Statement = Readonly<{
    */
   selfContained: readonly boolean[];
   usesInsertId: boolean;
-  /** It meets the newest rows and waits for their locks, whatever the isolation level. (An UPDATE under READ COMMITTED may pass over them.) */
+  /**
+   * It works on the newest rows and waits for their locks at any isolation level. An UPDATE does not qualify, because
+   * under READ COMMITTED it may skip locked rows.
+   */
   locksRows: boolean;
   /** The session_track_* variables that it names, in lower case. This port depends on them. */
   tracking: readonly string[];
-  /** It asks about the statement before, and may ask for more than the server which ran that one knows. */
+  /** It asks about the previous statement, and perhaps also for something that only the master knows. */
   follows: boolean;
-  /** It runs statements one by one: refused, it may have done some of it. */
+  /** It runs several statements, so it may have done some of its work before an error. */
   stepwise: boolean;
   /** It asks for warnings, which preparing a statement replaces too. */
   asksWarnings: boolean;
@@ -54,7 +59,7 @@ export type Statement = Readonly<{
   kill: KillRequest | null;
 }>;
 
-/** Stored functions an administrator says only read: names in upper case, with or without their schema. */
+/** The stored functions of `[split] read_functions`, in upper case, with or without their schema. */
 export type KnownFunctions = ReadonlySet<string>;
 
 const NONE: Statement = {
@@ -78,7 +83,7 @@ const NONE: Statement = {
   kill: null,
 };
 
-/** What nothing is known of. */
+/** A statement of a kind that this port does not know. */
 export const UNKNOWN_STATEMENT: Statement = {
   ...NONE,
   cost: 'write',
@@ -86,7 +91,7 @@ export const UNKNOWN_STATEMENT: Statement = {
   fragile: 'a statement this port cannot read',
 };
 
-/** A text that was not looked at, or not to its end. */
+/** A text that the port has not read to its end. */
 export const UNREAD_STATEMENT: Statement = { ...UNKNOWN_STATEMENT, stepwise: true };
 
 const READS: ReadonlySet<string> = new Set(['SELECT', 'WITH', 'TABLE']);
@@ -95,7 +100,7 @@ const WRITES: ReadonlySet<string> = new Set([
   ...['LOAD', 'IMPORT', 'CREATE', 'ALTER', 'DROP', 'TRUNCATE', 'RENAME', 'GRANT', 'REVOKE'],
   ...['ANALYZE', 'OPTIMIZE', 'REPAIR', 'CHECK', 'CHECKSUM', 'DO', 'CALL', 'EXECUTE', 'INSTALL', 'UNINSTALL'],
 ]);
-/** They cost nothing to speak of, and what they change the server tells. */
+/** These statements count against no rate limit, and the server reports most of what they change. */
 const CONTROLS: ReadonlySet<string> = new Set([
   ...[
     'BEGIN',
@@ -135,17 +140,20 @@ const SYSTEM_SCHEMAS: ReadonlySet<string> = new Set(['INFORMATION_SCHEMA', 'PERF
 
 export const isSystemSchema = (name: string): boolean => SYSTEM_SCHEMAS.has(name.toUpperCase());
 
-/** What begins with this word is long because of its rows or values: what was not looked at leaves nothing in the session. */
+/**
+ * A statement that begins with this word is long because of its rows or values. The port assumes that the unread part
+ * leaves nothing in the session.
+ */
 export const isOfRows = (word: string): boolean => WRITES_ROWS.has(word) || word === 'SELECT';
 
-/** `several`: the client may send more than one statement in a text. */
+/** `several` says whether the client may send more than one statement in a text. */
 export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = new Set(), several = true): Statement {
   const lexed = lex(sql, mode);
   const parts = split(lexed.tokens);
   if (lexed.doubt !== '' || parts.length > 1) {
-    // Every reading of the text counts: nothing is sent to a slave, and whatever one of them would leave may be left.
+    // Every possible reading counts: the text goes to the master, and may leave whatever any reading would leave.
     const judged = parts.map((tokens) => judgeOne(sql, tokens, known));
-    // Only the first of them can ask about the command before.
+    // Only the first statement can ask about the previous command.
     const { follows, asksWarnings } = judged[0] ?? NONE;
     const all: Statement = {
       ...judged.reduce(join, { ...NONE, cost: 'write' }),
@@ -193,7 +201,7 @@ function joinVariables(a: UserVariables, b: UserVariables): UserVariables {
 }
 const VARIABLES_MAX = 1000;
 
-/** At semicolons; nothing for an empty end. */
+/** Splits the tokens into statements at semicolons, and drops empty ones. */
 function split(tokens: readonly Token[]): readonly (readonly Token[])[] {
   const parts: Token[][] = [[]];
   for (const token of tokens) {
@@ -206,7 +214,7 @@ function split(tokens: readonly Token[]): readonly (readonly Token[])[] {
 const hasWord = (tokens: readonly Token[], ...texts: readonly string[]): boolean =>
   tokens.some((token) => isWord(token, ...texts));
 
-/** The first word, whatever parentheses are before it; '' if something else is there. */
+/** The first word after any opening parentheses, or '' if something else comes first. */
 function firstWord(tokens: readonly Token[]): string {
   const first = tokens.find((token) => !isSign(token, '('));
   return first?.kind === 'word' ? first.text : '';
@@ -229,7 +237,7 @@ function judgeOne(sql: Buffer, tokens: readonly Token[], known: KnownFunctions):
   };
 }
 
-/** Of SET NAMES x [COLLATE y] with nothing else in the statement that sets a character set. */
+/** The collation of SET NAMES x [COLLATE y], unless the statement sets a character set in another way too. */
 function collationOfNames(sql: Buffer, tokens: readonly Token[]): string | null {
   const at = tokens.findIndex((token) => isWord(token, 'NAMES'));
   const others = tokens.some((token, i) => i !== at && 'text' in token && /^(NAMES$|CHAR|COLLATION_)/.test(token.text));
@@ -271,7 +279,7 @@ function judgeChange(first: string, tokens: readonly Token[], found: Found): Par
   if ((first === 'CREATE' || first === 'ALTER' || first === 'DROP') && hasWord(tokens, 'TEMPORARY')) {
     return { ...marks, pins: 'temporary tables', fragile: 'temporary tables' };
   }
-  // Names and types before parentheses look like functions in a definition, and are none.
+  // In a definition, names and types before parentheses only look like functions.
   const asksFunctions =
     first === 'DO' ||
     first === 'LOAD' ||
@@ -392,7 +400,7 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
   };
 }
 
-/** Of INSERT INTO t (a, b): the index of the last part of the table's name; -1 if it is not clear. */
+/** In INSERT INTO t (a, b), the index of the last part of the table's name, which is no function. */
 function targetTable(tokens: readonly Token[]): number {
   let at = 1;
   while (isWord(tokens[at], 'LOW_PRIORITY', 'HIGH_PRIORITY', 'DELAYED', 'IGNORE', 'INTO')) at += 1;
@@ -400,7 +408,7 @@ function targetTable(tokens: readonly Token[]): number {
   return at;
 }
 
-/** What the name at `i`, before a parenthesis, is. */
+/** Classifies the name at `i`, which stands before a parenthesis. */
 function calledFunction(
   tokens: readonly Token[],
   i: number,
@@ -432,14 +440,19 @@ function calledFunction(
   return known.has(name) ? 'declared' : 'unknown';
 }
 
-/** Is the list of names that opens at `open` followed by AS ( ...? What is no name ends the look: each token is seen a few times at most. */
+/**
+ * Whether the list of names that opens at `open` is followed by `AS (`. The scan stops at anything but a name, so each
+ * token is visited only a few times.
+ */
 function isCte(tokens: readonly Token[], open: number): boolean {
   let i = open + 1;
   while (tokens[i]?.kind === 'word' || tokens[i]?.kind === 'quoted' || isSign(tokens[i], ',')) i += 1;
   return isSign(tokens[i], ')') && isWord(tokens[i + 1], 'AS') && isSign(tokens[i + 2], '(');
 }
 
-/** /*phxsql:slave*\/ is believed of statements that read by their form; a slave refuses to write anyway. */
+/**
+ * The hint for a replica is only obeyed for statements that have the form of a read. A replica refuses to write anyway.
+ */
 function mayBeHinted(tokens: readonly Token[]): boolean {
   const first = firstWord(tokens);
   if (!READS.has(first) && first !== 'SHOW') return false;

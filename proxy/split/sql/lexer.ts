@@ -1,18 +1,18 @@
 /**
- * Cuts SQL text into tokens, as far as it takes to judge a statement (classify.ts). It knows no grammar; where another reading
- * of the text is possible it says so in `doubt`, and the statement goes to the master.
- * Manual: 11.1 Literal Values, 11.2 Schema Object Names, 11.7 Comments.
+ * Splits SQL text into tokens for classify.ts. It knows no grammar. If MySQL could read the text differently, `doubt`
+ * says why, and the statement goes to the master. See the manual: 11.1 Literal Values, 11.2 Schema Object Names and
+ * 11.7 Comments.
  */
 export type Token = Readonly<{ from: number; to: number }> & TokenKind;
 
 type TokenKind = Readonly<
-  /** Not quoted: keyword, name or number; in upper case. */
+  /** An unquoted keyword, name or number, in upper case. */
   | { kind: 'word'; text: string }
-  /** In backquotes or double quotes (a string or, with ANSI_QUOTES, a name); `text` as written, in upper case. */
+  /** Text in backquotes or double quotes, in upper case. Double quotes make a string or, with ANSI_QUOTES, a name. */
   | { kind: 'quoted'; text: string }
-  /** In single quotes. */
+  /** A string in single quotes. */
   | { kind: 'string' }
-  /** @name, of a user variable. */
+  /** A user variable: @name. */
   | { kind: 'userVariable' }
   /** @@name or @@scope.name; `text` is the name in upper case, without a scope. */
   | { kind: 'systemVariable'; text: string }
@@ -21,32 +21,33 @@ type TokenKind = Readonly<
 
 export type Lexed = Readonly<{
   tokens: readonly Token[];
-  /** What /*phxsql:...*\/ says, the first one; '' = nothing. */
+  /** The word in the first /*phxsql:...*\/ comment, or ''. */
   hint: string;
-  /** Why another reading of the text is possible; '' = there is none. */
+  /** Why MySQL could read the text differently, or '' if it cannot. */
   doubt: string;
 }>;
 
-/** How a session reads text. */
+/** The settings by which a session reads SQL text. */
 export type TextMode = Readonly<{
-  /** Not NO_BACKSLASH_ESCAPES. */
+  /** False under NO_BACKSLASH_ESCAPES. */
   backslashEscapes: boolean;
   /** ANSI_QUOTES: double quotes make a name. */
   ansiQuotes: boolean;
   /**
-   * Of character_set_client. utf8: bytes above 0x7f belong to letters. single: they are characters of their own, blanks among
-   * them. other: a byte of a character may look like a quote or a backslash (gbk, sjis, big5, ...), or nobody knows.
+   * The kind of character_set_client. In 'utf8', bytes above 0x7f are parts of letters. In 'single', they are whole
+   * characters, and some are blanks. 'other' is unknown, or has characters with a byte that looks like a quote or a
+   * backslash (gbk, sjis, big5).
    */
   charset: 'utf8' | 'single' | 'other';
 }>;
 
 export const DEFAULT_TEXT_MODE: TextMode = { backslashEscapes: true, ansiQuotes: false, charset: 'utf8' };
 
-/** More are not looked at. */
+/** The lexer stops after this many tokens. */
 export const TOKENS_MAX = 20_000;
-/** The doubt that says so; what was read before is certain. */
+/** The doubt in that case. The tokens up to there are certain. */
 export const TOO_MANY_TOKENS = `more than ${TOKENS_MAX} tokens`;
-/** Longer quoted text is no name of ours. */
+/** Longer quoted text cannot be a name that matters here. */
 const QUOTED_TEXT_MAX = 256;
 const HINT = /^phxsql:([a-z]+)$/;
 
@@ -79,7 +80,7 @@ export function lex(sql: Buffer, mode: TextMode): Lexed {
   let at = 0;
   let hint = '';
   let doubt = '';
-  /** Inside of an executable comment, whose text is read as if it stood outside. */
+  /** True inside an executable comment, whose text is read like any other. */
   let executable = false;
   const doubtful = (why: string): void => {
     if (doubt === '') doubt = why;
@@ -91,11 +92,11 @@ export function lex(sql: Buffer, mode: TextMode): Lexed {
   };
   const upper = (from: number, to: number): string => {
     const text = sql.toString('latin1', from, to);
-    // Upper case of the letters MySQL's keywords are made of, and of no others (ß would become SS).
+    // Only ASCII words can be keywords. Converting others would turn ß into SS.
     return NON_ASCII.test(text) ? text : text.toUpperCase();
   };
 
-  /** The index behind the quote that closes the one at `from`; the end of the text if there is none. */
+  /** The index after the quote that closes the one at `from`, or the end of the text if none does. */
   const quotedEnd = (from: number, quote: number): number => {
     const escapes = mode.backslashEscapes && (quote === QUOTE || (quote === DOUBLE_QUOTE && !mode.ansiQuotes));
     let to = from + 1;
@@ -193,8 +194,8 @@ export function lex(sql: Buffer, mode: TextMode): Lexed {
 }
 
 /**
- * 1.5FROM, 1e5FROM and 1e+5FROM are a number and a keyword, which is thereby hidden (5FROM is one name, and so is what stands behind the dot
- * of a name: not told apart here). `before`: the byte in front of the word.
+ * Whether a word hides a keyword: MySQL reads 1.5FROM, 1e5FROM and 1e+5FROM as a number and FROM. 5FROM is one name. So
+ * is t.5FROM, which this does not tell apart from a number. `before` is the byte before the word.
  */
 function hidesWord(word: string, before: number | undefined, tokens: readonly Token[]): boolean {
   if (!/^\d/.test(word)) return false;

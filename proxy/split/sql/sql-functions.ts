@@ -1,10 +1,11 @@
 /**
- * MySQL's own functions, by what calling one means for where a statement may run. Whatever is in no list here is a stored or
- * loadable function: it may write, and leave things in the session. Manual: 14.1 Built-In Function and Operator Reference.
+ * Lists MySQL's built-in functions by where a statement that calls them may run. Any other function is stored or
+ * loadable, so it may write and leave state in the session. See the manual: 14.1 Built-In Function and Operator
+ * Reference.
  */
 const names = (text: string): ReadonlySet<string> => new Set(text.trim().split(/\s+/));
 
-/** The same answer on every server that has executed the same transactions, but for time and chance; nothing is left behind. */
+/** These leave no state. Apart from time and chance, they give the same result on all servers with the same data. */
 export const READ_FUNCTIONS = names(`
   ABS ACOS ADDDATE ADDTIME AES_DECRYPT AES_ENCRYPT ANY_VALUE ASCII ASIN ATAN ATAN2 AVG BIN BIN_TO_UUID BIT_AND BIT_COUNT
   BIT_LENGTH BIT_OR BIT_XOR CAST CEIL CEILING CHAR CHARACTER_LENGTH CHARSET CHAR_LENGTH COALESCE COERCIBILITY COLLATION
@@ -42,8 +43,8 @@ export const READ_FUNCTIONS = names(`
   VECTOR_TO_STRING WEEK WEEKDAY WEEKOFYEAR WEIGHT_STRING YEAR YEARWEEK`);
 
 /**
- * About the session, the server or its files: they belong to the master, and leave nothing behind. (An XPath expression may name
- * a user variable inside its string.)
+ * These depend on the session, the server or its files, so they run on the master. They leave no state. The XML
+ * functions are here because an XPath string may name a user variable.
  */
 export const MASTER_FUNCTIONS = names(`
   EXTRACTVALUE UPDATEXML
@@ -52,12 +53,12 @@ export const MASTER_FUNCTIONS = names(`
   SOURCE_POS_WAIT STATEMENT_DIGEST STATEMENT_DIGEST_TEXT SYSTEM_USER USER UUID_SHORT VALIDATE_PASSWORD_STRENGTH VERSION
   WAIT_FOR_EXECUTED_GTID_SET`);
 
-/** About the statement before: to be asked where that one ran. */
+/** These ask about the previous statement, and must run on the same server. */
 export const FOLLOW_FUNCTIONS = names('FOUND_ROWS ROW_COUNT');
-/** The like as variables. */
+/** So do these system variables. */
 export const FOLLOW_VARIABLES = names('WARNING_COUNT ERROR_COUNT');
 
-/** They leave a lock, which no other server knows. */
+/** These work with user locks, which no other server knows. */
 export const LOCK_FUNCTIONS = names('GET_LOCK RELEASE_LOCK RELEASE_ALL_LOCKS');
 
 /** Reserved words that may stand before a parenthesis and are no functions. */
