@@ -129,7 +129,7 @@ export class Exchange {
     backend.resume();
     if (reply.error !== null) told = false;
     this.#servers.answered(backend, told);
-    if (!keepsWarnings) {
+    if (!keepsWarnings || reply.error !== null) {
       this.#warnedBy = backend;
       if (reply.error !== null) this.#warnings = 1;
       else if (shape === 'prepared') this.#warnings = 0;

@@ -101,7 +101,10 @@ export class Runner {
         return this.sayError(1105, 'HY000', 'the server that ran the statement before is gone', job.command);
       }
       if (last !== null && last.epoch === 0) {
-        if (meaning.route === 'follow') return this.runOn(last, shape, job);
+        // Looking a view up now would replace the warnings and row counts that the statement asks for.
+        const unknown = state.fragile === '' ? REACH.ROWS : REACH.SESSION;
+        const reach = this.#servers.views.known(meaning.tables, this.#reader) ?? unknown;
+        if (meaning.route === 'follow' && !this.#needsMaster(meaning, reach)) return this.runOn(last, shape, job);
         const why = 'this asks about the statement before, which a slave ran, and for what only the master knows';
         const instead = 'ask them apart, or begin the statement before with /*phxsql:master*/';
         return this.sayError(1105, 'HY000', `${why}: ${instead}`, job.command);

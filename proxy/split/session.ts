@@ -347,8 +347,11 @@ export class SplitSession {
     const { state } = this.#servers!;
     const read = this.#meaningOf(text, command.long !== null);
     // The database of now is the statement's for good.
-    const meaning: Statement =
-      read.route === 'read' && isSystemSchema(state.database) ? { ...read, route: 'master' } : read;
+    const meaning: Statement = {
+      ...read,
+      route: read.route === 'read' && isSystemSchema(state.database) ? 'master' : read.route,
+      tables: read.tables.map(({ schema, name }) => ({ schema: schema || state.database, name })),
+    };
     const kept = command.long === null && this.#prepared.hasRoomFor(text) ? text : null;
     // Preparing leaves nothing of what executing would. What is not kept runs where it was prepared.
     const preparing: Statement = {

@@ -173,7 +173,7 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
   if (lexed.hint === 'slave' && mayBeHinted(parts[0] ?? [])) {
     return { ...NONE, route: 'read', replayable: true, cost: 'read' };
   }
-  if (statement.route !== 'read') return statement;
+  if (statement.route === 'master' || statement.cost !== 'read') return statement;
   const tables = tableNames(sql, lexed.tokens, mode);
   if (tables === null) return { ...statement, route: 'master' };
   return tables.length === 0 ? statement : { ...statement, tables };

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type TestMysqld, testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
+import { TestWorker } from '../../unit/proxy/fakes.ts';
 import { dial, TwoServers, who } from './two-servers.ts';
 
 /** It has no privilege but SELECT. */
@@ -12,7 +13,7 @@ const plain = { user: 'plain', password: 'plain password' };
 /** It waits for a table lock of the test, so it runs until it is killed and uses no processor time. */
 const BLOCKED_READ = 'SELECT COUNT(*) FROM blocked';
 
-describe.runIf(FULL)('KILL on the statement-aware port', () => {
+describe.runIf(FULL)('KILL through the proxy', () => {
   let servers: TwoServers;
   let locker: Connection;
 
@@ -129,6 +130,27 @@ describe.runIf(FULL)('KILL on the statement-aware port', () => {
     expect(await who(connection)).toBe('slave');
     await expect(connection.query(`KILL ${connection.threadId}`)).rejects.toMatchObject({ errno: 1317 });
     await expect(who(connection)).rejects.toThrow();
+  });
+
+  it('on the read-only port, KILL QUERY within TLS reaches the right one of two replicas', async () => {
+    await using stack = new AsyncDisposableStack();
+    const connections: Connection[] = [];
+    for (let worker = 0; worker < 2; worker += 1) {
+      const proxy = stack.use(await TestWorker.start({ replicaByAddress: true }));
+      proxy.slaves({ node: 2, port: servers.slave.port }, { node: 3, port: servers.master.port });
+      const options = { ...plain, port: proxy.worker.ports.ro, ssl: { rejectUnauthorized: false } };
+      connections.push(await dial(proxy, options), await dial(proxy, options));
+    }
+    const [victim, ...killers] = connections as [Connection, ...Connection[]];
+    const server = (await who(victim)) === 'slave' ? servers.slave : servers.master;
+    const sql = 'SELECT 1 FROM who WHERE SLEEP(60)';
+    for (const killer of killers) {
+      const killed = victim.query(sql).catch((error) => error);
+      await running(server, 1, sql);
+      await killer.query(`KILL QUERY ${victim.threadId}`);
+      expect(await killed).toMatchObject({ errno: 1317 });
+    }
+    for (const connection of connections) await connection.end();
   });
 
   it.skipIf(testMysqlInstall().client === null)('Ctrl-C in the mysql client ends a read on the replica', async () => {

@@ -138,6 +138,18 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
     await connection.end();
   });
 
+  it('a prepared statement keeps its view after USE, and ROW_COUNT() does not take a view to the replica', async () => {
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy);
+    const prepared = await connection.prepare('SELECT name FROM Variable');
+    await connection.query('USE e');
+    await connection.query('SET @last = 7');
+    expect(await who(connection, 'SELECT name FROM d.who')).toBe('slave');
+    await expect(connection.query('SELECT ROW_COUNT(), name FROM d.nested')).rejects.toMatchObject({ errno: 1105 });
+    expect((await prepared.execute([]))[0]).toEqual([{ name: 7 }]);
+    await connection.end();
+  });
+
   it('a view that sets a variable does so on the master', async () => {
     await using proxy = await servers.proxy();
     const connection = await dial(proxy);
