@@ -29,6 +29,8 @@ export type ProxyLimits = AdmissionLimits &
     lagMsMax: number;
     /** Read-write sessions are closed, idle or not, this long after the lease bound passed without any news. */
     leaseLostMs: number;
+    /** The read-only port chooses a replica by the client's address instead of by the fewest connections. */
+    replicaByAddress?: boolean;
   }>;
 
 export const DEFAULT_PROXY_LIMITS: ProxyLimits = {

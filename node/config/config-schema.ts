@@ -91,6 +91,12 @@ export const proxySchema = z.strictObject({
     .boolean()
     .default(false)
     .describe('The master serves the RO port where there is no slave to go to. It takes writes there too.'),
+  ro_balance: z
+    .enum(['address', 'connections'])
+    .default('address')
+    .describe(
+      "How the read-only port chooses among other nodes' replicas. address: one replica for each client address, which KILL QUERY needs. connections: the one with the fewest connections.",
+    ),
   ro_fallback: z
     .enum(['master', 'refuse'])
     .optional()

@@ -289,6 +289,7 @@ function proxyConfig({ proxy }: DerivedConfig): ProxyConfig {
       writeWaitMs: proxy.rw_wait_ms,
       readWaitMs: proxy.ro_wait_ms,
       lagMsMax: proxy.ro_max_lag_ms,
+      replicaByAddress: proxy.ro_balance === 'address',
       handshakeMs: proxy.handshake_ms,
       allowFrom: proxy.allow_from,
     },

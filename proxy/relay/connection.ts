@@ -62,7 +62,7 @@ export interface ConnectionHost {
   readonly readBuffer: Buffer;
   /** Takes over the clients of the read-only port for which there is no replica. */
   readonly fallback: Readonly<{ serve(client: Admitted): () => void }> | null;
-  route(avoid: ReadonlySet<number>): Route;
+  route(avoid: ReadonlySet<number>, address: string): Route;
   /** Says whether a client without a replica goes to the fallback now. */
   fallsBack(waitedEnough: boolean): boolean;
   /** Registers a connection that has no target, whose `retry` is called later. Returns false if too many wait. */
@@ -218,7 +218,7 @@ export class ProxyConnection implements WireOwner {
   // --- finding a server
 
   #tryOpen(): void {
-    const route = this.#host.route(this.#avoid);
+    const route = this.#host.route(this.#avoid, this.#admitted.source.address);
     this.#endTurn();
     if (route.kind === 'target') {
       if (this.#beginLogin()) this.#open(route);
@@ -309,7 +309,8 @@ export class ProxyConnection implements WireOwner {
   /** A server that is merely slow is worth waiting for, unless there is another one. */
   #onSlowGreeting(target: Backend): void {
     const others = new Set(this.#avoid).add(target.node);
-    if (this.#host.route(others).kind === 'target') this.#openFailed(`mysqld of node ${target.node} does not greet`);
+    if (this.#host.route(others, this.#admitted.source.address).kind === 'target')
+      this.#openFailed(`mysqld of node ${target.node} does not greet`);
   }
 
   #openFailed(reason: string): void {

@@ -6,6 +6,7 @@ import { encodeSessionOver } from '../client-error.ts';
 import type { ProxyLimits } from '../limits.ts';
 import type { Logins } from '../logins.ts';
 import type { Networks } from '../networks.ts';
+import { rankByAddress } from '../routing/address-affinity.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer } from '../routing/read-confirmer.ts';
 import { hasHealthyReplica, lateReplicas, type Route, routeRead, routeWrite } from '../routing/router.ts';
@@ -205,11 +206,12 @@ export class ProxyPort implements ConnectionHost {
 
   // --- ConnectionHost
 
-  route(avoid: ReadonlySet<number>): Route {
+  route(avoid: ReadonlySet<number>, address: string): Route {
     const write = (): Route => routeWrite(this.#view, this.clock.now(), this.clock.wall());
     if (this.kind === 'rw') return write();
     const sessionsOf = (node: number): number => this.#sessions.get(node)?.size ?? 0;
-    const read = routeRead(this.#view, this.limits.lagMsMax, sessionsOf, avoid);
+    const rank = this.limits.replicaByAddress === true ? rankByAddress(address) : sessionsOf;
+    const read = routeRead(this.#view, this.limits.lagMsMax, rank, avoid);
     if (read.kind === 'target' || !this.#masterServesReads) return read;
     const last = write();
     return last.kind === 'target' && !avoid.has(last.target.node) ? last : read;
