@@ -1,41 +1,42 @@
+/** The names of the cluster's own MySQL accounts, and the credentials that are derived from its secret. */
 import { createHmac } from 'node:crypto';
 import type { Security } from './topology.ts';
 
-/** MySQL accounts that belong to the cluster itself. Their passwords follow from the cluster secret, equal on all nodes. */
+/** Every node derives the same passwords for these accounts from the cluster's secret. */
 export const INTERNAL_ACCOUNTS = {
-  /** All privileges, local socket only. */
+  /** The agent's account has all privileges, and can log in through the local socket only. */
   agent: 'phxsql_agent',
-  /** Reads the master's binlog as its one semi-sync replica, local socket only. */
+  /** Sync reads the master's binlog with it, as the only semi-sync replica, through the local socket only. */
   sync: 'phxsql_sync',
-  /** What replicas and CDC clients use towards the dump server of binlogsvr; exists in no mysqld. */
+  /** Replicas and CDC clients log in to the dump port with it. It exists in no mysqld. */
   replica: 'phxsql_repl',
-  /** What a node copies its data with from another node's mysqld (CLONE): BACKUP_ADMIN, from anywhere. */
+  /** A node clones another node's data with it. It has BACKUP_ADMIN and can log in from any host. */
   clone: 'phxsql_clone',
-  /** What `phxsql verify` reads every node's tables with: SELECT, from anywhere. */
+  /** `phxsql verify` reads the tables of every node with it. It has SELECT and can log in from any host. */
   verify: 'phxsql_verify',
   /** The statement-aware port reads an account's row in mysql.user with it, before it reuses a client's password. */
   proxy: 'phxsql_proxy',
 } as const;
 
 /**
- * The user name under which a node's own mysqld logs in to the dump server to ask for batches. It has the password of `replica`. The
- * name travels with the channel, so it is still right when mysqld reconnects by itself.
+ * The user name under which a node's own mysqld logs in to the dump server to ask for batches. It has the password of
+ * `replica`. The name is stored with the channel, so it is still right when mysqld reconnects by itself.
  */
 export const BATCH_USER = 'phxsql_batch';
 
 export type InternalAccount = keyof typeof INTERNAL_ACCOUNTS;
 
-/** 32 hex digits: MySQL takes no longer password for a replication channel. */
+/** The password has 32 hex digits, which is the most that MySQL accepts for a replication channel. */
 export function internalPassword(clusterSecret: string, account: InternalAccount): string {
   return createHmac('sha256', clusterSecret).update(`mysql account ${account}`).digest('hex').slice(0, 32);
 }
 
-/** What an account may be known by elsewhere while the secret is being replaced. */
+/** The other passwords that the account may have while the secret is being replaced. */
 export function otherPasswords(security: Pick<Security, 'otherSecrets'>, account: InternalAccount): readonly string[] {
   return (security.otherSecrets ?? []).map((secret) => internalPassword(secret, account));
 }
 
-/** What peers and components present as bearer of an RPC. */
+/** The bearer token that peers and components present with every RPC. */
 export function rpcToken(clusterSecret: string): string {
   return createHmac('sha256', clusterSecret).update('rpc').digest('hex');
 }

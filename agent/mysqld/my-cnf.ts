@@ -1,3 +1,4 @@
+/** Writes a node's my.cnf from the cluster's settings and the [mysqld] section. */
 import { PhxError } from '../../base/errors.ts';
 import { atLeast, MYSQL_VERSION_MIN, parseMysqlVersion } from '../../base/mysql-install.ts';
 import {
@@ -11,15 +12,15 @@ import {
   type Setting,
 } from './mysql-settings.ts';
 
-/** What a user's [mysqld] section may hold; an array repeats the option (plugin_load_add). */
+/** A value of the [mysqld] section. An array repeats the option, as plugin_load_add needs it. */
 export type UserSettingValue = string | number | boolean | readonly string[];
 export type UserSettings = Readonly<Record<string, UserSettingValue>>;
 
 export type MyCnfOptions = Readonly<{
-  /** `MysqlInstall.version`: which names the server knows. */
+  /** The version of mysqld, which decides which options it knows. */
   version: string;
   datadir: string;
-  /** At most SOCKET_PATH_BYTES_MAX bytes (agent/host/socket-path.ts). */
+  /** The path has at most SOCKET_PATH_BYTES_MAX bytes (agent/host/socket-path.ts). */
   socket: string;
   pidFile: string;
   errorLog: string;
@@ -27,17 +28,17 @@ export type MyCnfOptions = Readonly<{
   tmpDir?: string;
   port: number;
   bindAddress: string;
-  /** 1..2^32-1; differs from every other node's and from what the local binlogsvr says when it plays the source. */
+  /** It differs from that of every other node, and from the one that the local binlogsvr uses as a source. */
   serverId: number;
-  /** What it shows its clients, key and certificate in one file, and who issued it; null: mysqld makes its own. */
+  /** One file with the key and the certificate, and the issuer's certificate. With null, mysqld makes its own. */
   tls?: Readonly<{ ca: string; certificate: string }> | null;
-  /** Shown in SHOW REPLICAS of whatever this server replicates from. */
+  /** The host name that SHOW REPLICAS shows on this server's source. */
   reportHost: string;
-  /** As root a change of user would clear the parent-death signal, so mysqld stays root. */
+  /** Under root, mysqld stays root, because a change of user would clear its parent-death signal. */
   runAsRoot: boolean;
   /**
-   * For a candidate's restart with unresolved XA transactions only (docs/SCHEDULES.md 1). As nobody acks what a replica commits,
-   * semi-sync is off; the agent switches it on before it opens this mysqld.
+   * This is set only when a candidate restarts because of prepared XA transactions (docs/SCHEDULES.md 1). Semi-sync is
+   * then off, because nothing acknowledges a replica's commits. The agent turns it on before the promotion.
    */
   logReplicaUpdates?: boolean;
   /** Statements that mysqld runs when it starts. */
@@ -47,14 +48,13 @@ export type MyCnfOptions = Readonly<{
 
 const NAME = /^[a-z0-9][a-z0-9_.-]*$/i;
 
-/** Throws CONFIG_INVALID naming everything in a [mysqld] section that cannot be had. Also used when a configuration is read. */
+/** @throws PhxError CONFIG_INVALID, which names every refused option of a [mysqld] section */
 export function checkUserSettings(settings: UserSettings): void {
   const refused = Object.entries(settings).flatMap(([name, value]) => {
     if (!NAME.test(name)) return [`${JSON.stringify(name)} (not the name of a variable)`];
     const reason = refusalOf(name, valuesOf(value).join(' '));
     if (reason !== null) return [`${name} (${reason})`];
-    // An option file is read line by line: a line break in a value would be a setting of its own.
-    // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must be refused
+    // An option file is read line by line, so a line break in a value would start another option.
     if (valuesOf(value).some((text) => /[\x00-\x1f\x7f]/.test(text)))
       return [`${name} (control characters in its value)`];
     return [];
@@ -65,7 +65,7 @@ export function checkUserSettings(settings: UserSettings): void {
   });
 }
 
-/** The whole option file. Pure; throws CONFIG_INVALID for user settings that are refused. */
+/** Returns the whole option file. @throws PhxError CONFIG_INVALID if an option is refused */
 export function renderMyCnf(options: MyCnfOptions): string {
   const version = parseMysqlVersion(options.version);
   if (version === null || !atLeast(version, MYSQL_VERSION_MIN)) {
@@ -75,7 +75,7 @@ export function renderMyCnf(options: MyCnfOptions): string {
   checkUserSettings(settings);
   const known = knownBy(version);
   const chosen = new Set(Object.keys(settings).map(normaliseSettingName));
-  // Behind a colon mysqld expects another folder.
+  // mysqld would take a colon for the separator between two directories.
   const tmpDir = options.tmpDir?.includes(':') === false ? options.tmpDir : '';
   const line = ({ name, value, loose }: Readonly<{ name: string; value: string; loose?: true }>): string =>
     `${loose === true ? 'loose_' : ''}${name}=${quoted(value)}`;
@@ -99,8 +99,8 @@ export function renderMyCnf(options: MyCnfOptions): string {
     '',
     '# Defaults and the [mysqld] section.',
     ...(tmpDir === '' || chosen.has('tmpdir') ? [] : [line({ name: 'tmpdir', value: tmpDir })]),
-    // An applier creates and deletes a file there when it starts. If mysqld is killed in between, the file keeps every
-    // later applier from starting, so it must be in the folder that is emptied and not in a tmpdir of the user's.
+    // An applier creates and deletes a file there when it starts. If mysqld is killed in between, that file keeps every
+    // later applier from starting. So it must be in the directory that is emptied, not in the user's tmpdir.
     ...(options.tmpDir === undefined || chosen.has('replica_load_tmpdir') || chosen.has('slave_load_tmpdir')
       ? []
       : [line({ name: 'replica_load_tmpdir', value: options.tmpDir })]),
@@ -135,7 +135,7 @@ function valuesOf(value: UserSettingValue): readonly string[] {
   return typeof value === 'string' ? [value] : value;
 }
 
-/** Option files: `#` starts a comment, blanks at the ends are dropped, backslashes escape; quotes keep all of it. */
+/** In an option file, `#` starts a comment, outer blanks are dropped and backslashes escape, unless quoted. */
 function quoted(value: string): string {
   if (/^[\w./:,%@+*-]+$/.test(value)) return value;
   return `"${value.replaceAll('\\', '\\\\').replaceAll('"', '\\"')}"`;

@@ -1,34 +1,34 @@
+/**
+ * The MySQL settings that the cluster manages, and those that a user may not set. There are three tables:
+ *   PINNED    are the same on all nodes. The agent checks them at every probe, and a deviation fences the node.
+ *   BOOT      are what mysqld starts with. Only the agent changes them later.
+ *   DEFAULTS  suit several nodes on one machine. The [mysqld] section can override them.
+ * Numbers in parentheses refer to docs/SCHEDULES.md.
+ */
 import { atLeast, type MysqlVersion } from '../../base/mysql-install.ts';
 import { BINLOG_FILE_BYTES_MAX } from '../../mysql/binlog/binlog-file.ts';
 
-/**
- * Every MySQL setting this system cares about, in three tables:
- *   pinned    equal on all nodes for ever; the agent compares them at every probe, a deviation fences the node
- *   boot      what a server starts with; the agent changes them with its role, nobody else may
- *   defaults  sensible for several nodes on one machine; the user's [mysqld] section may say otherwise
- * and what a user may not set at all, with the reason. Numbers are those of docs/SCHEDULES.md.
- */
 export type Setting = Readonly<{
   name: string;
-  /** As written in an option file. */
+  /** The value as an option file spells it. */
   value: string;
-  /** What `SELECT CAST(@@GLOBAL.name AS CHAR)` gives for it. null = SQL NULL; undefined = not probed. */
+  /** The result of `SELECT CAST(@@GLOBAL.name AS CHAR)`, with null for SQL NULL. Without it, nothing is probed. */
   probe?: string | null;
-  /** Some builds lack it, which must not keep mysqld from starting. */
+  /** Some builds lack the option, and mysqld must start all the same. */
   loose?: true;
-  /** First version that knows it; absent = all we accept. */
+  /** The first version that knows it. Without this, all supported versions do. */
   since?: MysqlVersion;
-  /** First version that no longer knows it. */
+  /** The first version that no longer knows it. */
   until?: MysqlVersion;
 }>;
 
-/** Milliseconds semi-sync waits for an ack before it would go on without: for ever (31 million years; the range is 64 bits). */
+/** Semi-sync would commit without an acknowledgement after this time, which is 31 million years. */
 export const SEMI_SYNC_TIMEOUT_MS = '1000000000000000000';
 
-/** Its switch. */
+/** The variable that turns semi-sync on. */
 export const SEMI_SYNC = 'rpl_semi_sync_source_enabled';
 
-/** Engines whose writes cannot be rolled back by cutting the binlog (MEMORY also loses rows at a restart). */
+/** Truncating the binlog cannot undo writes to these engines. MEMORY also loses its rows at a restart. */
 const ENGINES_DISABLED = 'MyISAM,MRG_MyISAM,CSV,ARCHIVE,BLACKHOLE,FEDERATED,EXAMPLE,MEMORY,ndbcluster';
 
 const on = (name: string): Setting => ({ name, value: 'ON', probe: '1' });
@@ -36,7 +36,7 @@ const off = (name: string): Setting => ({ name, value: 'OFF', probe: '0' });
 const word = (name: string, value: string): Setting => ({ name, value, probe: value });
 
 export const PINNED: readonly Setting[] = [
-  // The binlog is what we replicate: complete, in one format, with checksums, in commit order, never silently off.
+  // We replicate the binlog, so it must be complete, in one format, with checksums and in commit order.
   { name: 'log_bin', value: 'binlog', probe: '1' },
   word('gtid_mode', 'ON'),
   word('enforce_gtid_consistency', 'ON'),
@@ -47,7 +47,7 @@ export const PINNED: readonly Setting[] = [
   word('binlog_error_action', 'ABORT_SERVER'),
   off('binlog_encryption'),
   word('max_binlog_size', String(BINLOG_FILE_BYTES_MAX)),
-  // Lossless semi-sync from the first moment of every start, and no way out of it (4, 9.1, 9.7, 9.10, 9.11).
+  // Lossless semi-sync is on from the start, and never falls back to asynchronous (4, 9.1, 9.7, 9.10, 9.11).
   on(SEMI_SYNC),
   word('rpl_semi_sync_source_timeout', SEMI_SYNC_TIMEOUT_MS),
   word('rpl_semi_sync_source_wait_point', 'AFTER_SYNC'),
@@ -55,39 +55,39 @@ export const PINNED: readonly Setting[] = [
   on('rpl_semi_sync_source_wait_no_replica'),
   off('replication_sender_observe_commit_only'),
   on('replication_optimize_for_static_plugin_config'),
-  // As a replica of the local binlogsvr. Its positions are never trusted: the agent says RESET REPLICA ALL at every start,
-  // so relay_log_recovery, which replicate_same_server_id makes fail (2), stays off.
-  // An option only: there is no system variable to probe.
+  // These apply while mysqld replicates from the local binlogsvr. The agent runs RESET REPLICA ALL at every start, so
+  // relay_log_recovery is not needed, and it would fail with replicate_same_server_id (2). That one is an option
+  // without a system variable, so it cannot be probed.
   { name: 'replicate_same_server_id', value: 'ON' },
   { name: 'skip_replica_start', value: 'ON', probe: '1' },
   off('relay_log_recovery'),
   on('relay_log_purge'),
   on('replica_preserve_commit_order'),
-  // IDEMPOTENT passes over rows that are missing or there already: nobody would hear that this MySQL differs.
+  // IDEMPOTENT would skip missing and duplicate rows, and so hide that this node's data differs.
   word('replica_exec_mode', 'STRICT'),
-  // Before 8.0.27 workers took whole databases; since 8.4 there is nothing else, and write sets always decide who depends on whom.
+  // Before 8.0.27 the default was one worker per database. From 8.4 on, MySQL always uses these two values.
   { name: 'replica_parallel_type', value: 'LOGICAL_CLOCK', until: [8, 4, 0] },
   { name: 'binlog_transaction_dependency_tracking', value: 'WRITESET', until: [8, 4, 0] },
-  // SET PERSIST beats my.cnf and the command line (9.15).
+  // SET PERSIST would override my.cnf and the command line (9.15).
   off('persisted_globals_load'),
-  // All clients arrive from the proxies' addresses (9.16).
+  // All clients come from the proxies' addresses, so no host may ever be blocked (9.16).
   { name: 'host_cache_size', value: '0', probe: '0' },
   on('skip_name_resolve'),
   { name: 'max_connect_errors', value: '4294967295', probe: '4294967295' },
-  // Ways around the log or out of the data directory.
-  // Shown as SQL NULL or as the word, by version; it cannot change at run time.
+  // These close ways around the log and out of the data directory. secure_file_priv is not probed: versions show it
+  // differently, and it cannot change at run time.
   { name: 'secure_file_priv', value: 'NULL' },
   word('disabled_storage_engines', ENGINES_DISABLED),
   { name: 'mysqlx', value: 'OFF', loose: true },
-  // Whoever can write mysql.plugin may say UNINSTALL PLUGIN, and root can where partial_revokes is OFF.
+  // Any account that can write mysql.plugin could uninstall the plugin, and root can with partial_revokes OFF.
   { name: 'rpl_semi_sync_source', value: 'FORCE_PLUS_PERMANENT' },
-  // replication_* tables tell how the appliers are doing.
+  // The agent reads the state of the appliers from its tables.
   on('performance_schema'),
 ];
 
 /**
- * A replica runs with innodb_flush_log_at_trx_commit=2. A master does so too, and with sync_binlog=0, unless `sync_master` is set
- * (recovery/unsynced-master.ts). On every other server sync_binlog counts as pinned (mysqld-watch.ts).
+ * A replica later runs with innodb_flush_log_at_trx_commit=2. So does a master, and with sync_binlog=0, unless
+ * `sync_master` is set (recovery/unsynced-master.ts). On any other server sync_binlog is pinned (mysqld-watch.ts).
  */
 export const BOOT: readonly Setting[] = [
   { name: 'super_read_only', value: 'ON' },
@@ -102,31 +102,31 @@ export const BOOT: readonly Setting[] = [
 
 export const DEFAULTS: readonly Setting[] = [
   { name: 'binlog_row_image', value: 'FULL' },
-  // The log lives in binlogsvr; who looks at yesterday reads it there. These files have no bound but time.
+  // Older transactions are read from binlogsvr. Nothing but this time limits the size of the binlogs.
   { name: 'binlog_expire_logs_seconds', value: '3600' },
-  // Commits arrive in groups, and while no worker is free the coordinator does not sleep but spins.
+  // Commits arrive in groups, and the coordinator spins while no worker is free.
   { name: 'replica_parallel_workers', value: '16' },
-  // Seconds without a byte, heartbeats included, after which the I/O thread reconnects.
+  // The I/O thread reconnects after this many seconds without data or heartbeats.
   { name: 'replica_net_timeout', value: '10' },
   { name: 'innodb_buffer_pool_size', value: '128M' },
   { name: 'innodb_redo_log_capacity', value: '100M', since: [8, 0, 30] },
   { name: 'innodb_log_file_size', value: '48M', until: [8, 0, 30] },
-  // All clients of all nodes are the master's; what is idle costs it little.
+  // The clients of all nodes connect to the master, and an idle connection costs little.
   { name: 'max_connections', value: '6000' },
-  // As MySQL's manual has it; conda-forge's builds have others, and a failover must not change what new tables are like.
+  // This is MySQL's documented default. Some builds have another, and a failover must not change new tables.
   { name: 'character_set_server', value: 'utf8mb4' },
-  // Accounts made under 8.0 may have this plugin. Without it they could not log in once 8.4 is master, and an ALTER USER of one, at a
-  // master of 8.0, would stop the appliers of those that are 8.4 already (1524).
+  // Accounts created under 8.0 may use this plugin. Without it they could not log in to an 8.4 master, and an ALTER
+  // USER of one on an 8.0 master would stop the 8.4 replicas with error 1524.
   { name: 'mysql_native_password', value: 'ON', loose: true, since: [8, 4, 0], until: [9, 0, 0] },
   // Without this plugin no node could be cloned from this one.
   { name: 'clone', value: 'FORCE_PLUS_PERMANENT' },
-  // A donor keeps the place of a recipient that is gone for so many minutes, and takes no other: ours begins again instead.
+  // A donor would wait this many minutes for a lost recipient and refuse any other. Our recipients start over.
   { name: 'clone_donor_timeout_after_network_failure', value: '0', loose: true },
-  // Without SUPER the clients' root could create no trigger or function; rows are what we log, so it is safe.
+  // Without this, root would need SUPER to create triggers and functions. It is safe with row-based logging.
   { name: 'log_bin_trust_function_creators', value: 'ON' },
 ];
 
-/** Names (normalised) a user may not set although no table above has them, and why. */
+/** Further options that a user may not set, by their normalised names, with the reason. */
 const REFUSED: ReadonlyMap<string, string> = new Map([
   ...[
     'datadir',
@@ -161,7 +161,7 @@ const REFUSED: ReadonlyMap<string, string> = new Map([
     'initialize_insecure',
   ].map((name) => [name, 'the agent decides how mysqld is started'] as const),
   ...['ssl_ca', 'ssl_cert', 'ssl_key'].map(
-    (name) => [name, 'other nodes must trust it: say it as mysql and mysql_ca in [tls]'] as const,
+    (name) => [name, 'other nodes must trust it: set mysql and mysql_ca in [tls] instead'] as const,
   ),
   ...['networking', 'skip_networking', 'grant_tables', 'skip_grant_tables', 'host_cache'].map(
     (name) => [name, 'the cluster could not serve or protect its clients'] as const,
@@ -186,10 +186,10 @@ const REFUSED_PREFIXES: readonly (readonly [prefix: string, reason: string])[] =
   ['binlog_ignore_', 'every transaction must be logged'],
 ];
 
-/** Plugins a user must not load on top of ours. */
+/** The plugins that a user may not load. */
 const REFUSED_PLUGINS = /semisync|rpl_semi_sync|mysql_clone|group_replication|mysqlx/i;
 
-/** `loose-Skip-Slave-Start` -> `replica_start`: what MySQL's option parser would make of it, in today's words. */
+/** The name as MySQL's option parser reads it, in current terms: `loose-Skip-Slave-Start` is `replica_start`. */
 export function normaliseSettingName(name: string): string {
   return modernise(name).replace(/^(?:(?:loose|skip|enable|disable|maximum)_)+/, '');
 }
@@ -198,7 +198,7 @@ function modernise(name: string): string {
   return name.toLowerCase().replaceAll('-', '_').replaceAll('master', 'source').replaceAll('slave', 'replica');
 }
 
-/** Why a user may not set `name` to `value`; null if they may. */
+/** The reason why a user may not set `name` to `value`, or null if that is allowed. */
 export function refusalOf(name: string, value: string): string | null {
   const bare = normaliseSettingName(name);
   const full = modernise(name).replace(/^(?:loose_)+/, '');
@@ -225,19 +225,19 @@ export function knownBy(version: MysqlVersion): (setting: Setting) => boolean {
 /** A variable the agent checks at every probe. */
 export type PinnedVariable = Readonly<{
   name: string;
-  /** As `SELECT CAST(@@GLOBAL.name AS CHAR)` gives it; null = SQL NULL. */
+  /** The result of `SELECT CAST(@@GLOBAL.name AS CHAR)`, with null for SQL NULL. */
   expected: string | null;
 }>;
 
-/** All of these exist in every version we accept. */
+/** All of these exist in every supported version. */
 export const PINNED_VARIABLES: readonly PinnedVariable[] = PINNED.flatMap((setting) =>
   setting.probe === undefined ? [] : [{ name: setting.name, expected: setting.probe }],
 );
 
-/** One statement for all of them; the row's columns are the variables' names. */
+/** Reads all of them as one row, whose columns have the variables' names. */
 export const PINNED_PROBE_SQL = `SELECT ${PINNED_VARIABLES.map(({ name }) => `CAST(@@GLOBAL.${name} AS CHAR) AS ${name}`).join(', ')}`;
 
-/** `name is X, must be Y` for each deviation in a row of PINNED_PROBE_SQL; nothing is said of `apart`. */
+/** Describes each deviation in a row of PINNED_PROBE_SQL. The variable `apart` is not checked. */
 export function pinnedDeviations(row: Readonly<Record<string, unknown>>, apart = ''): readonly string[] {
   return PINNED_VARIABLES.flatMap(({ name, expected }) => {
     if (name === apart) return [];

@@ -1,7 +1,7 @@
 /**
- * What somebody stored with SET PERSIST, from the text of mysqld-auto.cnf, in words, '' if nothing. It is never loaded
- * (persisted_globals_load is off, docs/SCHEDULES.md 9.15), which whoever stored it should hear. The file is JSON: version 1 has one map
- * of names, version 2 several.
+ * A warning that names the settings in the text of mysqld-auto.cnf, or '' if it has none. mysqld never loads that file
+ * (docs/SCHEDULES.md 9.15), which the author of a SET PERSIST should know. Its JSON has one map of settings in version
+ * 1, and several in version 2.
  */
 export function ignoredSettings(text: string): string {
   const names = persistedNames(text);
@@ -17,7 +17,7 @@ export function persistedNames(text: string): readonly string[] {
   }
 }
 
-/** A setting is an object that says its "Value", under its name. */
+/** A setting is a property whose value is an object with a "Value". */
 function namesIn(node: unknown): string[] {
   if (typeof node !== 'object' || node === null) return [];
   return Object.entries(node).flatMap(([name, value]) =>

@@ -50,7 +50,7 @@ export const AGENT_ACCOUNT = ours('agent', 'localhost', {
   dynamic: ['XA_RECOVER_ADMIN', 'CONNECTION_ADMIN', 'SYSTEM_VARIABLES_ADMIN', 'BACKUP_ADMIN', 'CLONE_ADMIN'],
 });
 
-/** MySQL uses only the most specific grant that matches a schema, so a useless grant on one schema hides it from `%`. */
+/** MySQL uses only the most specific grant that matches, so a useless grant on a schema hides it from `%`. */
 export const VERIFY_ACCOUNT = ours('verify', '%', {
   schemas: [
     ...HIDDEN_FROM_VERIFY.map((schema) => [schema.replaceAll('_', '\\_'), 'LOCK TABLES'] as const),

@@ -1,26 +1,24 @@
+/** Decides whether an existing server can become a cluster's first node, and which privileges its accounts lose. */
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES, TIME_ZONE_TABLES, WRITES_ON_MYSQL } from '../mysqld/accounts.ts';
 import type { Row } from '../mysqld/mysqld-admin.ts';
 import { grantModeIn } from '../mysqld/partial-revokes.ts';
 
-/**
- * May an existing server become node 1 of a cluster? Pure: judged by what was read from its files and, started by us on a
- * socket nobody else knows, from itself. Each fault says what to do, so that all of them can be mended at once.
- */
+/** A reason to refuse the server, with its remedy. All faults are reported together, so they can be fixed at once. */
 export type Fault = Readonly<{ what: string; todo: string }>;
 
 export type ServerFacts = Readonly<{
-  /** @@gtid_executed as it started. */
+  /** The value of gtid_executed after the server has started. */
   gtidExecuted: string;
-  /** What its last binlog says has been executed; part of the above unless it lost something. */
+  /** Whether gtid_executed contains every transaction of the last binlog. */
   inBinlog: 'all' | 'missing';
   foreignTables: readonly Readonly<{ name: string; engine: string }>[];
   preparedXa: number;
-  /** Replication channels it is configured with. */
+  /** The names of its replication channels. */
   channels: readonly string[];
 }>;
 
-/** Longer lists are cut. */
+/** A message names at most this many tables. */
 const NAMED_MAX = 10;
 
 export const GTID_TODO =
@@ -33,7 +31,7 @@ export function serverFaults(facts: ServerFacts): readonly Fault[] {
   if (facts.inBinlog === 'missing') {
     faults.push({
       what: 'its binlog holds transactions gtid_executed lacks',
-      todo: 'start it with its own configuration, stop it in order, try again',
+      todo: 'start it with its own configuration, shut it down cleanly, and try again',
     });
   }
   if (facts.foreignTables.length > 0) {
@@ -57,7 +55,10 @@ export function serverFaults(facts: ServerFacts): readonly Fault[] {
   return faults;
 }
 
-/** `running`: our server. Another series would upgrade the data for good, a newer one cannot be gone back from. */
+/**
+ * `running` is the version of our mysqld. It must be of the data's series, or it would upgrade the data for good, and
+ * it must not be older than the data.
+ */
 export function versionFault(data: string, running: string): Fault | null {
   const [theirs = [], ours = []] = [data, running].map((text) =>
     text.split('.').map((part) => Number.parseInt(part, 10)),
@@ -66,16 +67,16 @@ export function versionFault(data: string, running: string): Fault | null {
   if (sameSeries && (theirs[2] ?? 0) <= (ours[2] ?? 0)) return null;
   return {
     what: `its data is of MySQL ${data}, the server found here is ${running}`,
-    todo: 'name a server of its own series by PHXSQL_MYSQLD, or upgrade it by its own means first',
+    todo: 'set PHXSQL_MYSQLD to a mysqld of the same series, or upgrade the server first',
   };
 }
 
-/** A privilege some account holds: on `*.*`, `mysql.*` or a table there. EXCEPTED: held on `*.*`, and not on `mysql.*`. */
+/** A privilege on `*.*`, on `mysql.*` or on a table there. `on` is EXCEPTED for a partial revoke on schema mysql. */
 export type Grant = Readonly<{ grantee: string; privilege: string; on: string }>;
 
 const EXCEPTED = 'not mysql.*';
 
-/** With partial_revokes=ON a grant on `my%` is one on a schema of that name. */
+/** Grants on schema mysql matter only with partial_revokes ON, where a pattern such as `my%` does not match it. */
 const GRANTS_SQL = `SELECT GRANTEE AS grantee, PRIVILEGE_TYPE AS privilege, '*.*' AS place FROM information_schema.USER_PRIVILEGES
   UNION SELECT GRANTEE, PRIVILEGE_TYPE, 'mysql.*' FROM information_schema.SCHEMA_PRIVILEGES WHERE TABLE_SCHEMA = 'mysql'
   UNION SELECT GRANTEE, PRIVILEGE_TYPE, CONCAT('mysql.\`', TABLE_NAME, '\`')
@@ -86,7 +87,7 @@ const GRANTS_SQL = `SELECT GRANTEE AS grantee, PRIVILEGE_TYPE AS privilege, '*.*
     JSON_TABLE(u.User_attributes, '$.Restrictions[*]' COLUMNS (place VARCHAR(64) PATH '$.Database',
       NESTED PATH '$.Privileges[*]' COLUMNS (privilege VARCHAR(64) PATH '$'))) AS r WHERE r.place = 'mysql'`;
 
-/** Held, it needs to be no more than what the clients' root of a cluster may do: the rest would go around the log. */
+/** An account may keep the global privileges that root has. Any other could bypass the log. */
 const HARMLESS: ReadonlySet<string> = new Set([
   ...ROOT_PRIVILEGES,
   ...ROOT_DYNAMIC_PRIVILEGES,
@@ -96,10 +97,10 @@ const HARMLESS: ReadonlySet<string> = new Set([
 const HARMLESS_WRITES: ReadonlySet<string> = new Set(
   TIME_ZONE_TABLES.flatMap((table) => ['INSERT', 'DROP'].map((privilege) => `${privilege} mysql.\`${table}\``)),
 );
-/** Those of the server itself and ours. */
+/** MySQL's own accounts and the cluster's keep their privileges. */
 const SPARED = ['mysql.sys', 'mysql.session', 'mysql.infoschema', ...Object.values(INTERNAL_ACCOUNTS)];
 
-/** `taken`: what goes around the log, in words. */
+/** The statements that revoke privileges from one account. `taken` names those privileges for messages. */
 export type Curb = Readonly<{ grantee: string; taken: readonly string[]; statements: readonly string[] }>;
 
 /** `query` runs as an account that can see the privileges of all others. */
@@ -124,7 +125,7 @@ export function curbs(grants: readonly Grant[], partialRevokes = true): readonly
     const excepted = of(EXCEPTED);
     const taken = of('*.*').filter((privilege) => !HARMLESS.has(privilege));
     const places = new Set(held.map(({ on }) => on).filter((on) => on !== '*.*' && on !== EXCEPTED));
-    // Schema mysql is excepted from what is held on *.* only once nothing is granted on the schema itself: that comes last.
+    // A partial revoke works only once nothing is granted on the schema itself, so it comes last.
     const writes = (partialRevokes ? [...places, '*.*'] : []).flatMap((on) => {
       const found = of(on).filter(
         (privilege) =>

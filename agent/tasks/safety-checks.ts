@@ -5,21 +5,21 @@ import { namesRunOut } from './binlog-numbers.ts';
 
 const FLUSH_MS_MAX = 5_000;
 const REPLICAS_EVERY_MS = 10_000;
-/** While somebody acks beside sync. */
-const REPLICAS_CROWDED_MS = 500;
+/** The interval while more semi-sync clients than sync are connected. */
+const REPLICAS_SUSPECTED_MS = 500;
 const REPLICAS_MS_MAX = 2_000;
-/** A thousand files are left when it is time (binlog-numbers.ts). */
+/** This is often enough, because the restart is due a thousand files early (binlog-numbers.ts). */
 const BINLOG_EVERY_MS = 60_000;
 /**
- * Who reads the binlog beside sync: the ack of a semi-sync replica would count, and any other is sent what may be cut again
- * (docs/SCHEDULES.md 4). A stock replica may be given the account by mistake.
+ * Finds the sessions other than sync that read the binlog, such as a replica that was attached by mistake. Its
+ * semi-sync acknowledgement would count, and it would get transactions that may be rolled back (docs/SCHEDULES.md 4).
  */
-const STRANGERS_SQL = `SELECT PROCESSLIST_ID AS id, PROCESSLIST_USER AS user, PROCESSLIST_HOST AS host FROM performance_schema.threads
+const DIRECT_REPLICAS_SQL = `SELECT PROCESSLIST_ID AS id, PROCESSLIST_USER AS user, PROCESSLIST_HOST AS host FROM performance_schema.threads
   WHERE TYPE = 'FOREGROUND' AND PROCESSLIST_COMMAND LIKE 'Binlog Dump%' AND PROCESSLIST_USER <> '${INTERNAL_ACCOUNTS.sync}'`;
 
 /**
- * Keeps a mysqld that runs from acknowledging what no majority has, or what its own disk may lose (I1). A pinned setting that somebody
- * changed is another matter: it ends the mastership (mysql-settings.ts).
+ * Keeps a running mysqld from acknowledging a commit that no majority has, or that its own disk may lose (I1). A
+ * changed pinned setting is handled elsewhere: it ends the node's time as master (mysql-settings.ts).
  */
 export class SafetyChecks {
   readonly #context: TaskContext;
@@ -31,7 +31,7 @@ export class SafetyChecks {
     this.#binlogDue = context.clock.now();
   }
 
-  /** What has to be done now; null: nothing. */
+  /** The work that is due now, or null. */
   due(): (() => Promise<void>) | null {
     const { clock, watch } = this.#context;
     const { probe } = watch;
@@ -39,15 +39,16 @@ export class SafetyChecks {
     if (mustFlush && probe?.flushes === false) return () => this.#flushAgain();
     if (!isServing(this.#context)) return null;
     const now = clock.now();
-    const crowded = (probe?.semiSync.clients ?? 0) > 1;
-    if (now - this.#replicasAt >= (crowded ? REPLICAS_CROWDED_MS : REPLICAS_EVERY_MS)) return () => this.#endReplicas();
+    const suspected = (probe?.semiSync.clients ?? 0) > 1;
+    if (now - this.#replicasAt >= (suspected ? REPLICAS_SUSPECTED_MS : REPLICAS_EVERY_MS))
+      return () => this.#endReplicas();
     if (now >= this.#binlogDue) return () => this.#lookAtBinlog();
     return null;
   }
 
   /**
-   * Somebody relaxed a master that has to sync. Its binlog would hold what its engine may lose, and recovery takes that for executed: to kill it, as for
-   * other settings, could be what loses it.
+   * Somebody has turned off the redo flush on a master that has to sync. Its binlog now holds commits that InnoDB may
+   * lose, and recovery would count them as executed. Killing mysqld could lose them, so the setting is put back.
    */
   async #flushAgain(): Promise<void> {
     const { admin, log } = this.#context;
@@ -55,15 +56,15 @@ export class SafetyChecks {
     log.event('recovery', 'innodb_flush_log_at_trx_commit was changed on the master, and is 1 again', {});
   }
 
-  /** One that acks could let a commit through that no majority has. */
+  /** A replica's acknowledgement could let a commit through that no majority has. */
   async #endReplicas(): Promise<void> {
     const { admin, clock } = this.#context;
     this.#replicasAt = clock.now();
-    const [strangers = []] = await admin.aside([STRANGERS_SQL], REPLICAS_MS_MAX);
-    await endSessions(this.#context, strangers, 'ends a replica at mysqld itself: the dump port is for them');
+    const [replicas = []] = await admin.aside([DIRECT_REPLICAS_SQL], REPLICAS_MS_MAX);
+    await endSessions(this.#context, replicas, 'ends a replica at mysqld itself: the dump port is for them');
   }
 
-  /** With longer names commits would wait for no ack any more. */
+  /** Once the file names get longer, commits would no longer wait for an acknowledgement. */
   async #lookAtBinlog(): Promise<void> {
     const { clock, log, server, watch } = this.#context;
     this.#binlogDue = clock.now() + BINLOG_EVERY_MS;

@@ -1,11 +1,12 @@
+/** Decides which nodes are wrong when their data differs, and describes how their rows differ. */
 import type { KeyValue } from './table.ts';
 
-/** Whose value counts, and whose differs from it. */
+/** The nodes whose value counts as right, and those that differ from them. */
 export type Judgement = Readonly<{ right: readonly number[]; wrong: readonly number[] }>;
 
 /**
- * What most have is right; where there is no majority, what the master has: that is what clients read and write.
- * `values`: by node, comparable as text.
+ * The majority's value is right. Without a majority the master's is, because clients read and write there. `values`
+ * maps each node to a comparable text.
  */
 export function judge(values: ReadonlyMap<number, string>, master: number): Judgement {
   const holders = Map.groupBy(values.keys(), (node) => values.get(node) as string);
@@ -14,13 +15,13 @@ export function judge(values: ReadonlyMap<number, string>, master: number): Judg
   return { right, wrong: [...values.keys()].filter((node) => !right.includes(node)).sort((a, b) => a - b) };
 }
 
-/** Most have something else than the master: they may have gone wrong alike, and what clients wrote and read is the master's. */
+/** The majority differs from the master. The replicas may all have gone wrong alike, so a person has to decide. */
 export const isDisputed = ({ right, master }: Readonly<{ right: readonly number[]; master: number }>): boolean =>
   !right.includes(master);
 
 export type RowHash = Readonly<{ key: KeyValue; hash: string }>;
 
-/** How a node's rows differ from those that count: from the first such key to the last, null where the table has no key. */
+/** How a node's rows differ from the right ones. `from` and `to` are the first and the last key that differs. */
 export type RowDifference = Readonly<{
   from: KeyValue | null;
   to: KeyValue | null;
@@ -29,7 +30,7 @@ export type RowDifference = Readonly<{
   changed: number;
 }>;
 
-/** Both in the order of the key. Where rows have one in common (a key of which only the first columns are known) they are compared together. */
+/** Both lists are in key order. Where only a prefix of the key is usable, rows that share it are compared together. */
 export function rowDifference(right: readonly RowHash[], theirs: readonly RowHash[]): RowDifference {
   const grouped = (rows: readonly RowHash[]): Map<string, { key: KeyValue; hashes: string[] }> => {
     const groups = new Map<string, { key: KeyValue; hashes: string[] }>();
@@ -54,12 +55,12 @@ export function rowDifference(right: readonly RowHash[], theirs: readonly RowHas
     extra += b.length - common;
     changed += a.length === b.length ? a.filter((hash, i) => hash !== b[i]).length : 0;
   };
-  // Only one of the two lists has the order of the index for a key the other lacks: that list's neighbours tell.
+  // The index order is known only within each list, so a key that one list lacks is placed by its neighbours.
   for (const [name, { key }] of merged(ours, others)) look(name, key);
   return { from: keys[0] ?? null, to: keys.at(-1) ?? null, missing, extra, changed };
 }
 
-/** Both maps in one order: each key of the second that the first lacks comes behind the one it follows in the second. */
+/** Merges two ordered maps. A key that only `b` has comes after the key that precedes it in `b`. */
 function merged<T>(a: ReadonlyMap<string, T>, b: ReadonlyMap<string, T>): readonly (readonly [string, T])[] {
   const following = new Map<string | null, [string, T][]>();
   let anchor: string | null = null;

@@ -1,3 +1,4 @@
+/** Reads the tables of one node for `phxsql verify`. */
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
@@ -16,27 +17,27 @@ import { boundSql, checksumSql, type KeyRange, type KeyValue, rowsSql, type Tabl
 
 const CONNECT_MS_MAX = 5_000;
 const STATEMENT_MS_MAX = 60_000;
-/** Of a table that is read in one piece. */
+/** A table without a usable key is read as one chunk, which can take this long. */
 const CHUNK_MS_MAX = 3_600_000;
 const ER_ACCESS_DENIED = 1045;
 
-/** Ours or MySQL's own: not the clients' data. */
+/** These hold no data of users. */
 const SYSTEM_SCHEMAS = ['mysql', 'sys', 'information_schema', 'performance_schema'];
 
 type Row = Readonly<Record<string, string | number | null>>;
 
-/** A table that is not as it was when its definition was read, or is gone: 1146, 1054, 1412, 1051, 1356. */
+/** These errors mean that a table was altered or dropped after its definition was read. */
 const CHANGED: ReadonlySet<number> = new Set([1146, 1054, 1412, 1051, 1356]);
 export const isTableChange = (error: unknown): boolean =>
   CHANGED.has((error as Partial<Readonly<{ errno: number }>>).errno ?? 0);
-/** What was sent is no SQL this server knows: 1064, 1305, or 1046 for a function. No other attempt mends that. */
+/** These errors mean that the server does not know our SQL, so another attempt would not help. */
 const WRONG: ReadonlySet<number> = new Set([1064, 1305, 1046]);
 export const isWrongSql = (error: unknown): boolean =>
   WRONG.has((error as Partial<Readonly<{ errno: number }>>).errno ?? 0);
 /** A full-text search ran out of its result cache (188) or of its time (3024). */
 const TOO_MANY_MATCHES: ReadonlySet<number> = new Set([188, 3024]);
 
-/** One node's MySQL, read as `phxsql_verify`; rows are seen as they were when the snapshot was taken. */
+/** A session as `phxsql_verify`. It sees the rows as they were when the snapshot was taken. */
 export class NodeReader {
   readonly node: number;
   readonly #connection: Connection;
@@ -44,7 +45,7 @@ export class NodeReader {
   private constructor(node: number, connection: Connection) {
     this.node = node;
     this.#connection = connection;
-    // What is lost shows in the next statement.
+    // A lost connection makes the next statement fail.
     (connection as unknown as NodeJS.EventEmitter).on('error', () => {});
   }
 
@@ -69,7 +70,7 @@ export class NodeReader {
       const reason = reasonOf(error);
       if ((error as Partial<Readonly<{ errno: number }>>).errno === ER_ACCESS_DENIED) {
         throw new PhxError('MYSQL_AUTH', `read node ${id}: ${reason}`, {
-          hint: 'a cluster from before there was phxsql verify gets its account with the next master: phxsql switchover',
+          hint: 'if the account phxsql_verify is missing, the next master creates it: phxsql switchover',
         });
       }
       throw new PhxError('UNAVAILABLE', `read node ${id} at ${host}:${mysql}: ${reason}`);
@@ -93,7 +94,7 @@ export class NodeReader {
     return String(row?.['gtids'] ?? '').replaceAll('\n', '');
   }
 
-  /** A savepoint, so that no table stays locked against ALTER between two chunks. */
+  /** Rolling back to the savepoint after each chunk releases the metadata locks that would block an ALTER. */
   async snapshot(): Promise<void> {
     await this.#run('START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY');
     await this.#run('SAVEPOINT chunk');
@@ -103,7 +104,7 @@ export class NodeReader {
     await this.#run('ROLLBACK');
   }
 
-  /** Names of all tables of users: schema and name. */
+  /** The schema and the name of each table of users. */
   async tables(): Promise<readonly (readonly [string, string])[]> {
     const rows = await this.#run(
       `SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t FROM information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE'
@@ -112,7 +113,7 @@ export class NodeReader {
     return rows.map((row) => [String(row['s']), String(row['t'])] as const);
   }
 
-  /** Null: there is no such table. */
+  /** Returns null if there is no such table. */
   async table(schema: string, name: string): Promise<Table | null> {
     const columns = await this.#run(
       `SELECT COLUMN_NAME AS name, DATA_TYPE AS type, CHARACTER_SET_NAME AS charset, EXTRA LIKE 'VIRTUAL GENERATED%' AS computed
@@ -154,7 +155,7 @@ export class NodeReader {
     return parts;
   }
 
-  /** Null: fewer than `rows` are left behind `after`. */
+  /** The key of the last of the `rows` rows that follow `after`, or null if fewer are left. */
   async bound(table: Table, after: KeyValue | null, rows: number): Promise<KeyValue | null> {
     const [row] = await this.#chunk(boundSql(table, after, rows));
     return row === undefined ? null : keyOf(table, row);

@@ -1,20 +1,21 @@
+/** Saves the progress of `phxsql verify` in a file, so that an interrupted run can resume. */
 import { readFileSync, rmSync } from 'node:fs';
 import { z } from 'zod';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { writeAtomically } from '../../node/files.ts';
 
-/** What a node has otherwise than the others. */
+/** One way in which a node differs from the others. */
 const differenceSchema = z.object({
   node: z.int(),
   table: z.string(),
-  /** In words: how the rows differ, or the table. */
+  /** A description of how the rows or the table differ. */
   what: z.string(),
-  /** Keys as people read them, null: the whole table. */
+  /** The first and the last key, formatted for people. They are null if the whole table is meant. */
   from: z.string().nullable(),
   to: z.string().nullable(),
-  /** Whose rows count. */
+  /** The nodes whose data counts as right. */
   right: z.array(z.int()),
-  /** At that time; 0: an earlier build wrote this. */
+  /** The master at that time. It is 0 in a file that an earlier build wrote. */
   master: z.int().default(0),
 });
 export type Difference = Readonly<z.infer<typeof differenceSchema>>;
@@ -23,12 +24,12 @@ const key = z.array(z.string()).readonly();
 const schema = z.object({
   version: z.literal(1),
   cluster: z.string(),
-  /** As asked for: '' = all tables. */
+  /** The value of --table, or '' for all tables. */
   only: z.string(),
   began: z.string(),
-  /** Tables that are compared already. */
+  /** The tables that have been compared. */
   done: z.array(z.string()),
-  /** The one under way: everything up to that key is compared. */
+  /** The table in progress, and the key up to which it has been compared. */
   current: z.object({ table: z.string(), after: key }).nullable(),
   rows: z.number(),
   chunks: z.number(),
@@ -36,7 +37,6 @@ const schema = z.object({
 });
 export type Progress = z.infer<typeof schema>;
 
-/** How far `phxsql verify` is, in a file, so that it goes on where it was broken off. */
 export class ProgressFile {
   readonly path: string;
 
@@ -44,7 +44,10 @@ export class ProgressFile {
     this.path = path;
   }
 
-  /** Null: there is none, or it is about something else. @throws PhxError CONFIG_INVALID if it cannot be read */
+  /**
+   * Returns null if there is no file, or if it is about another cluster or other tables.
+   * @throws PhxError CONFIG_INVALID if it cannot be read
+   */
   read(cluster: string, only: string): Progress | null {
     let text: string;
     try {
@@ -59,7 +62,7 @@ export class ProgressFile {
     } catch (error) {
       throw new PhxError('CONFIG_INVALID', `read ${this.path}: it is damaged`, {
         cause: error,
-        hint: 'phxsql verify --restart begins anew',
+        hint: 'phxsql verify --restart starts over',
       });
     }
   }

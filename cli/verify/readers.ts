@@ -1,3 +1,4 @@
+/** Finds the nodes that `phxsql verify` can compare, and connects to them. */
 import { delay } from '../../base/async.ts';
 import type { NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
@@ -9,23 +10,23 @@ import { nodesOf } from '../../proto/member-nodes.ts';
 import { NodeReader } from './node-reader.ts';
 import type { Held } from './snapshot.ts';
 
-/** On a busy machine a status takes its time. */
+/** A status request can take this long on a busy machine. */
 const LOOK_MS = 3_000;
 const LAG_MS_MAX = 1_000;
-/** What is down or far behind is waited for as long, once; then the others are compared without it. */
+/** A node that is down or far behind is waited for this long, once. Then the others are compared without it. */
 const WAIT_MS_MAX = 60_000;
 const AGAIN_MS = 500;
 
-export type Opened = Readonly<{ master: Held; slaves: readonly Held[]; leftOut: ReadonlyMap<number, string> }>;
+export type Opened = Readonly<{ master: Held; replicas: readonly Held[]; leftOut: ReadonlyMap<number, string> }>;
 type Client = ReturnType<typeof createBinlogsvrClient>;
 
-/** Whom to compare: connections to all nodes that have MySQL and are well. */
+/** Holds a connection to each healthy node that has a MySQL. */
 export class Readers implements AsyncDisposable {
   readonly #source: StatusSource;
   readonly #collector: StatusCollector;
   readonly #clock: Clock;
   readonly #clients = new Map<string, Client>();
-  /** Nodes that were waited for already. */
+  /** The nodes that have been waited for in vain. */
   readonly #givenUp = new Set<number>();
   #open: readonly NodeReader[] = [];
 
@@ -35,7 +36,7 @@ export class Readers implements AsyncDisposable {
     this.#clock = clock;
   }
 
-  /** Anew to all. @throws PhxError UNAVAILABLE if there is nothing to compare with, MYSQL_AUTH */
+  /** Opens new connections. @throws PhxError NO_MASTER, MYSQL_DOWN, UNAVAILABLE, MYSQL_AUTH */
   async open(): Promise<Opened> {
     this.close();
     const until = this.#clock.now() + WAIT_MS_MAX;
@@ -58,17 +59,17 @@ export class Readers implements AsyncDisposable {
         }
         return {
           master: held.find(({ reader }) => reader.node === master) as Held,
-          slaves: held.filter(({ reader }) => reader.node !== master),
+          replicas: held.filter(({ reader }) => reader.node !== master),
           leftOut: new Map([...faults].filter(([, fault]) => fault !== '')),
         };
       }
       if (over) {
-        const all = [...faults].map(([id, fault]) => `node ${id} ${fault || 'is well'}`).join('; ');
+        const all = [...faults].map(([id, fault]) => `node ${id} ${fault || 'is healthy'}`).join('; ');
         throw new PhxError(
           master === null ? 'NO_MASTER' : 'MYSQL_DOWN',
           `verify: ${master === null ? 'no master' : 'nothing to compare with'}: ${all}`,
           {
-            hint: 'phxsql status tells what each node waits for; given again, verify goes on where it stopped',
+            hint: 'phxsql status says what each node waits for; verify resumes when you run it again',
           },
         );
       }
@@ -76,7 +77,7 @@ export class Readers implements AsyncDisposable {
     }
   }
 
-  /** Of whichever nodes answer: their journals. */
+  /** Writes an event into the journals of those of `nodes` that answer. */
   async note(nodes: readonly number[], text: string, facts: Readonly<Record<string, unknown>>): Promise<void> {
     const { replies } = await this.#collector.ask(LOOK_MS);
     const known = nodesOf(membersOf(replies), this.#source.nodes).filter(({ id }) => nodes.includes(id));
@@ -118,7 +119,7 @@ function masterOf(replies: Collected['replies']): number | null {
   return newest === undefined || !newest.open || newest.master === 0 ? null : newest.master;
 }
 
-/** Why each node cannot be compared now, '' if it can. Witnesses have nothing to compare. */
+/** The reason why each node cannot be compared now, or '' if it can. Witnesses have no data and are left out. */
 function faultsOf({ nodes, replies }: Collected): ReadonlyMap<number, string> {
   const witnesses = new Set(membersOf(replies).flatMap(({ node, kind }) => (kind === 'witness' ? [node] : [])));
   const faults = new Map<number, string>();

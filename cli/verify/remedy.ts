@@ -1,11 +1,14 @@
+/** Tells the operator what to do about the differences that `phxsql verify` has found. */
 import { isDisputed } from './compare.ts';
 import type { Difference } from './progress.ts';
 
-/** With the data directory merely removed the node would replay the log, if that still has its beginning, and with it what made the data differ. */
+/**
+ * Removing the data directory is not enough: the node might replay the log, and with it the cause of the difference.
+ */
 export const remedy = (node: number | 'N'): string =>
   `on its host phxsql node restart ${node} --new-data sets this data aside and copies another node's; then phxsql maintenance off ${node}`;
 
-/** What a person has to do, a line each. */
+/** Returns one line for each thing to do. */
 export function remedies(differences: readonly Difference[]): readonly string[] {
   const [disputed] = differences.filter(isDisputed);
   const wrong = new Set(differences.filter((each) => !isDisputed(each)).map(({ node }) => node));

@@ -1,3 +1,4 @@
+/** The main loop of `phxsql verify`. */
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -9,29 +10,29 @@ import type { Opened, Readers } from './readers.ts';
 import { takeSnapshots } from './snapshot.ts';
 import { type KeyRange, type KeyValue, keyText, signatureOf, type Table } from './table.ts';
 
-/** InnoDB keeps old versions of rows for as long as somebody may want to see them. */
+/** A snapshot is renewed after this time, because it keeps InnoDB from purging old row versions. */
 const SNAPSHOT_MS_MAX = 10_000;
-/** How long a chunk is to take. */
+/** The size of a chunk is adjusted so that reading it takes about this long. */
 const CHUNK_MS = 100;
 const CHUNK_ROWS_FIRST = 1_000;
 const CHUNK_ROWS_MIN = 50;
 const CHUNK_ROWS_MAX = 20_000;
-/** A table that is altered all the time is one that differs. */
+/** A table whose definition differs at this many snapshots counts as different. */
 const TABLE_TRIES_MAX = 5;
 const FAILURES_MAX = 30;
 const AGAIN_MS = 200;
 const AGAIN_MS_MAX = 5_000;
 
 export type VerifyOptions = Readonly<{
-  /** '' = all, a schema, or SCHEMA.TABLE. */
+  /** A schema, SCHEMA.TABLE, or '' for all tables. */
   only: string;
-  /** Share of the time in which chunks are read, in percent. */
+  /** The share of the time that is spent reading chunks, in percent. */
   load: number;
   clock: Clock;
   readers: Readers;
   file: ProgressFile;
   progress: Progress;
-  /** Takes a node out of service: never where the master is in doubt, which a person has to decide. */
+  /** Takes a node out of service. It is not called when the master itself differs from the majority. */
   isolate: (node: number) => Promise<void>;
   say: (line: string) => void;
 }>;
@@ -41,26 +42,24 @@ export type VerifyResult = Readonly<{
   rows: number;
   chunks: number;
   nodes: readonly number[];
-  /** Nodes that were not compared, or not all the time, and why. */
+  /** The nodes that were left out for all or part of the run, with the reason. */
   leftOut: ReadonlyMap<number, string>;
   differences: readonly Difference[];
   snapshots: number;
-  /** The longest a snapshot had clients' commits wait. */
+  /** The longest time for which a snapshot made commits wait. */
   heldMsMax: number;
 }>;
 
-/** What a chunk said at the snapshot before: only what is found twice is a difference. */
+/** A chunk that differed at the previous snapshot. It counts as a difference only if it differs again. */
 type Suspect = Readonly<{ table: string; range: KeyRange }>;
 type Stop = 'time is over' | 'look again';
 
 /**
- * Compares all tables, chunk by chunk in the order of their keys, on all nodes:
+ * Compares every table on all nodes: first its definition, then its rows, in chunks in key order.
  *
- *   open ──► snapshots at one GTID set ──► chunk, chunk, … for 10 s ──► again
- *                     ▲                        └─ differs ─► the same chunk at another snapshot ─ differs ─► difference
- *                     └────────────── BUSY, a connection lost, a table altered: again ◄──┘
- *
- * Each chunk is compared at one GTID set, different chunks at different ones. Progress is on disk after every chunk.
+ * Each chunk is compared at one GTID set, and a new snapshot is taken every ten seconds. A chunk that differs is read
+ * again at the next snapshot, and only then counts as a difference. After a lost connection or an ALTER, the run
+ * continues with a new snapshot. The progress is saved after every chunk.
  */
 export class Verification {
   readonly #options: VerifyOptions;
@@ -80,14 +79,14 @@ export class Verification {
   constructor(options: VerifyOptions) {
     this.#options = options;
     this.#progress = options.progress;
-    // What differed is compared again: it may be mended, or its node may still serve.
+    // Tables that differed are compared again: they may be repaired, or their node may still be in service.
     const again = new Set(this.#progress.differences.map(({ table }) => table));
     this.#progress.done = this.#progress.done.filter((table) => !again.has(table));
     if (again.has(this.#progress.current?.table ?? '')) this.#progress.current = null;
     this.#progress.differences = [];
   }
 
-  /** @throws PhxError: what it found so far is in the file, and it goes on from there */
+  /** @throws PhxError, after which the next run resumes from the progress file */
   async run(): Promise<VerifyResult> {
     const { clock, readers, say } = this.#options;
     let failures = 0;
@@ -100,7 +99,7 @@ export class Verification {
             if (!this.#leftOut.has(node)) say(`node ${node} is not compared: it ${why}`);
             this.#leftOut.set(node, why);
           }
-          for (const { reader } of [opened.master, ...opened.slaves]) this.#nodes.add(reader.node);
+          for (const { reader } of [opened.master, ...opened.replicas]) this.#nodes.add(reader.node);
         }
         const names = await this.#remaining(opened);
         if (names.length === 0) return this.#result();
@@ -108,26 +107,28 @@ export class Verification {
         failures = 0;
       } catch (error) {
         if (error instanceof PhxError && !error.retryable) throw error;
-        // A bug of ours is no failed connection.
+        // A bug of ours must not be retried like a lost connection.
         if (error instanceof TypeError || error instanceof RangeError || isWrongSql(error)) throw error;
         opened = null;
         readers.close();
         failures += 1;
         if (failures > FAILURES_MAX) {
           throw new PhxError('UNAVAILABLE', `verify: ${failures} times in a row: ${reasonOf(error)}`, {
-            hint: 'given again, it goes on where it stopped',
+            hint: 'verify resumes when you run it again',
           });
         }
-        if (failures % 5 === 0) say(`again: ${reasonOf(error)}`);
+        if (failures % 5 === 0) say(`retrying: ${reasonOf(error)}`);
         await delay(clock, Math.min(AGAIN_MS_MAX, AGAIN_MS * failures));
       }
     }
   }
 
-  /** Names (JSON of schema and name) of what is to be compared yet, in order; of all nodes, as one may have what others lack. */
-  async #remaining({ master, slaves }: Opened): Promise<readonly string[]> {
+  /**
+   * The tables that remain, in order, each as JSON of its schema and name. One node may have a table that others lack.
+   */
+  async #remaining({ master, replicas }: Opened): Promise<readonly string[]> {
     const { only } = this.#options;
-    const lists = await Promise.all([master, ...slaves].map(({ reader }) => reader.tables()));
+    const lists = await Promise.all([master, ...replicas].map(({ reader }) => reader.tables()));
     const names = new Map<string, readonly [string, string]>();
     for (const [schema, name] of lists.flat()) {
       if (only === '' || only === schema || only === `${schema}.${name}`)
@@ -143,12 +144,12 @@ export class Verification {
 
   async #round(opened: Opened, names: readonly string[]): Promise<void> {
     const { clock } = this.#options;
-    const { master, slaves } = opened;
-    const { masterHeldMs } = await takeSnapshots(master, slaves, clock);
+    const { master, replicas } = opened;
+    const { masterHeldMs } = await takeSnapshots(master, replicas, clock);
     this.#snapshots += 1;
     this.#heldMsMax = Math.max(this.#heldMsMax, masterHeldMs);
     const until = clock.now() + SNAPSHOT_MS_MAX;
-    const all = [master, ...slaves].map(({ reader }) => reader);
+    const all = [master, ...replicas].map(({ reader }) => reader);
     let stop: Stop | null = null;
     for (const each of names) {
       const [schema, name] = JSON.parse(each) as [string, string];
@@ -159,7 +160,7 @@ export class Verification {
     if (stop === 'look again') await delay(clock, AGAIN_MS);
   }
 
-  /** Null: it is done. */
+  /** Returns null when the table is finished. */
   async #table(
     schema: string,
     name: string,
@@ -172,7 +173,7 @@ export class Verification {
     if (tables.every((table) => table === null)) return this.#done(full, 'dropped meanwhile');
     const table = tables[0] ?? null;
     if (table === null || tables.some((each) => each === null || signatureOf(each) !== signatureOf(table))) {
-      // Definitions are not part of a snapshot: it may be an ALTER on its way through the log.
+      // Definitions are not part of a snapshot, so this may be an ALTER on its way through the log.
       if (this.#triedEnough(full)) return await this.#differentTables(full, master, all, tables);
       return 'look again';
     }
@@ -220,7 +221,7 @@ export class Verification {
     return tries > TABLE_TRIES_MAX;
   }
 
-  /** The last key that was compared; null: the table is at its end. */
+  /** Returns the last key that was compared, or null at the end of the table. */
   async #chunk(
     full: string,
     table: Table,
@@ -312,7 +313,7 @@ export class Verification {
     this.#progress.differences.push(difference);
     file.write(this.#progress);
     say(differenceText(difference));
-    // Whoever may read of events need not see keys: those are data of users.
+    // The event leaves the keys out, because they are users' data.
     const { from, to, ...facts } = difference;
     await readers.note([node, ...difference.right], differenceText({ ...difference, from: null, to: null }), facts);
     if (isDisputed(difference) || this.#isolated.has(node)) return;

@@ -1,3 +1,4 @@
+/** Opens a snapshot on every node at exactly the same GTID set. */
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -5,38 +6,37 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { NodeToolClient } from '../../proto/binlogsvr-types.ts';
 import type { NodeReader } from './node-reader.ts';
 
-/** Clients' commits wait as long as the master comes to rest: some ms. Then the server ends it. */
+/** Commits wait while the master is held, usually for a few milliseconds. After this time the server ends the hold. */
 const MASTER_MS_MAX = 800;
-/** A slave may be a little behind. */
+/** A replica may need some time to catch up. */
 const REPLICA_MS_MAX = 12_000;
 const CALL_MS = 3_000;
 const POLL_MS = 2;
 
 export type Held = Readonly<{ reader: NodeReader; client: NodeToolClient }>;
-/** What a snapshot needs of them. */
+/** The part of `Held` that a snapshot needs. */
 type Holds = Readonly<{
   reader: Pick<NodeReader, 'node' | 'executed' | 'snapshot'>;
   client: Pick<NodeToolClient, 'hold' | 'endHold'>;
 }>;
 
 /**
- * Lets every reader see its node's tables as they are after exactly the same GTIDs. Resolves to these.
+ * Lets every reader see its node's tables as they are after the same GTIDs, and returns that set.
  *
- *   master    hold appends: sync ships nothing new, what it has shipped is acked
- *             ──► place N of the log, GTIDs G
- *   slaves    hold the dump at N
- *   master    gtid_executed = G ──► snapshot ──► gtid_executed = G still ──► end of the hold
- *   slaves    gtid_executed = G (each when it gets there) ──► snapshot ──► end of the hold
+ *   master    sync sends nothing new, and what it has sent is acknowledged ──► log position N, GTID set G
+ *   replicas  the dump server stops at N
+ *   master    gtid_executed = G ──► snapshot ──► gtid_executed is still G ──► end of the hold
+ *   replicas  each reaches G ──► snapshot ──► end of the hold
  *
- * It is exact on a master as no commit becomes visible before it is acked, and on a slave as it executes nothing it was not sent;
- * InnoDB makes a commit visible before MySQL counts its GTID as executed, so a set that equals G leaves nothing half done. No table is
- * locked, no replication stopped and nothing written: pt-table-checksum's way (a checksum statement that each replica executes in its
- * place) needs statement-based logging, which is off here, and START REPLICA UNTIL would stop what the agent starts again.
- * @throws PhxError BUSY if it did not come about this time
+ * This is exact on the master because no commit is visible before its acknowledgement, and on a replica because it
+ * executes only what it was sent. InnoDB makes a commit visible before MySQL lists its GTID, so nothing is half done at
+ * G. No table is locked and nothing is written. pt-table-checksum's method would need statement-based logging, and
+ * START REPLICA UNTIL would stop an applier that the agent starts again.
+ * @throws PhxError BUSY if this attempt failed
  */
 export async function takeSnapshots(
   master: Holds,
-  slaves: readonly Holds[],
+  replicas: readonly Holds[],
   clock: Clock,
 ): Promise<Readonly<{ gtids: string; masterHeldMs: number }>> {
   const began = clock.now();
@@ -66,7 +66,7 @@ export async function takeSnapshots(
   try {
     try {
       const held = await Promise.allSettled(
-        slaves.map(async (each) => {
+        replicas.map(async (each) => {
           const { id } = await each.client.hold({ what: 'dump', epoch, index, appendSeq, ms: REPLICA_MS_MAX }, CALL_MS);
           holds.push({ held: each, id });
         }),

@@ -1,15 +1,15 @@
 /**
- * What of a table is compared, and the statements that read it. Pure.
+ * The statements that read and hash a table's rows for `phxsql verify`.
  *
- * A row is one text: of each column its bytes with their length before them ('N': null), of a long one the SHA-256. Its hash is the
- * first 60 bits of that text's SHA-256 (9.7 knows MD5 only with a component); a chunk is the number of its rows and the sum of their
- * hashes, so that the order in which they are read does not matter and equal rows do not cancel out, as they do in an exclusive or.
+ * A row becomes one text. Each column adds its length and its bytes, or 'N' for NULL, or the SHA-256 of a long value.
+ * The row's hash is the first 60 bits of that text's SHA-256. A chunk is described by its number of rows and the sum of
+ * their hashes. A sum does not depend on the order of the rows, and equal rows do not cancel out as in an XOR.
  */
 
 /** A virtual column is computed by the reader, so it is left out. A stored one can differ between nodes. */
 export type ColumnRow = Readonly<{ name: string; type: string; charset: string | null; virtual: boolean }>;
 
-/** How a value of the key is read as text, and written as a literal. */
+/** Decides how a key's value is read as text and written as a literal. */
 type KeyKind = 'number' | 'text' | 'bytes' | 'time';
 export type KeyColumn = Readonly<{ name: string; kind: KeyKind }>;
 
@@ -17,13 +17,13 @@ export type Table = Readonly<{
   schema: string;
   name: string;
   columns: readonly ColumnRow[];
-  /** The primary key, as far as its values can be compared with literals; empty: read in one piece. */
+  /** The leading columns of the primary key that can be compared with literals. With none, the table is one chunk. */
   key: readonly KeyColumn[];
 }>;
 
-/** Values of the key as text: digits, date and time, or hex digits of UTF-8 and bytes. */
+/** A key as texts: digits, a date and time, or the hex digits of UTF-8 or binary strings. */
 export type KeyValue = readonly string[];
-/** Rows behind `after` up to and with `upTo`; null: from the first, to the last. */
+/** The rows after `after`, up to and including `upTo`. Null leaves that end open. */
 export type KeyRange = Readonly<{ after: KeyValue | null; upTo: KeyValue | null }>;
 
 const KEY_KINDS: Readonly<Record<string, KeyKind>> = {
@@ -43,7 +43,7 @@ export const quoteName = (name: string): string => `\`${name.replaceAll('`', '``
 export const fullName = ({ schema, name }: Pick<Table, 'schema' | 'name'>): string =>
   `${quoteName(schema)}.${quoteName(name)}`;
 
-/** `primary`: columns of the primary key in order, `part` the length where only a prefix is in it. */
+/** `primary` lists the primary key's columns in order. `part` is the length of a prefix, or null. */
 export function tableOf(
   schema: string,
   name: string,
@@ -53,36 +53,36 @@ export function tableOf(
   const key: KeyColumn[] = [];
   for (const { name: column, part } of primary) {
     const kind = KEY_KINDS[columns.find((each) => each.name === column)?.type ?? ''];
-    // From here on the order of the key is not one that literals are compared in (ENUM, FLOAT, the first bytes of a TEXT).
+    // The index does not sort an ENUM, a FLOAT or a prefix as a comparison with a literal does.
     if (kind === undefined || part !== null) break;
     key.push({ name: column, kind });
   }
   return { schema, name, columns, key };
 }
 
-/** Two nodes whose tables have different ones hold different tables. */
+/** The rows of two tables can be compared only if their signatures are equal. */
 export const signatureOf = ({ columns, key }: Table): string => JSON.stringify([columns, key]);
 
-/** The last key of the next `rows` rows behind `after`; no row: fewer are left. */
+/** Selects the last key of the `rows` rows that follow `after`. It finds nothing if fewer are left. */
 export function boundSql(table: Table, after: KeyValue | null, rows: number): string {
   const order = table.key.map(({ name }) => quoteName(name)).join(', ');
   const where = whereOf(table, { after, upTo: null });
   return `SELECT ${keyTexts(table)} FROM ${fullName(table)} FORCE INDEX (PRIMARY)${where} ORDER BY ${order} LIMIT 1 OFFSET ${rows - 1}`;
 }
 
-/** One row: `n`, the number of rows, and `sum`, of their hashes. */
+/** Selects the number of rows as `n`, and the sum of their hashes as `sum`. */
 export function checksumSql(table: Table, range: KeyRange): string {
   const hash = `CAST(CONV(LEFT(${digest(rowText(table))}, 15), 16, 10) AS UNSIGNED)`;
   return `SELECT COUNT(*) AS n, COALESCE(SUM(${hash}), 0) AS sum FROM ${fullName(table)}${hint(table)}${whereOf(table, range)}`;
 }
 
-/** Each row: its key as k0, k1, …, and its hash. */
+/** Selects each row's key as k0, k1, …, and its hash. */
 export function rowsSql(table: Table, range: KeyRange): string {
   const order = table.key.map(({ name }) => quoteName(name)).join(', ');
   return `SELECT ${keyTexts(table)}, ${digest(rowText(table))} AS hash FROM ${fullName(table)}${hint(table)}${whereOf(table, range)} ORDER BY ${order}`;
 }
 
-/** For people: (17, "abc"). */
+/** Formats a key for people, as in (17, "abc"). */
 export function keyText({ key }: Pick<Table, 'key'>, value: KeyValue): string {
   const parts = value.map((text, i) => {
     if (key[i]?.kind === 'text') return JSON.stringify(Buffer.from(text, 'hex').toString('utf8'));
@@ -105,7 +105,7 @@ function keyTexts({ key }: Table): string {
     .join(', ');
 }
 
-/** What is not what it should be must not get into a statement, wherever it was read from. */
+/** The value may come from the progress file, so it is checked before it goes into a statement. */
 function literal({ name, kind }: KeyColumn, text: string): string {
   const shape = {
     number: /^-?\d+(\.\d+)?$/,
@@ -136,7 +136,7 @@ function whereOf(table: Table, { after, upTo }: KeyRange): string {
   return given.length === 0 ? '' : ` WHERE ${given.join(' AND ')}`;
 }
 
-/** Beyond a key, in the order of the index; the first condition is for the optimizer, which makes no range of the rest. */
+/** The condition for rows after a key in index order. Its first part is redundant, but gives the optimizer a range. */
 function beyond(key: readonly KeyColumn[], value: KeyValue, how: '>'): string {
   let text = '';
   for (let i = key.length - 1; i >= 0; i -= 1) {
@@ -165,7 +165,7 @@ function columnText({ name, type }: ColumnRow): string {
   if (LONG.has(type)) return `IFNULL(${digest(column)}, 'N')`;
   if (SPATIAL.has(type)) return `IFNULL(CONCAT(ST_SRID(${column}), ':', ${digest(`ST_AsWKB(${column})`)}), 'N')`;
   if (type === 'vector') return `IFNULL(${digest(`VECTOR_TO_STRING(${column})`)}, 'N')`;
-  // FLOAT is shown with six digits and has more.
+  // MySQL prints only six digits of a FLOAT, which has more.
   const exact = type === 'float' ? `CAST(${column} AS DOUBLE)` : column;
   const bytes = `CAST(${exact} AS BINARY)`;
   return `IFNULL(CONCAT(LENGTH(${bytes}), ':', ${bytes}), 'N')`;

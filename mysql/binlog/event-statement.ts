@@ -1,10 +1,9 @@
 /**
- * What a statement does to the events of the event scheduler, as far as that can be told from the statement alone. MySQL's replicas
- * note an event as REPLICA_SIDE_DISABLED whether it was enabled on the source or not (Event_parse_data::check_originator_id), so the
- * statements are the only place where that is kept.
+ * Reads from a statement what it does to the events of the event scheduler. A replica marks every event as
+ * REPLICA_SIDE_DISABLED, whatever its state on the source, so only the statements carry that state.
  */
 export type EventChange =
-  /** Made, or changed: `enabled` null = as it was. */
+  /** The event was created or altered. `enabled` is null if its state stays as it was. */
   | Readonly<{ kind: 'set'; schema: string; name: string; enabled: boolean | null }>
   | Readonly<{ kind: 'rename'; from: EventName; to: EventName }>
   | Readonly<{ kind: 'drop'; schema: string; name: string }>
@@ -12,16 +11,16 @@ export type EventChange =
 
 export type EventName = Readonly<{ schema: string; name: string }>;
 
-/** The replicated state lists at most this many disabled events. The next master enables those that it has forgotten. */
+/** The replicated state lists at most this many disabled events. The next master enables any older ones. */
 export const DISABLED_EVENTS_MAX = 4096;
 
 type Token = Readonly<{ kind: 'word' | 'name' | 'text' | 'sign'; text: string }>;
 
-/** No statement about an event is as long before the part that matters: its body comes last, and is not read. */
+/** The part that matters is never this long. The event's body comes after it, and is not read. */
 const TOKENS_MAX = 10_000;
 /**
- * A first look that costs nothing: most statements are about something else. Each comment can end in one place only: with a choice there,
- * forty of them would take longer than anybody waits, on every node.
+ * A cheap test that rules most statements out. Each comment can match in one way only, because with a choice, forty
+ * comments would make every node backtrack for ever.
  */
 const MAY_CONCERN_EVENTS = /^(?:\s|\/\*[^*]*\*+(?:[^/*][^*]*\*+)*\/)*(?:\/\*!\d*\s*)?(?:CREATE|ALTER|DROP)\b/i;
 
@@ -99,7 +98,7 @@ class StatementReader {
     return second === null ? null : { schema: first, name: second };
   }
 
-  /** What stands between the name and the body. */
+  /** Reads the clauses between the name and the body. */
   #clauses(): Readonly<{ enabled: boolean | null; renamed: EventName | null }> {
     let enabled: boolean | null = null;
     let renamed: EventName | null = null;
@@ -151,12 +150,12 @@ class StatementReader {
 }
 
 /**
- * What has no end goes on to the end of the statement: looked for again and again, that end would cost the square of its length. The session's
- * sql_mode decides what ends a text, and is not known here; so a statement can be misread, and must cost no more for that.
+ * An unterminated string or comment runs to the end of the statement, since searching for its end again would take
+ * quadratic time. The session's sql_mode is not known here, so a statement can be misread, and that must stay cheap.
  */
 const TOKEN = new RegExp(
   [
-    // What is between tokens; /*!50100 … */ is read.
+    // These separate tokens. The content of /*!50100 … */ is read.
     String.raw`\s+|#[^\n]*|--(?=[\s\x00-\x1f\x7f]|$)[^\n]*|/\*(?!!)(?:[\s\S]*?\*/|[\s\S]*)|/\*!\d*|\*/`,
     String.raw`(?<word>[\w$\u0080-\uffff]+)`,
     '(?<name>`(?:[^`]|``)*(?:`|$))',

@@ -1,3 +1,4 @@
+/** Turns the data directory of an existing MySQL server into that of a cluster's first node. */
 import { mkdir, mkdtemp, readdir, readFile, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
@@ -24,17 +25,17 @@ import { readBinlogFile, readBinlogIndex } from './binlog-files.ts';
 import { type DatadirAccount, initialiseArgs, internalAccountStatements } from './datadir.ts';
 import { exists, isMissing, makePrivateDirectory, readIfThere, syncDirectory, writeDurably } from './durable-file.ts';
 
-/** The binlog our own start writes, removed again. */
+/** The name of the binlog that mysqld writes during the adoption. It is removed afterwards. */
 const OWN_BINLOG = 'phxsql_adopt';
 const ER_NONEXISTING_GRANT = 1141;
 
 export type AdoptOptions = Readonly<{
   install: MysqlInstall;
-  /** Of the stopped server: moved, not copied. */
+  /** The data directory of the stopped server. It is moved, not copied. */
   datadir: string;
-  /** Of the node it becomes. */
+  /** The directory of the node that the server becomes. */
   nodeDir: string;
-  /** Where the index of its binlogs is, if not in the data directory. */
+  /** The path of the binlog index, if that is outside the data directory. */
   binlogIndex: string | null;
   agentAccount: DatadirAccount;
   syncAccount: DatadirAccount;
@@ -46,14 +47,14 @@ export type AdoptOptions = Readonly<{
 }>;
 
 /**
- *   stopped? ─► files, version, last binlog ─► started by us, unreachable ─► tables, GTIDs, XA, channels
- *        │                │                                                          │ faults: stopped again, as it was
- *        └── refused ◄────┘                                                          ▼
- *   moved to NODE/mysql ◄─ adopted.json ◄─ binlogs set aside ◄─ stopped ◄─ accounts of the cluster (the marker), others curbed
+ * The steps are:
+ *   1. Check that the server is stopped, and check its files, its version and its last binlog.
+ *   2. Start it without network, and check its tables, GTIDs, XA transactions and replication channels.
+ *   3. Create the cluster's accounts, and revoke from the others what could bypass the log.
+ *   4. Stop it, write adopted.json, set its binlogs aside, and move the data to NODE/mysql.
  *
- * Everything that can be refused is refused before anything is changed. What follows can be done again from the beginning
- * wherever it stops. The marker is a transaction no other server has: an empty node can never look complete beside this one
- * (docs/SCHEDULES.md 11).
+ * Every refusal comes before the first change, and an interrupted run can be repeated. Step 3 is logged, so the server
+ * has transactions that no other has. An empty node therefore never looks up to date beside it (docs/SCHEDULES.md 11).
  * @throws PhxError DIR_IN_USE, DIR_FOREIGN, MYSQL_UNSUITABLE, BINLOG_ENCRYPTED, TIMEOUT
  */
 export async function adoptDatadir(options: AdoptOptions): Promise<Adopted> {
@@ -65,9 +66,9 @@ export async function adoptDatadir(options: AdoptOptions): Promise<Adopted> {
   const wrong = versionFault(await dataVersion(datadir), install.version);
   if (wrong !== null) throw refusal(datadir, [wrong]);
   const index = await indexOf(options);
-  say(`reads the last binlog of ${datadir}`);
+  say(`reading the last binlog of ${datadir}`);
   const logged = await loggedGtids(index, datadir);
-  say(`starts its server without network, to look at it`);
+  say('starting the server without network, to check it');
   let adopted: Adopted;
   try {
     await using server = await OfflineServer.start({ install, datadir, clock, args: startArgs(options) });
@@ -83,7 +84,7 @@ export async function adoptDatadir(options: AdoptOptions): Promise<Adopted> {
   return move(file, options);
 }
 
-/** From here on it is done, though the power may go: the next time it goes on here. */
+/** Once adopted.json exists, a run that was interrupted continues here. */
 async function move(file: AdoptedFile, { datadir, nodeDir, say }: AdoptOptions): Promise<Adopted> {
   const { gtidSet, serverUuid, version, binlogs } = file;
   await setBinlogsAside(binlogs, datadir, nodeDir, say);
@@ -97,7 +98,7 @@ async function refuseRunning(datadir: string): Promise<void> {
   const holders = await lockHolders(join(datadir, 'ibdata1'));
   if (holders.length === 0) return;
   throw new PhxError('DIR_IN_USE', `adopt ${datadir}: its server runs (process ${holders.join(', ')})`, {
-    hint: 'stop it in order first (mysqladmin shutdown, systemctl stop mysql)',
+    hint: 'shut it down cleanly first (mysqladmin shutdown, systemctl stop mysql)',
   });
 }
 
@@ -119,13 +120,13 @@ async function refuseForeign({ datadir, nodeDir }: AdoptOptions): Promise<void> 
   await refuseUnmovable(datadir, nodeDir);
 }
 
-/** Device numbers do not tell: a directory that is mounted twice has one, and cannot be moved between its two places. */
+/** This tries a rename, because two mounts of one file system have the same device number but refuse a move. */
 async function refuseUnmovable(datadir: string, nodeDir: string): Promise<void> {
   const parent = dirname(datadir);
   const [own, around] = await Promise.all([stat(datadir), stat(parent)]);
   if (own.dev !== around.dev) {
     throw new PhxError('DIR_FOREIGN', `adopt ${datadir}: a file system is mounted there, which cannot be moved`, {
-      hint: 'mount it elsewhere, move what is in it to a directory of its own there, and adopt that directory; give a --dir there, too',
+      hint: 'move its content into a subdirectory on that file system and adopt the subdirectory, with a --dir on the same file system',
     });
   }
   const probe = await mkdtemp(join(parent, '.phxsql-adopt-'));
@@ -144,7 +145,7 @@ async function refuseUnmovable(datadir: string, nodeDir: string): Promise<void> 
   await rmdir(moved);
 }
 
-/** What the server that wrote the data was. MySQL notes it since 8.4, and before only when it upgrades data. */
+/** The version that wrote the data. MySQL records it from 8.4 on, and before that only when it upgrades data. */
 async function dataVersion(datadir: string): Promise<string> {
   const history = await readFile(join(datadir, 'mysql_upgrade_history'), 'utf8').catch(() => null);
   const found = history === null ? [] : [...history.matchAll(/"version"\s*:\s*"(\d+\.\d+\.\d+)/g)];
@@ -171,20 +172,20 @@ async function indexOf({ datadir, binlogIndex }: AdoptOptions): Promise<Index> {
   throw new PhxError('DIR_FOREIGN', `adopt ${datadir}: ${path} names no binlog`, { hint: GTID_TODO });
 }
 
-/** Indexes of binlogs, not of relay logs. */
+/** The index files in the directory, except those of relay logs. */
 async function indexesIn(datadir: string): Promise<readonly string[]> {
   const names = (await readdir(datadir)).filter((name) => name.endsWith('.index') && !/relay/.test(name));
   return names.filter((name) => !name.startsWith(OWN_BINLOG)).map((name) => join(datadir, name));
 }
 
-/** Everything executed by its last binlog, which has to be readable, of GTIDs only, and closed in order. */
+/** The GTIDs up to the end of the last binlog. That file must be readable, closed cleanly, and use GTIDs only. */
 async function loggedGtids(index: Index, datadir: string): Promise<GtidSet> {
   const line = index.lines.at(-1) as string;
   const folder = dirname(index.path);
   const scanner = new BinlogFileScanner();
   let set = GtidSet.EMPTY;
   try {
-    // A line may be relative to the data directory, or absolute: the file lies beside the index.
+    // A line of the index may be a relative or an absolute path. In both cases the file lies beside the index.
     const local = { ...index, lines: [join(folder, basename(line))] };
     for await (const bytes of readBinlogFile(local, join(folder, basename(line)))) {
       for (const { gtid } of scanner.push(bytes)) set = set.add(gtid);
@@ -198,9 +199,9 @@ async function loggedGtids(index: Index, datadir: string): Promise<GtidSet> {
   }
   const clean = scanner.endsWith === 'stop' && !scanner.inUse && scanner.corrupt === null;
   if (!clean) {
-    const how = scanner.corrupt === null ? 'it was not stopped in order' : scanner.corrupt.reason;
+    const how = scanner.corrupt === null ? 'it was not shut down cleanly' : scanner.corrupt.reason;
     throw refusal(datadir, [
-      { what: `${line}: ${how}`, todo: 'start it with its own configuration, stop it in order, try again' },
+      { what: `${line}: ${how}`, todo: 'start it with its own configuration, shut it down cleanly, and try again' },
     ]);
   }
   return set.union(scanner.previousGtids ?? GtidSet.EMPTY);
@@ -238,13 +239,13 @@ async function factsOf(server: OfflineServer, logged: GtidSet): Promise<ServerFa
   };
 }
 
-/** The cluster's own accounts, which are the marker; nobody else keeps what goes around the log. */
+/** Creates the cluster's accounts, and revokes from all others the privileges that could bypass the log. */
 async function changeAccounts(server: OfflineServer, options: AdoptOptions): Promise<Adopted> {
   const { agentAccount, syncAccount, install, say } = options;
   await server.query('FLUSH PRIVILEGES');
   const [found] = await server.query(`SELECT ${HAS_PARTIAL_REVOKES} AS restricted`);
   if (options.partialRevokes === true || Number(found?.['restricted']) === 1) {
-    say('keeps partial_revokes ON, so _ and % in grants are no wildcards; phxsql doctor lists grants without effect');
+    say('keeping partial_revokes ON, so _ and % in grants are no wildcards; phxsql doctor lists grants without effect');
   } else await server.query('SET GLOBAL partial_revokes = OFF');
   for (const statement of internalAccountStatements(options)) await server.query(statement);
   for (const { user, password } of [agentAccount, syncAccount]) {
@@ -253,10 +254,10 @@ async function changeAccounts(server: OfflineServer, options: AdoptOptions): Pro
     );
   }
   for (const { grantee, taken, statements } of await findCurbs((sql) => server.query(sql))) {
-    say(`takes from ${grantee} what would go around the log: ${taken.join(', ')}`);
+    say(`revoking from ${grantee} what could bypass the log: ${taken.join(', ')}`);
     for (const statement of statements) {
       await server.query(statement).catch((error: unknown) => {
-        // Taken already.
+        // An earlier run may have revoked it already.
         if (!(error instanceof Error && 'errno' in error && error.errno === ER_NONEXISTING_GRANT)) throw error;
       });
     }
@@ -272,7 +273,10 @@ async function removeOwnBinlog(datadir: string): Promise<void> {
     await rm(join(datadir, name), { force: true });
 }
 
-/** The log begins with what the data holds: older binlogs are for people. Those outside of the data directory stay there. */
+/**
+ * The log begins with the data as it is, so the old binlogs are kept for the operator only. Binlogs outside the data
+ * directory stay where they are.
+ */
 async function setBinlogsAside(
   index: Index,
   datadir: string,

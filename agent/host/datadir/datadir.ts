@@ -1,3 +1,4 @@
+/** Creates a node's empty MySQL data directory, from a template where one exists. */
 import { createHash } from 'node:crypto';
 import { constants } from 'node:fs';
 import { copyFile, mkdir, mkdtemp, open, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -17,13 +18,13 @@ import { exists, syncDirectory } from './durable-file.ts';
 
 /** A fresh data directory is about 100 MB, the redo log and the first binlog files come on top. */
 export const DATADIR_BYTES_MIN = 512 * 1024 * 1024;
-/** Creating one takes 3 s on two idle cores. */
+/** It takes 3 s on two idle cores. */
 const INITIALISE_MS_MAX = 180_000;
-/** Part of a template's name: raise it when what is put into a fresh data directory changes. */
+/** This is part of a template's name. Raise it when the content of a new data directory changes. */
 const TEMPLATE_FORMAT = 1;
-/** auto.cnf holds the server's identity: each copy makes its own. */
+/** auto.cnf holds the server's UUID, so each copy has to make its own. */
 const NOT_COPIED: ReadonlySet<string> = new Set(['auto.cnf', 'mysqld-auto.cnf']);
-/** Settings of a user's [mysqld] section that are decided for ever when the data directory is made. */
+/** The [mysqld] settings that cannot change once the data directory exists. */
 const DECIDED_AT_INITIALISE = [
   'lower_case_table_names',
   'innodb_page_size',
@@ -35,13 +36,15 @@ export type DatadirAccount = Readonly<{ user: string; password: string }>;
 
 export type InitialiseOptions = Readonly<{
   install: MysqlInstall;
-  /** Must not exist yet; appears complete or not at all. */
+  /** It must not exist yet. It appears complete or not at all. */
   datadir: string;
-  /** Where a copy for further nodes is kept (it holds password hashes: 0700); null = none. */
+  /**
+   * The directory in which a copy is kept for further nodes, or null. It holds password hashes, so its mode is 0700.
+   */
   templateDir: string | null;
-  /** May do everything, over the local socket only. */
+  /** This account has all privileges, through the local socket only. */
   agentAccount: DatadirAccount;
-  /** May read the binlog and log in while offline_mode is on or connections are used up, over the local socket only. */
+  /** This account reads the binlog, through the local socket only. offline_mode and max_connections do not stop it. */
   syncAccount: DatadirAccount;
   settings?: UserSettings;
   log: Logger;
@@ -49,13 +52,9 @@ export type InitialiseOptions = Readonly<{
 }>;
 
 /**
- *   lock ─► clean leftovers ─► template there? ──yes──► copy ──┐
- *                                   │no                        ├─► fsync ─► rename to <datadir>
- *                                   └► mysqld --initialize ────┘
- *                                      (and rename a copy to <templateDir>/<digest>)
- *
- * A data directory with no binlog, an empty gtid_executed, our two accounts and nobody else who could log in.
- * Throws DISK_TOO_SMALL, MYSQL_UNSUITABLE (mysqld refused, with the end of its log), CONFIG_INVALID, CANCELLED.
+ * Creates a data directory that has no binlog, an empty gtid_executed, and no usable account but our two. It is copied
+ * from the template or made by mysqld --initialize, synced, and then renamed into place.
+ * @throws PhxError DISK_TOO_SMALL, CONFIG_INVALID, CANCELLED, or MYSQL_UNSUITABLE with the end of mysqld's log
  */
 export async function initialiseDatadir(options: InitialiseOptions): Promise<void> {
   const { datadir, templateDir, log } = options;
@@ -76,7 +75,7 @@ export async function initialiseDatadir(options: InitialiseOptions): Promise<voi
   }
 }
 
-/** The template's folder, made first if need be; nodes starting at the same time wait for the one that makes it. */
+/** Returns the template's directory, and creates it if needed. Nodes that start together wait for the first one. */
 async function ensureTemplate(options: InitialiseOptions, templateDir: string): Promise<string> {
   const template = join(templateDir, templateName(options));
   if (await exists(template)) return template;
@@ -87,7 +86,7 @@ async function ensureTemplate(options: InitialiseOptions, templateDir: string): 
   if (await exists(template)) return template;
   await requireFreeDisk(templateDir, DATADIR_BYTES_MIN, 'a template of MySQL data directories');
   const fresh = `${template}.new`;
-  // We hold the lock: nobody is at work in these.
+  // We hold the lock, so these are leftovers that no process uses.
   for (const name of await readdir(templateDir)) {
     if (!name.startsWith(basename(fresh)) && !name.startsWith(`.${basename(fresh)}-`)) continue;
     await rm(join(templateDir, name), { recursive: true, force: true });
@@ -124,7 +123,7 @@ async function createFresh(options: InitialiseOptions, target: string): Promise<
   const { install, log, signal } = options;
   const startedAt = performance.now();
   await mkdir(target, { mode: 0o700 });
-  // Outside the data directory, which must be empty; it holds passwords for the seconds mysqld takes.
+  // It lies outside the data directory, which must be empty. It holds passwords while mysqld runs.
   const work = await mkdtemp(join(dirname(target), `.${basename(target)}-`));
   try {
     const proof = join(work, 'accounts');
@@ -148,7 +147,7 @@ async function createFresh(options: InitialiseOptions, target: string): Promise<
       signal,
     );
     if (!(await provenBy(proof, options))) {
-      // A server that does not run account statements while it initialises itself: start it once for them, deaf and without a binlog.
+      // Some versions skip account statements during --initialize. They get a second start, without network and binlog.
       log.info('creating accounts in a second start', { version: install.version });
       await writeFile(initFile, [...accountStatements(options), proofStatement(proof), 'SHUTDOWN;'].join('\n'));
       const deaf = ['--skip-networking', '--loose-mysqlx=OFF', '--skip-log-bin', `--socket=${join(work, 's')}`];
@@ -169,13 +168,13 @@ async function createFresh(options: InitialiseOptions, target: string): Promise<
   }
 }
 
-/** The statements may run twice (second start): they must not fail on what is already there. */
+/** The second start runs them again, so they must not fail on what exists already. */
 function accountStatements(options: InitialiseOptions): readonly string[] {
-  // One statement a line: that is how an init file is read.
+  // mysqld reads an init file one statement per line.
   return [...internalAccountStatements(options), `DROP USER IF EXISTS 'root'@'localhost'`].map((each) => `${each};`);
 }
 
-/** The accounts the cluster itself uses, for a server that has none of them or the same. */
+/** Creates the accounts of the agent and of sync, unless they exist. */
 export function internalAccountStatements({
   agentAccount,
   syncAccount,
@@ -187,12 +186,12 @@ export function internalAccountStatements({
     create(agentAccount),
     `GRANT ALL PRIVILEGES ON *.* TO ${account(agentAccount)} WITH GRANT OPTION`,
     create(syncAccount),
-    // SYSTEM_USER gives nothing; it keeps administrators without it from changing or dropping the account.
+    // SYSTEM_USER allows nothing here. It keeps administrators who lack it from altering or dropping the account.
     `GRANT REPLICATION SLAVE, CONNECTION_ADMIN, SYSTEM_USER ON *.* TO ${account(syncAccount)}`,
   ];
 }
 
-/** Who may log in, written to a file by the server itself once everything before it has been done. */
+/** The server writes its unlocked accounts to `file`, which proves that it has run the statements before this one. */
 function proofStatement(file: string): string {
   return `SELECT user FROM mysql.user WHERE account_locked = 'N' ORDER BY user INTO OUTFILE ${sqlText(file)};`;
 }
@@ -203,7 +202,7 @@ async function provenBy(file: string, { agentAccount, syncAccount }: InitialiseO
   return found.trim() === wanted.join('\n');
 }
 
-/** Those of a [mysqld] section without which the data directory cannot even be opened, as arguments. */
+/** The [mysqld] settings that are needed to open the data directory at all, as command-line arguments. */
 export function initialiseArgs(settings: UserSettings = {}): readonly string[] {
   checkUserSettings(settings);
   return Object.entries(settings)
@@ -230,7 +229,7 @@ async function run(install: MysqlInstall, args: readonly string[], signal: Abort
   });
 }
 
-/** `<datadir>.init-<pid>` of processes that are gone, and the folders that held their init files. */
+/** Removes the `<datadir>.init-<pid>` directories of dead processes, and the directories of their init files. */
 async function cleanLeftovers(datadir: string, log: Logger): Promise<void> {
   const parent = dirname(datadir);
   const prefix = `${basename(datadir)}.init-`;
@@ -253,7 +252,7 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** Copies files and folders, by reference where the file system can. */
+/** Copies files and directories, as reflinks where the file system has them. */
 async function copyTree(from: string, to: string): Promise<void> {
   await mkdir(to, { mode: 0o700 });
   for (const entry of await readdir(from, { withFileTypes: true })) {
@@ -263,7 +262,7 @@ async function copyTree(from: string, to: string): Promise<void> {
   }
 }
 
-/** After a power cut a renamed folder must not hold files without their content. */
+/** Without this, a power cut could leave a renamed directory with empty files. */
 async function syncTree(path: string): Promise<void> {
   for (const entry of await readdir(path, { withFileTypes: true })) {
     const child = join(path, entry.name);

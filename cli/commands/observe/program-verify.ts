@@ -1,3 +1,4 @@
+/** Declares the `phxsql verify` command. */
 import type { Command } from 'commander';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
 import type { VerifyFlags } from './verify.ts';
@@ -5,24 +6,23 @@ import type { VerifyFlags } from './verify.ts';
 export function addVerifyCommand(program: Command): void {
   program
     .command('verify')
-    .description(
-      'compares the data of all nodes, chunk by chunk, each at one GTID set; who differs is taken out of service',
-    )
+    .description('compare the rows and table definitions of all nodes, and take a node that differs out of service')
     .option('--table <name>', 'only SCHEMA.TABLE, or all tables of SCHEMA')
-    .option('--load <percent>', 'share of the time in which it reads', integer, 50)
-    .option('--restart', 'from the beginning, where an earlier one was broken off')
-    .option('--report-only', 'takes nobody out of service')
-    .option('--json', 'print what it found as JSON')
+    .option('--load <percent>', 'the share of the time that is spent reading', integer, 50)
+    .option('--restart', 'start over, and do not resume an interrupted run')
+    .option('--report-only', 'take no node out of service')
+    .option('--json', 'print the result as JSON')
     .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
     .option('--config <file>', 'or the configuration of one of its nodes')
     .addHelpText(
       'after',
       `
-Clients go on; every ten seconds their commits wait some milliseconds for a snapshot. What most nodes have is right, without a majority
-what the master has. Who has something else goes into maintenance: it keeps its vote, is not elected, takes no readers. Where that is the
-master nobody does: most may have gone wrong alike, so a person has to look. Broken off, it goes on when it is given again.
-Users' tables only, not schema mysql.
-Exit status: 0 nothing differs, 1 something does, 3 nothing does, but not all nodes could be compared.
+The cluster keeps serving. Every ten seconds, commits wait a few milliseconds for a snapshot at one GTID set.
+The majority's data counts as right, or the master's if there is no majority. A replica that differs goes into
+maintenance: it keeps its vote, but serves no reads and cannot become master. If the master differs, no node is taken
+out, because all replicas may have gone wrong in the same way. An interrupted run resumes when you start it again.
+Schema mysql is not compared.
+Exit status: 0 if nothing differs, 1 if something does, 3 if nothing differs but a node could not be compared.
 
 Examples:
   phxsql verify

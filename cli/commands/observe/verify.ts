@@ -1,3 +1,4 @@
+/** Runs `phxsql verify` and prints its result. */
 import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import { oneLine } from '../../../base/one-line.ts';
@@ -25,13 +26,13 @@ export type VerifyFlags = Readonly<{
   config?: string;
 }>;
 
-/** Names of tables, keys of rows: users gave them. */
+/** Messages hold users' table names and keys, which may contain control characters. */
 const say = (line: string): void => sayLines(oneLine(line));
 
 const ISOLATE_MS_MAX = 120_000;
 const EXIT_INCOMPLETE = 3;
 
-/** `phxsql verify`: exits 1 on a difference, 3 if nothing differs but not all nodes could be compared. */
+/** Exits with 1 on a difference, and with 3 if nothing differs but a node could not be compared. */
 export async function verify(flags: VerifyFlags): Promise<void> {
   if (flags.load < 1 || flags.load > 100) {
     throw new PhxError('CONFIG_INVALID', `verify: --load ${flags.load} is not between 1 and 100`);
@@ -45,7 +46,7 @@ export async function verify(flags: VerifyFlags): Promise<void> {
   if (before !== null) {
     const at = before.current === null ? '' : `, ${before.current.table} under way`;
     say(
-      `goes on where it stopped: ${before.done.length} tables, ${before.rows} rows are compared${at} (--restart begins anew)`,
+      `goes on where it stopped: ${before.done.length} tables, ${before.rows} rows are compared${at} (--restart starts over)`,
     );
   }
   const began = systemClock.now();
@@ -61,7 +62,7 @@ export async function verify(flags: VerifyFlags): Promise<void> {
       try {
         await reach(goal, { access, clock: systemClock, deadline: systemClock.now() + ISOLATE_MS_MAX, say });
       } catch (error) {
-        // The rest is compared all the same.
+        // The other tables are compared all the same.
         if (!(error instanceof PhxError) || error.code !== 'MEMBER_REFUSED') throw error;
         say(`node ${node} stays in service: ${error.message}`);
         return;
@@ -86,7 +87,7 @@ const anew = (cluster: string, only: string): Progress => ({
 export function resultText(result: VerifyResult, tookMs: number): string {
   const { tables, rows, chunks, nodes, snapshots, differences, leftOut } = result;
   const amount = `${tables} tables, ${rows} rows in ${chunks} chunks at ${snapshots} snapshots, in ${(tookMs / 1000).toFixed(1)} s`;
-  const wait = `commits waited ${Math.round(result.heldMsMax)} ms at the most`;
+  const wait = `commits waited ${Math.round(result.heldMsMax)} ms at most`;
   const lines = [`compared nodes ${nodes.join(', ')}: ${amount}; ${wait}`];
   for (const [node, why] of leftOut) lines.push(`node ${node} was not compared, or not all the time: it ${why}`);
   lines.push(...differences.map(differenceText));

@@ -1,4 +1,7 @@
-/** `phxsql account wildcards enable` turns partial_revokes off in a running cluster (agent/mysqld/partial-revokes.ts). */
+/**
+ * `phxsql account wildcards enable` turns partial_revokes off in a running cluster. agent/mysqld/partial-revokes.ts
+ * explains how the nodes follow.
+ */
 import { type Query, WRITES_ON_MYSQL } from '../../../agent/mysqld/accounts.ts';
 import {
   CREATE_WILDCARD_MARKER,

@@ -30,8 +30,8 @@ const CONNECT_MS_MAX = 15_000;
 const LOOK_MS = 3_000;
 
 /**
- * `phxsql account admin set`: another password for root@'%', said through a read-write port, so in the log like all else. The file is
- * written first under another name: whichever of the two passwords counts after a crash is in one of them.
+ * `phxsql account admin set` changes root's password through a read-write port, so the change is in the log. The new
+ * password is first written to a second file. After a crash, one of the two files has the valid one.
  */
 export async function setAdmin(flags: AdminSetOptions): Promise<void> {
   const source = sourceOf(flags);
@@ -58,16 +58,16 @@ export async function setAdmin(flags: AdminSetOptions): Promise<void> {
       writeAtomically(`${file}.next`, `${next}\n`, 'durable');
       await connection.query("ALTER USER 'root'@'%' IDENTIFIED BY ?", [next]);
     } catch (error) {
-      // Without the error itself, which may hold the statement.
+      // The error itself is left out, because it may hold the statement with the password.
       throw new PhxError('UNAVAILABLE', `set the password of root: ${reasonOf(error).slice(0, 100)}`, {
-        hint: `which one counts now a login tells: the new one is in ${file}.next`,
+        hint: `try both passwords to see which is valid; the new one is in ${file}.next`,
       });
     } finally {
       connection.destroy();
     }
     writeAtomically(file, `${next}\n`, 'durable');
     rmSync(`${file}.next`, { force: true });
-    await report(flags.json, { file }, `root has another password: it is in ${file}`);
+    await report(flags.json, { file }, `root's new password is in ${file}`);
     process.exit(0);
   }
   throw new PhxError('UNAVAILABLE', `set the password of root: ${faults.join('; ')}`, {
@@ -88,7 +88,10 @@ export async function restoreAdmin(flags: AdminRestoreOptions): Promise<void> {
 const rootPasswordFileOf = (flags: Readonly<{ dir: string; config?: string }>): string =>
   flags.config === undefined ? passwordFileOf(absoluteDir(flags.dir)) : readNodeConfig(flags.config).rootPasswordFile;
 
-/** From a file or, '-', from stdin: argv is read by everybody on the machine. @throws PhxError CONFIG_INVALID */
+/**
+ * Reads a password from a file, or from stdin for '-'. Arguments are visible to every user of the machine.
+ * @throws PhxError CONFIG_INVALID
+ */
 function given(file: string): string {
   const text = (file === '-' ? readFileSync(0, 'utf8') : readSecret(file)).replace(/\r?\n$/, '');
   if (text.length < PASSWORD_LENGTH_MIN || text.includes('\n')) {
@@ -100,13 +103,13 @@ function given(file: string): string {
   return text;
 }
 
-/** `phxsql account replica set`: nodes read the file at each login. */
+/** `phxsql account replica set` needs no restart, because the nodes read the file at each login. */
 export async function setReplica(flags: ReplicaSetOptions): Promise<void> {
-  sourceOf(flags); // there is such a cluster
+  sourceOf(flags); // This throws if there is no such cluster.
   const file = replicaPasswordFileOf(rootPasswordFileOf(flags));
   const next = flags.passwordFile === undefined ? newPassword() : given(flags.passwordFile);
   writeAtomically(file, `${next}\n`, 'durable');
-  await report(flags.json, { file }, `followers have a password of their own: it is in ${file}`);
+  await report(flags.json, { file }, `the new password for binlog clients is in ${file}`);
 }
 
 /** `phxsql account replica show` */

@@ -1,22 +1,28 @@
+/** Declares the `phxsql account` commands. */
 import type { Command } from 'commander';
 import { DEFAULT_DIR } from '../../program-flags.ts';
 import type { AdminRestoreOptions, AdminSetOptions, ReplicaSetOptions, ReplicaShowOptions } from './account.ts';
 import type { WildcardsOptions } from './account-wildcards.ts';
 
 export function addAccountCommands(program: Command): void {
-  const account = program.command('account').description('accounts people and programs come with');
+  const account = program
+    .command('account')
+    .description('manage root, wildcard grants and the account of binlog clients');
   const where = (command: Command): Command =>
     command
       .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
       .option('--config <file>', 'or the configuration of one of its nodes');
   const admin = account.command('admin').description("manage root@'%', the owner of the data");
   where(admin.command('set').description("change root's password, in the cluster and in the file root.password"))
-    .option('--password-file <file>', 'the new one (mode 0600), - for stdin (default: a generated one)')
-    .option('--json', 'print where the new one is as JSON')
+    .option(
+      '--password-file <file>',
+      'a file (mode 0600) with the new password, or - for stdin (default: generate one)',
+    )
+    .option('--json', 'print the path of the password file as JSON')
     .addHelpText(
       'after',
       `
-The password that counts now is read from that file, too. On several hosts copy it to the others.
+The present password is read from the same file. With several hosts, copy the file to the others afterwards.
 
 Examples:
   phxsql account admin set
@@ -54,15 +60,21 @@ Examples:
 `,
     )
     .action(async (flags: WildcardsOptions) => (await import('./account-wildcards.ts')).enableWildcards(flags));
-  const replica = account.command('replica').description('with which followers and CDC read the log at a dump port');
-  where(replica.command('set').description('a password of their own for followers, in the file replica.password'))
-    .option('--password-file <file>', 'it (mode 0600), - for stdin (default: a generated one)')
-    .option('--json', 'print where it is as JSON')
+  const replica = account
+    .command('replica')
+    .description('manage the account with which binlog clients read the log at a dump port');
+  where(replica.command('set').description('give binlog clients their own password, in the file replica.password'))
+    .option(
+      '--password-file <file>',
+      'a file (mode 0600) with the new password, or - for stdin (default: generate one)',
+    )
+    .option('--json', 'print the path of the password file as JSON')
     .addHelpText(
       'after',
       `
-It is good at once at the nodes that find it beside their root.password: all of a cluster on one machine; on several hosts copy it to the
-others. It outlives phxsql secret rotate. The one that follows from the secret stays good, too: nodes use it themselves.
+The password works at once on every node that finds the file beside its root.password. With several hosts, copy the
+file to the others. phxsql secret rotate does not change it. The password that is derived from the cluster's secret
+stays valid too, because the nodes use it themselves.
 
 Examples:
   phxsql account replica set
@@ -70,13 +82,13 @@ Examples:
 `,
     )
     .action(async (flags: ReplicaSetOptions) => (await import('./account.ts')).setReplica(flags));
-  where(replica.command('show').description('its name, its password, and where it is good'))
-    .option('--json', 'as JSON')
+  where(replica.command('show').description('show its name, its password and the dump ports'))
+    .option('--json', 'print them as JSON')
     .addHelpText(
       'after',
       `
-Without one of their own (account replica set) the password follows from the cluster's secret; phxsql secret rotate gives it another one.
-No mysqld knows the account.
+Unless you have run phxsql account replica set, the password is derived from the cluster's secret, and
+phxsql secret rotate changes it. The account exists at the dump ports only, and in no mysqld.
 
 Examples:
   phxsql account replica show

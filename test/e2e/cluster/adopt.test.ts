@@ -52,12 +52,12 @@ describe('an existing server becomes node 1 of a cluster', () => {
     return stderr;
   };
 
-  test('refused, with what to do: it runs; it was not stopped in order', async () => {
+  test('refused, with what to do: it runs; it was not shut down cleanly', async () => {
     await server.start(GTIDS);
     await server.query('CREATE DATABASE shop', 'CREATE TABLE shop.old (id INT PRIMARY KEY) ENGINE=MyISAM');
-    expect(await refused()).toMatch(/its server runs \(process \d+\)[\s\S]*hint: stop it in order first/);
+    expect(await refused()).toMatch(/its server runs \(process \d+\)[\s\S]*hint: shut it down cleanly first/);
     await server.kill();
-    expect(await refused()).toMatch(/it was not stopped in order[\s\S]*hint: start it with its own configuration/);
+    expect(await refused()).toMatch(/it was not shut down cleanly[\s\S]*hint: start it with its own configuration/);
   });
 
   test('refused, with what to do: a table that is not InnoDB', async () => {
@@ -104,7 +104,7 @@ describe('an existing server becomes node 1 of a cluster', () => {
     );
     await server.stop();
     const said = await adopt();
-    expect(said).toMatch(/takes from 'root'@'%' what would go around the log: .*SUPER/);
+    expect(said).toMatch(/revoking from 'root'@'%' what could bypass the log: .*SUPER/);
     expect(existsSync(server.datadir)).toBe(false);
     expect(readdirSync(join(home, 'cluster', 'node-1', 'adopted-binlogs'))).toContain('binlog.index');
 

@@ -113,7 +113,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
   };
   const upgraded: number[] = [];
 
-  test('a slave runs this build, the others the older one: all follow the log, and XA passes', async () => {
+  test('a replica runs this build, the others the older one: all follow the log, and XA passes', async () => {
     const id = await replicaOf([1, 2, 3]);
     await upgrade(id);
     upgraded.push(id);
@@ -142,7 +142,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     expect(await cluster.refused('account', 'wildcards', 'enable', '--yes')).toContain('not every node');
   });
 
-  /** `phxsql maintenance on` of a slave, which has to fail; what it said, and that no binlogsvr ended over it. */
+  /** `phxsql maintenance on` of a replica, which has to fail; what it said, and that no binlogsvr ended over it. */
   async function maintenanceRefused(): Promise<string> {
     const pids = async () => (await cluster.healthy()).nodes.map((node) => node.pids.binlogsvr);
     const before = await pids();
@@ -159,7 +159,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     },
   );
 
-  test('an older build is master again, with its mysqld and this build as slaves', async () => {
+  test('an older build is master again, with its mysqld and this build as replicas', async () => {
     const [id] = upgraded as [number];
     const { nodes: all, epoch } = await cluster.healthy();
     const master = all.find((node) => node.id === id);
@@ -273,7 +273,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     expect((await cluster.master()).id).toBe(to);
   };
 
-  test('a later patch of the same series is like any other: as a slave, as a master, and as who copies from it', async () => {
+  test('a later patch of the same series is like any other: as a replica, as a master, and as who copies from it', async () => {
     await restarts(3, patched);
     await cluster.healthy(120_000);
     expect([await runs(1), await runs(3)]).toEqual(['8.4.0', '8.4.2']);
@@ -314,7 +314,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
   });
 
   test('once all have it, and that is finalized, it is master, and nothing acknowledged is lost', async () => {
-    // Slaves first. The last of the older ones is the master then, and nobody can take over from it in order.
+    // Replicas first. The last of the older ones is the master then, and nobody can take over from it in order.
     const { master: last } = await cluster.healthy();
     const slave = [1, 2].find((id) => id !== last) as number;
     await restarts(slave, ours);

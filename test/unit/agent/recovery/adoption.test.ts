@@ -23,7 +23,7 @@ describe('an existing server', () => {
 
   it.each([
     ['no GTIDs', { gtidExecuted: '' }, /gtid_mode was OFF/, /ON_PERMISSIVE/],
-    ['a binlog it lost', { inBinlog: 'missing' }, /gtid_executed lacks/, /stop it in order/],
+    ['a binlog it lost', { inBinlog: 'missing' }, /gtid_executed lacks/, /shut it down cleanly/],
     ['MyISAM', { foreignTables: [{ name: 'a.t', engine: 'MyISAM' }] }, /not InnoDB: a\.t \(MyISAM\)$/, /ENGINE=InnoDB/],
     ['prepared XA', { preparedXa: 2 }, /2 prepared XA/, /XA COMMIT or XA ROLLBACK/],
     ['a replica', { channels: ['', 'b'] }, /channel the default one, b/, /RESET REPLICA ALL/],
@@ -60,7 +60,7 @@ describe('its accounts', () => {
   const on = (place: string, grantee: string, ...privileges: readonly string[]) =>
     of(grantee, ...privileges).map((grant) => ({ ...grant, on: place }));
 
-  it('lose what would go around the log, and writes on schema mysql', () => {
+  it('lose what could bypass the log, and writes on schema mysql', () => {
     const root = "'root'@'localhost'";
     expect(curbs(of(root, 'SELECT', 'INSERT', 'SUPER', 'SHUTDOWN', 'BINLOG_ADMIN', 'XA_RECOVER_ADMIN'))).toEqual([
       {

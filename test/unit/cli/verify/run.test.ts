@@ -42,7 +42,7 @@ async function msAt(load: number): Promise<number> {
   const place = { id: 1, epoch: 1, index: 1, appendSeq: 1, gtidSet: GTIDS };
   const client: Partial<NodeToolClient> = { hold: async () => place, endHold: async () => true };
   const readers = {
-    open: async () => ({ master: { reader, client }, slaves: [], leftOut: new Map() }),
+    open: async () => ({ master: { reader, client }, replicas: [], leftOut: new Map() }),
     close: () => {},
   } as unknown as Readers;
   const verification = new Verification({
@@ -76,7 +76,7 @@ async function verified(...contents: readonly string[]): Promise<Readonly<{ isol
   const clock = new HandClock();
   const place = { id: 1, epoch: 1, index: 1, appendSeq: 1, gtidSet: GTIDS };
   const client: Partial<NodeToolClient> = { hold: async () => place, endHold: async () => true };
-  const [master, ...slaves] = contents.map((text, i) => {
+  const [master, ...replicas] = contents.map((text, i) => {
     const reader: Partial<NodeReader> = {
       node: i + 1,
       executed: async () => GTIDS,
@@ -93,7 +93,7 @@ async function verified(...contents: readonly string[]): Promise<Readonly<{ isol
   const verification = new Verification({
     ...{ only: '', load: 100, clock, say: () => {} },
     readers: {
-      open: async () => ({ master, slaves, leftOut: new Map() }),
+      open: async () => ({ master, replicas, leftOut: new Map() }),
       close: () => {},
       note: async () => {},
     } as unknown as Readers,

@@ -59,7 +59,7 @@ describe('adopting a data directory', () => {
     [
       'a binlog cut off',
       () => file('binlog.000002', Uint8Array.of(0xfe, 0x62, 0x69, 0x6e)),
-      /stopped in order/,
+      /shut down cleanly/,
       /try again/,
     ],
   ];
