@@ -19,8 +19,14 @@ type Variables = Readonly<Record<string, 'switch' | 'integer' | 'seconds'>>;
 const SESSION_VARIABLES: Variables = {
   innodb_strict_mode: 'switch',
   sql_require_primary_key: 'switch',
+  sql_generate_invisible_primary_key: 'switch',
   histogram_generation_max_mem_size: 'integer',
+  max_error_count: 'integer',
+  min_examined_row_limit: 'integer',
+  bulk_insert_buffer_size: 'integer',
 };
+/** A MySQL older than this does not know the variable, and would refuse the whole procedure. */
+const KNOWN_SINCE: Readonly<Record<string, number>> = { sql_generate_invisible_primary_key: 80030 };
 const GLOBAL_VARIABLES: Variables = {
   slow_query_log: 'switch',
   long_query_time: 'seconds',
@@ -42,9 +48,10 @@ const ASSIGNMENTS = {
 function setVariable(scope: 'SESSION' | 'GLOBAL', variables: Variables): string {
   const cases = Object.entries(variables).map(([name, kind]) => {
     const { valid, value, expected } = ASSIGNMENTS[kind];
-    return `WHEN '${name}' THEN
+    const branch = `WHEN '${name}' THEN
       IF NOT COALESCE(UPPER(setting) RLIKE '${valid}', 0) THEN ${refuse(`${name} must be ${expected}`)} END IF;
       SET ${scope} ${name} = ${value};`;
+    return KNOWN_SINCE[name] === undefined ? branch : `/*!${KNOWN_SINCE[name]} ${branch} */`;
   });
   const other = refuse('This variable cannot be set here. SHOW PROCEDURE STATUS lists the variables that can.');
   return `CASE LOWER(variable) ${cases.join(' ')} ELSE ${other} END CASE;`;

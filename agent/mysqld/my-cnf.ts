@@ -55,6 +55,7 @@ export function checkUserSettings(settings: UserSettings): void {
     const reason = refusalOf(name, valuesOf(value).join(' '));
     if (reason !== null) return [`${name} (${reason})`];
     // An option file is read line by line, so a line break in a value would start another option.
+    // biome-ignore lint/suspicious/noControlCharactersInRegex: these are what must be refused
     if (valuesOf(value).some((text) => /[\x00-\x1f\x7f]/.test(text)))
       return [`${name} (control characters in its value)`];
     return [];

@@ -137,7 +137,7 @@ describe.runIf(FULL)('a new cluster', () => {
          g VARCHAR(30) AS (CONCAT(v, 'x')) STORED, CHECK (v <> 'no'), FULLTEXT (v), KEY ((LOWER(v))));
        INSERT INTO same (v) VALUES ('about this'); SET NAMES latin1; ALTER TABLE same ADD w INT, FORCE;
        CREATE TABLE copied SELECT id, v FROM same; CREATE TABLE alike LIKE same;
-       SET sql_generate_invisible_primary_key = ON; CREATE TABLE keyless (a INT);
+       CALL mysql.phxsql_set_session('sql_generate_invisible_primary_key', 'ON'); CREATE TABLE keyless (a INT);
        CREATE TABLE words (id INT PRIMARY KEY, v TEXT); INSERT INTO words VALUES (1, 'about this');
        SET innodb_ft_enable_stopword = OFF; CREATE FULLTEXT INDEX f ON words (v);
        CREATE TABLE shares (id INT PRIMARY KEY); INSERT INTO shares VALUES (3);
