@@ -2,8 +2,8 @@ import { createPool, createPoolCluster } from 'mariadb';
 import type { Ports } from './sequelize.ts';
 
 /**
- * MariaDB's connector and the statement-aware port: one pool, no configuration of replication, and every read sees the session's own
- * writes. Without TLS it asks for the port's RSA key, which it does only when it is told to.
+ * Uses MariaDB's connector with the statement-aware port. One pool is enough, and every read sees the session's own
+ * writes. Without TLS, the connector must be allowed to fetch the port's RSA key.
  */
 export async function withMariadbConnector(
   ports: Omit<Ports, 'rw' | 'ro'> & Readonly<{ split: number }>,
@@ -41,7 +41,7 @@ export async function withMariadbConnector(
   }
 }
 
-/** The same connector with a pool for the RW port and one for each RO port: what is read may be behind what was just written. */
+/** Uses one pool for the read-write port and one for each read-only port. A read may miss a recent write. */
 export async function withMariadbCluster(ports: Ports): Promise<Readonly<{ written: number; read: number }>> {
   const { host, rw, ro, user, password, database } = ports;
   const account = { host, user, password, database, allowPublicKeyRetrieval: true, connectionLimit: 3 };

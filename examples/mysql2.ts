@@ -2,12 +2,12 @@ import { createPoolCluster, type ResultSetHeader, type RowDataPacket } from 'mys
 import type { Ports } from './sequelize.ts';
 
 /**
- * mysql2 with a pool for the RW port and one for each RO port: writes and transactions to the first, reads to whichever of the others.
- * A read may be behind a write just made; give those that must not be to the first pool, or all of them to the statement-aware port.
+ * Uses mysql2 with one pool for the read-write port and one for each read-only port. A read on a read-only port may
+ * miss a recent write. Send reads that must not to the read-write pool, or use the statement-aware port for everything.
  */
 export async function withMysql2(ports: Ports): Promise<Readonly<{ written: number; read: number; balance: number }>> {
   const { host, rw, ro, user, password, database } = ports;
-  // A pool that could not connect is tried again after a second: nodes come back.
+  // A pool that could not connect is tried again after a second, because nodes come back.
   const cluster = createPoolCluster({ restoreNodeTimeout: 1000, removeNodeErrorCount: 3 });
   const account = { host, user, password, database, connectionLimit: 4 };
   cluster.add('write', { ...account, port: rw });

@@ -1,9 +1,9 @@
 import { DataTypes, type Model, Sequelize } from 'sequelize';
 
 /**
- * Sequelize with its own read/write splitting: writes and transactions go to the RW port (the master, whichever node is asked), reads to the
- * RO ports (slaves). A read may be behind a write just made; where it must not be, say `useMaster: true`, or give all of them to the
- * statement-aware port without `replication`.
+ * Uses Sequelize's own read/write splitting. Writes and transactions go to the read-write port, and reads go to the
+ * read-only ports. A read may miss a recent write. Where it must not, pass `useMaster: true`, or use the statement-
+ * aware port without `replication`.
  */
 export type Ports = Readonly<{
   host: string;
@@ -25,7 +25,7 @@ export async function withSequelize(
       write: { host, port: String(rw), username: user, password },
       read: ro.map((port) => ({ host, port: String(port), username: user, password })),
     },
-    // A connection that was cut by a failover is thrown away, and the query is tried on another one: reads only, writes say so themselves.
+    // The query is retried on another connection if its node cannot be reached.
     retry: { max: 3, match: [/ECONNREFUSED/, /ETIMEDOUT/] },
   });
   try {

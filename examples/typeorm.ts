@@ -11,7 +11,7 @@ const NOTE = new EntitySchema<Note>({
   },
 });
 
-/** TypeORM with its own replication: writes and transactions at the RW port, reads at the RO ports. */
+/** Uses TypeORM's own replication: writes go to the read-write port, and reads go to the read-only ports. */
 export async function withTypeOrm(ports: Ports): Promise<Readonly<{ written: number; read: number }>> {
   const { host, rw, ro, user, password, database } = ports;
   const at = (port: number) => ({ host, port, username: user, password, database });

@@ -1,4 +1,4 @@
-/** How many connections each address has; as large as the number of connections, which its user bounds. */
+/** Counts connections by address. Its size is bounded by the number of connections, which its owner limits. */
 export class AddressCount {
   readonly #counts = new Map<string, number>();
 

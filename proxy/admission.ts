@@ -12,41 +12,41 @@ import { Wire } from './relay/wire.ts';
 
 const BACKLOG = 4096;
 const KEEPALIVE_MS = 30_000;
-/** Clients that are being told why they are refused; further ones are closed without a word. */
+/** At most this many clients are being sent a refusal at once. Further ones are closed without an error packet. */
 const REFUSING_MAX = 1000;
 
-/** A client that was let in. Call `loggedIn` when it is, and `leave` once it is gone. */
+/** An admitted client. Call `loggedIn` after its login, and `leave` once it is gone. */
 export type Admitted = Readonly<{
   socket: Socket;
   source: HeaderSource;
-  /** What it sent behind its PROXY header. */
+  /** The bytes that followed its PROXY header. */
   early: Buffer | null;
   loggedIn: () => void;
   leave: () => void;
 }>;
 
 export type AdmissionOptions = Readonly<{
-  /** For log lines. */
+  /** The name of the port, for log lines. */
   port: string;
   limits: AdmissionLimits;
-  /** Who sends a PROXY header first, and is believed. */
+  /** Connections from these networks must begin with a PROXY header, which is trusted. */
   headersFrom: Networks;
   clock: Clock;
   log: Logger;
-  /** The socket is paused, and nobody listens to it yet. Returns what closes it at once, should it have to make room. */
+  /** Takes over a paused socket without listeners. Returns a function that closes it, should it have to make room. */
   admit: (client: Admitted) => () => void;
 }>;
 
-type Stranger = Readonly<{ address: string; drop: () => void }>;
+type PendingLogin = Readonly<{ address: string; drop: () => void }>;
 
 export type AdmissionStats = Readonly<{ connections: number; accepted: number; refused: number; addresses: number }>;
 
 /**
- * The listener of one port, and what a client has to pass before it is a connection of that port:
+ * The listener of one port, and the checks that a client must pass before the port serves it.
  *
- *   accepted                            refused (error 1040) ──► Leaving
+ *   accepted                            refused with an error ──► LingeringClose
  *      │                                  ▲          ▲
- *      │ from headersFrom                 │ none     │ too many on the port, or from its address
+ *      │ from headersFrom                 │ none     │ not in allow_from, or too many connections
  *      ├────────────────► PROXY header? ──┘          │
  *      └─────────────────────┴───► address counted ──┴──► admitted
  */
@@ -54,9 +54,9 @@ export class Admission {
   readonly #options: AdmissionOptions;
   readonly #server: Server;
   readonly #counts = new AddressCount();
-  /** Admitted, and not logged in. */
-  readonly #strangers = new ConnectionsBySubnet<Stranger>();
-  readonly #heads = new Set<Socket>();
+  /** The clients that are admitted and have not logged in. */
+  readonly #pendingLogins = new ConnectionsBySubnet<PendingLogin>();
+  readonly #awaitingHeader = new Set<Socket>();
   readonly #refusing = new Set<LingeringClose>();
   #admitted = 0;
   #accepted = 0;
@@ -68,7 +68,7 @@ export class Admission {
   constructor(options: AdmissionOptions) {
     this.#options = options;
     this.#server = createServer(
-      // Half-open: a client that has sent its last request still gets the answer.
+      // With half-open sockets, a client that has closed its side still gets the answer to its last request.
       {
         allowHalfOpen: true,
         pauseOnConnect: true,
@@ -80,7 +80,7 @@ export class Admission {
     );
   }
 
-  /** Binds; the port number it got. Other workers of the node listen on the same one. Rejects with PORT_IN_USE. */
+  /** Binds and returns the port number. The other workers of the node share it. Rejects with PORT_IN_USE. */
   listen(host: string, port: number): Promise<number> {
     const server = this.#server;
     return new Promise((resolve, reject) => {
@@ -95,7 +95,7 @@ export class Admission {
       });
       server.listen({ host, port, backlog: BACKLOG, reusePort: true }, () => {
         server.removeAllListeners('error');
-        // accept() fails when descriptors run out: the client is dropped by the kernel, the listener lives on.
+        // accept() fails when file descriptors run out. The kernel drops that client, and the listener goes on.
         server.on('error', (error) => {
           this.#options.log.error('accept failed', { port: this.#options.port, reason: error.message });
         });
@@ -105,16 +105,16 @@ export class Admission {
     });
   }
 
-  /** Stops listening and ends those that were not let in. Connections are their owners'. */
+  /** Stops listening and closes the sockets that were not admitted. Admitted ones are closed by their owners. */
   close(): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
-    for (const socket of [...this.#heads]) socket.destroy();
-    for (const leaving of [...this.#refusing]) leaving.end();
+    for (const socket of [...this.#awaitingHeader]) socket.destroy();
+    for (const closing of [...this.#refusing]) closing.end();
     return closed;
   }
 
   get stats(): AdmissionStats {
-    const connections = this.#admitted + this.#heads.size;
+    const connections = this.#admitted + this.#awaitingHeader.size;
     return { connections, accepted: this.#accepted, refused: this.#refused, addresses: this.#counts.addresses };
   }
 
@@ -123,7 +123,7 @@ export class Admission {
     const { limits, headersFrom } = this.#options;
     const source = { address: plainAddress(socket.remoteAddress ?? ''), port: socket.remotePort ?? 0 };
     if (!headersFrom.has(source.address)) this.#admit(socket, source, null);
-    else if (this.#heads.size < limits.connectionsMax) this.#readHeader(socket, source);
+    else if (this.#awaitingHeader.size < limits.connectionsMax) this.#readHeader(socket, source);
     else this.#refuseFull(socket);
   }
 
@@ -133,14 +133,15 @@ export class Admission {
   }
 
   /**
-   * Of those who have not logged in the oldest of the largest crowd gives way to who comes from elsewhere, until both have as many. So
-   * one address does not fill the port without a password; and while all wait for a master nobody pushes out his own for nothing.
+   * Makes room on a full port by closing the oldest pending login of the subnet that has the most. So one address
+   * cannot fill the port without a password. A subnet never displaces its own clients, which would gain nothing while
+   * they all wait for a master.
    */
   #makeRoom(address: string): boolean {
-    const crowd = this.#strangers.largest;
-    const [oldest] = crowd;
-    if (oldest === undefined || crowd.size <= this.#strangers.of(address).size + 1) return false;
-    this.#strangers.delete(oldest);
+    const largest = this.#pendingLogins.largest;
+    const [oldest] = largest;
+    if (oldest === undefined || largest.size <= this.#pendingLogins.of(address).size + 1) return false;
+    this.#pendingLogins.delete(oldest);
     oldest.drop();
     return true;
   }
@@ -159,7 +160,7 @@ export class Admission {
       this.#refuse(socket, 'HOST_NOT_ALLOWED', `host '${address}' is not allowed to connect (see [proxy] allow_from)`);
       return;
     }
-    // Else what is full is the port.
+    // If the limit for an address is not the lower one, the error should name the limit of the port.
     const bounded = limits.addressConnectionsMax < limits.connectionsMax;
     if (bounded && this.#counts.of(address) >= limits.addressConnectionsMax) {
       const most = limits.addressConnectionsMax;
@@ -167,7 +168,7 @@ export class Admission {
       this.#refuse(socket, 'TOO_MANY_CONNECTIONS', reason);
       return;
     }
-    if (this.#admitted + this.#heads.size >= limits.connectionsMax && !this.#makeRoom(address)) {
+    if (this.#admitted + this.#awaitingHeader.size >= limits.connectionsMax && !this.#makeRoom(address)) {
       this.#refuseFull(socket);
       return;
     }
@@ -175,9 +176,9 @@ export class Admission {
     this.#admitted += 1;
     let here = true;
     let drop = (): void => {};
-    const stranger = { address, drop: () => drop() };
-    this.#strangers.add(stranger);
-    const loggedIn = (): void => this.#strangers.delete(stranger);
+    const pending = { address, drop: () => drop() };
+    this.#pendingLogins.add(pending);
+    const loggedIn = (): void => this.#pendingLogins.delete(pending);
     const leave = (): void => {
       if (!here) return;
       here = false;
@@ -188,14 +189,14 @@ export class Admission {
     drop = admit({ socket, source, early, loggedIn, leave });
   }
 
-  /** From a load balancer the header comes first; until then nothing is known of the client, and no server is asked. */
+  /** A load balancer sends the header first. Until then the client is unknown, and no server is contacted. */
   #readHeader(socket: Socket, peer: HeaderSource): void {
     const { clock, limits } = this.#options;
     let bytes = Buffer.alloc(0);
     const over = (): boolean => {
       cancel();
       socket.removeAllListeners();
-      return this.#heads.delete(socket);
+      return this.#awaitingHeader.delete(socket);
     };
     const bad = (what: string): void => {
       if (!over()) return;
@@ -204,7 +205,7 @@ export class Admission {
       this.#refuse(socket, 'BAD_HEADER', `${whence}, and its PROXY header is missing: ${what}`);
     };
     const cancel = clock.after(limits.handshakeMs, () => bad(`none within handshake_ms = ${limits.handshakeMs}`));
-    this.#heads.add(socket);
+    this.#awaitingHeader.add(socket);
     socket.on('error', () => {});
     socket.on('close', over);
     socket.on('end', () => over() && socket.destroy());
@@ -229,13 +230,13 @@ export class Admission {
     }
     const wire = new Wire(socket);
     wire.start(REFUSED_BYTES);
-    const leaving: LingeringClose = new LingeringClose(wire, this.#options.clock, encodeRefusal(code, reason), () => {
-      this.#refusing.delete(leaving);
+    const closing: LingeringClose = new LingeringClose(wire, this.#options.clock, encodeRefusal(code, reason), () => {
+      this.#refusing.delete(closing);
     });
-    this.#refusing.add(leaving);
+    this.#refusing.add(closing);
   }
 
-  /** At most one line a second: whoever connects decides how often there is something to say. */
+  /** Logs at most one line a second, because clients decide how often this is called. */
   #warn(message: string, fields: Readonly<Record<string, unknown>>): void {
     const now = this.#options.clock.now();
     if (now - this.#warnedAt < 1000) return;
@@ -244,5 +245,5 @@ export class Admission {
   }
 }
 
-/** What refused clients still send is read into it, and looked at by nobody. */
+/** Whatever refused clients still send is read into this buffer and ignored. */
 const REFUSED_BYTES = Buffer.allocUnsafeSlow(16 * 1024);

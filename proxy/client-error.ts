@@ -1,7 +1,8 @@
+/** The error packets that the proxy itself sends to clients. */
 import { encodePacket } from '../mysql/protocol/packet.ts';
 import { encodeErr } from '../mysql/protocol/result.ts';
 
-/** Why a client is sent away. */
+/** Why a client is refused before its login. */
 export type RefusalCode =
   | 'NO_MASTER'
   | 'NO_SLAVE'
@@ -12,9 +13,9 @@ export type RefusalCode =
   | 'HOST_NOT_ALLOWED';
 
 /**
- * 1053 (server shutdown in progress): drivers and pools count it as a lost connection that may be tried again. Not 1053, though
- * it is the apter text: MariaDB's client library takes no 2xxx number from a server ("malformed packet"). 1040 is mysqld's
- * own "Too many connections", 1043 its "Bad handshake".
+ * Drivers and pools treat 1053 (server shutdown in progress) as a lost connection that may be retried. A client error
+ * number (2xxx) would fit better, but MariaDB's client library rejects those from a server as malformed. The others are
+ * mysqld's own numbers for the same situations.
  */
 const ERRNO: Readonly<Record<RefusalCode, number>> = {
   NO_MASTER: 1053,
@@ -26,7 +27,7 @@ const ERRNO: Readonly<Record<RefusalCode, number>> = {
   HOST_NOT_ALLOWED: 1130,
 };
 
-/** Class 08 tells drivers that the connection, not the statement, failed. */
+/** SQLSTATE class 08 tells drivers that the connection has failed, and not only the statement. */
 const SESSION_OVER = { errno: 1053, sqlState: '08S01' } as const;
 
 /** libmysqlclient keeps 511 bytes of a message. */
@@ -38,8 +39,8 @@ function clip(message: string): Buffer {
 }
 
 /**
- * The first and only packet of a connection: sequence 0, and no SQL state, as mysqld sends its "Too many connections"
- * (before the handshake a client is not known to understand one and would show it as text). Checked on 9.7.4.
+ * Encodes the first and only packet of a connection. Like mysqld's "Too many connections", it has sequence 0 and no
+ * SQLSTATE, which a client would show as part of the message before the handshake.
  */
 export function encodeRefusal(code: RefusalCode, reason: string): Buffer {
   return encodePacket(encodeEarlyError(ERRNO[code], reason), 0);
@@ -50,14 +51,17 @@ export function encodeEarlyError(errno: number, reason: string): Buffer {
   return Buffer.concat([Buffer.from([0xff, errno & 0xff, errno >> 8]), clip(`phxsql: ${reason}`)]);
 }
 
-/** For an idle session about to be closed. Sequence 0, as mysqld sends its idle timeout (4031) between two commands. */
+/**
+ * Encodes the error for an idle session that is about to be closed. It has sequence 0, like the idle timeout (4031)
+ * that mysqld sends between two commands.
+ */
 export function encodeSessionOver(reason: string): Buffer {
   return encodePacket(encodeErr({ ...SESSION_OVER, message: clip(`phxsql: session closed: ${reason}`).toString() }), 0);
 }
 
 /**
- * The login was not complete in time. Sequence 2: a client that comes to it after all has sent its answer to the greeting as
- * packet 1. 1159 is mysqld's "Got timeout reading communication packets".
+ * Encodes the error for a login that took too long. It has sequence 2, because a slow client sends its handshake
+ * response as packet 1 before it reads this. 1159 is mysqld's "Got timeout reading communication packets".
  */
 export function encodeLoginTimeOut(reason: string): Buffer {
   return encodePacket(encodeErr({ errno: 1159, sqlState: '08S01', message: clip(`phxsql: ${reason}`).toString() }), 2);

@@ -1,33 +1,33 @@
-/** Who is let in at all. Times in milliseconds. */
+/** The limits that decide whether a client is admitted. Times are in milliseconds. */
 export type AdmissionLimits = Readonly<{
-  /** Connections per port of this worker, waiting ones included; one more is refused with error 1040. */
+  /** The connections per port and worker, including waiting ones. One more is refused with error 1040. */
   connectionsMax: number;
-  /** Of these, from one address (behind a load balancer that sends PROXY headers: the client's). */
+  /** How many of these may come from one address. A PROXY header supplies the address of the client. */
   addressConnectionsMax: number;
-  /** From the server's greeting until the client has logged in; and from accept until the PROXY header where one is due. */
+  /** The time from the greeting to the end of the login, and from accept to a required PROXY header. */
   handshakeMs: number;
   /** The networks from which clients may connect. An empty list allows every address. */
   allowFrom: readonly string[];
 }>;
 
-/** Bounds of one proxy worker. Times in milliseconds. */
+/** The limits of one proxy worker. Times are in milliseconds. */
 export type ProxyLimits = AdmissionLimits &
   Readonly<{
-    /** Of one address, over all ports: connections that have a server's session and have not logged in. */
+    /** How many connections of one address, on all ports together, may have reached a server without logging in. */
     addressLoginsMax: number;
-    /** Connections per port that wait for a server to be there. */
+    /** How many connections per port may wait for a server. */
     waitingMax: number;
-    /** How long a read-write connection waits for a master; clients themselves commonly give up at 10 s. */
+    /** How long a read-write connection waits for a master. Clients commonly give up after 10 s. */
     writeWaitMs: number;
-    /** How long a read-only connection waits for a healthy slave. */
+    /** How long a read-only connection waits for a healthy replica. */
     readWaitMs: number;
-    /** One attempt to connect to a mysqld. */
+    /** The timeout of one attempt to connect to a mysqld. */
     backendConnectMs: number;
-    /** From accept, while a mysqld has accepted but not greeted yet. */
+    /** How long after accept a client still waits for a mysqld that has accepted the connection but not greeted. */
     greetingMs: number;
-    /** A slave further behind gets no new connections. */
+    /** A replica that lags more than this gets no new connections. */
     lagMsMax: number;
-    /** Read-write sessions are closed, idle or not, this long after the lease bound passed without any news. */
+    /** Read-write sessions, even idle ones, are closed this long after the lease has run out without a renewal. */
     leaseLostMs: number;
     /** The read-only port chooses a replica by the client's address instead of by the fewest connections. */
     replicaByAddress?: boolean;

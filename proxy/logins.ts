@@ -2,20 +2,21 @@ import type { Clock } from '../base/ports.ts';
 import { AddressCount } from './address-count.ts';
 
 /**
- * Connections that have a server's session and have not logged in, by the client's address: mysqld has only so many for all, and
- * cannot tell a client that is slow from one that will never say who it is. Beyond the bound an address waits for its own.
+ * Limits, for each client address, the connections that have reached a server and not logged in. mysqld has a fixed
+ * number of connections and cannot tell a slow client from one that will never log in. A client beyond the limit waits
+ * for a slot of its own address.
  */
 export class Logins {
   readonly #limits: Readonly<{ addressLoginsMax: number }>;
   readonly #counts = new AddressCount();
-  /** In the order they came. */
+  /** The waiting clients of each address, in the order of their arrival. */
   readonly #waiting = new Map<string, Set<() => void>>();
 
   constructor(limits: Readonly<{ addressLoginsMax: number }>) {
     this.#limits = limits;
   }
 
-  /** False: `address` has as many as it may. After true, end() once it has logged in or is gone. */
+  /** Takes a slot, or returns false if `address` has none left. Call end() after the login or the disconnect. */
   begin(address: string): boolean {
     if (this.#counts.of(address) >= this.#limits.addressLoginsMax) return false;
     this.#counts.add(address);
@@ -49,7 +50,7 @@ export class Logins {
     next();
   }
 
-  /** Calls `turn` once, when one of that address is over; returns how to give up. */
+  /** Calls `turn` once, when a slot of that address comes free. Returns a function that stops waiting. */
   wait(address: string, turn: () => void): () => void {
     const waiting = this.#waiting.get(address) ?? new Set();
     this.#waiting.set(address, waiting.add(turn));
@@ -61,7 +62,7 @@ export class Logins {
     if (waiting?.delete(turn) === true && waiting.size === 0) this.#waiting.delete(address);
   }
 
-  /** What a client hears that has waited in vain. */
+  /** The error message for a client that has waited in vain. */
   refusal(address: string): string {
     const most = this.#limits.addressLoginsMax;
     return `${most} connections from ${address} have not logged in yet (max_logins_per_address)`;

@@ -4,8 +4,8 @@ import type { LookupFunction } from 'node:net';
 type Ask = (host: string, done: (error: Error | null, found: readonly LookupAddress[]) => void) => void;
 
 /**
- * Names of hosts, remembered: who has been found before is not waited for again, as the resolver may be gone with the host that failed.
- * Each use asks anew in the background, so that a host that moved is missed once at most.
+ * Caches the addresses of host names. A known name never waits for the resolver, which may have failed together with a
+ * host. Each use refreshes the entry in the background, so a host that has moved is missed at most once.
  */
 export function remembering(ask: Ask): LookupFunction {
   const known = new Map<string, readonly LookupAddress[]>();
@@ -36,5 +36,5 @@ export function remembering(ask: Ask): LookupFunction {
   };
 }
 
-/** One for all connections of a process. */
+/** All connections of a process share this cache. */
 export const lookup = remembering((host, done) => resolve(host, { all: true }, done));

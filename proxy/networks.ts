@@ -5,12 +5,12 @@ type Family = 'ipv4' | 'ipv6';
 const familyOf = (address: string): Family | null =>
   ({ 0: null, 4: 'ipv4', 6: 'ipv6' })[isIP(address)] as Family | null;
 
-/** Addresses as an administrator writes them: `10.0.0.0/8`, `2001:db8::/32`, `192.0.2.7`. Asked with plain addresses. */
+/** A list of networks as an administrator writes them: `10.0.0.0/8`, `2001:db8::/32`, `192.0.2.7`. */
 export class Networks {
   readonly #list = new BlockList();
   readonly empty: boolean;
 
-  /** @throws PhxError CONFIG_INVALID naming the one that is neither an address nor a network. */
+  /** Throws CONFIG_INVALID for an entry that is neither an address nor a network. */
   constructor(networks: readonly string[]) {
     this.empty = networks.length === 0;
     for (const text of networks) {
@@ -22,14 +22,14 @@ export class Networks {
     }
   }
 
-  /** `address`: of plainAddress. What is no address is in no network. */
+  /** `address` must have passed through plainAddress. Returns false for text that is not an address. */
   has(address: string): boolean {
     const family = familyOf(address);
     return !this.empty && family !== null && this.#list.check(address, family);
   }
 }
 
-/** Why this is no network, in words; null if it is one. */
+/** Returns why `text` is not a network, or null if it is one. */
 export function networkFault(text: string): string | null {
   const [address = '', bits, ...more] = text.split('/');
   const family = familyOf(address);

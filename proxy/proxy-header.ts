@@ -3,15 +3,16 @@ import { plainAddress } from '../base/connections-by-subnet.ts';
 import { isLoopback } from '../base/topology.ts';
 
 /**
- * The header a load balancer puts before a client's first byte: HAProxy's "The PROXY protocol" (proxy-protocol.txt), both versions.
+ * Reads and writes the header that a load balancer puts before a client's first byte, in both versions of HAProxy's
+ * "The PROXY protocol" (proxy-protocol.txt).
  *
  *   v1   PROXY TCP4 192.0.2.7 192.0.2.1 51000 3306\r\n      or PROXY UNKNOWN ...\r\n; at most 107 bytes
  *   v2   signature (12) | version 2, command | family, protocol | length u16 | addresses | TLVs
  */
 export type HeaderResult =
-  /** A beginning of a header: more bytes are needed. */
+  /** The header is not complete yet. */
   | Readonly<{ kind: 'more' }>
-  /** The first `length` bytes; `source` is null where it is the load balancer itself that speaks (health checks), or does not know. */
+  /** The header is the first `length` bytes. `source` is null for a health check or an unknown client. */
   | Readonly<{ kind: 'header'; length: number; source: HeaderSource | null }>
   | Readonly<{ kind: 'invalid'; reason: string }>;
 
@@ -21,13 +22,13 @@ const V1_BYTES_MAX = 107;
 const V1_START = Buffer.from('PROXY ');
 const V2_SIGNATURE = Buffer.from([0x0d, 0x0a, 0x0d, 0x0a, 0x00, 0x0d, 0x0a, 0x51, 0x55, 0x49, 0x54, 0x0a]);
 const V2_FIXED_BYTES = 16;
-/** TLVs included (certificate fields, authority); the length field would allow 64 KiB. */
+/** This limit includes TLVs, such as certificate fields. The length field would allow 64 KiB. */
 const V2_BYTES_MAX = 4096;
 
 const MORE: HeaderResult = { kind: 'more' };
 const invalid = (reason: string): HeaderResult => ({ kind: 'invalid', reason });
 
-/** Pure: given everything a connection has sent so far, its header. */
+/** Parses the header from everything that a connection has sent so far. */
 export function parseProxyHeader(bytes: Buffer): HeaderResult {
   if (isStartOf(bytes, V2_SIGNATURE)) return parseV2(bytes);
   if (isStartOf(bytes, V1_START)) return parseV1(bytes);
@@ -76,19 +77,19 @@ function parseV2(bytes: Buffer): HeaderResult {
 
 const MAPPED_V4 = Buffer.from('00000000000000000000ffff', 'hex');
 
-/** As sockets write it: the longest run of zero groups left out (RFC 5952); a mapped IPv4 address is that one. */
+/** Formats an address as sockets do (RFC 5952). A mapped IPv4 address becomes plain IPv4. */
 function ipv6Text(raw: Buffer): string {
   if (raw.subarray(0, 12).equals(MAPPED_V4)) return raw.subarray(12).join('.');
   const groups = Array.from({ length: 8 }, (_, i) => raw.readUInt16BE(2 * i).toString(16));
   return new URL(`http://[${groups.join(':')}]`).hostname.slice(1, -1);
 }
 
-/** "Take the addresses of the connection." */
+/** This header tells the receiver to use the addresses of the connection itself. */
 const LOCAL = Buffer.concat([V2_SIGNATURE, Buffer.from([0x20, 0, 0, 0])]);
 
 /**
- * What a server that takes it is told of a client, over a socket that is connected to it. Of a client on loopback nothing: Percona
- * Server refuses whoever says so, as accounts of localhost are trusted more.
+ * Returns the header that tells the connected `server` about a client. It names no client on loopback, because Percona
+ * Server refuses such a header: accounts of localhost are trusted more.
  */
 export function headerFor(client: HeaderSource, server: Socket): Buffer {
   if (isLoopback(client.address)) return LOCAL;
@@ -98,7 +99,7 @@ export function headerFor(client: HeaderSource, server: Socket): Buffer {
   });
 }
 
-/** Version 2; of addresses of two families it says nothing. */
+/** Encodes a header of version 2. It carries no addresses if the two belong to different families. */
 export function encodeProxyHeader(source: HeaderSource, destination: HeaderSource): Buffer {
   const family = isIP(source.address);
   if (family === 0 || family !== isIP(destination.address)) return LOCAL;

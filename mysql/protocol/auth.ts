@@ -1,17 +1,17 @@
 import { createHash, timingSafeEqual } from 'node:crypto';
 
-/** Authentication plugins this code speaks. */
+/** The arithmetic of MySQL's password plugins. These are the plugins whose hashes it knows. */
 export const AUTH_PLUGIN = {
   CACHING_SHA2: 'caching_sha2_password',
   NATIVE: 'mysql_native_password',
   SHA256: 'sha256_password',
 } as const;
 
-/** Second byte of an auth-more-data packet of caching_sha2_password. */
+/** In caching_sha2_password, the server sends this byte when it has accepted the scramble from its cache. */
 export const FAST_AUTH_OK = 3;
-/** What a client without TLS answers to FULL_AUTH: it wants the server's RSA key first. */
+/** A client without TLS answers FULL_AUTH with this byte to ask for the server's RSA key. */
 export const REQUEST_PUBLIC_KEY = 2;
-/** The server wants the password itself: over TLS or a local socket as clear text. */
+/** The server asks for the password itself. Over TLS or a local socket it is sent in clear text. */
 export const FULL_AUTH = 4;
 
 const sha = (algorithm: 'sha1' | 'sha256', ...parts: readonly (Uint8Array | string)[]): Buffer => {
@@ -22,7 +22,7 @@ const sha = (algorithm: 'sha1' | 'sha256', ...parts: readonly (Uint8Array | stri
 
 const xor = (a: Buffer, b: Buffer): Buffer => Buffer.from(a.map((byte, i) => byte ^ b[i]!));
 
-/** SHA1(password) xor SHA1(nonce, SHA1(SHA1(password))); empty for an empty password. `nonce` has 20 bytes. */
+/** Returns SHA1(password) xor SHA1(nonce, SHA1(SHA1(password))), or no bytes for an empty password. */
 export function scrambleNative(password: string | Uint8Array, nonce: Uint8Array): Buffer {
   if (password.length === 0) return Buffer.alloc(0);
   return scrambleNativeSha1(sha('sha1', password), nonce);
@@ -40,14 +40,14 @@ export function recoverNative(stage2: Uint8Array, nonce: Uint8Array, response: U
   return sameBytes(stage2, sha('sha1', stage1)) ? stage1 : null;
 }
 
-/** SHA256(password) xor SHA256(SHA256(SHA256(password)), nonce); empty for an empty password. `nonce` has 20 bytes. */
+/** Returns SHA256(password) xor SHA256(SHA256(SHA256(password)), nonce), or no bytes for an empty password. */
 export function scrambleCachingSha2(password: string | Uint8Array, nonce: Uint8Array): Buffer {
   if (password.length === 0) return Buffer.alloc(0);
   const once = sha('sha256', password);
   return xor(once, sha('sha256', sha('sha256', once), nonce));
 }
 
-/** Whether `response` proves knowledge of `password`; takes as long for a wrong answer as for a right one. */
+/** Says whether `response` proves that the client knows `password`. The comparison takes constant time. */
 export function verifyCachingSha2(password: string, nonce: Uint8Array, response: Uint8Array): boolean {
   return sameBytes(scrambleCachingSha2(password, nonce), response);
 }
@@ -57,8 +57,8 @@ export function verifyNative(password: string, nonce: Uint8Array, response: Uint
 }
 
 /**
- * SHA256(password) out of a response, given SHA256(SHA256(password)) as a server keeps it; null if the response does not fit.
- * Who holds the result can answer any other nonce.
+ * Extracts SHA256(password) from a response, given the SHA256(SHA256(password)) that a server keeps. Returns null if
+ * the response does not fit. The result is secret, because it can answer any other nonce.
  */
 export function recoverCachingSha2(stage2: Uint8Array, nonce: Uint8Array, response: Uint8Array): Buffer | null {
   if (response.length !== stage2.length) return null;
@@ -66,12 +66,12 @@ export function recoverCachingSha2(stage2: Uint8Array, nonce: Uint8Array, respon
   return sameBytes(stage2, sha('sha256', stage1)) ? stage1 : null;
 }
 
-/** The answer to FULL_AUTH where the channel is private (TLS or a local socket). */
+/** Encodes the answer to FULL_AUTH for a private channel: TLS or a local socket. */
 export function clearPassword(password: string | Uint8Array): Buffer {
   return Buffer.concat([Buffer.from(password), Buffer.from([0])]);
 }
 
-/** What RSA encrypts, and what it gives back: the clear password xor the nonce, over and over. */
+/** XORs a password with the repeated nonce, as is done before RSA encrypts it. A second call undoes it. */
 export function maskPassword(clear: Uint8Array, nonce: Uint8Array): Buffer {
   return Buffer.from(clear).map((byte, i) => byte ^ nonce[i % nonce.length]!) as Buffer;
 }

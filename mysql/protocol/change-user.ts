@@ -3,7 +3,7 @@ import { CAPABILITY, hasCapability } from './capabilities.ts';
 import { COMMAND } from './command.ts';
 import { type RawNames, rawNamesOf, readAttributes, readName } from './handshake.ts';
 
-/** COM_CHANGE_USER: another login on the connection there is. */
+/** COM_CHANGE_USER starts a new login on an open connection. */
 export type ChangeUser = Readonly<{
   user: string;
   authResponse: Buffer;

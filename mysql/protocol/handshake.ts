@@ -1,9 +1,10 @@
+/** Encodes and parses the packets of a login. */
 import { PhxError } from '../../base/errors.ts';
 import { ByteReader } from '../byte-reader.ts';
 import { cstring, encodeLenencBytes, u16le, u32le } from '../lenenc.ts';
 import { CAPABILITY, hasCapability } from './capabilities.ts';
 
-/** First packet of a connection, server to client (protocol 10). */
+/** The greeting, which a server sends as the first packet of a connection (protocol 10). */
 export type Handshake = Readonly<{
   serverVersion: string;
   connectionId: number;
@@ -27,9 +28,9 @@ export type HandshakeResponse = Readonly<{
   attributes?: Readonly<Record<string, string>>;
   capabilities: number;
   charset: number;
-  /** Largest packet the client takes, bytes. */
+  /** The size of the largest packet that the client accepts, in bytes. */
   maxPacket: number;
-  /** With ZSTD_COMPRESSION_ALGORITHM: 1 to 22. */
+  /** The level, from 1 to 22, if the client asks for ZSTD_COMPRESSION_ALGORITHM. */
   zstdLevel?: number;
   /** Present only if the names are not UTF-8, in which case `user` and `database` have lost some characters. */
   rawNames?: RawNames | undefined;
@@ -70,7 +71,7 @@ export function encodeHandshake(handshake: Handshake): Buffer {
   ]);
 }
 
-/** Throws MYSQL_PROTOCOL. A server that refuses the connection sends an ERR packet instead: see result.ts, isErr. */
+/** Throws MYSQL_PROTOCOL. A server that refuses the connection sends an ERR instead, so check isErr first. */
 export function parseHandshake(payload: Uint8Array): Handshake {
   const reader = new ByteReader(payload, 'handshake');
   const version = reader.u8();
@@ -94,15 +95,15 @@ export function parseHandshake(payload: Uint8Array): Handshake {
   return { serverVersion, connectionId, scramble, authPlugin, capabilities, charset, status };
 }
 
-/** Whether the client's first packet asks for TLS: the fixed head of a response with the SSL flag, and nothing else. */
+/** Says whether a packet asks for TLS. Such a packet is only the fixed head of a response, with the SSL flag. */
 export function isSslRequest(payload: Uint8Array): boolean {
   if (payload.length !== SSL_REQUEST_BYTES) return false;
   return hasCapability(new ByteReader(payload, 'TLS request').u32(), CAPABILITY.SSL | CAPABILITY.PROTOCOL_41);
 }
 
 /**
- * The TLS request that goes before `response`: its fixed head. A server goes by the flags of the request, and reads the response by them:
- * with others it would take the database for the plugin.
+ * Returns the TLS request that precedes `response`, which is its fixed head. The server parses the response by the
+ * flags of the request, so with other flags it would mistake the database for the plugin.
  */
 export const sslRequestOf = (response: Buffer): Buffer => response.subarray(0, SSL_REQUEST_BYTES);
 
@@ -200,7 +201,7 @@ export function parseHandshakeResponse(payload: Uint8Array): HandshakeResponse {
   };
 }
 
-/** Connection attributes: (lenenc key | lenenc value)*. */
+/** Parses connection attributes: (lenenc key | lenenc value)*. */
 export function readAttributes(bytes: Uint8Array): Readonly<Record<string, string>> {
   const attributes: Record<string, string> = Object.create(null) as Record<string, string>;
   const pairs = new ByteReader(bytes, 'connection attributes');

@@ -1,21 +1,21 @@
 import { plainAddress } from '../../../base/connections-by-subnet.ts';
 import { Networks } from '../../networks.ts';
 
-/** From where an account may connect; `user` '*' stands for every account that has no entry of its own. */
+/** Says from where a user may connect. The user '*' stands for every user without a rule of its own. */
 export type AccessRule = Readonly<{ user: string; allow: readonly string[]; deny: readonly string[] }>;
 
-/** Which addresses an account may come from. Denied wins over allowed; without `allow` every address is. */
+/** Applies the rules of [[split.access]]. `deny` wins over `allow`, and an empty `allow` allows every address. */
 export class Access {
   readonly #byUser: ReadonlyMap<string, Readonly<{ allow: Networks; deny: Networks }>>;
 
-  /** Throws CONFIG_INVALID for what is no network. */
+  /** Throws CONFIG_INVALID for an entry that is not a network. */
   constructor(rules: readonly AccessRule[]) {
     this.#byUser = new Map(
       rules.map(({ user, allow, deny }) => [user, { allow: new Networks(allow), deny: new Networks(deny) }]),
     );
   }
 
-  /** `address` as a socket or a PROXY header says it. */
+  /** `address` comes from a socket or a PROXY header. */
   mayConnect(user: string, address: string): boolean {
     const networks = this.#byUser.get(user) ?? this.#byUser.get('*');
     if (networks === undefined) return true;

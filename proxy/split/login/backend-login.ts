@@ -28,7 +28,7 @@ export type BackendLoginOptions = Readonly<{
   capabilities: number;
   charset: number;
   attributes: Readonly<Record<string, string>>;
-  /** TLS: the password may go as it is. */
+  /** The connection uses TLS, so the password may be sent in clear text. */
   secure: boolean;
 }>;
 
@@ -41,10 +41,10 @@ export type BackendLoginStep =
 
 const PACKET_BYTES_MAX = 0x4000_0000;
 const CLEAR_PLUGIN = 'mysql_clear_password';
-/** How sha256_password asks for the key; caching_sha2_password has another number. */
+/** sha256_password asks for the RSA key with this byte. caching_sha2_password uses another one. */
 const SHA256_REQUEST_PUBLIC_KEY = 1;
 
-/** The client's side of a login, with the password at hand: any plugin that goes by a password. Pure. */
+/** Plays the client in a login at a server, with any plugin that uses a password. It does no I/O. */
 export class BackendLogin {
   readonly #options: BackendLoginOptions;
   #plugin: string;
@@ -58,7 +58,7 @@ export class BackendLogin {
     this.#nonce = options.greeting.scramble;
   }
 
-  /** The handshake response. */
+  /** Returns the handshake response. */
   first(): Buffer {
     const { credentials, database, capabilities, charset, attributes } = this.#options;
     const native = this.#plugin === AUTH_PLUGIN.NATIVE || credentials.passwordIsSha1 === true;
@@ -94,7 +94,10 @@ export class BackendLogin {
     }
     if (isAuthMoreData(payload)) return this.#more(parseAuthMoreData(payload));
     const what = payload[0] === 0x02 ? 'a second factor' : `packet ${payload.subarray(0, 4).toString('hex')}`;
-    return { kind: 'unable', why: `the server asks for ${what}, which this port cannot give` };
+    return {
+      kind: 'unable',
+      why: `the server asks for ${what}, which this port cannot supply; use the read-write or the read-only port`,
+    };
   }
 
   #scramble(): Buffer {
@@ -126,7 +129,10 @@ export class BackendLogin {
           why: `${this.#plugin} sends passwords in the clear, and there is no TLS to the server`,
         };
       default:
-        return { kind: 'unable', why: `the account's plugin ${this.#plugin.slice(0, 64)} does not go by a password` };
+        return {
+          kind: 'unable',
+          why: `the account's plugin ${this.#plugin.slice(0, 64)} does not use a password; use the read-write or the read-only port`,
+        };
     }
   }
 
@@ -144,7 +150,7 @@ export class BackendLogin {
         payload: publicEncrypt(key, maskPassword(clearPassword(credentials.password), this.#nonce)),
       };
     } catch {
-      return { kind: 'unable', why: 'the server sent a public key that is none' };
+      return { kind: 'unable', why: 'the server sent an invalid public key' };
     }
   }
 }

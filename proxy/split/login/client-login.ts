@@ -7,29 +7,29 @@ import {
 } from '../../../mysql/protocol/auth.ts';
 import { encodeAuthMoreData, encodeAuthSwitch } from '../../../mysql/protocol/handshake.ts';
 
-/** What the exchange needs of its surroundings. */
+/** What the exchange needs from its connection and its port. */
 export type ClientLoginOptions = Readonly<{
-  /** 20 bytes, of the handshake or the auth switch. */
+  /** The 20 bytes that were sent in the greeting or the auth switch. */
   nonce: Buffer;
-  /** Nobody else reads the connection: TLS. */
+  /** The connection uses TLS. */
   secure: boolean;
   recall: (nonce: Uint8Array, response: Uint8Array) => Buffer | null;
   rsa: Readonly<{
     publicKeyPem: () => Promise<string>;
-    /** RSA-OAEP; null if it is not for our key. */
+    /** Decrypts RSA-OAEP. Returns null if the bytes were not encrypted with the key of this port. */
     decrypt: (bytes: Uint8Array) => Promise<Buffer | null>;
   }>;
 }>;
 
 export type LoginStep =
   | Readonly<{ kind: 'send'; payload: Buffer }>
-  /** `last` is to be sent once nothing else is in the way of it: "fast auth ok" goes before the server's OK. */
+  /** `last` is the packet "fast auth ok", which must be sent directly before the OK. */
   | Readonly<{ kind: 'password'; password: Buffer; last: Buffer | null }>
   | Readonly<{ kind: 'refused'; why: string }>;
 
 /**
- * The server's side of caching_sha2_password towards a client: it always ends with the password itself, which this port needs for the
- * session's second server and for the next master. Manual: 8.4.1.2; source: sql/auth/sha2_password.cc.
+ * Plays the server in caching_sha2_password. The exchange always ends with the password itself, which the port needs
+ * for the session's replica and for the next master. MySQL's version is in sql/auth/sha2_password.cc.
  *
  *   response ─ of another plugin ─► switch ─┐
  *      │                                    ▼
@@ -57,7 +57,7 @@ export class ClientLogin {
     return { kind: 'send', payload: encodeAuthSwitch({ plugin: AUTH_PLUGIN.CACHING_SHA2, scramble: nonce }) };
   }
 
-  /** With the client's next packet. */
+  /** Takes the client's next packet. */
   async next(payload: Buffer): Promise<LoginStep> {
     const { nonce, secure, rsa } = this.#options;
     if (this.#stage === 'response') return this.#respond(payload);
@@ -68,7 +68,10 @@ export class ClientLogin {
     }
     const masked = await rsa.decrypt(payload);
     if (masked === null)
-      return { kind: 'refused', why: 'the password did not come encrypted with the key of this port' };
+      return {
+        kind: 'refused',
+        why: 'the password is not encrypted with the RSA key of this port; use TLS, or let the client fetch the key',
+      };
     return this.#clear(maskPassword(masked, nonce));
   }
 
@@ -83,10 +86,11 @@ export class ClientLogin {
     return { kind: 'send', payload: encodeAuthMoreData(FULL_AUTH) };
   }
 
-  /** The clear password ends with a NUL. */
+  /** A password in clear text ends with a NUL byte. */
   #clear(bytes: Buffer): LoginStep {
     const end = bytes.indexOf(0);
-    if (end < 0 || end !== bytes.length - 1) return { kind: 'refused', why: 'the password has no end, or one inside' };
+    if (end < 0 || end !== bytes.length - 1)
+      return { kind: 'refused', why: 'the password must end with a NUL byte and contain no other' };
     return { kind: 'password', password: Buffer.from(bytes.subarray(0, end)), last: null };
   }
 }

@@ -19,8 +19,8 @@ import { authenticate, LoginExchange } from './authenticate.ts';
 import { LOGIN_ERROR } from './login-errors.ts';
 
 /**
- * What of a server's capabilities clients are offered. Not: a second factor (this port ends the connection), metadata left out on
- * demand (answers would have to be read otherwise).
+ * The capabilities of a server that clients are offered. Two are left out: the port cannot pass on a second factor, and
+ * it cannot parse results without metadata.
  */
 const OFFERED =
   (CAPABILITY.LONG_PASSWORD |
@@ -52,7 +52,7 @@ const OFFERED =
     CAPABILITY.QUERY_ATTRIBUTES) >>>
   0;
 
-/** Of what a client has negotiated, what a server is to know; what this port needs of servers is added. */
+/** The client's capabilities that are passed on to servers. NEEDED adds those that the port itself needs. */
 const PASSED_ON =
   OFFERED &
   ~(
@@ -68,12 +68,12 @@ const NEEDED = CAPABILITY.SESSION_TRACK | CAPABILITY.DEPRECATE_EOF | CAPABILITY.
 
 export type Greeted = Readonly<{
   identity: Identity;
-  /** As negotiated with the client. */
+  /** The capabilities that were negotiated with the client. */
   capabilities: number;
   database: string;
-  /** From behind the OK on; null: as before. */
+  /** The compression that starts after the OK. Null leaves the connection as it is. */
   compression: Compression | null;
-  /** Goes before the OK; then its sequence. */
+  /** A packet that must precede the OK. `sequence` is the number of the first packet still to be sent. */
   last: Buffer | null;
   sequence: number;
 }>;
@@ -110,7 +110,11 @@ export function greet(
       throw exchange.refusal(LOGIN_ERROR.MALFORMED_PACKET, 'HY000', why);
     }
     if (host.requireTls && !channel.secure) {
-      throw exchange.refusal(LOGIN_ERROR.INSECURE_TRANSPORT, 'HY000', 'this port takes no connections without TLS');
+      throw exchange.refusal(
+        LOGIN_ERROR.INSECURE_TRANSPORT,
+        'HY000',
+        'this port requires TLS (see [split] require_tls)',
+      );
     }
     const canSwitch = hasCapability(capabilities, CAPABILITY.PLUGIN_AUTH);
     const { credentials, last } = await authenticate(exchange, host, {
@@ -187,7 +191,10 @@ export function serverCapabilities(capabilities: number): number {
   return ((capabilities & PASSED_ON) | NEEDED) >>> 0;
 }
 
-/** The client's own, and where it comes from: the server sees only this proxy. Ours first, as the server cuts what is too long. */
+/**
+ * Adds the address of the client to its attributes, because the server sees only the proxy. The added ones come first,
+ * because the server truncates a long list.
+ */
 function attributesFor(
   attributes: Readonly<Record<string, string>>,
   client: Readonly<{ address: string; port: number }>,
@@ -197,7 +204,7 @@ function attributesFor(
   return { ...ours, ...attributes, ...ours };
 }
 
-/** 20 bytes, none of them 0 or a dollar sign. */
+/** Returns 20 random bytes. As in mysqld, none is 0 or a dollar sign. */
 function newNonce(host: SplitHost): Buffer {
   return Buffer.from(
     host

@@ -3,12 +3,12 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import { promisify } from 'node:util';
 import { makeSelfSigned } from './self-signed.ts';
 
-/** The port's own certificate and key, as they are now: they may be rotated while it runs. */
+/** Returns the current certificate and key of the port. They may be rotated while it runs. */
 export type PortCertificate = () => SecureContext;
 
 /**
- * What clients hand over passwords under: the certificate of TLS, and the RSA key for those who connect without. Whatever is not
- * configured is made when the first client needs it, and forgotten with the process.
+ * The keys that protect clients' passwords: the TLS certificate, and an RSA key for clients without TLS. A key that is
+ * not configured is generated when the first client needs it, and is never stored.
  */
 export class PortKeys {
   readonly #certificate: PortCertificate | null;

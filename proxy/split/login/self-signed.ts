@@ -5,8 +5,8 @@ const DAY_MS = 86_400_000;
 const VALID_DAYS = 3650;
 
 /**
- * A certificate nobody vouches for, as mysqld makes one for itself: it keeps passwords and rows from being read on the way, and no
- * more. The library is loaded only where one is needed: workers are small without it.
+ * Generates a self-signed certificate, as mysqld does for itself. It encrypts the connection but proves no identity.
+ * The library is loaded on demand, which keeps workers small.
  */
 export async function makeSelfSigned(name: string, wallMs: number): Promise<Readonly<{ key: string; cert: string }>> {
   await import('reflect-metadata');
