@@ -9,8 +9,8 @@ const FULL_MASK = 0xffff_ffff;
 type Subnet = Readonly<{ form: number; address: number; mask: number }>;
 
 /**
- * Returns the matching account with the most specific host, preferring a named user. It returns several if their subnets
- * differ only in the mask, because versions disagree there: 9.7.4 takes the longest mask, and 8.4.2 does not.
+ * Returns the matching account with the most specific host, preferring a named user. It returns several if their
+ * subnets differ only in the mask, because versions disagree there: 9.7.4 takes the longest mask, and 8.4.2 does not.
  */
 export function matchAccounts<T extends AccountName>(accounts: readonly T[], user: string, address: string): T[] {
   const matching = accounts.filter(

@@ -3,7 +3,7 @@
  *
  * The program reads one request per line and prints one reply per line. Fields are separated by tabs.
  *
- *   request   PORT  query|execute  SQL  PARAMETER…     `query` escapes on the client, `execute` prepares on the server
+ *   request   PORT  query|execute  SQL  PARAMETER…     `query` escapes in the client, `execute` prepares
  *             PORT  begin|commit|rollback|version
  *   reply     ok  AFFECTED_ROWS  INSERT_ID
  *             rows  ROW…                               a row is its cells joined by `|`

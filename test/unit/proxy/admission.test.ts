@@ -305,6 +305,31 @@ describe('PROXY header', () => {
   );
 });
 
+describe.each(['rw', 'split'] as const)('a client that hangs up on port %s', (port) => {
+  it('is forgotten at once, whether it waits for a slot or for a master', async () => {
+    await using mysqld = await FakeMysqld.start('first');
+    const patient = { writeWaitMs: 3_600_000, handshakeMs: 3_600_000 };
+    const split = { limits: { ...DEFAULT_SPLIT_LIMITS, ...patient }, settings: DEFAULT_SPLIT_SETTINGS };
+    await using proxy = await TestWorker.start({ ...patient, addressLoginsMax: 1 }, { split });
+    const connections = (count: number): Promise<void> =>
+      until(() => proxy.worker.stats[port]?.connections === count, `${count} connections`);
+    using withoutMaster = new Client(proxy.worker.ports[port]);
+    await connections(1);
+    withoutMaster.socket.end();
+    await connections(0);
+    proxy.master(1, mysqld.port, 1);
+    using holder = new Client(proxy.worker.ports[port]);
+    await holder.read(5);
+    using waiter = new Client(proxy.worker.ports[port]);
+    await connections(2);
+    waiter.socket.end();
+    await connections(1);
+    holder.socket.end();
+    using next = new Client(proxy.worker.ports[port]);
+    expect((await next.read(5))[4]).toBe(10);
+  });
+});
+
 describe('the login', () => {
   it.each([
     ['nothing', []],

@@ -1,9 +1,13 @@
+import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { createSecureContext, type SecureContext } from 'node:tls';
+import { connect as connectTls, createSecureContext, type SecureContext } from 'node:tls';
 import { createConnection } from 'mysql2/promise';
 import { expect, it } from 'vitest';
+import { CAPABILITY } from '../../../../../mysql/protocol/capabilities.ts';
+import { encodePacket } from '../../../../../mysql/protocol/packet.ts';
 import { createAuthority, issue, loadAuthority } from '../../../../../node/pki/authority.ts';
 import { mysqlRequest } from '../../../../../node/pki/certificates.ts';
 import { CertificateFiles } from '../../../../../proto/tls-files.ts';
@@ -13,7 +17,7 @@ import { DEFAULT_SPLIT_SETTINGS } from '../../../../../proxy/split/split-port.ts
 import { TestWorker } from '../../fakes.ts';
 import { FakeMysqld } from '../fake-mysqld.ts';
 
-/** One machine's certificate and what it trusts: here the same. */
+/** A self-signed certificate in a file. It is also the only authority that its owner trusts. */
 class Pem implements Disposable {
   readonly #dir = mkdtempSync(join(tmpdir(), 'phx-split-tls-'));
   readonly #file = join(this.#dir, 'all.pem');
@@ -88,4 +92,25 @@ it("with the company's authority a server has to be the one that was dialled, be
   await certify('0.0.0.0');
   (await createConnection({ ...at, ssl })).destroy();
   expect(server.logins).toHaveLength(1);
+});
+
+it('a client can resume its TLS session although the port asks for a certificate', async () => {
+  await using server = await FakeMysqld.start('first');
+  const split = { limits: DEFAULT_SPLIT_LIMITS, settings: DEFAULT_SPLIT_SETTINGS };
+  await using proxy = await TestWorker.start({}, { split });
+  proxy.master(1, server.port, 1);
+  const startTls = async (session?: Buffer) => {
+    const socket = connect({ host: '127.0.0.1', port: proxy.worker.ports.split });
+    await once(socket, 'data');
+    const request = Buffer.alloc(32);
+    request.writeUInt32LE(CAPABILITY.PROTOCOL_41 | CAPABILITY.SSL);
+    socket.write(encodePacket(request, 1));
+    return connectTls({ socket, rejectUnauthorized: false, session });
+  };
+  const first = await startTls();
+  const [session] = await once(first, 'session');
+  const second = await startTls(session);
+  await once(second, 'secureConnect');
+  expect(second.isSessionReused()).toBe(true);
+  for (const socket of [first, second]) socket.destroy();
 });
