@@ -176,7 +176,7 @@ describe('accounts in the cluster', () => {
     await cluster.sql((await cluster.master()).rw, "CREATE USER bound@'127.0.0.2'");
     await cluster.converged();
     const output = await cluster.cli(['doctor']).catch(({ stdout }) => stdout);
-    expect(output).toMatch(/through a proxy: 'bound'@'127.0.0.2'\s+-> MySQL matches user@host against the address/);
+    expect(output).toMatch(/through a proxy: 'bound'@'127.0.0.2'\.\s+-> MySQL matches user@host against the address/);
   });
 });
 
