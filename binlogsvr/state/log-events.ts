@@ -50,6 +50,13 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
       return election(`an operator skipped ${value.gtids}, whose changes are lost`, value.epoch);
     case 'allowBatches':
       return member('every member supports batched apply, so replicas are sent batches from now on', 0);
+    case 'changeSettings': {
+      const changes = [
+        ...value.set.map(({ name, value: to }) => `${name} = ${to}`),
+        ...value.unset.map((name) => `${name} unset`),
+      ];
+      return member(`the cluster-wide settings changed: ${changes.join(', ')}`, 0);
+    }
     case 'noop':
     case 'append':
     case 'renew':

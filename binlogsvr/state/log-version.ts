@@ -29,6 +29,7 @@ export const LOG_VERSION_OF = {
   setMaintenance: 1,
   allowBatches: 2,
   skip: 2,
+  changeSettings: 2,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
 /** The newest this build knows. */

@@ -1,6 +1,7 @@
 import { crc32 } from '@node-rs/crc32';
 import { z } from 'zod';
 import { type Epoch, epochOf, type InstanceId, instanceId, NO_EPOCH, NO_INSTANCE, nodeId } from '../../base/brands.ts';
+import { NO_CLUSTER_SETTINGS } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
 import { invariant, unreachable } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
@@ -11,6 +12,7 @@ import { afterTransaction } from './disabled-events.ts';
 import { LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
 import { judgeMembership, unelectable } from './membership.ts';
 import { judgeSkip } from './skip.ts';
+import { judgeSettings } from './settings-rule.ts';
 import {
   type Accepted,
   type Applied,
@@ -60,6 +62,7 @@ export function initialState(): ReplicatedState {
     disabledEvents: [],
     skipped: '',
     xa: NO_XA,
+    settings: NO_CLUSTER_SETTINGS,
   };
 }
 
@@ -112,6 +115,8 @@ function judge(state: ReplicatedState, instance: InstanceId, value: LogValue): V
       return judgeMembership(state, instance, value);
     case 'skip':
       return judgeSkip(state, value);
+    case 'changeSettings':
+      return judgeSettings(state, value);
     case 'finalizeUpgrade':
       return judgeFinalize(state, value.mysqlSeries);
     default:
@@ -359,6 +364,9 @@ const StateJson = z.object({
   disabledEvents: z.array(z.string()).default([]),
   skipped: z.string().default(''),
   xa: UnresolvedXaJson.optional(),
+  settings: z
+    .object({ version: count, values: z.array(z.object({ name: z.string(), value: z.string() })) })
+    .default({ version: 0, values: [] }),
 });
 
 /** Equal states are saved as equal bytes wherever they come from. */
@@ -395,6 +403,8 @@ function toSave(
       return state.skipped === '' ? undefined : state.skipped;
     case 'disabledEvents':
       return state.disabledEvents.length === 0 ? undefined : state.disabledEvents;
+    case 'settings':
+      return state.settings.version === 0 ? undefined : state.settings;
     case 'xa':
       return xaToSave(state.xa, state.lastTransactionIndex);
     default:

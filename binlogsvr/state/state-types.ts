@@ -1,4 +1,5 @@
 import type { Epoch, InstanceId, NodeId } from '../../base/brands.ts';
+import type { ClusterSettings } from '../../base/cluster-settings.ts';
 import type { ErrorCode } from '../../base/errors.ts';
 import type { XaStep } from '../../mysql/binlog/xa.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -47,6 +48,8 @@ export type ReplicatedState = Readonly<{
   disabledEvents: DisabledEvents;
   /** The GTIDs that an operator has skipped (skip.ts). */
   skipped: string;
+  /** What `phxsql config set` has set for all nodes. */
+  settings: ClusterSettings;
 }>;
 
 export type Refusal = Readonly<{ code: ErrorCode; reason: string }>;

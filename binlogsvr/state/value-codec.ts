@@ -1,4 +1,5 @@
 import { epochOf, instanceId, nodeId } from '../../base/brands.ts';
+import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
 import { unreachable } from '../../base/invariant.ts';
 import { type XaStep, XID_CHARS_MAX } from '../../mysql/binlog/xa.ts';
@@ -39,6 +40,7 @@ type ValuePlain = Readonly<{
   replaceMember?: Readonly<{ node: number; member?: PlainMember | null; configVersion: number }> | null;
   setElection?: Readonly<{ node: number; election: number; configVersion: number }> | null;
   setMaintenance?: Readonly<{ node: number; on: boolean; configVersion: number }> | null;
+  changeSettings?: SettingsChange | null;
   finalizeUpgrade?: Readonly<{ mysqlSeries: string }> | null;
 }>;
 
@@ -129,6 +131,8 @@ function toPlain(value: LogValue): ValuePlain {
     }
     case 'setMaintenance':
       return { setMaintenance: value };
+    case 'changeSettings':
+      return { changeSettings: value };
     case 'finalizeUpgrade':
       return { finalizeUpgrade: value };
     default:
@@ -194,6 +198,11 @@ function fromPlain(plain: ValuePlain, length: number): LogValue {
   if (plain.replaceStore) {
     const { node, oldStoreId, newStoreId, configVersion } = plain.replaceStore;
     return { kind: 'replaceStore', node: nodeId(node), oldStoreId, newStoreId, configVersion: count(configVersion) };
+  }
+  if (plain.changeSettings) {
+    const { version, set, unset } = plain.changeSettings;
+    const settings = set.map(({ name, value }) => ({ name, value }));
+    return { kind: 'changeSettings', version: count(version), set: settings, unset: [...unset] };
   }
   if (plain.noop) return { kind: 'noop' };
   if (plain.skip) return { kind: 'skip', epoch: epochOf(count(plain.skip.epoch)), gtids: plain.skip.gtids };

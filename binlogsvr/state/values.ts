@@ -1,4 +1,5 @@
 import type { Epoch, InstanceId, NodeId } from '../../base/brands.ts';
+import type { SettingsChange } from '../../base/cluster-settings.ts';
 import type { NodePorts } from '../../base/topology.ts';
 import type { StreamItem } from '../../mysql/binlog/transaction-stream.ts';
 import type { ElectionRule, MemberKind } from '../../proto/binlogsvr-types.ts';
@@ -24,6 +25,8 @@ export type LogValue =
   | Readonly<{ kind: 'allowBatches' }>
   /** An operator gives up these transactions, after `epoch` was closed (skip.ts). */
   | Readonly<{ kind: 'skip'; epoch: Epoch; gtids: string }>
+  /** A change of the cluster-wide settings (`phxsql config set`). */
+  | (Readonly<{ kind: 'changeSettings' }> & SettingsChange)
   | MembershipValue;
 
 /**

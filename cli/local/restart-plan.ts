@@ -84,3 +84,14 @@ function lacks({ state, reason, lagMs }: NodeState, { view }: NodeStatus): strin
   if (!view.agent?.servingReads) return `follows, but ${view.agent?.reason || 'does not serve reads yet'}`;
   return lagMs === null || lagMs > LAG_MS_MAX ? `is ${lagMs ?? '?'} ms behind` : null;
 }
+
+/** Whether the node has its role, however far behind it is. */
+export function isServing({ status }: Looked, id: number): boolean {
+  return status.nodes.some((node) => node.id === id && ['master', 'slave', 'witness'].includes(node.state));
+}
+
+/** Why the node's mysqld runs with its last good settings instead of the configured ones. '' if it does not. */
+export function rollbackOf({ replies }: Looked, id: number): string {
+  const reply = replies.get(id as NodeId);
+  return reply === undefined || 'error' in reply ? '' : (reply.status.view.agent?.settings?.rollback ?? '');
+}

@@ -1,18 +1,25 @@
+import type { ClusterSetting } from '../../base/cluster-settings.ts';
+import { mysqldOptionsOf, withOwnSettings } from './cluster-wide.ts';
 import { withDerived } from './config-derived.ts';
 import { environmentName, withEnvironment } from './config-env.ts';
 import { fileSchema, settingTables } from './config-schema.ts';
+import { mergeOptions } from './mysqld/option-names.ts';
 
 /** A setting as it is in effect. */
 export type ShownSetting = Readonly<{
   name: string;
   value: unknown;
-  /** 'file', 'default', or the name of the variable of the environment. */
+  /** 'file', 'default', 'cluster' (`phxsql config set`), or the name of an environment variable. */
   from: string;
 }>;
 
 /** Pure: every setting with where it came from; secrets are named by their files only. `raw`: the file as TOML has it, and valid. */
-export function shownSettings(raw: Readonly<Record<string, unknown>>, env: NodeJS.ProcessEnv): readonly ShownSetting[] {
-  const { raw: given, from } = withEnvironment(raw, env);
+export function shownSettings(
+  raw: Readonly<Record<string, unknown>>,
+  env: NodeJS.ProcessEnv,
+  cluster: readonly ClusterSetting[] = [],
+): readonly ShownSetting[] {
+  const { raw: given, from } = withEnvironment(withOwnSettings(raw, cluster), env);
   const effective = withDerived(fileSchema.parse(given)) as Readonly<Record<string, unknown>>;
   const shown: ShownSetting[] = [];
   for (const [table, keys] of settingTables()) {
@@ -21,12 +28,15 @@ export function shownSettings(raw: Readonly<Record<string, unknown>>, env: NodeJ
       const name = table === '' ? key : `${table}.${key}`;
       const value = at(effective, table, key);
       if (value === undefined) continue;
-      const source = from.get(name) ?? (at(raw, table, key) === undefined ? 'default' : 'file');
+      const inFile = at(raw, table, key) === undefined ? 'default' : 'file';
+      const source = from.get(name) ?? (cluster.some((each) => each.name === name) ? 'cluster' : inFile);
       shown.push({ name, value, from: source });
     }
   }
-  for (const [key, value] of Object.entries((effective['mysqld'] ?? {}) as object)) {
-    shown.push({ name: `mysqld.${key}`, value, from: 'file' });
+  const options = mysqldOptionsOf(cluster);
+  const merged = mergeOptions([...Object.entries((effective['mysqld'] ?? {}) as object), ...Object.entries(options)]);
+  for (const [key, value] of Object.entries(merged)) {
+    shown.push({ name: `mysqld.${key}`, value, from: key in options ? 'cluster' : 'file' });
   }
   const nodes = (effective['nodes'] ?? []) as readonly Readonly<Record<string, unknown>>[];
   for (const [i, node] of nodes.entries()) {

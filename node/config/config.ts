@@ -4,6 +4,7 @@ import { refusalOf } from '../../agent/mysqld/mysql-settings.ts';
 import type { ServerSettings } from '../../agent/mysqld/server-objects.ts';
 import type { ReclonePolicy } from '../../agent/recovery/reclone-plan.ts';
 import { type NodeId, nodeId } from '../../base/brands.ts';
+import type { SettingsReport } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { FlowPolicy } from '../../base/flow-policy.ts';
 import {
@@ -64,6 +65,8 @@ export type NodeConfig = Readonly<{
   http: HttpConfig;
   hooks: HooksConfig;
   mysqld: UserSettings;
+  /** What `phxsql config set` adds (cluster-wide.ts). Only the supervisor fills it in. */
+  clusterWide: Pick<SettingsReport, 'version' | 'failures'> & Readonly<{ mysqld: UserSettings }>;
   /** What the operator should know about the secret and password files. */
   warnings: readonly string[];
   /** Its secret or root's password was read verbatim by an earlier release (old-secrets.ts). */
@@ -231,6 +234,7 @@ export function nodeConfigOf(
       timeoutMs: raw.hooks.timeout_ms,
     },
     mysqld: raw.mysqld,
+    clusterWide: { version: 0, mysqld: {}, failures: [] },
     warnings: [...oldSecrets, ...secretWarnings(secretText, at(raw.secret_file))],
     hasOldSecrets: oldSecrets.length > 0,
     server: serverSettingsOf(raw.server),

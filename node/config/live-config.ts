@@ -31,6 +31,10 @@ export class LiveConfig {
     });
   }
 
+  get now(): NodeConfig {
+    return this.#now;
+  }
+
   /** An object that has, whenever it is looked at, the values of the newest configuration. `pick` is pure. */
   part<T extends object>(pick: (config: NodeConfig) => T): T {
     let from: NodeConfig | null = null;

@@ -1,6 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
+import { type ClusterSettings, NO_CLUSTER_SETTINGS } from '../../base/cluster-settings.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
+import { cacheSettings, configWithClusterSettings } from './cluster-wide.ts';
 import { type NodeConfig, nodeConfigOf } from './config.ts';
 import { type ShownSetting, shownSettings } from './config-shown.ts';
 import type { Settings } from './input/lenient-toml.ts';
@@ -52,11 +54,28 @@ export class ReloadedFile {
   readonly #log: Logger;
   /** In use: what was not taken at one reload is named at the next one, too. */
   #settings: Settings;
+  #cluster = NO_CLUSTER_SETTINGS;
 
   constructor(file: string, log: Logger) {
     this.#file = file;
     this.#log = log;
     this.#settings = readSettingsFile(file).settings;
+  }
+
+  /** The configuration with newer cluster-wide settings. Null: it stays as it is. */
+  withClusterSettings(cluster: ClusterSettings): NodeConfig | null {
+    // After a restart binlogsvr replays the log, and passes through versions that the node has already had.
+    if (cluster.version <= this.#cluster.version) return null;
+    let config: NodeConfig | null = null;
+    try {
+      config = configWithClusterSettings(this.#settings, this.#file, cluster);
+      this.#cluster = cluster;
+      cacheSettings(config.dataDir, cluster);
+    } catch (error) {
+      const what = config === null ? 'apply' : 'save a copy of';
+      this.#log.event('node', `cannot ${what} the cluster-wide settings`, { reason: reasonOf(error) });
+    }
+    return config;
   }
 
   /**
@@ -68,7 +87,7 @@ export class ReloadedFile {
       const said = readSettingsFile(this.#file).settings;
       nodeConfigOf(said, this.#file); // all of it has to be right
       const settings = withReloaded(this.#settings, said);
-      const config = nodeConfigOf(settings, this.#file);
+      const config = configWithClusterSettings(settings, this.#file, this.#cluster);
       const { taken, waiting } = reloadOf(shownSettings(this.#settings, process.env), shownSettings(said, process.env));
       this.#log.event('node', 'configuration read again', { taken, takenWithNextStart: waiting });
       this.#settings = settings;

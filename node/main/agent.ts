@@ -2,7 +2,6 @@ import { startAgent } from '../../agent/agent.ts';
 import { readAdopted } from '../../agent/host/datadir/adopted-file.ts';
 import { LocalCloneHost } from '../../agent/host/datadir/local-clone.ts';
 import { IpcMysqldHost, parentChannel } from '../../agent/host/ipc-host.ts';
-import { LocalMysqld } from '../../agent/host/local-mysqld.ts';
 import { mayRunUnsynced } from '../../agent/recovery/unsynced-master.ts';
 import { noDurations } from '../../agent/timeline.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
@@ -17,6 +16,7 @@ import { eventSamples } from '../metrics/of-journal.ts';
 import { readMysqlInstall } from '../node-dir.ts';
 import { STOP_MS } from '../process/stop-times.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
+import { ConfiguredMysqld } from './configured-mysqld.ts';
 
 /** The owner of the node's mysqld, which the supervisor runs for it. */
 export async function runAgent(): Promise<void> {
@@ -34,13 +34,8 @@ export async function runAgent(): Promise<void> {
   const mysqlInstall = readMysqlInstall(config);
   const host = await IpcMysqldHost.connect({ channel: parentChannel(), clock, log });
   const adopted = await readAdopted(dataDir);
-  const agent = await startAgent({
-    self,
-    nodes,
-    bootstrapSet: adopted?.gtidSet ?? '',
-    client,
-    dumpHost: local,
-    server: new LocalMysqld({
+  const server = new ConfiguredMysqld(
+    {
       self,
       listen,
       dataDir,
@@ -49,11 +44,20 @@ export async function runAgent(): Promise<void> {
       host,
       security,
       rootPasswordFile: config.rootPasswordFile,
-      userMysqldSettings: config.mysqld,
       serverSettings: config.server,
       clock,
       log,
-    }),
+    },
+    live,
+  );
+  const agent = await startAgent({
+    self,
+    nodes,
+    bootstrapSet: adopted?.gtidSet ?? '',
+    client,
+    dumpHost: local,
+    server,
+    settings: () => ({ report: server.settings.report, warnings: [...config.warnings, ...server.settings.warnings] }),
     security,
     lease,
     killBlockersAfterMs: config.flow.killBlockersAfterMs,
@@ -76,5 +80,6 @@ export async function runAgent(): Promise<void> {
       }),
     },
   });
+  void server.keepSettings(() => ['master', 'replica'].includes(agent.report().role));
   onStop(STOP_MS.agent, log, () => agent.shutdown());
 }

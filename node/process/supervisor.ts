@@ -1,5 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { type ClusterSettings, isClusterSettingsMessage } from '../../base/cluster-settings.ts';
 import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { NodeConfig } from '../config/config.ts';
@@ -41,6 +42,8 @@ export type SupervisorOptions = Readonly<{
   monitor: Command;
   /** Follows the cluster's views for the proxy workers; called once, `deliver` with each new view. */
   startFeed: (deliver: (view: object) => void) => ProxyFeed;
+  /** Called with the cluster-wide settings when binlogsvr starts and when they change. */
+  onClusterSettings?: (settings: ClusterSettings) => void;
   clock: Clock;
   log: Logger;
   launcher?: Launcher;
@@ -108,7 +111,10 @@ export class Supervisor {
       if (this.#lastView !== null) child.send({ kind: 'view', view: this.#lastView });
     };
     this.#binlogsvr = component('binlogsvr', options.binlogsvr, {
-      message: (message) => isLevelMessage(message) && this.#setLevel(message),
+      message: (message) => {
+        if (isLevelMessage(message)) this.#setLevel(message);
+        if (isClusterSettingsMessage(message)) options.onClusterSettings?.(message.settings);
+      },
     });
     const tellMysqld = (agent: Child): boolean => agent.send(this.#mysqld.state());
     const fromAgent = (message: unknown): void => this.#fromAgent(message as FromAgent);

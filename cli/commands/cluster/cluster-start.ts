@@ -17,6 +17,8 @@ import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { LiveView } from '../../live-view.ts';
 import { type Cluster, passwordFileOf, statusSourceOf, writeCluster } from '../../local/cluster-dir.ts';
 import { checkNodeCount, type PreparedCluster, prepareCluster } from '../../local/cluster-prepare.ts';
+import { stopCluster } from '../../local/cluster-stop.ts';
+import { watchFirstStart } from '../../local/first-start.ts';
 import { Manager } from '../../local/manager.ts';
 import { lastLine } from '../../local/node-start.ts';
 import { say } from '../../output.ts';
@@ -104,6 +106,7 @@ async function startDetached(prepared: PreparedCluster, timeoutSeconds: number, 
   const logFile = managerLogOf(dir);
   const output = openLog(logFile);
   const env = { ...process.env, [MARK]: dir };
+  const hopeless = watchFirstStart(dir, cluster);
   const manager = spawn(process.execPath, [ENTRY, 'internal', 'manager', '--dir', dir], {
     stdio: ['ignore', output, output],
     detached: true,
@@ -117,7 +120,18 @@ async function startDetached(prepared: PreparedCluster, timeoutSeconds: number, 
   manager.on('error', (error) => {
     ended = error.message;
   });
-  const status = await waitReady(prepared, timeoutSeconds * 1000, () => {
+  const status = await waitReady(prepared, timeoutSeconds * 1000, async () => {
+    const complaint = hopeless();
+    if (complaint !== null) {
+      await stopCluster(dir, cluster, systemClock, () => {});
+      throw new PhxError(
+        'CONFIG_INVALID',
+        `MySQL does not start on any node, so the cluster was stopped: ${complaint}`,
+        {
+          hint: `Correct [mysqld] in your --settings file or in ${join(dir, 'node-*', 'node.toml')}, and start again.`,
+        },
+      );
+    }
     if (ended !== null)
       throw new PhxError('UNAVAILABLE', `start cluster: its manager ended (${ended}): ${lastLine(logFile)}`, {
         hint: `all it said is in ${logFile}`,
@@ -138,14 +152,14 @@ function managerLogOf(dir: string): string {
 async function waitReady(
   { dir, cluster }: PreparedCluster,
   timeoutMs: number,
-  check: () => void,
+  check: () => Promise<void>,
 ): Promise<ClusterStatus> {
   const collector = new StatusCollector(statusSourceOf(dir, cluster), systemClock);
   const deadline = systemClock.now() + timeoutMs;
   let shown = '';
   try {
     for (;;) {
-      check();
+      await check();
       const status = await collector.collect();
       if (isReady(status)) return status;
       const line = statusLine(status);
@@ -187,7 +201,7 @@ function howToConnect(dir: string, cluster: Cluster, stop: string): string {
 }
 
 function warnAboutPassword(dir: string, founded: boolean): void {
-  const given = process.env.PHXSQL_ROOT_PASSWORD;
+  const given = process.env.PHXSQL_ROOT_PASSWORD?.trim();
   if (founded || given === undefined || given === '') return;
   if (given !== readFileSync(passwordFileOf(dir), 'utf8').trimEnd()) {
     say(

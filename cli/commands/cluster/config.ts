@@ -1,4 +1,5 @@
 import { adviceOf, PhxError } from '../../../base/errors.ts';
+import { readCachedSettings } from '../../../node/config/cluster-wide.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import { configChecksum } from '../../../node/config/config-checksum.ts';
 import { faultsOfFiles } from '../../../node/config/config-files.ts';
@@ -12,13 +13,14 @@ import { exampleConfig } from '../../manual/config-md.ts';
 import { print, printJson, say } from '../../output.ts';
 import { columns } from '../../status-text.ts';
 import { restartNodes } from '../node/node-restart.ts';
+import { plainName } from './setting-names.ts';
 
 export type ConfigOptions = Readonly<{ dir: string; config?: string; json?: true }>;
 
 export type ApplyOptions = ConfigOptions & Readonly<{ timeout: number }>;
 
 /** The files to look at: the one that is named, or those of all nodes in the directory. */
-function filesOf(flags: ConfigOptions): readonly string[] {
+export function filesOf(flags: ConfigOptions): readonly string[] {
   if (flags.config !== undefined) return [flags.config];
   const dir = absoluteDir(flags.dir);
   return existingCluster(dir).nodes.map(({ id }) => configFileOf(dir, id));
@@ -45,7 +47,7 @@ async function judge(files: readonly string[]): Promise<Verdict> {
       const config = readConfigOfNode(file);
       configs.push(config);
       faults.push(...faultsOfFiles(config));
-      warnings.push(...config.warnings, ...readSettingsFile(config.file).warnings);
+      warnings.push(...overriddenSettings(config), ...config.warnings, ...readSettingsFile(config.file).warnings);
     } catch (error) {
       if (!(error instanceof PhxError)) throw error;
       faults.push(adviceOf(error));
@@ -59,14 +61,29 @@ async function judge(files: readonly string[]): Promise<Verdict> {
   return { faults: [...faults, ...mysqld.faults], warnings: [...new Set([...warnings, ...mysqld.warnings])] };
 }
 
+/** An edit of these in the file has no effect. */
+function overriddenSettings({ file, dataDir }: NodeConfig): readonly string[] {
+  const stored = readCachedSettings(dataDir).values.map(({ name }) => plainName(name));
+  return shownSettings(readSettingsFile(file).settings, {})
+    .filter(({ name, from }) => from === 'file' && stored.includes(plainName(name)))
+    .map(
+      ({ name }) =>
+        `${file}: ${name} is overridden by a cluster-wide setting. \`phxsql config unset ${name}\` removes that.`,
+    );
+}
+
 /** `phxsql config show` */
 export async function showConfig(flags: ConfigOptions): Promise<void> {
   const files = filesOf(flags);
   const all = files.map((file) => {
-    const { file: path } = readConfigOfNode(file);
+    const { file: path, dataDir } = readConfigOfNode(file);
     return {
       file: path,
-      settings: shownSettings(readSettingsFile(path).settings, environmentOfNode(path)),
+      settings: shownSettings(
+        readSettingsFile(path).settings,
+        environmentOfNode(path),
+        readCachedSettings(dataDir).values,
+      ),
     };
   });
   if (flags.json) return await printJson(all);
@@ -82,6 +99,6 @@ export const showExample = (): Promise<void> => print(exampleConfig().trimEnd())
 export async function applyConfig(flags: ApplyOptions): Promise<void> {
   requireNoFaults(await judge(filesOf(flags)), say);
   const { config, ...rest } = flags;
-  if (config === undefined) return await restartNodes([], { ...rest, all: true });
-  await restartNodes([readNodeConfig(config).node], flags);
+  if (config === undefined) return await restartNodes([], { ...rest, all: true, restoresFile: true });
+  await restartNodes([readNodeConfig(config).node], { ...flags, restoresFile: true });
 }

@@ -1,19 +1,30 @@
+/** Declares the `phxsql config` commands. */
 import type { Command } from 'commander';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
 import type { ApplyOptions, ConfigOptions } from './config.ts';
+import type { SetOptions } from './config-set.ts';
 
 export function addConfigCommands(program: Command): void {
-  const config = program.command('config').description('the configuration of nodes: check, show, apply');
+  const config = program.command('config').description('check, show and change the configuration');
   const where = (command: Command): Command =>
     command
       .option('--dir <dir>', 'all nodes of a cluster on this machine', DEFAULT_DIR)
       .option('--config <file>', 'or one configuration file');
   const load = async () => import('./config.ts');
-  where(config.command('check').description('read it and all it names, and say everything that is wrong'))
+  const loadSet = async () => import('./config-set.ts');
+  where(config.command('check').description('list every mistake in the configuration and in the files that it names'))
     .option('--json', 'as JSON')
-    .addHelpText('after', '\nExample:\n  phxsql config check --config /etc/phxsql/node.toml\n')
+    .addHelpText(
+      'after',
+      `
+mysqld itself validates [mysqld]. Nothing is started or changed.
+
+Example:
+  phxsql config check --config /etc/phxsql/node.toml
+`,
+    )
     .action(async (flags: ConfigOptions) => (await load()).checkConfig(flags));
-  where(config.command('show').description('every setting in effect, and where it comes from'))
+  where(config.command('show').description('show every setting, and where its value comes from'))
     .option('--json', 'as JSON')
     .addHelpText(
       'after',
@@ -22,23 +33,22 @@ export function addConfigCommands(program: Command): void {
     .action(async (flags: ConfigOptions) => (await load()).showConfig(flags));
   config
     .command('example')
-    .description('print a configuration with every setting, commented')
+    .description('print a commented configuration with every setting')
     .addHelpText('after', '\nExample:\n  phxsql config example > node.toml\n')
     .action(async () => (await load()).showExample());
   where(
-    config
-      .command('apply')
-      .description('check what was edited, then restart the nodes of this machine one after the other'),
+    config.command('apply').description('check the configuration, then restart the nodes of this machine one by one'),
   )
-    .option('--timeout <seconds>', 'how long each may take to be healthy again', integer, 120)
-    .option('--json', 'print which were restarted as JSON')
+    .option('--timeout <seconds>', 'how long each node may take to be healthy again', integer, 120)
+    .option('--json', 'print the restarted nodes as JSON')
     .addHelpText(
       'after',
       `
-[mysqld] goes into my.cnf of each node as it starts; names the cluster depends on are refused, with the reason, before anything is
-restarted. The master hands over before its turn. On several hosts run it on each, one after the other.
-What all nodes must agree on ([lease]) cannot change one node at a time, and is refused: stop all nodes (phxsql cluster stop), edit
-all files, start them again.
+The master is restarted last, after a switchover. If a node does not come back, the rollout stops, the node's last good
+file is restored, and your edit is kept beside it as node.toml.rejected. On several hosts, run the command on each in turn.
+
+[lease] must be the same on all nodes, so it cannot change one node at a time. Stop all nodes, edit all files, and start
+the nodes again.
 
 Examples:
   phxsql config apply
@@ -46,4 +56,35 @@ Examples:
 `,
     )
     .action(async (flags: ApplyOptions) => (await load()).applyConfig(flags));
+  const changing = (command: Command): Command =>
+    where(command)
+      .option('--timeout <seconds>', 'how long to wait for the nodes', integer, 30)
+      .option('--json', 'as JSON');
+  changing(config.command('set').description('change settings on all nodes, without a restart where MySQL allows that'))
+    .argument('<settings...>', 'KEY=VALUE: an option of mysqld, or a setting that CONFIG.md marks with "reload"')
+    .addHelpText(
+      'after',
+      `
+The settings are stored in the replicated log, so they also reach nodes that are down or join later. They override
+node.toml. mysqld validates them first, and a change that a running node refuses is undone. An option that MySQL reads
+only at startup waits for \`phxsql config apply\`.
+
+Examples:
+  phxsql config set max_connections=2000 long_query_time=0.5
+  phxsql config set log.keep_hours=7d --config /etc/phxsql/node.toml
+`,
+    )
+    .action(async (settings: string[], flags: SetOptions) => (await loadSet()).setSettings(settings, flags));
+  changing(
+    config
+      .command('unset')
+      .description("remove cluster-wide settings, so that each node's file or the default applies"),
+  )
+    .argument('<keys...>', 'the names of the settings')
+    .addHelpText('after', '\nExample:\n  phxsql config unset max_connections\n')
+    .action(async (keys: string[], flags: SetOptions) => (await loadSet()).unsetSettings(keys, flags));
+  where(config.command('list').description('list the cluster-wide settings, and whether each node has applied them'))
+    .option('--json', 'as JSON')
+    .addHelpText('after', '\nExample:\n  phxsql config list\n')
+    .action(async (flags: ConfigOptions) => (await loadSet()).listSettings(flags));
 }

@@ -1,13 +1,18 @@
-import { existsSync } from 'node:fs';
+import { copyFileSync, existsSync, writeFileSync } from 'node:fs';
 import { writeDurably } from '../../../agent/host/datadir/durable-file.ts';
 import { nodePaths } from '../../../agent/host/node-paths.ts';
 import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
-import { PhxError } from '../../../base/errors.ts';
+import { type ErrorCode, PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { configChecksum } from '../../../node/config/config-checksum.ts';
 import { readConfigOfNode } from '../../../node/config/config-of-node.ts';
+import { fixedSettingFaults } from '../../../node/config/mysqld/fixed-settings.ts';
+import { readSettingsRecord } from '../../../node/config/mysqld/last-good.ts';
+import { requireNoFaults } from '../../../node/config/mysqld/validate.ts';
+import { readText } from '../../../node/config/secret-file.ts';
+import { readStartedFile } from '../../../node/config/started-file.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { identify, isAlive, type ProcessId, signalProcess, unitOf } from '../../../node/process/processes.ts';
 import type { Reply } from '../../../node/status/reply.ts';
@@ -15,7 +20,14 @@ import { StatusCollector, type StatusSource } from '../../../node/status/status-
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';
 import { NODE_STOP_MS } from '../../local/manager.ts';
 import { type StartedNode, startNode } from '../../local/node-start.ts';
-import { agreementRefusal, nextToRestart, notBack, restartRefusal } from '../../local/restart-plan.ts';
+import {
+  agreementRefusal,
+  isServing,
+  nextToRestart,
+  notBack,
+  restartRefusal,
+  rollbackOf,
+} from '../../local/restart-plan.ts';
 import { report, say } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
 
@@ -24,6 +36,8 @@ import { makeWay } from './switchover.ts';
 export type RestartOptions = Readonly<{
   all?: true;
   newData?: true;
+  /** For `config apply`: a node that does not come back gets the file that it last ran with. */
+  restoresFile?: true;
   json?: true;
   timeout: number;
   dir: string;
@@ -36,7 +50,8 @@ const ASK_MS_MAX = 5_000;
 /** By then whoever supervises a node has started it again. */
 const OTHERS_MS = 5_000;
 const EXIT_INTERRUPTED = 130;
-const LEFT_HINT = 'nodes not restarted yet were left as they are; phxsql status tells';
+const LEFT_HINT =
+  'The rollout has stopped, and the remaining nodes were not restarted. `phxsql status` shows their state.';
 
 /**
  * `phxsql node restart`: one node after the other, each back as a healthy one before the next. What ends and starts processes are
@@ -97,6 +112,13 @@ async function check(
       throw new PhxError('CONFIG_INVALID', `restart node ${node}: the cluster has nodes ${known.join(', ')}`);
     supervisorOf(source, node);
     requireAgreement(node, flags, replies);
+    const { file, mysqld, dataDir } = readConfigOfNode(fileOf(node, flags));
+    const fixed = fixedSettingFaults(
+      mysqld,
+      nodePaths(dataDir).datadir,
+      readSettingsRecord(dataDir).good?.settings ?? null,
+    );
+    requireNoFaults({ faults: fixed.map((fault) => `${file}: ${fault}`), warnings: [] }, say);
     if (flags.newData && readConfigOfNode(fileOf(node, flags)).recovery.mode === 'off') {
       throw new PhxError(
         'CONFIG_INVALID',
@@ -141,42 +163,93 @@ async function restart(
   source: StatusSource,
   collector: StatusCollector,
   node: number,
-  { config, timeout, newData }: RestartOptions,
+  flags: RestartOptions,
 ): Promise<void> {
   const looked = await collector.look(ASK_MS_MAX);
   const refusal = restartRefusal(node, looked.replies);
-  if (refusal !== null) throw new PhxError('MEMBER_REFUSED', `restart node ${node}: ${refusal}`);
+  if (refusal !== null) throw new PhxError('MEMBER_REFUSED', `Cannot restart node ${node}: ${refusal}`);
   await makeWay(source, collector, looked, node, 'restart');
-  const before = supervisorOf(source, node);
-  const unit = unitOf(before.pid);
-  if (newData) await disown(source, node);
+  const dataDir = source.nodeDirs.get(node as NodeId) ?? '';
+  const wasGood = isServing(looked, node) && rollbackOf(looked, node) === '';
+  const lastGood = flags.restoresFile && wasGood ? readStartedFile(dataDir) : null;
+  const unit = unitOf(supervisorOf(source, node).pid);
+  if (flags.newData) await disown(source, node);
+  const stopAndStart = (): Promise<Failure | null> => bounce(collector, node, { dataDir, unit }, flags);
+  const failure = await stopAndStart();
+  if (failure === null) return;
+  const lines = [failure.message];
+  // A node that serves and only lags behind has nothing wrong with its configuration.
+  const file = fileOf(node, flags);
+  if (lastGood !== null && !failure.onlyLags && lastGood !== readText(file)) {
+    say(`node ${node}: did not come back with the new configuration; restoring the last good one`);
+    const problem = restoreFile(file, lastGood) ?? (await stopAndStart())?.message;
+    lines.push(
+      problem === undefined
+        ? `Node ${node} runs with its last good configuration again. Your edit is in ${file}.rejected.`
+        : `Restoring the last good configuration of node ${node} failed: ${problem}`,
+    );
+  }
+  throw new PhxError(failure.code, lines.join('\n'), { hint: LEFT_HINT });
+}
+
+type Failure = Readonly<{ code: ErrorCode; message: string; onlyLags: boolean }>;
+
+/** Stops the node if it runs, and waits until it is healthy again. Returns why it is not, or null. */
+async function bounce(
+  collector: StatusCollector,
+  node: number,
+  { dataDir, unit }: Readonly<{ dataDir: string; unit: string | null }>,
+  { config, timeout }: RestartOptions,
+): Promise<Failure | null> {
   const began = systemClock.now();
-  say(`node ${node}: stops (process ${before.pid})`);
-  signalProcess(before, 'SIGTERM');
-  await until(
-    NODE_STOP_MS,
-    async () => (isAlive(before) ? `restart node ${node}: process ${before.pid} does not end` : null),
-    LEFT_HINT,
-  );
-  say(`node ${node}: stopped after ${Math.round(systemClock.now() - began)} ms`);
+  const pid = readLivePids(dataDir).supervisor;
+  const before = pid === null ? null : identify(pid);
+  if (before !== null) {
+    say(`node ${node}: stopping (process ${before.pid})`);
+    signalProcess(before, 'SIGTERM');
+    const stillRuns = `Cannot restart node ${node}: process ${before.pid} does not end`;
+    await until(NODE_STOP_MS, async () => (isAlive(before) ? stillRuns : null), LEFT_HINT);
+    say(`node ${node}: stopped after ${Math.round(systemClock.now() - began)} ms`);
+  }
   const goneAt = systemClock.now();
   let ours: StartedNode | null = null;
-  await until(
-    timeout * 1000,
-    async () => {
+  let onlyLags = false;
+  try {
+    await until(timeout * 1000, async () => {
       ours?.check();
-      if (readLivePids(source.nodeDirs.get(node as NodeId) ?? '').supervisor === null) {
-        // What a shell or `phxsql node start` began nobody begins again.
+      onlyLags = false;
+      if (readLivePids(dataDir).supervisor === null) {
+        // Nothing restarts a node that was started from a shell or by `phxsql node start`.
         const isAlone = config !== undefined && unit === null && systemClock.now() - goneAt > OTHERS_MS;
         if (isAlone) ours ??= startNode(readNodeConfig(config));
-        return `restart node ${node}: nobody started it again; start it: phxsql node --config FILE`;
+        return `Node ${node} has not started again. Start it with: phxsql node --config FILE`;
       }
-      const why = notBack(await collector.look(), node);
-      return why === null ? null : `restart node ${node}: started again, and not healthy yet: ${why}`;
-    },
-    LEFT_HINT,
-  );
+      const looked = await collector.look();
+      const rollback = rollbackOf(looked, node);
+      if (rollback !== '' && isServing(looked, node)) {
+        throw new PhxError('CONFIG_INVALID', `MySQL on node ${node} does not start with the new settings: ${rollback}`);
+      }
+      onlyLags = isServing(looked, node);
+      const why = notBack(looked, node);
+      return why === null ? null : `Node ${node} was restarted, but is not healthy yet: ${why}`;
+    });
+  } catch (error) {
+    if (!(error instanceof PhxError)) throw error;
+    return { code: error.code, message: error.message, onlyLags };
+  }
   say(`node ${node}: back after ${Math.round(systemClock.now() - began)} ms`);
+  return null;
+}
+
+/** Writes in place, so that the file keeps its owner, its mode and any link to it. Returns why it cannot, or null. */
+function restoreFile(file: string, text: string): string | null {
+  try {
+    copyFileSync(file, `${file}.rejected`);
+    writeFileSync(file, text, { flush: true });
+    return null;
+  } catch (error) {
+    return reasonOf(error);
+  }
 }
 
 /** Written into the data: what replaces it knows nothing of it. */

@@ -5,6 +5,7 @@ import { PhxError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { rpcAddress } from '../../../base/topology.ts';
+import { dropCacheWithoutLog, readCachedSettings } from '../../../node/config/cluster-wide.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import { checkMysqldSettings } from '../../../node/config/mysqld/check.ts';
 import { fixedSettingFaults } from '../../../node/config/mysqld/fixed-settings.ts';
@@ -12,6 +13,8 @@ import { readSettingsRecord } from '../../../node/config/mysqld/last-good.ts';
 import { requireNoFaults } from '../../../node/config/mysqld/validate.ts';
 import { markSecretsAsClean } from '../../../node/config/old-secrets.ts';
 import { ReloadedFile } from '../../../node/config/reloaded-file.ts';
+import { readText } from '../../../node/config/secret-file.ts';
+import { keepStartedFile } from '../../../node/config/started-file.ts';
 import { ENTRY } from '../../../node/entry.ts';
 import { writeAtomically } from '../../../node/files.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
@@ -65,9 +68,16 @@ export async function runNode(file: string): Promise<void> {
   for (const warning of config.warnings) log.warn(warning);
   delete process.env.PHXSQL_ROOT_PASSWORD; // from here on it is the file's: no child carries it
 
-  const supervisor = new Supervisor({
+  keepStartedFile(config.dataDir, readText(config.file));
+  dropCacheWithoutLog(config.dataDir);
+
+  const supervisor: Supervisor = new Supervisor({
     nodeDir: config.dataDir,
-    config,
+    config: reloaded.withClusterSettings(readCachedSettings(config.dataDir)) ?? config,
+    onClusterSettings: (settings) => {
+      const changed = reloaded.withClusterSettings(settings);
+      if (changed !== null) supervisor.reload(changed);
+    },
     binlogsvr: componentOf('binlogsvr', config, BINLOGSVR_RUNTIME),
     agent: witness ? null : componentOf('agent', config),
     proxies: proxyCommands(componentOf('proxy', config), config, log),

@@ -1,6 +1,7 @@
 /** Turns a [mysqld] section, with the option files that it includes, into plain settings for my.cnf. */
 import { dirname, resolve } from 'node:path';
 import { BOOT, PINNED, refusalOf } from '../../../agent/mysqld/mysql-settings.ts';
+import { mergeOptions, variableName } from '../mysqld/option-names.ts';
 import { LINE_MARK, type Settings } from './lenient-toml.ts';
 import { readOptions } from './option-file.ts';
 import { parseSize } from './units.ts';
@@ -10,17 +11,8 @@ export type MysqldSection = Readonly<{ settings: Settings; warnings: readonly st
 
 type Entry = readonly [name: string, value: unknown];
 
-/** mysqld adds up the values of these options. For every other option the last value wins. */
-const REPEATABLE: ReadonlySet<string> = new Set(['plugin_load_add', 'performance_schema_instrument']);
 /** A commit is durable in the replicated log, so the value 1 asks for nothing that the cluster does not give. */
 const DURABILITY: ReadonlySet<string> = new Set(['sync_binlog', 'innodb_flush_log_at_trx_commit']);
-
-/** The name of the variable behind an option: `Loose-Max-Connections` is `max_connections`. */
-export const variableName = (option: string): string =>
-  option
-    .toLowerCase()
-    .replaceAll('-', '_')
-    .replace(/^(?:loose_)+/, '');
 
 /**
  * Included files come first, so the section itself overrides them. A setting that the cluster manages is dropped if it
@@ -77,19 +69,6 @@ export function cleanOption([name, value]: Entry): Entry {
   const isSize = /(size|capacity|packet|limit|ram|mmap|length|stack)$/.test(name) && !/^\d+[kmgt]$/i.test(value);
   const bytes = isSize ? parseSize(value) : null;
   return [option, bytes === null ? value : Math.round(bytes)];
-}
-
-/** Later options override earlier ones, however their names are spelt. */
-export function mergeOptions<T>(entries: readonly (readonly [string, T])[]): Record<string, T> {
-  const merged = new Map<string, readonly [string, T]>();
-  for (const [name, value] of entries) {
-    const variable = variableName(name);
-    const before = merged.get(variable);
-    merged.delete(variable);
-    const adds = before !== undefined && REPEATABLE.has(variable);
-    merged.set(variable, [name, adds ? ([...new Set([before[1], value].flat().map(String))] as T) : value]);
-  }
-  return Object.fromEntries(merged.values());
 }
 
 /** Whether the option only repeats what the cluster sets anyway, as `binlog_format = ROW` does. */

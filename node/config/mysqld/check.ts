@@ -36,7 +36,8 @@ export async function checkMysqldSettings(
     const found = [...fixedSettingFaults(mysqld, nodePaths(dataDir).datadir, good?.settings ?? null)];
     if (Object.keys(mysqld).length > 0) {
       const install = await installOf(config);
-      if (!isDeepStrictEqual(good, { settings: mysqld, mysqlVersion: install.version })) {
+      const served = good?.mysqlVersion === install.version ? good.settings : {};
+      if (Object.entries(mysqld).some(([name, value]) => !isDeepStrictEqual(served[name], value))) {
         const key = JSON.stringify([install.command, mysqld]);
         const verdict = judged.get(key) ?? (await validateWithMysqld(install, mysqld));
         judged.set(key, verdict);

@@ -2,9 +2,9 @@
 import { closeSync, openSync, readSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
-import { variableName } from '../input/mysqld-section.ts';
 import { parseSize } from '../input/units.ts';
 import { parseSwitch } from '../input/values.ts';
+import { variableName } from './option-names.ts';
 
 /** With MySQL's defaults on Linux. */
 const DEFAULTS = {

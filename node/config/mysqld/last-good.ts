@@ -1,33 +1,32 @@
 /** The record of the settings that a node's mysqld last served with, and of those that it runs with now. */
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { z } from 'zod';
+import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
 import { writeAtomically } from '../../files.ts';
-import { mysqldSchema } from '../config-schema.ts';
 
-const recordSchema = z.object({
-  /** What mysqld was last started with before it served, and its version then. */
-  good: z.object({ settings: mysqldSchema, mysqlVersion: z.string() }).nullable(),
+export type SettingsRecord = Readonly<{
+  /** What mysqld was started with the last time that it went on to serve, and its version then. */
+  good: Readonly<{ settings: UserSettings; mysqlVersion: string }> | null;
   /** What the present mysqld was started with. */
-  started: mysqldSchema.default({}),
+  started: UserSettings | null;
   /** `started`, with the changes made by SET GLOBAL since. */
-  running: mysqldSchema.default({}),
-  /** The variables in `running` whose values are cluster-wide settings. */
-  fromCluster: z.array(z.string()).default([]),
+  running: UserSettings;
+  /** The variables that have had a cluster-wide value since the start. */
+  fromCluster: readonly string[];
   /** mysqld's reason for not starting with the configured settings, while it runs with `good` instead. Else ''. */
-  rollback: z.string().default(''),
-});
+  rollback: string;
+}>;
 
-export type SettingsRecord = z.infer<typeof recordSchema>;
+const EMPTY: SettingsRecord = { good: null, started: null, running: {}, fromCluster: [], rollback: '' };
 
 const fileOf = (dataDir: string): string => join(dataDir, 'run', 'mysqld-settings.json');
 
-/** An empty record if the node has none that can be read: nothing depends on it but the rollback. */
+/** An empty record if the node has none that can be read. */
 export function readSettingsRecord(dataDir: string): SettingsRecord {
   try {
-    return recordSchema.parse(JSON.parse(readFileSync(fileOf(dataDir), 'utf8')));
+    return { ...EMPTY, ...(JSON.parse(readFileSync(fileOf(dataDir), 'utf8')) as Partial<SettingsRecord>) };
   } catch {
-    return recordSchema.parse({ good: null });
+    return EMPTY;
   }
 }
 

@@ -7,8 +7,8 @@ import { mysqldCommand, mysqldEnv } from '../../../agent/mysqld/mysqld-command.t
 import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { runCommand } from '../../../base/system/run-command.ts';
-import { variableName } from '../input/mysqld-section.ts';
 import { nearest } from '../nearest.ts';
+import { variableName } from './option-names.ts';
 
 /** Each fault and each warning begins with the name of its setting. */
 export type Verdict = Readonly<{ faults: readonly string[]; warnings: readonly string[] }>;

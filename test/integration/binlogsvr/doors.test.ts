@@ -173,6 +173,7 @@ test("what this node's own components say, nobody else may; what changes the clu
       lease: await outcome(client.lease(15_000)),
       switchover: await outcome(client.switchover(2, 500)),
       changeMember: await outcome(client.changeMember(CHANGE, 500)),
+      changeSettings: await outcome(client.changeSettings({ version: 99, set: [], unset: [] }, 500)),
       finalize: await outcome(client.finalizeUpgrade(500)),
       hold: await outcome(client.hold({ what: 'appends', ms: 1 }, 15_000)),
       endHold: await outcome(client.endHold(1, 15_000)),
@@ -185,7 +186,18 @@ test("what this node's own components say, nobody else may; what changes the clu
   const refused = 'PEER_REFUSED';
   const own = ['renew', 'fence', 'stand', 'report', 'compareTail'];
   const admin = [
-    ...['switchover', 'changeMember', 'finalize', 'hold', 'endHold', 'noteVerify', 'logs', 'logLevel', 'forceQuorum'],
+    ...[
+      'switchover',
+      'changeMember',
+      'changeSettings',
+      'finalize',
+      'hold',
+      'endHold',
+      'noteVerify',
+      'logs',
+      'logLevel',
+      'forceQuorum',
+    ],
   ];
   const byOther = await calls(await asNode(2));
   const byAdmin = await calls(await asAdmin());

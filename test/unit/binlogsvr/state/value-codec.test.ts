@@ -55,6 +55,8 @@ const values: readonly LogValue[] = [
   { kind: 'setMaintenance', node: nodeId(3), on: true, configVersion: 9 },
   { kind: 'setMaintenance', node: nodeId(3), on: false, configVersion: 9 },
   { kind: 'baseline', node: nodeId(1), gtidSet: '', members: [], logVersion: 1 },
+  { kind: 'changeSettings', version: 0, set: [], unset: [] },
+  { kind: 'changeSettings', version: 7, set: [{ name: 'mysqld.sql_mode', value: '' }], unset: ['log.keep_gib'] },
 ];
 const VOTERS = ['replaceStore', 'addMember', 'removeMember', 'replaceMember'];
 const MEMBERS = [...VOTERS, 'baseline', 'addLearner', 'setElection', 'setMaintenance'];

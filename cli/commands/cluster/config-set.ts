@@ -1,0 +1,247 @@
+/** `phxsql config set`, `unset` and `list`: the settings that the replicated log holds for all nodes. */
+import { checkUserSettings } from '../../../agent/mysqld/my-cnf.ts';
+import { delay } from '../../../base/async.ts';
+import {
+  afterChange,
+  type ClusterSetting,
+  type ClusterSettings,
+  NO_CLUSTER_SETTINGS,
+  type SettingsChange,
+  type SettingsReport,
+} from '../../../base/cluster-settings.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { type NodeAddress, rpcAddress } from '../../../base/topology.ts';
+import { isMysqldSetting, mysqldOptionsOf, withOwnSettings } from '../../../node/config/cluster-wide.ts';
+import { nodeConfigOf, readNodeConfig } from '../../../node/config/config.ts';
+import { readSettingsFile } from '../../../node/config/input/settings-file.ts';
+import { mysqlOfNode } from '../../../node/config/mysqld/check.ts';
+import { mergeOptions, variableName } from '../../../node/config/mysqld/option-names.ts';
+import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
+import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
+import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
+import type { NodeStatus } from '../../../proto/binlogsvr-types.ts';
+import { print, printJson, say } from '../../output.ts';
+import { sourceOf } from '../../status-source.ts';
+import { columns } from '../../status-text.ts';
+import { type ConfigOptions, filesOf } from './config.ts';
+import { parseAssignments, plainName, storedName } from './setting-names.ts';
+
+export type SetOptions = ConfigOptions & Readonly<{ timeout: number }>;
+
+const ASK_MS = 3_000;
+const CALL_MS = 10_000;
+const POLL_MS = 200;
+/** An election takes less, so a majority that is missing for this long is not about to come back. */
+const NO_MAJORITY_MS = 5_000;
+
+type Member = Readonly<{ address: NodeAddress; status: NodeStatus | null }>;
+type Cluster = Readonly<{ members: readonly Member[]; settings: ClusterSettings }>;
+
+/** `waiting`: the node has not dealt with the newest version yet. */
+type NodeOutcome = Omit<SettingsReport, 'version' | 'rollback'> &
+  Readonly<{ node: number; state: 'applied' | 'waiting' | 'down' }>;
+
+class SettingsClient {
+  readonly #source: StatusSource;
+  readonly #collector: StatusCollector;
+  readonly #timeoutMs: number;
+
+  constructor(flags: ConfigOptions, timeoutSeconds: number) {
+    this.#source = sourceOf(flags);
+    this.#collector = new StatusCollector(this.#source, systemClock);
+    this.#timeoutMs = timeoutSeconds * 1000;
+  }
+
+  /** The newest settings that any node knows. @throws PhxError UNAVAILABLE if no node answers */
+  async look(): Promise<Cluster> {
+    const { nodes, replies } = await this.#collector.ask(ASK_MS);
+    const members = nodes.map((address) => {
+      const reply = replies.get(address.id);
+      return { address, status: reply !== undefined && 'status' in reply ? reply.status : null };
+    });
+    if (members.every(({ status }) => status === null)) {
+      throw new PhxError(
+        'UNAVAILABLE',
+        'No node answers. The cluster-wide settings are stored in the running cluster.',
+        {
+          hint: 'Start the cluster first. `phxsql config show` shows what each node last knew.',
+        },
+      );
+    }
+    const known = members.map(({ status }) => status?.settings ?? NO_CLUSTER_SETTINGS);
+    return { members, settings: known.reduce((a, b) => (b.version > a.version ? b : a)) };
+  }
+
+  /** Stores the change, unless the settings are as it wants them already. Returns the version that has it. */
+  async store(changeOf: (settings: ClusterSettings) => SettingsChange): Promise<number> {
+    const began = systemClock.now();
+    let why = '';
+    let mayBeStored = false;
+    for (;;) {
+      const { members, settings } = await this.look();
+      const change = changeOf(settings);
+      if (JSON.stringify(afterChange(settings, change).values) === JSON.stringify(settings.values))
+        return settings.version;
+      const able = members.filter(({ status }) => status?.view.quorum);
+      const target = able.find(({ status }) => status?.view.leader) ?? able[0];
+      if (target === undefined) why = 'a majority of the voters is not reachable';
+      else if (!target.status?.settings) {
+        throw new PhxError(
+          'MEMBER_REFUSED',
+          `Node ${target.address.id} runs an older release. Upgrade all nodes first.`,
+        );
+      } else {
+        await using client = createBinlogsvrClient(
+          rpcAddress(target.address),
+          this.#source.security,
+          target.address.id,
+        );
+        const outcome = await client.changeSettings(change, CALL_MS).catch((error: unknown) => {
+          if (!(error instanceof PhxError) || !error.retryable) throw error;
+          mayBeStored = true;
+          return { accepted: false, code: error.code, reason: error.message };
+        });
+        if (outcome.accepted) return change.version + 1;
+        why = outcome.reason;
+        if (outcome.code === 'MEMBER_REFUSED' || outcome.code === 'TOO_LARGE') {
+          throw new PhxError(outcome.code, `Nothing was changed: ${why}`);
+        }
+      }
+      if (systemClock.now() - began >= Math.min(this.#timeoutMs, target === undefined ? NO_MAJORITY_MS : Infinity)) {
+        throw new PhxError(
+          'TIMEOUT',
+          `${mayBeStored ? 'The change may or may not be stored' : 'Nothing was changed'}: ${why}.`,
+          {
+            hint: '`phxsql status` shows what is wrong, and `phxsql config list` what is stored.',
+          },
+        );
+      }
+      await delay(systemClock, POLL_MS);
+    }
+  }
+
+  /** Waits until every node whose MySQL serves has dealt with `version`. */
+  async outcomes(version: number): Promise<readonly NodeOutcome[]> {
+    const deadline = systemClock.now() + this.#timeoutMs;
+    for (;;) {
+      const outcomes = (await this.look()).members.map((member) => outcomeOf(member, version));
+      if (outcomes.every(({ state }) => state !== 'waiting') || systemClock.now() >= deadline) return outcomes;
+      await delay(systemClock, POLL_MS);
+    }
+  }
+}
+
+function outcomeOf({ address: { id: node }, status }: Member, version: number): NodeOutcome {
+  const bare = (state: NodeOutcome['state']): NodeOutcome => ({ node, state, pendingRestart: [], failures: [] });
+  if (status?.view.membership?.kind === 'witness') {
+    return bare((status.settings?.version ?? 0) >= version ? 'applied' : 'waiting');
+  }
+  const agent = status?.view.agentAlive ? status.view.agent : null;
+  if (agent?.role !== 'master' && agent?.role !== 'replica') return bare('down');
+  if (!agent.settings || agent.settings.version < version) return bare('waiting');
+  return { node, state: 'applied', pendingRestart: agent.settings.pendingRestart, failures: agent.settings.failures };
+}
+
+function outcomeText({ node, state, pendingRestart, failures }: NodeOutcome): string {
+  if (state === 'down') return `node ${node}: not serving; it gets the settings when it is back`;
+  if (state === 'waiting') return `node ${node}: has not applied the settings yet`;
+  const notes = [
+    ...failures.map(({ name, reason }) => `${name} is not in effect: ${reason}`),
+    ...(pendingRestart.length === 0 ? [] : [`needs a restart for ${pendingRestart.join(', ')}`]),
+  ];
+  return `node ${node}: ${notes.length === 0 ? 'in effect' : notes.join('; ')}`;
+}
+
+/** Replaces every stored spelling of `names` by `set`. */
+function replacing(names: readonly string[], set: readonly ClusterSetting[]): (now: ClusterSettings) => SettingsChange {
+  return ({ version, values }) => {
+    const old = values.map(({ name }) => name).filter((name) => names.includes(plainName(name)));
+    return { version, set, unset: old.filter((name) => !set.some((setting) => setting.name === name)) };
+  };
+}
+
+/** Checks the settings that the nodes of this machine would run with. */
+async function validate(
+  flags: ConfigOptions,
+  { values }: ClusterSettings,
+  set: readonly ClusterSetting[],
+): Promise<void> {
+  checkUserSettings(mysqldOptionsOf(set));
+  const configs = filesOf(flags).map((file) => readNodeConfig(file));
+  for (const { file } of configs) nodeConfigOf(withOwnSettings(readSettingsFile(file).settings, values), file);
+  const config = configs.find(({ join }) => join?.kind !== 'witness');
+  if (!set.some(isMysqldSetting)) return;
+  if (config === undefined) {
+    throw new PhxError('CONFIG_INVALID', 'A witness has no MySQL to validate the settings with.', {
+      hint: 'Run the command on another node.',
+    });
+  }
+  const options = mergeOptions([...Object.entries(config.mysqld), ...Object.entries(mysqldOptionsOf(values))]);
+  const { faults, warnings } = await validateWithMysqld(await mysqlOfNode(config, say), options);
+  const isAboutChange = (text: string): boolean =>
+    Object.keys(mysqldOptionsOf(set)).some((option) => text.split(':')[0]?.endsWith(variableName(option)));
+  requireNoFaults({ faults, warnings: warnings.filter(isAboutChange) }, say);
+}
+
+async function change(names: readonly string[], set: readonly ClusterSetting[], flags: SetOptions): Promise<void> {
+  const client = new SettingsClient(flags, flags.timeout);
+  const { settings: before } = await client.look();
+  const changeOf = replacing(names, set);
+  if (set.length > 0) await validate(flags, afterChange(before, changeOf(before)), set);
+  for (const name of set.length > 0 ? [] : names) {
+    if (!before.values.some((each) => plainName(each.name) === name)) say(`${name} is not set for the whole cluster.`);
+  }
+  const version = await client.store(changeOf);
+  const nodes = await client.outcomes(version);
+  const refusals = nodes.flatMap(({ node, failures }) =>
+    failures
+      .filter(({ name }) => names.includes(name))
+      .map(({ name, reason }) => `Node ${node} refuses ${name}: ${reason}`),
+  );
+  if (refusals.length > 0 && set.length > 0) {
+    const previous = before.values.filter(({ name }) => names.includes(plainName(name)));
+    await client.outcomes(await client.store(replacing(names, previous)));
+    throw new PhxError('CONFIG_INVALID', `${refusals.join('\n')}\nThe change was undone on all nodes.`);
+  }
+  await show(flags, (await client.look()).settings, nodes);
+  process.exit(nodes.some(({ state }) => state === 'waiting') ? 1 : 0);
+}
+
+async function show(flags: ConfigOptions, settings: ClusterSettings, nodes: readonly NodeOutcome[]): Promise<void> {
+  if (flags.json) return await printJson({ version: settings.version, settings: settings.values, nodes });
+  const rows = settings.values.map(({ name, value }) => [name, value]);
+  const table =
+    rows.length === 0 ? ['No setting is set for the whole cluster.'] : columns([['setting', 'value'], ...rows]);
+  const restart = nodes.some(({ pendingRestart }) => pendingRestart.length > 0)
+    ? ['', 'Run `phxsql config apply` to restart the nodes one by one.']
+    : [];
+  await print([...table, '', ...nodes.map(outcomeText), ...restart].join('\n'));
+}
+
+export async function setSettings(assignments: readonly string[], flags: SetOptions): Promise<void> {
+  const set = parseAssignments(assignments);
+  await change(
+    set.map(({ name }) => plainName(name)),
+    set,
+    flags,
+  );
+}
+
+export async function unsetSettings(keys: readonly string[], flags: SetOptions): Promise<void> {
+  await change(
+    keys.map((key) => plainName(storedName(key))),
+    [],
+    flags,
+  );
+}
+
+export async function listSettings(flags: ConfigOptions): Promise<void> {
+  const { members, settings } = await new SettingsClient(flags, 0).look();
+  await show(
+    flags,
+    settings,
+    members.map((member) => outcomeOf(member, settings.version)),
+  );
+  process.exit(0);
+}

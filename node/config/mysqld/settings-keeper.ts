@@ -1,0 +1,220 @@
+/**
+ * Decides which settings a node's mysqld runs with. It lives in the agent's process.
+ *
+ * - mysqld starts with the [mysqld] section and, over it, the cluster-wide settings.
+ * - If it does not start with them, the next attempt uses the last settings that it served with. So a bad setting
+ *   neither keeps the node down nor is taken for damaged data. If that fails too, the attempts alternate.
+ * - A cluster-wide setting that changes while mysqld runs is applied with SET GLOBAL.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import type { UserSettings, UserSettingValue } from '../../../agent/mysqld/my-cnf.ts';
+import { DEFAULTS } from '../../../agent/mysqld/mysql-settings.ts';
+import { sqlErrno } from '../../../agent/mysqld/mysqld-admin.ts';
+import type { MysqldExit } from '../../../agent/mysqld/mysqld-host.ts';
+import { sqlText } from '../../../agent/mysqld/sql-text.ts';
+import type { SettingsReport } from '../../../base/cluster-settings.ts';
+import { reasonOf } from '../../../base/errors.ts';
+import type { Logger } from '../../../base/ports.ts';
+import { ruleHolds } from '../../../base/rules.ts';
+import type { NodeConfig } from '../config.ts';
+import { parseSize } from '../input/units.ts';
+import { readSettingsRecord, type SettingsRecord, writeSettingsRecord } from './last-good.ts';
+import { byVariable, MYSQLD_PREFIX, mergeOptions } from './option-names.ts';
+
+export type KeeperOptions = Readonly<{
+  dataDir: string;
+  mysqlVersion: string;
+  /** The newest configuration. */
+  config: () => Pick<NodeConfig, 'mysqld' | 'clusterWide'>;
+  /** A mysqld has outlived the agent before this one. */
+  isRunning: boolean;
+  /** Rejects with mysqld's error if it refuses the statement. */
+  execute: (statement: string) => Promise<unknown>;
+  /** Why mysqld has just failed to start with these settings. */
+  whyNotStarted: (settings: UserSettings) => Promise<string>;
+  log: Logger;
+}>;
+
+const ER_UNKNOWN_SYSTEM_VARIABLE = 1193;
+const ER_WRONG_TYPE_FOR_VAR = 1232;
+const ER_READ_ONLY_VARIABLE = 1238;
+
+/** Options whose variable has another name. */
+const VARIABLE_OF: Readonly<Record<string, string>> = { default_time_zone: 'time_zone' };
+
+/** A value that SET GLOBAL did not take. `reason` is null if a restart will take it. */
+type Refused = Readonly<{ value: UserSettingValue | undefined; reason: string | null }>;
+
+export class SettingsKeeper {
+  readonly #options: KeeperOptions;
+  readonly #refused = new Map<string, Refused>();
+  #record: SettingsRecord;
+  /** The settings that mysqld did not start with. They are not tried again while the last good ones work. */
+  #rejected: UserSettings | null = null;
+  #starts = 0;
+  #hasServed = false;
+  #startFailed = false;
+  /** The configuration that the present mysqld has been brought in line with. */
+  #applied: ReturnType<KeeperOptions['config']> | null = null;
+  #report: SettingsReport = { version: 0, pendingRestart: [], failures: [], rollback: '' };
+
+  constructor(options: KeeperOptions) {
+    this.#options = options;
+    const record = readSettingsRecord(options.dataDir);
+    // A mysqld that an earlier release started has no record. It runs with what the file says.
+    const { mysqld } = options.config();
+    const unknown = { started: mysqld, running: mysqld, fromCluster: [], rollback: '' };
+    this.#record = options.isRunning && record.started !== null ? record : { ...record, ...unknown };
+  }
+
+  /** What goes into my.cnf and into a new data directory. */
+  get forStart(): UserSettings {
+    return (this.#starts === 0 ? null : this.#record.started) ?? this.#wanted();
+  }
+
+  get report(): SettingsReport {
+    return this.#report;
+  }
+
+  /** What `phxsql status` shows. */
+  get warnings(): readonly string[] {
+    const { pendingRestart, failures } = this.#report;
+    // The settings are only to blame once mysqld has served with the old ones.
+    const rollback = this.#hasServed ? this.#report.rollback : '';
+    return [
+      ...(rollback === ''
+        ? []
+        : [
+            `MySQL does not start with its new settings, so it runs with the last good ones. Correct them: ${rollback}`,
+          ]),
+      ...failures.map(({ name, reason }) => `The cluster-wide setting ${name} is not in effect: ${reason}`),
+      ...(pendingRestart.length === 0
+        ? []
+        : [`A restart is needed for ${pendingRestart.join(', ')}. Run \`phxsql config apply\`.`]),
+    ];
+  }
+
+  /** mysqld exits with status 1 when it aborts, and with status 2 or a signal when it crashes. */
+  exited({ code, signal }: MysqldExit): void {
+    const failed = code === 1 || code === 2 || signal === 'SIGABRT' || signal === 'SIGSEGV';
+    this.#startFailed = failed && !this.#hasServed && this.#starts > 0;
+  }
+
+  /** Chooses the settings for the mysqld that is about to start. */
+  async beforeStart(): Promise<void> {
+    const { whyNotStarted, log, config } = this.#options;
+    const { good, started } = this.#record;
+    let { rollback } = this.#record;
+    if (this.#startFailed && this.#rejected !== null) this.#rejected = null;
+    else if (this.#startFailed && good !== null && started !== null && !isDeepStrictEqual(good.settings, started)) {
+      rollback = await whyNotStarted(started);
+      if (ruleHolds('bad-settings-roll-back')) this.#rejected = started;
+      log.event('mysqld', 'mysqld did not start with its new settings, so the last good ones are tried', {
+        reason: rollback,
+      });
+    }
+    const wanted = this.#wanted();
+    if (!isDeepStrictEqual(this.#rejected, wanted)) this.#rejected = null;
+    const settings = this.#rejected === null || good === null ? wanted : good.settings;
+    this.#starts += 1;
+    this.#startFailed = false;
+    this.#hasServed = false;
+    this.#applied = null;
+    this.#refused.clear();
+    this.#save({
+      started: settings,
+      running: settings,
+      fromCluster: [...byVariable(config().clusterWide.mysqld).keys()],
+      rollback: this.#rejected === null ? '' : rollback,
+    });
+    this.#report = { ...this.#report, pendingRestart: [], failures: [], rollback: this.#record.rollback };
+  }
+
+  /** Called regularly while mysqld runs, one call at a time. It sends no statement unless a setting has changed. */
+  async look(isServing: boolean): Promise<void> {
+    const { mysqlVersion } = this.#options;
+    if (isServing && !this.#hasServed) {
+      this.#hasServed = true;
+      this.#save({ good: { settings: this.#record.started ?? {}, mysqlVersion } });
+    }
+    const config = this.#options.config();
+    if (!this.#hasServed || config === this.#applied) return;
+    const start = this.#starts;
+    const wanted = byVariable(this.#wanted());
+    const cluster = byVariable(config.clusterWide.mysqld);
+    for (const variable of new Set([...cluster.keys(), ...this.#record.fromCluster, ...this.#refused.keys()])) {
+      const value = wanted.get(variable);
+      const refused = this.#refused.get(variable);
+      if (refused !== undefined && isDeepStrictEqual(refused.value, value)) continue;
+      this.#refused.delete(variable);
+      if (isDeepStrictEqual(byVariable(this.#record.running).get(variable), value)) continue;
+      const reason = await this.#setGlobal(variable, value);
+      if (start !== this.#starts) return;
+      if (reason === '') this.#took(variable, value);
+      else this.#refused.set(variable, { value, reason });
+    }
+    this.#applied = config;
+    const refused = [...this.#refused].map(([variable, { reason }]) => ({
+      name: `${MYSQLD_PREFIX}${variable}`,
+      reason,
+    }));
+    this.#report = {
+      version: config.clusterWide.version,
+      pendingRestart: refused.filter(({ reason }) => reason === null).map(({ name }) => name),
+      failures: [
+        ...config.clusterWide.failures,
+        ...refused.flatMap(({ name, reason }) => (reason === null ? [] : [{ name, reason }])),
+      ],
+      rollback: isDeepStrictEqual(wanted, byVariable(this.#record.running)) ? '' : this.#record.rollback,
+    };
+  }
+
+  #wanted(): UserSettings {
+    const { mysqld, clusterWide } = this.#options.config();
+    return mergeOptions([...Object.entries(mysqld), ...Object.entries(clusterWide.mysqld)]);
+  }
+
+  /** '' on success, null if only a restart can set it, else mysqld's reason. Rejects if mysqld cannot be reached. */
+  async #setGlobal(variable: string, value: UserSettingValue | undefined): Promise<string | null> {
+    if (typeof value === 'object') return null;
+    const given = value ?? DEFAULTS.find(({ name }) => name === variable)?.value;
+    const text = typeof given === 'boolean' ? (given ? 'ON' : 'OFF') : String(given);
+    const number = /^-?\d+(\.\d+)?$/.test(text) ? text : parseSize(text);
+    const literals = given === undefined ? ['DEFAULT'] : [...(number === null ? [] : [number]), sqlText(text)];
+    let reason = '';
+    for (const literal of literals) {
+      try {
+        await this.#options.execute(`SET GLOBAL ${VARIABLE_OF[variable] ?? variable} = ${literal}`);
+        return '';
+      } catch (error) {
+        const errno = sqlErrno(error);
+        if (errno === null) throw error;
+        if (errno === ER_READ_ONLY_VARIABLE || errno === ER_UNKNOWN_SYSTEM_VARIABLE) return null;
+        reason = reasonOf(error);
+        if (errno !== ER_WRONG_TYPE_FOR_VAR) break;
+      }
+    }
+    return reason;
+  }
+
+  #took(variable: string, value: UserSettingValue | undefined): void {
+    const running = byVariable(this.#record.running);
+    if (value === undefined) running.delete(variable);
+    else running.set(variable, value);
+    this.#options.log.info('changed a MySQL variable', { variable });
+    this.#save({
+      running: Object.fromEntries(running),
+      fromCluster: [...new Set([...this.#record.fromCluster, variable])],
+    });
+  }
+
+  /** A full disk must not stop mysqld from here: the record only serves a later rollback. */
+  #save(change: Partial<SettingsRecord>): void {
+    this.#record = { ...this.#record, ...change };
+    try {
+      writeSettingsRecord(this.#options.dataDir, this.#record);
+    } catch (error) {
+      this.#options.log.warn("cannot record mysqld's settings", { reason: reasonOf(error) });
+    }
+  }
+}

@@ -1,0 +1,74 @@
+/** Connects the node's mysqld with the keeper of its settings, in the agent's process. */
+import { AdminConnection } from '../../agent/host/admin-connection.ts';
+import { LocalMysqld, type LocalMysqldOptions } from '../../agent/host/local-mysqld.ts';
+import type { UserSettings } from '../../agent/mysqld/my-cnf.ts';
+import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
+import { delay } from '../../base/async.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { LiveConfig } from '../config/live-config.ts';
+import { SettingsKeeper } from '../config/mysqld/settings-keeper.ts';
+
+const LOOK_EVERY_MS = 500;
+const STATEMENT_MS_MAX = 10_000;
+
+type Options = Omit<LocalMysqldOptions, 'userMysqldSettings'>;
+
+export class ConfiguredMysqld extends LocalMysqld {
+  readonly settings: SettingsKeeper;
+  readonly #options: Options;
+  readonly #connection: AdminConnection;
+
+  constructor(options: Options, live: LiveConfig) {
+    const { dataDir, mysqlInstall, host, security, clock, log } = options;
+    const settings = new SettingsKeeper({
+      dataDir,
+      mysqlVersion: mysqlInstall.version,
+      config: () => live.now,
+      isRunning: host.current() !== null,
+      execute: (statement) => this.#connection.run([statement], STATEMENT_MS_MAX),
+      whyNotStarted: (tried) => this.#whyNotStarted(tried),
+      log,
+    });
+    super({
+      ...options,
+      get userMysqldSettings() {
+        return settings.forStart;
+      },
+    });
+    this.settings = settings;
+    this.#options = options;
+    const login = {
+      socket: this.socket,
+      user: INTERNAL_ACCOUNTS.agent,
+      password: internalPassword(security.clusterSecret, 'agent'),
+      others: otherPasswords(security, 'agent'),
+    };
+    this.#connection = new AdminConnection(login, clock);
+    host.onExit((exit) => settings.exited(exit));
+  }
+
+  override async configure(...args: Parameters<LocalMysqld['configure']>): Promise<void> {
+    await this.settings.beforeStart();
+    await super.configure(...args);
+  }
+
+  /** Runs as long as the process does. */
+  async keepSettings(isServing: () => boolean): Promise<never> {
+    const { host, clock, log } = this.#options;
+    for (;;) {
+      await delay(clock, LOOK_EVERY_MS);
+      if (host.current() === null) continue;
+      await this.settings.look(isServing()).catch((error: unknown) => {
+        log.debug('cannot apply the cluster-wide settings yet', { reason: reasonOf(error) });
+      });
+      this.#connection.destroy();
+    }
+  }
+
+  /** mysqld rejects some options before it opens its error log, and validation names the setting, so it is asked first. */
+  async #whyNotStarted(tried: UserSettings): Promise<string> {
+    const { validateWithMysqld } = await import('../config/mysqld/validate.ts');
+    const verdict = await validateWithMysqld(this.#options.mysqlInstall, tried).catch(() => null);
+    return verdict?.faults.join('; ') || (await this.complaint()) || `see ${this.errorLog}`;
+  }
+}

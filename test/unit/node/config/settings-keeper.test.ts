@@ -1,0 +1,174 @@
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, it, onTestFinished } from 'vitest';
+import type { UserSettings } from '../../../../agent/mysqld/my-cnf.ts';
+import { silentLogger } from '../../../../base/ports.ts';
+import { switchOff } from '../../../../base/rules.ts';
+import { readCachedSettings } from '../../../../node/config/cluster-wide.ts';
+import { type KeeperOptions, SettingsKeeper } from '../../../../node/config/mysqld/settings-keeper.ts';
+import { ReloadedFile } from '../../../../node/config/reloaded-file.ts';
+
+let dataDir = '';
+let config: ReturnType<KeeperOptions['config']>;
+let statements: string[] = [];
+/** What mysqld answers to statements that match. */
+let errors: (readonly [RegExp, Error])[] = [];
+
+beforeEach(() => {
+  dataDir = mkdtempSync(join(tmpdir(), 'phxsql-keeper-'));
+  mkdirSync(join(dataDir, 'run'));
+  statements = [];
+  errors = [];
+});
+afterEach(() => rmSync(dataDir, { recursive: true }));
+
+const sqlError = (errno: number): Error => Object.assign(new Error(`error ${errno}`), { errno, sqlState: 'HY000' });
+const ABORTED = { pid: 1, code: 1, signal: null };
+
+function newAgent(mysqld: UserSettings, isRunning = false): SettingsKeeper {
+  if (!isRunning) config = { mysqld, clusterWide: { version: 0, mysqld: {}, failures: [] } };
+  return new SettingsKeeper({
+    dataDir,
+    isRunning,
+    mysqlVersion: '8.4.2',
+    config: () => config,
+    execute: async (statement) => {
+      statements.push(statement.replace('SET GLOBAL ', ''));
+      const error = errors.find(([pattern]) => pattern.test(statement))?.[1];
+      if (error !== undefined) throw error;
+    },
+    whyNotStarted: async () => 'no such time zone',
+    log: silentLogger,
+  });
+}
+
+async function serving(mysqld: UserSettings): Promise<SettingsKeeper> {
+  const keeper = newAgent(mysqld);
+  await keeper.beforeStart();
+  await keeper.look(true);
+  return keeper;
+}
+
+/** Returns the statements that the change leads to. */
+async function setForCluster(keeper: SettingsKeeper, mysqld: UserSettings): Promise<string[]> {
+  config = { ...config, clusterWide: { version: config.clusterWide.version + 1, mysqld, failures: [] } };
+  await keeper.look(true);
+  return statements.splice(0);
+}
+
+describe('a mysqld that does not start', () => {
+  const [good, bad] = [{ max_connections: 5 }, { default_time_zone: 'Mars' }];
+  const afterOneFailure = async (): Promise<SettingsKeeper> => {
+    await serving(good);
+    const keeper = newAgent(bad);
+    await keeper.beforeStart();
+    expect(keeper.forStart).toEqual(bad);
+    keeper.exited(ABORTED);
+    await keeper.beforeStart();
+    return keeper;
+  };
+
+  it('gets its last good settings, keeps them, and tells why', async () => {
+    const keeper = await afterOneFailure();
+    expect([keeper.forStart, keeper.warnings]).toEqual([good, []]);
+    await keeper.look(true);
+    expect(keeper.warnings).toEqual([expect.stringContaining('no such time zone')]);
+    keeper.exited(ABORTED);
+    await keeper.beforeStart();
+    expect(keeper.forStart).toEqual(good);
+  });
+
+  it('would fail for ever without bad-settings-roll-back', async () => {
+    onTestFinished(switchOff('bad-settings-roll-back'));
+    expect((await afterOneFailure()).forStart).toEqual(bad);
+  });
+
+  it('gets the new settings again if the old ones fail too', async () => {
+    const keeper = await afterOneFailure();
+    keeper.exited(ABORTED);
+    await keeper.beforeStart();
+    expect([keeper.forStart, keeper.report.rollback]).toEqual([bad, '']);
+  });
+
+  it('is not rolled back because it was killed', async () => {
+    await serving(good);
+    const keeper = newAgent(bad);
+    await keeper.beforeStart();
+    keeper.exited({ pid: 1, code: null, signal: 'SIGKILL' });
+    await keeper.beforeStart();
+    expect(keeper.forStart).toEqual(bad);
+  });
+});
+
+describe('cluster-wide options of mysqld', () => {
+  it("are set once, and go back to the file's value, the cluster's default or MySQL's", async () => {
+    const keeper = await serving({ 'wait-timeout': 9 });
+    const options = { wait_timeout: 1, innodb_buffer_pool_size: '1G', init_connect: "SET @a='b'" };
+    expect(await setForCluster(keeper, options)).toEqual([
+      'wait_timeout = 1',
+      'innodb_buffer_pool_size = 1073741824',
+      "init_connect = 'SET @a=''b'''",
+    ]);
+    expect(await setForCluster(keeper, options)).toEqual([]);
+    expect(await setForCluster(newAgent({}, true), {})).toEqual([
+      'wait_timeout = 9',
+      'innodb_buffer_pool_size = 134217728',
+      'init_connect = DEFAULT',
+    ]);
+  });
+
+  it('wait for a restart if they are read-only, and are reported if mysqld refuses them', async () => {
+    const keeper = await serving({});
+    errors = [
+      [/back_log/, sqlError(1238)],
+      [/time_zone/, sqlError(1298)],
+    ];
+    await setForCluster(keeper, { back_log: 7, default_time_zone: 'Mars' });
+    expect(keeper.report).toMatchObject({
+      version: 1,
+      pendingRestart: ['mysqld.back_log'],
+      failures: [{ name: 'mysqld.default_time_zone', reason: 'error 1298' }],
+    });
+    expect(await setForCluster(keeper, { back_log: 7 })).toEqual([]);
+    await keeper.beforeStart();
+    await keeper.look(true);
+    expect([keeper.forStart, keeper.warnings]).toEqual([{ back_log: 7 }, []]);
+  });
+
+  it('are tried again after a lost connection', async () => {
+    const keeper = await serving({});
+    errors = [[/./, new Error('connection lost')]];
+    await expect(setForCluster(keeper, { wait_timeout: 1 })).rejects.toThrow('connection lost');
+    expect(keeper.report.version).toBe(0);
+    errors = [];
+    await keeper.look(true);
+    expect(keeper.report).toMatchObject({ version: 1, failures: [] });
+  });
+});
+
+it('a node takes the cluster-wide settings that it can, reports the others, and keeps them over a reload', () => {
+  const file = join(dataDir, 'node.toml');
+  writeFileSync(join(dataDir, 's'), 's'.repeat(40), { mode: 0o600 });
+  const head = 'cluster = "c"\nnode = 1\ndata_dir = "."\nsecret_file = "s"\n[[nodes]]\nid = 1\nhost = "127.0.0.1"\n';
+  writeFileSync(file, `${head}[log]\nkeep_hours = 1\n`);
+  const reloaded = new ReloadedFile(file, silentLogger);
+  const given = {
+    'log.keep_hours': '2d',
+    'log.of_a_later_release': '1',
+    'mysqld.back_log': '7',
+    'mysqld.gtid_mode': 'OFF',
+  };
+  const settings = { version: 2, values: Object.entries(given).map(([name, value]) => ({ name, value })) };
+  const expected = {
+    log: { keepMs: 48 * 3_600_000 },
+    clusterWide: {
+      mysqld: { back_log: 7 },
+      failures: [{ name: 'log.of_a_later_release' }, { name: 'mysqld.gtid_mode' }],
+    },
+  };
+  expect(reloaded.withClusterSettings(settings)).toMatchObject(expected);
+  expect(reloaded.withClusterSettings({ version: 1, values: [] })).toBeNull();
+  expect(reloaded.reload()).toMatchObject(expected);
+  expect(readCachedSettings(dataDir)).toEqual(settings);
+});
