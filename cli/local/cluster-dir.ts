@@ -308,7 +308,7 @@ export function statusSourceOf(dir: string, cluster: Cluster): StatusSource {
     cluster: cluster.name,
     nodes: cluster.nodes,
     security: {
-      ...parseSecret(readSecret(secretFileOf(dir)), secretFileOf(dir)),
+      ...parseSecret(readSecret(secretFileOf(dir)), secretFileOf(dir), true),
       tls: commandTls(dir, cluster.name),
     },
     nodeDirs: new Map(cluster.nodes.map(({ id }): [NodeId, string] => [id, nodeDirOf(dir, id)])),

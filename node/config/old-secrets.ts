@@ -6,7 +6,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { possiblePasswords } from '../../base/secret-text.ts';
 import { writeAtomically } from '../files.ts';
-import { commentsOnceSecret, secretLines } from './secret-file.ts';
+import { commentsOnceSecret, readPasswords, secretLines } from './secret-file.ts';
 
 const markOf = (dataDir: string): string => join(dataDir, 'run', 'secrets-without-comments');
 
@@ -40,6 +40,12 @@ export function oldSecretWarnings(secretText: string, secretFile: string, passwo
     );
   }
   return warnings;
+}
+
+/** The password that root was given from this file, for a command that can try only one. `dataDirs`: of local nodes. */
+export function readRootPassword(file: string, dataDirs: Iterable<string>): string {
+  const [clean = '', verbatim = clean] = readPasswords(file);
+  return [...dataDirs].some(mayHaveOldSecrets) ? verbatim : clean;
 }
 
 function isAmbiguous(passwordFile: string): boolean {

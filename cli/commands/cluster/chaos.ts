@@ -1,10 +1,10 @@
-import { readFileSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import { runChaos } from '../../../chaos/run/run.ts';
 import { kindsOf } from '../../../chaos/run/schedule.ts';
 import { type Summary, summarize, summaryText } from '../../../chaos/run/summary.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
+import { readRootPassword } from '../../../node/config/old-secrets.ts';
 import { version } from '../../../node/entry.ts';
 import { absoluteDir, configFileOf, existingCluster, passwordFileOf } from '../../local/cluster-dir.ts';
 import { print, printJson, say } from '../../output.ts';
@@ -40,7 +40,7 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
   const stop = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => stop.abort());
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {}); // the terminal is gone: SIGHUP follows
-  const password = readFileSync(passwordFile, 'utf8').trimEnd();
+  const password = readRootPassword(passwordFile, sourceOf(flags).nodeDirs.values());
   await using target = new RunningTarget('running cluster', sourceOf(flags), { user: 'root', password }, dir);
   await target.view();
   const summary = await runChaos({

@@ -61,6 +61,11 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
     secret: provideText(join(caDirOf(out), 'secret'), () => randomBytes(32).toString('hex')),
     rootPassword: provideText(join(caDirOf(out), 'root.password'), () => password ?? newPassword()),
   };
+  if (password !== null && shared.rootPassword.trim() !== password) {
+    say(
+      `warning: --root-password-file is ignored, because ${out} has a password already. Change it with \`phxsql account admin set\`.`,
+    );
+  }
   const cluster = { name, portOffset: 0, nodes, removed: before?.removed ?? [] };
   // Who was there before founds the cluster: newcomers are noted once they have their configuration.
   if (before === null) writeCluster(out, cluster);
