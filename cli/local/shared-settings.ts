@@ -23,7 +23,7 @@ export type SharedSettings = SettingsFile & Readonly<{ path: string; mysqld: Use
 
 /** A file whose name ends in .cnf is read as a my.cnf. @throws PhxError CONFIG_INVALID with every fault found */
 export function readGivenSettings(path: string): SharedSettings {
-  const file = path.endsWith('.cnf')
+  const file = path.toLowerCase().endsWith('.cnf')
     ? { ...parseSettingsFile(stringify({ mysqld: { include: resolve(path) } }), path), text: '' }
     : readSettingsFile(path);
   const foreign = Object.keys(file.settings).filter((key) => NOT_SHARED.has(key));

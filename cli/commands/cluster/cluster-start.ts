@@ -5,6 +5,7 @@ import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { oneLine } from '../../../base/one-line.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { shellWord } from '../../../base/wording.ts';
 import { ENTRY } from '../../../node/entry.ts';
 import { openLog } from '../../../node/files.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
@@ -138,7 +139,7 @@ async function startDetached(prepared: PreparedCluster, timeoutSeconds: number, 
       });
   });
   manager.unref();
-  say(howToConnect(dir, cluster, `phxsql cluster stop --dir ${dir}`));
+  say(howToConnect(dir, cluster, `phxsql cluster stop --dir ${shellWord(dir)}`));
   const text = json ? `${JSON.stringify(status, null, 2)}\n` : '';
   await new Promise<void>((resolve) => process.stdout.write(text, () => resolve()));
   process.exit(0);
@@ -188,15 +189,17 @@ function howToConnect(dir: string, cluster: Cluster, stop: string): string {
   const first = cluster.nodes[0];
   const ports = (what: 'rw' | 'ro' | 'split'): string => cluster.nodes.flatMap((node) => node[what] ?? []).join(', ');
   return [
-    'the cluster is up',
-    `  read-write   MYSQL_PWD=$(cat ${passwordFileOf(dir)}) mysql -h ${first?.host} -P ${first?.rw} -u root`,
-    `               any of the ports ${ports('rw')} leads to the master`,
-    `  read-only    ports ${ports('ro')}`,
+    'The cluster is up.',
+    `  connect          MYSQL_PWD=$(cat ${shellWord(passwordFileOf(dir))}) mysql -h ${first?.host} -P ${first?.rw} -u root`,
+    `  read-write       ports ${ports('rw')}: each leads to the master`,
+    `  read-only        ports ${ports('ro')}: each leads to a replica`,
     ...(ports('split') === ''
       ? []
-      : [`  both         ports ${ports('split')}: reads at a slave that has your writes, the rest at the master`]),
-    `  password     of root: in ${passwordFileOf(dir)}`,
-    `  stop         ${stop}`,
+      : [
+          `  statement-aware  ports ${ports('split')}: reads go to a replica that has your writes, the rest to the master`,
+        ]),
+    `  root's password  in ${passwordFileOf(dir)}`,
+    `  stop             ${stop}`,
   ].join('\n');
 }
 

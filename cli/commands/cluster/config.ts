@@ -1,5 +1,5 @@
 import { adviceOf, PhxError } from '../../../base/errors.ts';
-import { readCachedSettings } from '../../../node/config/cluster-wide.ts';
+import { configWithClusterSettings, readCachedSettings } from '../../../node/config/cluster-wide.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import { configChecksum } from '../../../node/config/config-checksum.ts';
 import { faultsOfFiles } from '../../../node/config/config-files.ts';
@@ -77,6 +77,10 @@ export async function showConfig(flags: ConfigOptions): Promise<void> {
   const files = filesOf(flags);
   const all = files.map((file) => {
     const { file: path, dataDir } = readConfigOfNode(file);
+    const { settings } = readSettingsFile(path);
+    const cluster = readCachedSettings(dataDir);
+    const { failures } = configWithClusterSettings(settings, path, cluster).clusterWide;
+    const taken = cluster.values.filter(({ name }) => !failures.some((failure) => failure.name === name));
     return {
       file: path,
       settings: shownSettings(

@@ -1,5 +1,8 @@
 /** Mistakes in the configuration, and cluster-wide settings, on a real cluster. The tests share it and run in order. */
+
+import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -73,6 +76,23 @@ describe.runIf(FULL)('settings of a cluster', () => {
     expect(readFileSync(fileOf(restarted), 'utf8')).toBe(good[restarted - 1]);
     expect(readFileSync(`${fileOf(restarted)}.rejected`, 'utf8')).toContain(BAD_ZONE);
     expect((await cluster.status()).warnings).toEqual([]);
+    expect(setAside()).toEqual([]);
+  });
+
+  test('a rollout also restores a node that does not come back for another reason', async () => {
+    const { id, mysql } = (await cluster.slaves())[0]!;
+    await using taken = createServer((socket) => socket.destroy());
+    await once(taken.listen(0, '127.0.0.1'), 'listening');
+    const good = readFileSync(fileOf(id), 'utf8');
+    writeFileSync(
+      fileOf(id),
+      good.replace(`mysql = ${mysql.port}`, `mysql = ${(taken.address() as AddressInfo).port}`),
+    );
+    await expect(cluster.cliAt(['config', 'apply', '--config', fileOf(id), '--timeout', '30'])).rejects.toThrow(
+      /not healthy yet.*last good configuration again/s,
+    );
+    expect(readFileSync(fileOf(id), 'utf8')).toBe(good);
+    await cluster.healthy();
     expect(setAside()).toEqual([]);
   });
 

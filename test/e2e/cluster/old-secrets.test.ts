@@ -1,0 +1,66 @@
+import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempDisposableSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { expect, test } from 'vitest';
+import { prepareCluster } from '../../../cli/local/cluster-prepare.ts';
+import { findMysqld } from '../../../node/install/mysql-provision.ts';
+import { BIN, TestCluster } from '../../support/cluster.ts';
+import { FULL } from '../../support/tier.ts';
+
+const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const RELEASE = '1edcc8c';
+const HAS_RELEASE = spawnSync('git', ['cat-file', '-e', RELEASE], { cwd: ROOT }).status === 0;
+const SECRET = '5'.repeat(64);
+
+test.runIf(FULL && HAS_RELEASE)(
+  'a cluster whose secret was a comment is upgraded node by node, and warns',
+  async () => {
+    using older = mkdtempDisposableSync(join(tmpdir(), 'phx-e2e-release-'));
+    const archive = execFileSync('git', ['archive', RELEASE], { cwd: ROOT, maxBuffer: 1 << 28 });
+    execFileSync('tar', ['-x', '-C', older.path], { input: archive });
+    symlinkSync(join(ROOT, 'node_modules'), join(older.path, 'node_modules'));
+    await using cluster = TestCluster.at(mkdtempSync(join(tmpdir(), 'phx-e2e-')), TestCluster.nextOffset());
+    const { lock } = await prepareCluster(
+      cluster.dir,
+      { portOffset: cluster.offset },
+      () => {},
+      (progress) => findMysqld({ env: process.env, progress }),
+    );
+    await lock.release();
+    const write = (name: string, text: string): void => writeFileSync(join(cluster.dir, name), text, { mode: 0o600 });
+    write('cluster.secret', `# The secret of our production cluster, never share it\n${SECRET}\n`);
+    write('root.password', 'with a space \n');
+    const nodes = new Map<number, ChildProcess>();
+    const start = (id: number, bin: string): void => {
+      const args = [bin, 'node', '--config', join(cluster.nodeDir(id), 'node.toml')];
+      nodes.set(id, spawn(process.execPath, args, { stdio: 'ignore' }));
+    };
+    const restartAll = async (password: string): Promise<void> => {
+      for (const [id, node] of [...nodes]) {
+        node.kill('SIGTERM');
+        await once(node, 'exit');
+        start(id, BIN);
+        await cluster.converged(120_000);
+        const connection = await cluster.connect((await cluster.node(id)).rw, undefined, { user: 'root', password });
+        await connection.query(`CREATE DATABASE d${node.pid}`);
+        connection.destroy();
+      }
+    };
+    for (const id of [1, 2, 3]) start(id, join(older.path, 'bin', 'phxsql.js'));
+    await cluster.converged(120_000);
+
+    await restartAll('with a space ');
+    const { warnings } = await cluster.converged();
+    expect(warnings.join('\n')).toMatch(/Line 1 of .* is a comment.*account admin set/s);
+    await cluster.cli(['verify']);
+
+    write('given', '\uFEFFa clean password \r\n');
+    await cluster.cli(['account', 'admin', 'set', '--password-file', join(cluster.dir, 'given')]);
+    write('cluster.secret', `${SECRET}\n`);
+    await restartAll('a clean password');
+    expect((await cluster.converged()).warnings).toEqual([]);
+  },
+);
