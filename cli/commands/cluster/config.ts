@@ -1,3 +1,4 @@
+/** `phxsql config check`, `show`, `example` and `apply`: the commands for nodes' configuration files. */
 import { adviceOf, PhxError } from '../../../base/errors.ts';
 import { configWithClusterSettings, readCachedSettings } from '../../../node/config/cluster-wide.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
@@ -19,7 +20,7 @@ export type ConfigOptions = Readonly<{ dir: string; config?: string; json?: true
 
 export type ApplyOptions = ConfigOptions & Readonly<{ timeout: number }>;
 
-/** The files to look at: the one that is named, or those of all nodes in the directory. */
+/** The file that --config names, or else the files of all nodes in the directory. */
 export function filesOf(flags: ConfigOptions): readonly string[] {
   if (flags.config !== undefined) return [flags.config];
   const dir = absoluteDir(flags.dir);
@@ -83,11 +84,7 @@ export async function showConfig(flags: ConfigOptions): Promise<void> {
     const taken = cluster.values.filter(({ name }) => !failures.some((failure) => failure.name === name));
     return {
       file: path,
-      settings: shownSettings(
-        readSettingsFile(path).settings,
-        environmentOfNode(path),
-        readCachedSettings(dataDir).values,
-      ),
+      settings: shownSettings(settings, environmentOfNode(path), taken),
     };
   });
   if (flags.json) return await printJson(all);
@@ -99,7 +96,7 @@ export async function showConfig(flags: ConfigOptions): Promise<void> {
 
 export const showExample = (): Promise<void> => print(exampleConfig().trimEnd());
 
-/** `phxsql config apply`: what was edited takes effect, node after node. */
+/** `phxsql config apply` checks the files and restarts the nodes one by one. */
 export async function applyConfig(flags: ApplyOptions): Promise<void> {
   requireNoFaults(await judge(filesOf(flags)), say);
   const { config, ...rest } = flags;
