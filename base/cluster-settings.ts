@@ -1,6 +1,8 @@
 /** The settings that `phxsql config set` stores in the replicated log for all nodes. */
 
-/** `name` includes the table: `mysqld.max_connections`, `log.keep_hours`. `value` is the text that the operator gave. */
+/**
+ * `name` includes the table: `mysqld.max_connections`, `log.keep_hours`. `value` is the text that the operator gave.
+ */
 export type ClusterSetting = Readonly<{ name: string; value: string }>;
 
 /** `version` counts the changes, and is 0 before the first. `values` is sorted by name. */

@@ -1,3 +1,4 @@
+/** Describes applied log values for the journal. */
 import type { EventKind } from '../../base/journal.ts';
 import { kindOf } from './membership.ts';
 import type { Applied, ReplicatedState } from './state-types.ts';
@@ -5,8 +6,8 @@ import type { Applied, ReplicatedState } from './state-types.ts';
 export type LogEvent = Readonly<{ kind: EventKind; what: string; facts: Readonly<Record<string, unknown>> }>;
 
 /**
- * What an applied value means to people, or null: nothing they would look for. All nodes say the same of an instance, so that who puts
- * their journals together needs it once. `state`: after the value.
+ * Returns the journal entry for an applied value, or null if an operator would not look for it. Every node words an
+ * instance alike, so merged journals can drop the duplicates. `state` is the state after the value.
  */
 export function logEvent({ instance, value, accepted }: Applied, state: ReplicatedState): LogEvent | null {
   if (!accepted) return null;

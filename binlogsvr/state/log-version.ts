@@ -3,13 +3,13 @@ import { hasStore } from './store-name.ts';
 import type { LogValue, Member } from './values.ts';
 
 /**
- * Builds stand side by side while nodes are upgraded, and an older one ends at a value it cannot decode. So each kind of value has
- * the version of the log it came with, peers tell in hello up to which version they know it, and the state says which one the log
- * has reached:
+ * Different builds run side by side during an upgrade, and an older one stops at a value that it cannot decode. So each
+ * kind of value has the log version that introduced it. Peers announce the newest version that they know in their
+ * hello, and the state records the version that the log has reached:
  *
- *   reached 0 ──every member is connected and knows 1: a value of 1 is proposed──► reached 1 ──► who knows less is refused in hello
+ *   version 0 ──all members are connected and know 1, and a value of 1 is chosen──► version 1: older peers are refused
  *
- * A kind that is new gets the next number, unless the one before has not been released yet.
+ * A new kind of value gets the next number, unless the present number has not been released yet.
  */
 export const LOG_VERSION_OF = {
   noop: 0,
@@ -32,17 +32,17 @@ export const LOG_VERSION_OF = {
   changeSettings: 2,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
-/** The newest this build knows. */
+/** The newest log version that this build knows. */
 export const LOG_VERSION = Math.max(...Object.values(LOG_VERSION_OF));
 
-type Told = Pick<PeerHello, 'node' | 'storeId' | 'logVersion'>;
+type KnownVersion = Pick<PeerHello, 'node' | 'storeId' | 'logVersion'>;
 
-/** Why a value of this version of the log may end somebody's binlogsvr, or null. */
+/** Why a value of this log version could stop another node's binlogsvr, or null if it cannot. */
 export function logVersionObjection(
   version: number,
   self: number,
   members: readonly Member[],
-  connected: readonly Told[],
+  connected: readonly KnownVersion[],
 ): string | null {
   const older = connected.find(({ logVersion = 0 }) => logVersion < version);
   if (older !== undefined) return `node ${older.node} runs an older build, which does not know that: upgrade it first`;

@@ -1,3 +1,4 @@
+/** Converts a member to and from its protobuf form. */
 import { nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { NodePorts } from '../../base/topology.ts';
@@ -5,7 +6,7 @@ import type { ElectionRule, Member, MemberKind, PeerAddress } from './values.ts'
 
 type PortName = keyof NodePorts;
 
-/** phxsql.log.Member as protobufjs hands it out; in older logs only the first two fields are set. */
+/** phxsql.log.Member as protobufjs decodes it. Older logs set only the first two fields. */
 export type PlainMember = Readonly<{
   node: number;
   storeId: string;
@@ -15,14 +16,14 @@ export type PlainMember = Readonly<{
 }> &
   PlainAddress;
 
-/** An address as Member, paxos.Address and MemberStatus have it: flat, absent or 0 what is not known. */
+/** The flat address of Member, paxos.Address and MemberStatus. An unknown part is absent or 0. */
 export type PlainAddress = Readonly<Partial<Record<'rpc' | PortName, number>> & { host?: string }>;
 
-/** By their numbers in log-value.proto, for ever. */
+/** Indexed by their numbers in log-value.proto, which never change. */
 export const KINDS = ['voter', 'learner', 'witness'] as const satisfies readonly MemberKind[];
 export const RULES = ['neutral', 'prefer', 'never'] as const satisfies readonly ElectionRule[];
 
-/** What is the usual is not written: a founder's bytes are those of older logs. */
+/** Default values are not written, so a founding member has the same bytes as in older logs. */
 export function memberToPlain(member: Member): PlainMember {
   const { node, storeId, kind, election, maintenance, address } = member;
   return {

@@ -6,9 +6,9 @@ import { hasStore } from './store-name.ts';
 import type { ElectionRule, LogValue, Member, MemberKind, MembershipValue } from './values.ts';
 
 /**
- * The part of the apply rule that says who belongs to the cluster. Pure. What needs to know who is alive (is the newcomer
- * caught up, is a working majority left) is membership-service.ts's to ask before it proposes; what may never be, whoever
- * asks, is refused here, by every replica alike.
+ * The part of the apply rule that decides who belongs to the cluster. It is pure, and every node refuses the same
+ * changes. Checks that depend on who is alive (has the new node caught up, is a working majority left) are made by
+ * membership-service.ts before it proposes.
  *
  *                 addLearner                     addMember (caught up)
  *   not known ───────────────► learner ──────────────────────────────────► voter, witness
@@ -18,10 +18,10 @@ import type { ElectionRule, LogValue, Member, MemberKind, MembershipValue } from
  *   removed (this store for ever) ◄──── removeMember, replaceMember ─────────┘
  */
 
-/** Voters and witnesses: each commit waits for a majority of them. */
+/** Counts voters and witnesses. Each commit waits for a majority of them. */
 export const VOTERS_MAX = 9;
 export const MEMBERS_MAX = 32;
-/** Removed stores remembered. */
+/** How many removed stores the state remembers. */
 export const REMOVED_MAX = 64;
 const STORE_ID_CHARS_MAX = 64;
 
@@ -33,7 +33,7 @@ export function electionOf(member: Member): ElectionRule {
   return member.election ?? 'neutral';
 }
 
-/** A member with everything that is the usual left out. `address` null: as configured. */
+/** Builds a member without its default values. A null `address` means the configured one. */
 export function memberOf(
   id: Pick<Member, 'node' | 'storeId'>,
   kind: MemberKind,
@@ -49,17 +49,17 @@ export function memberOf(
   };
 }
 
-/** Its store is an acceptor. */
+/** Whether the member's store is a Paxos acceptor. */
 export function votes(member: Member): boolean {
   return member.kind !== 'learner';
 }
 
-/** It may become master. */
+/** Whether the member may become master. */
 export function isElectable(member: Member): boolean {
   return unelectable(member) === '';
 }
 
-/** Why it may not become master, to go behind "it is"; '' if it may. */
+/** Why the member may not become master, worded to follow "it is". '' if it may. */
 export function unelectable(member: Member): string {
   const kind = kindOf(member);
   if (kind !== 'voter') return `a ${kind}`;
@@ -77,7 +77,7 @@ export function memberAt(state: Pick<ReplicatedState, 'members'>, node: NodeId |
 
 const NO_PORTS = { rw: 0, ro: 0, dump: 0, mysql: 0, http: 0 };
 
-/** As views and status show it. */
+/** The member as views and status show it. */
 export function memberStatus(member: Member): MemberStatus {
   const { node, storeId, address } = member;
   const { host, rpc, ports } = address ?? { host: '', rpc: 0 };
@@ -86,7 +86,7 @@ export function memberStatus(member: Member): MemberStatus {
   return { node, storeId, ...rules, host, rpc, ...(ports ?? NO_PORTS) };
 }
 
-/** Whether this store was a member of the cluster and is none any more. */
+/** Whether this store has been removed from the cluster. */
 export function wasRemoved(state: Pick<ReplicatedState, 'removed'>, node: NodeId, storeId: string): boolean {
   return hasStore(state.removed, { node, storeId });
 }
@@ -211,7 +211,7 @@ function judgeMaintenance(state: ReplicatedState, node: NodeId, on: boolean): Ve
   return electableLeft(members) ?? change(state, members, []);
 }
 
-/** What is wrong with a newcomer, whose seat would be that of `seat` (null: a seat of its own). */
+/** Why a new member cannot join. `seat` is the member that it replaces, or null if it replaces none. */
 function newcomerFault(state: ReplicatedState, member: Member, seat: Member | null): Refusal | null {
   const { node, storeId, address } = member;
   if (!Number.isInteger(node) || node < 1 || node > NODE_ID_MAX) return refused(`${node} is no node id`);

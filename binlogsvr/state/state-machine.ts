@@ -25,9 +25,10 @@ import { afterXaStep, inXaFile, NO_XA, UnresolvedXaJson, xaFromSaved, xaToSave }
 import type { AppendItem, AppendValue, LogValue, Member } from './values.ts';
 
 /**
- * The apply rule: what each value of the log means, decided by every replica alike. It, not a clock, fences: an append
- * of another epoch, or one that is not the successor, is refused whenever it is chosen. Every value is conditional, so
- * that a duplicate (a retry, a re-proposal by a new leader) changes nothing but `appliedIndex` (docs/SCHEDULES.md 8).
+ * The apply rule: what each log value means. Every node decides that alike. Fencing is done here and not by a clock: an
+ * append of another epoch, or one that is not the successor, is refused whenever it is chosen. Every value is
+ * conditional, so a duplicate (a retry, or a new leader proposing it again) changes only `appliedIndex`
+ * (docs/SCHEDULES.md 8).
  *
  *               elect (executed everything, no epoch open)
  *   closed ──────────────────────────────────────────────► open ──┐ append, renew
@@ -149,7 +150,7 @@ function judgeAppend(state: ReplicatedState, instance: InstanceId, value: Append
   return draft.accept();
 }
 
-/** The state an append leads to, item by item; dropped as a whole if one of them is refused. */
+/** The state that an append leads to, built item by item. It is dropped as a whole if any item is refused. */
 class AppendDraft {
   readonly #instance: InstanceId;
   readonly #epoch: Epoch;
@@ -176,7 +177,7 @@ class AppendDraft {
 
   add(item: AppendItem): Refusal | null {
     if (item.kind === 'part') return this.#addPart(item);
-    // No transaction spans files: what is unfinished was interrupted and will come again from its first chunk.
+    // No transaction spans files. An unfinished one was interrupted, and will be sent again from its first chunk.
     this.#chunk = null;
     this.#file = { epoch: this.#epoch, name: item.name, instance: this.#instance };
     this.#xa = inXaFile(this.#xa, item.tellsXa === true);
@@ -224,7 +225,7 @@ class AppendDraft {
     this.#chunk = null;
     this.#lastTransactionIndex = this.#instance;
     this.#xa = afterXaStep(this.#xa, part.xa, gtid, before.firstInstance);
-    // One that came in chunks is no definition of an event.
+    // A transaction that came in chunks is too large to be the definition of an event.
     if (part.first) this.#disabledEvents = afterTransaction(this.#disabledEvents, part.events);
     this.#transactions.push(part.xa ? { gtid, crc, xa: part.xa } : { gtid, crc });
     return null;
@@ -246,7 +247,7 @@ function judgeTransfer(state: ReplicatedState, value: Extract<LogValue, { kind: 
   return requireEpoch(state, value.epoch) ?? judgeSuccessor(state, value.to, value.executedUpTo, 0);
 }
 
-/** Whoever becomes master has executed every completed transaction; unfinished chunks do not count. */
+/** A new master must have executed every completed transaction. Unfinished chunks do not count. */
 function judgeSuccessor(
   state: ReplicatedState,
   node: number,
@@ -310,7 +311,7 @@ function wrongEpoch(state: ReplicatedState, epoch: Epoch): Refusal {
   return refuse('WRONG_EPOCH', `epoch ${epoch} is not the current one, ${state.epoch}`);
 }
 
-/** A malformed GTID in the log is refused by all alike; it must not stop any of them. */
+/** Every node refuses a malformed GTID in the same way. It must not stop any of them. */
 function gtidsOf<T>(work: () => T): T | Refusal {
   try {
     return work();
@@ -356,7 +357,7 @@ const StateJson = z.object({
       .transform((member) => member as Member),
   ),
   configVersion: count,
-  // States from before there were changes of members lack these, and those without one are written as they were.
+  // Older states lack these fields. They are also left out when they have their defaults.
   membersSince: count.default(0).transform(instanceId),
   removed: z.array(z.object({ node: count.transform(nodeId), storeId: z.string() })).default([]),
   logVersion: count.default(0),
@@ -369,9 +370,9 @@ const StateJson = z.object({
     .default({ version: 0, values: [] }),
 });
 
-/** Equal states are saved as equal bytes wherever they come from. */
+/** A fixed order of keys makes equal states give equal bytes. */
 const KEYS = Object.keys(initialState()) as readonly (keyof ReplicatedState)[];
-/** Of the parts that most states share with the one before. */
+/** Caches the JSON of the parts that most states share with their predecessor. */
 const texts = new WeakMap<object, string>();
 
 export function stateToJson(state: ReplicatedState): string {
@@ -383,7 +384,7 @@ export function stateToJson(state: ReplicatedState): string {
   return `${json}}`;
 }
 
-/** undefined: what stateFromJson makes of its absence; states from before there was such a thing are written as they were. */
+/** Returns undefined for a default value, so that a state without newer fields is written as older builds wrote it. */
 function toSave(
   state: ReplicatedState,
   key: keyof ReplicatedState,
@@ -434,7 +435,7 @@ export function stateFromJson(json: string): ReplicatedState {
   } catch (error) {
     throw new PhxError('STORE_CORRUPT', `read saved state: not a state (${json.slice(0, 80)})`, { cause: error });
   }
-  // What this build does not know of it is lost already.
+  // Parsing has dropped the fields that this build does not know, so a newer state cannot be used.
   if (state.logVersion <= LOG_VERSION) return state;
   throw new PhxError(
     'STORE_FORMAT',

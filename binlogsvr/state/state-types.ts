@@ -1,3 +1,4 @@
+/** The replicated state, and the result of applying one log value to it. */
 import type { Epoch, InstanceId, NodeId } from '../../base/brands.ts';
 import type { ClusterSettings } from '../../base/cluster-settings.ts';
 import type { ErrorCode } from '../../base/errors.ts';
@@ -31,15 +32,15 @@ export type ReplicatedState = Readonly<{
   /** A transaction whose last chunk has not come yet. Dropped when the epoch changes. */
   chunk: Readonly<{ gtid: string; firstInstance: InstanceId; crc: number }> | null;
   baseline: Readonly<{ node: NodeId; gtidSet: string }> | null;
-  /** Everyone who belongs to the cluster, voters or not. */
+  /** All members, whether they vote or not. */
   members: readonly Member[];
   /** Raised by each change of the members. */
   configVersion: number;
-  /** The instance that made the present set of voters; 0: they are the founders. */
+  /** The instance that set the present voters. 0 if they are the founding members. */
   membersSince: InstanceId;
-  /** Stores that were members and may not come back (newest last, REMOVED_MAX of them): their nodes are told so. */
+  /** The last REMOVED_MAX stores that were removed, oldest first. They may not rejoin, and their nodes are told so. */
   removed: readonly Pick<Member, 'node' | 'storeId'>[];
-  /** The newest version any value so far came with (log-version.ts): who knows less cannot read this log. */
+  /** The highest log version of any value so far (log-version.ts). A build that knows less cannot read this log. */
   logVersion: number;
   /** The MySQL series the last upgrade was finalized with; '' before the first. */
   mysqlSeries: string;
@@ -54,17 +55,23 @@ export type ReplicatedState = Readonly<{
 
 export type Refusal = Readonly<{ code: ErrorCode; reason: string }>;
 export type Accepted = Readonly<{ change: Partial<ReplicatedState>; transactions?: Applied['transactions'] }>;
-/** What the rule says to a value: what changes, or why nothing does. */
+/** The apply rule's answer to a value: the change, or the reason for refusing it. */
 export type Verdict = Accepted | Refusal;
 
 export type Applied = Readonly<{
   instance: InstanceId;
   value: LogValue;
   accepted: boolean;
-  /** When refused. WRONG_EPOCH: demote. NOT_SUCCESSOR: re-read the state and go on. */
+  /**
+   * Set if the value was refused. After WRONG_EPOCH the proposer demotes itself; after NOT_SUCCESSOR it reads the state
+   * again.
+   */
   code: ErrorCode | null;
   reason: string;
-  /** Transactions this value completed, in order. `xa`: what it did to an XA transaction; absent: nothing, or nobody looked. */
+  /**
+   * The transactions that this value completed, in order. `xa` is absent if there was no XA step, or if the log is too
+   * old to say.
+   */
   transactions: readonly Readonly<{ gtid: string; crc: number; xa?: XaStep }>[];
 }>;
 

@@ -1,4 +1,4 @@
-/** Who is meant by a member: a node that comes back with another disk has its number, and another store. */
+/** Identifies a member. A node that comes back with another disk has the same number but another store. */
 export type StoreName = Readonly<{ node: number; storeId: string }>;
 
 export function sameStore(a: StoreName, b: StoreName): boolean {

@@ -1,28 +1,33 @@
+/** Tracks the XA transactions that are prepared in the log. */
 import { z } from 'zod';
 import { type InstanceId, instanceId, NO_INSTANCE } from '../../base/brands.ts';
 import type { XaStep } from '../../mysql/binlog/xa.ts';
 
-/** XA transactions followed at a time. More can be prepared: they are counted, and nothing is concluded from their absence. */
+/** How many XA transactions are listed. Further ones are only counted, so absence from the list then proves nothing. */
 export const XA_FOLLOWED_MAX = 512;
 
 /** Prepared under `gtid`, whose first chunk is at `from`. */
 export type PreparedXa = Readonly<{ xid: string; gtid: string; from: InstanceId }>;
 
 /**
- * The XA transactions that are prepared in the log and neither committed nor rolled back: MySQL forgets them when a server
- * without a binlog of its own restarts, and would resolve them without logging that (docs/SCHEDULES.md 1). Immutable.
+ * The XA transactions that are prepared in the log and neither committed nor rolled back: MySQL forgets them when a
+ * server without a binlog of its own restarts, and would resolve them without logging that (docs/SCHEDULES.md 1).
+ * Immutable.
  */
 export type UnresolvedXa = Readonly<{
   /** Oldest first. */
   prepared: readonly PreparedXa[];
-  /** Prepared when the list was full and still unresolved, and where the first of them is; 0. */
+  /** How many unresolved transactions did not fit into the list, and the instance of the first. Both are 0 if none. */
   beyond: number;
   beyondFrom: InstanceId;
   /** GTID of the newest transaction that prepared, committed or rolled back one; '' = none. */
   last: string;
-  /** Others may be prepared: from when logs did not tell, or in a compressed transaction nobody could look into. */
+  /**
+   * Unlisted transactions may be prepared: in a part of the log that does not record XA steps, or in a compressed
+   * transaction.
+   */
   incomplete: boolean;
-  /** In the file the log is in, each transaction says what it does to XA. */
+  /** Whether each transaction of the current binlog file records its XA step. */
   told: boolean;
 }>;
 
@@ -35,12 +40,12 @@ export const NO_XA: UnresolvedXa = {
   told: false,
 };
 
-/** A file of the master begins. */
+/** The state after the master has begun a binlog file. */
 export function inXaFile(xa: UnresolvedXa, told: boolean): UnresolvedXa {
   return xa.told === told ? xa : { ...xa, told };
 }
 
-/** Transaction `gtid`, whose first instance is `from`, is complete. */
+/** The state after transaction `gtid`, which began at instance `from`, has completed. */
 export function afterXaStep(xa: UnresolvedXa, step: XaStep | undefined, gtid: string, from: InstanceId): UnresolvedXa {
   if (step === undefined) return xa.told || xa.incomplete ? xa : { ...xa, incomplete: true };
   const others = xa.prepared.filter(({ xid }) => xid !== step.xid);
@@ -64,7 +69,10 @@ export function knowsAllXa({ beyond, incomplete }: UnresolvedXa): boolean {
   return beyond === 0 && !incomplete;
 }
 
-/** The oldest one, and where the log has to begin for a MySQL that forgot it; null: none. */
+/**
+ * The oldest unresolved transaction, and where a MySQL that forgot it must start reading the log. Null if there is
+ * none.
+ */
 export function oldestXa({
   prepared,
   beyond,
@@ -84,12 +92,12 @@ export const UnresolvedXaJson = z.object({
   told: z.boolean(),
 });
 
-/** States from before there was any of this; who has seen no transaction has missed none. */
+/** An older state has no list. It is complete only if the log has no transactions. */
 export function xaFromSaved(saved: UnresolvedXa | undefined, lastTransactionIndex: InstanceId): UnresolvedXa {
   return saved ?? { ...NO_XA, incomplete: lastTransactionIndex > 0 };
 }
 
-/** undefined: what xaFromSaved makes of that, so that such a state is written as it was. */
+/** Returns undefined if xaFromSaved would restore the same list without it, so older states are written unchanged. */
 export function xaToSave(xa: UnresolvedXa, lastTransactionIndex: InstanceId): UnresolvedXa | undefined {
   return xa.last === '' && !xa.told && xa.incomplete === lastTransactionIndex > 0 ? undefined : xa;
 }

@@ -1,3 +1,4 @@
+/** Encodes and decodes log values (proto/log-value.proto). */
 import { epochOf, instanceId, nodeId } from '../../base/brands.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
@@ -14,10 +15,10 @@ const tagOf = (field: number): number => (field << 3) | 2;
 const APPEND_TAG = tagOf(3);
 /** replace_store, add_member, remove_member, replace_member. */
 const VOTER_TAGS: ReadonlySet<number | undefined> = new Set([8, 9, 11, 12].map(tagOf));
-/** What says anything of members: those, baseline, add_learner, set_election and set_maintenance. */
+/** The values that affect members: those above, baseline, add_learner, set_election and set_maintenance. */
 const MEMBER_TAGS: ReadonlySet<number | undefined> = new Set([2, 8, 9, 10, 11, 12, 13, 15].map(tagOf));
 
-/** What protobufjs hands out for log-value.proto: absent messages are null or undefined, absent scalars their default. */
+/** A value as protobufjs decodes it. Absent messages are null or undefined, and absent scalars have their defaults. */
 type ValuePlain = Readonly<{
   noop?: object | null;
   allowBatches?: object | null;
@@ -259,21 +260,21 @@ function itemFromPlain(item: ItemPlain): AppendItem {
 function xaFromPlain({ xa = 0, xid = '' }: PartPlain): XaStep {
   const kind = XA_STEPS[xa - 1];
   if (kind === undefined) throw new PhxError('STORE_CORRUPT', `decode log value: ${xa} is no XA step`);
-  // One that older builds let in (mysql/binlog/xa.ts): a log that holds it has to be read.
+  // Older builds accepted such an XID (mysql/binlog/xa.ts), and their logs must stay readable.
   return xid.length > XID_CHARS_MAX ? { kind: 'unclear', xid: '' } : { kind, xid };
 }
 
-/** protobufjs hands out Buffers when it reads one and a shared empty array for absent fields. */
+/** protobufjs returns a Buffer when it reads from one, and a shared empty array for an absent field. */
 function plainBytes(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length);
 }
 
-/** Old logs do not say it. */
+/** Older logs do not record the incarnation. */
 function proposer(incarnation: number | undefined): { incarnation?: number } {
   return incarnation === undefined || incarnation === 0 ? {} : { incarnation };
 }
 
-/** Counters travel as doubles: garbage may be NaN, negative or a fraction. */
+/** Counters are encoded as doubles, so damaged bytes may decode to NaN, a negative number or a fraction. */
 function count(n: number): number {
   if (Number.isSafeInteger(n) && n >= 0) return n;
   throw new PhxError('STORE_CORRUPT', `decode log value: ${n} is not a count`);

@@ -5,23 +5,28 @@ import type { StreamItem } from '../../mysql/binlog/transaction-stream.ts';
 import type { ElectionRule, MemberKind } from '../../proto/binlogsvr-types.ts';
 
 /**
- * What the replicated log holds. Every value is conditional, so that a duplicate changes nothing (docs/SCHEDULES.md 8). A new kind
- * has its place in log-version.ts, too: older builds do not know it.
+ * The values of the replicated log. Every value is conditional, so a duplicate changes nothing (docs/SCHEDULES.md 8). A
+ * new kind also needs an entry in log-version.ts, because older builds do not know it.
  */
 export type LogValue =
   | Readonly<{ kind: 'noop' }>
-  /** `logVersion`: what all founders know (log-version.ts); absent: 0. */
+  /** `logVersion` is the version that all founding members know (log-version.ts). Absent: 0. */
   | Readonly<{ kind: 'baseline'; node: NodeId; gtidSet: string; members: readonly Member[]; logVersion?: number }>
   | AppendValue
   | Readonly<{ kind: 'elect'; node: NodeId; basedOnEpoch: Epoch; executedUpTo: InstanceId; incarnation?: number }>
-  /** `incarnation` (absent in old logs): the process that proposed it. The same renewal of another one is another lease. */
+  /**
+   * `incarnation` (absent in old logs): the process that proposed it. The same renewal of another one is another lease.
+   */
   | Readonly<{ kind: 'renew'; epoch: Epoch; renewal: number; incarnation?: number }>
   | Readonly<{ kind: 'fence'; epoch: Epoch; basedOnRenewal: number; by: NodeId; release: boolean }>
   | Readonly<{ kind: 'transfer'; epoch: Epoch; to: NodeId; executedUpTo: InstanceId }>
   | Readonly<{ kind: 'replaceStore'; node: NodeId; oldStoreId: string; newStoreId: string; configVersion: number }>
-  /** All members' MySQL has reached this series: what it cannot undo may be used from here on. */
+  /** Every member's MySQL has reached this series, so changes that cannot be undone are allowed from here on. */
   | Readonly<{ kind: 'finalizeUpgrade'; mysqlSeries: string }>
-  /** Every member's build understands the holes that batches leave in a GTID set, so replicas may be sent batches from here on. */
+  /**
+   * Every member's build understands the holes that batches leave in a GTID set, so replicas may be sent batches from
+   * here on.
+   */
   | Readonly<{ kind: 'allowBatches' }>
   /** An operator gives up these transactions, after `epoch` was closed (skip.ts). */
   | Readonly<{ kind: 'skip'; epoch: Epoch; gtids: string }>
@@ -39,19 +44,19 @@ export type MembershipValue =
   /** The node follows the log without a vote. */
   | Readonly<{ kind: 'addLearner'; member: Member; configVersion: number }>
   | Readonly<{ kind: 'removeMember'; node: NodeId; configVersion: number }>
-  /** `member` takes the seat of `node`, in one step: another node, or the same one with another store or address. */
+  /** `member` replaces `node` in one step. It is another node, or the same one with another store or address. */
   | Readonly<{ kind: 'replaceMember'; node: NodeId; member: Member; configVersion: number }>
   | Readonly<{ kind: 'setElection'; node: NodeId; election: ElectionRule; configVersion: number }>
-  /** The node keeps its vote, and is not elected, nor sent readers, while it is on. */
+  /** A node in maintenance keeps its vote, but is not elected and gets no readers. */
   | Readonly<{ kind: 'setMaintenance'; node: NodeId; on: boolean; configVersion: number }>;
 
 export type { ElectionRule, MemberKind };
-/** `ports` are what the other nodes' proxies and status need; absent in older logs: as configured there. */
+/** The other nodes' proxies and status need `ports`. Older logs lack them, and the configured ones apply. */
 export type PeerAddress = Readonly<{ host: string; rpc: number; ports?: NodePorts }>;
 
 /**
- * A node together with the store that must not forget (docs/SCHEDULES.md 6). What is the usual is absent, so that a
- * member has one form only, and that of logs older than the field: see kindOf() and electionOf() in membership.ts.
+ * A node together with its store, which must never forget a promise (docs/SCHEDULES.md 6). Default values are absent,
+ * so a member has only one form, the same as in older logs. See kindOf() and electionOf() in membership.ts.
  */
 export type Member = Readonly<{
   node: NodeId;
@@ -62,20 +67,20 @@ export type Member = Readonly<{
   election?: Exclude<ElectionRule, 'neutral'>;
   /** Absent: it is not in maintenance. */
   maintenance?: true;
-  /** Where peers dial it. Absent for founders: all nodes were configured with their addresses. */
+  /** Where peers connect to it. Absent for founding members, whose addresses are in every node's configuration. */
   address?: PeerAddress;
 }>;
 
 /**
- * Binlog of the master of `epoch`. `follows` counts the accepted appends before this one: the log is one sequence, so the
- * number names the GTID set this append continues, without repeating the set in every append.
+ * Binlog of the master of `epoch`. `follows` counts the accepted appends before this one: the log is one sequence, so
+ * the number names the GTID set this append continues, without repeating the set in every append.
  */
 export type AppendValue = Readonly<{ kind: 'append'; epoch: Epoch; follows: number; items: readonly AppendItem[] }>;
 
 export type AppendItem =
   /**
-   * The master began, or resumed, this binlog file; `formatDescription` is its event, checksum included. `tellsXa`: of the
-   * transactions that follow each that does something to an XA transaction says so. Absent in old logs.
+   * The master began or resumed this binlog file. `formatDescription` is its event, checksum included. With `tellsXa`,
+   * which older logs lack, every following transaction records its XA step.
    */
   | Readonly<{ kind: 'file'; name: string; formatDescription: Uint8Array; tellsXa?: true }>
   /**

@@ -8,18 +8,20 @@ import { provideClusterCertificates } from './cluster-certificates.ts';
 import { type Cluster, nodeDirOf } from './cluster-dir.ts';
 
 /**
- * A new authority takes over without a moment in which somebody is not trusted. Each step is taken when every node has read the last:
+ * Replaces the certificate authority without a moment in which a node is not trusted. Each step begins when every node
+ * has read the result of the step before:
  *
- *   begin    everybody trusts both; the new one issues from here on
- *   renew    every certificate is issued anew, by the new one
- *   finish   everybody trusts the new one only
+ *   begin    all nodes trust both authorities, and the new one issues from here on
+ *   renew    the new authority issues every certificate again
+ *   finish   all nodes trust only the new authority
  */
 export async function beginAuthority(dir: string, { name }: Cluster, nowMs: number): Promise<void> {
   const caDir = caDirOf(dir);
   const before = readFileSync(caFileOf(caDir), 'utf8');
   if (certificatesIn(before).length > 1) return; // begun already
   const { certificate, key } = await createAuthority(name, nowMs);
-  // Should this end between the two, key and first certificate do not fit, and nothing is issued: the old key is still beside.
+  // After a crash between these two writes the key does not match the first certificate, so nothing is issued. The old
+  // key is still kept beside it.
   writeAtomically(`${caKeyFileOf(caDir)}.before`, readFileSync(caKeyFileOf(caDir), 'utf8'), 'durable');
   writeAtomically(caKeyFileOf(caDir), key, 'durable');
   writeAtomically(caFileOf(caDir), `${certificate}${before}`, 'durable');
@@ -29,14 +31,16 @@ export function renew(dir: string, cluster: Cluster, nowMs: number): Promise<rea
   return provideClusterCertificates(dir, cluster, nowMs, { all: true });
 }
 
-/** In how many days what is issued now ends with its authority, before its time; null: the authority outlives it. */
+/**
+ * In how many days a certificate issued now would expire early, with its authority. Null if the authority outlives it.
+ */
 export function daysWithAuthority(dir: string, nowMs: number): number | null {
   const [issuer] = certificatesIn(readFileSync(caFileOf(caDirOf(dir)), 'utf8'));
   const days = issuer === undefined ? 0 : Math.floor((Date.parse(issuer.validTo) - nowMs) / DAY_MS);
   return days < LEAF_DAYS ? days : null;
 }
 
-/** @throws PhxError CONFIG_INVALID: a node's certificate is still the old authority's */
+/** @throws PhxError CONFIG_INVALID if a node still has a certificate from the old authority */
 export function finishAuthority(dir: string, { nodes }: Cluster): void {
   const caFile = caFileOf(caDirOf(dir));
   const [issuer, ...older] = certificatesIn(readFileSync(caFile, 'utf8'));

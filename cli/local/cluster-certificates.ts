@@ -1,3 +1,4 @@
+/** Issues and renews the certificates of all nodes in a cluster's directory. */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeAtomically } from '../../node/files.ts';
@@ -14,16 +15,16 @@ import { adminFileOf, caDirOf, caFileOf, hasAuthority, mysqlCertificateOf, nodeF
 import { type Cluster, nodeDirOf } from './cluster-dir.ts';
 
 export type ProvideOptions = Readonly<{
-  /** Names clients dial beside the hosts; those given before stay. */
+  /** Further names that clients connect to. Names given earlier are kept. */
   serviceNames?: readonly string[];
-  /** Also what is still good is issued anew. */
+  /** Also renews certificates that are still valid. */
   all?: boolean;
 }>;
 
 /**
- * The certificates of all nodes of a cluster whose directories are DIR/node-N. Makes what is missing, and issues anew what ends soon;
- * the files it wrote. None without an authority. A directory that is to be copied to a host (it has a ca.pem of its own) gets all
- * that a host needs.
+ * Issues the certificates that are missing or expire soon in DIR/node-N, and returns the files that it wrote. It does
+ * nothing without an authority. A directory with its own ca.pem is meant to be copied to a host, so it also gets the
+ * shared files.
  */
 export async function provideClusterCertificates(
   dir: string,
@@ -52,7 +53,7 @@ export async function provideClusterCertificates(
   return written;
 }
 
-/** What every host has: whom to trust, and an administrator. */
+/** Copies the files that every host needs: the authority's certificate and an administrator's. */
 export function copyShared(caDir: string, nodeDir: string): readonly string[] {
   const copies = [
     { from: caFileOf(caDir), to: caFileOf(nodeDir) },
@@ -80,7 +81,7 @@ async function issueIfNeeded(
 
 const serviceNamesFile = (caDir: string): string => join(caDir, 'service-names');
 
-/** Names once given stay, so that a certificate that is issued anew has them all. */
+/** Service names are kept, so that a renewed certificate has all of them. */
 export function knownServiceNames(caDir: string): readonly string[] {
   const file = serviceNamesFile(caDir);
   return existsSync(file)

@@ -22,7 +22,7 @@ import { readSharedSettings, SETTINGS_FILE } from './shared-settings.ts';
 /**
  * The directory of a one-machine cluster:
  *
- *    DIR/cluster.json     what it is (written last when founded: without it the directory is nobody's)
+ *    DIR/cluster.json     the nodes (written last: without it the directory is not a cluster)
  *        cluster.secret   root.password   mysql.json   settings.toml (if it was made with some)
  *        ca/              the authority of its certificates (pki/certificates.ts)
  *        template/        a fresh MySQL data directory the nodes copy
@@ -33,16 +33,16 @@ export type Cluster = Readonly<{
   name: string;
   portOffset: number;
   nodes: readonly NodeAddress[];
-  /** Ids of nodes that were removed: never given again. */
+  /** The ids of removed nodes, which are never reused. */
   removed: readonly number[];
-  /** Nodes an operator stopped: not run until they are started by name, or the cluster is started. Absent: none. */
+  /** Nodes that an operator stopped. They stay down until they or the whole cluster are started. Absent: none. */
   stopped?: readonly number[];
 }>;
 
 export const CLUSTER_FORMAT = 1;
 const DEFAULT_NAME = 'local';
 const LOOPBACK = '127.0.0.1';
-/** The i-th node's ports lie this much above the first one's. */
+/** Each node's ports are this much above those of the node before. */
 const PORT_STEP = 10;
 
 const clusterSchema = z.object({
@@ -54,7 +54,7 @@ const clusterSchema = z.object({
   stopped: z.array(z.int()).default([]),
 });
 
-/** What may lie in a directory in which founding a cluster was begun and not finished. */
+/** The files that an interrupted creation of a cluster may have left. */
 export const BEGUN: ReadonlySet<string> = new Set([
   'ca',
   'lock',
@@ -83,7 +83,7 @@ export function planCluster(count: number, portOffset: number): Cluster {
   return { name: DEFAULT_NAME, portOffset, nodes, removed: [] };
 }
 
-/** The cluster with one node more: the next id nobody ever had, with the ports that go with it. */
+/** Adds a node with the next id that was never used, and with the ports for that id. */
 export function withNewNode(
   cluster: Cluster,
   takenIds: readonly number[],
@@ -108,7 +108,7 @@ export function withoutNode(cluster: Cluster, id: number): Cluster {
   return { ...cluster, nodes, removed: [...new Set([...cluster.removed, id])].sort((a, b) => a - b) };
 }
 
-/** An operator stops a node, or starts it again. */
+/** Records that an operator has stopped or started a node. */
 export function withStopped(cluster: Cluster, id: number, stopped: boolean): Cluster {
   const others = (cluster.stopped ?? []).filter((each) => each !== id);
   return { ...cluster, stopped: stopped ? [...others, id] : others };
@@ -146,7 +146,7 @@ function refuseBadPorts(nodes: readonly NodeAddress[], portOffset: number): void
   }
 }
 
-/** Absolute, links resolved, so that every command names the directory alike. */
+/** Makes the path absolute and resolves links, so that every command names the directory alike. */
 export function absoluteDir(dir: string): string {
   const path = resolve(dir);
   return existsSync(path) ? realpathSync(path) : path;
@@ -214,7 +214,7 @@ export function existingCluster(dir: string): Cluster {
   return cluster;
 }
 
-/** Flags given again must say what the cluster is. */
+/** Flags that are repeated for an existing cluster must match it. */
 export function checkFlags(
   cluster: Cluster,
   dir: string,
@@ -240,7 +240,7 @@ export function checkFlags(
 /** 144 bits, in letters, digits, - and _. */
 export const newPassword = (): string => randomBytes(18).toString('base64url');
 
-/** Founding: everything but cluster.json first, so that a half-made directory is not taken for a cluster. */
+/** Writes cluster.json last, so that a half-made directory is not taken for a cluster. */
 export function foundCluster(
   dir: string,
   cluster: Cluster,
@@ -252,7 +252,7 @@ export function foundCluster(
   writeCluster(dir, cluster);
 }
 
-/** The cluster's secret; `keep` one that is there. */
+/** Writes the secret and root's password, and returns the secret. With `keep`, an existing secret stays. */
 export function writeSecrets(dir: string, rootPassword: string | undefined, keep?: 'keep'): string {
   if (keep === undefined || !existsSync(secretFileOf(dir))) {
     writeAtomically(secretFileOf(dir), `${randomBytes(32).toString('hex')}\n`, 'durable');
@@ -261,7 +261,7 @@ export function writeSecrets(dir: string, rootPassword: string | undefined, keep
   return readSecret(secretFileOf(dir)).trim();
 }
 
-/** The manager of the directory starts and stops nodes accordingly. */
+/** The cluster's manager watches this file, and starts and stops nodes to match it. */
 export function writeCluster(dir: string, { name, portOffset, nodes, removed, stopped = [] }: Cluster): void {
   const rest = { ...(removed.length === 0 ? {} : { removed }), ...(stopped.length === 0 ? {} : { stopped }) };
   const value = { format: CLUSTER_FORMAT, name, portOffset, nodes, ...rest };
@@ -272,12 +272,12 @@ export function writeMysqlInstall(dir: string, mysqlInstall: MysqlInstall): void
   writeAtomically(mysqlInstallFileOf(dir), `${JSON.stringify(mysqlInstall, null, 2)}\n`, 'durable');
 }
 
-/** Each node's directory and configuration, made if missing: an edited one is left alone. */
+/** Creates each node's directory and configuration if they are missing. An existing file is left alone. */
 export function ensureNodes(dir: string, cluster: Cluster): void {
   for (const { id } of cluster.nodes) ensureNode(dir, cluster, id);
 }
 
-/** `join`: it joins the nodes there are. */
+/** With `join`, the node joins the existing nodes. */
 export function ensureNode(dir: string, cluster: Cluster, id: NodeId, join?: JoinConfig): void {
   mkdirSync(nodeDirOf(dir, id), { recursive: true, mode: 0o700 });
   if (existsSync(configFileOf(dir, id))) return;

@@ -1,3 +1,4 @@
+/** Creates or opens the directory of a one-machine cluster, and checks it before any process starts. */
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodePaths } from '../../agent/host/node-paths.ts';
@@ -37,12 +38,13 @@ export type StartFlags = Readonly<{ nodes?: number; portOffset?: number; setting
 
 export const DEFAULT_NODES = 3;
 
-/** A cluster made or found, checked, nothing of it running yet. The lock is the caller's to release. */
+/** A cluster that has been checked and is not running yet. The caller must release the lock. */
 export type PreparedCluster = Readonly<{ dir: string; cluster: Cluster; founded: boolean; lock: DirLock }>;
 
 /**
- * Everything that can be refused is refused here, before anything is started or, for a new cluster, kept: a foreign
- * directory, one in use, flags that contradict it, taken ports, too little disk, no suitable MySQL (`provision`).
+ * Refuses a foreign directory, one that is in use, flags that contradict it, ports in use, too little disk, an
+ * unsuitable MySQL (`provision`) and bad settings. It does so before anything starts, and keeps nothing of a new
+ * cluster that it refuses.
  */
 export async function prepareCluster(
   where: string,
@@ -60,7 +62,7 @@ export async function prepareCluster(
   const lock = await DirLock.take(dir, () => managerOf(dir)?.pid ?? null);
   try {
     refuseOwnNodes(dir, cluster);
-    // We hold the lock: whatever else runs here lost its manager.
+    // We hold the lock, so any process left here has lost its manager.
     await endAllOf(dir, systemClock);
     const used = cluster.nodes.filter(({ id }) => existsSync(join(dir, `node-${id}`, 'run'))).length;
     await checkDisk(dir, cluster.nodes.length - used, used);
@@ -91,7 +93,7 @@ export async function prepareCluster(
   }
 }
 
-/** A node somebody runs by itself is not ours to end. */
+/** A node that was started on its own must not be killed as a leftover. */
 function refuseOwnNodes(dir: string, cluster: Cluster): void {
   for (const { id } of cluster.nodes) {
     const pid = readLivePids(nodeDirOf(dir, id)).supervisor;
@@ -127,7 +129,7 @@ function replaceSettings(dir: string, cluster: Cluster, settings: Settings): voi
   writeSettings(dir, settings);
 }
 
-/** A refused founding leaves nothing behind. */
+/** Removes what a refused creation has left. */
 function removeBegun(dir: string, isNew: boolean): void {
   if (isNew) rmSync(dir, { recursive: true, force: true });
   else rmSync(join(dir, 'lock'), { recursive: true, force: true });

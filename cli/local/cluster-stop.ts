@@ -1,3 +1,4 @@
+/** Stops, kills and removes a one-machine cluster. */
 import { rmSync } from 'node:fs';
 import { delay } from '../../base/async.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -13,13 +14,13 @@ import {
 import { type Cluster, nodeDirOf } from './cluster-dir.ts';
 import { endAllOf, managerOf, NODE_STOP_MS } from './manager.ts';
 
-/** The manager's own bound (all nodes stop at once) and some. */
+/** The manager's own limit for stopping all nodes in parallel, and a margin. */
 export const MANAGER_STOP_MS = NODE_STOP_MS + 15_000;
 const PROGRESS_MS = 2000;
 
 /**
- * Stops a cluster whoever runs it: by its manager, else by its supervisors (the manager was killed, setpriv is missing),
- * and what is left by SIGKILL. When this returns no process of it is there. False if there was none before.
+ * Stops the cluster through its manager. If the manager was killed and setpriv is missing, it signals the supervisors
+ * instead. Whatever is left gets SIGKILL. Returns false if no process was running.
  */
 export async function stopCluster(
   dir: string,
@@ -45,7 +46,7 @@ export async function stopCluster(
   return true;
 }
 
-/** At once, whoever runs it: its data is not wanted any more. When this returns no process of it is there. */
+/** Kills every process of the cluster at once, and returns when all are gone. */
 export async function killCluster(dir: string, clock: Clock): Promise<void> {
   const manager = managerOf(dir);
   if (manager !== null) {
@@ -55,7 +56,7 @@ export async function killCluster(dir: string, clock: Clock): Promise<void> {
   await endAllOf(dir, clock);
 }
 
-/** Removes it with all its data. The caller has stopped it. */
+/** Removes the cluster with all its data. The caller must have stopped it. */
 export function removeCluster(dir: string): void {
   rmSync(dir, { recursive: true, force: true });
 }

@@ -7,7 +7,7 @@ import { onStopSignals } from '../../node/process/signals.ts';
 import { existingCluster } from './cluster-dir.ts';
 import { Manager, managerOf } from './manager.ts';
 
-/** The background half of `cluster start --detach`; what it starts was checked by the front half. */
+/** The background process of `cluster start --detach`. The command has already checked what it starts. */
 export async function runManager(dir: string): Promise<void> {
   const log = createLogger('manager', 0);
   await using lock = await DirLock.take(dir, () => managerOf(dir)?.pid ?? null);

@@ -1,3 +1,7 @@
+/**
+ * The manager is the parent process of a one-machine cluster. It runs one supervisor for each node and restarts it if
+ * it dies. All of them die with the manager.
+ */
 import { mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeId } from '../../base/brands.ts';
@@ -11,21 +15,20 @@ import { knownProcesses } from '../../node/process/pids-file.ts';
 import { describeProcess, identify, isAlive, killAllOf, type ProcessId } from '../../node/process/processes.ts';
 import { type Cluster, configFileOf, nodeDirOf, nodeDirsIn, readCluster } from './cluster-dir.ts';
 
-/** The parent of a one-machine cluster: one supervisor per node, started again when it dies, all dying with it. */
 export type ManagerOptions = Readonly<{
   dir: string;
   cluster: Cluster;
   clock: Clock;
   log: Logger;
-  /** What runs a node, for tests; else `phxsql node --config FILE`. */
+  /** The command that runs a node, for tests. Default: `phxsql node --config FILE`. */
   nodeCommand?: (node: NodeId) => Readonly<{ file: string; args: readonly string[] }>;
 }>;
 
-/** A node that was killed whole comes back this much later. */
+/** A node whose supervisor died is restarted after this delay. */
 export const NODE_RESTART_MS = 500;
-/** How often the manager looks whether cluster.json names other nodes. */
+/** How often the manager reads cluster.json for added and removed nodes. */
 export const FOLLOW_MS = 300;
-/** Longer than a supervisor's own bounds together (supervisor.ts). */
+/** Longer than the sum of a supervisor's own limits (stop-times.ts). */
 export const NODE_STOP_MS = 35_000;
 /** A process that SIGKILL does not end by then hangs in the kernel (a stalled disk). */
 export const KILL_MS = 15_000;
@@ -34,7 +37,7 @@ export class Manager {
   readonly #options: ManagerOptions;
   readonly #launcher: Launcher;
   readonly #nodes = new Map<NodeId, Child>();
-  /** Not wanted any more, and not gone yet. */
+  /** Nodes that are being stopped. */
   readonly #leaving = new Set<NodeId>();
   #cancelFollow: () => void = () => {};
   #complaint = '';
@@ -47,12 +50,15 @@ export class Manager {
   }
 
   start(): void {
-    this.#tell();
+    this.#publishNodes();
     for (const node of this.#nodes.values()) node.start();
     this.#follow();
   }
 
-  /** Orderly and all at once: each node's agent gives its epoch back and ends mysqld by itself. `progress` hears what is left. */
+  /**
+   * Stops all nodes in parallel. Each agent releases its lease and shuts down mysqld. `progress` is told of each
+   * stopped node.
+   */
   stop(progress: (line: string) => void): Promise<void> {
     this.#stopping ??= this.#stopAll(progress);
     return this.#stopping;
@@ -80,7 +86,7 @@ export class Manager {
     });
   }
 
-  #tell(): void {
+  #publishNodes(): void {
     const { dir, log } = this.#options;
     try {
       writeManagerFile(dir, [...this.#nodes.keys(), ...this.#leaving]);
@@ -96,7 +102,7 @@ export class Manager {
     });
   }
 
-  /** The nodes that run are those of cluster.json, which `phxsql member` changes. */
+  /** Starts and stops nodes to match cluster.json, which `phxsql member` changes. */
   #reconcile(): void {
     const { dir, log } = this.#options;
     let wanted: ReadonlySet<NodeId>;
@@ -117,7 +123,7 @@ export class Manager {
       log.info('a node was removed, or is to stop: stopping it', { node: id });
       void node.stop(NODE_STOP_MS).then(() => {
         this.#leaving.delete(id);
-        this.#tell();
+        this.#publishNodes();
       });
     }
     for (const id of wanted) {
@@ -126,7 +132,7 @@ export class Manager {
       const node = this.#child(id);
       this.#nodes.set(id, node);
       node.start();
-      this.#tell();
+      this.#publishNodes();
     }
   }
 
@@ -142,7 +148,9 @@ export class Manager {
   }
 }
 
-/** SIGKILLs whatever still belongs to `dir`, a cluster's or a node's. Throws TIMEOUT naming what does not die. */
+/**
+ * Kills every process of `dir`, a cluster's or a node's directory. @throws PhxError TIMEOUT naming those that survive
+ */
 export async function endAllOf(dir: string, clock: Clock): Promise<void> {
   const known = [dir, ...nodeDirsIn(dir)].flatMap(knownProcesses);
   const left = await killAllOf(dir, KILL_MS, clock, known);
@@ -169,13 +177,13 @@ function writeManagerFile(dir: string, nodes: readonly NodeId[]): void {
   writeAtomically(managerFileOf(dir), `${JSON.stringify({ ...identify(process.pid), nodes })}\n`, 'fleeting');
 }
 
-/** The living manager of `dir`, or null. */
+/** The running manager of `dir`, or null. */
 export function managerOf(dir: string): ProcessId | null {
   const file = readManagerFile(dir);
   return file === null ? null : { pid: file.pid, startTicks: file.startTicks };
 }
 
-/** The nodes its living manager runs, or is still stopping. */
+/** The nodes that the manager runs or is still stopping. */
 export function managedNodes(dir: string): readonly number[] {
   return readManagerFile(dir)?.nodes ?? [];
 }
@@ -185,6 +193,6 @@ function readManagerFile(dir: string): ManagerFile | null {
     const file = JSON.parse(readFileSync(managerFileOf(dir), 'utf8')) as ManagerFile;
     return typeof file.pid === 'number' && isAlive(file) ? file : null;
   } catch {
-    return null; // never started here
+    return null; // No manager has run here.
   }
 }

@@ -1,3 +1,4 @@
+/** Starts a node in the background, and asks one to stop. */
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -10,14 +11,14 @@ import { identify, processesOf, signalProcess } from '../../node/process/process
 
 /** A node in the background, as `phxsql node --config FILE &` would run it. */
 export type StartedNode = Readonly<{
-  /** False: it ran already, started by whomever. */
+  /** False if the node was already running. */
   started: boolean;
-  /** Throws UNAVAILABLE, with the last words of its log, once it has ended. */
+  /** Once the node has exited, throws UNAVAILABLE with the last line of its log. */
   check: () => void;
 }>;
 
 export function startNode(config: NodeConfig): StartedNode {
-  // One that systemd has just started has neither lock nor pids yet: a second one would keep it from ever getting them.
+  // A node that systemd has just started has no lock or pid file yet. A second one would keep it from getting them.
   const beginning = processesOf(config.file).length > 0;
   if (beginning || readLivePids(config.dataDir).supervisor !== null) return { started: false, check: () => {} };
   const logDir = join(config.dataDir, 'log');
@@ -39,7 +40,7 @@ export function startNode(config: NodeConfig): StartedNode {
   child.unref();
   const check = (): void => {
     if (ended === null || readLivePids(config.dataDir).supervisor !== null) return;
-    // Whoever starts the node here (a container, systemd) was faster, and has not written its pids yet.
+    // A container or systemd started the node first, and it has not written its pid file yet.
     if (/: in use\b/.test(lastLine(logFile))) return;
     throw new PhxError('UNAVAILABLE', `start node ${config.node}: it ended (${ended}): ${lastLine(logFile)}`, {
       hint: `its log is ${logFile}`,
@@ -48,7 +49,7 @@ export function startNode(config: NodeConfig): StartedNode {
   return { started: true, check };
 }
 
-/** Asks the supervisor of the node to end. False: none runs on this machine. */
+/** Asks the node's supervisor to stop. Returns false if it does not run on this machine. */
 export function askNodeToStop(dataDir: string): boolean {
   const { supervisor } = readLivePids(dataDir);
   const id = supervisor === null ? null : identify(supervisor);

@@ -1,3 +1,4 @@
+/** The decisions of a rolling restart, as pure functions of the nodes' status. */
 import type { NodeId } from '../../base/brands.ts';
 import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
 import type { Reply } from '../../node/status/reply.ts';
@@ -7,10 +8,10 @@ import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 /** The status together with what each node said (StatusCollector.look). */
 type Looked = Readonly<{ status: ClusterStatus; replies: ReadonlyMap<NodeId, Reply> }>;
 
-/** A slave that lags more is not back yet. */
+/** A replica that lags more than this does not count as back yet. */
 const LAG_MS_MAX = 1000;
 
-/** Pure: why the cluster cannot do without `node` for a while, or null. */
+/** Why the cluster cannot do without `node` for a while, or null if it can. */
 export function restartRefusal(node: number, replies: ReadonlyMap<NodeId, Reply>): string | null {
   const voters = membersIn(replies).filter(({ kind }) => kind !== 'learner');
   if (voters.length === 0) return 'no node tells who belongs to the cluster';
@@ -29,8 +30,9 @@ export function restartRefusal(node: number, replies: ReadonlyMap<NodeId, Reply>
 }
 
 /**
- * Pure: the series of MySQL that `node` runs if all other voters that can lead have a newer one, else ''. None of them takes over while it is
- * there (binlogsvr/election/mysql-series.ts), so an upgrade ends with a node that cannot hand over.
+ * Returns the node's MySQL series if every other voter has a newer one, else ''. A node with a newer MySQL cannot
+ * become master while this one runs (binlogsvr/election/mysql-series.ts), so the last node of an upgrade cannot switch
+ * over.
  */
 export function lastOlderSeries(node: number, replies: ReadonlyMap<NodeId, Reply>): string {
   const seriesOfNode = (id: number): string => {
@@ -46,8 +48,8 @@ export function lastOlderSeries(node: number, replies: ReadonlyMap<NodeId, Reply
 }
 
 /**
- * Pure: why `node`, started with a configuration of that checksum, would be refused by those that run, or null. One by one no such
- * change can be made: the first node would come back to others that do not talk to it.
+ * Why the running nodes would refuse `node` with a configuration of this checksum, or null. Such a change cannot be
+ * rolled out one node at a time, because the first node could not rejoin.
  */
 export function agreementRefusal(node: number, checksum: string, replies: ReadonlyMap<NodeId, Reply>): string | null {
   const others = [...replies].flatMap(([id, reply]) => {
@@ -59,14 +61,14 @@ export function agreementRefusal(node: number, checksum: string, replies: Readon
   return `its configuration differs from what ${them} run with, in what all must agree on (cluster, [lease])`;
 }
 
-/** Pure: which of `left` comes next: the master last, so that there is one switchover. */
+/** The next node to restart. The master comes last, so that one switchover is enough. */
 export function nextToRestart(left: readonly number[], master: number | null): number {
   return left.find((node) => node !== master) ?? (left[0] as number);
 }
 
 /**
- * Pure: what a restarted node still lacks, or null. What it is by the cluster's own will holds nobody up: a learner has no vote, a
- * witness no MySQL, and who is in maintenance takes no readers.
+ * Why a restarted node is not back yet, or null. What it lacks by design does not count: a learner has no vote, a
+ * witness has no MySQL, and a node in maintenance takes no readers.
  */
 export function notBack({ status, replies }: Looked, id: number): string | null {
   const node = status.nodes.find((each) => each.id === id);

@@ -1,3 +1,4 @@
+/** Generates docs/CONFIG.md and the example configuration from the schema. */
 import { ENVIRONMENT_OF, environmentName } from '../../node/config/config-env.ts';
 import { RELOADED } from '../../node/config/reloaded-file.ts';
 import { type Setting, type Table, tables } from './settings.ts';
@@ -35,7 +36,7 @@ function rowOf(setting: Setting): string {
 
 const cell = (text: string): string => text.replaceAll('|', '\\|');
 
-/** A configuration with every setting: those that must be given as they could be, the others commented, with their defaults. */
+/** A configuration with every setting. Required ones have example values, and the others are commented out. */
 export function exampleConfig(): string {
   return `${[
     '# A node of a PhxSQL cluster. What is commented is the default; docs/CONFIG.md says the same in a table.',
@@ -46,7 +47,7 @@ export function exampleConfig(): string {
     .trimEnd()}\n`;
 }
 
-/** What a setting could be that must be given, or has no default. */
+/** Example values for the settings that have no default. */
 const EXAMPLES: Readonly<Record<string, string>> = {
   cluster: '"prod"',
   node: '1',
@@ -82,7 +83,7 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   'hooks.on_failover': '"/etc/phxsql/page"',
   'hooks.on_node_down': '"/etc/phxsql/page"',
 };
-/** Only given where it is meant: a table that is there means something. */
+/** These tables change the node's behaviour by being present, so the example comments them out. */
 const ABSENT: ReadonlySet<string> = new Set(['join', 'tls']);
 
 function exampleTable({ name, isList, text, settings }: Table): readonly string[] {

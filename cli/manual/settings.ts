@@ -1,3 +1,4 @@
+/** Lists the settings of the schema for the manual and for the example configuration. */
 import { z } from 'zod';
 import { fileSchema } from '../../node/config/config-schema.ts';
 
@@ -6,7 +7,7 @@ export type Setting = Readonly<{
   /** '' = of the file itself; 'nodes' is a list of tables. */
   table: string;
   key: string;
-  /** Of a value, for people: 'whole number 1..64', 'true or false', … */
+  /** The type in words, such as 'whole number 1..64' or 'true or false'. */
   type: string;
   required: boolean;
   /** As TOML; undefined: none. */

@@ -1,4 +1,7 @@
-/** Gives the cluster-wide settings their meaning on one node: they override its file, and its environment overrides them. */
+/**
+ * Gives the cluster-wide settings their meaning on one node: they override its file, and its environment overrides
+ * them.
+ */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { z } from 'zod';

@@ -2,8 +2,9 @@ import { createHash } from 'node:crypto';
 import type { NodeConfig } from './config.ts';
 
 /**
- * What all nodes must agree on: exchanged in hello, a mismatch is refused. Hex SHA-256. Not the nodes: founders agree on
- * them by binding to one list (binlogsvr/members/bootstrap.ts), and after that the log says who belongs, whatever a file still says.
+ * The SHA-256, in hex, of the settings that all nodes must share. Peers exchange it in their hello and refuse a
+ * mismatch. The list of nodes is not part of it: the founding members agree on one list
+ * (binlogsvr/members/bootstrap.ts), and after that the log decides who belongs.
  */
 export function configChecksum(config: Pick<NodeConfig, 'cluster' | 'lease'>): string {
   const agreed = {

@@ -1,15 +1,16 @@
+/** Fills in the defaults that depend on other settings or on this machine. */
 import { isIPv6 } from 'node:net';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { DEFAULT_LEASE, isLoopback } from '../../base/topology.ts';
 import type { ConfigFile } from './config-schema.ts';
 
-/** The smallest time others may wait that is safe for a lease under the worst allowed clock drift. */
+/** The shortest safe wait before a takeover, under the worst clock drift that is allowed. */
 export const takeoverMsMin = (leaseMs: number): number => Math.ceil((leaseMs * 11) / 10 + 100);
 
 export const defaultWorkers = (cores: number): number => Math.max(1, Math.min(4, Math.floor(cores / 2)));
 
-/** With the settings whose default follows from others, or from this machine. What a node runs with, and `config show` shows. */
+/** The settings that a node runs with, and that `config show` prints. */
 export type DerivedConfig = ReturnType<typeof withDerived>;
 export function withDerived(file: ConfigFile) {
   const { lease, proxy, nodes, node } = file;

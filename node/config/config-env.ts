@@ -1,3 +1,4 @@
+/** Reads settings from environment variables, which override the file. */
 import { parse } from 'smol-toml';
 import { settingTables, takes } from './config-schema.ts';
 import { typedValue } from './input/values.ts';
@@ -5,16 +6,18 @@ import { typedValue } from './input/values.ts';
 /** How a setting is given in the environment. */
 export const ENVIRONMENT_OF = 'PHXSQL_<TABLE>_<SETTING>';
 
-/** Lists of tables, and what is no single value, come from the file only. */
+/** These tables have no fixed set of single values, so only the file can give them. */
 const FILE_ONLY: ReadonlySet<string> = new Set(['nodes', 'mysqld']);
-/** Names that mean something else already. */
+/** Variables that already have another meaning. */
 const TAKEN: ReadonlySet<string> = new Set([
   ...['PHXSQL_LOG_LEVEL', 'PHXSQL_MYSQLD', 'PHXSQL_ROOT_PASSWORD'],
-  // deploy/compose.yaml's own
+  // These are used by deploy/compose.yaml.
   ...['PHXSQL_LISTEN', 'PHXSQL_ROOT_PASSWORD_FILE'],
 ]);
 
-/** PHXSQL_PROXY_WORKERS of `workers` in [proxy], PHXSQL_DATA_DIR of `data_dir`; null: only from the file. */
+/**
+ * The variable for a setting, such as PHXSQL_PROXY_WORKERS for `workers` in [proxy]. Null if only the file can give it.
+ */
 export function environmentName(table: string, key: string): string | null {
   if (FILE_ONLY.has(table)) return null;
   const name = `PHXSQL_${table === '' ? '' : `${table.toUpperCase()}_`}${key.toUpperCase()}`;
@@ -23,7 +26,7 @@ export function environmentName(table: string, key: string): string | null {
 
 type Raw = Readonly<Record<string, unknown>>;
 
-/** The file's settings with those of the environment over them, and where each of the latter came from ('proxy.workers' -> name). */
+/** Lays the environment over the file's settings. `from` maps each overridden setting to its variable. */
 export function withEnvironment(
   raw: Raw,
   env: NodeJS.ProcessEnv,

@@ -1,9 +1,10 @@
+/** Writes a node's configuration file. */
 import { stringify } from 'smol-toml';
 import type { NodeId } from '../../base/brands.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import type { JoinConfig } from './config.ts';
 
-/** What the configuration file of one node says when phxsql writes it; paths relative to that file. */
+/** Paths are relative to the file. */
 export type RenderInput = Readonly<{
   cluster: string;
   node: NodeId;
@@ -12,7 +13,7 @@ export type RenderInput = Readonly<{
   dataDir: string;
   secretFile: string;
   rootPasswordFile: string;
-  /** What the nodes of one machine share; absent: each is alone on its host. */
+  /** The files that the nodes of one machine share. Absent if each node has its own host. */
   oneMachine?: Readonly<{ mysqlInstallFile: string; mysqlTemplateDir: string }>;
   tls?: Readonly<Record<'ca' | 'cert' | 'key' | 'mysql' | 'admin', string>>;
   listen?: string;

@@ -10,14 +10,14 @@ import { DEFAULT_GROUP_COMMIT_MS } from '../../sync/group-commit.ts';
 import { serverSchema } from './server-schema.ts';
 
 /**
- * The node's configuration file as written: TOML, names with the unit last. Every table is strict, so that a misspelt name
- * is an error and not a silent default. What is not here has no effect.
+ * The schema of a node's configuration file. A name ends with its unit. Every table is strict, so a misspelt name is an
+ * error and not a silent default.
  */
 
 export const DEFAULT_PORTS = {
   rw: 54321,
   ro: 54322,
-  /** Only where a configuration names it, as those do that phxsql writes. */
+  /** A node has this port only if its file names it, as the files that phxsql writes do. */
   split: 54323,
   dump: 6000,
   rpc: 17000,
@@ -58,7 +58,7 @@ export const nodeSchema = z.strictObject({
   split: port.optional().describe('The statement-aware port (54323); absent: this node has none.'),
 });
 
-/** All nodes must say the same. Absent values follow from lease_ms. */
+/** These must be the same on all nodes. Absent values follow from lease_ms. */
 export const leaseSchema = z.strictObject({
   lease_ms: millis.optional().describe('Longer: fewer needless failovers. Shorter: a dead node is replaced sooner.'),
   renew_ms: millis
@@ -237,7 +237,7 @@ export const splitSchema = z.strictObject({
     ),
 });
 
-/** How a node whose data is of no use to the cluster gets new data. */
+/** How a node with unusable data is re-cloned. */
 export const recoverySchema = z.strictObject({
   reprovision: z
     .enum(['auto', 'off'])
@@ -255,7 +255,7 @@ export const recoverySchema = z.strictObject({
     .describe('How much of its network the donor gives to a copy; 0 = no bound.'),
 });
 
-/** This node joins a cluster there is; [[nodes]] then lists it and at least one member to ask. */
+/** For a node that joins an existing cluster. */
 export const joinSchema = z.strictObject({
   kind: z
     .enum(['voter', 'learner', 'witness'])
@@ -267,7 +267,7 @@ export const joinSchema = z.strictObject({
     .describe('prefer: the others leave it a second to stand first. never: it is not elected.'),
 });
 
-/** How long another node may need until it can be master, and what is done about it. */
+/** Flow control, which bounds the time of a failover. */
 export const flowSchema = z.strictObject({
   max_candidate_lag_ms: z
     .int()
@@ -319,7 +319,7 @@ export const replicationSchema = z.strictObject({
     ),
 });
 
-/** How much of the replicated log this node keeps beyond what a member needs. Less: who was away longer has to be cloned. */
+/** Retention of the replicated log. */
 export const logSchema = z.strictObject({
   keep_hours: z
     .number()
@@ -343,7 +343,7 @@ export const logSchema = z.strictObject({
     .describe('A member that is dead or behind holds the log up to here; then it is left behind. More than keep_gib.'),
 });
 
-/** What the node says over HTTP: for load balancers, Prometheus and people. Without a token it only tells. */
+/** The HTTP port, for load balancers, Prometheus and the status page. */
 export const httpSchema = z.strictObject({
   enabled: z.boolean().default(true).describe('Whether this node listens there at all. Hooks are called either way.'),
   tls: z.boolean().default(false).describe('With the certificate of [tls].'),
@@ -364,7 +364,10 @@ export const chaosSchema = z.strictObject({
   allow: z.boolean().default(false).describe('It kills processes, and drops the database phxsql_chaos.'),
 });
 
-/** Executables this node runs when its part in the cluster changes; relative paths are relative to the configuration file. */
+/**
+ * Executables this node runs when its part in the cluster changes; relative paths are relative to the configuration
+ * file.
+ */
 export const hooksSchema = z.strictObject({
   on_promote: path.optional().describe('This node serves writes now.'),
   on_demote: path
@@ -508,7 +511,7 @@ export function settingTables(): readonly (readonly [table: string, keys: readon
   ]);
 }
 
-/** Whether the setting alone may have that value. */
+/** Whether the schema accepts this value for the setting, regardless of other settings. */
 export function takes(table: string, key: string, value: unknown): boolean {
   return TABLES[table]?.shape[key]?.safeParse(value).success ?? false;
 }

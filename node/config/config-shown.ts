@@ -1,3 +1,4 @@
+/** Lists a node's settings for `config show`, each with the source of its value. */
 import type { ClusterSetting } from '../../base/cluster-settings.ts';
 import { mysqldOptionsOf, withOwnSettings } from './cluster-wide.ts';
 import { withDerived } from './config-derived.ts';
@@ -13,7 +14,7 @@ export type ShownSetting = Readonly<{
   from: string;
 }>;
 
-/** Pure: every setting with where it came from; secrets are named by their files only. `raw`: the file as TOML has it, and valid. */
+/** `raw` is the parsed file, which must be valid. Secrets appear only as the names of their files. */
 export function shownSettings(
   raw: Readonly<Record<string, unknown>>,
   env: NodeJS.ProcessEnv,
@@ -53,7 +54,7 @@ function at(config: Readonly<Record<string, unknown>>, table: string, key: strin
   return (config[table] as Readonly<Record<string, unknown>> | undefined)?.[key];
 }
 
-/** Variables of the environment that look like settings and are none: probably misspelt. */
+/** Environment variables that look like settings but are not. They are probably misspelt. */
 export function strayVariables(env: NodeJS.ProcessEnv): readonly string[] {
   const tables = settingTables()
     .map(([table]) => table)

@@ -1,3 +1,4 @@
+/** Reads and checks a node's configuration. */
 import { dirname, resolve } from 'node:path';
 import { checkUserSettings, type UserSettings } from '../../agent/mysqld/my-cnf.ts';
 import { refusalOf } from '../../agent/mysqld/mysql-settings.ts';
@@ -40,18 +41,18 @@ export type NodeConfig = Readonly<{
   self: NodeAddress;
   nodes: readonly NodeAddress[];
   dataDir: string;
-  /** The address its ports are opened at, and the one its own components reach them by. */
+  /** `listen` is the address that its ports bind to. Its own components connect to `local`. */
   listen: string;
   local: string;
   security: Security;
-  /** As what commands on this machine call: an administrator, where [tls] admin is given. */
+  /** The identity of commands on this machine: an administrator, if [tls] admin is set. */
   adminSecurity: Security;
   rootPasswordFile: string;
   mysqlInstallFile: string | null;
   mysqlTemplateDir: string | null;
-  /** It joins a cluster there is, as what; null: a founder, or a member by the log. */
+  /** How it joins an existing cluster. Null for a founding member. */
   join: JoinConfig | null;
-  /** Listed alone, and without data, it founds a cluster up to this day; null: whenever. */
+  /** The last day on which it creates a cluster if it is listed alone and has no data. Null: any day. */
   foundUntil: string | null;
   lease: LeaseTimes;
   flow: FlowPolicy;
@@ -77,7 +78,7 @@ export type NodeConfig = Readonly<{
 export type HooksConfig = Readonly<{ commands: Readonly<Record<HookName, string | null>>; timeoutMs: number }>;
 
 export type SplitConfig = Readonly<{
-  /** Paths; null: that of [tls] mysql, else one made by the port. */
+  /** Null if the port uses the certificate of [tls] mysql, or else makes its own. */
   certificate: Readonly<{ cert: string; key: string }> | null;
   consistency: ConfigFile['split']['consistency'];
   limits: Pick<SplitLimits, 'connectionsMax' | 'replicaWaitMs' | 'lagMsMax'>;
@@ -121,11 +122,11 @@ function filesBeside(path: string): ConfigFiles {
   };
 }
 
-/** What parseNodeConfig needs from disk, handed in for tests. */
+/** What parseNodeConfig reads from disk. Tests replace it. */
 export type ConfigFiles = Readonly<{
   secret: (name: string) => string;
   readFile: (name: string) => string;
-  /** Settings in it are put over the file's (config-env.ts). Default: none. */
+  /** Its settings override the file's (config-env.ts). Default: none. */
   env?: NodeJS.ProcessEnv;
 }>;
 
@@ -267,7 +268,10 @@ function splitConfig({ split, tls }: ConfigFile, at: (name: string) => string, f
   };
 }
 
-/** Secrets are looked at here, so that a file others can read is refused before anything starts; what is in them, where it is used. */
+/**
+ * Opens the files now, so that a key which others can read is refused before anything starts. Their content is checked
+ * where it is used.
+ */
 function tlsFiles({ cluster, tls }: ConfigFile, at: (name: string) => string, files: ConfigFiles): TlsFiles | null {
   if (tls === undefined) return null;
   for (const name of [tls.ca, tls.cert, tls.mysql_ca]) if (name !== undefined) files.readFile(name);
@@ -276,7 +280,7 @@ function tlsFiles({ cluster, tls }: ConfigFile, at: (name: string) => string, fi
   return { cluster, ca: at(tls.ca), cert: at(tls.cert), key: at(tls.key), mysql, mysqlCa: at(tls.mysql_ca ?? tls.ca) };
 }
 
-/** What listens everywhere is reached over loopback, whatever becomes of the machine's other addresses. */
+/** A node that listens on all addresses reaches itself over loopback, which works whatever happens to the others. */
 function localAddressOf(listen: string): string {
   if (listen === '0.0.0.0') return '127.0.0.1';
   return listen === '::' ? '::1' : listen;
@@ -370,7 +374,10 @@ function logFaults({ log }: ConfigFile): string[] {
   return [`log.cap_gib: ${log.cap_gib} must be more than keep_gib = ${log.keep_gib}`];
 }
 
-/** The holder must have stopped before another may start, under the worst allowed drift; one lost renewal must not end a lease. */
+/**
+ * The master must have stopped before another node may take over, under the worst allowed drift. One lost renewal must
+ * not end a lease.
+ */
 function leaseFaults({ leaseMs, renewMs, takeoverMs }: LeaseTimes): string[] {
   const faults: string[] = [];
   const least = takeoverMsMin(leaseMs);
@@ -380,7 +387,7 @@ function leaseFaults({ leaseMs, renewMs, takeoverMs }: LeaseTimes): string[] {
   return faults;
 }
 
-/** A delay is to slow clients down, not to have them wait as long as for a failover. */
+/** Flow control should slow clients down, not make them wait as long as a failover would. */
 function flowFaults({ flow }: ConfigFile, { leaseMs }: LeaseTimes): string[] {
   const most = Math.floor(leaseMs / 2);
   if (flow.max_delay_ms <= most) return [];
@@ -408,7 +415,7 @@ function hookCommands({ hooks }: ConfigFile, at: (name: string) => string): Read
   };
 }
 
-/** A token that others can read on its way is none. */
+/** A token must not cross the network in plain text. */
 function httpFaults({ http, tls, nodes, node, listen }: ConfigFile): string[] {
   const faults: string[] = [];
   if (http.tls && tls === undefined) faults.push('http.tls: needs the certificate of [tls]');

@@ -1,8 +1,8 @@
 import type { NodeConfig } from './config.ts';
 
 /**
- * Supervisor -> each component, before anything else: what it runs with. Again when the file says something else (SIGHUP). So only the
- * supervisor loads what reading a configuration takes, which was a third of what a component cost to start.
+ * The supervisor sends each component its configuration first of all, and again when it changes. So only the supervisor
+ * loads the parser and the schema, which would add a third to a component's start time.
  */
 export type ConfigMessage = Readonly<{ kind: 'config'; config: NodeConfig }>;
 export const isConfigMessage = (message: unknown): message is ConfigMessage =>
@@ -11,13 +11,13 @@ export const isConfigMessage = (message: unknown): message is ConfigMessage =>
 const first = Promise.withResolvers<NodeConfig>();
 const listeners = new Set<(config: NodeConfig) => void>();
 
-/** Heard from the supervisor (component.ts). */
+/** Called with each configuration that the supervisor sends (component.ts). */
 export function heedConfig(config: NodeConfig): void {
   first.resolve(config);
   for (const each of listeners) each(config);
 }
 
-/** What this component was started with. */
+/** The configuration that this component was started with. */
 export const givenConfig = (): Promise<NodeConfig> => first.promise;
 
 /** The configuration of a component, of which some parts may change while it runs. */
@@ -35,7 +35,7 @@ export class LiveConfig {
     return this.#now;
   }
 
-  /** An object that has, whenever it is looked at, the values of the newest configuration. `pick` is pure. */
+  /** Returns an object whose properties always come from the newest configuration. `pick` must be pure. */
   part<T extends object>(pick: (config: NodeConfig) => T): T {
     let from: NodeConfig | null = null;
     let picked: T;

@@ -17,7 +17,7 @@ export function editDistance(a: string, b: string): number {
   return last[b.length] ?? 0;
 }
 
-/** The valid name closest to `name`, if it is close enough to be a slip of the hand. */
+/** The valid name closest to `name`, if it is close enough for a typing mistake. */
 export function nearest(name: string, valid: Iterable<string>): string | null {
   let best: string | null = null;
   let bestDistance = Math.max(2, Math.floor(name.length / 3)) + 1;

@@ -1,3 +1,4 @@
+/** Keeps a running node's configuration up to date with its file (SIGHUP) and with the cluster-wide settings. */
 import { isDeepStrictEqual } from 'node:util';
 import { type ClusterSettings, NO_CLUSTER_SETTINGS } from '../../base/cluster-settings.ts';
 import { reasonOf } from '../../base/errors.ts';
@@ -8,7 +9,7 @@ import { type ShownSetting, shownSettings } from './config-shown.ts';
 import type { Settings } from './input/lenient-toml.ts';
 import { readSettingsFile } from './input/settings-file.ts';
 
-/** Settings that are looked at each time they are needed, so that another value counts from the next time on. */
+/** Settings that are read at each use, so a new value takes effect without a restart. */
 export const RELOADED: ReadonlySet<string> = new Set([
   ...['flow.max_candidate_lag_ms', 'flow.max_delay_ms', 'log.keep_hours', 'log.keep_gib', 'log.cap_gib'],
   ...['proxy.rw_wait_ms', 'proxy.ro_wait_ms', 'proxy.ro_max_lag_ms', 'proxy.handshake_ms', 'proxy.max_waiting'],
@@ -20,13 +21,13 @@ export const RELOADED: ReadonlySet<string> = new Set([
   'chaos.allow',
 ]);
 
-/** What changed: `taken` counts from now on, `waiting` once the node is started again. */
+/** The settings that changed: `taken` are in effect, and `waiting` need a restart of the node. */
 export type Reload = Readonly<{ taken: readonly string[]; waiting: readonly string[] }>;
 
-/** Pure. Both as `phxsql config show` has them. */
+/** Compares two lists as `phxsql config show` prints them. */
 export function reloadOf(before: readonly ShownSetting[], after: readonly ShownSetting[]): Reload {
   const [old, now] = [before, after].map((list) => new Map(list.map(({ name, value }) => [name, value])));
-  // A default that follows from another setting goes with that one.
+  // A derived default is not reported apart from the setting that it follows.
   const said = [...before, ...after].filter(({ from }) => from !== 'default');
   const names = [...new Set(said.map(({ name }) => name))];
   const changed = names.filter((name) => !isDeepStrictEqual(old?.get(name), now?.get(name)));
@@ -36,7 +37,7 @@ export function reloadOf(before: readonly ShownSetting[], after: readonly ShownS
   };
 }
 
-/** Pure. As the node was started, but for those settings that are looked at each time. */
+/** The settings that the node started with, with the present values of the reloadable ones. */
 function withReloaded(started: Settings, now: Settings): Settings {
   const result: Record<string, unknown> = { ...started };
   for (const name of RELOADED) {
@@ -48,11 +49,11 @@ function withReloaded(started: Settings, now: Settings): Settings {
   return result;
 }
 
-/** What a node runs with, and what its file says when it is asked to read that again (SIGHUP). */
+/** The supervisor's copy of the configuration. */
 export class ReloadedFile {
   readonly #file: string;
   readonly #log: Logger;
-  /** In use: what was not taken at one reload is named at the next one, too. */
+  /** The settings in use. A change that waits for a restart is therefore reported at every reload. */
   #settings: Settings;
   #cluster = NO_CLUSTER_SETTINGS;
 
@@ -79,13 +80,13 @@ export class ReloadedFile {
   }
 
   /**
-   * What the node runs with from now on: a process of it that dies is started again with that, and so without what waits for the next
-   * start of the node. Null: the file is faulty, nothing changes.
+   * Reads the file again and returns the new configuration, or null if the file is invalid. Changes that wait for a
+   * restart of the node are left out, so a component that is restarted alone does not get them early.
    */
   reload(): NodeConfig | null {
     try {
       const said = readSettingsFile(this.#file).settings;
-      nodeConfigOf(said, this.#file); // all of it has to be right
+      nodeConfigOf(said, this.#file); // The whole file must be valid.
       const settings = withReloaded(this.#settings, said);
       const config = configWithClusterSettings(settings, this.#file, this.#cluster);
       const { taken, waiting } = reloadOf(shownSettings(this.#settings, process.env), shownSettings(said, process.env));

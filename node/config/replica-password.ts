@@ -1,13 +1,14 @@
+/** The optional password of binlog clients at the dump port. */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { parsePassword } from '../../base/secret-text.ts';
 import { readSecret } from './secret-file.ts';
 
-/** Beside root's: where a password of their own for followers is kept, if they were given one. */
+/** The file is next to root's password file. */
 export const replicaPasswordFileOf = (rootPasswordFile: string): string =>
   join(dirname(rootPasswordFile), 'replica.password');
 
-/** Null: none was given. @throws PhxError CONFIG_INVALID if others may read it */
+/** Null if no password was set. @throws PhxError CONFIG_INVALID if others may read the file */
 export function readReplicaPassword(file: string): string | null {
   return existsSync(file) ? parsePassword(readSecret(file), file) : null;
 }

@@ -1,3 +1,4 @@
+/** The entry point of the agent's process. */
 import { startAgent } from '../../agent/agent.ts';
 import { readAdopted } from '../../agent/host/datadir/adopted-file.ts';
 import { LocalCloneHost } from '../../agent/host/datadir/local-clone.ts';
@@ -18,7 +19,7 @@ import { STOP_MS } from '../process/stop-times.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 import { ConfiguredMysqld } from './configured-mysqld.ts';
 
-/** The owner of the node's mysqld, which the supervisor runs for it. */
+/** The agent controls the node's mysqld, which runs as a child of the supervisor. */
 export async function runAgent(): Promise<void> {
   dieWithSupervisor();
   const durations = noDurations();

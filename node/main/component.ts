@@ -1,3 +1,4 @@
+/** What every component's process does for its supervisor: it answers it, stops on a signal, and dies with it. */
 import { isAliveMessage } from '../../base/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { heedConfig, isConfigMessage } from '../config/live-config.ts';
@@ -7,8 +8,8 @@ import { ProcessMeasures } from '../metrics/of-process.ts';
 import { ASK_EVERY_MS, asked, HEARD, isFrozen, NOT_ASKED, SUPERVISOR_PATIENCE } from '../process/liveness.ts';
 
 /**
- * Stops in order when told, and after `timeoutMs` in any case: of a signal that somebody else sent the supervisor knows nothing, and a process
- * that hangs half closed still answers it that it lives.
+ * Shuts down cleanly on a signal, and exits after `timeoutMs` in any case. The supervisor does not know of signals from
+ * others, and a process that hangs while closing still answers its liveness checks.
  */
 export function onStop(timeoutMs: number, log: Pick<Logger, 'warn'>, close: () => Promise<void>): void {
   let closing = false;
@@ -22,11 +23,11 @@ export function onStop(timeoutMs: number, log: Pick<Logger, 'warn'>, close: () =
     void close().then(() => process.exit(0));
   };
   for (const signal of ['SIGTERM', 'SIGINT'] as const) process.on(signal, stop);
-  // Of a terminal that is closed, or meant for the supervisor: that one says what is to be done.
+  // SIGHUP comes from a closed terminal or is meant for the supervisor, which decides what to do.
   process.on('SIGHUP', () => {});
 }
 
-/** The supervisor is gone and the kernel did not tell (no setpriv): a component without one must not live on. */
+/** A component must not outlive its supervisor, even where setpriv is missing and the kernel does not kill it. */
 export function dieWithSupervisor(): void {
   process.on('disconnect', () => process.exit(1));
 }
@@ -38,8 +39,8 @@ const EARLY_MESSAGES_MAX = 256;
 export type Questions = () => number;
 
 /**
- * Answers the supervisor's questions from the first moment on: whether this process lives, and what it has counted. Node keeps
- * messages until somebody listens; now that we do, what is not ours waits here for the component's own listener.
+ * Answers the supervisor's liveness checks and requests for metrics from the start. Node buffers messages only until
+ * the first listener, so other messages are kept here until the component adds its own.
  */
 export function answerSupervisor(name: string, samples: () => readonly Sample[] = () => []): Questions {
   const early: unknown[] = [];
@@ -67,13 +68,13 @@ export function answerSupervisor(name: string, samples: () => readonly Sample[] 
   return () => questions;
 }
 
-/** A supervisor that is gone ends us by 'disconnect'. */
+/** A failed send is ignored: if the supervisor is gone, 'disconnect' ends this process. */
 const say = (message: object): void => void process.send?.(message, undefined, undefined, () => {});
 
 /**
- * A supervisor that is frozen reaps nothing, starts nothing, and leaves the proxies without news: killed, it takes the whole node
- * along, and whoever runs the node (the manager of a one-machine cluster, a service manager) starts it again. Only binlogsvr looks,
- * which every node has. One that never asked is another program than ours.
+ * Kills a frozen supervisor, which reaps nothing, restarts nothing and sends the proxies no views. The whole node dies
+ * with it, and the cluster's manager or a service manager restarts the node. Only binlogsvr watches, because every node
+ * has one. A parent that has never sent a liveness check is not a supervisor.
  */
 export function watchSupervisor(questions: Questions, clock: Clock, log: Logger, askEveryMs = ASK_EVERY_MS): void {
   const { ppid } = process;

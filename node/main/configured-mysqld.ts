@@ -65,7 +65,9 @@ export class ConfiguredMysqld extends LocalMysqld {
     }
   }
 
-  /** mysqld rejects some options before it opens its error log, and validation names the setting, so it is asked first. */
+  /**
+   * mysqld rejects some options before it opens its error log, and validation names the setting, so it is asked first.
+   */
   async #whyNotStarted(tried: UserSettings): Promise<string> {
     const { validateWithMysqld } = await import('../config/mysqld/validate.ts');
     const verdict = await validateWithMysqld(this.#options.mysqlInstall, tried).catch(() => null);

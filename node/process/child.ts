@@ -19,10 +19,10 @@ import { afterDeath, NO_DEATHS, type RestartState } from './restart-policy.ts';
  *                        │ stopping ──death──► stopped   │
  *                        └───────────────────────────────┘
  *
- * One that is running and does not answer any more (liveness.ts) is killed: that is a death like any other.
+ * A child that stops answering (liveness.ts) is killed, and then restarted as after any other death.
  */
 export type ChildEvents = Readonly<{
-  /** Spawned: `send` reaches it from now on (messages wait until it listens). */
+  /** The child was spawned. `send` reaches it from now on, and messages wait until it listens. */
   up?: (pid: number) => void;
   down?: () => void;
   message?: (message: unknown) => void;
@@ -36,25 +36,25 @@ export type ChildOptions = Readonly<{
   clock: Clock;
   log: Logger;
   events?: ChildEvents;
-  /** Instead of the policy of restart-policy.ts: always after this time. */
+  /** A fixed delay before each restart, instead of restart-policy.ts. */
   restartDelayMs?: number;
-  /** It answers the question whether it lives; absent: it is not asked. */
+  /** The limits for its liveness checks. Absent: it is not checked. */
   patience?: Patience;
   /** Default: ASK_EVERY_MS. */
   askEveryMs?: number;
 }>;
 
 /**
- * For glibc: what is larger is given back to the system at once. By itself it raises that bound to 32 MiB, and keeps what large
- * transactions were once read into.
+ * glibc returns larger allocations to the system at once. Left alone, it raises this threshold to 32 MiB and keeps the
+ * memory that large transactions were read into.
  */
 const MEMORY = { MALLOC_MMAP_THRESHOLD_: '131072' } as const;
 
-/** In the environment of a child whose life before ended by one of these: nobody sent them, it went wrong by itself. */
+/** This variable is set for a child whose predecessor crashed with one of the signals below. */
 export const DIED_OF = 'PHXSQL_DIED_OF';
 const FAULT_SIGNALS: ReadonlySet<unknown> = new Set(['SIGABRT', 'SIGSEGV', 'SIGBUS', 'SIGILL', 'SIGFPE', 'SIGTRAP']);
 
-/** Messages of the IPC channel that may wait in us for a child that does not read. */
+/** How many IPC messages may queue up for a child that does not read them. */
 export const CHILD_MESSAGES_MAX = 256;
 
 export class Child {
@@ -63,7 +63,7 @@ export class Child {
   #process: ChildProcess | null = null;
   #id: ProcessId | null = null;
   #restarts: RestartState = NO_DEATHS;
-  /** The fault that ended the last life, or null. */
+  /** The signal that the previous process crashed with, or null. */
   #diedOf: string | null = null;
   #cancelWait: () => void = () => {};
   #liveness: Liveness = NOT_ASKED;
@@ -119,7 +119,7 @@ export class Child {
     };
     child.on('exit', (code, signal) => end({ code, signal }));
     child.on('error', (error) => {
-      // Could not be started, or a message could not be sent: only the first ends it.
+      // Either the spawn or a send has failed. Only a failed spawn ends the child.
       if (child.pid === undefined) end({ error: error.message });
     });
     child.on('message', (message) => {
@@ -150,7 +150,10 @@ export class Child {
     });
   }
 
-  /** False when there is no child, or one that does not read: the message is dropped (each tells the whole state). */
+  /**
+   * Returns false and drops the message if no child runs or it does not read. That is safe: each message carries the
+   * whole state.
+   */
   send(message: Readonly<Record<string, unknown>>): boolean {
     const child = this.#process;
     if (child === null || !child.connected || this.#waitingMessages >= CHILD_MESSAGES_MAX) return false;
@@ -161,7 +164,7 @@ export class Child {
     return true;
   }
 
-  /** Asks it to end and waits; SIGKILL after `timeoutMs`. Not started again. */
+  /** Sends SIGTERM, and SIGKILL after `timeoutMs`. The child is not restarted. */
   async stop(timeoutMs: number): Promise<void> {
     const gone = this.#begun();
     this.#signal('SIGTERM');
@@ -177,7 +180,7 @@ export class Child {
     cancel();
   }
 
-  /** SIGKILL, not started again; resolves when it is gone. */
+  /** Sends SIGKILL and resolves when the child is gone. It is not restarted. */
   kill(): Promise<void> {
     const gone = this.#begun();
     this.#signal('SIGKILL');

@@ -4,8 +4,8 @@ import { Level } from 'level';
 import { PhxError } from '../../base/errors.ts';
 
 /**
- * One process per directory. The lock is the fcntl lock LevelDB takes on its LOCK file (DIR/lock is a database that stays
- * empty), so the kernel releases it when the holder dies, however it dies.
+ * One process per directory. The lock is the fcntl lock LevelDB takes on its LOCK file (DIR/lock is a database that
+ * stays empty), so the kernel releases it when the holder dies, however it dies.
  */
 export class DirLock implements AsyncDisposable {
   readonly #db: Level;
@@ -15,7 +15,7 @@ export class DirLock implements AsyncDisposable {
     this.#db = db;
   }
 
-  /** Throws DIR_IN_USE; `holder` is only for the message. */
+  /** `holder` is used only for the message. @throws PhxError DIR_IN_USE */
   static async take(dir: string, holder: () => number | null): Promise<DirLock> {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     const db = new Level(join(dir, 'lock'));

@@ -10,9 +10,11 @@ import { systemClock } from '../../base/system/system-clock.ts';
 import { isLoopback, type NodeAddress } from '../../base/topology.ts';
 import { describeProcess } from './processes.ts';
 
-/** What is looked at before anything is started: ports and disk. */
+/** Checks the host before anything starts: its ports, disk, mounts and name. */
 
-/** A new node: system tables, redo log, undo, the log store; an old one needs room to go on. */
+/**
+ * A new node needs room for system tables, redo log, undo log and the log store. An existing one needs room to grow.
+ */
 export const NEW_NODE_BYTES = 700 * 1024 * 1024;
 export const OLD_NODE_BYTES = 200 * 1024 * 1024;
 
@@ -35,8 +37,8 @@ const PASSING_POLL_MS = 500;
 type TakenPort = Readonly<{ text: string; passing: boolean }>;
 
 /**
- * Throws PORT_IN_USE naming every port that is taken and, where /proc says, by whom. The default ports lie where Linux
- * takes the ports of outgoing connections from; one that only such a connection holds will be free in a moment.
+ * Throws PORT_IN_USE with every port that is in use and, where /proc shows it, the process. The default ports are in
+ * Linux's range for outgoing connections, so a port that only such a connection holds is waited for.
  */
 export async function checkPorts(
   ports: readonly WantedPort[],
@@ -77,8 +79,9 @@ export function checkDisk(dir: string, newNodes: number, oldNodes: number): Prom
 }
 
 /**
- * Data that is of no use is set aside by its name, and made anew: neither can be done to a mount point. Where there is data already the node
- * goes on with it: it served so before, and only once that has to be replaced it needs a person.
+ * Refuses a new data directory that is a mount point. Unusable data is set aside by renaming its directory, which a
+ * mount point does not allow. A node that already has data there may go on, and needs an operator only if the data must
+ * be replaced.
  *
  * @throws PhxError CONFIG_INVALID
  */
@@ -92,8 +95,8 @@ export function checkMounts(dataDir: string, mountinfo = readFileSync('/proc/sel
 }
 
 /**
- * Debian's /etc/hosts calls a machine's own name 127.0.1.1. With `listen` one address, nobody listens there: clients of this node's proxy would
- * not reach its mysqld.
+ * Debian's /etc/hosts maps a machine's own name to 127.0.1.1. If `listen` is a single address, nothing listens there,
+ * and this node's proxy could not reach its own mysqld.
  *
  * @throws PhxError CONFIG_INVALID
  */
@@ -102,7 +105,7 @@ export async function checkOwnName(
   resolve: (name: string) => Promise<readonly LookupAddress[]> = (name) => lookup(name, { all: true }),
 ): Promise<void> {
   if (listen === '0.0.0.0' || listen === '::' || isLoopback(listen)) return;
-  // Whoever cannot be asked now is asked again when it is dialled.
+  // A name that does not resolve now is resolved again at each connection.
   const [found] = await resolve(host).catch(() => []);
   if (found === undefined || !isLoopback(found.address)) return;
   throw new PhxError('CONFIG_INVALID', `start node: ${host} is ${found.address} here, and listen = "${listen}"`, {
@@ -110,11 +113,11 @@ export async function checkOwnName(
   });
 }
 
-/** \040 for a blank, and the like (proc_pid_mountinfo(5)). */
+/** Decodes octal escapes such as \040 for a space (proc_pid_mountinfo(5)). */
 const unescaped = (path: string): string =>
   path.replaceAll(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(Number.parseInt(octal, 8)));
 
-/** The error code if nobody can listen there, else null. */
+/** The error code if the port cannot be bound, else null. */
 function tryListen(host: string, port: number): Promise<string | null> {
   return new Promise((resolve) => {
     const server = createServer();
@@ -149,7 +152,7 @@ function socketsOn(file: string, port: number): readonly LocalSocket[] {
   try {
     text = readFileSync(file, 'utf8');
   } catch {
-    return []; // no IPv6 on this kernel
+    return []; // This kernel has no IPv6.
   }
   const wanted = port.toString(16).toUpperCase().padStart(4, '0');
   return text
@@ -167,7 +170,7 @@ function holdsSocket(pid: string, inodes: ReadonlySet<string>): boolean {
       return socket?.[1] !== undefined && inodes.has(socket[1]);
     });
   } catch {
-    return false; // gone, or another user's
+    return false; // The process is gone or belongs to another user.
   }
 }
 

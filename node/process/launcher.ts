@@ -8,16 +8,16 @@ export type Command = Readonly<{
   file: string;
   args: readonly string[];
   cwd?: string;
-  /** All of its environment; ours if left out. */
+  /** Its whole environment. Default: ours. */
   env?: NodeJS.ProcessEnv;
   /** Open files that a supervised child inherits, as descriptors 4 and up. */
   inherits?: readonly number[];
 }>;
 
 /**
- * Starts processes that die with this one, even on kill -9: util-linux' setpriv sets the parent-death signal and execs, so
- * the pid is the command's own. Each gets a session of its own: Ctrl-C in a terminal reaches only the one that was started
- * there, which then stops the others in order.
+ * Starts processes that die with this one, even after kill -9. util-linux's setpriv sets the parent-death signal and
+ * then execs, so the pid is the command's own. Each process gets its own session, so Ctrl-C reaches only the process
+ * that was started in the terminal, which then stops the others in order.
  */
 export class Launcher {
   readonly #dir: string;
@@ -53,7 +53,7 @@ export function findProgram(name: string, path = process.env.PATH ?? ''): string
       accessSync(file, constants.X_OK);
       return file;
     } catch {
-      // look further
+      // Try the next directory.
     }
   }
   return null;

@@ -8,14 +8,15 @@ import type { Launcher } from './launcher.ts';
 import { identify, type ProcessId, signalProcess } from './processes.ts';
 
 /**
- * The node's mysqld, a child of the supervisor so that it outlives a restart of the agent. When it runs and when it ends is
- * the agent's decision alone: after a death nothing may start it before the tail of its binlog was judged.
+ * The node's mysqld. It is a child of the supervisor, so that it outlives a restart of the agent. Only the agent
+ * decides when it starts and stops: after a crash it must not start before the tail of its binlog has been compared
+ * with the log.
  */
 export type MysqldOptions = Readonly<{
   launcher: Launcher;
   clock: Clock;
   log: Logger;
-  /** Something about it changed: tell the agent, write the pids. */
+  /** Called when it starts or exits, to tell the agent and write the pid file. */
   changed: () => void;
 }>;
 
@@ -92,7 +93,7 @@ export class MysqldChild {
     changed();
   }
 
-  /** Only the one we spawned: an agent that is late must not hit its successor. */
+  /** Signals only the present process, so a late request from the agent cannot hit its successor. */
   signal(pid: number, signal: NodeJS.Signals): void {
     if (this.#id === null || this.#id.pid !== pid) {
       this.#options.log.warn('signal for a mysqld that is not ours: ignored', { child: pid, ours: this.pid, signal });
@@ -101,7 +102,9 @@ export class MysqldChild {
     signalProcess(this.#id, signal);
   }
 
-  /** SIGKILL: what was not acknowledged is cut from its binlog before the next start. Resolves when it is gone. */
+  /**
+   * Sends SIGKILL and resolves when mysqld is gone. Unacknowledged transactions are truncated before the next start.
+   */
   kill(): Promise<void> {
     if (this.#process === null) return Promise.resolve();
     const gone = new Promise<void>((resolve) => this.#onGone.push(resolve));

@@ -4,7 +4,7 @@ import type { NodePids } from '../../base/ipc.ts';
 import { writeAtomically } from '../files.ts';
 import { isAlive, type ProcessId, startTicksOf } from './processes.ts';
 
-/** The node's process ids on disk, with start times so that a number used again is not mistaken. */
+/** The file with a node's process ids. It has their start times too, so a reused pid is not mistaken for ours. */
 export type PidsFile = Readonly<{ pids: NodePids; startTicks: Readonly<Record<string, number>> }>;
 
 export const NO_PIDS: NodePids = {
@@ -33,18 +33,18 @@ function read(nodeDir: string): PidsFile {
   try {
     return JSON.parse(readFileSync(pathOf(nodeDir), 'utf8')) as PidsFile;
   } catch {
-    return { pids: NO_PIDS, startTicks: {} }; // never started, or torn by a full disk
+    return { pids: NO_PIDS, startTicks: {} }; // The node has never started, or a full disk cut the file short.
   }
 }
 
-/** Those of the last run that are alive now, or on their way out. */
+/** The processes of the last run that are alive or still exiting. */
 export function knownProcesses(nodeDir: string): readonly ProcessId[] {
   return Object.entries(read(nodeDir).startTicks)
     .map(([pid, startTicks]) => ({ pid: Number(pid), startTicks }))
     .filter(isAlive);
 }
 
-/** The same by name. */
+/** The live processes of the last run, by component. */
 export function readLivePids(nodeDir: string): NodePids {
   const file = read(nodeDir);
   const live = (pid: number | null): number | null => {

@@ -5,12 +5,12 @@ import type { Clock } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 
 /**
- * What /proc says about the processes of a node or cluster. A pid alone names nothing (numbers are used again), so a process
- * is known by its pid and start time, and is ours only by the mark in its environment or by its command line.
+ * Finds the processes of a node or cluster in /proc. Pids are reused, so a process is identified by its pid and start
+ * time. It counts as ours only by the mark in its environment or by its command line.
  */
 export type ProcessId = Readonly<{ pid: number; startTicks: number }>;
 
-/** In the environment of every process we start: the directory it belongs to. */
+/** This variable is set for every process that we start, and names the directory that it belongs to. */
 export const MARK = 'PHXSQL_PROCESS_OF';
 
 const POLL_MS = 20;
@@ -24,12 +24,12 @@ function statOf(pid: number): Readonly<{ parent: number; exiting: boolean; start
   // The command name, in parentheses, may hold spaces and parentheses itself.
   const [state = '', ...numbers] = text.slice(text.lastIndexOf(')') + 2).split(' ');
   const [parent = 0, flags = 0, threads = 0, startTicks = 0] = [0, 5, 16, 18].map((i) => Number(numbers[i]));
-  // The first thread may be dead while others still hang on a disk, with all files open.
+  // The main thread may be dead while other threads still wait for a disk and keep all files open.
   if (state === 'X' || (state === 'Z' && threads <= 1)) return null;
   return { parent, exiting: state === 'Z' || (flags & PF_EXITING) !== 0, startTicks };
 }
 
-/** Of include/linux/sched.h: on its way out; its memory, and with it its command line, is gone already. */
+/** From include/linux/sched.h: the process is exiting, and its memory and command line are already gone. */
 const PF_EXITING = 4;
 
 /** Start time in clock ticks since boot. */
@@ -37,7 +37,7 @@ export function startTicksOf(pid: number): number | null {
   return statOf(pid)?.startTicks ?? null;
 }
 
-/** What of its memory is in RAM; null if there is no such process. */
+/** Its resident memory, or null if there is no such process. */
 export function residentBytes(pid: number): number | null {
   const kib = /^VmRSS:\s+(\d+) kB$/m.exec(readProc(pid, 'status') ?? '')?.[1];
   return kib === undefined ? null : Number(kib) * 1024;
@@ -63,7 +63,7 @@ export function belongsTo(pid: number, dir: string): boolean {
   return mark === null ? commandBelongsTo(commandLineOf(pid), dir) : isInside(mark, dir);
 }
 
-/** The directory the process was started for by one of ours, or null. */
+/** The directory in the process's mark, or null if we did not start it. */
 export const markOf = (pid: number): string | null => givenTo(pid, MARK);
 
 /** The systemd unit that starts the process again whenever it ends (deploy/phxsql@.service), or null. */
@@ -73,7 +73,7 @@ function givenTo(pid: number, name: string): string | null {
   return environmentOf(pid)?.[name] ?? null;
 }
 
-/** What it was given when it was started; null: it is gone, or somebody else's. */
+/** The environment that it started with. Null if it is gone or belongs to another user. */
 export function environmentOf(pid: number): Readonly<Record<string, string>> | null {
   const text = readProc(pid, 'environ');
   if (text === null) return null;
@@ -85,22 +85,24 @@ export function environmentOf(pid: number): Readonly<Record<string, string>> | n
   );
 }
 
-/** One of our commands or a mysqld, with a path in `dir` as an argument; not an editor that has a file of it open. */
+/**
+ * Whether it is phxsql or mysqld with a path in `dir` as an argument. An editor with such a file open does not count.
+ */
 export function commandBelongsTo(command: readonly string[], dir: string): boolean {
-  // Flags of Node's own come first.
+  // Node's own flags come first.
   const [script = '', ...rest] = command.slice(1 + command.slice(1).findIndex((word) => !word.startsWith('--')));
   const paths = command.slice(1).map((word) => word.slice(word.startsWith('--') ? word.indexOf('=') + 1 : 0));
   if (!paths.some((path) => isInside(path, dir))) return false;
-  // Perhaps run through its own dynamic loader: then mysqld is a later word.
+  // If mysqld runs through its own dynamic loader, its name is a later argument.
   if (command.some((word) => /^mysqld(-debug)?$/.test(basename(word)))) return true;
-  // `phxsql node stop` is a command of somebody, `phxsql node --config …` the node.
+  // `phxsql node --config …` is the node, but `phxsql node stop` is an operator's command.
   const runs = rest[0] === 'internal' || (rest[0] === 'node' && rest[1]?.startsWith('--') === true);
   return runs && /\/(cli\/main\.[jt]s|phxsql(\.js)?)$/.test(script);
 }
 
 /**
- * Every process of `dir` except this one and those it was started by (bin/phxsql.js under an older Node). `known` are ids
- * from a file: one that is exiting shows in no other way whose it is.
+ * Every process of `dir` except this one and its ancestors (bin/phxsql.js under an older Node). `known` comes from a
+ * pid file, which is the only way to tell whose an exiting process is.
  */
 export function processesOf(dir: string, known: readonly ProcessId[] = []): readonly ProcessId[] {
   const line = lineage();
@@ -130,7 +132,7 @@ export function signalProcess(id: ProcessId, signal: NodeJS.Signals): boolean {
   }
 }
 
-/** Waits until all are gone; the ones that are not when `timeoutMs` is over. */
+/** Waits until all are gone, and returns those that are left after `timeoutMs`. */
 export async function waitGone(
   ids: readonly ProcessId[],
   timeoutMs: number,
@@ -144,7 +146,7 @@ export async function waitGone(
   }
 }
 
-/** Kills what still runs of `dir`, at most `timeoutMs`; returns the ones that would not die (a stalled disk). */
+/** Kills every process of `dir`. Returns those that survive `timeoutMs`, as on a stalled disk. */
 export async function killAllOf(
   dir: string,
   timeoutMs: number,
@@ -153,14 +155,14 @@ export async function killAllOf(
 ): Promise<readonly ProcessId[]> {
   const deadline = clock.now() + timeoutMs;
   for (;;) {
-    // Again each time: a supervisor may start a child between our look and its death.
+    // Look again each time, because a supervisor may start a child just before it dies.
     const found = processesOf(dir, known);
     if (found.length === 0) break;
     for (const id of found) signalProcess(id, 'SIGKILL');
     const left = await waitGone(found, Math.max(0, deadline - clock.now()), clock);
     if (left.length > 0 && clock.now() >= deadline) return left;
   }
-  // Whose the other exiting ones are nobody can tell any more; they are gone in a moment.
+  // The owner of the other exiting processes cannot be told any more. They are gone in a moment.
   const exiting = allPids()
     .filter((pid) => statOf(pid)?.exiting === true)
     .map(identify);

@@ -1,6 +1,6 @@
 /**
- * When to start a process again that died: at once the first time, then 100 ms, 200 ms ... 2 s, so that one that cannot
- * start does not eat the machine; a long life wipes the slate clean.
+ * When to restart a process that died: at once the first time, then after 100 ms, 200 ms and so on up to 2 s. So a
+ * process that cannot start does not use up the machine. A long run resets the delay.
  */
 export const RESTART_DELAY_MS_MIN = 100;
 export const RESTART_DELAY_MS_MAX = 2000;

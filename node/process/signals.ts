@@ -1,11 +1,12 @@
+/** Handles the signals that stop or reload a supervisor or a manager. */
 import { systemClock } from '../../base/system/system-clock.ts';
 
 /** One Ctrl-C may arrive more than once: from the terminal, from npm, from bin/phxsql.js. */
 const SAME_REQUEST_MS = 1000;
 
 /**
- * First signal: `orderly`. A second one, meant as such: `atOnce`. With `reload` a SIGHUP is no stop, unless it comes from a terminal that
- * is closed.
+ * The first signal calls `orderly`, and a deliberate second one calls `atOnce`. If `reload` is given, SIGHUP calls that
+ * instead, unless it comes from a terminal that was closed.
  */
 export function onStopSignals(orderly: (signal: string) => void, atOnce: () => void, reload?: () => void): void {
   let firstAt: number | null = null;

@@ -1,9 +1,9 @@
-/** How long each component may take to end by itself, in ms, whoever has asked it to. */
+/** How many milliseconds each component may take to shut down. */
 export const STOP_MS = {
-  /** Covers closing sessions, giving the epoch back and mysqld's own shutdown. */
+  /** Covers closing the sessions, releasing the lease and mysqld's own shutdown. */
   agent: 20_000,
   proxy: 3000,
   binlogsvr: 5000,
-  /** Longer than what the operator's hooks have (monitor/hook-runner.ts). */
+  /** Longer than the time that hooks get at shutdown (monitor/hook-runner.ts). */
   monitor: 8000,
 } as const;

@@ -19,16 +19,16 @@ import { allPids, writePids } from './pids-file.ts';
 import { STOP_MS } from './stop-times.ts';
 
 /**
- * Parent of all processes of a node. It does nothing but start, restart, stop and pass messages on, so that it neither
- * blocks nor dies; when it dies all the same, the kernel kills every child (launcher.ts).
+ * The parent of all processes of a node. It only starts, restarts and stops them and passes messages on, so that it
+ * neither blocks nor dies. If it dies anyway, the kernel kills every child (launcher.ts).
  *
  *    supervisor ─┬─ binlogsvr  (sync inside)      restarted at once, then with back-off
  *                ├─ agent                         restarted; mysqld stays (a witness has neither)
  *                ├─ proxy worker × N              restarted, gets the last view
- *                ├─ monitor                       restarted, gets the same; asks all of them what they have counted
- *                └─ mysqld                        started and ended only by word of the agent
+ *                ├─ monitor                       restarted, gets the last view; collects the others' metrics
+ *                └─ mysqld                        started and stopped only at the agent's request
  *
- * A component that does not answer any more, though it runs, is killed and started again (liveness.ts).
+ * A component that runs but stops answering is killed and restarted (liveness.ts).
  */
 export type SupervisorOptions = Readonly<{
   nodeDir: string;
@@ -51,19 +51,22 @@ export type SupervisorOptions = Readonly<{
   askEveryMs?: number;
 }>;
 
-/** What the supervisor has for its proxy workers: their views, and an answer to what they ask; null: it was no question. */
+/** Gives the proxy workers their views and answers their requests. `answer` returns null for any other message. */
 export interface ProxyFeed extends AsyncDisposable {
   answer(question: unknown): Promise<Readonly<Record<string, unknown>> | null>;
 }
 
 /**
- * The monitor loads while mysqld starts, not beside what has to start that; no later than this, so that a node without a majority says
- * how it is.
+ * The monitor loads while mysqld starts, so that it does not slow down the components that start mysqld. It starts
+ * after this time at the latest, so that a node without a majority still reports its state.
  */
 export const MONITOR_LATEST_MS = 5000;
 
-/** What is to happen beside the usual when a component is up, or says something. */
-type Hears = Readonly<{ up?: (child: Child) => unknown; message?: (message: unknown, child: Child) => unknown }>;
+/** Extra work when a component has started or sends a message. */
+type ChildHandlers = Readonly<{
+  up?: (child: Child) => unknown;
+  message?: (message: unknown, child: Child) => unknown;
+}>;
 
 export class Supervisor {
   readonly #options: SupervisorOptions;
@@ -76,7 +79,7 @@ export class Supervisor {
   #config: NodeConfig;
   #feed: ProxyFeed | null = null;
   #lastView: object | null = null;
-  /** How much who logs, newest last, by whom it is meant for. */
+  /** The log levels that were set, by component, oldest first. */
   readonly #levels = new Map<string, LevelMessage>();
   #monitorBegun = false;
   #stopping: Promise<void> | undefined;
@@ -91,7 +94,12 @@ export class Supervisor {
     const common = { launcher, clock, log };
     const asked = options.askEveryMs === undefined ? {} : { askEveryMs: options.askEveryMs };
     this.#mysqld = new MysqldChild({ ...common, changed: () => this.#mysqldChanged() });
-    const component = (name: string, command: Command, hears: Hears = {}, patience = COMPONENT_PATIENCE): Child => {
+    const component = (
+      name: string,
+      command: Command,
+      handlers: ChildHandlers = {},
+      patience = COMPONENT_PATIENCE,
+    ): Child => {
       const child: Child = new Child({
         ...{ ...common, ...asked, name, command, patience, logFile: logFile(name) },
         events: {
@@ -99,10 +107,10 @@ export class Supervisor {
             child.send({ kind: 'config', config: this.#config } satisfies ConfigMessage);
             this.#pidsChanged();
             for (const level of this.#levels.values()) child.send(level);
-            hears.up?.(child);
+            handlers.up?.(child);
           },
           down: () => this.#pidsChanged(),
-          message: (message) => void (this.#counted(message) || hears.message?.(message, child)),
+          message: (message) => void (this.#forwardMetrics(message) || handlers.message?.(message, child)),
         },
       });
       return child;
@@ -142,7 +150,7 @@ export class Supervisor {
     else this.#options.clock.after(MONITOR_LATEST_MS, () => this.#beginMonitor());
   }
 
-  /** Once; from then on it is started again like the others. */
+  /** Starts the monitor once. After that it is restarted like the other components. */
   #beginMonitor(): void {
     if (this.#monitorBegun || !needsMonitor(this.#config)) return;
     this.#monitorBegun = true;
@@ -161,20 +169,23 @@ export class Supervisor {
     };
   }
 
-  /** The configuration is another one. */
+  /** Sends every component a new configuration. */
   reload(config: NodeConfig): void {
     this.#config = config;
     for (const child of this.#components()) child.send({ kind: 'config', config } satisfies ConfigMessage);
     this.#beginMonitor();
   }
 
-  /** The agent first (it gives its epoch back and ends mysqld while everything it needs still runs), binlogsvr and the monitor last. */
+  /**
+   * Stops the agent first, so that it can release its lease and stop mysqld while the rest still runs. binlogsvr and
+   * the monitor stop last.
+   */
   stop(): Promise<void> {
     this.#stopping ??= this.#stopInOrder();
     return this.#stopping;
   }
 
-  /** Everything at once. */
+  /** Kills all processes at once. */
   async killAll(): Promise<void> {
     this.#options.log.warn('killing all processes of the node', { pids: allPids(this.pids()) });
     await Promise.all([...this.#components(), this.#mysqld].map((child) => child.kill()));
@@ -197,8 +208,8 @@ export class Supervisor {
     return all.filter((child) => child !== null);
   }
 
-  /** What a child has counted goes to the monitor. True: it was that. */
-  #counted(message: unknown): boolean {
+  /** Forwards a child's metrics to the monitor. Returns false for any other message. */
+  #forwardMetrics(message: unknown): boolean {
     if (!isMeasureAnswer(message)) return false;
     this.#monitor.send(message);
     return true;

@@ -1,3 +1,4 @@
+/** `phxsql chaos`: injects faults into a test cluster and checks what its clients saw. */
 import { join, resolve } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import { runChaos } from '../../../chaos/run/run.ts';
@@ -39,7 +40,8 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
   const out = resolve(flags.out ?? `phxsql-chaos-${flags.seed}-${new Date().toISOString().replace(/[:.]/g, '-')}`);
   const stop = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => stop.abort());
-  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {}); // the terminal is gone: SIGHUP follows
+  // The terminal is gone, and SIGHUP follows.
+  for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
   const password = readRootPassword(passwordFile, sourceOf(flags).nodeDirs.values());
   await using target = new RunningTarget('running cluster', sourceOf(flags), { user: 'root', password }, dir);
   await target.view();
@@ -58,8 +60,8 @@ async function end({ json }: ChaosOptions, summary: Summary, text: string): Prom
 }
 
 /**
- * Chaos kills servers and drops a database: only where the configuration says that this is what the cluster is for.
- * @throws PhxError CONFIG_INVALID
+ * Chaos kills servers and drops a database, so every node's configuration must allow it. @throws PhxError
+ * CONFIG_INVALID
  */
 export function testCluster(
   flags: Pick<ChaosOptions, 'dir' | 'config'>,

@@ -1,3 +1,4 @@
+/** `phxsql cluster start`: creates or resumes a cluster on this machine, in the foreground or in the background. */
 import { spawn } from 'node:child_process';
 import { closeSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -50,18 +51,18 @@ export async function clusterStart(flags: StartOptions): Promise<void> {
     findMysqld({ env: process.env, progress }),
   );
   const { dir, cluster, founded } = prepared;
-  // Who starts the cluster wants all of it.
+  // Starting the cluster also starts the nodes that an operator stopped.
   if (cluster.stopped !== undefined) writeCluster(dir, { ...cluster, stopped: [] });
   say(`${founded ? 'new' : 'resuming'} cluster of ${cluster.nodes.length} nodes in ${dir}`);
   warnAboutPassword(dir, founded);
-  delete process.env.PHXSQL_ROOT_PASSWORD; // from here on it is the file's: the processes need not carry it
+  delete process.env.PHXSQL_ROOT_PASSWORD; // The password is in its file now, so child processes need not inherit it.
   if (flags.detach) await startDetached(prepared, flags.timeout, flags.json === true);
   else await startHere(prepared);
 }
 
-/** In the foreground: live state until Ctrl-C. */
+/** Runs the cluster in the foreground and shows its state until Ctrl-C. */
 async function startHere({ dir, cluster, lock }: PreparedCluster): Promise<void> {
-  process.stdout.on('error', () => {}); // the terminal is gone: SIGHUP follows, and is orderly
+  process.stdout.on('error', () => {}); // The terminal is gone. SIGHUP follows and stops the cluster.
   const view = new LiveView(process.stdout);
   const log = createLogger('manager', 0, openLog(managerLogOf(dir)));
   const manager = new Manager({ dir, cluster, clock: systemClock, log });
@@ -103,7 +104,7 @@ async function startHere({ dir, cluster, lock }: PreparedCluster): Promise<void>
 
 async function startDetached(prepared: PreparedCluster, timeoutSeconds: number, json: boolean): Promise<void> {
   const { dir, cluster } = prepared;
-  await prepared.lock.release(); // the manager takes it
+  await prepared.lock.release(); // The manager takes the lock.
   const logFile = managerLogOf(dir);
   const output = openLog(logFile);
   const env = { ...process.env, [MARK]: dir };

@@ -1,3 +1,4 @@
+/** `phxsql cluster stop` and `phxsql cluster destroy`. */
 import { createInterface } from 'node:readline/promises';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';

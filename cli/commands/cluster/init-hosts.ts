@@ -33,10 +33,10 @@ export type HostsOptions = Readonly<{
 }>;
 
 /**
- * `phxsql init --hosts`: for each host a directory with all it needs, to be copied there. Given again it makes what is missing, issues
- * what ends soon, and makes newcomers of hosts it did not know; nothing else is touched.
+ * `phxsql init --hosts` writes one directory for each host, to be copied there. Run again, it creates missing files,
+ * renews certificates that expire soon, and prepares unknown hosts to join. It touches nothing else.
  *
- *    OUT/cluster.json   who there is          OUT/ca/       the authority: stays where it is safe
+ *    OUT/cluster.json   the list of nodes     OUT/ca/       the certificate authority: keep it safe
  *    OUT/node-1/        node.toml  secret  root.password  ca.pem  node.pem  mysql.pem  admin.pem
  */
 export async function initHosts(flags: HostsOptions): Promise<void> {
@@ -67,7 +67,7 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
     );
   }
   const cluster = { name, portOffset: 0, nodes, removed: before?.removed ?? [] };
-  // Who was there before founds the cluster: newcomers are noted once they have their configuration.
+  // The hosts of the first run create the cluster. Later hosts are recorded once they have their configuration.
   if (before === null) writeCluster(out, cluster);
   const written = await provideClusterCertificates(out, cluster, now, { serviceNames: flags.serviceName });
   for (const node of nodes) {
@@ -98,7 +98,7 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
   const made = nodes.map(({ id, host }) => {
     const dir = nodeDirOf(out, id);
     const has = before?.nodes.some((node) => node.id === id) ?? false;
-    // What runs there has the old ones: not the name of a host that is new, or an end that is near.
+    // A running host still has the old certificates, which lack a new host's name or expire soon.
     return { node: id, host, dir, copyAgain: has ? written.filter((file) => dirname(file) === dir) : [] };
   });
   const again = made.flatMap(({ host, copyAgain }) => copyAgain.map((file) => `copy ${file} to ${host} once more`));

@@ -1,3 +1,4 @@
+/** `phxsql init --adopt`: makes an existing MySQL server the first node of a cluster. */
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { adoptDatadir } from '../../../agent/host/datadir/adopt-datadir.ts';
@@ -41,13 +42,13 @@ export type InitOptions = Readonly<{
   json?: true;
 }>;
 
-/** `phxsql init --adopt`: an existing server becomes node 1 of a cluster of its own, without a dump. */
+/** The server keeps its data directory, so no dump is needed. */
 export async function init(flags: InitOptions): Promise<void> {
   if (flags.config === undefined) await adoptHere(flags);
   else await adoptRemote(flags, flags.config);
 }
 
-/** Into the directory of a one-machine cluster. */
+/** Adopts the server into the directory of a one-machine cluster. */
 async function adoptHere(flags: InitOptions): Promise<void> {
   const isNew = !existsSync(flags.dir);
   const adoptedBefore = join(nodeDirOf(absoluteDir(flags.dir), 1), 'adopted.json');
@@ -82,13 +83,13 @@ async function adoptHere(flags: InitOptions): Promise<void> {
       `next: phxsql cluster start --detach --dir ${dir}; then phxsql member add --dir ${dir}, twice`,
     ]);
   } catch (error) {
-    // A refused adoption leaves nothing behind; one that was broken off goes on the next time.
+    // A refused adoption leaves nothing behind. An interrupted one continues at the next attempt.
     if (isNew && !existsSync(adoptedBefore)) rmSync(dir, { recursive: true, force: true });
     throw error;
   }
 }
 
-/** Into the data_dir of a node's configuration. */
+/** Adopts the server into the data_dir of a node's configuration. */
 async function adoptRemote(flags: InitOptions, file: string): Promise<void> {
   const config = readNodeConfig(file);
   if (config.join !== null || config.nodes.length > 1) {

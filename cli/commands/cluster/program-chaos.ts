@@ -1,3 +1,4 @@
+/** Declares `phxsql chaos`. */
 import { type Command, Option } from 'commander';
 import { DEFAULT_DIR, integer } from '../../program-flags.ts';
 import type { ChaosOptions } from './chaos.ts';

@@ -1,3 +1,4 @@
+/** Declares `phxsql init`. */
 import type { Command } from 'commander';
 import { parseHostList } from '../../../node/config/input/hosts.ts';
 import { DEFAULT_DIR, portOffset } from '../../program-flags.ts';

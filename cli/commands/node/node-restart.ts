@@ -47,15 +47,16 @@ export type RestartOptions = Readonly<{
 const POLL_MS = 200;
 /** A busy machine may take longer to answer than `phxsql status` waits. */
 const ASK_MS_MAX = 5_000;
-/** By then whoever supervises a node has started it again. */
+/** A service manager or the cluster's manager restarts a node within this time. */
 const OTHERS_MS = 5_000;
 const EXIT_INTERRUPTED = 130;
 const LEFT_HINT =
   'The rollout has stopped, and the remaining nodes were not restarted. `phxsql status` shows their state.';
 
 /**
- * `phxsql node restart`: one node after the other, each back as a healthy one before the next. What ends and starts processes are
- * the node's own supervisor and whoever supervises that, so this command may be broken off at any time.
+ * `phxsql node restart` restarts nodes one by one, and waits until each is healthy before the next. Processes are
+ * stopped and started by the node's supervisor and by whatever supervises that, so this command may be interrupted at
+ * any time.
  *
  *   enough others? ─► master: switchover ─► SIGTERM to its supervisor ─► gone ─► started again ─► healthy ─► next
  */
@@ -92,7 +93,7 @@ async function check(
   flags: RestartOptions,
 ): Promise<readonly number[]> {
   const all = flags.all === true;
-  // With --config: the node of that configuration.
+  // With --config the default is that configuration's node.
   const nodes = named.length === 0 && !all && source.self !== undefined ? [source.self] : named;
   if (all === nodes.length > 0) {
     throw new PhxError('CONFIG_INVALID', `restart nodes: ${all ? '--all and a node' : 'none was named'}`, {
@@ -132,7 +133,7 @@ async function check(
 const fileOf = (node: number, { config, dir }: Readonly<{ dir: string; config?: string }>): string =>
   config ?? configFileOf(absoluteDir(dir), node);
 
-/** @throws PhxError CONFIG_INVALID: started with what its file says now, the others would refuse the node */
+/** @throws PhxError CONFIG_INVALID if the other nodes would refuse this one with its present file */
 export function requireAgreement(
   node: number,
   flags: Readonly<{ dir: string; config?: string }>,
@@ -173,7 +174,7 @@ async function restart(
   const wasGood = isServing(looked, node) && rollbackOf(looked, node) === '';
   const lastGood = flags.restoresFile && wasGood ? readStartedFile(dataDir) : null;
   const unit = unitOf(supervisorOf(source, node).pid);
-  if (flags.newData) await disown(source, node);
+  if (flags.newData) await markForReclone(source, node);
   const stopAndStart = (): Promise<Failure | null> => bounce(collector, node, { dataDir, unit }, flags);
   const failure = await stopAndStart();
   if (failure === null) return;
@@ -252,15 +253,15 @@ function restoreFile(file: string, text: string): string | null {
   }
 }
 
-/** Written into the data: what replaces it knows nothing of it. */
-async function disown(source: StatusSource, node: number): Promise<void> {
+/** Marks the data as unwanted. The mark is in the data directory, so the copy that replaces it is not marked. */
+async function markForReclone(source: StatusSource, node: number): Promise<void> {
   const { datadir, unwanted } = nodePaths(source.nodeDirs.get(node as NodeId) ?? '');
   if (!existsSync(datadir)) throw new PhxError('CONFIG_INVALID', `new data for node ${node}: it has none (${datadir})`);
   await writeDurably(unwanted, '');
   say(`node ${node}: takes another node's data; to keep what it has instead, remove ${unwanted} and restart it again`);
 }
 
-/** @throws PhxError TIMEOUT with what `lacking` said last */
+/** Polls until `lacking` returns null. @throws PhxError TIMEOUT with its last answer */
 export async function until(timeoutMs: number, lacking: () => Promise<string | null>, hint?: string): Promise<void> {
   const deadline = systemClock.now() + timeoutMs;
   for (;;) {

@@ -1,3 +1,4 @@
+/** `phxsql node stop` and `phxsql node start`. */
 import type { NodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
@@ -20,7 +21,7 @@ export type NodeStopOptions = Readonly<{ force?: true; json?: true; timeout: num
 
 const ASK_MS_MAX = 5_000;
 
-/** `phxsql node stop`: refused where the others would be no majority, unless forced. */
+/** Refuses, unless forced, if the remaining nodes would not be a majority. */
 export async function stopNode(which: number | undefined, flags: NodeStopOptions): Promise<void> {
   const { source, node, dir } = nodeOf(which, flags, 'stop');
   const unit = unitOf(readLivePids(dir).supervisor ?? 0);
@@ -55,7 +56,7 @@ export async function stopNode(which: number | undefined, flags: NodeStopOptions
   process.exit(0);
 }
 
-/** `phxsql node start`: returns when it is healthy. */
+/** Returns when the node is healthy. */
 export async function startStopped(which: number | undefined, flags: NodeStopOptions): Promise<void> {
   const { source, node } = nodeOf(which, flags, 'start');
   const collector = new StatusCollector(source, systemClock);
@@ -71,7 +72,7 @@ export async function startStopped(which: number | undefined, flags: NodeStopOpt
   process.exit(0);
 }
 
-/** The manager of the directory does it. */
+/** Records the wish in cluster.json. The cluster's manager carries it out. */
 async function mark(flags: NodeStopOptions, node: number, stopped: boolean): Promise<void> {
   const dir = absoluteDir(flags.dir);
   await using _lock = await lockMembers(dir);

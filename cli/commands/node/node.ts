@@ -1,3 +1,4 @@
+/** `phxsql node`: checks one node's host and configuration, and runs its supervisor. */
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { nodePaths } from '../../../agent/host/node-paths.ts';
@@ -37,7 +38,7 @@ import type { FromProxy } from '../../../proxy/routing/view.ts';
 import { newPassword } from '../../local/cluster-dir.ts';
 import { endAllOf } from '../../local/manager.ts';
 
-/** `phxsql node`: runs one node until it is told to stop. */
+/** Runs the node until a signal stops it. */
 export async function runNode(file: string): Promise<void> {
   const config = readNodeConfig(file);
   const journal = new JournalFile(config.dataDir, 'supervisor', config.node, systemClock);
@@ -55,7 +56,7 @@ export async function runNode(file: string): Promise<void> {
   refuseAsRoot(config);
   mkdirSync(join(config.dataDir, 'run'), { recursive: true, mode: 0o700 });
   await using lock = await DirLock.take(config.dataDir, () => readLivePids(config.dataDir).supervisor);
-  // We hold the lock, so whatever still runs here lost its supervisor: no second mysqld beside it.
+  // We hold the lock, so any process left here has lost its supervisor. A second mysqld must not start beside it.
   await endAllOf(config.dataDir, systemClock);
   const witness = config.join?.kind === 'witness';
   if (!witness) checkMounts(config.dataDir);
@@ -66,7 +67,7 @@ export async function runNode(file: string): Promise<void> {
   if (config.join === null) provideRootPassword(config);
   if (!config.hasOldSecrets) markSecretsAsClean(config.dataDir);
   for (const warning of config.warnings) log.warn(warning);
-  delete process.env.PHXSQL_ROOT_PASSWORD; // from here on it is the file's: no child carries it
+  delete process.env.PHXSQL_ROOT_PASSWORD; // The password is in its file now, so child processes need not inherit it.
 
   keepStartedFile(config.dataDir, readText(config.file));
   dropCacheWithoutLog(config.dataDir);
@@ -129,7 +130,7 @@ function startFeed(config: NodeConfig, log: Logger, deliver: (view: object) => v
   };
 }
 
-/** Its files would be root's then, and the node that runs as their owner could not go on. */
+/** Run as root, the node would create files that its usual user cannot open afterwards. */
 function refuseAsRoot({ node, dataDir, file }: NodeConfig): void {
   const store = statSync(join(dataDir, 'store'), { throwIfNoEntry: false });
   if (process.getuid?.() !== 0 || store === undefined || store.uid === 0) return;
@@ -142,10 +143,10 @@ function refuseAsRoot({ node, dataDir, file }: NodeConfig): void {
   );
 }
 
-/** The MySQL server the agent will run: what `cluster start` found, else what this machine has. */
+/** Chooses the MySQL server for the agent: the one that `cluster start` found, or else the one on this machine. */
 async function provideMysql(config: NodeConfig, log: Logger): Promise<void> {
   if (config.mysqlInstallFile !== null) {
-    readMysqlInstall(config); // refused here, not by each component
+    readMysqlInstall(config); // A bad file is reported once here, and not by each component.
     return;
   }
   const install = await findMysqld({ env: process.env, progress: (line) => log.info(line) });
@@ -168,7 +169,7 @@ async function refuseHopelessSettings(config: NodeConfig, log: Logger): Promise<
   requireNoFaults(verdict, (line) => log.warn(line));
 }
 
-/** Refused here, or every client would hear "packets out of order". Throws CONFIG_INVALID. */
+/** Without this check every client would get "packets out of order". @throws PhxError CONFIG_INVALID */
 async function requireProxyHeaders(config: NodeConfig): Promise<void> {
   const banner = await bannerOf(readMysqlInstall(config));
   if (takesProxyHeaders(banner)) return;
@@ -181,7 +182,7 @@ async function requireProxyHeaders(config: NodeConfig): Promise<void> {
   );
 }
 
-/** Only the cluster's first master uses it. On several machines give each the same file, or know that one's counts. */
+/** Only the cluster's first master uses the password. On several machines, every node should get the same file. */
 function provideRootPassword({ rootPasswordFile, dataDir }: NodeConfig): void {
   if (existsSync(rootPasswordFile) || rootPasswordFile !== join(dataDir, 'root.password')) return;
   const given = process.env.PHXSQL_ROOT_PASSWORD;

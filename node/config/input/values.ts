@@ -1,4 +1,6 @@
-/** Gives the values of PhxSQL's own settings the types that the schema expects: "3s" becomes 3000, "on" becomes true. */
+/**
+ * Gives the values of PhxSQL's own settings the types that the schema expects: "3s" becomes 3000, "on" becomes true.
+ */
 import { takes } from '../config-schema.ts';
 import { cleanHost } from './hosts.ts';
 import type { Settings } from './lenient-toml.ts';

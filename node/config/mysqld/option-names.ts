@@ -1,4 +1,7 @@
-/** Compares and merges options of mysqld, whose names have several spellings. The agent loads this file, so it stays small. */
+/**
+ * Compares and merges options of mysqld, whose names have several spellings. The agent loads this file, so it stays
+ * small.
+ */
 
 /** What the name of a cluster-wide setting begins with if it is an option of mysqld. */
 export const MYSQLD_PREFIX = 'mysqld.';
