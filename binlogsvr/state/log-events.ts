@@ -19,7 +19,7 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
   });
   switch (value.kind) {
     case 'baseline':
-      return member(`node ${value.node} founded the cluster`, value.node);
+      return member(`node ${value.node} created the cluster`, value.node);
     case 'elect':
       return election(`node ${value.node} was elected for epoch ${state.epoch}`, state.epoch);
     case 'transfer':
@@ -29,13 +29,13 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
       return election(`epoch ${value.epoch} of node ${state.master} was ${by}`, value.epoch);
     }
     case 'addMember':
-      return member(`node ${value.member.node} votes, as a ${kindOf(value.member)}`, value.member.node);
+      return member(`node ${value.member.node} joined as a ${kindOf(value.member)}`, value.member.node);
     case 'addLearner':
-      return member(`node ${value.member.node} follows, as a learner`, value.member.node);
+      return member(`node ${value.member.node} joined as a learner`, value.member.node);
     case 'removeMember':
       return member(`node ${value.node} was removed`, value.node);
     case 'replaceMember':
-      return member(`node ${value.member.node} took the seat of node ${value.node}`, value.member.node);
+      return member(`node ${value.member.node} replaced node ${value.node}`, value.member.node);
     case 'setElection':
       return member(`the election rule of node ${value.node} is ${value.election}`, value.node);
     case 'setMaintenance':

@@ -1,3 +1,4 @@
+/** Recognises a lease value by its first byte, so that appends need not be decoded. */
 import { leaseKeyOf } from '../election/lease-clock.ts';
 import { decodeValue } from './value-codec.ts';
 
@@ -7,7 +8,7 @@ const LEASE_TAGS: ReadonlySet<number | undefined> = new Set([TAG.elect, TAG.rene
 /** No lease value is longer. */
 const LEASE_VALUE_BYTES_MAX = 256;
 
-/** The lease a value would grant, without decoding bulk; null if it is no such value. */
+/** The lease that a value would grant, or null if it grants none. */
 export function peekLeaseKey(value: Uint8Array): ReturnType<typeof leaseKeyOf> {
   if (!LEASE_TAGS.has(value[0]) || value.length > LEASE_VALUE_BYTES_MAX) return null;
   return leaseKeyOf(decodeValue(value));

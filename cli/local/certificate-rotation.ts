@@ -49,8 +49,8 @@ export function finishAuthority(dir: string, { nodes }: Cluster): void {
     const file = nodeFileOf(nodeDirOf(dir, id));
     const [own] = existsSync(file) ? certificatesIn(readFileSync(file, 'utf8')) : [];
     if (own?.verify(issuer.publicKey) === true) continue;
-    throw new PhxError('CONFIG_INVALID', `trust the new authority only: ${file} was not issued by it`, {
-      hint: 'phxsql ca rotate first, and copy what it issues to the hosts',
+    throw new PhxError('CONFIG_INVALID', `Cannot trust only the new authority: ${file} was not issued by it.`, {
+      hint: 'Run `phxsql ca rotate` first, and copy the new certificates to the hosts.',
     });
   }
   writeAtomically(caFile, issuer.toString(), 'durable');

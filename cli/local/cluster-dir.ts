@@ -93,7 +93,7 @@ export function withNewNode(
   if (next > NODE_ID_MAX) {
     throw new PhxError(
       'CONFIG_INVALID',
-      `add node: ${NODE_ID_MAX} is the highest node id, and ids are not given twice`,
+      `Cannot add a node: ${NODE_ID_MAX} is the highest node id, and ids are never reused.`,
     );
   }
   const node = nodeAt(next, cluster.portOffset);
@@ -136,9 +136,9 @@ function refuseBadPorts(nodes: readonly NodeAddress[], portOffset: number): void
   if (Math.min(...all) < 1 || Math.max(...all) > 65535 || new Set(all).size !== all.length) {
     throw new PhxError(
       'CONFIG_INVALID',
-      `plan ports: offset ${portOffset} leads outside of 1..65535 or to one port twice`,
+      `--port-offset ${portOffset} puts a port outside of 1..65535, or uses one port twice.`,
       {
-        hint: `ports begin at ${Object.values(DEFAULT_PORTS)
+        hint: `The ports begin at ${Object.values(DEFAULT_PORTS)
           .sort((a, b) => a - b)
           .join(', ')} plus the offset`,
       },
@@ -160,7 +160,7 @@ export function readCluster(dir: string, begun: ReadonlySet<string> = BEGUN): Cl
     text = readFileSync(clusterFileOf(dir), 'utf8');
   } catch (error) {
     if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) {
-      throw new PhxError('DIR_FOREIGN', `read ${clusterFileOf(dir)}: ${reasonOf(error)}`, { cause: error });
+      throw new PhxError('DIR_FOREIGN', `Cannot read ${clusterFileOf(dir)}: ${reasonOf(error)}`, { cause: error });
     }
     const foreign = readdirSync(dir).filter(
       (name) => !begun.has(name.replace(/\.tmp$/, '')) && name !== 'cluster.json.tmp',
@@ -168,9 +168,9 @@ export function readCluster(dir: string, begun: ReadonlySet<string> = BEGUN): Cl
     if (foreign.length === 0) return null;
     throw new PhxError(
       'DIR_FOREIGN',
-      `use ${dir}: it holds ${foreign.slice(0, 3).join(', ')} but no cluster.json of ours`,
+      `Cannot use ${dir}: it contains ${foreign.slice(0, 3).join(', ')}, but no cluster.json.`,
       {
-        hint: 'give an empty or new directory with --dir',
+        hint: 'Name an empty or new directory with --dir.',
       },
     );
   }
@@ -182,20 +182,20 @@ export function parseCluster(text: string, path: string): Cluster {
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new PhxError('DIR_FOREIGN', `read ${path}: ${reasonOf(error)}`, { cause: error });
+    throw new PhxError('DIR_FOREIGN', `Cannot read ${path}: ${reasonOf(error)}`, { cause: error });
   }
   const format = typeof value === 'object' && value !== null && 'format' in value ? value.format : undefined;
   if (typeof format === 'number' && format > CLUSTER_FORMAT) {
     throw new PhxError(
       'DIR_FOREIGN',
-      `read ${path}: format ${format} is newer than this version knows (${CLUSTER_FORMAT})`,
+      `${path} has format ${format}, but this release knows only format ${CLUSTER_FORMAT}.`,
     );
   }
   const result = clusterSchema.safeParse(value);
   if (!result.success) {
     throw new PhxError(
       'DIR_FOREIGN',
-      `read ${path}: not a cluster.json of ours (${result.error.issues[0]?.message ?? ''})`,
+      `${path} is not a cluster.json of PhxSQL (${result.error.issues[0]?.message ?? ''})`,
     );
   }
   const { name, portOffset, nodes, removed, stopped } = result.data;
@@ -207,8 +207,8 @@ export function parseCluster(text: string, path: string): Cluster {
 export function existingCluster(dir: string): Cluster {
   const cluster = readCluster(dir);
   if (cluster === null) {
-    throw new PhxError('DIR_FOREIGN', `find cluster: there is none in ${dir}`, {
-      hint: 'phxsql cluster start makes one; --dir DIR names another place',
+    throw new PhxError('DIR_FOREIGN', `Cannot find a cluster: there is none in ${dir}`, {
+      hint: 'Create one with `phxsql cluster start`, or name its directory with --dir or its configuration with --config.',
     });
   }
   return cluster;
@@ -230,9 +230,9 @@ export function checkFlags(
   if (wrong.length === 0) return;
   throw new PhxError(
     'CONFIG_INVALID',
-    `resume cluster in ${dir}: ${wrong.join(' and ')} contradicts its cluster.json`,
+    `Cannot start the cluster in ${dir}: ${wrong.join(' and ')} contradicts its cluster.json`,
     {
-      hint: 'leave the flag out to resume it, or give another --dir',
+      hint: 'Leave out the flag to start this cluster, or name another directory with --dir.',
     },
   );
 }

@@ -98,9 +98,13 @@ function refuseOwnNodes(dir: string, cluster: Cluster): void {
   for (const { id } of cluster.nodes) {
     const pid = readLivePids(nodeDirOf(dir, id)).supervisor;
     if (pid === null || markOf(pid) !== null) continue;
-    throw new PhxError('DIR_IN_USE', `start cluster in ${dir}: node ${id} is run by itself, by process ${pid}`, {
-      hint: 'phxsql cluster stop ends it too',
-    });
+    throw new PhxError(
+      'DIR_IN_USE',
+      `Cannot start the cluster in ${dir}: node ${id} is run by itself, by process ${pid}`,
+      {
+        hint: '`phxsql cluster stop` stops that process too.',
+      },
+    );
   }
 }
 
@@ -137,7 +141,7 @@ function removeBegun(dir: string, isNew: boolean): void {
 
 export function checkNodeCount(count: number): number {
   if (count === 3 || count === 5) return count;
-  throw new PhxError('CONFIG_INVALID', `plan cluster: --nodes ${count} is not 3 or 5`, {
-    hint: 'an even number survives no more failures than the odd one below it',
+  throw new PhxError('CONFIG_INVALID', `--nodes ${count} is not 3 or 5`, {
+    hint: 'An even number of nodes survives no more failures than the odd number below it.',
   });
 }

@@ -39,7 +39,7 @@ export async function stopCluster(
     .map((pid) => (pid === null ? null : identify(pid)))
     .filter((id) => id !== null);
   if (supervisors.length > 0) {
-    progress('its manager is gone: stopping the nodes');
+    progress("the cluster's manager is not running, so the nodes are stopped directly");
     await endOrderly(supervisors, NODE_STOP_MS, dir, clock, progress);
   }
   await killCluster(dir, clock);

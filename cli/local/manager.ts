@@ -91,7 +91,7 @@ export class Manager {
     try {
       writeManagerFile(dir, [...this.#nodes.keys(), ...this.#leaving]);
     } catch (error) {
-      log.warn('cannot tell which nodes run', { reason: reasonOf(error) });
+      log.warn('cannot write the list of running nodes', { reason: reasonOf(error) });
     }
   }
 
@@ -112,7 +112,8 @@ export class Manager {
       const stopped = new Set(cluster.stopped);
       wanted = new Set(cluster.nodes.map(({ id }) => id).filter((id) => !stopped.has(id)));
     } catch (error) {
-      if (reasonOf(error) !== this.#complaint) log.warn('the nodes stay as they are', { reason: reasonOf(error) });
+      if (reasonOf(error) !== this.#complaint)
+        log.warn('cannot read cluster.json, so no node is started or stopped', { reason: reasonOf(error) });
       this.#complaint = reasonOf(error);
       return;
     }
@@ -120,7 +121,7 @@ export class Manager {
       if (wanted.has(id)) continue;
       this.#nodes.delete(id);
       this.#leaving.add(id);
-      log.info('a node was removed, or is to stop: stopping it', { node: id });
+      log.info('stopping a node that was removed or marked as stopped', { node: id });
       void node.stop(NODE_STOP_MS).then(() => {
         this.#leaving.delete(id);
         this.#publishNodes();
@@ -128,7 +129,7 @@ export class Manager {
     }
     for (const id of wanted) {
       if (this.#nodes.has(id)) continue;
-      log.info('a node was added, or is to start: starting it', { node: id });
+      log.info('starting a node that was added or is no longer marked as stopped', { node: id });
       const node = this.#child(id);
       this.#nodes.set(id, node);
       node.start();
@@ -157,9 +158,9 @@ export async function endAllOf(dir: string, clock: Clock): Promise<void> {
   if (left.length === 0) return;
   throw new PhxError(
     'TIMEOUT',
-    `end processes of ${dir}: still there ${KILL_MS} ms after SIGKILL: ${left.map(describeProcess).join(', ')}`,
+    `These processes of ${dir} are still there ${KILL_MS} ms after SIGKILL: ${left.map(describeProcess).join(', ')}`,
     {
-      hint: 'a process that SIGKILL does not end waits for its disk',
+      hint: 'A process that survives SIGKILL is waiting for its disk. Check the disk.',
     },
   );
 }

@@ -14,7 +14,7 @@ const LAG_MS_MAX = 1000;
 /** Why the cluster cannot do without `node` for a while, or null if it can. */
 export function restartRefusal(node: number, replies: ReadonlyMap<NodeId, Reply>): string | null {
   const voters = membersIn(replies).filter(({ kind }) => kind !== 'learner');
-  if (voters.length === 0) return 'no node tells who belongs to the cluster';
+  if (voters.length === 0) return 'no node answers with the list of members';
   const missing: string[] = [];
   let up = 0;
   for (const { node: voter } of voters) {
@@ -58,7 +58,7 @@ export function agreementRefusal(node: number, checksum: string, replies: Readon
   });
   if (others.length === 0) return null;
   const them = `node${others.length === 1 ? '' : 's'} ${others.join(', ')}`;
-  return `its configuration differs from what ${them} run with, in what all must agree on (cluster, [lease])`;
+  return `all nodes must agree on cluster and [lease], but it differs from ${them}`;
 }
 
 /** The next node to restart. The master comes last, so that one switchover is enough. */

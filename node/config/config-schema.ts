@@ -44,53 +44,70 @@ export const nodeSchema = z.strictObject({
     .int()
     .min(1)
     .max(NODE_ID_MAX)
-    .describe('1..255, unique, never given to another machine as long as the cluster lives.'),
+    .describe('A unique number. Never reuse it for another machine while the cluster exists.'),
   host: z
     .string()
     .min(1)
     .describe('Where the other nodes and clients reach it: a name, an IPv4 address or an IPv6 address.'),
-  rw: port.default(DEFAULT_PORTS.rw).describe('Read-write port: leads to the master, whichever node is asked.'),
-  ro: port.default(DEFAULT_PORTS.ro).describe('Read-only port: leads to a healthy slave.'),
-  dump: port.default(DEFAULT_PORTS.dump).describe('Where MySQL replicas, CDC and backups attach, 64 at once.'),
-  rpc: port.default(DEFAULT_PORTS.rpc).describe('The nodes among themselves, and phxsql commands.'),
-  mysql: port.default(DEFAULT_PORTS.mysql).describe('The mysqld itself, for the proxies of all nodes.'),
-  http: port.default(DEFAULT_PORTS.http).describe('Load balancers, Prometheus, the status page.'),
-  split: port.optional().describe('The statement-aware port (54323); absent: this node has none.'),
+  rw: port.default(DEFAULT_PORTS.rw).describe('The read-write port. On every node it leads to the master.'),
+  ro: port.default(DEFAULT_PORTS.ro).describe('The read-only port. It leads to a healthy replica.'),
+  dump: port
+    .default(DEFAULT_PORTS.dump)
+    .describe('The dump port, for up to 64 MySQL replicas, CDC tools and backups at once.'),
+  rpc: port.default(DEFAULT_PORTS.rpc).describe('The port for the other nodes and for phxsql commands.'),
+  mysql: port.default(DEFAULT_PORTS.mysql).describe('The port of mysqld, which the proxies of all nodes connect to.'),
+  http: port.default(DEFAULT_PORTS.http).describe('The HTTP port, for load balancers, Prometheus and the status page.'),
+  split: port.optional().describe('The statement-aware port, usually 54323. Without it this node has none.'),
 });
 
 /** These must be the same on all nodes. Absent values follow from lease_ms. */
 export const leaseSchema = z.strictObject({
-  lease_ms: millis.optional().describe('Longer: fewer needless failovers. Shorter: a dead node is replaced sooner.'),
+  lease_ms: millis
+    .optional()
+    .describe(
+      "The length of the master's lease. A longer one avoids needless failovers, and a shorter one replaces a dead master sooner.",
+    ),
   renew_ms: millis
     .optional()
-    .describe('How often the holder renews; default a sixth of lease_ms, less than half of it.'),
-  takeover_ms: millis.optional().describe('How long the others wait; default and least lease_ms * 1.1 + 100.'),
+    .describe(
+      'How often the master renews its lease. It must be less than half of lease_ms. Default: a sixth of lease_ms.',
+    ),
+  takeover_ms: millis
+    .optional()
+    .describe('How long the other nodes wait before they take over. Default and minimum: lease_ms * 1.1 + 100.'),
 });
 
 export const proxySchema = z.strictObject({
-  workers: z.int().min(1).max(64).optional().describe('Processes; default min(4, cores / 2). Each costs 40 MiB.'),
+  workers: z
+    .int()
+    .min(1)
+    .max(64)
+    .optional()
+    .describe('The number of proxy processes, of about 40 MiB each. Default: half of the cores, at most 4.'),
   rw_wait_ms: z
     .int()
     .min(0)
     .max(3_600_000)
     .default(DEFAULT_PROXY_LIMITS.writeWaitMs)
-    .describe('How long a connection to the RW port waits for a master. Clients usually give up at 10 s.'),
+    .describe('How long a connection to the read-write port waits for a master. Clients usually give up after 10 s.'),
   ro_wait_ms: z
     .int()
     .min(0)
     .max(3_600_000)
     .default(DEFAULT_PROXY_LIMITS.readWaitMs)
-    .describe('How long a connection to the RO port waits for a healthy slave.'),
+    .describe('How long a connection to the read-only port waits for a healthy replica.'),
   ro_max_lag_ms: z
     .int()
     .min(1)
     .max(3_600_000_000)
     .default(DEFAULT_PROXY_LIMITS.lagMsMax)
-    .describe('A slave further behind gets no new connections; while another one is closer it loses those it has.'),
+    .describe(
+      'A replica that lags more gets no new connections. It also loses its present ones if another replica lags less.',
+    ),
   ro_from_master: z
     .boolean()
     .default(false)
-    .describe('The master serves the RO port where there is no slave to go to. It takes writes there too.'),
+    .describe('Without a healthy replica, the master serves the read-only port, and accepts writes there too.'),
   ro_balance: z
     .enum(['address', 'connections'])
     .default('address')
@@ -107,7 +124,7 @@ export const proxySchema = z.strictObject({
     .enum(['lease', 'quorum'])
     .default('lease')
     .describe(
-      'quorum: no clock is trusted; what the master says is held back until a majority has confirmed its epoch.',
+      "With quorum, no clock is trusted: the proxy holds back the master's replies until a majority has confirmed that it is still the master.",
     ),
   max_connections: z
     .int()
@@ -115,7 +132,7 @@ export const proxySchema = z.strictObject({
     .max(1_000_000)
     .default(DEFAULT_PROXY_LIMITS.connectionsMax)
     .describe(
-      'Per port and worker; one more is refused with a MySQL error, or takes the place of one that has not logged in, of an address with more of those.',
+      'The limit for each port and worker. A further connection gets a MySQL error, or replaces one that has not logged in and comes from an address with more such connections.',
     ),
   max_connections_per_address: z
     .int()
@@ -123,7 +140,7 @@ export const proxySchema = z.strictObject({
     .max(1_000_000)
     .optional()
     .describe(
-      'Of these, from one address; default max_connections. Behind a load balancer that sends no PROXY header all share one.',
+      'How many of these may come from one address. Behind a load balancer without PROXY headers, all clients share one address. Default: max_connections.',
     ),
   max_logins_per_address: z
     .int()
@@ -131,16 +148,14 @@ export const proxySchema = z.strictObject({
     .max(1_000_000)
     .default(DEFAULT_PROXY_LIMITS.addressLoginsMax)
     .describe(
-      'Connections from one address, over all ports of the node, that have reached mysqld and not logged in; further ones wait their turn, ' +
-        "as long as for a master, and are then refused with error 1040. So nobody takes all of mysqld's connections without a password. " +
-        'What is inside of TLS is not seen: such a connection counts until mysqld has answered six times, or twice with silence behind it.',
+      "How many connections from one address, over all ports of the node, may be logging in to mysqld at once. Further ones wait as long as for a master, and then get error 1040. This keeps a client without a password from using up mysqld's connections. The proxy cannot see inside TLS, so a TLS connection counts until mysqld has answered six times, or twice followed by silence.",
     ),
   max_waiting: z
     .int()
     .min(1)
     .max(1_000_000)
     .default(DEFAULT_PROXY_LIMITS.waitingMax)
-    .describe('Connections per port and worker that wait for a master or a slave.'),
+    .describe('How many connections may wait for a master or a replica, for each port and worker.'),
   handshake_ms: z
     .int()
     .min(100)
@@ -158,15 +173,13 @@ export const proxySchema = z.strictObject({
     .array(network)
     .default([])
     .describe(
-      'Addresses and networks of load balancers: their connections begin with a PROXY header, which is believed.',
+      'The addresses and networks of load balancers. Their connections must begin with a PROXY header, which is trusted.',
     ),
   send_proxy_protocol: z
     .boolean()
     .default(false)
     .describe(
-      "mysqld is told the client's address in a PROXY header. Only Percona Server takes it, from the hosts that proxy_protocol_networks " +
-        'in [mysqld] names, and from these hosts it takes no connection without: phxsql verify fails there, and so does CLONE, so that a ' +
-        'node which lost its data can take it only from one whose mysqld was restarted without proxy_protocol_networks.',
+      "Passes the client's address to mysqld in a PROXY header. Only Percona Server accepts that, from the hosts in proxy_protocol_networks in [mysqld]. It then refuses connections without a header from those hosts, so phxsql verify and CLONE fail there. A node that lost its data can clone only from a mysqld that was restarted without proxy_protocol_networks.",
     ),
 });
 
@@ -177,16 +190,16 @@ export const splitSchema = z.strictObject({
   tls_cert: path
     .optional()
     .describe(
-      'PEM files of its own certificate. Absent: that of [tls] mysql, or one it makes for itself, which nobody can check.',
+      "The PEM file with this port's certificate. Default: the certificate of [tls] mysql, or else a self-signed one that clients cannot verify.",
     ),
-  tls_key: path.optional().describe('The key of tls_cert, mode 0600; may be the same file.'),
-  require_tls: z.boolean().default(false).describe('Nobody logs in without TLS.'),
+  tls_key: path.optional().describe('The key of tls_cert, with mode 0600. It may be the same file.'),
+  require_tls: z.boolean().default(false).describe('Refuses logins without TLS.'),
   max_connections: z
     .int()
     .min(1)
     .max(1_000_000)
     .default(DEFAULT_SPLIT_LIMITS.connectionsMax)
-    .describe('Per worker; who is one too many fares as with that of [proxy].'),
+    .describe('The limit for each worker. A further connection is treated as for max_connections in [proxy].'),
   consistency: z
     .enum(['session', 'node', 'global'])
     .default('node')
@@ -198,20 +211,18 @@ export const splitSchema = z.strictObject({
     .min(0)
     .max(60_000)
     .default(DEFAULT_SPLIT_LIMITS.replicaWaitMs)
-    .describe(
-      'How long a read waits for its slave to have executed what the session has seen; then the master gets it.',
-    ),
+    .describe('How long a read waits for its replica to catch up. After that it goes to the master.'),
   max_slave_lag_ms: z
     .int()
     .min(1)
     .max(3_600_000)
     .default(DEFAULT_SPLIT_LIMITS.lagMsMax)
-    .describe('A slave further behind is not read from.'),
+    .describe('A replica that lags more gets no reads.'),
   read_functions: z
     .array(z.string().min(1))
     .default([])
     .describe(
-      'Stored functions that only read, as they are called: name or schema.name. Calls of others go to the master.',
+      'Stored functions that only read, as name or schema.name. A call of any other stored function goes to the master.',
     ),
   access: z
     .array(
@@ -222,7 +233,9 @@ export const splitSchema = z.strictObject({
       }),
     )
     .default([])
-    .describe('From where accounts may connect; user "*": those not named.'),
+    .describe(
+      'The addresses that each account may connect from. The user "*" stands for all accounts that are not listed.',
+    ),
   limits: z
     .array(
       z.strictObject({
@@ -233,7 +246,7 @@ export const splitSchema = z.strictObject({
     )
     .default([])
     .describe(
-      'Statements a second of sessions whose database it is, on this node; shared out evenly among its workers.',
+      "Limits on statements per second on this node, by the session's default database. Each worker gets an equal share.",
     ),
 });
 
@@ -242,17 +255,19 @@ export const recoverySchema = z.strictObject({
   reprovision: z
     .enum(['auto', 'off'])
     .default(DEFAULT_RECLONE_POLICY.mode)
-    .describe('off: it says why, and waits for a person.'),
+    .describe('With off, a node with unusable data reports the reason and waits for an operator instead of cloning.'),
   diverged_data: z
     .enum(['set-aside', 'erase'])
     .default(DEFAULT_RECLONE_POLICY.divergedData)
-    .describe('Data that is not in the log is kept beside the data directory (one copy), or erased.'),
+    .describe(
+      'Whether data that differs from the log is erased, or kept beside the data directory. Only one such copy is kept.',
+    ),
   clone_max_mib_per_s: z
     .int()
     .min(0)
     .max(1_048_576)
     .default(DEFAULT_RECLONE_POLICY.cloneMaxMiBPerS)
-    .describe('How much of its network the donor gives to a copy; 0 = no bound.'),
+    .describe('The bandwidth that a clone may take from its donor. 0 means no limit.'),
 });
 
 /** For a node that joins an existing cluster. */
@@ -260,11 +275,13 @@ export const joinSchema = z.strictObject({
   kind: z
     .enum(['voter', 'learner', 'witness'])
     .default('voter')
-    .describe('voter: MySQL and a vote. learner: MySQL, no vote. witness: a vote, no MySQL.'),
+    .describe('A voter has MySQL and a vote, a learner only MySQL, and a witness only a vote.'),
   election: z
     .enum(['prefer', 'neutral', 'never'])
     .default('neutral')
-    .describe('prefer: the others leave it a second to stand first. never: it is not elected.'),
+    .describe(
+      "With prefer, the other nodes give this one a second's head start in an election. With never, it is not elected.",
+    ),
 });
 
 /** Flow control, which bounds the time of a failover. */
@@ -274,16 +291,14 @@ export const flowSchema = z.strictObject({
     .min(CANDIDATE_LAG_MS_MIN)
     .max(3_600_000)
     .default(DEFAULT_FLOW.maxCandidateLagMs)
-    .describe(
-      'Behind more than this, the least-lagged node that may be elected has commits delayed. Less: commits wait sooner.',
-    ),
+    .describe('Commits are delayed when every node that could become master lags more than this.'),
   max_delay_ms: z
     .int()
     .min(0)
     .max(DELAY_MS_MAX)
     .default(DEFAULT_FLOW.maxDelayMs)
     .describe(
-      'A commit waits at most this much longer for its acknowledgement; 0: none does, and a slave may fall behind without end.',
+      'The longest extra delay of a commit. With 0, commits are never delayed, and replicas may fall behind without limit.',
     ),
   kill_blockers_after_ms: z
     .int()
@@ -291,7 +306,7 @@ export const flowSchema = z.strictObject({
     .max(3_600_000)
     .default(DEFAULT_FLOW.killBlockersAfterMs)
     .describe(
-      'A session on a slave that keeps its applier waiting (LOCK TABLES, FLUSH TABLES, a long read before a DDL) is killed; 0: none is.',
+      "A session that blocks a replica's applier for this long is killed (LOCK TABLES, FLUSH TABLES, a long read before a DDL). 0 turns this off.",
     ),
 });
 
@@ -326,27 +341,29 @@ export const logSchema = z.strictObject({
     .positive()
     .max(87_600)
     .default(DEFAULT_PURGE.keepMs / HOUR_MS)
-    .describe('What is older may go, whatever keep_gib says. More: who reads the log may be away longer.'),
+    .describe('Older log may be purged, whatever keep_gib says. Raise it if binlog clients may be away longer.'),
   keep_gib: z
     .number()
     .positive()
     .max(65_536)
     .default(DEFAULT_PURGE.keepBytes / GiB)
     .describe(
-      'What lies before the newest so many GiB may go, however young it is: size it for the time that backups of the log and followers may be away.',
+      'Log beyond the newest so many GiB may be purged, however recent it is. Size it for the time that backups and binlog clients may be away.',
     ),
   cap_gib: z
     .number()
     .positive()
     .max(65_536)
     .default(DEFAULT_PURGE.capBytes / GiB)
-    .describe('A member that is dead or behind holds the log up to here; then it is left behind. More than keep_gib.'),
+    .describe(
+      'The log is kept up to this size for a member that is down or behind. After that the member must be cloned. It must be more than keep_gib.',
+    ),
 });
 
 /** The HTTP port, for load balancers, Prometheus and the status page. */
 export const httpSchema = z.strictObject({
-  enabled: z.boolean().default(true).describe('Whether this node listens there at all. Hooks are called either way.'),
-  tls: z.boolean().default(false).describe('With the certificate of [tls].'),
+  enabled: z.boolean().default(true).describe('Whether this node opens its HTTP port. Hooks run either way.'),
+  tls: z.boolean().default(false).describe('Serves HTTPS with the certificate of [tls].'),
   read_token_file: path
     .optional()
     .describe(
@@ -355,13 +372,13 @@ export const httpSchema = z.strictObject({
   token_file: path
     .optional()
     .describe(
-      'Whoever shows what is in this file (mode 0600) may switch over. Absent: nobody may change anything over HTTP.',
+      'A file (mode 0600) with the token that permits a switchover. Without it nothing can be changed over HTTP.',
     ),
 });
 
 /** Whether `phxsql chaos` may kill processes of this cluster, and drop its database phxsql_chaos. */
 export const chaosSchema = z.strictObject({
-  allow: z.boolean().default(false).describe('It kills processes, and drops the database phxsql_chaos.'),
+  allow: z.boolean().default(false).describe('Lets phxsql chaos kill processes and drop the database phxsql_chaos.'),
 });
 
 /**
@@ -369,34 +386,34 @@ export const chaosSchema = z.strictObject({
  * file.
  */
 export const hooksSchema = z.strictObject({
-  on_promote: path.optional().describe('This node serves writes now.'),
+  on_promote: path.optional().describe('Runs when this node begins to accept writes.'),
   on_demote: path
     .optional()
-    .describe('It does not any more; also when its monitor starts on a node that is not master.'),
-  on_failover: path.optional().describe('On the new master: it took over from another node.'),
-  on_node_down: path.optional().describe('On the master: another node stopped answering.'),
-  timeout_ms: z.int().min(100).max(600_000).default(10_000).describe('One that takes longer is killed.'),
+    .describe('Runs when this node stops accepting writes, and when its monitor starts while it is not the master.'),
+  on_failover: path.optional().describe('Runs on the new master after it has taken over from another node.'),
+  on_node_down: path.optional().describe('Runs on the master when another node stops answering.'),
+  timeout_ms: z.int().min(100).max(600_000).default(10_000).describe('A hook that runs longer is killed.'),
 });
 
 /** PEM files, read again when they change (phxsql ca). A key and its certificate may be one file. */
 export const tlsSchema = z.strictObject({
-  ca: path.describe("Who issues the cluster's certificates."),
+  ca: path.describe("The certificate of the authority that issues the cluster's certificates."),
   cert: path.describe('The certificate of this node.'),
-  key: path.describe('Its key, mode 0600; may be the same file.'),
+  key: path.describe('Its key, with mode 0600. It may be the same file.'),
   mysql: path
     .optional()
     .describe(
-      'What mysqld and the dump port show their clients, key and certificate in one. Absent: mysqld makes its own, which nobody can check.',
+      'The key and certificate, in one file, that mysqld and the dump port show to clients. Without it mysqld makes a self-signed one that clients cannot verify.',
     ),
   mysql_ca: path
     .optional()
     .describe(
-      'Who issues what mysqld shows on all nodes, where that is not `ca`: certificates of your own, with the names in them that clients use and the hosts of all nodes, which are compared.',
+      "The authority of mysqld's certificates on all nodes, if it is not `ca`. Such certificates must contain the names that clients use and the hosts of all nodes.",
     ),
   admin: path
     .optional()
     .describe(
-      "What phxsql's commands call with on this machine, key and certificate in one. Absent: they can look, not change.",
+      'The key and certificate, in one file, that phxsql commands use on this machine. Without it they can read but not change anything.',
     ),
 });
 
@@ -406,11 +423,13 @@ export const mysqldSchema = z.record(
 );
 
 export const fileSchema = z.strictObject({
-  cluster: name.describe('Its name, the same on all nodes.'),
-  node: z.int().min(1).max(NODE_ID_MAX).describe('Which of [[nodes]] this one is.'),
-  data_dir: path.describe('Everything this node keeps. Relative paths are relative to the configuration file.'),
+  cluster: name.describe('The name of the cluster, the same on all nodes.'),
+  node: z.int().min(1).max(NODE_ID_MAX).describe('The id of this node in [[nodes]].'),
+  data_dir: path.describe(
+    "The directory for all of this node's data. Relative paths are relative to the configuration file.",
+  ),
   secret_file: path.describe(
-    'What all nodes of the cluster share, at least 32 characters, mode 0600; openssl rand -hex 32 makes one.',
+    'A file (mode 0600) with the secret that all nodes share, of at least 32 characters. openssl rand -hex 32 prints one.',
   ),
   listen: z
     .union([z.ipv4(), z.ipv6()])
@@ -422,54 +441,55 @@ export const fileSchema = z.strictObject({
     .date('must be a day, as "2027-01-31"')
     .optional()
     .describe(
-      'For a node that [[nodes]] lists alone: up to this day (UTC) it founds a cluster if data_dir is empty. Later, with a new disk say, ' +
-        'it waits for the members of the one it founded. Absent: it always founds one.',
+      'For a node that is alone in [[nodes]]: the last day (UTC) on which it creates a cluster if data_dir is empty. After that, for example with a new disk, it waits for the members of its existing cluster. Without this setting it always creates one.',
     ),
   root_password_file: path
     .optional()
     .describe(
-      "Password root@'%' gets when the cluster elects its first master. Default: root.password in data_dir, made if missing.",
+      "A file with the password that root@'%' gets when the cluster elects its first master. Default: root.password in data_dir, which is generated if it is missing.",
     ),
   mysql_install_file: path
     .optional()
-    .describe('Which MySQL server to run, as `cluster start` found it; without it every node looks for one itself.'),
+    .describe(
+      'A file that names the MySQL server to run, as `cluster start` writes it. Without it each node looks for a server itself.',
+    ),
   mysql_template_dir: path
     .optional()
     .describe(
-      'Where nodes of one machine share a fresh MySQL data directory, so that only one of them has to make it.',
+      'Where the nodes of one machine share a fresh MySQL data directory, so that only one has to initialise it.',
     ),
   nodes: z
     .array(nodeSchema)
     .min(1)
     .max(NODES_MAX)
-    .describe('Founders list all nodes alike; who joins lists itself and members to ask.'),
+    .describe(
+      'The nodes that create a cluster all have the same list. A node that joins lists itself and some members.',
+    ),
   join: joinSchema
     .optional()
-    .describe('This node joins a cluster there is; [[nodes]] then lists it and at least one member to ask.'),
+    .describe('Makes this node join an existing cluster. [[nodes]] then lists this node and at least one member.'),
   lease: leaseSchema
     .prefault({})
     .describe(
-      'How long a master may go on without a word. All nodes must say the same: to change it stop all, edit all, start all.',
+      'How long a master may serve without hearing from a majority. It must be the same on all nodes: to change it, stop all nodes, edit all files and start them again.',
     ),
   flow: flowSchema
     .prefault({})
-    .describe('How long another node may need until it can be master, and what is done about it.'),
+    .describe('Flow control, which keeps one replica close enough to the master for a quick failover.'),
   replication: replicationSchema.prefault({}).describe("How this node's MySQL commits and replicates."),
   log: logSchema
     .prefault({})
     .describe(
-      'How much of the replicated log this node keeps beyond what a member needs. Less: who was away longer has to be cloned.',
+      'How much of the replicated log this node keeps beyond what the members need. A node that was away longer must be cloned.',
     ),
-  proxy: proxySchema.prefault({}).describe('The ports of clients.'),
+  proxy: proxySchema.prefault({}).describe('The ports that clients connect to.'),
   split: splitSchema.prefault({}).describe('The statement-aware port.'),
-  recovery: recoverySchema.prefault({}).describe('How a node whose data is of no use to the cluster gets new data.'),
+  recovery: recoverySchema.prefault({}).describe('How a node with unusable data is re-cloned.'),
   chaos: chaosSchema.prefault({}).describe('Whether phxsql chaos may be run against this cluster.'),
-  http: httpSchema.prefault({}).describe('What the node says over HTTP. Without a token it only tells.'),
+  http: httpSchema.prefault({}).describe('The HTTP port. It is read-only unless token_file is set.'),
   hooks: hooksSchema
     .prefault({})
-    .describe(
-      'Executables this node runs when its part in the cluster changes; paths are relative to the configuration file.',
-    ),
+    .describe('Programs that this node runs when its role changes. Paths are relative to the configuration file.'),
   mysqld: mysqldSchema
     .default({})
     .describe(
@@ -479,7 +499,7 @@ export const fileSchema = z.strictObject({
   tls: tlsSchema
     .optional()
     .describe(
-      'Needed where a node listens on more than loopback: PEM files, read again when they change (phxsql ca). A key and its certificate may be one file.',
+      'Required if a node listens on more than loopback. The PEM files (phxsql ca) are read again when they change. A key and its certificate may be in one file.',
     ),
 });
 

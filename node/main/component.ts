@@ -17,7 +17,7 @@ export function onStop(timeoutMs: number, log: Pick<Logger, 'warn'>, close: () =
     if (closing) return;
     closing = true;
     setTimeout(() => {
-      log.warn('does not stop: ends at once', { afterMs: timeoutMs });
+      log.warn('the shutdown takes too long, so this process exits now', { afterMs: timeoutMs });
       process.exit(1);
     }, timeoutMs);
     void close().then(() => process.exit(0));
@@ -85,7 +85,7 @@ export function watchSupervisor(questions: Questions, clock: Clock, log: Logger,
     silence = now === before ? asked(silence) : HEARD;
     before = now;
     if (silence.answered && isFrozen(silence, SUPERVISOR_PATIENCE)) {
-      log.error('the supervisor is frozen: killed, and this node with it', { supervisor: ppid });
+      log.error('killing the frozen supervisor, and this node with it', { supervisor: ppid });
       process.kill(ppid, 'SIGKILL');
       return;
     }

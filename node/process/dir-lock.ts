@@ -25,7 +25,7 @@ export class DirLock implements AsyncDisposable {
       if (codeOf(error) !== 'LEVEL_LOCKED') throw error;
       const pid = holder();
       throw new PhxError('DIR_IN_USE', `lock ${dir}: in use${pid === null ? '' : ` by process ${pid}`}`, {
-        hint: 'it is running already; phxsql status shows it, phxsql cluster stop ends it',
+        hint: 'It is already running. `phxsql status` shows it, and `phxsql cluster stop` stops it.',
       });
     }
     return new DirLock(db);

@@ -54,8 +54,8 @@ export async function checkPorts(
     if (taken.length === 0) return;
     const list = taken.map(({ text }) => text).join('; ');
     if (taken.some(({ passing }) => !passing) || performance.now() >= end) {
-      throw new PhxError('PORT_IN_USE', `check ports: ${list}`, {
-        hint: 'phxsql cluster start --port-offset N moves all ports of a new cluster',
+      throw new PhxError('PORT_IN_USE', `Cannot use the ports: ${list}`, {
+        hint: 'Free them, or move all ports of a new cluster with `phxsql cluster start --port-offset N`.',
       });
     }
     if (!told) progress(`waiting up to ${PASSING_MS_MAX / 1000} s for a closing connection of this machine: ${list}`);
@@ -89,7 +89,7 @@ export function checkMounts(dataDir: string, mountinfo = readFileSync('/proc/sel
   const datadir = join(existsSync(dataDir) ? realpathSync(dataDir) : dataDir, 'mysql');
   const points = mountinfo.split('\n').map((line) => unescaped(line.split(' ')[4] ?? ''));
   if (!points.includes(datadir) || existsSync(join(datadir, 'mysql.ibd'))) return;
-  throw new PhxError('CONFIG_INVALID', `start node: ${datadir} is a mount point`, {
+  throw new PhxError('CONFIG_INVALID', `Cannot start the node: ${datadir} is a mount point`, {
     hint: `mount that disk at ${dataDir}, or above it; only the log store may have one of its own, at ${join(dataDir, 'store')}`,
   });
 }
@@ -108,9 +108,13 @@ export async function checkOwnName(
   // A name that does not resolve now is resolved again at each connection.
   const [found] = await resolve(host).catch(() => []);
   if (found === undefined || !isLoopback(found.address)) return;
-  throw new PhxError('CONFIG_INVALID', `start node: ${host} is ${found.address} here, and listen = "${listen}"`, {
-    hint: `in /etc/hosts give ${host} the address ${listen}, or take listen out of the configuration`,
-  });
+  throw new PhxError(
+    'CONFIG_INVALID',
+    `Cannot start the node: ${host} is ${found.address} here, and listen = "${listen}"`,
+    {
+      hint: `in /etc/hosts give ${host} the address ${listen}, or take listen out of the configuration`,
+    },
+  );
 }
 
 /** Decodes octal escapes such as \040 for a space (proc_pid_mountinfo(5)). */

@@ -52,7 +52,7 @@ export class MysqldChild {
   start(request: Extract<FromAgent, { kind: 'startMysqld' }>): void {
     const { launcher, clock, log, changed } = this.#options;
     if (this.#process !== null) {
-      log.warn('mysqld runs already: request to start it ignored', { child: this.pid });
+      log.warn('ignored a request to start mysqld, which is already running', { child: this.pid });
       changed();
       return;
     }
@@ -96,7 +96,11 @@ export class MysqldChild {
   /** Signals only the present process, so a late request from the agent cannot hit its successor. */
   signal(pid: number, signal: NodeJS.Signals): void {
     if (this.#id === null || this.#id.pid !== pid) {
-      this.#options.log.warn('signal for a mysqld that is not ours: ignored', { child: pid, ours: this.pid, signal });
+      this.#options.log.warn('ignored a signal for a mysqld that is not the present one', {
+        child: pid,
+        ours: this.pid,
+        signal,
+      });
       return;
     }
     signalProcess(this.#id, signal);

@@ -241,7 +241,7 @@ export class Supervisor {
         this.#mysqld.signal(message.pid, message.signal);
         break;
       default:
-        this.#options.log.warn('message of the agent not understood', { message });
+        this.#options.log.warn('unknown message from the agent', { message });
     }
   }
 
@@ -271,7 +271,7 @@ export class Supervisor {
       writePids(this.#options.nodeDir, pids);
     } catch (error) {
       // A full disk must not end the node from here: binlogsvr and the agent decide that.
-      this.#options.log.warn('process ids not written', { reason: String(error) });
+      this.#options.log.warn('cannot write the pid file', { reason: String(error) });
     }
   }
 }

@@ -34,7 +34,7 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
   }
   const kinds = kindsOf(flags.faults);
   if (flags.minutes < 1 || flags.minutes > MINUTES_MAX) {
-    throw new PhxError('CONFIG_INVALID', `plan chaos: --minutes ${flags.minutes} is not 1 to ${MINUTES_MAX}`);
+    throw new PhxError('CONFIG_INVALID', `--minutes ${flags.minutes} is not 1 to ${MINUTES_MAX}.`);
   }
   const { passwordFile, dir } = testCluster(flags);
   const out = resolve(flags.out ?? `phxsql-chaos-${flags.seed}-${new Date().toISOString().replace(/[:.]/g, '-')}`);
@@ -72,8 +72,8 @@ export function testCluster(
   const configs = files.map((file) => readNodeConfig(file));
   const unmarked = configs.filter(({ chaosAllowed }) => !chaosAllowed).map(({ file }) => file);
   if (unmarked.length > 0) {
-    throw new PhxError('CONFIG_INVALID', `chaos: not marked as a test cluster: ${unmarked.join(', ')}`, {
-      hint: 'in the configuration of a cluster that may lose its processes and its database phxsql_chaos: [chaos] with allow = true',
+    throw new PhxError('CONFIG_INVALID', `These nodes are not marked as a test cluster: ${unmarked.join(', ')}`, {
+      hint: 'Chaos kills processes and drops the database phxsql_chaos. To permit that, set allow = true in [chaos].',
     });
   }
   if (flags.config === undefined) return { passwordFile: passwordFileOf(dir), dir };

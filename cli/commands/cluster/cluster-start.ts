@@ -53,7 +53,7 @@ export async function clusterStart(flags: StartOptions): Promise<void> {
   const { dir, cluster, founded } = prepared;
   // Starting the cluster also starts the nodes that an operator stopped.
   if (cluster.stopped !== undefined) writeCluster(dir, { ...cluster, stopped: [] });
-  say(`${founded ? 'new' : 'resuming'} cluster of ${cluster.nodes.length} nodes in ${dir}`);
+  say(`Starting ${founded ? 'a new' : 'the'} cluster of ${cluster.nodes.length} nodes in ${dir}`);
   warnAboutPassword(dir, founded);
   delete process.env.PHXSQL_ROOT_PASSWORD; // The password is in its file now, so child processes need not inherit it.
   if (flags.detach) await startDetached(prepared, flags.timeout, flags.json === true);
@@ -71,11 +71,11 @@ async function startHere({ dir, cluster, lock }: PreparedCluster): Promise<void>
   onStopSignals(
     () => {
       stopping = true;
-      view.say('stopping in order; once more ends it at once');
+      view.say('Stopping. Press Ctrl-C again to kill all processes.');
       manager.stop((line) => view.say(line)).then(done.resolve, done.reject);
     },
     () => {
-      view.say('killing all processes');
+      view.say('Killing all processes.');
       manager.killAll().then(done.resolve, done.reject);
     },
   );
@@ -96,7 +96,7 @@ async function startHere({ dir, cluster, lock }: PreparedCluster): Promise<void>
     }
   };
   await Promise.race([watch().then(() => done.promise), done.promise]);
-  view.say('stopped, no process is left');
+  view.say('The cluster has stopped.');
   await collector.close();
   await lock.release();
   process.exit(0);
@@ -135,8 +135,8 @@ async function startDetached(prepared: PreparedCluster, timeoutSeconds: number, 
       );
     }
     if (ended !== null)
-      throw new PhxError('UNAVAILABLE', `start cluster: its manager ended (${ended}): ${lastLine(logFile)}`, {
-        hint: `all it said is in ${logFile}`,
+      throw new PhxError('UNAVAILABLE', `The cluster's manager exited (${ended}): ${lastLine(logFile)}`, {
+        hint: `Its log is ${logFile}.`,
       });
   });
   manager.unref();
@@ -170,9 +170,9 @@ async function waitReady(
       if (systemClock.now() >= deadline) {
         throw new PhxError(
           'TIMEOUT',
-          `start cluster: not up after ${timeoutMs / 1000} s: ${status.nodes.map(nodeLine).join('; ')}`,
+          `The cluster is not up after ${timeoutMs / 1000} s: ${status.nodes.map(nodeLine).join('; ')}`,
           {
-            hint: `it goes on trying in the background; logs are in ${join(dir, 'node-*', 'log')}; phxsql cluster stop ends it`,
+            hint: `It keeps trying in the background until \`phxsql cluster stop\`. The logs are in ${join(dir, 'node-*', 'log')}.`,
           },
         );
       }
@@ -209,7 +209,7 @@ function warnAboutPassword(dir: string, founded: boolean): void {
   if (founded || given === undefined || given === '') return;
   if (given !== readFileSync(passwordFileOf(dir), 'utf8').trimEnd()) {
     say(
-      `PHXSQL_ROOT_PASSWORD is not what ${passwordFileOf(dir)} says: ignored, the cluster exists (ALTER USER changes the password)`,
+      `warning: PHXSQL_ROOT_PASSWORD is ignored, because the cluster already has the password in ${passwordFileOf(dir)}. Change it with \`phxsql account admin set\`.`,
     );
   }
 }

@@ -10,7 +10,7 @@ import { report, say } from '../../output.ts';
 export async function clusterStop(flags: Readonly<{ dir: string; json?: true }>): Promise<void> {
   const dir = absoluteDir(flags.dir);
   const ran = await stopCluster(dir, existingCluster(dir), systemClock, say);
-  const text = ran ? `cluster in ${dir} stopped, no process of it is left` : `cluster in ${dir} was not running`;
+  const text = ran ? `The cluster in ${dir} has stopped.` : `The cluster in ${dir} was not running.`;
   await report(flags.json, { dir, ran }, text);
 }
 
@@ -21,14 +21,14 @@ export async function clusterDestroy(flags: Readonly<{ dir: string; yes?: true; 
   if (!flags.yes) await confirmDestroy(dir);
   await killCluster(dir, systemClock);
   removeCluster(dir);
-  await report(flags.json, { dir, destroyed: true }, `cluster in ${dir} destroyed`);
+  await report(flags.json, { dir, destroyed: true }, `The cluster in ${dir} was destroyed.`);
 }
 
 async function confirmDestroy(dir: string): Promise<void> {
   if (!process.stdin.isTTY)
-    throw new PhxError('CONFIG_INVALID', `destroy ${dir}: not confirmed`, { hint: 'give --yes' });
+    throw new PhxError('CONFIG_INVALID', `Destroying ${dir} needs a confirmation.`, { hint: 'Add --yes.' });
   const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  const answer = await terminal.question(`remove ${dir} with all its data? (yes/no) `);
+  const answer = await terminal.question(`Remove ${dir} with all its data? (yes/no) `);
   terminal.close();
-  if (answer.trim() !== 'yes') throw new PhxError('CANCELLED', `destroy ${dir}: not confirmed`);
+  if (answer.trim() !== 'yes') throw new PhxError('CANCELLED', `${dir} was not destroyed.`);
 }

@@ -101,7 +101,7 @@ export async function initHosts(flags: HostsOptions): Promise<void> {
     // A running host still has the old certificates, which lack a new host's name or expire soon.
     return { node: id, host, dir, copyAgain: has ? written.filter((file) => dirname(file) === dir) : [] };
   });
-  const again = made.flatMap(({ host, copyAgain }) => copyAgain.map((file) => `copy ${file} to ${host} once more`));
+  const again = made.flatMap(({ host, copyAgain }) => copyAgain.map((file) => `Copy ${file} to ${host} again.`));
   const lines = [...made.map(({ dir, host }) => `${dir}: for ${host}`), ...again];
   if (before === null && founders.length === 1)
     lines.push(

@@ -8,6 +8,7 @@ import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { shellWord } from '../../../base/wording.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { readMysqlInstall } from '../../../node/node-dir.ts';
@@ -56,9 +57,9 @@ async function adoptHere(flags: InitOptions): Promise<void> {
   if (readCluster(absoluteDir(flags.dir), begun) !== null) {
     throw new PhxError(
       'DIR_FOREIGN',
-      `adopt ${flags.datadir}: there is a cluster in ${absoluteDir(flags.dir)} already`,
+      `Cannot adopt ${flags.datadir}: there is a cluster in ${absoluteDir(flags.dir)} already.`,
       {
-        hint: 'give another --dir: the server becomes node 1 of a new cluster',
+        hint: 'The server becomes node 1 of a new cluster, so name another directory with --dir.',
       },
     );
   }
@@ -79,8 +80,8 @@ async function adoptHere(flags: InitOptions): Promise<void> {
     readNodeConfig(configFileOf(dir, 1));
     writeCluster(dir, cluster);
     await tell(flags, adopted, [
-      `if it has no account root@'%', the cluster makes one: its password is in ${passwordFileOf(dir)}`,
-      `next: phxsql cluster start --detach --dir ${dir}; then phxsql member add --dir ${dir}, twice`,
+      `If it has no account root@'%', the cluster creates one with the password in ${passwordFileOf(dir)}`,
+      `Next, run \`phxsql cluster start --detach --dir ${shellWord(dir)}\`, and then \`phxsql member add --dir ${shellWord(dir)}\` twice.`,
     ]);
   } catch (error) {
     // A refused adoption leaves nothing behind. An interrupted one continues at the next attempt.
@@ -93,8 +94,8 @@ async function adoptHere(flags: InitOptions): Promise<void> {
 async function adoptRemote(flags: InitOptions, file: string): Promise<void> {
   const config = readNodeConfig(file);
   if (config.join !== null || config.nodes.length > 1) {
-    throw new PhxError('CONFIG_INVALID', `adopt ${flags.datadir}: ${config.file} has other nodes`, {
-      hint: '[[nodes]] lists this node alone, without [join]: an adopted server founds its cluster by itself, the others join it',
+    throw new PhxError('CONFIG_INVALID', `Cannot adopt ${flags.datadir}: ${config.file} lists other nodes.`, {
+      hint: 'List only this node in [[nodes]], and remove [join]. An adopted server starts the cluster alone, and the others join it.',
     });
   }
   mkdirSync(config.dataDir, { recursive: true, mode: 0o700 });
@@ -110,8 +111,8 @@ async function adoptRemote(flags: InitOptions, file: string): Promise<void> {
     config.server.partialRevokes,
   );
   await tell(flags, adopted, [
-    `if it has no account root@'%', the cluster makes one: its password is in ${config.rootPasswordFile}`,
-    `next: phxsql node --config ${config.file}; then phxsql member add --config FILE on each further host`,
+    `If it has no account root@'%', the cluster creates one with the password in ${config.rootPasswordFile}`,
+    `Next, run \`phxsql node --config ${shellWord(config.file)}\`, and then \`phxsql member add --config FILE\` on each further host.`,
   ]);
 }
 

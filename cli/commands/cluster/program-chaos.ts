@@ -8,27 +8,27 @@ const SEEDS = 1_000_000;
 export function addChaosCommand(program: Command): void {
   program
     .command('chaos')
-    .description('make faults in a test cluster under load, and judge what its clients saw')
-    .option('--minutes <n>', 'how long', integer, 5)
+    .description('inject faults into a test cluster under load, and check what its clients saw')
+    .option('--minutes <n>', 'how long to run', integer, 5)
     .addOption(
-      new Option('--seed <n>', 'of the schedule: the same seed is the same schedule')
+      new Option('--seed <n>', 'the same seed gives the same schedule of faults')
         .argParser(integer)
-        .default(Date.now() % SEEDS, 'by the clock'),
+        .default(Date.now() % SEEDS, 'from the clock'),
     )
-    .option('--faults <list>', 'kinds and groups, with commas between; -KIND takes away', 'all')
-    .option('--out <dir>', 'for history.jsonl, report.html and verdict.json (default: a new directory here)')
-    .option('--check <history>', 'instead: judge a recorded history')
+    .option('--faults <list>', 'kinds and groups of faults, separated by commas; -KIND excludes one', 'all')
+    .option('--out <dir>', 'where to write history.jsonl, report.html and verdict.json (default: a new directory here)')
+    .option('--check <history>', 'only check a recorded history')
     .option('--json', 'print the verdict as JSON')
     .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
     .option('--config <file>', 'or the configuration of one of its nodes')
     .addHelpText(
       'after',
       `
-Refused unless the configuration of the cluster says [chaos] allow = true: processes are killed, stopped and started, masters change, nodes
-join and leave, and the database phxsql_chaos is dropped and made anew. Signals go to nodes of this machine only; whoever runs them
-(phxsql cluster start, systemd) has to start again what ends. Where no node's directory is on this machine, it switches over only.
-Groups: all, none, kill, term, stop. Exit status: 0 nothing found, 1 something was (or not
-everything could be checked), with what in the report.
+The cluster's configuration must have allow = true in [chaos]. The command kills, freezes and starts processes, changes the
+master, adds and removes nodes, and drops and recreates the database phxsql_chaos. It signals only nodes on this machine,
+and relies on phxsql cluster start or systemd to restart them. If no node is on this machine, it only switches over.
+The groups are all, none, kill, term and stop. The exit status is 0 if nothing was found, and 1 if something was found or
+could not be checked. The report has the details.
 
 Examples:
   printf '[chaos]\\nallow = true\\n' > test.toml; phxsql cluster start --settings test.toml --detach

@@ -14,43 +14,42 @@ const collect = (name: string, names: readonly string[]): readonly string[] => [
 export function addInitCommand(program: Command): void {
   program
     .command('init')
-    .description(
-      'prepare a cluster: configurations, secrets and certificates of several hosts, or an existing MySQL server as node 1',
-    )
+    .description('prepare a cluster on several hosts, or make an existing MySQL server its first node')
     .option(
       '--hosts <list>',
-      'make a directory for each of these hosts (names or addresses, with commas between)',
+      'write a directory for each of these hosts (names or IP addresses, separated by commas)',
       parseHostList,
     )
-    .option('--out <dir>', 'with --hosts: where')
-    .option('--cluster <name>', 'with --hosts: how the cluster is called (default: phxsql, or as it is called already)')
-    .option('--data-dir <dir>', 'with --hosts: what a node keeps its data in, on its host', '/var/lib/phxsql')
+    .option('--out <dir>', 'with --hosts: where to write the directories')
+    .option('--cluster <name>', 'with --hosts: the name of the cluster (default: phxsql, or its present name)')
+    .option('--data-dir <dir>', 'with --hosts: the data directory of each node on its host', '/var/lib/phxsql')
     .option(
       '--service-name <name>',
-      'with --hosts: a name clients dial, for the certificates; may be repeated',
+      'with --hosts: a name that clients connect to, for the certificates; may be repeated',
       collect,
       [],
     )
-    .option('--root-password-file <file>', "with --hosts: root's password; default: generated")
+    .option('--root-password-file <file>', "with --hosts: a file with root's password (default: generate one)")
     .option('--settings <file>', 'with --hosts: settings for every node (TOML tables, or a my.cnf)')
     .option('--adopt', 'make an existing MySQL server node 1 of a new cluster, with its data, without a dump')
-    .option('--datadir <dir>', 'with --adopt: its data directory; the server is stopped')
+    .option('--datadir <dir>', 'with --adopt: the data directory of the server, which must be stopped')
     .option('--binlog-index <file>', 'with --adopt: the index of its binlogs, if that is not in the data directory')
     .option('--dir <dir>', 'with --adopt: the cluster, on this machine', DEFAULT_DIR)
     .option('--port-offset <n>', 'with --adopt: added to every port of a cluster in DIR', portOffset)
     .option('--config <file>', 'with --adopt: or the configuration of the node it becomes')
-    .option('--json', 'print what was made as JSON')
+    .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
       `
---hosts makes OUT/node-1 and so on, each with node.toml, the secret, root's password and certificates: copy each to its host, as
-/etc/phxsql, and run phxsql node --config /etc/phxsql/node.toml there. OUT/ca is the authority of the certificates: keep it, nobody
-else needs it. Given again with more hosts it makes newcomers of those, which join with phxsql member add, and names what to copy to the others.
+--hosts writes OUT/node-1, OUT/node-2 and so on, each with node.toml, the secret, root's password and certificates. Copy
+each to /etc/phxsql on its host, and run phxsql node --config /etc/phxsql/node.toml there. OUT/ca is the certificate
+authority: keep it safe, and copy it to no host. To add hosts, run the command again with them. It lists the files to copy
+to the existing hosts, and the new ones join with phxsql member add.
 
---adopt moves the data directory, it does not copy it. Refused, with what to do, and left as it was: a server that runs or was not
-stopped in order, gtid_mode OFF, tables that are not InnoDB, encrypted binlogs, another MySQL series, prepared XA transactions, a
-replica. What its accounts hold that would go around the log (SUPER, SHUTDOWN, writes on schema mysql, …) is taken from them.
-Further nodes join with phxsql member add.
+--adopt moves the data directory; it does not copy it. It refuses, and leaves unchanged, a server that is running or was not
+shut down cleanly, is a replica, or is of another MySQL series, and one with gtid_mode OFF, tables that are not InnoDB,
+encrypted binlogs or prepared XA transactions. It revokes privileges that would bypass the log, such as SUPER, SHUTDOWN and
+writes to the schema mysql. Further nodes join with phxsql member add.
 
 Examples:
   phxsql init --hosts db1,db2,db3 --out ./prod --service-name db.example.com

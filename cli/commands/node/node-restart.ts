@@ -68,7 +68,7 @@ export async function restartNodes(nodes: readonly number[], flags: RestartOptio
   const left = new Set(wanted);
   process.once('SIGINT', () => {
     say(
-      `\ninterrupted: restarted ${list(done)}, left ${list([...left])}; a node that is under way comes back by itself`,
+      `\nInterrupted. Restarted: ${list(done)}. Not restarted: ${list([...left])}. A node that is restarting comes back by itself.`,
     );
     process.exit(EXIT_INTERRUPTED);
   });
@@ -96,13 +96,13 @@ async function check(
   // With --config the default is that configuration's node.
   const nodes = named.length === 0 && !all && source.self !== undefined ? [source.self] : named;
   if (all === nodes.length > 0) {
-    throw new PhxError('CONFIG_INVALID', `restart nodes: ${all ? '--all and a node' : 'none was named'}`, {
-      hint: 'name one, or give --all',
+    throw new PhxError('CONFIG_INVALID', all ? 'A node cannot be named together with --all.' : 'No node was named.', {
+      hint: 'Name one node, or use --all.',
     });
   }
   if (all && flags.newData) {
-    throw new PhxError('CONFIG_INVALID', 'restart nodes: --new-data with --all', {
-      hint: 'name the node whose data is wrong',
+    throw new PhxError('CONFIG_INVALID', '--new-data cannot be used with --all.', {
+      hint: 'Name the node whose data is wrong.',
     });
   }
   const { status, replies } = await collector.look(ASK_MS_MAX);
@@ -110,7 +110,7 @@ async function check(
   const wanted = all ? known : nodes;
   for (const node of wanted) {
     if (!known.includes(node))
-      throw new PhxError('CONFIG_INVALID', `restart node ${node}: the cluster has nodes ${known.join(', ')}`);
+      throw new PhxError('CONFIG_INVALID', `There is no node ${node}: the cluster has nodes ${known.join(', ')}.`);
     supervisorOf(source, node);
     requireAgreement(node, flags, replies);
     const { file, mysqld, dataDir } = readConfigOfNode(fileOf(node, flags));
@@ -123,7 +123,7 @@ async function check(
     if (flags.newData && readConfigOfNode(fileOf(node, flags)).recovery.mode === 'off') {
       throw new PhxError(
         'CONFIG_INVALID',
-        `new data for node ${node}: reprovision is off in [recovery] of its configuration`,
+        `Cannot re-clone node ${node}: reprovision is off in [recovery] of its configuration.`,
       );
     }
   }
@@ -142,21 +142,24 @@ export function requireAgreement(
   const file = fileOf(node, flags);
   const refusal = agreementRefusal(node, configChecksum(readConfigOfNode(file)), replies);
   if (refusal === null) return;
-  throw new PhxError('CONFIG_INVALID', `start node ${node} with ${file}: ${refusal}`, {
-    hint: 'stop all nodes, change it on all of them, start them again; or take the change back',
+  throw new PhxError('CONFIG_INVALID', `Cannot start node ${node} with ${file}: ${refusal}`, {
+    hint: 'Either undo the change, or stop all nodes, make it on all of them, and start them again.',
   });
 }
 
 function supervisorOf(source: StatusSource, node: number): ProcessId {
   const dir = source.nodeDirs.get(node as NodeId);
   if (dir === undefined) {
-    throw new PhxError('CONFIG_INVALID', `restart node ${node}: it does not run on this machine`, {
-      hint: 'run phxsql node restart there, with --config and its configuration',
+    throw new PhxError('CONFIG_INVALID', `Cannot restart node ${node}: it does not run on this machine.`, {
+      hint: 'Run `phxsql node restart --config FILE` on its host.',
     });
   }
   const pid = readLivePids(dir).supervisor;
   const id = pid === null ? null : identify(pid);
-  if (id === null) throw new PhxError('UNAVAILABLE', `restart node ${node}: it is not running (${dir})`);
+  if (id === null)
+    throw new PhxError('UNAVAILABLE', `Cannot restart node ${node}: it is not running.`, {
+      hint: `Start it with \`phxsql node start ${node}\`.`,
+    });
   return id;
 }
 
@@ -256,9 +259,10 @@ function restoreFile(file: string, text: string): string | null {
 /** Marks the data as unwanted. The mark is in the data directory, so the copy that replaces it is not marked. */
 async function markForReclone(source: StatusSource, node: number): Promise<void> {
   const { datadir, unwanted } = nodePaths(source.nodeDirs.get(node as NodeId) ?? '');
-  if (!existsSync(datadir)) throw new PhxError('CONFIG_INVALID', `new data for node ${node}: it has none (${datadir})`);
+  if (!existsSync(datadir))
+    throw new PhxError('CONFIG_INVALID', `Cannot re-clone node ${node}: it has no data in ${datadir}.`);
   await writeDurably(unwanted, '');
-  say(`node ${node}: takes another node's data; to keep what it has instead, remove ${unwanted} and restart it again`);
+  say(`node ${node}: will clone another node's data. To keep its own instead, remove ${unwanted} and restart it again`);
 }
 
 /** Polls until `lacking` returns null. @throws PhxError TIMEOUT with its last answer */

@@ -2,6 +2,7 @@
 import type { NodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { shellWord } from '../../../base/wording.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { markOf, unitOf } from '../../../node/process/processes.ts';
@@ -26,7 +27,7 @@ export async function stopNode(which: number | undefined, flags: NodeStopOptions
   const { source, node, dir } = nodeOf(which, flags, 'stop');
   const unit = unitOf(readLivePids(dir).supervisor ?? 0);
   if (unit !== null) {
-    throw new PhxError('MEMBER_REFUSED', `stop node ${node}: systemd runs it and would start it again`, {
+    throw new PhxError('MEMBER_REFUSED', `Cannot stop node ${node}: systemd runs it and would start it again`, {
       hint: `systemctl stop ${unit}`,
     });
   }
@@ -34,9 +35,9 @@ export async function stopNode(which: number | undefined, flags: NodeStopOptions
   if (owner !== null && owner !== dir) {
     throw new PhxError(
       'MEMBER_REFUSED',
-      `stop node ${node}: it belongs to the cluster in ${owner}, which would start it again`,
+      `Cannot stop node ${node}: it belongs to the cluster in ${owner}, which would start it again`,
       {
-        hint: `phxsql node stop ${node} --dir ${owner}`,
+        hint: `phxsql node stop ${node} --dir ${shellWord(owner)}`,
       },
     );
   }
@@ -44,13 +45,15 @@ export async function stopNode(which: number | undefined, flags: NodeStopOptions
   const looked = await collector.look(ASK_MS_MAX);
   const refusal = restartRefusal(node, looked.replies);
   if (refusal !== null && !flags.force) {
-    throw new PhxError('MEMBER_REFUSED', `stop node ${node}: ${refusal}`, { hint: '--force stops it all the same' });
+    throw new PhxError('MEMBER_REFUSED', `Cannot stop node ${node}: ${refusal}`, {
+      hint: 'Add --force to stop it anyway. Writes then stop too.',
+    });
   }
   if (refusal === null) await makeWay(source, collector, looked, node, 'stop');
   if (flags.config === undefined) await mark(flags, node, true);
   else askNodeToStop(dir);
   await until(Math.max(NODE_STOP_MS, flags.timeout * 1000), async () =>
-    readLivePids(dir).supervisor === null ? null : `stop node ${node}: it still runs`,
+    readLivePids(dir).supervisor === null ? null : `Cannot stop node ${node}: it still runs`,
   );
   await report(flags.json, { node, stopped: true }, `node ${node} is stopped`);
   process.exit(0);
@@ -66,7 +69,7 @@ export async function startStopped(which: number | undefined, flags: NodeStopOpt
   await until(flags.timeout * 1000, async () => {
     check();
     const why = notBack(await collector.look(), node);
-    return why === null ? null : `start node ${node}: not healthy yet: ${why}`;
+    return why === null ? null : `Node ${node} was started, but is not healthy yet: ${why}`;
   });
   await report(flags.json, { node, stopped: false }, `node ${node} is up`);
   process.exit(0);
@@ -87,11 +90,11 @@ function nodeOf(
 ): Readonly<{ source: StatusSource; node: number; dir: string }> {
   const source = sourceOf(flags);
   const node = which ?? source.self;
-  if (node === undefined) throw new PhxError('CONFIG_INVALID', `${what} node: none was named`);
+  if (node === undefined) throw new PhxError('CONFIG_INVALID', `Name the node to ${what}.`);
   const dir = source.nodeDirs.get(node as NodeId);
   if (dir === undefined) {
-    throw new PhxError('CONFIG_INVALID', `${what} node ${node}: it does not run on this machine`, {
-      hint: `run phxsql node ${what} there, with --config and its configuration`,
+    throw new PhxError('CONFIG_INVALID', `Cannot ${what} node ${node}: it does not run on this machine.`, {
+      hint: `Run \`phxsql node ${what} --config FILE\` on its host.`,
     });
   }
   return { source, node, dir };

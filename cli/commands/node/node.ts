@@ -134,13 +134,9 @@ function startFeed(config: NodeConfig, log: Logger, deliver: (view: object) => v
 function refuseAsRoot({ node, dataDir, file }: NodeConfig): void {
   const store = statSync(join(dataDir, 'store'), { throwIfNoEntry: false });
   if (process.getuid?.() !== 0 || store === undefined || store.uid === 0) return;
-  throw new PhxError(
-    'CONFIG_INVALID',
-    `start node ${node}: ${dataDir} belongs to user ${store.uid}, and this is root`,
-    {
-      hint: `systemctl start phxsql@node, or as that user: setpriv --reuid ${store.uid} --clear-groups phxsql node --config ${file}`,
-    },
-  );
+  throw new PhxError('CONFIG_INVALID', `Cannot start node ${node} as root: ${dataDir} belongs to user ${store.uid}.`, {
+    hint: `Use systemctl start phxsql@node, or run it as that user: setpriv --reuid ${store.uid} --clear-groups phxsql node --config ${file}`,
+  });
 }
 
 /** Chooses the MySQL server for the agent: the one that `cluster start` found, or else the one on this machine. */
@@ -177,7 +173,7 @@ async function requireProxyHeaders(config: NodeConfig): Promise<void> {
     'CONFIG_INVALID',
     `proxy.send_proxy_protocol: this MySQL server takes no PROXY headers: ${banner}`,
     {
-      hint: 'leave send_proxy_protocol out; only Percona Server, with proxy_protocol_networks, can be told the addresses of clients',
+      hint: 'Remove send_proxy_protocol. Only Percona Server, with proxy_protocol_networks, accepts PROXY headers.',
     },
   );
 }

@@ -89,12 +89,12 @@ test('given again it changes nothing; with one host more it makes a newcomer, wh
   await init(['db1', 'db2', 'db3']);
   expect(everything()).toEqual(before);
   const said = vi.mocked(process.stderr.write).mock;
-  expect(said.lastCall?.[0]).not.toContain('once more');
+  expect(said.lastCall?.[0]).not.toContain('again');
   await initHosts({ hosts: ['db4', 'db1'], out, dataDir: '/var/lib/phxsql', serviceName: [] });
   expect(said.lastCall?.[0]).toBe(
     [
       ...[1, 2, 3, 4].map((node) => `${out}/node-${node}: for db${node}\n`),
-      ...[1, 2, 3].map((node) => `copy ${out}/node-${node}/mysql.pem to db${node} once more\n`),
+      ...[1, 2, 3].map((node) => `Copy ${out}/node-${node}/mysql.pem to db${node} again.\n`),
     ].join(''),
   );
   expect(config(4)).toMatchObject({ cluster: 'prod', join: { kind: 'voter' }, self: { host: 'db4' } });
