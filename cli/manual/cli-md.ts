@@ -33,7 +33,7 @@ const TOOL_FUNCTIONS: readonly string[] = [
   '| SetMySqlAdminInfo | `phxsql account admin set` changes the password of root. The cluster itself uses its own accounts |',
   "| SetMySqlReplicaInfo | `phxsql account replica set`. By default the password of binlog clients is derived from the cluster's secret, and `phxsql account replica show` prints it. The account exists only at the dump ports |",
   '| SetExportIP | `[[nodes]]` host and ports; the log stores those of a node that joins later |',
-  '| HeartBeat | the master's agent renews its lease; `phxsql watch` and `/metrics` show it |',
+  '| HeartBeat | the agent of the master renews its lease; `phxsql watch` and `/metrics` show it |',
   '| PhxEcho | `GET /live` |',
   '| SendBinLog | none: sync appends to the log by itself |',
 ];

@@ -75,6 +75,7 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   'lease.renew_ms': '500',
   'lease.takeover_ms': '3400',
   'proxy.workers': '2',
+  'proxy.ro_fallback': '"master"',
   'proxy.max_connections_per_address': '1000',
   'proxy.allow_from': '["10.0.0.0/8", "127.0.0.1"]',
   'proxy.proxy_protocol_from': '["10.0.0.0/8"]',

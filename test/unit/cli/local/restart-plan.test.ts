@@ -32,7 +32,7 @@ describe('a restart', () => {
     expect(restartRefusal(2, replies([2]))).toBeNull();
     expect(restartRefusal(2, replies([3]))).toMatch(/only 1 of 3 voters .*node 3 does not answer/);
     expect(restartRefusal(2, replies([], [1]))).toMatch(/node 1 does not vote: its store forgot/);
-    expect(restartRefusal(2, new Map())).toMatch(/no node tells/);
+    expect(restartRefusal(2, new Map())).toMatch(/no node answers/);
   });
   test('of a learner costs no vote', () => {
     expect(restartRefusal(4, replies([3]))).toBeNull();
@@ -47,7 +47,7 @@ describe('a restart', () => {
         ]),
       );
     expect(agreementRefusal(2, 'a', running(['a', 'a', 'a']))).toBeNull();
-    expect(agreementRefusal(2, 'b', running(['a', 'a', 'a']))).toMatch(/what nodes 1, 3 run with.*\[lease\]/);
+    expect(agreementRefusal(2, 'b', running(['a', 'a', 'a']))).toMatch(/\[lease\].*nodes 1, 3/);
     // It may go back to what the others have; who does not tell (an older version) or is down holds nobody up.
     expect(agreementRefusal(2, 'a', running(['a', 'b', 'a']))).toBeNull();
     expect(agreementRefusal(2, 'b', running(['', 'a', '']))).toBeNull();

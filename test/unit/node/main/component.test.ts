@@ -5,7 +5,7 @@ const COMPONENT = new URL('../../../../node/main/component.ts', import.meta.url)
 
 test.each([
   ['closes', 'async () => {}', 0, ''],
-  ['hangs while it closes', '() => new Promise(() => {})', 1, 'does not stop: ends at once'],
+  ['hangs while it closes', '() => new Promise(() => {})', 1, 'the shutdown takes too long, so this process exits now'],
 ])('a component that gets SIGTERM and %s ends', (_, close, status, said) => {
   const program = `import { onStop } from '${COMPONENT}';
     setInterval(() => {}, 1e6);

@@ -33,7 +33,7 @@ describe('a cluster that is to have chaos', () => {
   });
 
   it('is there', () => {
-    expect(() => testCluster({ dir })).toThrow(/holds secret but no cluster.json/);
+    expect(() => testCluster({ dir })).toThrow(/contains secret, but no cluster.json/);
   });
 });
 
