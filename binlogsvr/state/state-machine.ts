@@ -11,8 +11,8 @@ import { compareSeries, seriesOf } from '../election/mysql-series.ts';
 import { afterTransaction } from './disabled-events.ts';
 import { LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
 import { judgeMembership, unelectable } from './membership.ts';
-import { judgeSkip } from './skip.ts';
 import { judgeSettings } from './settings-rule.ts';
+import { judgeSkip } from './skip.ts';
 import {
   type Accepted,
   type Applied,
