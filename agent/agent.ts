@@ -183,6 +183,7 @@ class AgentRunner implements Agent {
     const copyBase = this.#recloner?.base ?? '';
     const { watch, clock } = this.#context;
     if (copyBase !== '') this.#reported.forget();
+    const settings = this.#options.settings?.();
     return composeReport(this.#context, {
       reason: this.#reason,
       gtidExecuted: this.#reported.report(watch.probe?.gtidExecuted, watch.unsynced, clock.now()),
@@ -197,7 +198,8 @@ class AgentRunner implements Agent {
       turns: this.#context.timeline.accounts,
       mysqlVersion: this.#recloner?.mysqlVersion ?? '',
       cloneBase: copyBase,
-      warnings: this.#aside.chores.warnings,
+      warnings: [...this.#aside.chores.warnings, ...(settings?.warnings ?? [])],
+      settings: settings?.report ?? null,
       applying: this.#aside.chores.applying,
       ddl: this.#aside.chores.ddl,
       applierError: this.#applierStop.error,

@@ -1,3 +1,4 @@
+import type { SettingsReport } from '../base/cluster-settings.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
 import type { LeaseTimes, NodeAddress, Security } from '../base/topology.ts';
 import type { AgentReport, AgentRole, BinlogsvrClient } from '../proto/binlogsvr-types.ts';
@@ -47,6 +48,8 @@ export type AgentOptions = Readonly<{
   batchApply?: boolean;
   /** Absent: a node whose data has to be replaced says so and waits. */
   reprovision?: RecloneOptions;
+  /** What the node has made of its settings. It goes into every report. */
+  settings?: () => Readonly<{ report: SettingsReport; warnings: readonly string[] }>;
 }>;
 
 /** What the outside may do with this node's mysqld; goes into every report. */

@@ -139,6 +139,8 @@ export const RULES = {
     'a former master that may have crashed while it rotated its binlog is cloned, and not sent the end of that file again',
   'dead-master-reports-less': 'the log is not purged by the last commits of an unsynced master whose mysqld has died',
   'service-accounts-are-repaired': "the master repairs the cluster's accounts after a write to the grant tables",
+  'bad-settings-roll-back':
+    'a mysqld that does not start with new settings is started with its last good ones before its data is doubted',
   'cut-no-less': 'the cut of a binlog leaves no transaction the log does not hold',
   'cut-no-more': 'the cut of a binlog takes no transaction the log holds',
   // Logins on the statement-aware port.

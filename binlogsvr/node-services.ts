@@ -272,6 +272,7 @@ export class NodeServices {
       lagMs: this.#lagMs(),
       members: this.replica.state.members.map(memberStatus),
       configVersion: this.replica.state.configVersion,
+      settings: this.replica.state.settings,
       turns: this.#turns,
       peers: this.replica.peers(),
       pid: this.#process.pid,

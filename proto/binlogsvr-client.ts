@@ -1,4 +1,5 @@
 import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, Metadata, ServiceError } from '@grpc/grpc-js';
+import type { SettingsChange } from '../base/cluster-settings.ts';
 import { PhxError } from '../base/errors.ts';
 import { Newest } from '../base/newest.ts';
 import type { Security } from '../base/topology.ts';
@@ -122,6 +123,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   skipTransactions(gtids: string, epoch: number, timeoutMs: number): Promise<Outcome> {
     return this.#call(this.#admin, 'skipTransactions', { gtids, epoch }, timeoutMs);
+  }
+
+  changeSettings(change: SettingsChange, timeoutMs: number): Promise<MemberOutcome> {
+    return this.#call(this.#admin, 'changeSettings', change, timeoutMs);
   }
 
   finalizeUpgrade(timeoutMs: number): Promise<MemberOutcome> {

@@ -1,4 +1,5 @@
 /** The messages of proto/binlogsvr.proto as TypeScript sees them (camelCase, defaults filled in), and the client's face. */
+import type { ClusterSettings, SettingsChange, SettingsReport } from '../base/cluster-settings.ts';
 import type { NodePorts } from '../base/topology.ts';
 
 export type Outcome = Readonly<{
@@ -154,6 +155,7 @@ export type AgentReport = Readonly<{
   applying?: Applying | null;
   /** Sessions on this replica have lately waited for GTIDs. Absent: no. */
   readersWait?: boolean;
+  settings?: SettingsReport | null;
   /** The DDL that this mysqld has been running for a while, as a replica's applier or for a client of the master. */
   ddl?: RunningDdl | null;
   /** The error that the applier has stopped at. It stays during retries, until the applier is past it. */
@@ -321,6 +323,8 @@ export type NodeStatus = Readonly<{
   wallMs?: number;
   /** Of what all nodes must agree on, as it runs with; hex. '' or absent: it does not tell. */
   configChecksum?: string;
+  /** Null or absent: the node's release has no cluster-wide settings. */
+  settings?: ClusterSettings | null;
   /** None without TLS. */
   certificates?: readonly CertificateStatus[];
   /** XA transactions that have been prepared for long, oldest first, and how many others are prepared, at least. Absent: none. */
@@ -390,6 +394,8 @@ export interface MembershipClient {
   switchover(to: number, timeoutMs: number): Promise<SwitchoverOutcome>;
   /** Accepted: `reason` names what was finalized. @throws PhxError TIMEOUT, UNAVAILABLE: unknown, ask again */
   finalizeUpgrade(timeoutMs: number): Promise<MemberOutcome>;
+  /** @throws PhxError TIMEOUT, UNAVAILABLE: the outcome is unknown, and the status tells */
+  changeSettings(change: SettingsChange, timeoutMs: number): Promise<MemberOutcome>;
   /** An answer that is not accepted changed nothing. @throws PhxError TIMEOUT, UNAVAILABLE: unknown, look at the status */
   changeMember(change: MemberChange, timeoutMs: number): Promise<MemberOutcome>;
 }

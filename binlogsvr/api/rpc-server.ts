@@ -10,6 +10,7 @@ import type {
   sendUnaryData,
 } from '@grpc/grpc-js';
 import { nodeId } from '../../base/brands.ts';
+import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { mysqldServerId } from '../../base/server-ids.ts';
 import type { Security } from '../../base/topology.ts';
@@ -223,6 +224,9 @@ export function registerRpc(
     }),
     skipTransactions: unary('administrators', ({ gtids, epoch }: { gtids: string; epoch: number }, ms) =>
       services.lease.skip(gtids, epoch, ms),
+    ),
+    changeSettings: unary('administrators', (change: SettingsChange, ms) =>
+      replica.membership.changeSettings(change, ms),
     ),
     finalizeUpgrade: unary('administrators', (_: object, ms) => services.finalizeUpgrade(ms)),
     switchover: unary('administrators', ({ to, timeoutMs }: { to: number; timeoutMs: number }) =>

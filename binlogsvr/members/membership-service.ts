@@ -1,4 +1,5 @@
 import { instanceId, type NodeId } from '../../base/brands.ts';
+import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MemberOutcome } from '../../proto/binlogsvr-types.ts';
 import { FallbackCampaign, type FallbackCampaignPort } from '../election/fallback-campaign.ts';
@@ -135,6 +136,12 @@ export class Membership {
       const { configVersion } = this.#p.state();
       return this.#p.submit({ kind: 'setMaintenance', node, on, configVersion }, deadline);
     });
+  }
+
+  changeSettings(change: SettingsChange, timeoutMs: number): Promise<MemberOutcome> {
+    return this.#one('changing the settings', timeoutMs, (deadline) =>
+      this.#p.submit({ ...change, kind: 'changeSettings' }, deadline),
+    );
   }
 
   /** @throws as the others */

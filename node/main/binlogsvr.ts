@@ -33,6 +33,7 @@ import { watchCertificates } from './certificate-watch.ts';
 import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './component.ts';
 import { LoneFounder } from './lone-bootstrap.ts';
 import { readLostVoters, writeLostVoters } from './lost-voters.ts';
+import { sendSettingsToSupervisor } from './settings-messages.ts';
 import { VerifyHolds } from './verify-holds.ts';
 
 /** Until the answer to a call is surely out. */
@@ -118,6 +119,7 @@ export async function runBinlogsvr(): Promise<void> {
     if (message.kind === 'pids') binlogsvr.setPids(JSON.stringify(message.pids));
   });
 
+  sendSettingsToSupervisor(binlogsvr.replica);
   watchCertificates(() => certificateStatus(security.tls, clock.wall()), clock, log);
 
   const { replica } = binlogsvr;
@@ -168,8 +170,13 @@ export async function runBinlogsvr(): Promise<void> {
         ownServerId: mysqldServerId(node),
         serverUuid: uuidOf(`${cluster} dump ${node}`),
         serverVersion: readMysqlInstall(config).version,
-        settings: Object.fromEntries(
-          Object.entries(config.mysqld).map(([name, value]) => [normaliseSettingName(name), String(value)]),
+        settings: live.part(({ mysqld, clusterWide }) =>
+          Object.fromEntries(
+            Object.entries({ ...mysqld, ...clusterWide.mysqld }).map(([name, value]) => [
+              normaliseSettingName(name),
+              String(value),
+            ]),
+          ),
         ),
         account: {
           ...account('replica'),

@@ -8,7 +8,7 @@ import { parsePassword } from '../../../base/secret-text.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readReplicaPassword, replicaPasswordFileOf } from '../../../node/config/replica-password.ts';
-import { readSecret } from '../../../node/config/secret-file.ts';
+import { readPasswords, readSecret } from '../../../node/config/secret-file.ts';
 import { writeAtomically } from '../../../node/files.ts';
 import { mysqlTls } from '../../../node/status/mysql-tls.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
@@ -36,14 +36,14 @@ const LOOK_MS = 3_000;
 export async function setAdmin(flags: AdminSetOptions): Promise<void> {
   const source = sourceOf(flags);
   const file = rootPasswordFileOf(flags);
-  const old = readSecret(file).trim();
+  const passwords = readPasswords(file);
   const next = flags.passwordFile === undefined ? newPassword() : given(flags.passwordFile);
   const { tls } = source.security;
   const collector = new StatusCollector(source, systemClock);
   const { nodes } = await collector.ask(LOOK_MS);
   await collector.close();
   const faults: string[] = [];
-  for (const { host, rw } of nodes) {
+  for (const { host, rw, old } of nodes.flatMap((node) => passwords.map((each) => ({ ...node, old: each })))) {
     let connection: Connection;
     try {
       connection = await createConnection({
@@ -93,8 +93,8 @@ const rootPasswordFileOf = (flags: Readonly<{ dir: string; config?: string }>): 
  * @throws PhxError CONFIG_INVALID
  */
 function given(file: string): string {
-  const text = (file === '-' ? readFileSync(0, 'utf8') : readSecret(file)).replace(/\r?\n$/, '');
-  if (text.length < PASSWORD_LENGTH_MIN || text.includes('\n')) {
+  const text = parsePassword(file === '-' ? readFileSync(0, 'utf8') : readSecret(file), file);
+  if (text.length < PASSWORD_LENGTH_MIN) {
     throw new PhxError(
       'CONFIG_INVALID',
       `read password ${file}: one line of at least ${PASSWORD_LENGTH_MIN} characters is wanted`,

@@ -96,7 +96,7 @@ describe('phxsql', () => {
     expect(status).toBe(1);
     expect(stderr.split('\n').map((line) => /(hooks|http)\.\w+: .*/.exec(line)?.[0])).toEqual([
       expect.stringContaining(`hooks.on_promote: ${at('hook')} cannot be executed: permission denied`),
-      expect.stringContaining(`hooks.on_demote: ${at('none')} cannot be executed: no such file or directory`),
+      expect.stringContaining(`hooks.on_demote: ${at('none')} cannot be executed: it does not exist`),
       `hooks.on_node_down: ${arena.dir} cannot be executed: it is not a file`,
       `http.token_file: The secret on line 1 of ${at('token')} has 5 characters, at least 32 needed.`,
       undefined,
@@ -137,7 +137,7 @@ describe('phxsql', () => {
     const { status, stderr } = phxsql('status', '--dir', join(arena.dir, 'none'));
     expect(status).toBe(1);
     expect(stderr).toBe(
-      `phxsql: find cluster: there is none in ${arena.dir}/none\nhint: phxsql cluster start makes one; --dir DIR names another place\n`,
+      `phxsql: Cannot find a cluster: there is none in ${arena.dir}/none\nhint: Create one with \`phxsql cluster start\`, or name its directory with --dir or its configuration with --config.\n`,
     );
   });
 
