@@ -3,6 +3,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { decodeText, filledLines, type NumberedLine, possiblePasswords } from '../../base/secret-text.ts';
 import type { Security } from '../../base/topology.ts';
+import { shellWord } from '../../base/wording.ts';
 
 /** A shorter secret could be guessed. `openssl rand -hex 32` prints 64 characters. */
 export const SECRET_LENGTH_MIN = 32;
@@ -30,7 +31,7 @@ function requirePrivate(path: string): void {
   }
   if ((mode & 0o077) !== 0) {
     throw new PhxError('CONFIG_INVALID', `${path} is secret, but its mode 0${mode.toString(8)} lets others read it.`, {
-      hint: `chmod 600 ${path}`,
+      hint: `chmod 600 ${shellWord(path)}`,
     });
   }
 }

@@ -6,6 +6,7 @@ import { PhxError } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { rpcAddress } from '../../../base/topology.ts';
+import { shellWord } from '../../../base/wording.ts';
 import { dropCacheWithoutLog, readCachedSettings } from '../../../node/config/cluster-wide.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import { checkMysqldSettings } from '../../../node/config/mysqld/check.ts';
@@ -135,7 +136,7 @@ function refuseAsRoot({ node, dataDir, file }: NodeConfig): void {
   const store = statSync(join(dataDir, 'store'), { throwIfNoEntry: false });
   if (process.getuid?.() !== 0 || store === undefined || store.uid === 0) return;
   throw new PhxError('CONFIG_INVALID', `Cannot start node ${node} as root: ${dataDir} belongs to user ${store.uid}.`, {
-    hint: `Use systemctl start phxsql@node, or run it as that user: setpriv --reuid ${store.uid} --clear-groups phxsql node --config ${file}`,
+    hint: `Use systemctl start phxsql@node, or run it as that user: setpriv --reuid ${store.uid} --clear-groups phxsql node --config ${shellWord(file)}`,
   });
 }
 
