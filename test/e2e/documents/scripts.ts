@@ -397,6 +397,7 @@ export const DEVELOPERS: readonly Step[] = [
     npm ci
     npm run check
     npm run manual
+    npm run proto
     npm run sim -- --seeds 1000
     npm run sim -- --seed 4711 --trace
     npm run sim -- --seed 4711 --shrink`),
