@@ -1,25 +1,28 @@
+// Detects a steady stream of appends, during which the leader may hold messages back to merge them.
+
 /** A stream is steady after this many appends without a pause. */
 export const STEADY_APPENDS = 8;
-/** After a message has waited in vain, this many appends have to pass before another one may wait. */
+/** After a message was held back for nothing, this many appends must pass before another one may be held. */
 export const MISS_COST = 200;
-/** The same when the stream stopped as soon as a message waited, which suggests that the client waits for a replica. */
+/** The cost if the stream stopped as soon as a message was held, which suggests that the client waits for a replica. */
 export const EARLY_MISS_COST = 2000;
-/** A long stream earns the right to a few misses in a row, and no more. */
+/** The cap on credit, so that even a long stream can afford only a few misses in a row. */
 const CREDIT_MAX = 5 * MISS_COST;
 
 /**
  * Decides whether appends follow each other so steadily that a message may wait for the next one.
  *
- * The times alone cannot tell. A client that waits for each of its writes on a replica also writes at short intervals, but it stops
- * when the news of its commit is held back. So every wait in vain is charged to an account that each append pays into, and messages
- * wait only while the account is not overdrawn. That keeps the share of delayed commits far below one percent for any workload.
+ * Timing alone cannot tell. A client that waits for each of its writes on a replica also writes at short intervals, but
+ * it stops when its commit message is held back. So each append earns one credit, each useless wait costs many, and
+ * messages are held only while the balance is not negative. That keeps the share of delayed commits far below one
+ * percent for any workload.
  */
 export class AppendRhythm {
   readonly pauseMs: number;
   #activeAt = Number.NEGATIVE_INFINITY;
   #run = 0;
   #credit = 0;
-  /** Appends since the stream became steady. */
+  /** The number of appends since the stream became steady. */
   #steadyFor = 0;
 
   /** Appends and their decisions that are closer together than `pauseMs` form a stream. */
@@ -47,13 +50,13 @@ export class AppendRhythm {
     this.#active(now);
   }
 
-  /** The news of a commit waited for an append that did not come. */
+  /** Records that a commit message was held back for an append that did not come. */
   newsWaitedInVain(): void {
     this.#credit -= this.#steadyFor <= 2 ? EARLY_MISS_COST : MISS_COST;
     this.#interrupt();
   }
 
-  /** A commit needed the vote of a follower whose accept had been held back. */
+  /** Records that a commit needed the vote of a follower whose accept had been held back. */
   voteWasLate(): void {
     this.#credit -= MISS_COST;
     this.#interrupt();

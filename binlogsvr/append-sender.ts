@@ -1,3 +1,5 @@
+// Batches the Paxos messages that the leader sends to its followers.
+
 import { type InstanceId, NO_INSTANCE, type NodeId } from '../base/brands.ts';
 import type { Clock } from '../base/ports.ts';
 import { AppendRhythm } from './append-rhythm.ts';
@@ -8,38 +10,38 @@ import { isAppend } from './state/value-codec.ts';
 type Accept = Extract<Message, { kind: 'accept' }>;
 type Commit = Extract<Message, { kind: 'commit' }>;
 
-/** A follower whose vote is not needed gets its accepts together, at least once in the time of this many pauses. */
+/** A follower whose vote is not needed gets its accepts in bundles, at intervals of at most this many `pauseMs`. */
 export const BUNDLE_PAUSES = 2;
-/** A bundle leaves earlier when it has this many entries or bytes. */
+/** A bundle is sent earlier when it reaches this many entries or bytes. */
 export const BUNDLE_ENTRIES_MAX = 32;
 export const BUNDLE_BYTES_MAX = 256 * 1024;
 
 type Follower = {
   readonly node: NodeId;
-  /** What waits to be sent. A later message of the same ballot is merged into it. */
+  /** The message that is waiting to be sent. A later message of the same ballot is merged into it. */
   held: Accept | Commit | null;
   /** When the first entry in `held` was proposed. */
   heldSince: number;
-  /** The highest instance that a commit for this follower has named, sent or not. */
+  /** The highest instance named by a commit message for this follower, whether or not that has been sent yet. */
   told: InstanceId;
-  /** The newest append whose accept was held back from it. */
+  /** The newest append whose accept was held back from this follower. */
   bundled: InstanceId;
-  /** Sessions on its MySQL wait for their writes to arrive. */
+  /** True if sessions on this follower's MySQL are waiting for their writes to arrive. */
   hasReaders: boolean;
 };
 
 /**
- * Sends the leader's accepts and commits in as few messages as it can without delaying anybody. It only delays and merges messages,
- * which Paxos allows of any network, so it has no part in safety.
+ * Sends the leader's accept and commit messages in as few messages as it can without delaying a client. It only delays
+ * and merges messages, which Paxos allows of any network, so safety does not depend on it.
  *
- * Outside a steady stream of appends (append-rhythm.ts), an accept leaves at once, and a commit at the end of the event loop's turn
- * unless an accept of that turn carries the same news. In a steady stream:
+ * Outside a steady stream of appends (append-rhythm.ts), an accept is sent at once. A commit is sent at the end of the
+ * event loop's turn, unless an accept in that turn carries the same information. In a steady stream:
  *
- * - The commit of an append waits for the next accept.
- * - An append goes at once only to the followers that completed the last majority. The others get it with the next bundle, for which
- *   all followers compete again.
+ * - The commit message of an append waits for the next accept.
+ * - An append is sent at once only to the followers that completed the last majority. The others get it with the next
+ *   bundle, and then all followers compete again to be the quickest.
  *
- * When the stream pauses, because the clients have stopped or a follower stalls, everything that waits is sent.
+ * When the stream pauses, because the clients have stopped or a follower stalls, all held messages are sent.
  */
 export class AppendSender {
   readonly #send: (to: NodeId, message: Accept | Commit) => void;
@@ -56,13 +58,13 @@ export class AppendSender {
   #stalled: InstanceId = NO_INSTANCE;
   /** The followers whose votes completed the last majority. */
   #quickest: readonly NodeId[] = [];
-  /** The newest value that is not an append. The news of such a value never waits. */
+  /** The newest value that is not an append. The commit message for such a value is never held back. */
   #urgent: InstanceId = NO_INSTANCE;
-  /** The followers whose messages leave at the end of this turn. */
+  /** The followers whose messages are sent at the end of this turn of the event loop. */
   readonly #due = new Set<Follower>();
   #cancelTimer: (() => void) | null = null;
 
-  /** `voters` tells how many voters there are, this node included. */
+  /** `voters` returns the number of voters, including this node. */
   constructor(
     send: (to: NodeId, message: Accept | Commit) => void,
     clock: Clock,
@@ -108,7 +110,7 @@ export class AppendSender {
     else this.#flushSoon(follower);
   }
 
-  /** A voter has answered an accept. */
+  /** Records that a voter has answered an accept. */
   voted(from: NodeId, instances: readonly InstanceId[]): void {
     const needed = this.#voters() >> 1;
     if (this.#votes.length >= needed || !instances.includes(this.#newest) || this.#votes.includes(from)) return;
@@ -118,19 +120,19 @@ export class AppendSender {
     if (wasHeldBack && this.#stalled === this.#newest) this.#rhythm.voteWasLate();
   }
 
-  /** While a follower has readers that wait for GTIDs, nothing for it is held back. */
+  /** While a follower has readers that wait for GTIDs, no message to it is held back. */
   setReaders(node: NodeId, hasReaders: boolean): void {
     this.#follower(node).hasReaders = hasReaders;
   }
 
-  /** Sends everything that waits. */
+  /** Sends all held messages. */
   flush(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
     for (const follower of this.#followers.values()) this.#flush(follower);
   }
 
-  /** Returns true if the entries are the newest append and nothing else. */
+  /** Records the entries. Returns true if they consist of the newest append and nothing else. */
   #note(entries: readonly Entry[]): boolean {
     for (const { instance, value } of entries) {
       if (!isAppend(value)) {
@@ -158,7 +160,7 @@ export class AppendSender {
     );
   }
 
-  /** Makes room for `next`: sends what waits, unless that is a commit which `next` repeats. */
+  /** Makes room for `next` by sending the held message, unless that is a commit which `next` makes redundant. */
   #flushAccept(follower: Follower, next: Accept | Commit): void {
     const { held } = follower;
     if (held?.kind === 'commit' && held.ballot === next.ballot && held.chosenUpTo <= next.chosenUpTo) return;
@@ -182,7 +184,10 @@ export class AppendSender {
     this.#due.add(follower);
   }
 
-  /** One timer serves many appends: it is not moved by each of them, but set again when it finds that the stream goes on. */
+  /**
+   * Watches for a pause in the stream. To save work, appends do not move the timer. It is set again when it fires and
+   * finds that the stream has continued.
+   */
   #watch(): void {
     this.#cancelTimer ??= this.#clock.after(Math.ceil(this.#rhythm.pausesAt - this.#clock.now()), () => {
       this.#cancelTimer = null;
@@ -208,7 +213,7 @@ export class AppendSender {
   }
 }
 
-/** Both are of one ballot, and the leader's `chosenUpTo` only grows within a ballot. */
+/** Merges two messages of the same ballot. Within a ballot the leader's `chosenUpTo` only grows. */
 function merge(held: Accept | Commit, next: Accept): Accept {
   if (held.kind === 'commit') return next;
   return {

@@ -1,3 +1,5 @@
+// Starts a binlogsvr: opens the store, connects to the peers and serves the gRPC API.
+
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Server } from '@grpc/grpc-js';
@@ -23,45 +25,51 @@ import type { PeerAddress } from './state/values.ts';
 import { SegmentLogStore } from './store/log-store.ts';
 import type { OpenReport } from './store/store-port.ts';
 
-/** Running calls get this long at the end. */
+/** How long running calls may take to finish during shutdown. */
 const CLOSE_MS = 500;
-/** With less free space the next segment file may not fit, so the store stays closed instead of failing again at once. */
+/** With less free space the next segment file may not fit, so the store stays closed rather than fail again at once. */
 const STORE_FREE_BYTES_MIN = 32 * 1024 * 1024;
 
 export type BinlogsvrOptions = Readonly<{
   cluster: string;
   self: NodeAddress;
-  /** The address it listens on. Default: its host. */
+  /** The address to listen on. The default is `self.host`. */
   listen?: string;
-  /** All nodes, self included. */
+  /** All nodes, including this one. */
   nodes: readonly NodeAddress[];
-  /** Holds the store. */
+  /** The directory that contains the store. */
   dataDir: string;
   security: Security;
   lease: LeaseTimes;
-  /** How much of the log is kept. Default: DEFAULT_PURGE. */
+  /** How much of the log is kept. The default is DEFAULT_PURGE. */
   purge?: PurgePolicy;
   clock: Clock;
   random: Random;
   log: Logger;
-  /** This node is no founder: it asks the nodes it knows to be taken in as a learner. */
+  /** True if this node does not bootstrap a cluster, but asks the nodes that it knows to add it as a learner. */
   join?: boolean;
-  /** Configured alone: so long members of a cluster it belongs to may call before it founds one. Absent: it does so at once. */
+  /**
+   * How long a node that is configured alone waits to be contacted by an existing cluster before it bootstraps its own.
+   * By default it does not wait.
+   */
   listenMs?: number;
-  /** Digest of what all nodes must agree on. */
+  /** A digest of the settings that all nodes must agree on. */
   configChecksum: Uint8Array;
   version?: string;
-  /** MySQL's version, '' without one. Default: nothing is told of it. */
+  /** MySQL's version, or '' on a node without MySQL. If it is absent, no versions are reported to peers. */
   mysqlVersion?: string;
-  /** The process before died by a fault of its own, perhaps because of its store. */
+  /** True if the previous process died of an error of its own, which its store may have caused. */
   suspectStore?: boolean;
-  /** A store whose disk is full, or fails, is waited for; every call says so meanwhile. Default: it is thrown. */
+  /**
+   * If true, startup waits while the store's disk is full or failing, and every call is answered with that reason. By
+   * default the error is thrown.
+   */
   waitForStore?: boolean;
-  /** Default: there are none. */
+  /** The operator tools that this node serves over RPC. By default there are none. */
   tools?: NodeTools;
-  /** Voters that are lost for ever (force-quorum.ts). Default: none. */
+  /** Voters that are permanently lost (force-quorum.ts). By default there are none. */
   lost?: readonly StoreName[];
-  /** The store failed: the process has to end non-zero. Default: it does. */
+  /** Called when the store has failed. The process must then exit with a non-zero status, which is the default. */
   onFatal?: (error: unknown) => void;
 }>;
 
@@ -69,13 +77,13 @@ export type Binlogsvr = Readonly<{
   replica: ReplicatedLog;
   agentReport: () => AgentReport | null;
   setSyncStatus: (status: SyncStatus) => void;
-  /** A NodePids (base/ipc.ts) as JSON. */
+  /** Takes a NodePids (base/ipc.ts) as JSON. */
   setPids: (json: string) => void;
   onReport: (listener: (report: AgentReport) => void) => () => void;
   view: () => View;
-  /** Of the least-lagged node that could take over from this master; null: there is none. */
+  /** Returns the lag of the least-lagged node that could take over from this master, or null if there is none. */
   candidateLagMs: () => number | null;
-  /** For the dump server. */
+  /** The dump server uses this and the next two members. */
   rowTotals: RowTotals;
   repairedTables: RepairedTables;
   waiting: () => Waiting;
@@ -85,9 +93,10 @@ export type Binlogsvr = Readonly<{
 }>;
 
 /**
- * One node's store of the replicated binlog: Paxos with its peers, the lease, and the calls of this node's agent and
- * proxies. Listens, and answers Status with the reason why it does not vote yet, without waiting for any peer.
- * @throws PhxError PORT_IN_USE, DIR_IN_USE, DIR_FOREIGN, STORE_FORMAT; STORE_IO, DISK_TOO_SMALL
+ * Starts this node's binlogsvr, which stores the replicated binlog, runs Paxos with its peers, keeps the lease, and
+ * serves the local agent and proxies. It starts listening without waiting for any peer. Until the node may vote, the
+ * Status call gives the reason.
+ * @throws PhxError PORT_IN_USE, DIR_IN_USE, DIR_FOREIGN, STORE_FORMAT, STORE_IO, DISK_TOO_SMALL
  */
 export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogsvr> {
   const { cluster, self, nodes, security, clock, random, log, lease } = options;
@@ -166,7 +175,10 @@ function addressOf({ host, rpc, rw, ro, dump, mysql, http }: NodeAddress): PeerA
   return { host, rpc, ports: { rw, ro, dump, mysql, http } };
 }
 
-/** Opens the store; one that forgot is set aside and a new acceptor begun, which learns until the log replaces the old one. */
+/**
+ * Opens the store. A store that has lost votes is set aside and replaced with an empty one. The new acceptor only
+ * learns until a membership change in the log puts it in the old one's place.
+ */
 async function openStore(
   options: BinlogsvrOptions,
   onMigration?: (progress: string) => Promise<void>,
@@ -214,7 +226,8 @@ function shutDown(server: Server): Promise<void> {
   return new Promise((resolve) => {
     const force = setTimeout(() => {
       server.forceShutdown();
-      // That ends no handshake, and without channelz no session either: tryShutdown may wait for a client for ever.
+      // forceShutdown ends no handshake, and without channelz no session either. tryShutdown may therefore wait for a
+      // client forever, so its callback is not awaited.
       resolve();
     }, CLOSE_MS);
     server.tryShutdown(() => {

@@ -1,7 +1,7 @@
 import type { MonoMs } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
 
-/** Waits under way at once; beyond it a wait is refused. */
+/** The most waits that may be pending at once. Further waits are refused. */
 export const CONDITIONS_MAX = 1024;
 
 type Waiting = Readonly<{
@@ -11,12 +11,15 @@ type Waiting = Readonly<{
   fail: (error: PhxError) => void;
 }>;
 
-/** Waits for something to become true of an object that pokes after every change and at least every tick. */
+/** Lets callers wait until a condition holds. The owner calls poke() after every change, and at least every tick. */
 export class Conditions {
   readonly #waiting = new Set<Waiting>();
   #closed = false;
 
-  /** True once `holds`, false at the deadline. Rejects with CANCELLED when `signal` fires, UNAVAILABLE on close. */
+  /**
+   * Resolves to true once `holds` returns true, or to false at the deadline. Rejects with CANCELLED when `signal`
+   * fires, and with UNAVAILABLE on close.
+   */
   wait(holds: () => boolean, deadline: number, signal?: AbortSignal): Promise<boolean> {
     if (this.#closed) return Promise.reject(new PhxError('UNAVAILABLE', 'wait: the replica is closing'));
     if (signal?.aborted) return Promise.reject(new PhxError('CANCELLED', 'wait cancelled'));

@@ -2,7 +2,7 @@ import type { NodeId } from '../base/brands.ts';
 import type { Progress, SuccessorAsk, SuccessorSays } from './peers/peer-transport.ts';
 import type { Applied, ReplicatedState } from './state/state-types.ts';
 
-/** Who wants to hear of a replica: each on*() returns the way to hear no more. */
+/** The listeners for events of the replicated log. Each on*() method returns a function that unsubscribes. */
 export class LogListeners {
   readonly #applied = new Set<(applied: Applied, state: ReplicatedState) => void>();
   readonly #installed = new Set<(state: ReplicatedState) => void>();
@@ -16,17 +16,17 @@ export class LogListeners {
     return added(this.#applied, listener);
   }
 
-  /** Called when a snapshot took the place of values that are never applied here. */
+  /** Called when a snapshot has been installed. The values that it covers are never applied on this node. */
   onInstalled(listener: (state: ReplicatedState) => void): () => void {
     return added(this.#installed, listener);
   }
 
-  /** Something a view shows may have changed. An append alone does not call it: onApplied() tells of those. */
+  /** Called when something that a view shows may have changed. Appends are reported only through onApplied(). */
   onChange(listener: () => void): () => void {
     return added(this.#change, listener);
   }
 
-  /** What peers say of a planned hand-over. */
+  /** Called for each message from a peer about a switchover. */
   onSuccession(listener: (from: NodeId, message: SuccessorAsk | SuccessorSays) => void): () => void {
     return added(this.#succession, listener);
   }
@@ -35,7 +35,7 @@ export class LogListeners {
     for (const listener of this.#succession) listener(from, message);
   }
 
-  /** What a peer says of how far its MySQL is. */
+  /** Called when a peer reports how much of the log its MySQL has executed. */
   onProgress(listener: (from: NodeId, message: Progress) => void): () => void {
     return added(this.#progress, listener);
   }

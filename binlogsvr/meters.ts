@@ -1,11 +1,11 @@
 import { Histogram, SECONDS } from '../base/histogram.ts';
 import type { Applied } from './state/state-types.ts';
 
-/** What this node's replica has done since its process began, for whoever asks: plain counts, kept on the way of every commit. */
+/** Metrics of the replicated log, counted since the process started. They are cheap, as every commit updates them. */
 export class LogMeters {
-  /** From proposing a value here until it is applied here. */
+  /** The time from proposing a value on this node until it is applied here. */
   readonly proposed = new Histogram(SECONDS);
-  /** One synced write of the store, whatever it carries. */
+  /** The duration of one write of the store, including its fsync. */
   readonly written = new Histogram(SECONDS);
   writtenBytes = 0;
   instances = 0;
@@ -15,7 +15,7 @@ export class LogMeters {
   #waiting: () => number = () => 0;
   #placed: () => number = () => 0;
 
-  /** Values that wait for a slot, and that have one and are not applied yet. */
+  /** Sets the functions that count the values waiting for a slot, and those that have one but are not applied yet. */
   watch(waiting: () => number, placed: () => number): void {
     this.#waiting = waiting;
     this.#placed = placed;

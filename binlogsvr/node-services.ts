@@ -1,3 +1,5 @@
+// The services of one binlogsvr, independent of the network transport.
+
 import { nodeId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
@@ -41,29 +43,29 @@ import { memberStatus } from './state/membership.ts';
 import type { ReplicatedState } from './state/state-types.ts';
 import { type StoreName, sameStore } from './state/store-name.ts';
 
-/** A replica that is further behind serves its readers best by catching up, and batches do that fastest. */
+/** A replica that lags more than this serves its readers best by catching up, which is fastest with batches. */
 const READERS_LAG_MS_MAX = 700;
 
 type Metered = ReplicatedLogOptions & Readonly<{ meters: LogMeters }>;
 
-/** What the process around it knows for status. */
+/** Facts about the enclosing process, for the status. */
 export type ProcessFacts = Readonly<{
   pid: number;
   version: string;
-  /** Hex. */
+  /** The checksum in hexadecimal. */
   configChecksum?: string;
   certificates?: () => readonly CertificateStatus[];
 }>;
 
 /**
- * Everything one binlogsvr answers, without the wire: the replica, the lease, how far the local MySQL is, the view made of
- * all that. The gRPC shell (binlogsvr.ts) and the simulator put their own transport, store and calls around it.
+ * Combines the replicated log, the lease and the progress of the local MySQL, and builds the node's view from them. The
+ * gRPC server (binlogsvr.ts) and the simulator each supply their own transport and store, and call into this class.
  */
 export class NodeServices {
   readonly replica: ReplicatedLog;
   readonly lease: LeaseService;
   readonly feed: ViewFeed;
-  /** The dump server counts into it what it sends to mysqld. */
+  /** The dump server counts here the rows that it sends to mysqld. */
   readonly rowTotals = new RowTotals();
   readonly repairedTables = new RepairedTables();
   readonly meters: LogMeters;
@@ -210,7 +212,7 @@ export class NodeServices {
     });
   }
 
-  /** Why those voters may not be counted as lost for ever, '' if they may. */
+  /** Returns the reason why these voters may not be declared permanently lost, or '' if they may. */
   forceRefusal(lost: readonly StoreName[], configVersion: number): string {
     const { replica } = this;
     const { node, storeId } = replica.hello();
@@ -219,17 +221,17 @@ export class NodeServices {
     return forceRefusal(lost, { self: { node, storeId }, ...facts });
   }
 
-  /** @throws PhxError TIMEOUT, UNAVAILABLE: unknown what became of it */
+  /** @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown */
   finalizeUpgrade(timeoutMs: number): Promise<MemberOutcome> {
     return this.replica.membership.finalizeUpgrade(this.#runs, timeoutMs);
   }
 
-  /** @throws PhxError TIMEOUT: unknown what became of it, the status tells */
+  /** @throws PhxError TIMEOUT if the outcome is unknown. The status then shows what happened. */
   switchover(to: number, timeoutMs: number): Promise<SwitchoverOutcome> {
     return this.#handOver.switchover(to, timeoutMs);
   }
 
-  /** As LeaseService.transfer, once `to` has executed all there is. */
+  /** Waits until the node `to` has executed the whole log, and then calls LeaseService.transfer. */
   async transfer(epoch: number, to: number, timeoutMs: number): Promise<Outcome> {
     const until = this.#clock.now() + timeoutMs;
     let executedUpTo: number;
@@ -241,7 +243,7 @@ export class NodeServices {
     return this.lease.transfer(epoch, to, executedUpTo, until - this.#clock.now());
   }
 
-  /** @throws PhxError MEMBER_REFUSED on a change there is none of; TIMEOUT, UNAVAILABLE: unknown what became of it */
+  /** @throws PhxError MEMBER_REFUSED for an unknown kind of change; TIMEOUT or UNAVAILABLE if the outcome is unknown */
   changeMember(change: MemberChange, timeoutMs: number): Promise<MemberOutcome> {
     const { membership } = this.replica;
     const node = nodeId(change.node);
@@ -310,9 +312,9 @@ export class NodeServices {
     return this.view();
   }
 
-  /** The agent says how its node is. @throws PhxError GTID_INVALID */
+  /** Takes the agent's report of the node's state. @throws PhxError GTID_INVALID */
   report({ turns, ...report }: AgentReport): View {
-    // A report that cannot be read must not look like an idle slave.
+    // The GTID set is parsed first, so that an unreadable report is rejected and does not look like an idle replica.
     const executed = this.#executedIn(report);
     this.#report = { report, atMs: this.#clock.now() };
     this.#turns = turns ?? [];
@@ -328,12 +330,12 @@ export class NodeServices {
     return this.view();
   }
 
-  /** Parsed again only when it has changed. */
+  /** Returns the report's executed GTID set, which is parsed again only when it has changed. */
   #executedIn({ gtidExecuted }: AgentReport): GtidSet {
     return gtidExecuted === this.#report?.report.gtidExecuted ? this.#executed : GtidSet.parse(gtidExecuted);
   }
 
-  /** How far mysqld is in the log. */
+  /** Updates the log position up to which mysqld has executed. */
   #trackExecuted(report: AgentReport, executed: GtidSet): void {
     const sure = sureToHave(report, executed);
     if (sure !== null) this.#tracker.executed(sure, this.#clock.now());
@@ -341,22 +343,28 @@ export class NodeServices {
     if (sure !== null && !this.#tracker.isPlaced) void this.#place(sure);
   }
 
-  /** What this node's mysqld, or the copy that becomes its data, still needs of the log is not purged. */
+  /**
+   * Prevents the purge of log entries that this node's mysqld, or the clone that will replace its data, still needs.
+   */
   #keepWhatIsNeeded({ cloneBase }: AgentReport): void {
     const lasting = this.#tracker.lastingIndex;
-    // Told too low it would look like a need for what was purged, by a node that has to be left behind.
+    // An unknown position is not reported. One that is too low would make this node seem to need purged entries, so
+    // that it would have to be left behind.
     if (lasting !== null) this.replica.keeping.purger.executed(lasting);
     this.#cloneHold.report(cloneBase ?? '', this.#tracker.executedIndex, this.replica.state.appliedIndex);
   }
 
-  /** How long mysqld still needs until it has executed everything. */
+  /** Estimates how long mysqld needs to execute the rest of the log. */
   #estimateCatchUp({ applying = null }: AgentReport): void {
     const total = applying === null ? null : this.rowTotals.of(applying.gtid);
     const large = this.#candidates.hasLargeBeyond(this.#tracker.executedIndex);
     this.#catchUpMs = this.#catchUp.look(applying, total, this.#lagMs(), large);
   }
 
-  /** After a start: how much of the log that was there has mysqld executed? Asked again with the next report if it is not known then. */
+  /**
+   * Finds out after a restart how much of the existing log mysqld has executed. If that cannot be determined yet, the
+   * next report tries again.
+   */
   async #place(executed: GtidSet): Promise<void> {
     if (this.#placing) return;
     this.#placing = true;
@@ -380,19 +388,20 @@ export class NodeServices {
   }
 
   setSyncStatus(status: SyncStatus): void {
-    // The report that follows each append changes only counts, which travel with the view that the append has made due.
+    // The status that follows each append changes only counters. They are sent with the view that the append has
+    // already scheduled.
     const isCount = this.#sync !== null && status.appends !== this.#sync.appends && status.state === this.#sync.state;
     this.#sync = status;
     if (isCount) this.feed.progressed();
     else this.feed.touch();
   }
 
-  /** A NodePids (base/ipc.ts) as JSON. */
+  /** Takes a NodePids (base/ipc.ts) as JSON. */
   setPids(json: string): void {
     this.#pidsJson = json;
   }
 
-  /** Stops and saves the applied state. Transport and store remain the caller's to close. */
+  /** Stops the services and saves the applied state. The caller must close the transport and the store. */
   async close(): Promise<void> {
     this.feed.close();
     this.#succession.close();
@@ -408,7 +417,7 @@ export class NodeServices {
     return (this.#report?.report.cloneBase ?? '') !== '';
   }
 
-  /** A master executes before the log's answer is even back. */
+  /** A master has no lag, because it executes each transaction before the log has it. */
   #lagMs(): number {
     return this.#report?.report.role === 'master' ? 0 : this.#tracker.lagMs(this.#clock.now());
   }

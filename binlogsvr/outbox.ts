@@ -6,11 +6,12 @@ import type { PeerTransport } from './peers/peer-transport.ts';
 import type { LogStore } from './store/store-port.ts';
 
 /**
- * Sends what the core says, with the replica's own word where there is one. Accepts and commits go through AppendSender,
- * which decides when they leave.
+ * Sends the messages of the Paxos core, and adds the fields that the core does not know, such as the lease's age.
+ * Accepts and commits go through AppendSender, which decides when they are sent.
  *
- * A promise says what its sender knows to be chosen. Who is told so counts on it for as long as the sender's store lasts, where
- * it is a change of the voters (Proposer.onPromise): so the promise waits until every change applied here is on disk.
+ * A promise states what its sender knows to be chosen. If that includes a change of the voters, the receiver relies on
+ * it for as long as the sender's store exists (Proposer.onPromise). A promise therefore waits until every such change
+ * that was applied here is on disk.
  */
 export class Outbox {
   readonly #transport: PeerTransport;

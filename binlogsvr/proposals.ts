@@ -1,3 +1,5 @@
+// Queues this node's proposals and tracks each one until its outcome is known.
+
 import type { InstanceId, MonoMs } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
 import type { LogMeters } from './meters.ts';
@@ -5,9 +7,9 @@ import type { Applied } from './state/state-types.ts';
 
 export type Lane = 'lease' | 'data';
 
-/** Values waiting for a free slot, per lane; beyond it a proposal is refused at once. */
+/** The most values per lane that may wait for a free slot. Further proposals are refused at once. */
 export const PROPOSE_WAITERS_MAX = 1024;
-/** Bytes of values waiting for a free slot. */
+/** The most bytes that may wait for a free slot. */
 export const PROPOSE_WAITING_BYTES_MAX = 64 * 1024 * 1024;
 
 type Proposal = {
@@ -18,18 +20,19 @@ type Proposal = {
   readonly reject: (error: PhxError) => void;
 };
 
-/** What the book asks of the replica. */
+/** What Proposals needs from the replicated log. */
 export type ProposeIn = Readonly<{
-  /** Hands the value to the core: its slot, or null if there is none now. */
+  /** Passes the value to the Paxos core. Returns its slot, or null if no slot is free now. */
   propose: (bytes: Uint8Array, lane: Lane) => InstanceId | null;
-  /** Leading, or on the way there: worth waiting for a slot. */
+  /** Returns true if this node is leading or campaigning, so that waiting for a slot makes sense. */
   mayWait: () => boolean;
   meters?: LogMeters | undefined;
 }>;
 
 /**
- * The values this process has proposed and whose fate it awaits. A value is in exactly one of two places:
- * queued (not proposed: may be refused for good) or placed in a slot (only applying that slot tells its fate).
+ * The values that this process has submitted and whose outcome it awaits. Each value is either queued or placed. A
+ * queued value has not been proposed, so it can still be refused with certainty. A placed value has a slot, and its
+ * outcome is known only when that slot is applied.
  */
 export class Proposals {
   readonly #in: ProposeIn;
@@ -55,7 +58,7 @@ export class Proposals {
     return new Promise((resolve, reject) => {
       const proposal = { bytes, deadline, since, resolve, reject };
       const queue = this.#queues[lane];
-      // Order within a lane is the caller's order: nobody overtakes those who wait.
+      // A lane keeps the caller's order, so a new value never overtakes a queued one.
       if (!this.#held && queue.length === 0 && this.#place(proposal, lane)) return;
       if (!this.#in.mayWait()) {
         reject(new PhxError('NOT_LEADER', 'propose: this node is not the proposer'));
@@ -71,7 +74,7 @@ export class Proposals {
     });
   }
 
-  /** At once and past the hold, or not at all. */
+  /** Proposes the value at once, even during a hold, or rejects. The value is never queued. */
   submitAlone(bytes: Uint8Array, deadline: number): Promise<Applied> {
     return new Promise((resolve, reject) => {
       if (this.#place({ bytes, deadline, since: deadline, resolve, reject }, 'lease')) return;
@@ -79,7 +82,7 @@ export class Proposals {
     });
   }
 
-  /** A slot may have become free, or leadership changed. */
+  /** Proposes queued values. Called when a slot may have become free or the leadership has changed. */
   pump(): void {
     for (const lane of ['lease', 'data'] as const) {
       const queue = this.#queues[lane];
@@ -97,13 +100,13 @@ export class Proposals {
     }
   }
 
-  /** While held, nothing new is proposed through the book (a membership change wants an empty pipeline). */
+  /** During a hold, submit() only queues values. A membership change uses this to empty the pipeline. */
   hold(held: boolean): void {
     this.#held = held;
     if (!held) this.pump();
   }
 
-  /** The slot was applied with these bytes. */
+  /** Settles the proposal in a slot that has been applied with `bytes`. */
   applied(bytes: Uint8Array, applied: Applied, now = 0): void {
     const proposal = this.#placed.get(applied.instance);
     if (proposal === undefined) return;
@@ -114,7 +117,7 @@ export class Proposals {
     } else proposal.reject(new PhxError('NOT_LEADER', `propose: instance ${applied.instance} took another value`));
   }
 
-  /** A snapshot took the place of everything up to there: what became of a value in it nobody tells any more. */
+  /** Rejects the proposals up to `upTo`, which a snapshot has covered. Their outcome can no longer be determined. */
   skipped(upTo: InstanceId): void {
     for (const [instance, proposal] of this.#placed) {
       if (instance > upTo) continue;
@@ -126,7 +129,7 @@ export class Proposals {
   expire(now: MonoMs): void {
     for (const lane of ['lease', 'data'] as const) {
       const queue = this.#queues[lane];
-      // Only from the front: a value must not be dropped from between two that wait.
+      // Values expire only from the front, because none may be dropped from between two others that are waiting.
       let late = 0;
       while (late < queue.length && (queue[late] as Proposal).deadline <= now) late += 1;
       if (late > 0) this.#refuse(queue.splice(0, late), new PhxError('BUSY', 'propose: no free slot in time'));

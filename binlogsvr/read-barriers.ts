@@ -1,3 +1,5 @@
+// Read barriers, which wait until everything that was chosen anywhere is applied on this node.
+
 import type { MonoMs, NodeId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
@@ -9,8 +11,8 @@ import type { ReplicatedState } from './state/state-types.ts';
 const ASK_AGAIN_MS = 200;
 
 /**
- * One barrier's question: how far has each of a majority accepted? Whatever was chosen before the question was accepted
- * by one of them, so everything up to the highest answer has to be applied before the barrier is passed.
+ * Asks a majority of the voters for the highest instance that each has accepted. Any value that was chosen before the
+ * query was accepted by at least one of them. The barrier therefore passes once the highest answer has been applied.
  */
 export class QuorumQuery {
   readonly id: number;
@@ -24,12 +26,12 @@ export class QuorumQuery {
     this.#askedAt = now;
   }
 
-  /** Only answers of bound acceptors may be handed in. */
+  /** Records an answer. The caller must pass only answers from the store that the membership names for that voter. */
   answer(from: NodeId, highestAccepted: number): void {
     if (this.#voters.includes(from) && !this.#answers.has(from)) this.#answers.set(from, highestAccepted);
   }
 
-  /** The highest answer, once a majority has answered. */
+  /** The highest answer, or null until a majority has answered. */
   get reached(): number | null {
     if (this.#answers.size * 2 <= this.#voters.length) return null;
     return Math.max(...this.#answers.values());
@@ -46,31 +48,31 @@ export class QuorumQuery {
   }
 }
 
-/** Barriers under way at once; beyond it one is refused. */
+/** The most barriers that may be pending at once. Further barriers are refused. */
 export const BARRIERS_MAX = 64;
-/** A barrier that waits this long for the log lets this node finish what no proposer finishes. */
+/** After a barrier has waited this long for the log, this node tries to lead and finish the open instances itself. */
 const PATIENCE_MS = 300;
 
 export type BarrierPort = Readonly<{
   self: NodeId;
   clock: Clock;
   conditions: Conditions;
-  /** `settled`: `nodes` are the voters by all that is applied. */
+  /** `settled` is true when `nodes` reflects every applied change of the voters. */
   voting: Readonly<{ nodes: readonly NodeId[]; settled: boolean }>;
-  /** What this node itself answers; null if it may not vote. */
+  /** Returns this node's own answer, or null if it may not vote. */
   ownAnswer: () => number | null;
   ask: (node: NodeId, id: number) => void;
   state: () => ReplicatedState;
   lead: (timeoutMs: number) => Promise<void>;
 }>;
 
-/** Quorum barriers: wait until everything chosen anywhere before the call is applied here, without disturbing a leader. */
+/** Waits until everything chosen anywhere before the call is applied here, without disturbing a working leader. */
 export class ReadBarriers {
   readonly #p: BarrierPort;
   readonly #queries = new Map<number, QuorumQuery>();
   #id: number;
 
-  /** Ids begin at random, so that an answer to an earlier life's question fits none. */
+  /** `firstId` is random, so that a late answer to a query of an earlier process matches no query of this one. */
   constructor(port: BarrierPort, firstId: number) {
     this.#p = port;
     this.#id = firstId;
@@ -84,7 +86,7 @@ export class ReadBarriers {
       if (!(await conditions.wait(() => voting.settled, deadline))) {
         throw new PhxError('TIMEOUT', `barrier: a change of the voters is not on disk within ${timeoutMs} ms`);
       }
-      // Nothing is awaited from here until #target has read the voters: they are those of `since`.
+      // Nothing is awaited between here and where #target reads the voters, so they are the voters as of `since`.
       since = state().membersSince;
       await this.#reach(await this.#target(deadline, timeoutMs), deadline, timeoutMs);
       if (!ruleHolds('barrier-asks-present-voters')) return;
@@ -95,14 +97,14 @@ export class ReadBarriers {
     const { clock, conditions, state } = this.#p;
     const reached = (): boolean => state().appliedIndex >= target;
     if (await conditions.wait(reached, Math.min(deadline, clock.now() + PATIENCE_MS))) return;
-    // Perhaps only a minority accepted it and its proposer is gone: a new proposer settles it.
-    this.#p.lead(deadline - clock.now()).catch(() => {}); // if it cannot, another one may
+    // Perhaps only a minority accepted the instance and its proposer is gone. A new proposer will settle it.
+    this.#p.lead(deadline - clock.now()).catch(() => {}); // If this node cannot lead, another one may.
     if (!(await conditions.wait(reached, deadline))) {
       throw new PhxError('TIMEOUT', `barrier: instance ${target} not applied within ${timeoutMs} ms`);
     }
   }
 
-  /** Only answers of bound acceptors may be handed in. */
+  /** Records an answer. The caller must pass only answers from the store that the membership names for that voter. */
   answer(id: number, from: NodeId, highestAccepted: number): void {
     this.#queries.get(id)?.answer(from, highestAccepted);
   }

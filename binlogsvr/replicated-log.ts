@@ -1,3 +1,5 @@
+// This node's part of the replicated log. It connects the Paxos core to the store, the peers and the state machine.
+
 import type { InstanceId, NodeId } from '../base/brands.ts';
 import { reasonOf } from '../base/errors.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
@@ -36,11 +38,11 @@ import type { LogStore, OpenReport } from './store/store-port.ts';
 import { StoreWriter, type WriteStart } from './store/store-writer.ts';
 import { DEFAULT_PACE } from './upkeep-pace.ts';
 
-/** What a Replica stands on. */
+/** The settings and dependencies of a ReplicatedLog. */
 export type ReplicatedLogOptions = RetentionOptions &
   Readonly<{
     self: NodeId;
-    /** All configured nodes, self included. */
+    /** All configured nodes, including this one. */
     nodes: readonly NodeId[];
     store: LogStore;
     report: OpenReport;
@@ -49,23 +51,26 @@ export type ReplicatedLogOptions = RetentionOptions &
     random: Random;
     log: Logger;
     lease: LeaseTimes;
-    /** Where peers dial founders, for the log's first value. */
+    /** The peer addresses of the nodes that bootstrap the cluster. They go into the log's first value. */
     addresses?: ReadonlyMap<NodeId, PeerAddress>;
-    /** Where peers dial this node: it joins a cluster there is. */
+    /** This node's peer address. It is set only if the node joins an existing cluster. */
     join?: PeerAddress;
-    /** Configured alone: so long members of a cluster it belongs to may call before it founds one. Absent: it does so at once. */
+    /**
+     * How long a node that is configured alone waits to be contacted by an existing cluster before it bootstraps its
+     * own. By default it does not wait.
+     */
     listenMs?: number;
-    /** Told to peers. */
+    /** The software versions that this node reports to its peers. */
     runs?: Software;
-    /** Voters that are lost for ever, by word of an operator (force-quorum.ts): their votes are not waited for. Default: none. */
+    /** Voters that an operator has declared permanently lost (force-quorum.ts). Their votes are not waited for. */
     lost?: readonly StoreName[];
-    /** Counts along. */
+    /** Receives the metrics. */
     meters?: LogMeters;
-    /** The store failed: the process has to end (an acceptor that cannot remember must not answer). */
+    /** Called when the store has failed. The process must exit: an acceptor that cannot store votes must not answer. */
     onFatal: (error: unknown) => void;
   }>;
 
-/** Does work piece by piece in the order it came; what is handed in meanwhile comes after it, not within. */
+/** Processes items in arrival order. An item that is added during processing runs afterwards, never reentrantly. */
 class InOrder<T> {
   readonly #waiting: T[] = [];
   readonly #work: (item: T) => void;
@@ -87,13 +92,15 @@ class InOrder<T> {
   }
 }
 
-const TICK_MS = 50; // half as often while nothing is proposed here and the lease runs for long enough
+// The tick interval. It is doubled while this node has no proposal in flight and the lease has enough time left.
+const TICK_MS = 50;
 
 const holdsAppend = ({ value }: Chosen): boolean => isAppend(value);
 
 /**
- * A commit waits longest for a follower's write. So the leader sends an append before it begins its own write, and a follower begins
- * to write before it applies what the same accept has told it to be chosen.
+ * Decides when the store's write starts. A follower's write is the slowest step of a commit. So the leader sends an
+ * append before it starts its own write, and a follower starts writing before it applies the values that the same
+ * accept reported as chosen.
  */
 function writeStartOf(input: Input, { chosen }: Effects): WriteStart {
   if (input.kind === 'propose' && isAppend(input.value)) return 'after sending';
@@ -101,7 +108,7 @@ function writeStartOf(input: Input, { chosen }: Effects): WriteStart {
 }
 
 /**
- * One node of the replicated log: the only performer of what the pure core (paxos/node.ts) and the state machine decide.
+ * One node of the replicated log. Only this class carries out what the pure Paxos core and the state machine decide.
  *
  *   peers, proposals, ticks ──► core.step ──► sendNow ────────────────────────────────────► peers
  *                                ▲     │ └──► persist ──► StoreWriter ──► sendAfterPersist ──► peers
@@ -112,7 +119,7 @@ function writeStartOf(input: Input, { chosen }: Effects): WriteStart {
 export class ReplicatedLog implements LogSource, PeerHandler {
   readonly #o: ReplicatedLogOptions;
   readonly self: Member;
-  /** Changes of who belongs to the cluster. */
+  /** Handles changes of the cluster's membership. */
   readonly membership: Membership;
   readonly #core: PaxosNode;
   readonly #voting: Voting;
@@ -133,7 +140,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   readonly events = new LogListeners();
   readonly sampleWhile: LogSource['sampleWhile'] = (holds) => this.#applied.sampleWhile(holds, this.#state);
   readonly onApplied: LogListeners['onApplied'] = (listener) => this.events.onApplied(listener);
-  /** A listener may make the core step again: applying stays in order. */
+  /** A listener may make the core step again. This queue keeps the values in order even then. */
   readonly #applying = new InOrder<Chosen>((chosen) => this.#apply(chosen));
   #state: ReplicatedState;
   #stopped = false;
@@ -237,7 +244,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       inFlight: () => this.#core.inFlight,
       storeOf: (node) => this.#peers.storeOf(node),
       peerChosen: (node) => this.#peers.chosenUpTo(node),
-      // Id 0 is no barrier's: only how far the peer is is wanted.
+      // No barrier uses id 0. This query only asks how much of the log the peer has.
       ask: (node) => transport.send(node, { kind: 'query', id: 0 }),
       hold: (held) => this.#proposals.hold(held),
       proposeNow: (value) => this.#proposeNow(encodeValue(value), 'lease'),
@@ -245,7 +252,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     });
   }
 
-  /** Ready at once: it waits for no peer. Until a majority is met it only answers. */
+  /** Opens the log without waiting for any peer. Until it is connected to a majority, it only answers requests. */
   static async open(options: ReplicatedLogOptions): Promise<ReplicatedLog> {
     const { store, report } = options;
     const state = await newestState(store, report);
@@ -263,7 +270,10 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     return this.#state;
   }
 
-  /** This process among all that ever ran this node, at random: for what only this process may count upon. */
+  /**
+   * A random number that tells this process from all others that ever ran this node. It tags state that only this
+   * process may rely on.
+   */
   get incarnation(): number {
     return this.floors.incarnation;
   }
@@ -272,7 +282,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     return this.#core.chosenUpTo;
   }
 
-  /** This node is the distinguished proposer, and everything chosen before is applied here. */
+  /** True if this node is the Paxos leader and has applied everything that was chosen before it began to lead. */
   get leading(): boolean {
     return this.#core.leading;
   }
@@ -289,17 +299,17 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     return this.#voting.founders;
   }
 
-  /** Enough bound acceptors are connected, this node's own included, for something to be chosen. */
+  /** True if enough voters, counting this node, are connected with their registered stores for a value to be chosen. */
   get quorum(): boolean {
     return this.#voting.isQuorum((node) => this.#peers.storeOf(node));
   }
 
-  /** How long, by this node's clock, before the lease of the open epoch may be taken over. */
+  /** The time, by this node's clock, until the lease of the open epoch may be taken over. */
   get takeoverInMs(): number {
     return this.#leases.takeoverInMs(this.#state);
   }
 
-  /** What this node may say of its own lease; 0 unless it holds it. */
+  /** The lease time that this node may still claim. It is 0 unless this node holds the lease. */
   get leaseRemainingMs(): number {
     return this.#leases.remainingMs(this.#state);
   }
@@ -309,8 +319,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   }
 
   /**
-   * Resolves when the value's slot is applied here with these very bytes. Rejects NOT_LEADER or BUSY when the value will
-   * never be applied, TIMEOUT or UNAVAILABLE when its outcome is unknown.
+   * Proposes a value, and resolves when its slot has been applied here with exactly this value. Rejects with NOT_LEADER
+   * or BUSY if the value will never be applied, and with TIMEOUT or UNAVAILABLE if the outcome is unknown.
    */
   propose(value: LogValue, lane: Lane, timeoutMs: number): Promise<Applied> {
     this.#leases.proposing(value);
@@ -346,18 +356,18 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     return this.#applied.formatDescriptionOf(file, this.#state.appliedIndex);
   }
 
-  /** The holder gives its lease up: from now on it states 0 for this epoch, whatever becomes of the Fence. */
+  /** Gives up the lease. From now on this node reports 0 for this epoch, whether or not the Fence value is chosen. */
   releaseLease(epoch: number): void {
     this.#leases.release(epoch);
     this.events.changed();
   }
 
-  /** GTIDs of the transactions this node's log does not hold: the baseline's, and those that were purged. */
+  /** The GTIDs that this node's log does not contain: those of the baseline and those that were purged. */
   get purged(): GtidSet {
     return this.#applied.purged(this.#state);
   }
 
-  /** Stops and saves the applied state. The transport and the store remain the caller's to close. */
+  /** Stops the log and saves the applied state. The caller must close the transport and the store. */
   async close(): Promise<void> {
     if (this.#stopped) return;
     this.#stop();
@@ -494,7 +504,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#o.transport.roster(state);
   }
 
-  /** A snapshot is in the store: the log of this node goes on behind it. */
+  /** Called when a snapshot has been written to the store. This node's log continues after it. */
   #installed(state: ReplicatedState): void {
     this.#state = state;
     this.#leases.installed(state);
@@ -504,7 +514,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.events.installed(state);
     this.#voting.installed(state);
     this.#o.transport.roster(state);
-    // Last: what is known to be chosen behind it is applied at once, and may be a change of the members.
+    // This comes last, because it at once applies later values that are known to be chosen, and one of them may change
+    // the membership.
     this.#step({ kind: 'installed', upTo: state.appliedIndex });
     this.#conditions.poke(this.#o.clock.now());
     this.events.changed();

@@ -1,20 +1,29 @@
 import { PURGE_MARGIN } from './store/store-port.ts';
 
-/** How often a replica does what can wait. The defaults are production's; only a simulated world, whose life is short, has others. */
+/**
+ * The intervals of the replicated log's background work. Production uses the defaults. Only the simulator, whose runs
+ * are short, uses other values.
+ */
 export type UpkeepPace = Readonly<{
-  /** Between two words to the peers of how much of the log the own MySQL holds. */
+  /** The interval between reports to the peers of how much of the log the local MySQL has executed. */
   needsMs: number;
-  /** Between two decisions on what may be purged. */
+  /** The interval between decisions on what may be purged. */
   purgeMs: number;
-  /** A mysqld, master or replica, may lose what it executed within this when its machine dies (it does not flush each commit, docs/SCHEDULES.md 30). */
+  /**
+   * If its machine dies, a master or replica may lose what it executed within this time, because mysqld does not flush
+   * each commit (docs/SCHEDULES.md 30).
+   */
   durableMs: number;
-  /** Instances between two samples: the log is purged up to one of them. */
+  /** The number of instances between two samples of the state. The log is always purged up to a sample. */
   sampleInstances: number;
-  /** The newest instances before the saved state that are never purged: as the store has it. */
+  /** This many instances before the saved state are never purged. It must match the store's margin. */
   purgeMargin: number;
-  /** Between two writes of the peers' floors: one written late only refuses less, and each is an fsync the hot path waits behind. */
+  /**
+   * The interval between writes of the peers' watermarks. A late write only means that fewer rolled-back stores are
+   * refused, and each write is an fsync that commits wait behind.
+   */
   floorsMs: number;
-  /** Appends that are closer together than this form a stream, and no message waits for a longer pause (append-rhythm.ts). */
+  /** Appends closer together than this form a stream. No message waits through a longer pause (append-rhythm.ts). */
   pauseMs: number;
 }>;
 

@@ -2,14 +2,15 @@ import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
 import type { AppendStore } from './append-store.ts';
 
-/** Clients wait for as long; a commit that waits for 3 s would look like one that does not progress. */
+/** The longest time that the gate stays closed. Commits wait meanwhile, and one that waited 3 s would look stuck. */
 export const GATE_MS_MAX = 1_000;
 
 type Closed = Readonly<{ id: number; opened: Promise<void>; open: () => void }>;
 
 /**
- * The store as sync sees it: for a moment, and only because `phxsql verify` asked, what it appends waits here. What it had appended
- * before goes through and is acked, so that the master's MySQL comes to rest at one place of the log, which the slaves' will reach.
+ * Wraps the store so that `phxsql verify` can pause sync's appends for a moment. Appends that have already started
+ * finish and are acknowledged. The master's MySQL therefore stops at one log position, which the replicas will reach
+ * too.
  */
 export class AppendGate implements AppendStore {
   readonly #store: AppendStore;
@@ -23,7 +24,10 @@ export class AppendGate implements AppendStore {
     this.#clock = clock;
   }
 
-  /** Resolves, to the name of the hold, once nothing is under way any more. @throws PhxError BUSY */
+  /**
+   * Closes the gate for at most `ms`. Resolves to the id of this hold once no append is in flight.
+   * @throws PhxError BUSY
+   */
   async close(ms: number): Promise<number> {
     if (this.#closed !== null) throw new PhxError('BUSY', 'hold the appends: another one holds them');
     const { promise: opened, resolve } = Promise.withResolvers<void>();
@@ -44,7 +48,7 @@ export class AppendGate implements AppendStore {
     return closed.id;
   }
 
-  /** True: it was closed until now. */
+  /** Ends the hold `id`. Returns true if that hold had kept the gate closed until now. */
   open(id: number): boolean {
     if (this.#closed?.id !== id) return false;
     this.#closed.open();

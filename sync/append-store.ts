@@ -1,38 +1,47 @@
+// The interface through which sync appends to the replicated log, and its implementation.
+
 import { type Epoch, epochOf } from '../base/brands.ts';
 import { type ErrorCode, PhxError } from '../base/errors.ts';
 import type { StreamItem } from '../mysql/binlog/transaction-stream.ts';
 import type { GtidSet } from '../mysql/gtid/gtid-set.ts';
 
-/** Where the store stands when everything proposed before has been applied. */
+/** The state of the store after all earlier proposals have been applied. */
 export type StoreState = Readonly<{
-  /** Accepted appends so far: the next append follows this one. */
+  /** The number of appends accepted so far. The next append passes it as `follows`. */
   appendSeq: number;
   gtidSet: GtidSet;
-  /** The binlog file the log is in, if a master has written one. */
+  /** The binlog file that the log is currently in, or null if no master has written one yet. */
   file: Readonly<{ epoch: number; name: string }> | null;
 }>;
 
 export type AppendResult = Readonly<{
-  /** Applied: every lower instance is chosen and the apply rule took it (invariant I1). Only then may sync ack. */
+  /**
+   * True if every earlier instance is chosen and the state machine accepted this append (invariant I1). Only then may
+   * sync acknowledge it.
+   */
   accepted: boolean;
   code: ErrorCode | null;
   reason: string;
   appendSeq: number;
 }>;
 
-/** What sync needs of the replicated store: binlogsvr's replica, in the same process. */
+/** What sync needs from the replicated log, which runs in the same process. */
 export interface AppendStore {
   /**
-   * Waits until nothing older can still be applied and this node may append in `epoch`.
-   * @throws PhxError WRONG_EPOCH if `epoch` is over or another node's; NO_QUORUM or TIMEOUT if that cannot be found out now.
+   * Waits until no older append can still be applied and this node may append in `epoch`.
+   * @throws PhxError WRONG_EPOCH if `epoch` has ended or belongs to another node; NO_QUORUM or TIMEOUT if that cannot
+   * be determined now.
    */
   settle(epoch: number): Promise<StoreState>;
-  /** Resolves when the append was applied, or refused. Rejects when its outcome is unknown: settle again. */
+  /**
+   * Resolves when the append has been applied or refused. Rejects when the outcome is unknown, and the caller must then
+   * call settle() again.
+   */
   append(epoch: number, follows: number, items: readonly StreamItem[]): Promise<AppendResult>;
 }
 
 const LEAD_MS = 2000;
-/** An append in a slot ends only with the log itself; without a quorum that may take as long as an outage. */
+/** An append that has been proposed in effect never times out. Without a quorum it waits for the whole outage. */
 const APPEND_MS = 24 * 3600 * 1000;
 
 type Append = Readonly<{ kind: 'append'; epoch: Epoch; follows: number; items: readonly StreamItem[] }>;
@@ -54,7 +63,7 @@ export function appendStoreOf(log: AppendLog): AppendStore {
   return {
     async settle(epoch): Promise<StoreState> {
       check(epoch);
-      // What an earlier stream proposed has its place in the log: its fate comes first.
+      // An append from an earlier stream may already have a slot in the log, so its outcome must be known first.
       await last.catch(() => {});
       await log.lead(LEAD_MS);
       check(epoch);

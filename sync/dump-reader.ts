@@ -1,3 +1,5 @@
+// Turns the packets of mysqld's binlog dump into batches to append and positions to acknowledge.
+
 import { PhxError } from '../base/errors.ts';
 import { invariant } from '../base/invariant.ts';
 import { EVENT_TYPE, endOfEvent, parseEventHeader, parseHeartbeat, parseRotate } from '../mysql/binlog/binlog-event.ts';
@@ -5,32 +7,32 @@ import { type StreamItem, TransactionAssembler } from '../mysql/binlog/transacti
 import { isErr, parseErr } from '../mysql/protocol/result.ts';
 import { parseDumpPacket } from '../mysql/protocol/semi-sync.ts';
 
-/** Where in the master's binlog something ends; what an ack names. */
+/** The end of an event in the master's binlog. An ack names such a position. */
 export type BinlogPosition = Readonly<{ file: string; position: number }>;
 
 export function samePosition(a: BinlogPosition | null, b: BinlogPosition | null): boolean {
   return a !== null && b !== null && a.file === b.file && a.position === b.position;
 }
 
-/** Largest piece of a transaction in one item; a larger one travels in chunks. */
+/** The largest part of a transaction in one item. A larger transaction is split into chunks. */
 export const CHUNK_BYTES = 1024 * 1024;
-/** Most bytes of one append: several must drain between two renewals. */
+/** The largest append. It is small enough that several can finish between two lease renewals. */
 export const APPEND_BYTES_MAX = 2 * 1024 * 1024;
-/** Bytes waiting for an append at which reading from mysqld stops; it goes on below half of it. */
+/** Sync stops reading from mysqld when this many bytes wait to be appended, and resumes below half of it. */
 export const PENDING_BYTES_MAX = 16 * 1024 * 1024;
 
 export type Batch = Readonly<{
   items: readonly StreamItem[];
-  /** End of the last transaction completed in it, or null. */
+  /** The end of the last transaction that this batch completes, or null if it completes none. */
   ackUpTo: BinlogPosition | null;
   transactions: number;
-  /** When each of the completed transactions had arrived. */
+  /** The time at which each of the completed transactions arrived. */
   arrived: readonly number[];
-  /** How long each had been under way then, since its server began to write it to the binlog. */
+  /** For each of them, the time from when mysqld began to write it to the binlog until it arrived. */
   shippedMs: readonly number[];
 }>;
 
-/** `arrivedAt`: of a transaction that ends with it. */
+/** An item that waits to be appended. `end`, `arrivedAt` and `shippedMs` are set only if it ends a transaction. */
 type Pending = Readonly<{
   item: StreamItem;
   bytes: number;
@@ -40,19 +42,20 @@ type Pending = Readonly<{
 }>;
 
 /**
- * One dump stream, decided without I/O: packets in, batches to append and positions to ack out.
+ * The state of one dump stream. This class does no I/O.
  *
- *   packets ──► pending items ──► batch in flight ──(applied)──► ack of its last complete transaction
- *                    │                                               ▲
- *                    └── heartbeat: acked when nothing is pending ───┘   (docs/SCHEDULES.md 18: an ack lost with the
- *                        or in flight, so everything before it is applied    old connection is thereby repeated)
+ * Packets become pending items, and pending items become the batch in flight. When that batch has been applied, its
+ * last complete transaction is acknowledged.
+ *
+ * A heartbeat is acknowledged too if nothing is pending or in flight, because everything before it has then been
+ * applied. This repeats an ack that was lost with the previous connection (docs/SCHEDULES.md 18).
  */
 export class DumpReader {
   readonly #assembler = new TransactionAssembler({ chunkBytes: CHUNK_BYTES });
   readonly #pending: Pending[] = [];
   #pendingBytes = 0;
   #file = '';
-  /** End of the last event in `#file`. */
+  /** The end of the last event in `#file`. */
   #position = 0;
   #inFlight: Batch | null = null;
   #acked: BinlogPosition | null = null;
@@ -61,7 +64,10 @@ export class DumpReader {
   readonly #now: () => number;
   readonly #wall: () => number;
 
-  /** `currentFile`: the file the log is already in for this epoch, '' if none; its start is not logged twice. `now` and `wall` only for measures. */
+  /**
+   * `currentFile` is the binlog file that the log is already in for this epoch, or '' if there is none. The start of
+   * that file is not logged a second time. `now` and `wall` are used only for metrics.
+   */
   constructor(currentFile: string, now: () => number = () => 0, wall: () => number = () => 0) {
     this.#skipFile = currentFile;
     this.#now = now;
@@ -72,12 +78,12 @@ export class DumpReader {
     return this.#pendingBytes;
   }
 
-  /** Complete transactions that are not applied yet: each a commit that waits. */
+  /** The number of complete transactions that have not been applied yet. Each is a waiting commit. */
   get waiting(): number {
     return this.#waiting;
   }
 
-  /** When the first of those had arrived; null: none waits. */
+  /** The arrival time of the oldest waiting transaction, or null if none is waiting. */
   get oldestArrivedAt(): number | null {
     const first = this.#inFlight?.arrived[0] ?? this.#pending.find(({ end }) => end !== null)?.arrivedAt;
     return first ?? null;
@@ -93,8 +99,9 @@ export class DumpReader {
   }
 
   /**
-   * Takes one packet of the stream; returns a position to ack now, if it was a heartbeat of a drained stream.
-   * @throws PhxError MYSQL_PROTOCOL, BINLOG_CORRUPT (every event's checksum is verified): the stream must be dropped.
+   * Handles one packet of the stream. If it is a heartbeat and the stream is idle, returns a position to ack now.
+   * @throws PhxError MYSQL_PROTOCOL, MYSQL_DOWN, or BINLOG_CORRUPT (every event's checksum is verified). The caller
+   * must then drop the stream.
    */
   packet(payload: Buffer): BinlogPosition | null {
     if (isErr(payload)) {
@@ -119,7 +126,7 @@ export class DumpReader {
     return null;
   }
 
-  /** The next append, or null while one is in flight or nothing is pending: one append per round trip. */
+  /** Returns the next batch, or null if one is in flight or nothing is pending. There is one append per round trip. */
   take(): Batch | null {
     if (!this.canTake) return null;
     const items: StreamItem[] = [];
@@ -144,7 +151,7 @@ export class DumpReader {
     return this.#inFlight;
   }
 
-  /** The batch in flight was applied; returns the position to ack, cumulative. */
+  /** Records that the batch in flight was applied, and returns the position to ack. An ack covers all earlier ones. */
   applied(): BinlogPosition | null {
     invariant(this.#inFlight !== null, 'applied without a batch in flight');
     const position = this.#inFlight.ackUpTo;
@@ -155,8 +162,9 @@ export class DumpReader {
   }
 
   /**
-   * mysqld trusts an ack, so it must name exactly what the heartbeat names: between the rotate event at the end of a file
-   * and the next file's beginning a heartbeat still speaks of the old one, and its position would cover the new one.
+   * mysqld trusts every ack, so the ack must name exactly the heartbeat's file and position. Between the rotate event
+   * at the end of a file and the start of the next file, a heartbeat still refers to the old file. Acknowledging its
+   * position under the new file's name would cover transactions that have not arrived.
    */
   #heartbeat({ file, position: end }: Readonly<{ file: string; position: number }>): BinlogPosition | null {
     const position: BinlogPosition = { file, position: end };

@@ -1,8 +1,10 @@
+// Group commit: delays an append briefly so that it can carry more transactions.
+
 export const DEFAULT_GROUP_COMMIT_MS = 8;
 
-/** The next append leaves once this share of the sessions that were committing is back. The rest keep mysqld busy meanwhile. */
+/** An append is sent once this share of the sessions has committed again. The rest keep mysqld busy meanwhile. */
 const SHARE = 0.75;
-/** It waits for them at most as long as this many appends take. */
+/** An append waits for those sessions at most as long as this many appends take. */
 const ROUNDS_MAX = 2;
 /** The weight of the newest append in the average of their durations. */
 const NEWEST_WEIGHT = 0.125;
@@ -26,7 +28,7 @@ export class GroupCommit {
     this.#until = now + Math.min(ROUNDS_MAX * this.#roundMs, waitMsMax);
   }
 
-  /** Returns how much longer an append of these transactions should wait; 0 if it should leave now. */
+  /** Returns how much longer an append of these transactions should wait; 0 if it should be sent now. */
   waitMs(transactions: number, bytes: number, now: number): number {
     if (transactions >= this.#wanted || bytes >= GROUP_BYTES_MAX) return 0;
     return Math.max(0, this.#until - now);

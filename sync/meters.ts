@@ -1,15 +1,21 @@
 import { AMOUNTS, Histogram, SECONDS } from '../base/histogram.ts';
 import type { Batch, DumpReader } from './dump-reader.ts';
 
-/** What sync has done since its process began, for whoever asks. */
+/** Metrics of sync, counted since the process started. */
 export class SyncMeters {
-  /** From the arrival of a transaction's last event until it may be acknowledged; flow control delays the ack itself. */
+  /**
+   * The time from the arrival of a transaction's last event until it may be acknowledged. Any delay that flow control
+   * adds to the ack is not included.
+   */
   readonly seconds = new Histogram(SECONDS);
-  /** Before that: since mysqld began to write the transaction to its binlog, which it then synced and sent. To a millisecond. */
+  /**
+   * The time from when mysqld began to write a transaction to its binlog until it arrived here, which includes mysqld's
+   * fsync. The resolution is one millisecond.
+   */
   readonly shipped = new Histogram(SECONDS);
-  /** Transactions that one append completes. */
+  /** The number of transactions that each append completes. */
   readonly batch = new Histogram(AMOUNTS);
-  /** The stream that runs, or null. */
+  /** The reader of the current stream, or null. */
   reader: Pick<DumpReader, 'waiting' | 'oldestArrivedAt'> | null = null;
 
   appended({ arrived, shippedMs }: Pick<Batch, 'arrived' | 'shippedMs'>, now: number): void {
@@ -18,7 +24,7 @@ export class SyncMeters {
     if (arrived.length > 0) this.batch.observe(arrived.length);
   }
 
-  /** Commits that wait for their ack, and for how long the first of them has; milliseconds. */
+  /** Returns how many commits are waiting for their ack, and how long the oldest has waited. */
   waiting(now: number): Readonly<{ commits: number; oldestMs: number }> {
     const at = this.reader?.oldestArrivedAt ?? null;
     return { commits: this.reader?.waiting ?? 0, oldestMs: at === null ? 0 : now - at };

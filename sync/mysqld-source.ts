@@ -1,3 +1,5 @@
+// Sync's client connection to the local mysqld.
+
 import { createConnection, type Socket } from 'node:net';
 import { PhxError } from '../base/errors.ts';
 import { AUTH_PLUGIN, FAST_AUTH_OK, FULL_AUTH, scrambleCachingSha2, scrambleNative } from '../mysql/protocol/auth.ts';
@@ -21,15 +23,18 @@ const CLIENT_CAPABILITIES =
 type Waiter = Readonly<{ resolve(payload: Buffer): void; reject(error: Error): void }>;
 
 /**
- * One connection to the local mysqld over its unix socket: log in, set session variables, then play the replica.
- * The socket is local, so a full caching_sha2_password exchange may send the password as it is (manual: 8.4.1.2).
- * Errors: MYSQL_AUTH (refused), MYSQL_DOWN (cannot connect, connection lost), MYSQL_PROTOCOL.
+ * One connection to the local mysqld over its unix socket. It logs in, sets session variables and then acts as a
+ * replica. Because the socket is local, a full caching_sha2_password exchange may send the password in clear text
+ * (MySQL manual, 8.4.1.2).
+ *
+ * It fails with MYSQL_AUTH if the login is refused, with MYSQL_DOWN if it cannot connect or loses the connection, and
+ * otherwise with MYSQL_PROTOCOL.
  */
 export class MysqldSource implements SourceConnection {
   readonly #socket: Socket;
   readonly #reader = new PacketReader({ maxPayloadBytes: MAX_PACKET_BYTES });
   readonly #waiters: Waiter[] = [];
-  /** Packets nobody has asked for yet: mysqld sends "fast auth ok" and OK in one segment. */
+  /** Packets that arrived before anything waited for them. mysqld sends "fast auth ok" and OK in one segment. */
   readonly #inbox: Buffer[] = [];
   #lastSequence = -1;
   #onPacket: ((payload: Buffer) => void) | null = null;
@@ -44,7 +49,7 @@ export class MysqldSource implements SourceConnection {
     socket.on('close', () => this.#fail(new PhxError('MYSQL_DOWN', 'mysqld closed the connection')));
   }
 
-  /** Connects and logs in. The caller bounds the time by `signal`. */
+  /** Connects and logs in. The caller limits the time through `signal`. */
   static async open(
     options: Readonly<{ socketPath: string; user: string; password: string; signal: AbortSignal }>,
   ): Promise<MysqldSource> {
@@ -73,7 +78,7 @@ export class MysqldSource implements SourceConnection {
     else this.#closeListeners.push(listener);
   }
 
-  /** Runs one statement; rejects with MYSQL_PROTOCOL if mysqld refuses it. */
+  /** Runs one statement. Rejects with MYSQL_PROTOCOL if mysqld refuses it. */
   async query(sql: string): Promise<Exclude<QueryResult, { kind: 'err' }>> {
     this.#write(encodeQuery(sql), 0);
     const reader = new ResultReader({ deprecateEof: false });
@@ -95,7 +100,10 @@ export class MysqldSource implements SourceConnection {
     this.#write(encodeBinlogDumpGtid({ ...from, flags: BINLOG_DUMP_HEARTBEAT_V2, position: 4 }), 0);
   }
 
-  /** One write of one packet, sequence 0: the ack receiver gives up on a split one (docs/SCHEDULES.md 9.9). */
+  /**
+   * Writes the ack as one packet with sequence number 0, in a single write, because mysqld's ack receiver gives up on a
+   * packet that arrives in pieces (docs/SCHEDULES.md 9.9).
+   */
   sendAck(payload: Uint8Array): void {
     this.#write(payload, 0);
   }
@@ -193,7 +201,7 @@ function refused(payload: Buffer): PhxError {
   return new PhxError('MYSQL_AUTH', `log in to mysqld: ${message} (${errno})`);
 }
 
-/** The way to this host's mysqld, as `account`; `others` are tried where the password is refused. */
+/** Returns a function that logs in to the local mysqld. If the password is refused, it tries those in `others`. */
 export function mysqldSource(
   account: Readonly<{ user: string; password: string; others?: readonly string[] }>,
 ): ConnectSource {

@@ -1,19 +1,22 @@
+// The interface of sync's connection to mysqld. mysqld-source.ts has the real implementation.
+
 export type DumpRequest = Readonly<{
   serverId: number;
   /**
-   * Where to begin. '': where mysqld thinks that `gtidSet` ends, which is the newest file that was begun with no other transactions
-   * executed. One that has no XID and waits for its ack when the file is rotated away counts as not there: it would be left out.
+   * The binlog file to start in. With '', mysqld picks the newest file that was started with no transactions executed
+   * other than those in `gtidSet`. That can skip a transaction: one that has no XID and is waiting for its ack when the
+   * file is rotated does not count as executed yet.
    */
   file: string;
-  /** What is not sent. */
+  /** The transactions that mysqld should not send. */
   gtidSet: Uint8Array;
-  /** Every further packet, in order. */
+  /** Receives every later packet, in order. */
   onPacket: (payload: Buffer) => void;
 }>;
 
 /**
- * One connection to the local mysqld, logged in: a few statements, then the dump stream it plays the replica on. The real
- * one is mysqld-source.ts. Errors: MYSQL_DOWN (connection lost), MYSQL_PROTOCOL (mysqld refuses).
+ * A logged-in connection to the local mysqld. It runs a few statements and then reads the dump stream as a replica. It
+ * fails with MYSQL_DOWN if the connection is lost, and with MYSQL_PROTOCOL if mysqld refuses a command.
  */
 export interface SourceConnection {
   readonly alive: boolean;
@@ -24,13 +27,16 @@ export interface SourceConnection {
   ping(): Promise<void>;
   /** Turns the connection into a dump stream. */
   startDump(options: DumpRequest): void;
-  /** An ack (mysql/protocol/semi-sync.ts), as one packet in one piece. */
+  /** Sends an ack (mysql/protocol/semi-sync.ts) as one packet in a single write. */
   sendAck(payload: Uint8Array): void;
-  /** No packets until `resume`; what is under way may still come. */
+  /** Stops reading until resume() is called. Packets that have already been read may still be delivered. */
   pause(): void;
   resume(): void;
   destroy(error?: Error): void;
 }
 
-/** Connects to the mysqld at `socketPath` and logs in. Rejects with MYSQL_AUTH, MYSQL_DOWN, or TIMEOUT when `signal` fires. */
+/**
+ * Connects to the mysqld at `socketPath` and logs in. Rejects with MYSQL_AUTH or MYSQL_DOWN, or with TIMEOUT when
+ * `signal` fires.
+ */
 export type ConnectSource = (socketPath: string, signal: AbortSignal) => Promise<SourceConnection>;

@@ -1,3 +1,5 @@
+// Keeps a logged-in connection to mysqld ready for sync's next dump stream.
+
 import { delay, LinkedAbort } from '../base/async.ts';
 import { reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
@@ -5,14 +7,17 @@ import type { ConnectSource, SourceConnection } from './source-connection.ts';
 
 const LOGIN_TIMEOUT_MS = 1000;
 const RETRY_MS = 100;
-/** While commits wait for it: where clients have used up max_connections the one kept for administrators has to be caught. */
+/**
+ * The retry interval while commits are waiting for a connection. If clients have used up max_connections, sync has to
+ * catch the one connection that mysqld reserves for administrators.
+ */
 const RETRY_URGENT_MS = 10;
-/** Well below mysqld's connect and wait timeouts, so that the spare is never found dead when it is needed. */
+/** This is well below mysqld's connect and wait timeouts, so that the spare connection is alive when it is needed. */
 const PING_MS = 10_000;
 
 /**
- * Keeps one authenticated connection in reserve: while CREATE USER or GRANT waits for its ack nobody new can log in, the
- * acker included, but a connection that is already there can start a dump and ack (docs/SCHEDULES.md 13).
+ * Keeps one authenticated connection in reserve. While CREATE USER or GRANT waits for its ack, nobody can log in, not
+ * even sync. A connection that already exists can still start a dump and send the ack (docs/SCHEDULES.md 13).
  */
 export class SpareConnection {
   readonly #connect: ConnectSource;
@@ -35,7 +40,7 @@ export class SpareConnection {
     return this.#connection !== null;
   }
 
-  /** Which mysqld to be connected to; '' = none. */
+  /** Sets the mysqld to connect to. '' means none. */
   aim(socketPath: string): void {
     if (socketPath === this.#socketPath) return;
     this.#socketPath = socketPath;
@@ -46,7 +51,7 @@ export class SpareConnection {
     if (socketPath !== '') void this.#keep(socketPath, this.#stop.signal);
   }
 
-  /** The spare, as soon as there is one; a new one is made in its place. */
+  /** Resolves to the spare connection as soon as there is one. A new spare is then opened. */
   take(signal: AbortSignal): Promise<SourceConnection> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
@@ -107,7 +112,7 @@ export class SpareConnection {
 
   #taken: () => void = () => {};
 
-  /** Until the connection is taken, dead, or no longer wanted; keeps it warm meanwhile. */
+  /** Pings the connection until it is taken, dead or no longer wanted. */
   async #untilGone(connection: SourceConnection, gone: Promise<void>, stop: AbortSignal): Promise<void> {
     using here = new LinkedAbort(stop);
     void gone.then(() => here.abort());

@@ -1,3 +1,5 @@
+// Sync reads the master's binlog, appends it to the replicated log, and sends the acks that commits wait for.
+
 import { delay, unlessAborted } from '../base/async.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
@@ -12,42 +14,46 @@ import { SyncMeters } from './meters.ts';
 import type { ConnectSource, SourceConnection } from './source-connection.ts';
 import { SpareConnection } from './spare-connection.ts';
 
-/** Heartbeat period asked of mysqld: bounds how long a client waits whose ack was lost with an old connection. */
+/**
+ * The heartbeat period requested from mysqld. It limits how long a client waits if its ack was lost with an old
+ * connection.
+ */
 const HEARTBEAT_MS = 250;
 const RETRY_MS = 50;
 
 export type SyncOptions = Readonly<{
-  /** Server id of our replica role; must differ from every mysqld's. */
+  /** The server id that sync uses as a replica. It must differ from that of every mysqld. */
   serverId: number;
-  /** Names our dump stream to mysqld, so that a new one replaces a dead one. */
+  /** Identifies the dump stream to mysqld, so that a new stream replaces a dead one. */
   replicaUuid: string;
   connect: ConnectSource;
-  /** Of the process sync runs in, for status. */
+  /** The id of the process that sync runs in, for the status. */
   pid: number;
   store: AppendStore;
-  /** Absent: acks are never delayed. */
+  /** Flow control. Without it, acks are never delayed. */
   flow?: FlowOptions;
-  /** The longest time that an append waits for more commits (group-commit.ts). Absent: it never does. */
+  /** The longest time that an append waits for more commits (group-commit.ts). By default it does not wait. */
   groupCommitMs?: number;
   clock: Clock;
   log: Logger;
   onStatus: (status: SyncStatus) => void;
 }>;
 
-/** What the agent wants: for which epoch to be attached to which mysqld; epoch 0 = to none. */
+/** The mysqld that the agent wants sync to attach to, and for which epoch. Epoch 0 means that sync should detach. */
 export type SyncTarget = Readonly<{ epoch: number; socketPath: string }>;
 
 /**
- * Ships the local master's binlog into the replicated store, as its one semi-sync replica.
+ * Ships the local master's binlog into the replicated log, acting as the master's only semi-sync replica.
  *
- *   detached ──target──► connecting ──dump started──► attached
- *      ▲                     ▲   └── error: again in 50 ms ──┘│
- *      └──── target gone ────┴──── stream or append failed ◄──┘
+ * Sync is `detached` without a target, `connecting` once it has one, and `attached` when the dump has started. If
+ * connecting, the stream or an append fails, it waits 50 ms and connects again.
  *
- * A stream is never repaired: whatever goes wrong, it is dropped, the store is asked where it stands (`settle`), and a new
- * stream starts after exactly that, in the file the log is in: so that is known, the first one of an epoch counts as attached, and
- * mysqld is opened for writes, only when its file is in the log. An ack is sent only on the stream its transaction came from. mysqld's ack receiver may
- * notice a new stream only when a poll of up to 1 s is over that it began with the one before (semisync_source_ack_receiver).
+ * A stream is never repaired. After any error sync drops it, asks the store for its state (`settle`), and starts a new
+ * stream exactly there, in the binlog file that the log is in. That file must therefore be known. So the first stream
+ * of an epoch counts as attached, and mysqld is opened for writes, only once its file is in the log.
+ *
+ * An ack is sent only on the stream that its transaction came from. mysqld's ack receiver may not notice a new stream
+ * until a poll that it began on the old one has ended, which takes up to 1 s (semisync_source_ack_receiver).
  */
 export class Sync {
   readonly #options: SyncOptions;
@@ -78,7 +84,7 @@ export class Sync {
     return this.#status;
   }
 
-  /** Idempotent; a changed target ends the stream of the one before. */
+  /** Sets the target. The same target again has no effect, and a different one ends the current stream. */
   aim(target: SyncTarget): void {
     this.#spare.aim(target.socketPath);
     if (target.epoch === this.#target.epoch && target.socketPath === this.#target.socketPath) return;
@@ -100,7 +106,8 @@ export class Sync {
     while (!signal.aborted) {
       try {
         this.#report({ state: 'connecting', epoch: target.epoch, reason: 'asking the store where it stands' });
-        // Without a majority an append may wait for its fate until the store closes, which closes after this.
+        // Without a majority, settle() may wait for an earlier append until the store closes. The store closes only
+        // after sync has stopped, so this wait must be abortable.
         const state = await unlessAborted(signal, 'sync detached', this.#options.store.settle(target.epoch));
         this.#report({ state: 'connecting', reason: 'connecting to mysqld' });
         const connection = await this.#spare.take(signal);
@@ -116,7 +123,7 @@ export class Sync {
     this.#report({ state: 'detached', epoch: 0, reason: 'not the master' });
   }
 
-  /** One stream, from the dump command to its end; always rejects. */
+  /** Runs one stream from the dump command to its end. The promise always rejects. */
   #ship(connection: SourceConnection, epoch: number, state: StoreState, signal: AbortSignal): Promise<never> {
     const { clock } = this.#options;
     const now = (): number => clock.now();
@@ -133,7 +140,7 @@ export class Sync {
     const onAbort = (): void => fail(new PhxError('CANCELLED', 'sync detached'));
     signal.addEventListener('abort', onAbort, { once: true });
     connection.onClose(fail);
-    // The target may have changed between the moment the connection was handed over and now.
+    // The target may have changed since the spare connection was taken.
     if (signal.aborted) onAbort();
 
     const send = (position: BinlogPosition): void => {
@@ -153,7 +160,7 @@ export class Sync {
     let cancelWait: (() => void) | null = null;
     let scheduled = false;
     const pump = async (): Promise<void> => {
-      // What arrived in one read becomes one append, not one append per packet.
+      // Yielding here lets all packets of one socket read go into a single append.
       await null;
       scheduled = false;
       const batch = reader.take();
@@ -243,7 +250,7 @@ export class Sync {
     });
   }
 
-  /** An append was applied. */
+  /** Counts an append that was applied. */
   #count(transactions: number): void {
     const status = { ...this.#status };
     status.appends += 1;
