@@ -1,3 +1,5 @@
+// The rules for bootstrapping a new cluster and for deciding which stores may vote. This file does no I/O.
+
 import type { NodeId } from '../../base/brands.ts';
 import type { PeerHello } from '../peers/peer-transport.ts';
 import { memberAt, sameStores, votersOf, votes, wasRemoved } from '../state/membership.ts';
@@ -7,15 +9,22 @@ import type { Member } from '../state/values.ts';
 import { withoutLost } from './force-quorum.ts';
 
 /**
- * Who may vote. An acceptor that forgot must not (docs/SCHEDULES.md 6), and an empty store cannot tell whether it is new or
- * wiped; so a new cluster founds itself only with every configured node present, in two durable steps:
+ * A store's progress through the bootstrap. An acceptor that has lost its votes must not vote (docs/SCHEDULES.md 6),
+ * and an empty store cannot tell whether it is new or was wiped. A new cluster therefore bootstraps only with every
+ * configured node present, in two durable steps:
  *
- *   unbound ──met every configured node, each empty or bound to this very list──► bound ──every one says it is bound
- *      to this very list, or one of them that it is confirmed──► confirmed (votes) ──baseline applied──► the log's members decide
+ * 1. An `unbound` store binds itself to the list of all founders' stores, once it has met every configured node and
+ *    each is either empty or bound to the same list.
+ * 2. A `bound` store becomes `confirmed`, and may vote, once every founder reports that it is bound to the same list,
+ *    or one of them reports that the list is confirmed.
  *
- * A list is confirmed only if all of it is bound to it and a store is bound once for ever: two lists that differ cannot both
- * be confirmed, whatever was wiped in between. Whoever says that the own list is confirmed therefore says that all of it was
- * bound to it; one of them may have lost its store since, and will never say so itself again. A store bound to no list, or to another, learns until the log replaces it.
+ * After the baseline has been applied, the membership in the log decides who votes.
+ *
+ * A list is confirmed only if all its stores are bound to it, and a store binds only once. So two different lists
+ * cannot both be confirmed, whatever was wiped in between. One peer's report that the list is confirmed is thus proof
+ * that all its stores were bound. That report is needed because a founder may have lost its store since, and can then
+ * never report its binding again. A store that is bound to no list, or to another one, only learns until the log puts
+ * it in the old store's place.
  */
 export type Bootstrap =
   | Readonly<{ kind: 'unbound' }>
@@ -23,32 +32,36 @@ export type Bootstrap =
 
 export type BootstrapFacts = Readonly<{
   self: Member;
-  /** All configured nodes, self included. */
+  /** All configured nodes, including this one. */
   nodes: readonly NodeId[];
-  /** No acceptor record in this node's store. */
+  /** True if this node's store holds no acceptor record. */
   empty: boolean;
-  /** The node was started to join a cluster there is, not to found one. */
+  /** True if the node was started to join an existing cluster rather than to bootstrap one. */
   joining?: boolean;
   /**
-   * Configured alone it has nobody to meet, but members of a cluster may call that has this node as one of them: whether they had the
-   * time to. Absent: it does not listen for any.
+   * A node that is configured alone has no peers to meet, but a cluster that has it as a member may still contact it.
+   * This is true once that cluster has had enough time to do so. It is absent if the node does not wait.
    */
   listened?: boolean;
-  /** The store was begun because an earlier one was damaged: it cannot know what that one voted for. */
+  /** True if this store replaced a damaged one, whose votes it cannot know. */
   forgot: boolean;
-  /** The last hello of each peer admitted since start. */
+  /** The last hello of each peer that was admitted since this process started. */
   met: ReadonlyMap<NodeId, PeerHello>;
 }>;
 
 export type BootstrapStep = Readonly<{
-  /** To write down, synced, before anything else; null = nothing to do. */
+  /**
+   * The next state, which must be synced to disk before anything else happens. It is null if there is nothing to do.
+   */
   next: Bootstrap | null;
-  /** What it waits for; '' when confirmed. */
+  /** What the bootstrap is waiting for, or '' once it is confirmed. */
   reason: string;
 }>;
 
 const JOINS = 'joining: waiting for the cluster to take this node in';
-/** It is configured alone (node/main/lone-bootstrap.ts): only members that dial it can tell. */
+/**
+ * The reason for a node that is configured alone (node/main/lone-bootstrap.ts) and must wait for members to dial it.
+ */
 const REJOINS =
   'the store is empty: waiting for the members of its cluster to call; to found a new cluster instead, empty data_dir and let found_until in the configuration be a day to come';
 
@@ -97,14 +110,14 @@ export function decideBootstrap(founding: Bootstrap, facts: BootstrapFacts): Boo
 }
 
 export type Electorate = Readonly<{
-  /** The acceptors that count, as node and store. */
+  /** The acceptors whose votes count, each as a node and a store. */
   members: readonly Member[];
   mayVote: boolean;
-  /** Why not, '' if it may. */
+  /** The reason why this node may not vote, or '' if it may. */
   reason: string;
 }>;
 
-/** Who counts as an acceptor now: by the log once it says, before that by the founding. */
+/** Returns the current voters. They come from the log once it has a baseline, and before that from the bootstrap. */
 export function electorate(
   state: ReplicatedState,
   founding: Bootstrap,
@@ -122,7 +135,7 @@ export function electorate(
   return { members, mayVote: false, reason: bootstrapReason };
 }
 
-/** '' if the log names this store as an acceptor. */
+/** Returns the reason why this store has no vote, or '' if the log names it as an acceptor. */
 function whyVoteless(state: ReplicatedState, self: Member): string {
   if (wasRemoved(state, self.node, self.storeId)) {
     return 'this node was removed from the cluster: to join again it has to begin with an empty data directory';

@@ -1,22 +1,26 @@
+// Saves the applied state durably after each change of the voters.
+
 import { initialState, stateFromJson, stateToJson } from '../state/state-machine.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { LogStore, OpenReport } from '../store/store-port.ts';
 
-/** Its size follows from the cluster's state, not from what somebody notes. */
+/** The store's metadata key for that state. The size of its value depends on the cluster's state. */
 export const CONFIG_STATE = 'config-state';
 
 /**
- * The state after a change of the voters is on disk before the change counts here. The applied state alone is not enough:
- * it is written without fsync. If a power cut takes it everywhere, what is left are accepted values nobody knows to be
- * chosen, the change among them; and those who could choose it again, the voters before it, may be gone for good.
+ * Writes the state after a change of the voters to disk, before the change takes effect on this node. The regular
+ * applied state is not enough, because it is written without fsync. If a power cut destroyed it on every node, only
+ * accepted values would remain, including the change, and no node would know that they were chosen. The previous
+ * voters, who could choose the change again, may by then be gone for good.
  */
 export function saveConfigState(store: LogStore, state: ReplicatedState): Promise<void> {
   return store.putMeta(CONFIG_STATE, stateToJson(state));
 }
 
 /**
- * What the replica goes on from: the saved state, or the one after the last change of the voters if that is newer. Where the process
- * before died between the two, the change is on disk for good only now.
+ * Returns the state that the replicated log resumes from: the saved applied state, or the state after the last change
+ * of the voters if that is newer. If the previous process saved the applied state but died before it saved the change
+ * durably, this function saves the change.
  */
 export async function newestState(store: LogStore, report: OpenReport): Promise<ReplicatedState> {
   const applied = report.applied === null ? initialState() : stateFromJson(report.applied.json);

@@ -1,24 +1,30 @@
+// The rules of `phxsql force-quorum`, which lets the survivors continue after a majority is permanently lost.
+
 import { votersOf } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import { hasStore, type StoreName, sameStore } from '../state/store-name.ts';
 import type { Member } from '../state/values.ts';
 
 /**
- * A majority of the voters is lost for ever, and an operator says so: those who are left count without them from then on.
+ * The most voters that may remain after force-quorum.
  *
- *   voters 1 2 3, of which 2 and 3 are lost      the log has removed 2 and 3
- *   ── nothing can be chosen ──► force ──► voters 1 ──► 1 leads, is master ──► voters 1, as any change of members leaves them
+ * An operator declares a majority of the voters permanently lost, and the survivors stop counting them. For example, if
+ * voters 2 and 3 of three are lost, nothing can be chosen. After force-quorum, node 1 is the only voter, leads and
+ * becomes master. The log then removes 2 and 3 like any other members.
  *
- * What this does to the proof (docs/SAFETY.md, L1): two majorities do not intersect any more. What the lost ones alone had
- * accepted is gone: commits that were acknowledged since the survivor was last reached. Of what the survivors hold, all is kept: at most
- * two may be left, so that a majority of them is all of them, and the new proposer hears of everything any of them has accepted.
- * A lost store that comes back all the same is refused for ever, since its removal is in the log; but if a majority of them comes back
- * where nobody of the survivors can be reached, it goes on by itself: that nobody here can prevent. So: never while they may live.
+ * This breaks an assumption of the proof (docs/SAFETY.md, L1), because two majorities no longer intersect. Whatever
+ * only the lost voters had accepted is gone: the commits that were acknowledged since they last reached a survivor.
+ * Everything that the survivors hold is kept. With at most two survivors a majority is all of them, so the new proposer
+ * hears of everything that any of them has accepted.
+ *
+ * A lost store that comes back anyway is refused forever, because its removal is in the log. But if a majority of the
+ * lost voters comes back where it cannot reach a survivor, it continues as a separate cluster, and nothing here can
+ * prevent that. Force-quorum must therefore never be used while those voters may still be alive.
  */
 
 export const SURVIVORS_MAX = 2;
 
-/** The acceptors that count: those of the log without the lost ones. */
+/** Returns the voters whose votes count, which are those of the log without the lost ones. */
 export function withoutLost(voters: readonly Member[], lost: readonly StoreName[]): readonly Member[] {
   if (lost.length === 0) return voters;
   return voters.filter((each) => !hasStore(lost, each));
@@ -27,14 +33,14 @@ export function withoutLost(voters: readonly Member[], lost: readonly StoreName[
 export type ForceFacts = Readonly<{
   self: StoreName;
   state: ReplicatedState;
-  /** Something can be chosen: there is nothing to force. */
+  /** True if this node has a quorum, so that there is nothing to force. */
   quorum: boolean;
-  /** Stores that are connected now. */
+  /** The stores that are connected now. */
   connected: readonly StoreName[];
   configVersion: number;
 }>;
 
-/** Pure: why that is not done, '' if it is. */
+/** Returns the reason why force-quorum is refused, or '' if it is allowed. */
 export function forceRefusal(lost: readonly StoreName[], facts: ForceFacts): string {
   const { self, state, quorum, connected, configVersion } = facts;
   const voters = votersOf(state.members);

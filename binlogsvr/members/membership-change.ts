@@ -1,3 +1,5 @@
+// Proposes one change of the voters and waits until a majority of the new voters knows of it.
+
 import { instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
@@ -8,29 +10,31 @@ import type { LogValue, Member, MembershipValue } from '../state/values.ts';
 import { withoutLost } from './force-quorum.ts';
 import { askUntil, type ReplacerPort } from './store-replacer.ts';
 
-/** The pipeline is held at most twice this long before the change is proposed. */
+/** The limit for each of the two waits during which proposals are held before the change is proposed. */
 const HOLD_MS = 400;
 
 export type VoterChangePort = Omit<ReplacerPort, 'propose'> &
   Readonly<{
-    /** Proposes past the hold: its slot, or null. */
+    /** Proposes a value even during a hold. Returns its slot, or null. */
     proposeNow: ReplacerPort['propose'];
-    /** Proposes past the hold and tells what became of it. */
+    /** Proposes a value even during a hold, and resolves to its outcome. */
     submit: (value: LogValue, deadline: number) => Promise<Applied>;
-    /** On the way to lead, or to lead again. */
+    /** Returns true while this node is campaigning to lead. */
     campaigning: () => boolean;
-    /** Voters that do not count any more. */
+    /** Voters that were declared lost and no longer count. */
     lost: readonly StoreName[];
   }>;
 
 /**
- * Makes one change of the voters without stalling appends for long: first what can be known without holding anything,
- * then nothing new is proposed until the change is applied (docs/SCHEDULES.md 5), and it is proposed only when a majority
- * of the voters there will be has everything, so that they can go on at once.
+ * Makes one change of the voters without stalling appends for long. It first runs the checks that need no hold. Then it
+ * holds all new proposals until the change is applied (docs/SCHEDULES.md 5). It proposes the change only when a
+ * majority of the new voters has the whole log, so that they can continue at once.
  *
- * It is made when a majority of the new voters has on disk that it was chosen. Before that those who know may be the very ones
- * that leave: once they are switched off, and one of the others loses its store, nobody is left who could say so. This node
- * knows when it leads again: under new voters a promise counts only from who holds the change (Proposer.onPromise), durably (Outbox).
+ * The change is complete when a majority of the new voters has recorded on disk that it was chosen. Until then, the
+ * only nodes that know may be those that are leaving. If they were switched off and one of the others lost its store,
+ * no node could tell that the change was chosen. This node knows that the change is complete when it leads again,
+ * because under the new voters a promise counts only if its sender has the change (Proposer.onPromise) on disk
+ * (Outbox).
  */
 export class VoterChange {
   readonly #p: VoterChangePort;
@@ -39,7 +43,10 @@ export class VoterChange {
     this.#p = port;
   }
 
-  /** @throws PhxError MEMBER_REFUSED, NOT_SUCCESSOR, NOT_LEADER, BUSY: nothing was done; TIMEOUT: unknown, or not known to enough */
+  /**
+   * @throws PhxError MEMBER_REFUSED, NOT_SUCCESSOR, NOT_LEADER or BUSY if nothing was changed; TIMEOUT if the outcome
+   * is unknown or too few voters know of the change
+   */
   async make(build: (state: ReplicatedState) => LogValue, deadline: number): Promise<Applied> {
     const { clock, conditions, leading, chosenUpTo, inFlight, hold } = this.#p;
     const until = (ms: number): number => Math.min(deadline, clock.now() + ms);
@@ -80,7 +87,7 @@ export class VoterChange {
     );
   }
 
-  /** What the apply rule would refuse is refused before anything is held. */
+  /** Returns the voters after the change. A change that the state machine would refuse is refused before the hold. */
   #votersAfter(value: LogValue): readonly Member[] {
     const state = this.#p.state();
     const verdict = judgeMembership(state, instanceId(state.appliedIndex + 1), value as MembershipValue);

@@ -1,3 +1,5 @@
+// Carries out membership changes: adding, removing and replacing nodes, and changing their settings.
+
 import { instanceId, type NodeId } from '../../base/brands.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
@@ -13,41 +15,45 @@ import type { ElectionRule, LogValue, Member } from '../state/values.ts';
 import { VoterChange, type VoterChangePort } from './membership-change.ts';
 import { StoreReplacer } from './store-replacer.ts';
 
-/** A newcomer has caught up once it gets what was chosen when it was asked within this. */
+/**
+ * A new node has caught up when it needs no longer than this to fetch everything that was chosen when a round began.
+ */
 const ROUND_MS = 250;
-/** It is asked how far it is this often. */
+/** How often a new node is asked for its log position. */
 const ASK_MS = 50;
-/** Those who want to join are looked at this often. */
+/** How often the leader checks for nodes that want to join. */
 const ADMIT_EVERY_MS = 500;
 const ADMIT_MS = 2000;
 
 export type MembershipPort = VoterChangePort &
   FallbackCampaignPort &
   Readonly<{
-    /** Of every connected peer. */
+    /** Returns the last hello of every connected peer. */
     hellos: () => readonly PeerHello[];
   }>;
 
-/** Begins to end this node's mastership in favour of `to`. It is over when the open epoch is not its own any more. */
+/** Starts a switchover from this node to `to`. It is complete when this node is no longer master of an open epoch. */
 export type Switchover = (to: NodeId, timeoutMs: number) => Promise<void>;
 
 /**
- * Changes of who belongs to the cluster, made by whoever is the proposer, one at a time. What must never be is the apply
- * rule's to refuse (membership.ts); here is asked what only the living can answer: whether a newcomer has caught up,
- * whether those who stay are a working majority, and to whom a master that leaves hands over.
+ * Changes the cluster's membership. The Paxos leader makes the changes, one at a time. The state machine refuses
+ * changes that are never allowed (membership.ts). This class checks what depends on the running nodes: whether a new
+ * node has caught up, whether the remaining voters form a working majority, and which node succeeds a master that
+ * leaves.
  *
- *   joining node ──connects──► learner ──add: rounds of catching up──► pipeline drained ──► voter
+ * A joining node becomes a learner when it connects. add() lets it catch up in rounds, drains the pipeline, and makes
+ * it a voter.
  */
 export class Membership {
   readonly #p: MembershipPort;
   readonly #change: VoterChange;
   readonly #replacer: StoreReplacer;
   readonly #vacancy: FallbackCampaign;
-  /** What is under way, in words. */
+  /** A description of the change in progress, or '' if there is none. */
   #busy = '';
   #admitAt = 0;
   #allowBatchesAt = 0;
-  /** Why the log would refuse who wants to join, as last said. */
+  /** The last reason, per joining node, why the log would refuse it. It keeps a warning from being repeated. */
   readonly #unfit = new Map<NodeId, string>();
   #handOver: Switchover | null = null;
 
@@ -63,7 +69,7 @@ export class Membership {
     this.#vacancy = new FallbackCampaign(port);
   }
 
-  /** How a master that is asked to remove itself hands over; without one it refuses. */
+  /** Sets how a master switches over before it removes itself. Without this, the master refuses. */
   set handOver(handOver: Switchover) {
     this.#handOver = handOver;
   }
@@ -81,7 +87,7 @@ export class Membership {
     this.#allowBatches(now);
   }
 
-  /** A learner, or a node that wants to join, becomes a voter once it has caught up. */
+  /** Makes a learner, or a node that wants to join, a voter once it has caught up. */
   add(node: NodeId, kind: 'voter' | 'witness', election: ElectionRule, timeoutMs: number): Promise<MemberOutcome> {
     return this.#one(`adding node ${node}`, timeoutMs, async (deadline) => {
       const seat = await this.#seated(node, deadline);
@@ -97,7 +103,7 @@ export class Membership {
     });
   }
 
-  /** `node` leaves and `by` takes its seat, once that has caught up. A master hands over first, as in remove(). */
+  /** Replaces `node` with `by` once `by` has caught up. A master switches over first, as in remove(). */
   replace(node: NodeId, by: NodeId, timeoutMs: number): Promise<MemberOutcome> {
     return this.#one(`replacing node ${node}`, timeoutMs, async (deadline) => {
       const old = memberAt(this.#p.state(), node);
@@ -113,7 +119,10 @@ export class Membership {
     });
   }
 
-  /** The node itself refuses; if it is the master it hands over first, and who asked then asks the new master. */
+  /**
+   * Removes a node. A node refuses to remove itself. If it is the master, it first switches over, and the caller then
+   * asks the new master.
+   */
   remove(node: NodeId, timeoutMs: number): Promise<MemberOutcome> {
     return this.#one(`removing node ${node}`, timeoutMs, async (deadline) => {
       const value = ({ configVersion }: ReplicatedState): LogValue => ({ kind: 'removeMember', node, configVersion });
@@ -128,10 +137,10 @@ export class Membership {
     );
   }
 
-  /** A master hands over first; who asked then asks the new master. */
+  /** Turns maintenance on or off. A master switches over first, and the caller then asks the new master. */
   setMaintenance(node: NodeId, on: boolean, timeoutMs: number): Promise<MemberOutcome> {
     return this.#one(`maintenance of node ${node}`, timeoutMs, async (deadline) => {
-      this.#requireKnown('setMaintenance'); // before anybody hands over for nothing
+      this.#requireKnown('setMaintenance'); // This check comes first so that no switchover is wasted.
       if (on && this.#isMaster(node)) await this.#leave(deadline);
       const { configVersion } = this.#p.state();
       return this.#p.submit({ kind: 'setMaintenance', node, on, configVersion }, deadline);
@@ -144,7 +153,7 @@ export class Membership {
     );
   }
 
-  /** @throws as the others */
+  /** Records in the log that all members run the new MySQL series. It fails in the same ways as the other changes. */
   finalizeUpgrade(own: Software | undefined, timeoutMs: number): Promise<MemberOutcome> {
     return this.#one('finalizing the upgrade', timeoutMs, async (deadline) => {
       const { self, state, submit } = this.#p;
@@ -155,7 +164,7 @@ export class Membership {
     });
   }
 
-  /** Every member's build knows such a value: an older one would end at it. */
+  /** Throws unless every member's build knows this kind of value. An older build would exit on reading it. */
   #requireKnown(kind: LogValue['kind']): void {
     const { self, state } = this.#p;
     const version = LOG_VERSION_OF[kind];
@@ -187,7 +196,7 @@ export class Membership {
     }
   }
 
-  /** The seat of a node, as a learner if it had none. */
+  /** Returns the member entry of a node, and first adds the node as a learner if it has none. */
   async #seated(node: NodeId, deadline: number): Promise<Member> {
     const known = memberAt(this.#p.state(), node);
     if (known !== undefined) return known;
@@ -204,10 +213,10 @@ export class Membership {
     return { kind: 'addLearner', member, configVersion: this.#p.state().configVersion };
   }
 
-  /** However fast the log grows, a newcomer has caught up when it is never more than a moment behind. */
+  /** Waits until a new node is only a moment behind, which works however fast the log grows. */
   async #caughtUp({ node, storeId }: Member, deadline: number): Promise<void> {
     const { clock, conditions, chosenUpTo, peerChosen, ask, storeOf, leading } = this.#p;
-    // It may come back.
+    // The code is BUSY because the node may reconnect.
     const away = new PhxError('BUSY', `node ${node} is not connected with store ${storeId}`);
     for (;;) {
       const target = chosenUpTo();
@@ -228,8 +237,8 @@ export class Membership {
   }
 
   /**
-   * A node's own seat is taken by another one: a master hands over first, and who was removed cannot lead under the new voters, so
-   * would never know that enough of them know of it.
+   * Ensures that this node does not propose its own removal. A master switches over first. A removed node cannot lead
+   * under the new voters, so it could never find out whether enough of them know of the change.
    */
   async #staysOut(node: NodeId, deadline: number): Promise<void> {
     const { self, state } = this.#p;
@@ -238,7 +247,7 @@ export class Membership {
     throw new PhxError('NOT_LEADER', `node ${node} does not take its own seat away: ask another member`);
   }
 
-  /** `node` is this one, and master of an open epoch. */
+  /** Returns true if `node` is this node and is the master of an open epoch. */
   #isMaster(node: NodeId): boolean {
     const { self, state } = this.#p;
     return node === self && state().open && state().master === self;
@@ -259,7 +268,7 @@ export class Membership {
     throw new PhxError('BUSY', `this node is handing over to node ${successor.node} and still the master: ask again`);
   }
 
-  /** On the proposer: takes in who wants to join, as a learner. */
+  /** On the leader, adds a node that wants to join as a learner. */
   #admit(now: number): void {
     const { leading, hellos, state, submit, clock, log } = this.#p;
     if (!leading() || now < this.#admitAt || state().baseline === null) return;
@@ -300,7 +309,10 @@ export class Membership {
     );
   }
 
-  /** The log would refuse who does not, again and again, and others wait behind it. */
+  /**
+   * Returns true if the log would accept this node as a learner. Otherwise it would be refused over and over, and other
+   * joining nodes would wait behind it.
+   */
   #fits(hello: PeerHello): boolean {
     const state = this.#p.state();
     const verdict = judgeMembership(state, instanceId(state.appliedIndex + 1), this.#learner(hello));
@@ -322,7 +334,7 @@ export class Membership {
 
 const refused = (reason: string): PhxError => new PhxError('MEMBER_REFUSED', reason);
 
-/** After these nothing was changed, and nothing will be. */
+/** These error codes mean that nothing was changed and nothing will be. */
 const NOTHING_DONE: ReadonlySet<string> = new Set([
   'MEMBER_REFUSED',
   'NOT_SUCCESSOR',

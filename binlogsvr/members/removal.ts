@@ -4,7 +4,7 @@ import type { Member } from '../state/values.ts';
 
 type Store = Pick<Member, 'node' | 'storeId'>;
 
-/** What it needs of the replica. */
+/** What Removal needs from the replicated log. */
 export type RemovalPort = Readonly<{
   state: ReplicatedState;
   self: Store;
@@ -12,8 +12,9 @@ export type RemovalPort = Readonly<{
 }>;
 
 /**
- * Which stores may not come back. A node that was away when it was removed never reads so in its own log: then a member's
- * word, said with its refusal, is enough, since a removal is for ever.
+ * Tracks which stores were removed from the cluster and may not come back. A node that was down during its removal
+ * never sees it in its own log. It believes a member that reports the removal while refusing the connection, which is
+ * safe because a removal is permanent.
  */
 export class Removal {
   readonly #replica: RemovalPort;
@@ -27,12 +28,12 @@ export class Removal {
     return wasRemoved(this.#replica.state, node, storeId);
   }
 
-  /** This node's own store was removed. */
+  /** True if this node's own store was removed. */
   get self(): boolean {
     return this.#told || this.of(this.#replica.self);
   }
 
-  /** A member says so of this node's store. */
+  /** Records that a member has reported this node's store as removed. */
   told(): void {
     if (this.#told) return;
     this.#told = true;

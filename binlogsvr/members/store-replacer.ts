@@ -1,3 +1,5 @@
+// Gives a member its vote back after it has lost its store and started with a new one.
+
 import type { InstanceId, NodeId } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -5,12 +7,15 @@ import type { Conditions } from '../conditions.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { LogValue, Member } from '../state/values.ts';
 
-/** A fresh store further behind than this is not worth stopping the pipeline for yet. */
+/** The pipeline is not stopped for a new store that is more than this many instances behind. */
 const LAG_MAX = 64;
-/** Draining the pipeline, and waiting for the fresh store, take at most this each; then it is held until the value is applied, RETRY_MS at most. */
+/**
+ * The limit for draining the pipeline, and again for waiting for the new store. The hold then lasts until the value is
+ * applied, for at most RETRY_MS.
+ */
 const HOLD_MS = 500;
 const RETRY_MS = 2000;
-/** Those who lack something are asked this often how far they are. */
+/** How often lagging members are asked for their log position. */
 const ASK_MS = 20;
 
 export type ReplacerPort = Readonly<{
@@ -21,21 +26,24 @@ export type ReplacerPort = Readonly<{
   state: () => ReplicatedState;
   leading: () => boolean;
   chosenUpTo: () => number;
-  /** Own proposals under way. */
+  /** Returns the number of this node's proposals that are in flight. */
   inFlight: () => number;
-  /** Store id of the peer's present connection, or null. */
+  /** Returns the id of the store that the peer is connected with, or null. */
   storeOf: (node: NodeId) => string | null;
-  /** How far the store of that connection said it is, durably. */
+  /** Returns the log position that this store has reported as durable. */
   peerChosen: (node: NodeId) => number;
-  /** Makes the peer say how far it is. */
+  /** Asks the peer to report its log position. */
   ask: (node: NodeId) => void;
-  /** Nothing new is proposed while held. */
+  /** Starts or ends a hold, during which nothing new is proposed. */
   hold: (held: boolean) => void;
-  /** Proposes past the hold. */
+  /** Proposes a value even during a hold. */
   propose: (value: LogValue) => InstanceId | null;
 }>;
 
-/** A member that is connected with another store than the log names, one that has nearly caught up; null: there is none. */
+/**
+ * Finds a member that is connected with a store other than the one that the log names, and that has nearly caught up.
+ * Returns null if there is none.
+ */
 export function waitingStore(
   port: Pick<ReplacerPort, 'self' | 'state' | 'storeOf' | 'peerChosen' | 'chosenUpTo'>,
 ): Readonly<{ member: Member; fresh: string }> | null {
@@ -49,8 +57,9 @@ export function waitingStore(
 }
 
 /**
- * Waits until `done`, or `deadline` (monotonic ms), and tells whether it is. Those `lacking` are asked again and again how far they are: the word
- * that something is chosen, or their disk, may be slower than the question, and nobody says by itself that it has got further.
+ * Waits until `done` returns true or `deadline` (monotonic ms) passes, and returns whether it is done. The members in
+ * `lacking` are asked for their position repeatedly, because a query may overtake the commit message or their disk
+ * write, and no peer reports its progress unasked.
  */
 export async function askUntil(
   { clock, conditions, ask }: Pick<ReplacerPort, 'clock' | 'conditions' | 'ask'>,
@@ -65,7 +74,7 @@ export async function askUntil(
   return done();
 }
 
-/** On the leader: binds a node's fresh store as its acceptor once that has caught up (docs/SCHEDULES.md 6). */
+/** On the leader, makes a node's new store its acceptor once that store has caught up (docs/SCHEDULES.md 6). */
 export class StoreReplacer {
   readonly #p: ReplacerPort;
   #busy = false;
@@ -96,8 +105,8 @@ export class StoreReplacer {
   }
 
   /**
-   * Anything chosen so far may have been chosen by the vote of the lost store: the fresh one must hold all of it before
-   * it counts. So the pipeline is drained, and the fresh store asked until it has everything.
+   * Any value so far may have been chosen with the lost store's vote, so the new store must hold all of them before it
+   * may vote. This method drains the pipeline and polls the new store until it has everything.
    */
   async #replace(member: Member, newStoreId: string): Promise<void> {
     const { clock, conditions, state, leading, chosenUpTo, inFlight, storeOf, peerChosen, hold, log } = this.#p;

@@ -1,3 +1,5 @@
+// The history of the cluster's voters.
+
 import { z } from 'zod';
 import { type InstanceId, instanceId, nodeId } from '../../base/brands.ts';
 import { sameStores, votersOf } from '../state/membership.ts';
@@ -5,7 +7,9 @@ import type { ReplicatedState } from '../state/state-types.ts';
 import type { Member } from '../state/values.ts';
 
 export const VOTER_SETS_META = 'voter-sets';
-/** Older sets are forgotten: a value they decided is then proven only by who knows it to be chosen. */
+/**
+ * Older sets are forgotten. A value that they chose can then be confirmed only by a node that knows it to be chosen.
+ */
 export const VOTER_SETS_MAX = 8;
 
 type VoterSet = Readonly<{ since: InstanceId; voters: readonly Member[] }>;
@@ -18,17 +22,14 @@ const SetsJson = z.array(
 );
 
 /**
- * Who the acceptors were, instance by instance: the state knows only the present ones. A set decides what lies behind the
- * instance that made it, up to and including the one that made the next.
- *
- *   since 0         since c                    since d
- *   founders        the set c made             the set d made
- *   1 ........... c c+1 .................... d d+1 ...
+ * Remembers which voters decided each instance, since the state holds only the current voters. A set that was created
+ * by instance c decides the instances from c+1 up to and including the one that creates the next set. The founders' set
+ * has c = 0.
  */
 export class VoterSets {
   #sets: readonly VoterSet[] = [];
 
-  /** `json`: what json() said once; the part of it that leads up to `state` counts. */
+  /** Restores the sets from the output of json(). Only the part that leads up to `state` is used. */
   static from(json: string | null, state: ReplicatedState): VoterSets {
     const sets = new VoterSets();
     const known = json === null ? [] : SetsJson.parse(JSON.parse(json));
@@ -40,7 +41,7 @@ export class VoterSets {
     return sets;
   }
 
-  /** After each value that may have changed the voters, in the order of the log. True if it did. */
+  /** Must be called in log order after each value that may have changed the voters. Returns true if they changed. */
   note(state: ReplicatedState): boolean {
     if (state.baseline === null || this.#sets.at(-1)?.since === state.membersSince) return false;
     const voters = votersOf(state.members).map(({ node, storeId }) => ({ node, storeId }));
@@ -48,13 +49,13 @@ export class VoterSets {
     return true;
   }
 
-  /** A snapshot was installed: nothing is known of the sets before the present one. */
+  /** Forgets all sets before the current one. Called when a snapshot has been installed. */
   restart(state: ReplicatedState): void {
     this.#sets = [];
     this.note(state);
   }
 
-  /** The acceptors that decided `instance`, which is applied; null if no longer known. */
+  /** Returns the voters that decided the applied `instance`, or null if they are no longer known. */
   at(instance: InstanceId): readonly Member[] | null {
     return this.#sets.findLast(({ since }) => since < instance)?.voters ?? null;
   }

@@ -1,3 +1,5 @@
+// Tracks whose votes count and which peers this node may talk to.
+
 import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
 import type { Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
@@ -20,15 +22,15 @@ import {
 import { saveConfigState } from './config-state.ts';
 import { VOTER_SETS_META, VoterSets } from './voter-sets.ts';
 
-/** What founding needs of the replica. */
+/** What Voting needs from the replicated log. */
 export type VotingPort = Readonly<{
   state: () => ReplicatedState;
-  /** No acceptor record yet. */
+  /** Returns true if the store holds no acceptor record yet. */
   empty: () => boolean;
   stopped: () => boolean;
-  /** Tells the core who votes by all that was applied up to `upTo`. */
+  /** Tells the Paxos core who the voters are after everything up to `upTo` has been applied. */
   voters: (nodes: readonly NodeId[], mayVote: boolean, upTo: InstanceId) => void;
-  /** Tells the peers what this node is bound to. */
+  /** Tells the peers which list of founders this node is bound to. */
   announce: () => void;
   changed: () => void;
   failed: (error: unknown) => void;
@@ -39,17 +41,17 @@ export type VotingOptions = Readonly<{
   log: Logger;
   self: Member;
   nodes: readonly NodeId[];
-  /** Where peers dial this node, which joins a cluster there is: it founds none. */
+  /** This node's peer address, if it joins an existing cluster. Such a node never bootstraps one. */
   join?: PeerAddress | undefined;
-  /** Where peers dial founders. */
+  /** The peer addresses of the founders. */
   addresses?: ReadonlyMap<NodeId, PeerAddress> | undefined;
-  /** It founds a cluster by itself once nobody has called for so long. Absent: at once. */
+  /** How long the node waits to be contacted before it bootstraps a cluster alone. By default it does not wait. */
   listenMs?: number;
-  /** Voters of the log that do not count any more. */
+  /** Voters in the log that were declared lost and no longer count. */
   lost?: readonly StoreName[];
 }>;
 
-/** Performs the founding (binlogsvr/members/bootstrap.ts) and knows at any time whose votes count. */
+/** Carries out the bootstrap (bootstrap.ts) and knows at all times whose votes count. */
 export class Voting {
   readonly #store: LogStore;
   readonly #log: Logger;
@@ -68,10 +70,10 @@ export class Voting {
   #electorate: Electorate;
   #port: VotingPort | null = null;
   #writing = false;
-  /** States being written down, and the end of the last. */
+  /** The number of saves in progress, and a promise for the end of the last one. */
   #saves = 0;
   #saved: Promise<void> = Promise.resolve();
-  /** Why the store before this one was set aside, or null. */
+  /** The reason why the previous store was set aside, or null. */
   readonly #forgot: string | null;
 
   private constructor(
@@ -106,12 +108,12 @@ export class Voting {
     return this.#electorate;
   }
 
-  /** This node with its store. */
+  /** This node and its store. */
   get self(): Member {
     return this.#self;
   }
 
-  /** The acceptors that decided an applied instance; null if that is no longer known. */
+  /** Returns the voters that decided an applied instance, or null if they are no longer known. */
   votersAt(instance: InstanceId): readonly Member[] | null {
     return this.#sets.at(instance);
   }
@@ -124,22 +126,22 @@ export class Voting {
     });
   }
 
-  /** What a hello says of the founding. */
+  /** The bootstrap fields of this node's hello. */
   get founding(): Pick<PeerHello, 'founders' | 'founded'> {
     return { founders: this.founders, founded: this.#founding.kind === 'confirmed' };
   }
 
-  /** The acceptors' nodes. */
+  /** The node ids of the voters. */
   get nodes(): readonly NodeId[] {
     return this.#electorate.members.map((member) => member.node);
   }
 
-  /** They are the voters by all that is applied: no change of them is still on its way to disk. */
+  /** True if `nodes` reflects everything that is applied, because no change of the voters is still being saved. */
   get settled(): boolean {
     return this.#saves === 0;
   }
 
-  /** `storeOf`: the store a peer is connected with, or null. */
+  /** Returns true if a majority is connected. `storeOf` returns the store that a peer is connected with, or null. */
   isQuorum(storeOf: (node: NodeId) => string | null): boolean {
     const { members } = this.#electorate;
     let present = 0;
@@ -157,8 +159,9 @@ export class Voting {
   }
 
   /**
-   * What a node that wants to join says until the log gives its store a seat. A seat of an earlier store may be gone from the
-   * log further on: who is no member and does not say that it wants to join is not talked to, and would never read of it.
+   * Returns the hello's request to join, which a node sends until the log makes its current store a member. Being a
+   * member with an earlier store is not enough, because a later value may remove that member. Peers refuse a non-member
+   * that does not ask to join, so the node would never learn of the removal.
    */
   joins(state: ReplicatedState): Pick<PeerHello, 'joins'> {
     const seat = memberAt(state, this.#self.node);
@@ -166,8 +169,8 @@ export class Voting {
   }
 
   /**
-   * Why a peer is not to be talked to, or null. A stranger, whom no list of this node names, may want to join, or have something
-   * to tell.
+   * Returns the reason to refuse a peer, or null. An unknown peer, which neither the configuration nor the log names,
+   * is admitted if it wants to join or has newer log to offer.
    */
   objection(hello: PeerHello, state: ReplicatedState, isStranger: boolean): string | null {
     const { node, storeId, joins, logVersion = 0 } = hello;
@@ -185,10 +188,13 @@ export class Voting {
   }
 
   /**
-   * The stranger became a member while this node was away, and all whom this node knows may be gone: then it is the stranger who
-   * comes and tells. An empty store takes any log. Any other only its own, further on: that has a store among its members which is
-   * known here (their ids are random, another cluster of this name has none of them), and none that is gone for ever (force-quorum.ts:
-   * those who were said to be lost may have gone on by themselves).
+   * Decides whether to learn from an unknown peer. It may have become a member while this node was down, and all the
+   * peers that this node knows may be gone, so that only this peer can bring it up to date.
+   *
+   * An empty store accepts any log. Any other store accepts only a continuation of its own. The peer's members must
+   * include a store that is known here: store ids are random, so another cluster of the same name has none of them.
+   * They must not include a removed or lost store, because voters that were declared lost may have continued as a
+   * separate cluster (force-quorum.ts).
    */
   #mayTell({ chosenUpTo, members = [] }: PeerHello, state: ReplicatedState): boolean {
     if (chosenUpTo <= state.appliedIndex) return false;
@@ -209,15 +215,16 @@ export class Voting {
     this.#found();
   }
 
-  /** From here on founds the cluster if that is to be done. */
+  /** Starts the bootstrap, if one is needed. */
   start(port: VotingPort): void {
     this.#port = port;
     this.#found();
   }
 
   /**
-   * After every value that might change the members, accepted or not: the core waits for the answer. `votersToo`: it might
-   * change the voters; then the state is on disk before it counts (config-state.ts). In the order of the log.
+   * Must be called in log order after every value that might change the members, whether it was accepted or not,
+   * because the core waits for the answer. If `votersToo` is true, the value might change the voters, and the state is
+   * saved to disk before it takes effect (config-state.ts).
    */
   applied(state: ReplicatedState, votersToo: boolean): void {
     const sets = this.#sets.note(state) && votersToo ? this.#sets.json() : null;
@@ -228,7 +235,7 @@ export class Voting {
     this.#inOrder(votersToo ? save : null, () => this.#count(state, votersToo));
   }
 
-  /** `act` comes behind `save`, and behind all that is being saved: at once if that is nothing. */
+  /** Runs `act` after `save` and after all saves in progress. If there is nothing to wait for, it runs at once. */
   #inOrder(save: (() => Promise<void>) | null, act: () => void): void {
     if (save === null && this.#saves === 0) {
       act();
@@ -247,7 +254,10 @@ export class Voting {
       );
   }
 
-  /** When every change of the voters applied so far is on disk: at once if all are, never if the store failed. */
+  /**
+   * Runs `act` when every change of the voters applied so far is on disk. That is at once if all of them are, and never
+   * if the store has failed.
+   */
   onceSaved(act: () => void): void {
     if (this.#saves === 0) act();
     else
@@ -256,7 +266,7 @@ export class Voting {
       });
   }
 
-  /** A snapshot took the place of what was applied so far, and is on disk: the core waits for the answer. */
+  /** Must be called when a snapshot is on disk and has replaced the applied state. The core waits for the answer. */
   installed(state: ReplicatedState): void {
     this.#sets.restart(state);
     this.#inOrder(null, () => this.#count(state, true));
@@ -268,7 +278,7 @@ export class Voting {
     this.#port?.changed();
   }
 
-  /** True if who counts changed. */
+  /** Recomputes the voters. Returns true if they, or this node's right to vote, changed. */
   #refresh(state: ReplicatedState): boolean {
     const before = this.#electorate;
     if (state.membersSince > 0 && !ruleHolds('change-counts-once-applied')) return false;
@@ -276,7 +286,7 @@ export class Voting {
     return before.mayVote !== this.#electorate.mayVote || !sameStores(before.members, this.#electorate.members);
   }
 
-  /** Takes every step of the founding that is possible now; each is on disk before it counts. */
+  /** Takes every bootstrap step that is possible now. Each step is on disk before it takes effect. */
   #found(): void {
     const port = this.#port;
     if (port === null || this.#writing || port.state().baseline !== null || this.#founding.kind === 'confirmed') return;

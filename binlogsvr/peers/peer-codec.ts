@@ -1,3 +1,5 @@
+// Converts peer messages to and from their wire format, and validates what arrives.
+
 import { crc32 } from '@node-rs/crc32';
 import { type Ballot, type InstanceId, instanceId, NO_BALLOT, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
@@ -6,7 +8,7 @@ import { CHOSEN_BALLOT, type Entry, type Holding } from '../paxos/types.ts';
 import { addressFromPlain, type PlainAddress } from '../state/member-codec.ts';
 import type { LeaseAge, PeerHello, PeerMessage, Recalled } from './peer-transport.ts';
 
-/** The messages of proto/paxos.proto as proto/loader.ts hands them over (camelCase, defaults, bytes as Buffers). */
+/** The Wire types are the messages of proto/paxos.proto as proto/loader.ts decodes them. */
 export type WireEntry = { instance: number; ballot: number; value: Uint8Array };
 export type WireMessage = { body?: string } & Record<string, unknown>;
 export type WireHello = {
@@ -38,7 +40,7 @@ const NACK_REASONS = ['ballot', 'lease', 'not-voter'] as const;
 
 const head = Buffer.alloc(16);
 
-/** CRC-32 over all entries; TCP's own checksum lets one damaged segment in some ten thousand pass. */
+/** Returns a CRC-32 of all entries. TCP's own checksum misses about one damaged segment in tens of thousands. */
 function entriesCrc(entries: readonly Entry[]): number {
   let crc = 0;
   for (const { instance, ballot, value } of entries) {
@@ -164,7 +166,10 @@ type WireBody = {
   highestAccepted: number;
 };
 
-/** The message, or null for a kind this version does not know. @throws PhxError PEER_REFUSED on what no peer of ours sends. */
+/**
+ * Decodes a message. Returns null for a kind that this version does not know.
+ * @throws PhxError PEER_REFUSED if the message is invalid
+ */
 export function fromWire(wire: WireMessage): PeerMessage | null {
   const kind = wire.body;
   if (kind === undefined) return null;
@@ -288,16 +293,19 @@ export function helloFromWire(wire: WireHello): PeerHello {
   };
 }
 
-/** A damaged value must not be accepted: two would be chosen for one instance. The stream is dropped, all is sent again. */
+/**
+ * Decodes entries and verifies their checksum. Accepting a damaged value could make two values chosen for one instance.
+ * On an error the stream is dropped and everything is sent again.
+ */
 function entriesIn(wire: readonly WireEntry[], crc: number): Entry[] {
   const entries = wire.map((e) => ({ instance: instanceIn(e.instance), ballot: ballotIn(e.ballot), value: e.value }));
-  // Where a value is missing, protobufjs may hand over an empty array instead of bytes.
+  // If a value is missing, protobufjs may return an empty array instead of bytes.
   const isWhole = entries.every(({ value }) => value instanceof Uint8Array);
   if (!isWhole || entriesCrc(entries) !== crc) throw new PhxError('PEER_REFUSED', 'read values: damaged on the way');
   return entries;
 }
 
-/** All an answer says is under one checksum: "nothing" counts as much as a value does. */
+/** Encodes the answer as an entry so that one checksum covers all of it. "Nothing" matters as much as a value does. */
 function entryOf({ instance, holding }: Recalled): Entry | null {
   switch (holding.kind) {
     case 'chosen':

@@ -1,10 +1,10 @@
 import type { NodeId } from '../../base/brands.ts';
 import type { PeerHello } from './peer-transport.ts';
 
-/** Peers with a stream, by their last hello, and how far the store of that hello said it is. */
+/** Remembers the last hello of each connected peer, and the log position that its store has reported. */
 export class PeerRegistry {
   readonly #up = new Map<NodeId, PeerHello>();
-  /** Kept when a peer goes away, for status. */
+  /** The positions are kept after a peer disconnects, for the status. */
   readonly #chosen = new Map<NodeId, number>();
 
   meet(hello: PeerHello): void {
@@ -17,7 +17,7 @@ export class PeerRegistry {
     this.#up.delete(node);
   }
 
-  /** What an older store of that node still says does not count. */
+  /** Records a peer's log position. Reports from an older store of that node are ignored. */
   heard(from: NodeId, storeId: string, chosenUpTo: number): void {
     if (this.#up.get(from)?.storeId !== storeId) return;
     if (chosenUpTo > this.chosenUpTo(from)) this.#chosen.set(from, chosenUpTo);

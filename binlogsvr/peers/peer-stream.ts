@@ -1,23 +1,26 @@
+// One gRPC stream to a peer, with its send queue.
+
 import { reasonOf } from '../../base/errors.ts';
 import type { WireFrame, WireHello, WireMessage } from './peer-codec.ts';
 
 /**
- * Bytes waiting for one stream; beyond it bulk is dropped (the core sends again), beyond twice that everything is. Where nothing waits a
- * message of any size goes: what is sent again would be as large, as a promise is with all that was accepted and not known to be chosen.
+ * The limit of a stream's send queue. Above it bulk messages are dropped, and the core sends them again. Above twice
+ * the limit all messages are dropped. An empty queue takes a message of any size, because a retry would be just as
+ * large. An example is a promise, which carries every accepted value that is not known to be chosen.
  */
 export const SEND_QUEUE_BYTES_MAX = 16 * 1024 * 1024;
-/** Handed to gRPC and not yet taken by the connection: what a small message may have to wait behind. */
+/** The most bytes passed to gRPC but not yet written. A small message may have to wait behind this much. */
 const IN_FLIGHT_BYTES_MAX = 1024 * 1024;
-/** Frames handed over at once; more would only wait apart instead of together. */
+/** The most frames passed to gRPC at once. Further messages wait in the queue, where they can share a frame. */
 const IN_FLIGHT_FRAMES_MAX = 4;
-/** Bulk put into one frame; one message of any size always fits. */
+/** The most bulk bytes in one frame. A single message of any size always fits. */
 const FRAME_BYTES_MAX = 1024 * 1024;
-/** What a message costs in the queue beside its values. */
+/** The bytes that a message counts for in the queue, in addition to its values. */
 const MESSAGE_OVERHEAD_BYTES = 64;
 /** Queues a microtask more cheaply than queueMicrotask(), which makes an async resource for each. */
 const RESOLVED = Promise.resolve();
 
-/** The part of a gRPC bidi stream, client's or server's, that is used. */
+/** The part of a bidirectional gRPC stream that is used here, on the client's or the server's side. */
 export type FrameCall = {
   write(frame: WireFrame, done: (error?: Error | null) => void): boolean;
   end(): void;
@@ -29,15 +32,15 @@ export type FrameCall = {
 export type StreamEvents = Readonly<{
   onHello: (hello: WireHello) => void;
   onMessages: (messages: readonly WireMessage[]) => void;
-  /** Once, whoever ended it. */
+  /** Called once, whichever side ended the stream. */
   onEnd: (reason: string) => void;
 }>;
 
 type Queued = Readonly<{ message: WireMessage; bytes: number }>;
 
 /**
- * One stream to a peer. What waits together leaves as one frame, small messages (votes, renewals) ahead of bulk; what is
- * alone leaves at once, at the end of the current macrotask's work.
+ * One stream to a peer. Queued messages are sent together as one frame, with small messages (votes, renewals) ahead of
+ * bulk. A lone message is sent as soon as the code that is currently running has finished.
  */
 export class PeerStream {
   readonly #call: FrameCall;
@@ -86,7 +89,7 @@ export class PeerStream {
     this.#flush();
   };
 
-  /** Says goodbye with a last hello, if there is one. */
+  /** Closes the stream, after sending the `last` hello if one is given. */
   close(last?: WireHello): void {
     if (this.#ended) return;
     if (last !== undefined) this.#write({ hello: last }, MESSAGE_OVERHEAD_BYTES);
@@ -94,7 +97,7 @@ export class PeerStream {
     this.#end('closed by this node');
   }
 
-  /** Drops the connection under it. */
+  /** Ends the stream and drops its connection. */
   destroy(reason: string): void {
     this.#end(reason);
     this.#destroy();

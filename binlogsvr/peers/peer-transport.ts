@@ -1,3 +1,5 @@
+// The messages that peers exchange, and the interfaces between the replicated log and its transport.
+
 import type { InstanceId, NodeId } from '../../base/brands.ts';
 import type { Removal } from '../members/removal.ts';
 import type { Holding, Message } from '../paxos/types.ts';
@@ -10,11 +12,14 @@ export type LeaseAge = Readonly<{ epoch: number; renewal: number; incarnation?: 
 
 type Plain = Exclude<Message, { kind: 'promise' | 'accepted' | 'learned' }>;
 
-/** A piece of the sender's log base (store-port.ts) encoded by snapshot-codec.ts: `data` of `total` bytes at `offset`. CRC-32s. */
+/**
+ * A piece of the sender's snapshot (store-port.ts), encoded by snapshot-codec.ts. `data` lies at `offset` within
+ * `total` bytes. Both checksums are CRC-32.
+ */
 export type SnapshotPiece = Readonly<{
   kind: 'snapshot';
   index: InstanceId;
-  /** Of the whole; with `index` it names the snapshot. */
+  /** The checksum of the whole snapshot. Together with `index` it identifies the snapshot. */
   crc: number;
   total: number;
   offset: number;
@@ -23,14 +28,18 @@ export type SnapshotPiece = Readonly<{
 }>;
 export type SnapshotAsk = Readonly<{ kind: 'snapshotAsk'; index: InstanceId; crc: number; offset: number }>;
 /**
- * About once a second. `executed`: the sender's MySQL has so much of the log durably; null: it needs none of it. `serial`: counted by
- * the process `incarnation`; both are 0 from a version that does not tell.
+ * Reports about once a second how much of the log the sender still needs. `executed` is the position up to which its
+ * MySQL has the log durably, or null if it needs none of the log. `serial` numbers the reports of the process
+ * `incarnation`. Both are 0 from older builds.
  */
 export type Needs = Readonly<{ kind: 'needs'; executed: InstanceId | null; incarnation: number; serial: number }>;
 
 /** The master of `epoch` asks whether the receiver can take over from it (succession.ts). */
 export type SuccessorAsk = Readonly<{ kind: 'successorAsk'; epoch: number }>;
-/** `refusal`: why it cannot, '' if it can. `executed`: by its MySQL, of the log; `lagMs`: age of the oldest append that is not. */
+/**
+ * The answer to SuccessorAsk. `refusal` is the reason why the sender cannot take over, or '' if it can. `executed` is
+ * the log position that its MySQL has executed, and `lagMs` is the age of the oldest append that it has not.
+ */
 export type SuccessorSays = Readonly<{
   kind: 'successorSays';
   epoch: number;
@@ -40,26 +49,35 @@ export type SuccessorSays = Readonly<{
 }>;
 
 /**
- * To the master, with every report of the sender's agent (candidates.ts). `executed`: by its MySQL, of the log; `catchUpMs`: how long
- * the rest takes it, null: not known; `refusal`: why it cannot be elected now, '' if it can.
+ * Sent to the master with every report of the sender's agent (candidates.ts). `executed` is the log position that its
+ * MySQL has executed. `catchUpMs` estimates how long the rest will take, and is null if unknown. `refusal` is the
+ * reason why the sender cannot be elected now, or '' if it can.
  */
 export type Progress = Readonly<{
   kind: 'progress';
   executed: InstanceId;
   catchUpMs: number | null;
   refusal: string;
-  /** Sessions on its MySQL wait for GTIDs, so the leader holds no message for it back (append-sender.ts). */
+  /**
+   * True if sessions on the sender's MySQL wait for GTIDs. The leader then holds no message back (append-sender.ts).
+   */
   readersWait?: boolean;
-  /** Its applier runs a long DDL or has stopped at an error (excused-lag.ts). */
+  /** True if the sender's applier is running a long DDL or has stopped at an error (excused-lag.ts). */
   heldUp?: boolean;
 }>;
 
-/** The sender knows the instance to be chosen, but its value has gone bad there: what has the receiver? */
+/**
+ * Asks what the receiver holds for an instance that the sender knows to be chosen but whose value it has lost to
+ * damage.
+ */
 export type Recall = Readonly<{ kind: 'recall'; instance: InstanceId }>;
-/** True however late it arrives: who accepted the chosen value goes back to no lower ballot. */
+/**
+ * The answer to Recall. It stays valid however late it arrives, because an acceptor that has accepted the chosen value
+ * never goes back to a lower ballot.
+ */
 export type Recalled = Readonly<{ kind: 'recalled'; instance: InstanceId; holding: Holding }>;
 
-/** What travels between peers: the messages of the core, some with a word of the replica's, and the barrier's question. */
+/** Everything that peers send to each other. Some of the core's messages carry extra fields that Outbox adds. */
 export type PeerMessage =
   | Plain
   | (Extract<Message, { kind: 'promise' }> & Readonly<{ durableSeq: number; leaseAge: LeaseAge | null }>)
@@ -76,91 +94,104 @@ export type PeerMessage =
   | Readonly<{ kind: 'query'; id: number }>
   | Readonly<{ kind: 'answer'; id: number; highestAccepted: number; chosenUpTo: number }>;
 
-/** What a node runs: our version, and MySQL's in full, '' where there is none. */
+/** A node's PhxSQL version and its full MySQL version. `mysql` is '' on a node without MySQL. */
 export type Software = Readonly<{ build: string; mysql: string }>;
 
-/** What a node says of itself and its store before anything else. */
+/** The first message on a stream, in which a node describes itself and its store. */
 export type PeerHello = Readonly<{
   node: NodeId;
   storeId: string;
-  /** Random per process: the same process cannot have gone back, whatever order its streams' hellos arrive in. */
+  /**
+   * A random number for each process. A store cannot be rolled back while one process runs, so hellos with the same
+   * incarnation may arrive in any order.
+   */
   incarnation: number;
-  /** Which process wrote which records of the store. Absent: said by a version that does not tell. */
+  /** Which process wrote which records of the store. Older builds omit it. */
   lives?: readonly Life[];
-  /** Highest acceptor record on disk. */
+  /** The number of the highest acceptor record on disk. */
   durableSeq: number;
   chosenUpTo: number;
-  /** No acceptor record yet. */
+  /** True if the store holds no acceptor record yet. */
   empty: boolean;
-  /** The acceptors this node bound itself to while founding, or none. */
+  /** The list of acceptors that this node bound itself to during the bootstrap. It is empty if the node is unbound. */
   founders: readonly Member[];
-  /** Each of the founders was once bound to this very list. Absent: said by a version that does not tell. */
+  /** True if every founder is known to have bound itself to that same list. Older builds omit it. */
   founded?: boolean;
-  /** By its log, each with its store. Absent: it has no log, or is a version that does not tell. */
+  /** The members and their stores according to the sender's log. It is absent without a log, and from older builds. */
   members?: readonly Member[];
-  /** So that a node that was restarted does not wait once more for a lease that ran out meanwhile. */
+  /** Keeps a restarted node from waiting again for a lease that has expired in the meantime. */
   leaseAge: LeaseAge | null;
-  /** Absent: said by a version that does not tell. */
+  /** Older builds omit this. */
   runs?: Software;
-  /** The newest version of the log it knows (log-version.ts). Absent: 0. */
+  /** The newest log version that the sender knows (log-version.ts). If absent, it is 0. */
   logVersion?: number;
-  /** Said by a node that is no member and wants to be: where it is dialled. */
+  /** The sender's peer address, if it is not a member and wants to join. */
   joins?: PeerAddress;
 }>;
 
 export interface Floors {
-  /** The record that store once confirmed to be on disk, if it is not there any more. */
+  /** Returns the record that the peer's store once confirmed as durable but no longer has, or null if it lost none. */
   wentBack(hello: PeerHello): StorePosition | null;
-  /** `by` refuses this node, whose store once confirmed that record to it. */
+  /** Called when the node `by` refuses this node because this node's store once confirmed the record `seen` to it. */
   refused(by: NodeId, seen: StorePosition): void;
 }
 
-/** The replica, as a transport sees it. All calls are made from the transport's own turn of the event loop, never nested in send(). */
+/**
+ * The replicated log as a transport sees it. The transport makes all calls in its own turn of the event loop, never
+ * from within send().
+ */
 export interface PeerHandler {
-  /** What to tell a peer now. */
+  /** Returns this node's current hello. */
   hello(): PeerHello;
   /**
-   * Why this peer is not to be talked to, or null. The transport has checked cluster, configuration and node id before.
-   * `isStranger`: neither the configuration nor the log names it.
+   * Returns the reason to refuse this peer, or null. The transport has already checked the cluster name, configuration
+   * and node id. `isStranger` is true if neither the configuration nor the log names the peer.
    */
   admit(hello: PeerHello, isStranger?: boolean): string | null;
-  /** Which stores were removed: told with a refusal, and heard with one. */
+  /** Knows which stores were removed. A refusal carries this information in both directions. */
   readonly removal: Pick<Removal, 'of' | 'told'>;
-  /** What is known of stores that went back: told with a refusal, and heard with one. */
+  /** Knows which stores were rolled back. A refusal carries this information in both directions. */
   readonly floors: Floors;
-  /** A stream to the peer came up (perhaps the second one); whatever was unanswered may be lost. */
+  /**
+   * Called when a stream to the peer comes up, even if it is the second one. Unanswered messages may have been lost.
+   */
   onPeerUp(hello: PeerHello): void;
-  /** The peer told its hello again, because something in it changed. */
+  /** Called when the peer sends its hello again because something in it has changed. */
   onPeerChanged(hello: PeerHello): void;
-  /** No stream to the peer is left. */
+  /** Called when the last stream to the peer has ended. */
   onPeerDown(node: NodeId): void;
-  /** `storeId` is that of the hello the message's stream began with. */
+  /** `storeId` comes from the hello that began the message's stream. */
   onMessage(from: NodeId, storeId: string, message: PeerMessage): void;
 }
 
 export type PeerLink = Readonly<{
   node: NodeId;
   connected: boolean;
-  /** Of the last hello, '' before the first. */
+  /** The store id in the last hello, or '' before the first one. */
   storeId: string;
-  /** Why not connected, '' if connected. */
+  /** The reason why the peer is not connected, or '' if it is. */
   reason: string;
 }>;
 
-/** Carries messages to peers: unreliable, unordered across kinds, bounded. gRPC in production, a queue in tests. */
+/**
+ * Carries messages to peers. It may drop messages and reorder those of different kinds, and its queues are bounded.
+ * Production uses gRPC and tests use a queue.
+ */
 export interface PeerTransport {
   start(handler: PeerHandler): void;
-  /** Never blocks, never throws; dropped when the peer is away or its queue is full (the core sends again). */
+  /**
+   * Never blocks or throws. If the peer is down or its queue is full, the message is dropped and the core resends it.
+   */
   send(to: NodeId, message: PeerMessage): void;
-  /** Tells every connected peer the hello as it is now. */
+  /** Sends the current hello to every connected peer. */
   announce(): void;
-  /** Who belongs to the cluster by the log: those are dialled, and who was removed is let go. Again after each change. */
+  /** Dials the log's members and disconnects removed nodes. Called again after each membership change. */
   roster(state: Pick<ReplicatedState, 'members' | 'removed'>): void;
   peers(): readonly PeerLink[];
   close(): Promise<void>;
 }
 
-/** Bytes of values in a message: what makes it bulk. */
+/** Returns the number of value bytes in a message, which decides whether it counts as bulk. */
 export function valueBytesOf(message: PeerMessage): number {
   if (message.kind === 'snapshot') return message.data.length;
   if (message.kind === 'recalled') return 'value' in message.holding ? message.holding.value.length : 0;

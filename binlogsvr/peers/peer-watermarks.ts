@@ -1,3 +1,5 @@
+// Detects stores that were rolled back, for example by restoring a disk snapshot.
+
 import type { MonoMs, NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
@@ -7,33 +9,34 @@ import { DEFAULT_PACE, type UpkeepPace } from '../upkeep-pace.ts';
 import type { Floors, PeerHello } from './peer-transport.ts';
 
 const META = 'peer-floors';
-/** Stores remembered per node: an old one may come back long after it was replaced. */
+/** The number of stores remembered per node. An old store may come back long after it was replaced. */
 const STORES_PER_NODE_MAX = 4;
 
 type Floor = {
-  /** The newest record the store confirmed to be on disk, and the process that wrote it (0: not known). */
+  /** The newest record that the store confirmed as durable, and the process that wrote it (0 if unknown). */
   seq: number;
   life: number;
-  /** The process that said hello last: while it lives its store cannot have gone back. */
+  /** The process that sent the last hello. Its store cannot be rolled back while it runs. */
   incarnation: number;
-  /** What `life` is of the records it confirms from now on: `incarnation`, or 0 if its build does not tell. */
+  /** The `life` of the records that it confirms from now on: `incarnation`, or 0 if its build does not report this. */
   writes: number;
 };
 
 /**
- * How far each peer's store once confirmed to be on disk. A store that comes back without that record has forgotten what it voted for
- * (restored snapshot, lost writes) and must not be counted again (docs/SCHEDULES.md 6).
+ * Remembers the newest record that each peer's store has confirmed as durable. A store that comes back without that
+ * record, after a restored disk snapshot or lost writes, has forgotten some of its votes. It must not be counted again
+ * (docs/SCHEDULES.md 6).
  */
 export class PeerWatermarks implements Floors {
-  /** Of this process. */
+  /** The incarnation of this process. */
   readonly incarnation: number;
-  /** Of this node's own store, this process's the last. */
+  /** The processes that have written to this node's store. This process is the last one. */
   readonly lives: readonly Life[];
   readonly #store: LogStore;
   readonly #floors: Map<NodeId, Map<string, Floor>>;
   readonly #saveEveryMs: number;
   #dirty = false;
-  /** This node's own store went back; rejects once that is on disk. */
+  /** Set when this node's own store turns out to be rolled back. It rejects once that is recorded on disk. */
   #forgotten: Promise<never> | null = null;
   #savedAt = 0;
   #saving: Promise<void> | null = null;
@@ -52,7 +55,7 @@ export class PeerWatermarks implements Floors {
     this.#saveEveryMs = saveEveryMs;
   }
 
-  /** Begins the life of this process with the store, on disk when it resolves. */
+  /** Loads the watermarks and records this process's incarnation in the store. That record is durable on return. */
   static async load(
     store: LogStore,
     incarnation: number,
@@ -78,8 +81,9 @@ export class PeerWatermarks implements Floors {
   }
 
   /**
-   * If this node's own store went back it does not know what it has voted for. It is marked as one that forgot, and the
-   * process ends: the next one sets the store aside, learns, and votes again once the log has replaced the old store.
+   * Handles a peer's claim that this node's store was rolled back. If that is true, the store does not know what it
+   * voted for. It is marked accordingly and the process exits. The next process sets the store aside, learns the log,
+   * and votes again once the log has replaced the old store.
    */
   refused(by: NodeId, seen: StorePosition): void {
     const { durableSeq } = this.#store;
@@ -96,7 +100,7 @@ export class PeerWatermarks implements Floors {
     this.#forgotten.catch(() => {});
   }
 
-  /** Why that store must be refused, or null; notes what it says. */
+  /** Returns the reason to refuse the peer's store. If there is none, records the hello and returns null. */
   check(hello: PeerHello): string | null {
     const { node, storeId, durableSeq } = hello;
     const seen = this.wentBack(hello);
@@ -108,7 +112,7 @@ export class PeerWatermarks implements Floors {
     return `store ${storeId} of node ${node} went back: it confirmed record ${seen.seq} and now ${now}`;
   }
 
-  /** A message of that store confirmed `seq`. */
+  /** Records that a message from that store has confirmed the record `seq`. */
   confirmed(node: NodeId, storeId: string, seq: number): void {
     const floor = this.#floors.get(node)?.get(storeId);
     if (floor !== undefined && seq > floor.seq) {
@@ -118,7 +122,7 @@ export class PeerWatermarks implements Floors {
     }
   }
 
-  /** Rejects with AMNESIA once this node's own store is known to have gone back. */
+  /** Saves the watermarks when due. Rejects with AMNESIA once this node's own store is known to be rolled back. */
   async tick(now: MonoMs): Promise<void> {
     if (this.#forgotten !== null) await this.#forgotten;
     if (now - this.#savedAt < this.#saveEveryMs) return;

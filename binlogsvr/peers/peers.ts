@@ -1,3 +1,5 @@
+// The gRPC transport between the binlogsvrs of a cluster.
+
 import type { Client, Metadata, Server, ServiceError } from '@grpc/grpc-js';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
@@ -27,33 +29,39 @@ import {
 } from './peer-transport.ts';
 
 const PROTOCOL = '1';
-/** A dial without a hello is dropped after this and begun anew: a SYN into a black hole is repeated ever more rarely. */
+/** A dial that gets no hello within this time is restarted, because TCP retries an unanswered SYN ever more rarely. */
 const DIAL_MS = 1000;
-/** Every fourth may take longer: TLS, HTTP/2 and the hello are four round trips, of which a far continent has 300 ms each. */
+/**
+ * Every fourth dial may take longer. TLS, HTTP/2 and the hello need four round trips, and each can take 300 ms between
+ * continents.
+ */
 const PATIENT_DIAL_MS = 4000;
 const PATIENT_DIAL_EVERY = 4;
-/** Every third goes to the address that a good hello came from last: the resolver may be gone with the host or the network that failed. */
+/**
+ * Every third dial goes to the IP address that the last valid hello came from, because DNS may have failed together
+ * with a host or a network.
+ */
 const REMEMBERED_DIAL_EVERY = 3;
-/** A refusal said last has this long to leave before the connection is dropped. */
+/** The time that a final refusal has to be sent before the connection is dropped. */
 const LINGER_MS = 100;
 const LOGGED_REASONS_MAX = 16;
-/** A removed node is let go after this: it should hear of its removal first. */
+/** A removed node is disconnected after this delay, so that it can first learn of its removal. */
 const LET_GO_MS = 1000;
-/** Nodes connected that are no members yet. */
+/** The most nodes that may be connected without being members yet. */
 const JOINERS_MAX = 8;
 const REDIAL_MS_MIN = 100;
 const REDIAL_MS_MAX = 1000;
-/** Messages with less value bytes than this go ahead of bulk, so that a renewal does not wait behind appends. */
+/** Messages with at most this many value bytes go ahead of bulk, so that a renewal does not wait behind appends. */
 const SMALL_BYTES_MAX = 512;
 
 type DialAddress = Pick<NodeAddress, 'id' | 'host' | 'rpc'>;
 
 export type GrpcPeersOptions = Readonly<{
   cluster: string;
-  /** Digest of what all nodes must agree on. */
+  /** A digest of the settings that all nodes must agree on. */
   checksum: Uint8Array;
   self: DialAddress;
-  /** Known by configuration; the log adds to them. */
+  /** The configured nodes. The log may add more. */
   nodes: readonly DialAddress[];
   security: Security;
   log: Logger;
@@ -67,43 +75,44 @@ type ServerCall = FrameCall &
     getPeer(): string;
   };
 
-/** One side of a pair's two streams. */
+/** One of the two streams between a pair of nodes. */
 type Side = { stream: PeerStream; hello: PeerHello };
 
 type Peer = {
   readonly id: NodeId;
-  /** Null: it dials, and where it is dialled only the log will tell. */
+  /** Null if the peer dialled this node and its address is not known yet. The log will supply it. */
   address: Pick<DialAddress, 'host' | 'rpc'> | null;
-  /** What its name stood for, as host:port, when it was last dialled with success. */
+  /** The host:port that the peer's name resolved to on the last successful dial. */
   remembered: string | null;
-  /** No member as far as is known here: forgotten when it goes away without having become one. */
+  /** True if the peer is not known to be a member. It is forgotten if it disconnects before it becomes one. */
   joiner: boolean;
-  /** The stream this node dialled, and the one the peer dialled; null until its hello passed. */
+  /** The stream that this node dialled, and the one that the peer dialled. Each is null until its hello is accepted. */
   out: Side | null;
   in: Side | null;
   dialling: PeerStream | null;
   redialMs: number;
-  /** Dials since the last hello. */
+  /** The number of dials since the last hello. */
   dials: number;
   redialTimer: NodeJS.Timeout | null;
   letGoTimer: NodeJS.Timeout | null;
   storeId: string;
   reason: string;
-  /** Refusals logged since it was last connected. */
+  /** The refusals that have been logged since the peer was last connected. */
   readonly logged: Set<string>;
 };
 
 /**
- * The peers of one node over gRPC: each node dials every other and keeps one stream each way. Bulk goes on the server
- * side of the stream its receiver dialled, all else on the client side of the own one; with one stream up it carries all.
+ * Connects this node to its peers over gRPC. Each node dials every other, so each pair has two streams. Bulk messages
+ * use the stream that their receiver dialled, and all others use the stream that their sender dialled. If only one
+ * stream is up, it carries everything.
  *
- *   idle ──dial──► hello sent ──their hello passes──► up ──stream ends──► idle (redial in 100..1000 ms)
- *                      └── refused, by either side: told in `reason`, redial ──┘
+ * A stream is up once both sides have accepted each other's hello. When it ends, this node dials again after 100 to
+ * 1000 ms. It also does so if either side refuses the other, and `reason` then says why.
  */
 export class GrpcPeers implements PeerTransport {
   readonly #o: GrpcPeersOptions;
   readonly #peers = new Map<NodeId, Peer>();
-  /** Streams dialled by others whose hello has not passed. */
+  /** Incoming streams whose hello has not been accepted yet. */
   readonly #strangers = new Set<PeerStream>();
   #handler: PeerHandler | null = null;
   #closed = false;
@@ -149,7 +158,7 @@ export class GrpcPeers implements PeerTransport {
       const peer = this.#peers.get(node);
       if (peer !== undefined) {
         peer.joiner = false;
-        // It was removed and came back: who reads all of that at once must not let a member go.
+        // The node may have been removed and added again. A node that applies both changes at once must keep it.
         if (peer.letGoTimer !== null) clearTimeout(peer.letGoTimer);
         peer.letGoTimer = null;
       }
@@ -165,7 +174,8 @@ export class GrpcPeers implements PeerTransport {
     }
     for (const peer of this.#peers.values()) {
       const isMember = members.some(({ node }) => node === peer.id);
-      // One that is only configured here and was never met is not dialled for ever either; to join again it dials.
+      // This includes a removed node that is only in the configuration and has never connected, so that it is not
+      // dialled forever. To join again, it dials this node.
       const wasRemoved = removed.some(
         ({ node, storeId }) => node === peer.id && (storeId === peer.storeId || peer.storeId === ''),
       );
@@ -195,7 +205,7 @@ export class GrpcPeers implements PeerTransport {
     return peer;
   }
 
-  /** Not a peer any more; `reason` is told to it if it is still there. */
+  /** Forgets a peer. If it is still connected, it is sent `reason`. */
   #letGo(peer: Peer, reason: string): void {
     if (this.#peers.get(peer.id) !== peer) return;
     this.#peers.delete(peer.id);
@@ -284,7 +294,7 @@ export class GrpcPeers implements PeerTransport {
     peer.redialMs = Math.min(REDIAL_MS_MAX, peer.redialMs * 2);
   }
 
-  /** A peer, or somebody else, dialled this node. */
+  /** Handles an incoming stream, which may come from a peer or from anyone else. */
   #onDialled(call: ServerCall): void {
     const objection = objectionTo(call, this.#o.security, 'nodes');
     if (objection !== null) {
@@ -317,7 +327,7 @@ export class GrpcPeers implements PeerTransport {
           const first = peer.in?.stream !== stream;
           if (!this.#onHello(peer, 'in', stream, wire) || !first) return;
           stream.hello(this.#hello());
-          // It is there: no reason to wait with the stream the other way.
+          // The peer is up, so this node dials it back at once.
           peer.redialMs = REDIAL_MS_MIN;
           this.#dial(peer);
         },
@@ -346,7 +356,7 @@ export class GrpcPeers implements PeerTransport {
     return null;
   }
 
-  /** Null: a node that may join, or one that knows more of the cluster than this one. */
+  /** Returns the reason to refuse an unknown peer, or null if it may join or has newer log than this node. */
   #objectionToStranger(wire: WireHello): string | null {
     const { self } = this.#o;
     if (wire.node === self.id) return `node id ${wire.node} is this node's own`;
@@ -357,7 +367,7 @@ export class GrpcPeers implements PeerTransport {
     return joiners < JOINERS_MAX ? null : `${JOINERS_MAX} nodes that are no members are here already`;
   }
 
-  /** Checks a hello; true if it passed. */
+  /** Checks a hello. Returns true if it is accepted. */
   #onHello(peer: Peer, side: 'out' | 'in', stream: PeerStream, wire: WireHello): boolean {
     const handler = this.#handler as PeerHandler;
     if (wire.refused !== '') {
@@ -387,7 +397,7 @@ export class GrpcPeers implements PeerTransport {
     if (side === 'out') peer.dialling = null;
     peer[side] = { stream, hello };
     known?.stream.destroy('replaced by a newer stream');
-    // A stream of the peer's earlier life is dead, though nobody has noticed yet.
+    // A stream from the peer's previous process is dead, even if that has not been detected yet.
     const other = peer[side === 'out' ? 'in' : 'out'];
     if (other !== null && other.hello.incarnation !== hello.incarnation) {
       other.stream.destroy('the peer was restarted');
@@ -409,7 +419,7 @@ export class GrpcPeers implements PeerTransport {
   }
 
   #refused(peer: Peer, reason: string): void {
-    // Both ends refuse, each in its own words, once a second: each is logged once until the peer is connected.
+    // Both ends refuse once a second, each with its own reason. Each reason is logged once until the peer connects.
     if (!peer.logged.has(reason)) {
       if (peer.logged.size >= LOGGED_REASONS_MAX) peer.logged.clear();
       peer.logged.add(reason);
@@ -420,7 +430,7 @@ export class GrpcPeers implements PeerTransport {
   }
 
   #onMessages(peer: Peer, side: Side | null, stream: PeerStream, messages: readonly WireMessage[]): void {
-    if (side === null || side.stream !== stream) return; // its hello has not passed
+    if (side === null || side.stream !== stream) return; // The stream's hello has not been accepted.
     for (const wire of messages) {
       let message: PeerMessage | null;
       try {
@@ -445,7 +455,7 @@ export class GrpcPeers implements PeerTransport {
     }
   }
 
-  /** The last words to a node that is refused. */
+  /** Builds the final hello for a node that is being refused. */
   #farewell(refused: string, to: PeerHello): WireHello {
     const handler = this.#handler as PeerHandler;
     const { seq: confirmed, life: confirmedLife } = handler.floors.wentBack(to) ?? { seq: 0, life: 0 };
