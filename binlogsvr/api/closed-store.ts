@@ -1,3 +1,5 @@
+// Keeps a node answering RPC calls with the reason while its store cannot be opened.
+
 import { Server, type sendUnaryData } from '@grpc/grpc-js';
 import { delay } from '../../base/async.ts';
 import { type ErrorCode, PhxError, reasonOf } from '../../base/errors.ts';
@@ -12,10 +14,10 @@ import {
 } from '../../proto/rpc-channel.ts';
 import { toServiceError } from '../../proto/rpc-errors.ts';
 
-/** Between two attempts to open a store whose disk does not let it be opened. */
+/** The interval between attempts to open a store whose disk is full or failing. */
 export const STORE_RETRY_MS = 5_000;
 
-/** A disk may get space, or answer, again; anything else about a store does not heal by itself. */
+/** The errors that are worth retrying. A disk may get free space or recover, but other store errors are permanent. */
 const HEALS: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['STORE_IO', 'DISK_TOO_SMALL']);
 
 export type ClosedStoreOptions = Readonly<{
@@ -27,13 +29,10 @@ export type ClosedStoreOptions = Readonly<{
 }>;
 
 /**
- * What `open` opens, as soon as it can. An acceptor that cannot remember must not answer; but a node that says nothing at all is
- * one nobody can tell a dead one from. So while its disk is full or fails, the process stays, takes no part in anything, and
- * every call at its address ends with the reason: `phxsql status` shows it. While an older store is migrated, the reason
- * is the progress of the migration.
- *
- *   open ──STORE_IO, DISK_TOO_SMALL──► closed: each call is refused with the reason ──5 s──► open again
- *    └── any other error: thrown
+ * Calls `open` until it succeeds. An acceptor that cannot store its votes must not vote, but a node that is completely
+ * silent looks dead. So while its disk is full or failing (STORE_IO, DISK_TOO_SMALL), the process keeps running, takes
+ * no part in the cluster, and refuses every call with the reason, which `phxsql status` shows. It retries every 5 s.
+ * Any other error is thrown. While an older store is migrated, the reason is the progress of the migration.
  */
 export async function openWhenPossible<T>(
   open: (onMigration: (progress: string) => Promise<void>) => Promise<T>,
@@ -65,10 +64,10 @@ export async function openWhenPossible<T>(
   }
 }
 
-/** What calls of all kinds have; those with a stream of answers come without `done`. */
+/** What all kinds of calls have in common. Calls with a stream of responses come without a `done` callback. */
 type Call = IncomingCall & Readonly<{ emit(event: 'error', error: object): boolean }>;
 
-/** Answers at the node's address, every call with the same refusal. */
+/** Listens at the node's address and refuses every call with the same reason. */
 class ClosedServer {
   reason = '';
   code: ErrorCode = 'STORE_IO';

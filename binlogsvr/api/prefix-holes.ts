@@ -1,3 +1,5 @@
+// Finds the GTIDs that a mysqld has executed although its gtid_executed does not list them.
+
 import { instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
@@ -7,7 +9,7 @@ import { apply } from '../state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import { knowsAllXa } from '../state/unresolved-xa.ts';
 
-/** What is read from the log at a time. */
+/** The number of bytes read from the log at a time. */
 const READ_BYTES = 4 * 1024 * 1024;
 
 /**
@@ -30,7 +32,7 @@ const READ_BYTES = 4 * 1024 * 1024;
  */
 export async function prefixHoles(source: LogSource, mysqldSet: GtidSet): Promise<GtidSet> {
   const executed = mysqldSet.intersect(source.state.gtidSet);
-  // Nobody replays the baseline: a mysqld that lacks some of it has other data.
+  // The baseline is never replayed, so a mysqld that lacks part of it holds different data.
   if (!GtidSet.parse(source.state.baseline?.gtidSet ?? '').isSubsetOf(executed)) return GtidSet.EMPTY;
   let state = await startFor(source, executed);
   if (executed.isSubsetOf(state.gtidSet)) return GtidSet.EMPTY;

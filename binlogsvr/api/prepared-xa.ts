@@ -1,18 +1,22 @@
+// Finds XA transactions that have been prepared for so long that an operator should be told.
+
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { PreparedXaStatus } from '../../proto/binlogsvr-types.ts';
 import type { LogSource } from '../log/log-source.ts';
 import { knowsAllXa, type PreparedXa } from '../state/unresolved-xa.ts';
 
-/** Whose coordinator is alive ends them within seconds: what is prepared for longer, people are told of. */
+/**
+ * A working coordinator resolves its XA transactions within seconds. Those prepared for longer than this are reported.
+ */
 export const XA_ABANDONED_MS = 60_000;
-/** That many are named, the oldest ones. */
+/** The status names at most this many transactions, starting with the oldest. */
 export const XA_NAMED_MAX = 16;
 
 /**
- * XA transactions that have been prepared for long. The log cannot be purged behind the oldest of them, beyond its cap too, and
- * MySQL never ends one by itself: an operator has to. When each was prepared is read from the log once: the time in its GTID
- * event, by the clock of the master it was prepared on.
+ * Watches for XA transactions that stay prepared for long. The log cannot be purged past the oldest one, even if it
+ * exceeds its size cap. MySQL never resolves one by itself, so an operator has to. The time of each XA PREPARE is read
+ * once from its GTID event in the log, and is by the clock of the master that prepared it.
  */
 export class PreparedXaWatch {
   readonly #source: LogSource;
@@ -27,7 +31,7 @@ export class PreparedXaWatch {
     this.#log = log;
   }
 
-  /** Now and then; reads what it has not read before. */
+  /** Reads the prepare times that are not known yet. The owner calls this periodically. */
   look(): void {
     const oldest = this.#oldest();
     if (this.#looking || oldest.every(({ gtid }) => this.#preparedAt.has(gtid))) return;
@@ -39,7 +43,7 @@ export class PreparedXaWatch {
       });
   }
 
-  /** Oldest first. */
+  /** Returns the transactions that look abandoned, oldest first. */
   status(): readonly PreparedXaStatus[] {
     const now = this.#clock.wall();
     return this.#oldest().flatMap(({ xid, gtid }) => {
@@ -48,7 +52,7 @@ export class PreparedXaWatch {
     });
   }
 
-  /** Prepared beside those `status` may name; some may not even be counted. */
+  /** The number of prepared transactions beyond those that status() can name. The true number may be higher. */
   get more(): number {
     const { xa } = this.#source.state;
     const beyond = Math.max(0, xa.prepared.length - XA_NAMED_MAX) + xa.beyond;
@@ -68,7 +72,7 @@ export class PreparedXaWatch {
     this.#preparedAt = preparedAt;
   }
 
-  /** Wall ms: an event begins with its second as a u32. */
+  /** Returns the transaction's wall-clock time in milliseconds. An event starts with its time in seconds as a u32. */
   async #timeOf(gtid: string, from: PreparedXa['from']): Promise<number | null> {
     const [entry] = await this.#source.readLog(from, 1);
     if (entry?.instance !== from || entry.value.kind !== 'append') return null;

@@ -1,3 +1,5 @@
+// Detects a mysqld that may have lost GTIDs by crashing during a binlog rotation.
+
 import { instanceId } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { parseEventHeader, parseGtidEvent } from '../../mysql/binlog/binlog-event.ts';
@@ -18,7 +20,7 @@ const READ_BYTES = 4 * 1024 * 1024;
  */
 export async function mayLackGtidsOfRotation(source: LogSource, listed: GtidSet, serverId: number): Promise<boolean> {
   const { gtidSet: logged, members } = source.state;
-  // A cluster of one has nobody to be cloned from.
+  // A one-node cluster has no other node to clone from.
   if (members.length < 2 || !ruleHolds('crash-at-rotation-is-doubted')) return false;
   const executed = listed.intersect(logged);
   const start =

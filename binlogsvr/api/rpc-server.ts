@@ -1,3 +1,5 @@
+// Serves binlogsvr's gRPC API to the agent, the proxies and the command line.
+
 import type {
   MethodDefinition,
   Server,
@@ -37,14 +39,14 @@ import { mayLackGtidsOfRotation } from './rotation-check.ts';
 import { TailComparison } from './tail-compare.ts';
 import { SUBSCRIBERS_MAX, type ViewFeed } from './view-feed.ts';
 
-/** Questions of one stream that are not answered yet; beyond it the stream is not read. */
+/** The most unanswered requests on one stream. At this limit the server stops reading the stream. */
 const QUESTIONS_MAX = 64;
 
 type Answers = Readonly<{
   [What in keyof Asked]: (of: Asked[What], timeoutMs: number) => Promise<Answered[What]> | Answered[What];
 }>;
 
-/** Answers each question as soon as that is possible: a renewal that waits for a majority holds up no report. */
+/** Answers each request as soon as it can, so that a renewal that waits for a majority does not hold up a report. */
 export function converse(call: ServerDuplexStream<Question, Answer>, answers: Answers): void {
   let open = true;
   let waiting = 0;
@@ -82,22 +84,25 @@ export function converse(call: ServerDuplexStream<Question, Answer>, answers: An
   });
 }
 
-/** However long its client would wait. Not of a switchover, whose successor may need minutes to catch up or to restart. */
+/**
+ * The longest time that a call may take, whatever its client's deadline. A switchover is exempt, because the successor
+ * may need minutes to catch up or restart.
+ */
 const CALL_MS_MAX = 30_000;
-/** Of the time a caller waits; the rest is for the way back. */
+/** The share of the caller's timeout that the server may use. The rest is for sending the response. */
 const ANSWERED_BY = 0.95;
-/** Batches of a tail comparison waiting to be compared; beyond it the stream is not read. */
+/** The most batches that may wait in a binlog tail comparison. At this limit the server stops reading the stream. */
 const COMPARE_BATCHES_MAX = 8;
 
 type Unary<Request> = ServerUnaryCall<Request, unknown>;
 
-/** What the process around binlogsvr does for people. */
+/** The operator tools that the enclosing process provides. */
 export type NodeTools = Readonly<{
-  /** As NodeToolClient. */
+  /** The methods correspond to those of NodeToolClient. */
   events: (since: number, max: number) => Promise<readonly string[]>;
   logs: (request: LogsRequest) => Promise<string>;
   logLevel: (level: string, process: string) => void;
-  /** Notes it where the next process finds it, and ends this one once the answer is out. */
+  /** Records the lost voters for the next process, and ends this process once the response has been sent. */
   forceQuorum: (lost: readonly StoreName[]) => void;
   hold: (request: HoldRequest) => Promise<HoldReply>;
   endHold: (id: number) => boolean;
@@ -105,8 +110,9 @@ export type NodeTools = Readonly<{
 }>;
 
 /**
- * The services of proto/binlogsvr.proto. Every call shows the cluster's secret and, with TLS, a certificate: what this node's agent
- * says only its own, what changes the cluster an administrator's.
+ * Registers the services of proto/binlogsvr.proto. Every call must present the cluster secret and, with TLS, a
+ * certificate. The agent's calls need this node's own certificate, and calls that change the cluster need an
+ * administrator's.
  */
 export function registerRpc(
   server: Server,
@@ -241,7 +247,7 @@ function toolsOf(tools: NodeTools | null): NodeTools {
   return tools;
 }
 
-/** One view goes to all subscribers: it is encoded for the first of them. */
+/** Caches the last result of `encode`, so that a view that goes to all subscribers is encoded only once. */
 function onceInARow<T, R>(encode: (value: T) => R): (value: T) => R {
   let last: Readonly<{ value: T; encoded: R }> | null = null;
   return (value) => {
@@ -298,7 +304,7 @@ function serveComparison(
   });
 }
 
-/** Milliseconds until a gRPC deadline (wall clock), within CALL_MS_MAX. */
+/** Returns the milliseconds that the server may use before a gRPC deadline (wall clock), at most CALL_MS_MAX. */
 function timeLeft(deadline: Date | number): number {
   const at = typeof deadline === 'number' ? deadline : deadline.getTime();
   const left = Number.isFinite(at) ? at - Date.now() : CALL_MS_MAX;

@@ -1,3 +1,5 @@
+// Finds out how much of the end of a mysqld's binlog is also in the replicated log.
+
 import { type InstanceId, instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
@@ -7,23 +9,27 @@ import type { LogSource } from '../log/log-source.ts';
 import { apply } from '../state/state-machine.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 
-/** What one answer reads from the log at a time. */
+/** The number of bytes read from the log at a time. */
 const READ_BYTES = 4 * 1024 * 1024;
-/** Transactions of the log passed over while looking for one of the local binlog's. */
+/** The most log transactions that may be passed over in the search for one transaction of the local binlog. */
 const PASSED_MAX = 1_000_000;
 
 export type LocalTransaction = Readonly<{ gtid: string; crc: number; replicated?: boolean }>;
 
 /**
- * Compares a local binlog with the log, transaction by transaction: a number is not content, so the checksum must be
- * equal too (docs/SCHEDULES.md 10). Walks the log once, beginning at the newest sample that lacks the first local
- * transaction; what already lies in that sample is held but its checksum is not looked up again. Nor is that of what was purged: a
- * binlog that has not been rotated for long goes back further than the log. What a replica logged that it
- * got from the log (agent/roles/xa.ts) has other bytes there, and the content the log gave it.
+ * Compares a local binlog with the log, transaction by transaction. Equal GTIDs do not prove equal content, so the
+ * checksums must match too (docs/SCHEDULES.md 10). The log is read once, starting at the newest sample that lacks the
+ * first local transaction.
+ *
+ * Three kinds of transactions match by their GTID alone:
+ * - those that the starting sample already contains;
+ * - those that were purged, since a binlog that has not been rotated for long goes back further than the log;
+ * - those that a replica received from the log and wrote to its own binlog (agent/roles/xa.ts). Their bytes differ
+ *   there, but their content came from the log.
  */
 export class TailComparison {
   readonly #source: LogSource;
-  /** What is not in the log is not in it up to here; more may have been applied since. */
+  /** A transaction that is reported as missing is missing up to this position. More may have been applied since. */
   readonly #since: InstanceId;
   readonly #passed = new Map<string, number>();
   #begun: GtidSet | null = null;
@@ -40,7 +46,7 @@ export class TailComparison {
     return { matching: this.#matching, reason: this.#ended ?? '', appliedIndex: this.#since };
   }
 
-  /** False once a transaction was found that the log does not hold: the rest need not be asked. */
+  /** Compares the next transaction. Returns false once one is not in the log, and the rest need not be compared. */
   async next(local: LocalTransaction): Promise<boolean> {
     if (this.#ended !== null) return false;
     const reason = await this.#differs(local);
@@ -69,7 +75,7 @@ export class TailComparison {
       : `${gtid} has checksum ${hex(crc)} here and ${hex(logged)} in the log`;
   }
 
-  /** Walks on until `gtid`, which the log is known to hold. */
+  /** Reads on until it finds `gtid`, which the log is known to hold, and returns its checksum. */
   async #find(gtid: string): Promise<number> {
     for (;;) {
       const walk = this.#walk as ReplicatedState;

@@ -1,28 +1,31 @@
+// Pushes the node's view to its subscribers.
+
 import type { Clock } from '../../base/ports.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import { differsInProgress, differsUrgently } from './view.ts';
 
 /**
- * Mere progress of the log is told at most this often: it changes with every append, every node's supervisor listens to every node, and
- * a view costs both ends more than an append does. Whoever waits for progress in a change of master gets it with the change, or asks.
+ * The shortest interval between views that report only the log's progress. The position changes with every append,
+ * every node's supervisor subscribes to every node, and a view costs both ends more than an append does. A subscriber
+ * that needs the position during a change of master gets it with that change, or asks for it.
  */
 export const PROGRESS_MS = 250;
-/** A subscriber hears at least this often. */
+/** A subscriber gets a view at least this often. */
 const HEARTBEAT_MS = 500;
-/** Streams of views at once. */
+/** The most view streams that may be open at once. */
 export const SUBSCRIBERS_MAX = 256;
 
 export type Subscriber = Readonly<{
-  /** False: it cannot take more now; ready() is called when it can. */
+  /** Returns false if the subscriber cannot take more now. It calls ready() when it can. */
   push: (view: View) => boolean;
 }>;
 
 type Subscription = { readonly subscriber: Subscriber; blocked: boolean; pending: boolean };
 
 /**
- * Gives subscribers the current view whenever it changes: what somebody may wait for within the same turn of the event
- * loop, how far the log is within PROGRESS_MS, and in any case, times like the lag included, every HEARTBEAT_MS. Who is slow skips
- * to the newest.
+ * Sends the current view to subscribers whenever it changes. A change that a subscriber may be waiting for is sent in
+ * the same turn of the event loop, and the log's progress within PROGRESS_MS. Every HEARTBEAT_MS a view is sent in any
+ * case, which refreshes times such as the lag. A slow subscriber skips to the newest view.
  */
 export class ViewFeed {
   readonly #clock: Clock;
@@ -43,7 +46,7 @@ export class ViewFeed {
     return this.#subscriptions.size;
   }
 
-  /** Something may have changed. */
+  /** Called when something in the view may have changed. */
   touch(): void {
     if (this.#checking || this.#subscriptions.size === 0) return;
     this.#checking = true;
@@ -56,7 +59,7 @@ export class ViewFeed {
     });
   }
 
-  /** The log has grown and nothing else has changed, so no view is built before one is due. */
+  /** Called when the log has grown and nothing else has changed. No view is built until one is due. */
   progressed(): void {
     if (this.#subscriptions.size > 0) this.#arm(this.#toldAt + PROGRESS_MS);
   }

@@ -1,3 +1,5 @@
+// Builds and compares views. A view is a node's summary of the cluster's state and its own.
+
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
@@ -12,10 +14,10 @@ import type { ReplicatedState } from '../state/state-types.ts';
 import { knowsAllXa } from '../state/unresolved-xa.ts';
 import type { Member } from '../state/values.ts';
 
-/** A report older than this says nothing: the agent is gone or stuck (it reports every 200 ms). */
+/** The agent reports every 200 ms. If its last report is older than this, it counts as dead or stuck. */
 export const AGENT_REPORT_STALE_MS = 1000;
 
-/** Everything a view is made of. Times are of this node's monotonic clock. */
+/** The inputs of a view. Times are by this node's monotonic clock. */
 export type ViewFacts = Readonly<{
   node: number;
   state: ReplicatedState;
@@ -72,8 +74,8 @@ export function buildView(facts: ViewFacts): View {
 }
 
 /**
- * Whether they differ in something somebody may be waiting for: such a change is pushed at once. The rest (how far the log is)
- * changes with every append and is pushed at a bounded rate.
+ * Returns true if the views differ in something that a subscriber may be waiting for. Such a change is pushed at once.
+ * The log's position changes with every append and is pushed at a limited rate.
  */
 export function differsUrgently(a: View, b: View): boolean {
   return (
@@ -98,14 +100,14 @@ export function differsUrgently(a: View, b: View): boolean {
 }
 
 /**
- * Whether the binlog, or what this node's mysqld has executed of it, got further. What else may differ then are times and counts, and
- * renewals of the lease: two a second, for which nobody waits.
+ * Returns true if the log, or this node's mysqld, has made progress. The only other non-urgent differences are times,
+ * counters and lease renewals, which happen twice a second and which no subscriber waits for.
  */
 export function differsInProgress(a: View, b: View): boolean {
   return a.appendSeq !== b.appendSeq || a.agent?.gtidExecuted !== b.agent?.gtidExecuted || a.purged !== b.purged;
 }
 
-/** In any field but these. */
+/** Returns true if the objects differ in any field other than those in `but`. */
 function differ<T extends object>(a: T | null, b: T | null, ...but: readonly (keyof T)[]): boolean {
   if (a === b) return false;
   if (a === null || b === null) return true;
@@ -120,7 +122,7 @@ function sameJson(a: unknown, b: unknown): boolean {
 
 const lists = new WeakMap<readonly Member[], readonly MemberStatus[]>();
 
-/** The same list again and again: views are made with every append. */
+/** Caches the converted list, because a view may be built for every append. */
 function membersOf(members: readonly Member[]): readonly MemberStatus[] {
   let list = lists.get(members);
   if (list === undefined) {

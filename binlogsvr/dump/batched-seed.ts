@@ -1,3 +1,5 @@
+// Handles binlog clients whose GTID set has holes left by batched apply.
+
 import { ruleHolds } from '../../base/rules.ts';
 import { EVENT_TYPE, parseGtidEvent } from '../../mysql/binlog/binlog-event.ts';
 import { asRowTransaction, editGtidEvent, typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
@@ -5,10 +7,10 @@ import { batchHoles, markedHoles, markerUuid } from '../../mysql/gtid/batch-gtid
 import type { Gtid } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 
-/** MySQL applies a transaction with this clock alone: after all before it, and before all behind it. */
+/** MySQL applies a transaction with this clock on its own, after all earlier ones and before all later ones. */
 const ALONE = { lastCommitted: 0, sequence: 0 } as const;
 
-/** Returns the GTIDs that `has` lacks but that its owner may hold all the same, as members of batches. */
+/** Returns the GTIDs that `has` lacks but that its server may hold anyway, as members of batches. */
 export function possibleBatchMembers(has: GtidSet): GtidSet {
   return ruleHolds('batch-members-are-not-sent-again') ? batchHoles(has).union(markedHoles(has)) : GtidSet.EMPTY;
 }
@@ -22,10 +24,10 @@ export class BatchedSeed {
   #holes: GtidSet;
   readonly #fills: boolean;
   readonly #onBatch: (members: GtidSet) => void;
-  /** The transactions of the hole that the stream is in. */
+  /** The transactions held back so far from the hole that the stream is in. */
   #held: Readonly<{ gtid: Gtid; events: Buffer[] }>[] = [];
 
-  /** `fills`: the client gets an empty transaction for each member, so that its gtid_executed becomes whole. */
+  /** If `fills` is true, the client gets an empty transaction for each member, which completes its gtid_executed. */
   constructor(holes: GtidSet, fills: boolean, onBatch: (members: GtidSet) => void) {
     this.#holes = holes;
     this.#fills = fills;
@@ -46,7 +48,7 @@ export class BatchedSeed {
     return this.#holes.has(gtid.uuid, gtid.gno + 1) ? [] : this.#skip(gtid);
   }
 
-  /** The hole was no batch: what was held back is sent, and so is the rest of the hole. */
+  /** Called when the hole turns out not to be a batch. The held transactions and the rest of the hole are sent. */
   #giveUp(current: Gtid | null): Buffer[][] {
     const held = this.#held.splice(0);
     const inHole = held[0]?.gtid ?? current;

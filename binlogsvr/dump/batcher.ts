@@ -1,3 +1,5 @@
+// Merges small row transactions into batches, which the node's own mysqld applies faster.
+
 import { EVENT_TYPE, isGtidEvent } from '../../mysql/binlog/binlog-event.ts';
 import {
   asRowTransaction,
@@ -21,7 +23,7 @@ class Run {
   readonly members: RowTransaction[] = [];
   bytes = 0;
   lastCommitted = 0;
-  /** The member whose BEGIN stands for all: the first one that names a time zone, if any does. */
+  /** The member whose BEGIN is used for the whole run. It is the first one that names a time zone, if any does. */
   opener: RowTransaction | undefined;
 
   /** Whether `next` follows directly and is applied in the same way. */
@@ -66,7 +68,10 @@ export class Batcher {
     return this.#block.members.length > 0 || this.#batch.members.length > 0;
   }
 
-  /** `piece` comes from DumpStream: the start of a file, a transaction, or a part of a large one. `joins`: it may go into a batch. */
+  /**
+   * Takes a piece from DumpStream: the start of a file, a transaction, or a part of a large one. `joins` says whether
+   * it may go into a batch.
+   */
   push(piece: Buffer[], joins: boolean): Buffer[] {
     const previous = this.#previous;
     const transaction = asRowTransaction(piece);
@@ -75,7 +80,8 @@ export class Batcher {
       return [...this.flush(), ...this.#single(piece)];
     }
     if (this.#block.members.length === 0) {
-      // A restart can leave the GTID of DDL or of an XA PREPARE missing. Next to a batch's hole, that would hide the hole's shape.
+      // A restart can leave the GTID of DDL or of an XA PREPARE missing. If that gap were next to a batch's hole, the
+      // hole could no longer be recognised by its shape.
       const mayBegin = beginsBlock(transaction.gno) && previous !== null && follows(previous, transaction);
       if (!mayBegin) return [...this.flush(), ...this.#single(piece)];
     } else if (!this.#block.takes(transaction)) return [...this.flush(), ...this.#single(piece)];
@@ -97,7 +103,7 @@ export class Batcher {
     return [editGtidEvent(first.events[0] as Buffer, { clock, gno: last.gno, bodyBytes }), ...body];
   }
 
-  /** Returns everything. The transactions of an incomplete block go one by one. */
+  /** Returns everything that is held. The transactions of an incomplete block are sent one by one. */
   flush(): Buffer[] {
     if (!this.holds) return [];
     const events = this.endBatch();
@@ -114,7 +120,10 @@ export class Batcher {
     return ready;
   }
 
-  /** A block does not join if the batch would then have to wait for more: as two batches they keep more workers busy. */
+  /**
+   * Returns whether a block may join the open batch. It may not if it would give the batch a later dependency, because
+   * two separate batches then keep more workers busy.
+   */
   #batchTakes(block: Run): boolean {
     const batch = this.#batch;
     const first = batch.members[0]?.clock.sequence;
@@ -128,7 +137,7 @@ export class Batcher {
     const head = events[0] as Buffer;
     const original = clockOf(head);
     if (original === null) {
-      // Clocks begin anew in each file, and the event of a tagged GTID is not rewritten.
+      // Logical clocks restart in each file, and the event of a tagged GTID is not rewritten.
       const type = typeOfEvent(head) ?? 0;
       if (type === EVENT_TYPE.ROTATE || isGtidEvent(type)) this.#clock.restart();
       return events;

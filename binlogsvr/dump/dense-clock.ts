@@ -1,7 +1,9 @@
+// Renumbers the logical clocks of a binlog stream that contains batches.
+
 import { ruleHolds } from '../../base/rules.ts';
 import type { LogicalClock } from '../../mysql/binlog/row-transaction.ts';
 
-/** A dependency that lies further back than this many units is treated as one on the oldest unit that is remembered. */
+/** A dependency more than this many units back is treated as a dependency on the oldest remembered unit. */
 const UNITS_MAX = 1024;
 
 /**
@@ -22,19 +24,22 @@ export class DenseClock {
     this.#ends = [];
   }
 
-  /** Returns the last_committed that the next unit needs if its members depend on the master's transactions up to `lastCommitted`. */
+  /**
+   * Returns the last_committed for the next unit, whose members depend on the master's transactions up to
+   * `lastCommitted`.
+   */
   dependency(first: number, lastCommitted: number): number {
     const ends = this.#ends;
     if (ends.at(-1) !== first - 1) return Math.min(lastCommitted, Math.max(0, first - 1));
     let low = 0;
-    // A dependency inside the unit itself stands for everything before it, too.
+    // A dependency inside the unit itself counts as a dependency on everything before the unit.
     let high = ends.length - 1;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if ((ends[middle] as number) < lastCommitted) low = middle + 1;
       else high = middle;
     }
-    // No unit has a higher number than its members, so the master's number is right for what came before the remembered ones.
+    // No unit has a higher number than its members, so the master's number is valid for units no longer remembered.
     return Math.min(lastCommitted, this.#newest - (ends.length - 1 - low));
   }
 

@@ -1,6 +1,8 @@
+// Answers the SQL statements that binlog clients send to the dump port before they start a dump.
+
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 
-/** What a client of the dump server may be told. */
+/** The facts that queries on the dump port can return. */
 export type DumpFacts = Readonly<{
   serverId: number;
   serverUuid: string;
@@ -8,9 +10,9 @@ export type DumpFacts = Readonly<{
   file: string;
   position: number;
   gtidSet: GtidSet;
-  /** What no follower gets here any more. */
+  /** The transactions that binlog clients can no longer get from this node. */
   purged: GtidSet;
-  /** What this node's mysqld is started with, beside what is the same everywhere. */
+  /** The settings of this node's mysqld, apart from those that are the same in every cluster. */
   settings: Readonly<Record<string, string>>;
   nowWallMs: number;
 }>;
@@ -22,7 +24,7 @@ export type QueryAnswer =
 
 const ER_NOT_SUPPORTED_YET = 1235;
 
-/** `@@global.name` and friends: what replicas, mysqlbinlog and CDC clients ask for before they dump. */
+/** Returns a system variable that replicas, mysqlbinlog or CDC clients read before a dump, or null for any other. */
 function systemVariable(name: string, facts: DumpFacts): string | null {
   const { binlog_row_image = 'FULL', binlog_row_metadata = 'MINIMAL', lower_case_table_names = '0' } = facts.settings;
   const known: Readonly<Record<string, string>> = {
@@ -57,19 +59,19 @@ function systemVariable(name: string, facts: DumpFacts): string | null {
   return known[name.toLowerCase()] ?? null;
 }
 
-/** What is set for more than this session. */
+/** Matches a SET statement that reaches beyond the session. */
 const GLOBAL_TARGET = /(?:^set|,)\s*(?:(?:global|persist|persist_only)\s|@@(?:global|persist|persist_only)\.)/i;
 
 /**
- * Answers the few statements a replica asks its source (docs/SCHEDULES.md 9.12) and what public CDC clients ask beside them.
- * `variables` are the session's user variables, lower case, which SET fills in.
+ * Answers the few statements that a replica sends to its source (docs/SCHEDULES.md 9.12), and those that common CDC
+ * clients send. `variables` holds the session's user variables by their lower-case names, and SET updates it.
  */
 export function answerQuery(sql: string, variables: Map<string, string>, facts: DumpFacts): QueryAnswer {
   const text = sql
     .replace(/\/\*.*?\*\//gs, ' ')
     .trim()
     .replace(/;+$/, '');
-  // Taken for done it would mislead whoever said it: there is no server here whose settings could change.
+  // Answering OK would mislead the client, because there is no server here whose settings could change.
   if (GLOBAL_TARGET.test(text)) return unsupported(sql);
   if (/^set\s/i.test(text)) {
     for (const [, name, value] of text.matchAll(/@(\w+)\s*:?=\s*('[^']*'|"[^"]*"|@@[\w.]+|[^,\s]+)/g)) {

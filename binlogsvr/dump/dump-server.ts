@@ -1,3 +1,5 @@
+// Listens on the dump port and starts a session for each binlog client.
+
 import { createServer, type Server, type Socket } from 'node:net';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { type DumpServerOptions, DumpSession } from './dump-session.ts';
@@ -9,7 +11,7 @@ export interface DumpServer extends AsyncDisposable {
 }
 
 /**
- * A MySQL endpoint that plays the source for the local mysqld and for any MySQL replication client (invariant I7).
+ * Starts a MySQL endpoint that acts as the source for the local mysqld and any other binlog client (invariant I7).
  * @throws PhxError PORT_IN_USE
  */
 export async function startDumpServer(options: DumpServerOptions): Promise<DumpServer> {

@@ -1,3 +1,5 @@
+// Speaks the MySQL protocol with one binlog client on the dump port.
+
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
@@ -39,38 +41,41 @@ import type { RowTotals } from './row-totals.ts';
 export type DumpServerOptions = Readonly<{
   host: string;
   port: number;
-  /** Server id and uuid of the store as a source: other than any mysqld's of the cluster. */
+  /** The server id and UUID that the dump port reports. They differ from those of every mysqld in the cluster. */
   serverId: number;
   serverUuid: string;
-  /** Of the node's own mysqld, which always has a place. */
+  /** The server id of the node's own mysqld, which always gets a slot. */
   ownServerId: number;
-  /** Announced version; replicas adapt to it. */
+  /** The server version that is announced. Replicas adapt to it. */
   serverVersion: string;
-  /** What its mysqld is started with, by the names of system variables. */
+  /** The settings of the node's mysqld, by system variable name. */
   settings?: Readonly<Record<string, string>>;
   account: DumpAccount;
-  /** What it shows clients that ask for TLS; null or absent: it is not offered. */
+  /** The certificate for clients that ask for TLS. Without it, TLS is not offered. */
   tls?: Readonly<{ context: SecureContext }> | null;
   source: LogSource;
-  /** Who waits for the node's own mysqld. Absent: it is sent no batches. */
+  /** Returns who is waiting for the node's own mysqld. Without it, that mysqld is sent no batches. */
   waiting?: () => Waiting;
-  /** What is sent is counted there. */
+  /** Counts the rows that are sent. */
   totals?: RowTotals;
   repaired?: RepairedTables;
   clock: Clock;
   log: Logger;
 }>;
 
-/** `others` are accepted, too: the cluster's secret is being replaced. */
+/** The passwords in `others` are accepted too, for example while the cluster secret is being rotated. */
 export type DumpAccount = Readonly<{ user: string; password: string; others?: readonly string[] }>;
 
-/** A client says little before it dumps; what is longer is not a replica. */
+/** A replica sends only short commands before its dump, so a longer one comes from something else. */
 const COMMAND_BYTES_MAX = 4 * 1024 * 1024;
-/** Held of what a client said and nobody has looked at yet; before it has logged in far less will do. */
+/** The most unprocessed input that is buffered for a client. The limit is much lower before login. */
 const INPUT_BYTES_MAX = 2 * COMMAND_BYTES_MAX;
 const LOGIN_INPUT_BYTES_MAX = 256 * 1024;
 const LOGIN_TIMEOUT_MS = 10_000;
-/** Who was told all has this long to close: input that comes later would reset the connection, and what was said last be lost. */
+/**
+ * The time that a client has to close the connection after the last reply. If the server closed first, late input would
+ * reset the connection and that reply could be lost.
+ */
 const LINGER_MS = 1_000;
 const HEARTBEAT_DEFAULT_MS = 30_000;
 const HEARTBEAT_MIN_MS = 10;
@@ -89,13 +94,12 @@ const SERVER_CAPABILITIES =
   CAPABILITY.CONNECT_ATTRS;
 
 /**
- * One client of the dump server.
- *
- *   greeting ─► [TLS] ─► login ─► commands (queries, REGISTER_REPLICA) ─► dump until either side leaves
- *                 └── wrong account: ERR 1045                      └── no place (dump-slots.ts): ERR 1040
+ * One client of the dump port. After the greeting, optional TLS and the login, it may send queries and
+ * REGISTER_REPLICA, and then a dump command. The dump runs until either side disconnects. A wrong account gets error
+ * 1045, and a client for which there is no slot (dump-slots.ts) gets error 1040.
  */
 export class DumpSession {
-  /** The client's own, until it asks for TLS on it. */
+  /** The plain socket, which is replaced with a TLS socket if the client asks for TLS. */
   #socket: Socket;
   readonly address: string;
   readonly #id: number;
@@ -135,7 +139,7 @@ export class DumpSession {
     this.#wake?.();
   }
 
-  /** Serves the client until its connection is closed; rejects with the reason when it was thrown out. */
+  /** Serves the client until its connection is closed. Rejects with the reason if the server ended the session. */
   async run(): Promise<void> {
     try {
       const cancel = this.#options.clock.after(LOGIN_TIMEOUT_MS, () => this.close());
@@ -169,7 +173,7 @@ export class DumpSession {
     cancel();
   }
 
-  /** It is read all the same: unread it would hide that the client has left. */
+  /** Discards further input. It must still be read, or the client's disconnect would go unnoticed. */
   #ignoreInput(): void {
     this.#socket.off('data', this.#onData).resume();
   }
@@ -213,7 +217,7 @@ export class DumpSession {
     this.#send(encodeOk({}), packet.sequence + 2);
   }
 
-  /** What has come behind the request is the client's first TLS record, and must never be taken for a packet. */
+  /** Any bytes after the SSL request are the client's first TLS record and must never be parsed as a packet. */
   #startTls(secureContext: SecureContext): void {
     const plain = this.#socket;
     plain.off('data', this.#onData);
@@ -289,7 +293,7 @@ export class DumpSession {
 
   async #dump(start: DumpStart, { serverId, flags }: Pick<BinlogDump, 'serverId' | 'flags'>): Promise<void> {
     const own = serverId === this.#options.ownServerId;
-    // A replica made of a copy of its files has the uuid of the node's mysqld, too.
+    // A replica made from a copy of this node's files has the same UUID as its mysqld, so the prefix separates them.
     if (!this.#places.dump(this, own, `${own ? 'own ' : ''}${this.#followerName(serverId)}`)) {
       this.#send(encodeErr({ errno: 1040, sqlState: '08004', message: 'Too many connections' }), 1);
       return;
@@ -321,7 +325,7 @@ export class DumpSession {
     };
     const periodMs = this.#heartbeatMs();
     const version = (flags & BINLOG_DUMP_HEARTBEAT_V2) === 0 ? 1 : 2;
-    // Also while the log goes on with nothing to send: of a large transaction nothing is before all of it is there.
+    // Heartbeats are also due while the log grows with nothing to send, as when a large transaction is incomplete.
     const beat = async (stream: DumpFeed): Promise<void> => {
       await flush();
       if (this.#options.clock.now() - sentAt < periodMs) return;
@@ -335,7 +339,7 @@ export class DumpSession {
       const { source, totals, repaired, waiting, clock, log } = this.#options;
       const stream = await DumpFeed.open(source, start, {
         serverId: ownId,
-        // mysqlbinlog says NONE.
+        // mysqlbinlog asks for NONE.
         crc: checksum.toUpperCase() === 'CRC32',
         ...(totals === undefined ? {} : { totals }),
         ...(own && this.#user === BATCH_USER && waiting !== undefined ? { batches: { waiting } } : {}),
@@ -360,18 +364,18 @@ export class DumpSession {
       }
     } catch (error) {
       if (this.#gone.signal.aborted) return;
-      void writer.flush().catch(() => {}); // what is right goes out before the error does
+      void writer.flush().catch(() => {}); // The valid events are sent before the error.
       if (!passes(error)) this.#fatal(reasonOf(error), writer.sequence);
       throw error;
     }
   }
 
-  /** A MySQL replica tells its server_uuid before it asks for the dump. */
+  /** A MySQL replica sends its server_uuid before it asks for the dump. */
   get #replicaUuid(): string {
     return this.#variables.get('replica_uuid') ?? this.#variables.get('slave_uuid') ?? '';
   }
 
-  /** Its uuid, or the server id where it tells none; 0 is what mysqlbinlog says, which is no server. */
+  /** Identifies the client by its UUID, or else its server id. mysqlbinlog sends server id 0 and gets no name. */
   #followerName(serverId: number): string {
     const uuid = this.#replicaUuid;
     return uuid !== '' || serverId === 0 ? uuid : `server id ${serverId}`;
@@ -382,7 +386,7 @@ export class DumpSession {
     return Math.max(HEARTBEAT_MIN_MS, asked === undefined ? HEARTBEAT_DEFAULT_MS : Number(asked) / 1e6);
   }
 
-  /** Until something new is applied, `ms` at the most. */
+  /** Waits until something new is applied, for at most `ms`. */
   async #news(stream: DumpFeed, ms: number): Promise<void> {
     using timeout = new LinkedAbort(this.#gone.signal);
     const cancel = this.#options.clock.after(Math.max(0, ms), () => timeout.abort());
@@ -425,7 +429,7 @@ export class DumpSession {
   }
 }
 
-/** 20 bytes without 0 and '$', as servers send them: some clients take the nonce for a string. */
+/** Returns 20 bytes without NUL or '$', as mysqld does, because some clients treat the nonce as a string. */
 function randomNonce(): Buffer {
   return Buffer.from(
     randomBytes(20)
@@ -434,9 +438,12 @@ function randomNonce(): Buffer {
   );
 }
 
-/** A follower told of an error stays away until somebody starts it again; one whose connection ends comes back by itself. */
+/**
+ * Returns true for a temporary error, which is not sent to the client. A replica that receives an error stops until it
+ * is started again, whereas one whose connection just ends reconnects by itself.
+ */
 function passes(error: unknown): boolean {
-  // What is damaged here comes again from a peer.
+  // A damaged log entry is fetched again from a peer.
   return error instanceof PhxError && (error.retryable || error.code === 'STORE_CORRUPT');
 }
 

@@ -1,22 +1,30 @@
+// Limits the number of connections to the dump port.
+
 import { ConnectionsBySubnet } from '../../base/connections-by-subnet.ts';
 
-/** Replicas and CDC clients that are served at once; as many more may be about to log in, and as many about to say what they want. */
+/**
+ * The most replicas and CDC clients that are served at once. The same limit applies separately to connections that have
+ * not logged in, and to those that have logged in but not started a dump.
+ */
 export const DUMP_CLIENTS_MAX = 64;
-/** Beside them, of the node's own mysqld: its connection, and the one before where nobody has noticed yet that it is gone. */
+/**
+ * Extra slots for the node's own mysqld: one for its connection, and one for a dead one that has not been noticed yet.
+ */
 const OWN_MAX = 2;
 
 type Guest = Readonly<{ address: string; close: () => void }>;
 
 /**
- * Who is at the dump port. The node's own mysqld follows the log through it, so nobody may keep that out, with a password or without:
+ * Tracks the connections to the dump port. The node's own mysqld follows the log through this port, so no other client
+ * may lock it out, with or without a password.
  *
- *   come ──► stranger ──► logged in ──► dumps, or is refused: all places are taken
- *                └─────────────┴── one too many: room is made
+ * A connection is first unauthenticated, then logged in, and then dumping. If one of the first two stages is full, an
+ * older connection is closed to make room. If all dump slots are taken, the dump is refused.
  */
 export class DumpSlots<T extends Guest> {
   readonly #strangers = new ConnectionsBySubnet<T>();
   readonly #loggedIn = new ConnectionsBySubnet<T>();
-  /** With the name each follows under. */
+  /** The clients that are dumping, each with the name that identifies it. */
   readonly #dumping = new Map<T, string>();
 
   come(guest: T): void {
@@ -29,8 +37,9 @@ export class DumpSlots<T extends Guest> {
   }
 
   /**
-   * False: there is no place. `own`: it is the node's mysqld. Who follows under the same `name` is closed, as by a mysqld: it is the
-   * connection before, which the network dropped without a word. '' is nobody's name.
+   * Gives the client a dump slot, or returns false if none is free. `own` is true for the node's own mysqld. As in
+   * mysqld, an existing dump with the same `name` is closed, because it is the client's previous connection, which the
+   * network dropped silently. The name '' matches no other client.
    */
   dump(guest: T, own: boolean, name: string): boolean {
     for (const [before, its] of this.#dumping) {
@@ -53,7 +62,10 @@ export class DumpSlots<T extends Guest> {
   }
 }
 
-/** The oldest of the largest crowd makes room: what is alive has gone on by then. */
+/**
+ * Adds a client. If the stage is full, it first closes the oldest connection of the subnet that has the most. A working
+ * client would have moved to the next stage by then.
+ */
 function enter<T extends Guest>(guests: ConnectionsBySubnet<T>, guest: T): void {
   if (guests.size >= DUMP_CLIENTS_MAX) {
     const [oldest] = guests.largest;

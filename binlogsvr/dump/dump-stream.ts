@@ -1,3 +1,5 @@
+// Reads the replicated log as a stream of binlog events.
+
 import { type Epoch, type InstanceId, instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -15,26 +17,29 @@ import type { AppendItem, AppendValue } from '../state/values.ts';
 import { EventSplitter } from './event-splitter.ts';
 import { COUNTED_BYTES_MIN, type RowTotals } from './row-totals.ts';
 
-/** Log bytes held at once by one dump. */
+/** The most log bytes that one dump holds at a time. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Where a replica wants to begin: after what it has (GTID auto-position), or at a place in a file (older tools). */
+/** Where a replica wants to start: after the GTIDs it has (auto-position), or at a position in a file (older tools). */
 export type DumpStart =
   | Readonly<{ kind: 'gtid'; has: GtidSet }>
   | Readonly<{ kind: 'file'; name: string; position: number }>;
 
 export type DumpStreamOptions = Readonly<{
   serverId: number;
-  /** Whether the first event carries a checksum. Behind a format description that says so all do, whatever the client asked for. */
+  /**
+   * Whether the first event carries a checksum. After a format description that announces checksums, all events do,
+   * whatever the client asked for.
+   */
   crc: boolean;
-  /** Of the local mysqld's stream: how many rows it is sent. */
+  /** Counts the rows of the large transactions that are sent, for tracking the local mysqld's progress. */
   totals?: RowTotals;
 }>;
 
-/** What MySQL says of a file that was purged. */
+/** MySQL's error message for a file that was purged. */
 const NO_SUCH_FILE = 'Could not find first log file name in binary log index file';
 
-/** MySQL's ER_SOURCE_HAS_PURGED_REQUIRED_GTIDS: what looks for it in a replica's status finds it. */
+/** Returns the text of MySQL's ER_SOURCE_HAS_PURGED_REQUIRED_GTIDS, so that tools find it in a replica's status. */
 function purgedRequired(has: GtidSet, missing: GtidSet): string {
   return (
     'Cannot replicate because the source purged required binary logs. Replicate the missing transactions from elsewhere, or ' +
@@ -43,17 +48,20 @@ function purgedRequired(has: GtidSet, missing: GtidSet): string {
   );
 }
 
-/** Files are named by epoch, then as the master named them: with a growing number. */
+/** Compares dump file names, which consist of the epoch and the master's own numbered file name. */
 function isBefore(start: Readonly<{ name: string }>, epoch: number, file: string): boolean {
   const dash = start.name.indexOf('-');
   const asked = Number(start.name.slice(0, dash));
   const name = start.name.slice(dash + 1);
-  // Behind binlog.999999 comes binlog.1000000.
+  // binlog.999999 is followed by binlog.1000000.
   const isLower = name.length === file.length ? name < file : name.length < file.length;
   return asked < epoch || (asked === epoch && isLower);
 }
 
-/** Behind the last transaction, as SHOW BINARY LOG STATUS has it: whoever attaches there gets what comes next. 4: not known, all of the file. */
+/**
+ * Returns the position after the last transaction, as SHOW BINARY LOG STATUS does. A client that starts there gets what
+ * comes next. If the position is unknown, returns 4, which is the start of the file.
+ */
 export async function endPosition(
   source: LogSource,
   { lastTransactionIndex: last, file }: ReplicatedState,
@@ -62,39 +70,39 @@ export async function endPosition(
   const [entry] = isEmpty ? [] : await source.readLog(last, 1).catch(() => []);
   if (entry?.value.kind !== 'append') return 4;
   const item = entry.value.items.at(-1);
-  // The end of a large one may begin in the middle of an event.
+  // The last chunk of a large transaction may start in the middle of an event.
   if (item?.kind !== 'part' || !item.first) return 4;
   const event = new EventSplitter().push(item.events).at(-1);
   return event === undefined ? 4 : parseEventHeader(event, 0).logPos;
 }
 
-/** What the log does not give to whoever lacks it. `begin`: the state it begins with. */
+/** Returns the GTIDs that the log cannot supply. `begin` is the state at the start of the retained log. */
 export function purgedOf(source: LogSource, begin: ReplicatedState): GtidSet {
   const { baseline } = source.state;
   return baseline === null ? begin.gtidSet : begin.gtidSet.union(GtidSet.parse(baseline.gtidSet));
 }
 
-/** Files are named the same on all nodes, so that a CDC client may move between them. */
+/** Files have the same names on all nodes, so that a CDC client can move between nodes. */
 export function dumpFileName(epoch: number, file: string): string {
   return `${epoch}-${file}`;
 }
 
 /**
- * The applied log as a binlog stream: events in order, a Rotate and the format description at every file of a master
- * (logical clocks restart there, docs/SCHEDULES.md 19). Only what the apply rule accepted is served: the reader runs the
- * same pure state machine over the log, from a remembered state on.
+ * Presents the applied log as a binlog stream. Events come in order, with a Rotate event and a format description at
+ * the start of each of a master's files, where logical clocks restart (docs/SCHEDULES.md 19).
  *
- *   sample ──► scanning ──► (file | transaction | chunk) ──► events()
- *                               chunk: skipped until its last part is applied, then read again from its first
+ * Only values that the state machine accepted are served. To know which those are, the stream runs the same pure state
+ * machine over the log, starting from a sampled state. A transaction in chunks is skipped until its last chunk is
+ * applied, and is then read again from its first chunk.
  */
 export class DumpStream {
   readonly #source: LogSource;
   readonly #start: DumpStart;
   readonly #options: DumpStreamOptions;
   #state: ReplicatedState;
-  /** What the replica has or was sent; a transaction in it is skipped. */
+  /** The transactions that the replica already has. They are skipped. */
   #has: GtidSet;
-  /** The file the log begins in the middle of, '' if none: what is asked for may be gone though the file is not. */
+  /** The file in whose middle the retained log starts, or ''. A position in that file may already be purged. */
   #cutFile: string;
   #began = false;
   #file = '';
@@ -110,7 +118,7 @@ export class DumpStream {
     this.#has = start.kind === 'gtid' ? start.has : GtidSet.EMPTY;
   }
 
-  /** @throws PhxError PURGED, in MySQL's words, if the log does not reach back to where the replica is. */
+  /** @throws PhxError PURGED, with MySQL's message, if the log does not reach back to the replica's position */
   static async open(source: LogSource, start: DumpStart, options: DumpStreamOptions): Promise<DumpStream> {
     const begin = (await source.sampleFor(null)).state;
     if (start.kind === 'file') {
@@ -125,7 +133,7 @@ export class DumpStream {
     return new DumpStream(source, start, options, state);
   }
 
-  /** Where the stream is; what a heartbeat says. Empty name: nothing was sent yet. */
+  /** The stream's position, which heartbeats report. The file name is empty if nothing has been sent yet. */
   get at(): Readonly<{ file: string; position: number }> {
     return { file: this.#file, position: this.#position };
   }
@@ -134,14 +142,14 @@ export class DumpStream {
     return this.#state.appliedIndex >= this.#source.state.appliedIndex;
   }
 
-  /** Waits for log beyond what was read. */
+  /** Waits until the log extends beyond what has been read. */
   wait(signal: AbortSignal): Promise<void> {
     return this.#source.waitApplied(this.#state.appliedIndex, signal);
   }
 
   /**
-   * Events of what is applied now, in pieces; returns when the end of the applied log is reached. An empty piece: so far there was
-   * nothing to send, between two transactions.
+   * Yields the events of the applied log in pieces, and returns at its end. An empty piece means that there is nothing
+   * to send for the moment, and always lies between two transactions.
    */
   async *events(): AsyncGenerator<Buffer[]> {
     if (!this.#began && this.#state.file !== null && this.#fileWanted(this.#state.file.epoch, this.#state.file.name)) {
@@ -184,13 +192,13 @@ export class DumpStream {
     }
   }
 
-  /** A transaction in chunks, read again from its first one: memory stays bounded whatever its size. */
+  /** Reads a chunked transaction again from its first chunk, so that memory use is bounded whatever its size. */
   async *#chunked(epoch: Epoch, from: InstanceId, last: AppendItem & { kind: 'part' }): AsyncGenerator<Buffer[]> {
     const to = this.#state.appliedIndex;
     const splitter = new EventSplitter();
     const counter = this.#options.totals?.counter(last.gtid);
     let begun = false;
-    // Refused appends lie in between (duplicates, closed epochs): an accepted one follows the accepted one before it.
+    // Refused appends (duplicates, closed epochs) may lie in between. Each accepted append follows the previous one.
     let follows: number | null = null;
     for (let next: number = from; next <= to; ) {
       const entries = await this.#source.readLog(instanceId(next), READ_BYTES_MAX);
@@ -232,7 +240,10 @@ export class DumpStream {
     return events;
   }
 
-  /** Whether the transaction that begins with `part` is sent: not if the replica has it, or it lies before the asked place. */
+  /**
+   * Returns whether to send the transaction that starts with `part`. It is not sent if the replica has it or if it lies
+   * before the requested position.
+   */
   #wanted(part: Readonly<{ gtid: string; events: Uint8Array }>): boolean {
     if (!this.#began || this.#has.contains(part.gtid)) return false;
     if (this.#start.kind === 'gtid' || this.#start.name !== this.#file) return true;
@@ -247,7 +258,7 @@ export class DumpStream {
     return position >= this.#start.position;
   }
 
-  /** A dump by GTID begins with whatever file the log is in; one by file waits for that file. */
+  /** A dump by GTID starts with whichever file the log is in. A dump by file name waits for that file. */
   #fileWanted(epoch: number, file: string): boolean {
     const name = dumpFileName(epoch, file);
     if (this.#start.kind === 'file' && this.#start.name !== '' && this.#start.name !== name) return false;
@@ -260,7 +271,8 @@ export class DumpStream {
     const rotate = encodeRotate({ file: this.#file, position: 4, serverId, crc: crc || this.#began });
     this.#began = true;
     const description = formatDescriptionForDump(Buffer.from(formatDescription), { midFile });
-    // A replica stops at a heartbeat that is behind what it was sent. Sent again in the middle of a file, the event says 0.
+    // A replica stops at a heartbeat whose position is behind what it was sent. A format description that is resent in
+    // the middle of a file has position 0.
     this.#position = Math.max(4, parseEventHeader(description, 0).logPos);
     return [rotate, description];
   }

@@ -3,12 +3,12 @@ import { PhxError } from '../../base/errors.ts';
 const HEADER_BYTES = 19;
 const SIZE_OFFSET = 9;
 
-/** Cuts a byte stream of binlog events, handed over in arbitrary pieces, back into whole events. */
+/** Reassembles whole binlog events from a byte stream that arrives in arbitrary pieces. */
 export class EventSplitter {
   #parts: Uint8Array[] = [];
   #held = 0;
 
-  /** @throws PhxError STORE_CORRUPT if an event's size cannot be right. */
+  /** Returns the events that `bytes` completes. @throws PhxError STORE_CORRUPT if an event's size is invalid */
   push(bytes: Uint8Array): Buffer[] {
     const events: Buffer[] = [];
     let piece = this.#held === 0 ? bytes : this.#join(bytes);
@@ -28,7 +28,7 @@ export class EventSplitter {
     return this.#held === 0;
   }
 
-  /** Everything held so far as one piece, or null while the event at its head is still incomplete (no copy then). */
+  /** Returns all held bytes as one piece. While the first event is incomplete, it returns null and copies nothing. */
   #join(bytes: Uint8Array): Uint8Array | null {
     this.#parts.push(bytes);
     this.#held += bytes.length;

@@ -1,11 +1,13 @@
+// Frames binlog events as MySQL packets and writes them to a binlog client.
+
 import { PACKET_PAYLOAD_MAX } from '../../mysql/protocol/packet.ts';
 
-/** Says that an event follows, not an error or the end. */
+/** The marker for a packet that holds an event, as opposed to an error or the end of the dump. */
 const OK = Buffer.from([0]);
 
 /**
- * `00 | event` as packets, beginning with `sequence`: one, or several where it is split at 16 MiB - 1 (manual: COM_BINLOG_DUMP
- * response). The event is not copied: a single row may be a gigabyte.
+ * Frames `00 | event` as packets numbered from `sequence`. The payload is split at 16 MiB - 1 (MySQL manual,
+ * COM_BINLOG_DUMP response). The event is not copied, because a single row may be a gigabyte.
  */
 export function frameEvent(event: Buffer, sequence: number): { packets: Buffer[]; next: number } {
   const packets: Buffer[] = [];
@@ -30,14 +32,14 @@ export function frameEvent(event: Buffer, sequence: number): { packets: Buffer[]
   return { packets, next };
 }
 
-/** What is gathered before it is written; several transactions of usual size. */
+/** The number of bytes gathered before a write. It holds several transactions of typical size. */
 export const GATHER_BYTES = 64 * 1024;
-/** A larger event is handed to the socket as it is: copying it would cost more than one write more. */
+/** A larger event is passed to the socket as it is, because copying it would cost more than an extra write. */
 const COPIED_BYTES_MAX = 8 * 1024;
 
-/** The part of a socket that is used. `drained`: resolves when it has room again, rejects when the replica left. */
+/** The part of a socket that is used. drained() resolves when it has room again, and rejects if the client is gone. */
 export type EventSocket = Readonly<{
-  /** False: it has no room for more. */
+  /** Returns false if the socket has no room for more. */
   write: (piece: Buffer) => boolean;
   cork: () => void;
   uncork: () => void;
@@ -45,9 +47,9 @@ export type EventSocket = Readonly<{
 }>;
 
 /**
- * Writes binlog events to a replica as packets. Small ones that follow each other are gathered into one piece of memory and one
- * write: a transaction of usual size has four events and thus twelve pieces, and a write of many pieces costs the system, and the
- * receiver it wakes, far more than the bytes do.
+ * Writes binlog events to a client as packets. Consecutive small events are copied into one buffer and written
+ * together. A typical transaction has four events and thus twelve pieces, and a write of many pieces costs the kernel,
+ * and the receiver that it wakes, far more than the bytes do.
  */
 export class EventWriter {
   readonly #socket: EventSocket;
@@ -55,13 +57,13 @@ export class EventWriter {
   #pieces: Buffer[] = [];
   #bytes = 0;
 
-  /** `sequence`: of the first packet. */
+  /** `sequence` is the sequence number of the first packet. */
   constructor(socket: EventSocket, sequence: number) {
     this.#socket = socket;
     this.#sequence = sequence;
   }
 
-  /** Of the next packet. What was gathered comes before it. */
+  /** The sequence number of the next packet, which comes after everything that has been gathered. */
   get sequence(): number {
     return this.#sequence & 0xff;
   }
@@ -70,7 +72,7 @@ export class EventWriter {
     return this.#pieces.length > 0;
   }
 
-  /** Gathers; writes if that has become much. Rejects when the replica left while it did not read. */
+  /** Gathers events, and writes them at GATHER_BYTES. Rejects if the client disconnects while the socket is full. */
   async push(events: readonly Buffer[]): Promise<void> {
     for (const event of events) {
       const { packets, next } = frameEvent(event, this.#sequence);
@@ -95,7 +97,7 @@ export class EventWriter {
   }
 }
 
-/** Runs of small pieces become one; the order stays. */
+/** Joins each run of small pieces into one buffer, and keeps the order. */
 function joined(pieces: readonly Buffer[]): Buffer[] {
   const out: Buffer[] = [];
   let run: Buffer[] = [];

@@ -1,3 +1,5 @@
+// Decides what each binlog client is sent, and when.
+
 import { delay } from '../../base/async.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
@@ -11,7 +13,7 @@ import { DeleteRepair, RepairedTables } from './delete-repair.ts';
 import { type DumpStart, DumpStream, type DumpStreamOptions } from './dump-stream.ts';
 import { SkippedTransactions } from './skipped-transactions.ts';
 
-/** Transactions are held back only while a block fills within this time, which takes 170 of them a second. */
+/** Transactions are held back only while a block fills within this time, which takes 170 transactions a second. */
 export const BLOCK_MS_MAX = 100;
 
 /** The load is over when nothing has arrived for this long. */
@@ -24,7 +26,7 @@ export class LoadGauge {
   #count = 0;
   #loaded = false;
 
-  /** `arrived` transactions have come since the last call. Returns whether the stream is under load now. */
+  /** Records the transactions that have arrived since the last call. Returns whether the stream is under load now. */
   update(arrived: number, now: number): boolean {
     this.#count += arrived;
     const elapsed = now - this.#since;
@@ -43,8 +45,10 @@ export class LoadGauge {
 export const FEED_EVERY_MS = 25;
 
 /**
- * Who is waiting for the node's own mysqld. 'election': it may have to become master, so nothing is held back. 'readers': sessions wait
- * for GTIDs, and a member of a batch would show only once its hole is closed, so every transaction goes by itself.
+ * Who is waiting for the node's own mysqld.
+ * - 'election': the node may have to become master, so nothing is held back.
+ * - 'readers': sessions wait for GTIDs. A member of a batch would be visible to them only once its hole is closed, so
+ *   every transaction is sent on its own.
  */
 export type Waiting = 'nobody' | 'election' | 'readers';
 
@@ -54,7 +58,7 @@ export type FeedOptions = DumpStreamOptions &
     batches?: Readonly<{ waiting: () => Waiting }>;
     /** Present if the client is the node's own mysqld. */
     repaired?: RepairedTables;
-    /** The client is a MySQL replica outside the cluster, for which no agent closes holes in gtid_executed. */
+    /** True if the client is a MySQL replica outside the cluster, where no agent closes holes in gtid_executed. */
     outsideReplica?: boolean;
     clock: Clock;
     log: Logger;
@@ -88,12 +92,12 @@ export class DumpFeed {
     );
   }
 
-  /** @throws PhxError PURGED, in MySQL's words, if the log does not reach back to where the client is. */
+  /** @throws PhxError PURGED, with MySQL's message, if the log does not reach back to the client's position */
   static async open(source: LogSource, start: DumpStart, options: FeedOptions): Promise<DumpFeed> {
     let holes = start.kind === 'gtid' ? possibleBatchMembers(start.has) : GtidSet.EMPTY;
     let from = start;
     if (start.kind === 'gtid' && !holes.isEmpty) {
-      // Where the log is purged, the shape of a hole is all there is to go by.
+      // In the purged part of the log, only the shape of a hole can show that it is a batch.
       const purged = (await source.sampleFor(null)).state.gtidSet;
       from = { kind: 'gtid', has: start.has.union(holes.intersect(purged)) };
       holes = holes.subtract(purged);
@@ -101,7 +105,10 @@ export class DumpFeed {
     return new DumpFeed(source, await DumpStream.open(source, from, options), holes, options);
   }
 
-  /** What a heartbeat may say. It is null while transactions are held back: a replica stops at a position that runs backwards. */
+  /**
+   * The position for a heartbeat. It is null while transactions are held back, because a replica stops if the position
+   * moves backwards.
+   */
   get at(): DumpStream['at'] | null {
     const { at } = this.#stream;
     return at.file === '' || this.#batcher.holds || this.#seed.holds ? null : at;

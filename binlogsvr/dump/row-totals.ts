@@ -1,14 +1,16 @@
+// Counts the rows of large transactions, so that the applier's progress through them can be estimated.
+
 import { RowCounter } from '../../mysql/binlog/row-count.ts';
 
-/** A transaction below this is executed before anybody asks. */
+/** A smaller transaction is executed too quickly for its progress to matter. */
 export const COUNTED_BYTES_MIN = 32 * 1024;
 const TRANSACTIONS_MAX = 256;
 
-/** How many rows the large transactions change that were last sent to the local mysqld. */
+/** Remembers the row counts of the large transactions that were most recently sent to the local mysqld. */
 export class RowTotals {
   readonly #rows = new Map<string, number | null>();
 
-  /** Of a transaction that is being sent: `push` each event, `done` after the last. */
+  /** Returns a counter for a transaction that is being sent. Call push() with its events and done() after the last. */
   counter(gtid: string): Readonly<{ push(events: readonly Uint8Array[]): void; done(): void }> {
     const counter = new RowCounter();
     return {
@@ -19,7 +21,7 @@ export class RowTotals {
     };
   }
 
-  /** null: not known, or they cannot be counted. */
+  /** Returns the transaction's row count, or null if it is unknown or its rows cannot be counted. */
   of(gtid: string): number | null {
     return this.#rows.get(gtid) ?? null;
   }
