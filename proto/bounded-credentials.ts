@@ -1,15 +1,17 @@
+// Adds a time limit to the TLS handshakes of gRPC clients.
+
 import type { Socket } from 'node:net';
 import { type CallCredentials, ChannelCredentials, type ChannelOptions, type experimental } from '@grpc/grpc-js';
 
-/** A TLS handshake that takes longer will not come to an end; a client that is closed earlier does not wait for it. */
+/** A TLS handshake that takes longer will never finish. A client that is closed earlier ends its handshakes at once. */
 const HANDSHAKE_MS = 5_000;
 
 type Target = Parameters<ChannelCredentials['_createSecureConnector']>[0];
 
 /**
- * Credentials whose handshakes end: grpc-js has no bound for them, so that each dial of a peer which accepts connections and says
- * nothing (a frozen process, a host behind a firewall that forgets) would leave a socket behind, for ever (found by
- * test/integration/binlogsvr/doors.test.ts).
+ * Credentials whose handshakes time out. grpc-js sets no limit, so each dial would leak a socket if the peer accepts
+ * connections but never answers, as with a frozen process or a firewall that has lost its state.
+ * test/integration/binlogsvr/doors.test.ts covers this.
  */
 export class BoundedCredentials extends ChannelCredentials {
   readonly #inner: ChannelCredentials;

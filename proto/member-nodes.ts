@@ -1,10 +1,12 @@
+// Derives the nodes' addresses from the membership in the log and from the configuration.
+
 import { nodeId } from '../base/brands.ts';
 import type { NodeAddress } from '../base/topology.ts';
 import type { MemberStatus } from './binlogsvr-types.ts';
 
 /**
- * Where the members of the log listen. What the log does not say (it is from before it carried addresses) is as configured
- * for that node; a port nobody knows is 0. In the order of the log.
+ * Returns the members' addresses in the log's order. Whatever the log lacks, because it predates stored addresses,
+ * comes from that node's configuration entry. An unknown port is 0.
  */
 export function nodesOf(members: readonly MemberStatus[], configured: readonly NodeAddress[]): readonly NodeAddress[] {
   return members.map((member) => {

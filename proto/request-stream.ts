@@ -1,8 +1,10 @@
+// The client side of the gRPC stream that carries frequent requests to binlogsvr.
+
 import { type ErrorCode, PhxError } from '../base/errors.ts';
 import type { AgentReport, LeaseReply, Outcome, View } from './binlogsvr-types.ts';
 import { fromServiceError } from './rpc-errors.ts';
 
-/** What can be asked, and what the answer is. */
+/** The kinds of requests, and below them their responses. */
 export type Asked = Readonly<{
   report: AgentReport;
   renew: Readonly<{ epoch: number }>;
@@ -29,8 +31,8 @@ export type AskCall = {
 type Waiting = Readonly<{ what: keyof Asked; settle: (answer: Answer) => void; fail: (error: PhxError) => void }>;
 
 /**
- * Questions that are put again and again, on one stream: a call of its own costs both ends three times as much, which was most of what a
- * node did that nobody uses. The stream is opened with a question, and again after it broke.
+ * Sends frequent requests over one stream. A separate call costs both ends three times as much, which would be most of
+ * the work of an idle node. The stream is opened by the first request, and by the next one after it breaks.
  */
 export class RequestStream {
   readonly #address: string;
@@ -44,7 +46,7 @@ export class RequestStream {
     this.#open = open;
   }
 
-  /** @throws PhxError as a call does */
+  /** @throws PhxError with the same codes as a separate call */
   ask<What extends keyof Asked>(what: What, of: Asked[What], timeoutMs: number): Promise<Answered[What]> {
     return new Promise((resolve, reject) => {
       this.#number = (this.#number % 0xffff_ffff) + 1;

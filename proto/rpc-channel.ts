@@ -1,3 +1,5 @@
+// The options, credentials and authorization checks that all gRPC clients and servers share.
+
 import { timingSafeEqual } from 'node:crypto';
 import type { PeerCertificate } from 'node:tls';
 import {
@@ -20,8 +22,9 @@ import { certificateFiles } from './tls-files.ts';
 const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
- * gRPC-js's defaults hurt (docs/SCHEDULES.md 9.19): a 4 MiB limit, no keepalive, reconnects after up to 120 s, and a window of
- * 64 KiB, which at 10 ms round trip is 3.4 MB/s; only the window of what a client receives can be raised.
+ * The defaults of grpc-js are unsuitable (docs/SCHEDULES.md 9.19): a 4 MiB message limit, no keepalive, up to 120 s
+ * before a reconnect, and a 64 KiB window, which allows 3.4 MB/s at a round trip of 10 ms. The window can be raised
+ * only for what a client receives.
  */
 export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.max_receive_message_length': MESSAGE_BYTES_MAX,
@@ -33,18 +36,21 @@ export const CHANNEL_OPTIONS: ChannelOptions = {
   'grpc.max_reconnect_backoff_ms': 1000,
   'grpc.dns_min_time_between_resolutions_ms': 1000,
   'grpc-node.flow_control_window': 8 * 1024 * 1024,
-  // A channel of its own: closing it drops a connection attempt that hangs, which a shared one would keep.
+  // Closing an unshared channel drops a hanging connection attempt, which a shared channel would keep.
   'grpc.use_local_subchannel_pool': 1,
   'grpc.enable_http_proxy': 0,
   'grpc.service_config_disable_resolution': 1,
   'grpc.enable_retries': 0,
-  // Counts for a debugger nobody attaches, kept for each call.
+  // Channelz keeps debugging counters for every call, and nothing here reads them.
   'grpc.enable_channelz': 0,
-  // Who answers is told by its identity; an address would not do as a server name (RFC 6066).
+  // A server is recognised by its certificate's identity. An IP address is not a valid server name (RFC 6066).
   'grpc.ssl_target_name_override': 'phxsql',
 };
 
-/** Keepalives find hosts that are gone. Within one there are none: a process that ends closes its connections, one that hangs misses deadlines. */
+/**
+ * Turns keepalives off on loopback. They detect dead hosts, whereas a local process closes its connections when it
+ * exits and misses deadlines when it hangs.
+ */
 export function clientOptions(address: string): ChannelOptions {
   const host = address.slice(0, address.lastIndexOf(':')).replace(/^\[|\]$/g, '');
   return isLoopback(host) ? { ...CHANNEL_OPTIONS, 'grpc.keepalive_time_ms': -1 } : CHANNEL_OPTIONS;
@@ -57,13 +63,13 @@ export const SERVER_OPTIONS: ChannelOptions = {
   'grpc.keepalive_timeout_ms': 1000,
   'grpc-node.flow_control_window': 8 * 1024 * 1024,
   'grpc.enable_channelz': 0,
-  // A second server on the port must fail, not share it.
+  // A second server on the same port must fail instead of sharing it.
   'grpc.so_reuseport': 0,
 };
 
 const loaded = new Map<string, ReturnType<typeof loadServices>>();
 
-/** The generated client of `phxsql.<package>.<service>`; its `service` is what a server implements. */
+/** Returns the client class of `phxsql.<package>.<service>`. Its `service` is the definition for a server. */
 export function serviceClass(
   file: 'paxos.proto' | 'binlogsvr.proto',
   service: 'Peer' | 'Binlogsvr' | 'Admin',
@@ -77,8 +83,8 @@ export function serviceClass(
 }
 
 /**
- * Whom to expect: with `node` only that node's certificate will do, else any node's. Names and addresses are not compared: a node is
- * who its certificate says, wherever it has moved to.
+ * Returns client credentials that accept only the certificate of `node`, or of any node if that is null. Host names and
+ * addresses are not compared, so a node keeps its identity when it moves.
  */
 export function channelCredentials({ tls }: Security, node: number | null = null): ChannelCredentials {
   if (tls === null) return ChannelCredentials.createInsecure();
@@ -94,14 +100,14 @@ export function channelCredentials({ tls }: Security, node: number | null = null
   return new BoundedCredentials(credentials);
 }
 
-/** With TLS both sides show a certificate of the cluster's authority. */
+/** With TLS, both sides present a certificate from the cluster's CA. */
 export function serverCredentials({ tls }: Security): ServerCredentials {
   if (tls === null) return ServerCredentials.createInsecure();
   const files = certificateFiles(tls);
   return experimental.createCertificateProviderServerCredentials(files, files, true);
 }
 
-/** Derived once: every call presents the first, and has it checked against all. */
+/** The bearer tokens, derived once. A client presents the first, and a server accepts any of them. */
 const bearers = new WeakMap<Security, readonly string[]>();
 
 function bearersOf(security: Security): readonly string[] {
@@ -119,16 +125,21 @@ export function authMetadata(security: Security): Metadata {
   return metadata;
 }
 
-/** Who may make a call. Only certificates tell them apart: without TLS, on loopback, the secret opens everything. */
+/**
+ * Who may make a call. Only certificates tell callers apart. Without TLS, on loopback, the secret allows every call.
+ */
 export type Callers = 'own node' | 'nodes' | 'administrators' | 'members';
 
-/** What every incoming call has. */
+/** What all incoming calls have in common. */
 export type IncomingCall = Readonly<{
   metadata: Metadata;
   getAuthContext(): Readonly<{ sslPeerCertificate?: PeerCertificate }>;
 }>;
 
-/** Null: the caller holds the cluster's secret and, with TLS, a certificate for that. `self`: this node. */
+/**
+ * Returns the error with which to refuse a call, or null if the caller has the cluster secret and, with TLS, a
+ * certificate that `callers` allows. `self` is this node's id.
+ */
 export function objectionTo(
   call: IncomingCall,
   security: Security,
@@ -158,14 +169,14 @@ function isAmong(identity: NonNullable<ReturnType<typeof identityOf>>, callers: 
   return callers === 'nodes' || callers === 'members';
 }
 
-/** Null: no TLS, or no certificate of a node. */
+/** Returns the node id in the caller's certificate, or null without TLS or if it is not a node's certificate. */
 export function nodeOf(call: IncomingCall, { tls }: Security): number | null {
   if (tls === null) return null;
   const identity = identityOf(call.getAuthContext().sslPeerCertificate, tls.cluster);
   return identity?.kind === 'node' ? identity.node : null;
 }
 
-/** Takes the same time whatever is presented. */
+/** Compares in constant time, whatever token is presented. */
 function holdsSecret(metadata: Metadata, security: Security): boolean {
   return bearersOf(security)
     .map((bearer) => holds(metadata, bearer))

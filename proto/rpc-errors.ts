@@ -1,7 +1,9 @@
+// Converts between PhxError and gRPC errors.
+
 import { Metadata, type ServiceError, status } from '@grpc/grpc-js';
 import { type ErrorCode, PhxError, reasonOf } from '../base/errors.ts';
 
-/** Trailer that carries a PhxError's code over gRPC, whose own codes are too few. */
+/** The trailer that carries a PhxError's code, because gRPC has too few codes of its own. */
 const CODE_KEY = 'phx-code';
 
 const STATUS_OF: Partial<Record<ErrorCode, status>> = {
@@ -21,7 +23,7 @@ const CODE_OF: ReadonlyMap<status, ErrorCode> = new Map([
   [status.RESOURCE_EXHAUSTED, 'TOO_LARGE'],
 ]);
 
-/** What a server hands to gRPC for whatever was thrown. */
+/** Converts anything that a server threw into a gRPC error. */
 export function toServiceError(error: unknown): Partial<ServiceError> {
   const code: ErrorCode | null = error instanceof PhxError ? error.code : null;
   const metadata = new Metadata();
@@ -33,7 +35,7 @@ export function toServiceError(error: unknown): Partial<ServiceError> {
   };
 }
 
-/** What a client makes of a failed call. `what` names the call and the address. */
+/** Converts a failed call into a PhxError. `what` names the call and the address. */
 export function fromServiceError(error: unknown, what: string): PhxError {
   if (error instanceof PhxError) return error;
   const { code, details, metadata } = error as Partial<ServiceError>;

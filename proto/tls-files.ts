@@ -1,3 +1,5 @@
+// Loads TLS certificates and reloads them when their files change.
+
 import { X509Certificate } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { createSecureContext, type SecureContext } from 'node:tls';
@@ -6,29 +8,30 @@ import { PhxError, reasonOf } from '../base/errors.ts';
 import type { TlsFiles } from '../base/topology.ts';
 import type { CertificateStatus } from './binlogsvr-types.ts';
 
-/** How often the files are looked at. */
+/** How often the files are checked for changes. */
 const LOOK_EVERY_MS = 2_000;
 
 type Material = Readonly<{ ca: Buffer; cert: Buffer; key: Buffer }>;
 type CaListener = experimental.CaCertificateUpdateListener;
 type IdentityListener = experimental.IdentityCertificateUpdateListener;
 
-/** What status and logs say of the files. */
+/** What the status and the logs report about the certificate files. */
 export type CertificateFacts = Readonly<{
-  /** Milliseconds since 1970. */
+  /** The expiry time in milliseconds since 1970. */
   notAfterMs: number;
-  /** No authority that is trusted outlives it: another certificate would end as soon. */
+  /** True if no trusted CA outlives the certificate, so that a renewed one would expire just as soon. */
   authorityEnds: boolean;
   serial: string;
-  /** Serials of the authorities' certificates. */
+  /** The serial numbers of the trusted CA certificates. */
   trusts: readonly string[];
-  /** Why what lies there now is not used; '' if it is. */
+  /** The reason why the files now on disk are not in use, or '' if they are. */
   problem: string;
 }>;
 
 /**
- * The PEM files one process shows and trusts, read again while it runs, so that they can be rotated without a restart. What is there
- * is taken only as a whole, with a key that fits: until then what was read before stays in use, and `facts.problem` says why.
+ * The PEM files that a process presents and trusts. They are reread while it runs, so that they can be rotated without
+ * a restart. New files are used only as a complete set with a matching key. Until then the previous ones stay in use,
+ * and `facts.problem` says why.
  */
 export class CertificateFiles implements experimental.CertificateProvider {
   readonly #files: Files;
@@ -38,7 +41,7 @@ export class CertificateFiles implements experimental.CertificateProvider {
   #facts: CertificateFacts;
   #context: SecureContext | null = null;
 
-  /** @throws PhxError CONFIG_INVALID: not there, no PEM, or a key that does not fit */
+  /** @throws PhxError CONFIG_INVALID if a file is missing or not PEM, or if the key does not match */
   constructor(files: Files) {
     this.#files = files;
     this.#material = readMaterial(files);
@@ -50,19 +53,19 @@ export class CertificateFiles implements experimental.CertificateProvider {
     return this.#facts;
   }
 
-  /** For connections that are no gRPC; the same object until the files change. */
+  /** The TLS context for connections other than gRPC. It is the same object until the files change. */
   get context(): SecureContext {
     this.#context ??= createSecureContext(this.#material);
     return this.#context;
   }
 
-  /** What servers that are no gRPC show. */
+  /** The certificate and key for servers other than gRPC. */
   get identity(): Readonly<{ cert: Buffer; key: Buffer }> {
     const { cert, key } = this.#material;
     return { cert, key };
   }
 
-  /** PEM of the authorities that are trusted. */
+  /** The trusted CA certificates as PEM. */
   get ca(): Buffer {
     return this.#material.ca;
   }
@@ -75,7 +78,7 @@ export class CertificateFiles implements experimental.CertificateProvider {
     let found: Material;
     try {
       found = readFiles(this.#files);
-      // Making a context of them costs a millisecond or two, in every process: only of what is new.
+      // Creating a TLS context costs every process a millisecond or two, so only changed files are checked.
       if (sameBytes(found, this.#material)) {
         if (this.#facts.problem !== '') this.#facts = factsOf(found);
         return;
@@ -97,7 +100,7 @@ export class CertificateFiles implements experimental.CertificateProvider {
 
   addCaCertificateListener(listener: CaListener): void {
     this.#caListeners.add(listener);
-    // Later: grpc-js's server does not listen yet to what its credentials hear here.
+    // The call is deferred because grpc-js's server is not yet listening for updates of its credentials.
     process.nextTick(() => listener({ caCertificate: this.#material.ca }));
   }
 
@@ -117,7 +120,7 @@ export class CertificateFiles implements experimental.CertificateProvider {
 
 const known = new Map<string, CertificateFiles>();
 
-/** One for the same files in the whole process. @throws PhxError CONFIG_INVALID */
+/** Returns the process's single instance for these files. @throws PhxError CONFIG_INVALID */
 export function certificateFiles(files: Files): CertificateFiles {
   const name = [files.ca, files.cert, files.key].join('\0');
   let found = known.get(name);
@@ -128,17 +131,20 @@ export function certificateFiles(files: Files): CertificateFiles {
   return found;
 }
 
-/** What is shown to MySQL's clients: no client certificate is asked for. */
+/** Returns the certificate that is presented to MySQL clients. They are not asked for a certificate. */
 export function mysqlCertificateFiles({ mysqlCa, mysql }: TlsFiles): CertificateFiles | null {
   return mysql === null ? null : certificateFiles({ ca: mysqlCa, cert: mysql, key: mysql });
 }
 
-/** The user's own authority issues certificates to others than mysqlds, too: the names in them count, as for any client. */
+/**
+ * True if host names in MySQL certificates must be verified, as any client would do. That is the case with the user's
+ * own CA, which also issues certificates to servers other than these mysqlds.
+ */
 export const namesCount = ({ ca, mysqlCa }: TlsFiles): boolean => mysqlCa !== ca;
 
 const BLOCK = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
-/** Every certificate of a PEM text. */
+/** Returns every certificate in a PEM text. */
 export const certificatesIn = (pem: string): readonly X509Certificate[] =>
   [...pem.matchAll(BLOCK)].map(([block]) => new X509Certificate(block));
 
@@ -157,13 +163,13 @@ function readMaterial(files: Files): Material {
 const unreadable = ({ ca, cert }: Files, error: unknown): PhxError =>
   new PhxError('CONFIG_INVALID', `read certificates ${ca}, ${cert}: ${reasonOf(error)}`, { cause: error });
 
-/** Read at once: the same file for both is one reading, so that a replaced one is never mixed with its predecessor. */
+/** A file that holds both the certificate and the key is read once, so that old and new content are never mixed. */
 function readFiles({ ca, cert, key }: Files): Material {
   const certPem = readFileSync(cert);
   return { ca: readFileSync(ca), cert: certPem, key: key === cert ? certPem : readFileSync(key) };
 }
 
-/** @throws Error no PEM, or a key that does not fit */
+/** @throws Error if a file is not PEM or the key does not match */
 function check(material: Material): void {
   if (certificatesIn(material.ca.toString()).length === 0) throw new Error('no certificate in the file of ca');
   createSecureContext(material);
@@ -176,7 +182,7 @@ function factsOf({ ca, cert }: Material): CertificateFacts {
   const [own] = certificatesIn(cert.toString());
   const authorities = certificatesIn(ca.toString());
   const endOf = ({ validTo }: X509Certificate): number => Date.parse(validTo);
-  // It is worth no more than who issued it.
+  // A certificate is valid no longer than its issuer.
   const issuers = authorities.filter((authority) => own?.checkIssued(authority) === true).map(endOf);
   const notAfterMs =
     own === undefined ? 0 : Math.min(endOf(own), ...(issuers.length === 0 ? [] : [Math.max(...issuers)]));
@@ -189,7 +195,7 @@ function factsOf({ ca, cert }: Material): CertificateFacts {
   };
 }
 
-/** Of all that a process shows by `tls`, for status. */
+/** Returns the status of every certificate that a process presents. */
 export function certificateStatus(tls: TlsFiles | null, nowWallMs: number): readonly CertificateStatus[] {
   if (tls === null) return [];
   const shown = [

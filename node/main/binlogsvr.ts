@@ -1,3 +1,5 @@
+// The entry point of the binlogsvr process, which runs the replicated log, sync and the dump server.
+
 import { createHash } from 'node:crypto';
 import { readAdopted } from '../../agent/host/datadir/adopted-file.ts';
 import { normaliseSettingName } from '../../agent/mysqld/mysql-settings.ts';
@@ -36,17 +38,17 @@ import { readLostVoters, writeLostVoters } from './lost-voters.ts';
 import { sendSettingsToSupervisor } from './settings-messages.ts';
 import { VerifyHolds } from './verify-holds.ts';
 
-/** Until the answer to a call is surely out. */
+/** The time allowed for sending a call's response before the process exits. */
 const ANSWER_MS = 200;
-/** Within it a member has dialled a node that is back, however it was unreachable before (binlogsvr/peers/peers.ts). */
+/** A member dials a returning node within this time, however it was unreachable before (binlogsvr/peers/peers.ts). */
 const MEMBERS_CALL_MS = 8_000;
-/** Of one answer. */
+/** The most events in one response. */
 const EVENTS_MAX = 10_000;
 
 /**
- * The store of a node with what stands on both sides of it, in one process so that an append costs no RPC:
- *
- *    local mysqld ──binlog──► sync ──► replica of the log ──► dump server ──► mysqlds that follow, CDC
+ * Runs the node's store together with its writer and its readers. They share one process so that an append needs no
+ * RPC. The binlog flows from the local mysqld through sync into the replicated log, and from there through the dump
+ * server to replicas and CDC clients.
  */
 export async function runBinlogsvr(): Promise<void> {
   dieWithSupervisor();
@@ -54,7 +56,7 @@ export async function runBinlogsvr(): Promise<void> {
   const questions = answerSupervisor('binlogsvr', () => samples());
   const config = await givenConfig();
   const { cluster, node, self, security, lease, dataDir, listen } = config;
-  // An adopted server founds its cluster alone: an empty node beside it must never be the first to speak.
+  // An adopted server bootstraps its cluster alone, so that an empty node can never propose the baseline first.
   const adopted = (await readAdopted(dataDir)) !== null;
   const nodes = adopted ? [self] : config.nodes;
   const founder = new LoneFounder({
@@ -109,7 +111,7 @@ export async function runBinlogsvr(): Promise<void> {
       },
     },
     onFatal: (error) => {
-      // An acceptor that cannot remember must not answer.
+      // An acceptor that cannot store its votes must not answer.
       log.error('the store failed: this process ends', { reason: String(error) });
       process.exit(1);
     },
@@ -180,7 +182,7 @@ export async function runBinlogsvr(): Promise<void> {
         ),
         account: {
           ...account('replica'),
-          // Read at each login: what was set a moment ago is good.
+          // The passwords are read at each login, so that one that was just set works at once.
           get others(): readonly string[] {
             return [...otherPasswords(security, 'replica'), ...followersOwn()];
           },
@@ -200,7 +202,7 @@ export async function runBinlogsvr(): Promise<void> {
   });
 }
 
-/** The same for the same name, whoever asks: a restart is not another server. */
+/** Derives a UUID from a name, so that a restarted process does not look like a different server. */
 function uuidOf(name: string): string {
   const hex = createHash('sha256').update(name).digest('hex');
   return [hex.slice(0, 8), hex.slice(8, 12), `5${hex.slice(13, 16)}`, `8${hex.slice(17, 20)}`, hex.slice(20, 32)].join(

@@ -1,12 +1,14 @@
+// Logs warnings about certificates that expire soon or cannot be used.
+
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { CertificateStatus } from '../../proto/binlogsvr-types.ts';
 import { CERTIFICATE_ENDS_MS, nextCertificate } from '../status/status.ts';
 
-/** At first soon, when a node that was just started is being looked at; then daily. */
+/** The first check comes soon after startup, when an operator is likely to be watching. Later checks are daily. */
 const FIRST_MS = 5_000;
 const EVERY_MS = 86_400_000;
 
-/** Says in the log what status warns of, for those who read only that: a certificate that ends soon, or is not used. */
+/** Writes the certificate warnings of `phxsql status` to the log, for operators who read only the log. */
 export function watchCertificates(look: () => readonly CertificateStatus[], clock: Clock, log: Logger): void {
   const tell = (): void => {
     for (const { use, endsInMs, problem, renewal } of look()) {

@@ -1,31 +1,33 @@
+// Decides whether a node that is configured alone may bootstrap a cluster.
+
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeAtomically } from '../files.ts';
 
-/** From when its configuration is made until its node is first started. */
+/** The time allowed between writing a configuration and first starting its node. */
 const FOUND_MS = 7 * 86_400_000;
 
 const dayOf = (wallMs: number): string => new Date(wallMs).toISOString().slice(0, 10);
 
-/** The last day on which a node whose configuration is made now, and lists it alone, may found a cluster. */
+/** Returns the last day on which a node may bootstrap a cluster if its one-node configuration is written now. */
 export const lastBootstrapDay = (wallMs: number): string => dayOf(wallMs + FOUND_MS);
 
 export type LoneFacts = Readonly<{
   dataDir: string;
-  /** The configuration lists this node alone, and does not say that it joins. */
+  /** True if the configuration lists only this node and does not say that it joins a cluster. */
   alone: boolean;
-  /** A server was adopted into the data directory: that is to found a cluster. */
+  /** True if an existing MySQL server was adopted into the data directory in order to bootstrap a cluster. */
   adopted: boolean;
-  /** `found_until` of the configuration; null: it does not say. */
+  /** The configuration's `found_until`, or null if it is not set. */
   until: string | null;
   wallMs: number;
 }>;
 
 /**
- * A node whose configuration lists it alone founds its cluster without asking anybody. Others join later, and the file need
- * not change; so if it then loses its store, it must not found a second cluster. A mark outside of the store remembers that
- * there is one, and from then on the node joins. With a new disk the mark is gone, too: then it is the configuration that no
- * longer lets it.
+ * A node whose configuration lists only itself bootstraps its cluster without asking any other node. Others join later,
+ * and the file need not change. If the node then loses its store, it must not bootstrap a second cluster. A marker file
+ * outside the store records that a cluster exists, and from then on the node joins instead. A new disk loses the marker
+ * too, and then the configuration's `found_until` prevents the bootstrap.
  */
 export class LoneFounder {
   readonly #mark: string;
@@ -42,20 +44,20 @@ export class LoneFounder {
     this.#founded = existsSync(this.#mark);
   }
 
-  /** Without a store it waits for the members of the cluster it founded. */
+  /** True if the node, when it has no store, must wait for the members of its existing cluster. */
   get joins(): boolean {
     return this.#alone && (this.#founded || !this.#mayFound);
   }
 
   /**
-   * Members may have it in their cluster, though nothing here says so: they are heard first. Not for a server that was adopted, whose
-   * data they would have it replace.
+   * True if the node first waits to be contacted, because it may belong to a cluster although nothing here says so. An
+   * adopted server does not wait, because that cluster would make it replace its data.
    */
   get listens(): boolean {
     return this.#alone && !this.#adopted && !this.joins;
   }
 
-  /** `baseline`: the log has begun. Nobody can have joined before that is said. */
+  /** Writes the marker once the log has a baseline. No other node can have joined before this is called. */
   look(baseline: boolean): void {
     if (!baseline || !this.#alone || this.#founded) return;
     writeAtomically(

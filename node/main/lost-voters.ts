@@ -6,13 +6,17 @@ import type { StoreName } from '../../binlogsvr/state/store-name.ts';
 import { writeAtomically } from '../files.ts';
 
 /**
- * DATA_DIR/lost-voters.json: stores an operator has given up (phxsql force-quorum). It stays: once the log has removed them it says nothing new,
- * and a log that is rebuilt from its beginning needs it again.
+ * DATA_DIR/lost-voters.json lists the stores that an operator has declared lost with `phxsql force-quorum`. The file is
+ * never deleted. It is harmless once the log has removed those stores, and it is needed again if the log is rebuilt
+ * from its beginning.
  */
 const pathOf = (dataDir: string): string => join(dataDir, 'lost-voters.json');
 const schema = z.array(z.object({ node: z.int().min(1), storeId: z.string().min(1) }));
 
-/** None where nobody ever gave one up. @throws PhxError CONFIG_INVALID: it cannot be read, and to go on without it would be wrong */
+/**
+ * Returns the lost voters, or an empty list if there is no file.
+ * @throws PhxError CONFIG_INVALID if the file cannot be read, because continuing without it would be wrong
+ */
 export function readLostVoters(dataDir: string): readonly StoreName[] {
   const path = pathOf(dataDir);
   if (!existsSync(path)) return [];

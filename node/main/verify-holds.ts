@@ -4,11 +4,14 @@ import type { LogHold } from '../../binlogsvr/log/log-hold.ts';
 import type { HoldReply, HoldRequest } from '../../proto/binlogsvr-types.ts';
 import type { AppendGate } from '../../sync/append-gate.ts';
 
-/** Names of the two kinds are told apart by their sign. */
+/**
+ * Serves the two kinds of pause that `phxsql verify` asks for. Holds on the dump have positive ids, and holds on
+ * appends have negative ones.
+ */
 export class VerifyHolds {
   readonly #log: LogHold;
   readonly #appends: AppendGate;
-  /** Accepted appends when they were held: an append whose outcome was unknown then may have come late. */
+  /** The number of accepted appends when the hold began. An append with an unknown outcome may still land later. */
   #heldAt = -1;
 
   constructor(log: LogHold, appends: AppendGate) {
