@@ -1,3 +1,5 @@
+// The gRPC client of binlogsvr's API.
+
 import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, Metadata, ServiceError } from '@grpc/grpc-js';
 import type { SettingsChange } from '../base/cluster-settings.ts';
 import { PhxError } from '../base/errors.ts';
@@ -26,14 +28,14 @@ import { authMetadata, channelCredentials, clientOptions, serviceClass } from '.
 import { fromServiceError } from './rpc-errors.ts';
 
 const COMPARE_BATCH = 1000;
-/** A switchover that has begun comes to its end, good or not, within this. */
+/** A switchover that has started succeeds or fails within this time. */
 const SWITCHOVER_END_MS = 15_000;
 
 type Reply<T> = (error: ServiceError | null, reply?: T) => void;
 type Unary = (request: object, metadata: Metadata, options: CallOptions, reply: Reply<unknown>) => ClientUnaryCall;
 type Raw = Client & Record<string, unknown>;
 
-/** A client-streaming call, as far as it is used here. */
+/** The part of a client-streaming call that is used here. */
 type WriteCall = {
   write(message: object): boolean;
   end(): void;
@@ -43,8 +45,9 @@ type WriteCall = {
 };
 
 /**
- * The client of one node's binlogsvr. Costs nothing until the first call; a server that is down answers UNAVAILABLE at
- * once, one that does not answer at all TIMEOUT. With `node`, nobody else's certificate will do. Definite refusals arrive as an Outcome, unknown outcomes as errors.
+ * Creates a client for one node's binlogsvr, which connects only on the first call. A call fails at once with
+ * UNAVAILABLE if the server is down, and with TIMEOUT if it does not answer. If `node` is given, only that node's
+ * certificate is accepted. A definite refusal is returned as an Outcome, and an unknown outcome is thrown.
  */
 export function createBinlogsvrClient(
   address: string,
@@ -180,7 +183,7 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
         if (error !== null) reject(fromServiceError(error, `compare tail with ${this.address}`));
         else resolve(reply as TailReply);
       });
-      call.on('error', () => {}); // told by the callback
+      call.on('error', () => {}); // The callback reports the error.
       const iterator = transactions[Symbol.iterator]();
       const pump = (): void => {
         for (;;) {

@@ -17,7 +17,7 @@ type Message<Generated, Optional extends keyof Generated = never, Narrowed = unk
 
 export type Outcome = Message<Wire.Outcome>;
 
-/** What the agent has to know of this node's seat in the cluster. */
+/** What the agent needs to know about this node's membership. */
 export type MembershipView = Message<
   Wire.Membership,
   'handOverId' | 'takesOver' | 'maintenance',
@@ -27,16 +27,16 @@ export type MembershipView = Message<
   }
 >;
 
-/** 'prefer': the others leave it some time to stand first. 'never': it is not elected. */
+/** With 'prefer', the other nodes give this node time to campaign first. With 'never', it is not elected. */
 export type ElectionRule = 'prefer' | 'neutral' | 'never';
-/** voter: MySQL and a vote. learner: MySQL, no vote. witness: a vote, no MySQL. */
+/** A voter has MySQL and a vote, a learner has only MySQL, and a witness has only a vote. */
 export type MemberKind = 'voter' | 'learner' | 'witness';
 
-/** One change of members, asked of the master's node (MemberOutcome.ask names it). */
+/** One membership change. It is sent to the master's node, which MemberOutcome.ask names. */
 export type MemberChange =
   | Readonly<{ change: 'add'; node: number; kind: 'voter' | 'witness'; election: ElectionRule }>
   | Readonly<{ change: 'remove'; node: number }>
-  /** `by` takes the seat of `node`. */
+  /** `by` replaces `node`. */
   | Readonly<{ change: 'replace'; node: number; by: number }>
   | Readonly<{ change: 'setElection'; node: number; election: ElectionRule }>
   | Readonly<{ change: 'setMaintenance'; node: number; on: boolean }>;
@@ -46,7 +46,7 @@ export type MemberStatus = Readonly<{
   storeId: string;
   kind: MemberKind;
   election: ElectionRule;
-  /** It stays in the quorum, is not elected and takes no readers. Absent: said by a binlogsvr that does not tell. */
+  /** A node in maintenance still votes, but is not elected and serves no reads. Older builds omit this.  */
   maintenance?: boolean;
   /** '' = as configured. */
   host: string;
@@ -55,17 +55,17 @@ export type MemberStatus = Readonly<{
   /** 0 = as configured. */
   NodePorts;
 
-/** What became of a change of members. */
+/** The outcome of a membership change. */
 export type MemberOutcome = Outcome &
   Readonly<{
-    /** The configuration now, and how many vote in it. */
+    /** The current configuration's version and its number of voters. */
     configVersion: number;
     voters: number;
-    /** The node to ask instead, if this one may not decide; else 0. */
+    /** The node to ask instead if this one may not decide, and 0 otherwise. */
     ask: number;
   }>;
 
-/** What became of a planned switchover. */
+/** The outcome of a switchover. */
 export type SwitchoverOutcome = Message<Wire.SwitchoverOutcome>;
 
 export type SyncStatus = Message<
@@ -78,7 +78,7 @@ export type SyncStatus = Message<
 
 export type AgentRole = 'stopped' | 'recovering' | 'replica' | 'promoting' | 'master' | 'demoting' | 'failed';
 
-/** One node's account of a change of master. */
+/** One node's record of a change of master. */
 export type TurnAccount = Message<
   Wire.Turn,
   'after',
@@ -126,10 +126,10 @@ export type XaView = Message<
   }
 >;
 
-/** Prepared under `gtid` for so long. */
+/** An XA transaction that has been prepared under `gtid` for `ms`. */
 export type PreparedXaStatus = Message<Wire.PreparedXaStatus>;
 
-/** How far a slave is in a large transaction. */
+/** A replica's progress in a large transaction. */
 export type Applying = Message<Wire.Applying>;
 
 export type View = Message<
@@ -148,7 +148,7 @@ export type LeaseReply = Message<Wire.LeaseReply>;
 
 export type PeerStatus = Message<Wire.Peer>;
 
-/** What of the log this node keeps, and for whom. */
+/** How much of the log this node keeps, and for which nodes. */
 export type PurgeStatus = Message<
   Wire.Purge,
   never,
@@ -157,7 +157,7 @@ export type PurgeStatus = Message<
   }
 >;
 
-/** Flow control, as the master's node has it. */
+/** The state of flow control on the master's node. */
 export type FlowStatus = Message<Wire.Flow>;
 
 export type NodeStatus = Message<
@@ -176,7 +176,7 @@ export type NodeStatus = Message<
   }
 >;
 
-/** `use`: towards nodes, or towards MySQL's clients. Serials in hex; `trusts`: of the authorities. `problem`: why its file is not used. */
+/** The status of a certificate that a node presents. Serial numbers are in hexadecimal. */
 export type CertificateStatus = Message<
   Wire.Certificate,
   never,
@@ -186,78 +186,104 @@ export type CertificateStatus = Message<
   }
 >;
 
-/** `replicated`: it came from the log, so its number says what it is; its bytes are those this server wrote of it. */
+/**
+ * A transaction of a local binlog. If it is `replicated`, it came from the log, so its GTID identifies its content
+ * although this server wrote different bytes for it.
+ */
 export type TailTransaction = Message<Wire.TailTransaction, 'replicated'>;
-/** How many leading transactions the store holds, which had applied so much when it was asked; why not the next one. */
+/** How many leading transactions the store holds, why it lacks the next one, and its position when it compared. */
 export type TailReply = Message<Wire.CompareReply>;
 
-/** Where a node is held, and by what name the hold is ended. */
+/** The log position at which a node is held, and the id with which the hold is ended. */
 export type HoldReply = Message<Wire.HoldReply>;
 
-/** `appends`: sync of the master's node ships nothing new. `dump`: nothing beyond the place in `at` is served to MySQL. */
+/** With 'appends', the master's sync ships nothing new. With 'dump', MySQL is served nothing beyond `index`. */
 export type HoldRequest = Readonly<
   { ms: number } & ({ what: 'appends' } | ({ what: 'dump' } & Pick<HoldReply, 'epoch' | 'index' | 'appendSeq'>))
 >;
 
-/** What a node does for people, whatever its part in the cluster. */
+/** The operator tools that every node offers, whatever its role. */
 export interface NodeToolClient {
-  /** Holds it for `ms` at the most. @throws PhxError BUSY, WRONG_EPOCH, TIMEOUT, UNAVAILABLE */
+  /** Holds the node for at most `ms`. @throws PhxError BUSY, WRONG_EPOCH, TIMEOUT, UNAVAILABLE */
   hold(request: HoldRequest, timeoutMs: number): Promise<HoldReply>;
-  /** Whether it was held until now. */
+  /** Ends a hold. Returns true if it had lasted until now. */
   endHold(id: number, timeoutMs: number): Promise<boolean>;
-  /** What phxsql verify found, for the node's journal. */
+  /** Writes a result of phxsql verify to the node's journal. */
   noteVerify(text: string, facts: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<void>;
-  /** Those stores are lost for ever and do not count on this node from now on. Why not, '' if it was done. */
+  /** Makes this node stop counting the permanently lost stores. Returns the reason for a refusal, or '' on success. */
   forceQuorum(
     lost: readonly Readonly<{ node: number; storeId: string }>[],
     configVersion: number,
     timeoutMs: number,
   ): Promise<string>;
-  /** Lines of the node's journal since a time (wall ms), oldest first, at most the newest `max`. @throws PhxError TIMEOUT, UNAVAILABLE */
+  /**
+   * Returns the newest `max` lines of the node's journal since a wall-clock time in milliseconds, oldest first.
+   * @throws PhxError TIMEOUT, UNAVAILABLE
+   */
   events(since: number, max: number, timeoutMs: number): Promise<readonly string[]>;
-  /** How much the processes of the node log (`process` '': all of them), until they are started again. @throws PhxError CONFIG_INVALID */
+  /**
+   * Sets the log level of one of the node's processes, or of all if `process` is '', until they are restarted.
+   * @throws PhxError CONFIG_INVALID
+   */
   logLevel(level: string, process: string, timeoutMs: number): Promise<void>;
   /** Returns a page of the node's log files as JSON (node/log-reader.ts). */
   logs(request: LogsRequest, timeoutMs: number): Promise<string>;
 }
 
-/** Administration of who belongs to the cluster and who leads it. */
+/** Administers the cluster's membership and its master. */
 export interface MembershipClient {
-  /** Gives up transactions that no replica can apply, after the master of `epoch` was lost. */
+  /** Skips transactions that no replica can apply, after the master of `epoch` was lost. */
   skipTransactions(gtids: string, epoch: number, timeoutMs: number): Promise<Outcome>;
-  /** To node `to`, 0: whoever is freshest. Not accepted: the master goes on. @throws PhxError TIMEOUT, UNAVAILABLE: unknown */
+  /**
+   * Switches over to the node `to`, or to the most up-to-date replica if `to` is 0. If that is refused, the master
+   * continues.
+   * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown
+   */
   switchover(to: number, timeoutMs: number): Promise<SwitchoverOutcome>;
-  /** Accepted: `reason` names what was finalized. @throws PhxError TIMEOUT, UNAVAILABLE: unknown, ask again */
+  /**
+   * If the request is accepted, `reason` names what was finalized.
+   * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The call can be repeated.
+   */
   finalizeUpgrade(timeoutMs: number): Promise<MemberOutcome>;
-  /** @throws PhxError TIMEOUT, UNAVAILABLE: the outcome is unknown, and the status tells */
+  /** @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The status then shows what happened. */
   changeSettings(change: SettingsChange, timeoutMs: number): Promise<MemberOutcome>;
-  /** An answer that is not accepted changed nothing. @throws PhxError TIMEOUT, UNAVAILABLE: unknown, look at the status */
+  /**
+   * If the request is not accepted, nothing was changed.
+   * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The status then shows what happened.
+   */
   changeMember(change: MemberChange, timeoutMs: number): Promise<MemberOutcome>;
 }
 
-/** Typed client of one node's binlogsvr. Every call rejects with PhxError (UNAVAILABLE, TIMEOUT, ...) after `timeoutMs`. */
+/** The typed client of one node's binlogsvr. A call that gets no answer within `timeoutMs` rejects with PhxError. */
 export interface BinlogsvrClient extends AsyncDisposable {
   readonly address: string;
   baseline(gtidSet: string, timeoutMs: number): Promise<Outcome>;
-  /** Stand for election; refused NOT_EXECUTED if `gtidExecuted` is not exactly the store's set. */
+  /** Campaigns to become master. It is refused with NOT_EXECUTED unless `gtidExecuted` is exactly the store's set. */
   stand(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome>;
   renew(epoch: number, timeoutMs: number): Promise<Outcome>;
-  /** `release`: said by the holder itself, lease over at once; else refused LEASE_RUNS before the takeover time. */
+  /**
+   * Ends an epoch. The lease holder sets `release` to end its lease at once. Without `release`, the call is refused
+   * with LEASE_RUNS before the takeover time.
+   */
   fence(epoch: number, release: boolean, timeoutMs: number): Promise<Outcome>;
   /**
-   * The holder, with its mysqld closed, makes `to` master once that has executed everything. A refusal left everything as it was;
-   * an error means that the lease is given up and the log decides.
+   * Called by the lease holder after it has closed its mysqld. It makes `to` master once `to` has executed everything.
+   * A refusal changes nothing. After an error the lease has been given up, and the log decides the outcome.
    */
   transfer(epoch: number, to: number, timeoutMs: number): Promise<Outcome>;
   barrier(timeoutMs: number): Promise<View>;
   /** Returns the `gtidSet` of `barrier` at a fraction of its cost. A node of release 0.1.0 answers UNAVAILABLE. */
   logPosition?(timeoutMs: number): Promise<string>;
-  /** How many leading transactions the store holds with that checksum; the rest are not in it. */
+  /** Returns how many leading transactions the store holds with the same checksum. The rest are not in the store. */
   compareTail(transactions: Iterable<TailTransaction>, timeoutMs: number): Promise<TailReply>;
-  /** Returns the transactions that a mysqld with this gtid_executed holds but does not list (binlogsvr/api/prefix-holes.ts). @throws PhxError PURGED, DIVERGED (rotation-check.ts) */
+  /**
+   * Returns the transactions that a mysqld with this gtid_executed holds but does not list
+   * (binlogsvr/api/prefix-holes.ts).
+   * @throws PhxError PURGED, DIVERGED (rotation-check.ts)
+   */
   prefixHoles(gtidExecuted: string, timeoutMs: number): Promise<string>;
   report(report: AgentReport, timeoutMs: number): Promise<View>;
-  /** Views until `signal` fires; ends with an error when the stream breaks (the caller subscribes again). */
+  /** Yields views until `signal` fires. If the stream breaks, it throws and the caller subscribes again. */
   subscribe(signal: AbortSignal): AsyncIterable<View>;
   lease(timeoutMs: number): Promise<LeaseReply>;
   status(timeoutMs: number): Promise<NodeStatus>;

@@ -6,21 +6,21 @@ export interface AgentReport {
    */
   'role': (string);
   /**
-   * What the node is doing or waiting for, in words.
+   * A description of what the node is doing or waiting for.
    */
   'reason': (string);
   'gtidExecuted': (string);
   /**
-   * A healthy slave: the RO port may use it.
+   * True on a healthy replica, which the read-only port may use.
    */
   'servingReads': (boolean);
   /**
-   * Promoted in `epoch` and open: RW ports may use it.
+   * True on the open master of `epoch`, which the read-write ports may use.
    */
   'servingWrites': (boolean);
   'epoch': (number);
   /**
-   * sync must be attached to mysqld for this epoch; 0 = detached.
+   * The epoch for which sync must be attached to mysqld, or 0 if it must be detached.
    */
   'attachEpoch': (number);
   'mysqlSocket': (string);
@@ -28,48 +28,48 @@ export interface AgentReport {
   'ioRunning': (boolean);
   'sqlRunning': (boolean);
   /**
-   * What was found changed about the pinned settings, in words; '' if nothing.
+   * A description of the pinned settings that were found changed, or '' if none were.
    */
   'pinned': (string);
   /**
-   * Wall ms of the agent's start.
+   * The agent's start time in wall-clock milliseconds.
    */
   'incarnation': (number);
   /**
-   * The mysqld that runs can take over from the master of this epoch, who asks for it. Absent: 0, none.
+   * The epoch whose master has asked this node to take over, if the running mysqld can do so. Otherwise it is 0.
    */
   'takesOver': (number);
   /**
-   * The hand-over (MembershipView.handOverId) that was undone last, and why.
+   * The last switchover that was undone (MembershipView.handOverId), and the reason.
    */
   'undoneId': (number);
   'undoneReason': (string);
   /**
-   * Why not, although that is asked for; else ''.
+   * The reason why this node cannot take over although it was asked to, or ''.
    */
   'takeOverObjection': (string);
   /**
-   * The last changes of master, oldest first. Not in views, but in status.
+   * The latest changes of master, oldest first. They appear in the status but not in views.
    */
   'turns': (Turn)[];
   /**
-   * Of the server this node runs. Absent: said by an agent that does not tell.
+   * The version of this node's mysqld. Older builds omit this.
    */
   'mysqlVersion': (string);
   /**
-   * While this node's data is copied from another node: the log behind these GTIDs is kept for it. '' or absent: nothing is.
+   * While this node is being cloned, the log after these GTIDs is kept for it. Otherwise this is ''.
    */
   'cloneBase': (string);
   /**
-   * What the agent found on this node that endangers the cluster though it serves, in words. Absent: nothing.
+   * Problems that the agent found on this node, which endanger the cluster although it is still serving.
    */
   'warnings': (string)[];
   /**
-   * Of a slave that is behind. null or absent: it is not, or executes nothing large.
+   * A lagging replica's progress. It is absent if the replica is not lagging or is not in a large transaction.
    */
   'applying': (Applying | null);
   /**
-   * Sessions on this replica have lately waited for GTIDs. Absent: no.
+   * True if sessions on this replica have recently waited for GTIDs.
    */
   'readersWait': (boolean);
   /**
@@ -98,7 +98,7 @@ export interface AgentReport {
 export interface Answer {
   'number': (number);
   /**
-   * an ErrorCode: it was refused, or its outcome is unknown; '' if it was answered
+   * An ErrorCode if the request was refused or its outcome is unknown, and '' otherwise.
    */
   'code': (string);
   'reason': (string);
@@ -127,11 +127,11 @@ export interface ApplierError {
 export interface Applying {
   'gtid': (string);
   /**
-   * Changed so far.
+   * The number of rows changed so far.
    */
   'rows': (number);
   /**
-   * Since it was begun.
+   * The time since the transaction started.
    */
   'ms': (number);
 }
@@ -151,21 +151,22 @@ export interface CascadeChild {
 
 export interface Certificate {
   /**
-   * node: towards nodes; mysql: towards MySQL's clients
+   * 'node' is presented to other nodes, and 'mysql' to MySQL clients.
    */
   'use': (string);
   'serial': (string);
   'endsInMs': (number);
   /**
-   * serials of the authorities' certificates
+   * The serial numbers of the trusted CA certificates.
    */
   'trusts': (string)[];
   /**
-   * why what lies there now is not used
+   * The reason why the file now on disk is not in use.
    */
   'problem': (string);
   /**
-   * Whom to ask for the next one. authority: that ends as well; user: it is of the user's own; '' or absent: the cluster's authority.
+   * How the certificate is renewed. 'authority' means that the CA expires too, 'user' that it comes from the user's own
+   * CA, and '' that the cluster's CA can issue a new one.
    */
   'renewal': (string);
 }
@@ -183,11 +184,11 @@ export interface ClusterSettings {
 export interface CompareReply {
   'matching': (number);
   /**
-   * the rest, from index `matching`, is not in the store
+   * Why the transactions from index `matching` on are not in the store.
    */
   'reason': (string);
   /**
-   * of the store, or more, when it was compared
+   * The store had applied at least this much when it compared.
    */
   'appliedIndex': (number);
 }
@@ -206,11 +207,11 @@ export interface EventsReply {
 
 export interface EventsRequest {
   /**
-   * ms since the epoch, of this node's wall clock
+   * Unix time in milliseconds, by this node's clock.
    */
   'since': (number);
   /**
-   * the newest ones
+   * At most this many of the newest events are returned.
    */
   'max': (number);
 }
@@ -225,19 +226,19 @@ export interface FinalizeRequest {
 
 export interface Flow {
   /**
-   * Between two acks.
+   * The delay between two acks.
    */
   'delayMs': (number);
   /**
-   * The least-lagged node that may be elected; 0: there is none.
+   * The least-lagged node that may be elected, or 0 if there is none.
    */
   'candidate': (number);
   /**
-   * How long it has been behind; -1: no candidate.
+   * That node's lag, or -1 if there is no candidate.
    */
   'candidateLagMs': (number);
   /**
-   * Until that node takes writes if this one dies as a whole now; -1: no candidate, or not known yet.
+   * The time until that node would take writes if this whole node died now. It is -1 without a candidate or estimate.
    */
   'predictedFailoverMs': (number);
 }
@@ -263,29 +264,29 @@ export interface HoldReply {
   'id': (number);
   'epoch': (number);
   /**
-   * Applied there.
+   * The log position that the node has applied.
    */
   'index': (number);
   'appendSeq': (number);
   /**
-   * Of the log up to there.
+   * The log's GTIDs up to that position.
    */
   'gtidSet': (string);
 }
 
 export interface HoldRequest {
   /**
-   * appends: of the master's node, nothing new is shipped. dump: nothing beyond `index` is served
+   * 'appends' makes the master's node ship nothing new. 'dump' makes a node serve nothing beyond `index`.
    */
   'what': (string);
   /**
-   * dump, this and the next two: as the hold of the appends answered
+   * For 'dump', this and the next two fields come from the reply to the 'appends' hold.
    */
   'epoch': (number);
   'index': (number);
   'appendSeq': (number);
   /**
-   * it ends by itself then
+   * The hold ends by itself after this time.
    */
   'ms': (number);
 }
@@ -319,7 +320,7 @@ export interface LogsReply {
 
 export interface LogsRequest {
   /**
-   * how many of the newest lines
+   * The number of newest lines to return.
    */
   'lines': (number);
   /**
@@ -327,7 +328,7 @@ export interface LogsRequest {
    */
   'process': (string);
   /**
-   * of the last reply, to get what was written since; '' at first
+   * The cursor of the last reply, to get what was written since. It is '' at first.
    */
   'cursor': (string);
 }
@@ -347,7 +348,7 @@ export interface MemberOutcome {
   'configVersion': (number);
   'voters': (number);
   /**
-   * the node to ask instead; 0 = none
+   * The node to ask instead, or 0.
    */
   'ask': (number);
 }
@@ -359,19 +360,19 @@ export interface MemberRequest {
   'change': (string);
   'node': (number);
   /**
-   * replace: takes the seat of `node`
+   * For replace: the node that replaces `node`.
    */
   'by': (number);
   /**
-   * add: voter|witness
+   * For add: voter|witness
    */
   'kind': (string);
   /**
-   * add, setElection: prefer|neutral|never
+   * For add and setElection: prefer|neutral|never
    */
   'election': (string);
   /**
-   * setMaintenance
+   * For setMaintenance.
    */
   'on': (boolean);
 }
@@ -384,7 +385,7 @@ export interface MemberStatus {
   'host': (string);
   'rpc': (number);
   /**
-   * Of what stands beside it; 0 = as configured.
+   * The node's other ports. 0 = as configured.
    */
   'rw': (number);
   'ro': (number);
@@ -396,7 +397,7 @@ export interface MemberStatus {
 
 export interface Membership {
   /**
-   * 'none': not a member (yet). 'removed': its store may not come back.
+   * 'none' means that the node is not a member yet, and 'removed' that its store may not come back.
    */
   'kind': (string);
   /**
@@ -404,27 +405,27 @@ export interface Membership {
    */
   'election': (string);
   /**
-   * Why this node may not stand for election now, '' if it may.
+   * The reason why this node may not campaign now, or '' if it may.
    */
   'standRefusal': (string);
   /**
-   * How long it leaves standing to a preferred node that is connected.
+   * How long this node waits before it campaigns, so that a connected preferred node can go first.
    */
   'standInMs': (number);
   /**
-   * This node is master and has to hand over to that node; 0: no.
+   * The node that this master must switch over to, or 0.
    */
   'handOverTo': (number);
   /**
-   * Names that order, so that one which was undone is not carried out again. Absent: 0.
+   * Identifies that switchover, so that one that was undone is not repeated. The default is 0.
    */
   'handOverId': (number);
   /**
-   * The master of this epoch asks whether this node can take over from it. Absent: 0, nobody asks.
+   * The epoch whose master is asking whether this node can take over, or 0 if none is asking.
    */
   'takesOver': (number);
   /**
-   * Absent: it is not.
+   * True if the node is in maintenance.
    */
   'maintenance': (boolean);
 }
@@ -448,41 +449,42 @@ export interface NodeStatus {
   'uptimeMs': (number);
   'purge': (Purge | null);
   /**
-   * By the log; absent before there were changes of members.
+   * The members according to the log. Builds without membership changes omit this.
    */
   'members': (MemberStatus)[];
   'configVersion': (number);
   /**
-   * Of its agent.
+   * The changes of master that this node's agent reported.
    */
   'turns': (Turn)[];
   /**
-   * Values of the log that have gone bad on this node's disk, and what each waits for, in words; '' if none; absent: not known.
+   * Describes the log values that are damaged on this node's disk and what each is waiting for. It is '' if there are
+   * none, and absent if that is unknown.
    */
   'badValues': (string);
   /**
-   * Of the master's node; null or absent: this is none.
+   * Only the master's node reports flow control.
    */
   'flow': (Flow | null);
   /**
-   * None without TLS.
+   * This is empty without TLS.
    */
   'certificates': (Certificate)[];
   /**
-   * XA transactions that have been prepared for long, oldest first, and how many others are prepared, at least. Absent: none.
+   * The XA transactions that have been prepared for long, oldest first, and a lower bound on the number of others.
    */
   'preparedXa': (PreparedXaStatus)[];
   'preparedXaMore': (number);
   /**
-   * Of its wall clock, when it answered. Absent: it does not tell.
+   * The node's wall-clock time when it answered. Older builds omit this.
    */
   'wallMs': (number);
   /**
-   * Of what all nodes must agree on, as it runs with; hex. '' or absent: it does not tell.
+   * The hex digest of the running settings that all nodes must agree on. Older builds omit this.
    */
   'configChecksum': (string);
   /**
-   * Null or absent: the node's release has no cluster-wide settings.
+   * This is absent if the node's release has no cluster-wide settings.
    */
   'settings': (ClusterSettings | null);
 }
@@ -498,17 +500,17 @@ export interface NoteVerifyRequest {
 export interface Outcome {
   'accepted': (boolean);
   /**
-   * An ErrorCode when not accepted, else ''.
+   * An ErrorCode if the request was not accepted, and '' otherwise.
    */
   'code': (string);
   'reason': (string);
   /**
-   * where it was applied
+   * The instance at which it was applied.
    */
   'instance': (number);
   'epoch': (number);
   /**
-   * accepted appends so far
+   * The number of appends accepted so far.
    */
   'appendSeq': (number);
 }
@@ -542,22 +544,22 @@ export interface PreparedXaStatus {
 export interface Purge {
   'firstRetained': (number);
   /**
-   * On disk, about.
+   * The approximate size of the log on disk.
    */
   'bytes': (number);
   'keepMs': (number);
   'keepBytes': (number);
   'capBytes': (number);
   /**
-   * Up to where each member's MySQL has the log durably, as far as this node has heard.
+   * The position up to which each member's MySQL has the log durably, as far as this node knows.
    */
   'needs': (Need)[];
   /**
-   * What keeps old log from being purged, in words; '' if nothing.
+   * A description of what keeps old log from being purged, or '' if nothing does.
    */
   'heldBy': (string);
   /**
-   * Nodes the log no longer waits for: it reached its cap.
+   * The nodes that the log no longer waits for, because it reached its size cap.
    */
   'leftBehind': (number)[];
 }
@@ -642,11 +644,11 @@ export interface SwitchoverOutcome {
   'code': (string);
   'reason': (string);
   /**
-   * The node to ask instead, if this one is not the master's; else 0.
+   * The node to ask instead if this one is not the master, and 0 otherwise.
    */
   'ask': (number);
   /**
-   * Who is master of `epoch`, as the answering node knows it.
+   * The master of `epoch`, as far as the answering node knows.
    */
   'master': (number);
   'epoch': (number);
@@ -654,11 +656,11 @@ export interface SwitchoverOutcome {
 
 export interface SwitchoverRequest {
   /**
-   * 0: the freshest slave that may be elected
+   * 0 selects the most up-to-date replica that may be elected.
    */
   'to': (number);
   /**
-   * until then it is begun or given up
+   * The switchover is abandoned unless it starts within this time.
    */
   'timeoutMs': (number);
 }
@@ -675,15 +677,15 @@ export interface SyncStatus {
   'pid': (number);
   'spareReady': (boolean);
   /**
-   * Acks of heartbeats: each repeats what a lost connection may have lost.
+   * The number of heartbeats that were acknowledged. Each repeats an ack that may have been lost with a connection.
    */
   'repeatedAcks': (number);
   /**
-   * Flow control lets this go by between two acks. Absent: 0.
+   * The delay that flow control puts between two acks. The default is 0.
    */
   'delayMs': (number);
   /**
-   * What those waited for their ack, altogether; milliseconds. Absent: said by a sync that does not tell.
+   * The total time that the acknowledged transactions waited for their acks. Older builds omit this.
    */
   'ackedMs': (number);
 }
@@ -709,43 +711,43 @@ export interface Turn {
    */
   'kind': (string);
   /**
-   * The node as the master that was, or as the one that comes.
+   * Whether this node is the former or the next master.
    */
   'side': (string);
   /**
-   * The epoch that begins with it; of a switchover that was undone the one that goes on.
+   * The epoch that the change starts. For a switchover that was undone, it is the epoch that continues.
    */
   'epoch': (number);
   /**
-   * Wall ms of that node at its first mark.
+   * This node's wall-clock time at the first mark, in milliseconds.
    */
   'atWall': (number);
   /**
-   * Milliseconds since the first mark, in order.
+   * The steps of the change, in order.
    */
   'marks': (Mark)[];
   /**
-   * What came of it, in words.
+   * A description of the outcome.
    */
   'end': (string);
   /**
-   * Of a next master: who was master before. 0 or absent: it does not know.
+   * On the next master: the previous master, or 0 if it is unknown.
    */
   'after': (number);
 }
 
 export interface View {
   /**
-   * who says so
+   * The node whose view this is.
    */
   'node': (number);
   'epoch': (number);
   /**
-   * Node elected for `epoch`, 0 = none yet.
+   * The node that was elected for `epoch`, or 0 if there is none yet.
    */
   'master': (number);
   /**
-   * `epoch` still accepts appends (not fenced).
+   * True if `epoch` has not been fenced and still accepts appends.
    */
   'open': (boolean);
   'renewal': (number);
@@ -754,90 +756,90 @@ export interface View {
   'appendSeq': (number);
   'gtidSet': (string);
   /**
-   * the log has its first value
+   * The log has its first value.
    */
   'baseline': (boolean);
   /**
-   * this node's store is a bound acceptor
+   * This node's store may vote.
    */
   'voting': (boolean);
   'votingReason': (string);
   /**
-   * By this node's clock the lease of the open epoch is over: it may be fenced.
+   * True if, by this node's clock, the lease of the open epoch has expired, so that the epoch may be fenced.
    */
   'takeoverDue': (boolean);
   'takeoverInMs': (number);
   /**
-   * 0 unless this node holds the lease.
+   * This is 0 unless this node holds the lease.
    */
   'leaseRemainingMs': (number);
   /**
-   * distinguished proposer right now
+   * This node is the Paxos leader.
    */
   'leader': (boolean);
   /**
-   * the last report of this node's agent
+   * The last report of this node's agent.
    */
   'agent': (AgentReport | null);
   /**
-   * `agent` is younger than AGENT_REPORT_STALE_MS.
+   * True if `agent` is younger than AGENT_REPORT_STALE_MS.
    */
   'agentAlive': (boolean);
   'sync': (SyncStatus | null);
   /**
-   * enough peers connected
+   * A majority of the voters is connected.
    */
   'quorum': (boolean);
   /**
-   * As NodeStatus.lagMs: how far this node's mysqld is behind what this node has applied; the RO ports' bound looks at it.
+   * How far this node's mysqld lags behind its log, as in NodeStatus. The read-only ports' lag limit uses it.
    */
   'lagMs': (number);
   /**
-   * Why this node's MySQL can only go on after it was cloned from another, in words; '' if it need not be.
+   * The reason why this node's MySQL must be re-cloned before it can continue, or '' if it need not be.
    */
   'needsClone': (string);
   /**
-   * Absent: said by a binlogsvr that knows of no members.
+   * Builds without membership changes omit this.
    */
   'membership': (Membership | null);
   /**
-   * Everyone who belongs to the cluster by what this node has applied, and the configuration that is; empty before it is founded.
+   * The members as this node has applied them, and that configuration's version. The list is empty before bootstrap.
    */
   'members': (MemberStatus)[];
   'configVersion': (number);
   /**
-   * GTIDs this node's log cannot serve: the baseline's, and what was purged. Absent: said by a binlogsvr that does not tell.
+   * The GTIDs that this node's log cannot serve: the baseline's and the purged ones. Older builds omit this.
    */
   'purged': (string);
   /**
-   * null or absent: said by a binlogsvr that does not tell.
+   * Older builds omit this.
    */
   'xa': (Xa | null);
   /**
-   * Events of the event scheduler that are disabled, by the log: `schema`.`event`, in lower case the latter. Absent: none.
+   * The scheduler events that are disabled according to the log, as `schema`.`event` with the event in lower case.
    */
   'disabledEvents': (string)[];
   /**
-   * GTIDs that an operator has skipped. Absent: none.
+   * The GTIDs that an operator has skipped.
    */
   'skipped': (string);
   /**
-   * The version that the log has reached. An older build does not say.
+   * The version that the log has reached. Older builds omit this.
    */
   'logVersion': (number);
 }
 
 export interface Xa {
   /**
-   * Under which GTID each was prepared; oldest first.
+   * The prepared transactions with their GTIDs, oldest first.
    */
   'prepared': (PreparedXa)[];
   /**
-   * GTID of the newest transaction that prepared or resolved one; '' = none.
+   * The GTID of the newest transaction that prepared or resolved an XA transaction, or '' if there is none.
    */
   'last': (string);
   /**
-   * There are no others.
+   * True if `prepared` lists all of them.
    */
   'complete': (boolean);
 }
