@@ -28,20 +28,20 @@ export class ConnectionsBySubnet<T extends Readonly<{ address: string }>> {
     return this.#size;
   }
 
-  add(guest: T): void {
-    const network = networkOf(guest.address);
-    const crowd = this.#networks.get(network) ?? new Set();
-    this.#networks.set(network, crowd);
-    if (!crowd.has(guest)) this.#size += 1;
-    crowd.add(guest);
+  add(client: T): void {
+    const network = networkOf(client.address);
+    const clients = this.#networks.get(network) ?? new Set();
+    this.#networks.set(network, clients);
+    if (!clients.has(client)) this.#size += 1;
+    clients.add(client);
   }
 
-  delete(guest: T): void {
-    const network = networkOf(guest.address);
-    const crowd = this.#networks.get(network);
-    if (crowd?.delete(guest) !== true) return;
+  delete(client: T): void {
+    const network = networkOf(client.address);
+    const clients = this.#networks.get(network);
+    if (clients?.delete(client) !== true) return;
     this.#size -= 1;
-    if (crowd.size === 0) this.#networks.delete(network);
+    if (clients.size === 0) this.#networks.delete(network);
   }
 
   /** Those who come from where `address` does. */
@@ -52,11 +52,11 @@ export class ConnectionsBySubnet<T extends Readonly<{ address: string }>> {
   /** Those of the network that has most, the oldest first. */
   get largest(): ReadonlySet<T> {
     let largest: ReadonlySet<T> = new Set();
-    for (const crowd of this.#networks.values()) if (crowd.size > largest.size) largest = crowd;
+    for (const clients of this.#networks.values()) if (clients.size > largest.size) largest = clients;
     return largest;
   }
 
   *[Symbol.iterator](): Generator<T> {
-    for (const crowd of this.#networks.values()) yield* crowd;
+    for (const clients of this.#networks.values()) yield* clients;
   }
 }

@@ -17,7 +17,7 @@ export class Histogram {
   constructor(bounds: readonly number[]) {
     invariant(
       bounds.every((bound, i) => i === 0 || bound > (bounds[i - 1] ?? bound)),
-      'bounds of a histogram grow',
+      'the bounds of a histogram must increase',
     );
     this.#bounds = bounds;
     this.#counts = Array.from({ length: bounds.length + 1 }, () => 0);

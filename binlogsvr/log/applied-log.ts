@@ -112,7 +112,7 @@ export class AppliedLog {
       const missing = start.gtidSet.subtract(set);
       throw new PhxError(
         'PURGED',
-        `read log: transactions ${missing} were purged, it begins at ${start.appliedIndex + 1}`,
+        `read log: transactions ${missing} were purged; the log begins at ${start.appliedIndex + 1}`,
       );
     }
     const within = ({ chunk, gtidSet }: ReplicatedState): boolean => chunk === null && gtidSet.isSubsetOf(set);

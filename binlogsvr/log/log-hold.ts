@@ -39,10 +39,11 @@ export class LogHold implements LogSource {
    */
   hold(where: Readonly<{ epoch: number; at: InstanceId; appendSeq: number }>, ms: number): number {
     const { clock, onChange } = this.#options;
-    if (this.#hold !== null) throw new PhxError('BUSY', 'hold the log: another one holds it');
+    if (this.#hold !== null) throw new PhxError('BUSY', 'hold the log: another hold is active');
     if (!this.#isCurrent(where.epoch)) throw new PhxError('WRONG_EPOCH', `hold the log: epoch ${where.epoch} is over`);
     // What came behind that place may have been sent already.
-    if (this.state.appendSeq > where.appendSeq) throw new PhxError('BUSY', 'hold the log: it has gone on');
+    if (this.state.appendSeq > where.appendSeq)
+      throw new PhxError('BUSY', 'hold the log: it has already advanced past that position');
     const { promise: ended, resolve } = Promise.withResolvers<void>();
     const stop = [
       clock.after(Math.min(ms, HOLD_MS_MAX), () => hold.end()),

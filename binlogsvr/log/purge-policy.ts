@@ -66,8 +66,8 @@ export function decidePurge({ purged, aged, sized, capped, needs, holds }: Purge
   const wanted = Math.max(purged, aged, sized, capped);
   const held = holds.reduce((least, hold) => Math.min(least, hold.from - 1), wanted);
   const counted = ruleHolds('purge-keeps-what-is-needed') ? needs : [];
-  const alive = counted.filter(({ executed }) => executed === null || executed >= purged);
-  const needed = alive.reduce((least, { executed }) => Math.min(least, executed ?? purged), held);
+  const notLeftBehind = counted.filter(({ executed }) => executed === null || executed >= purged);
+  const needed = notLeftBehind.reduce((least, { executed }) => Math.min(least, executed ?? purged), held);
   const copied = ruleHolds('purge-leaves-a-majority-of-copies') ? heldByMajority(needs, purged, wanted) : wanted;
   const free = Math.max(needed, Math.min(capped, held));
   const upTo = instanceId(Math.max(purged, Math.min(copied, free)));
@@ -77,11 +77,11 @@ export function decidePurge({ purged, aged, sized, capped, needs, holds }: Purge
     upTo >= wanted
       ? []
       : [
-          ...(copied < free ? [`too few of ${voters} MySQLs have more`] : []),
+          ...(copied < free ? [`no majority of the ${voters} MySQL servers has executed more`] : []),
           ...holds.filter((hold) => hold.from - 1 < wanted).map((hold) => hold.name),
-          ...alive
+          ...notLeftBehind
             .filter(({ executed }) => (executed ?? purged) < wanted)
-            .map(({ node, executed }) => `node ${node} ${executed === null ? 'not heard of' : `at ${executed}`}`),
+            .map(({ node, executed }) => `node ${node} ${executed === null ? 'has not reported' : `at ${executed}`}`),
         ];
   return { upTo, heldBy: holders.join(', '), leftBehind };
 }

@@ -89,9 +89,13 @@ export class Purger {
   hold(name: string, from: InstanceId): PurgeHold {
     const { clock, store } = this.#p;
     if (from < firstRetained(store.base)) {
-      throw new PhxError('PURGED', `hold log for ${name}: it begins at ${firstRetained(store.base)}, not at ${from}`);
+      throw new PhxError(
+        'PURGED',
+        `hold log for ${name}: the log begins at ${firstRetained(store.base)}, not at ${from}`,
+      );
     }
-    if (this.#holds.size >= HOLDS_MAX) throw new PhxError('BUSY', `hold log for ${name}: ${HOLDS_MAX} others hold it`);
+    if (this.#holds.size >= HOLDS_MAX)
+      throw new PhxError('BUSY', `hold log for ${name}: ${HOLDS_MAX} other holds are active`);
     const key = {};
     const renew = (): void => {
       this.#holds.set(key, { name, from, until: clock.now() + HOLD_MS_MAX });
@@ -191,7 +195,7 @@ export class Purger {
     });
     const left = decision.leftBehind.filter((node) => !this.#decision.leftBehind.includes(node));
     if (left.length > 0) {
-      log.event('store', 'the log reached its cap: nodes are left behind and have to be cloned', {
+      log.event('store', 'the log reached its size cap: lagging nodes are left behind and must be re-cloned', {
         nodes: left,
         upTo: decision.upTo,
       });

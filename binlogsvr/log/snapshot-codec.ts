@@ -22,13 +22,15 @@ export function decodeBase(bytes: Uint8Array): Readonly<{ base: LogBase; state: 
   try {
     base = BaseJson.parse(JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()));
   } catch (error) {
-    throw new PhxError('STORE_CORRUPT', `read snapshot: ${bytes.length} bytes are none`, { cause: error });
+    throw new PhxError('STORE_CORRUPT', `read snapshot: the ${bytes.length} bytes are not a valid snapshot`, {
+      cause: error,
+    });
   }
   const state = stateFromJson(base.json);
   if (state.appliedIndex !== base.appliedIndex || state.chunk !== null || state.baseline === null) {
     throw new PhxError(
       'STORE_CORRUPT',
-      `read snapshot: the state of ${state.appliedIndex} is none of ${base.appliedIndex}`,
+      `read snapshot: the state at ${state.appliedIndex} is not valid for a snapshot at ${base.appliedIndex}`,
     );
   }
   return { base, state };

@@ -58,7 +58,7 @@ export class SnapshotReceiver {
     const { index, crc, total, offset, data } = piece;
     if (index <= settled()) return null;
     if (crc32(data) !== piece.pieceCrc || offset + data.length > total) {
-      log.warn('a piece of a snapshot came damaged', { peer: from, index, offset });
+      log.warn('a piece of a snapshot arrived damaged', { peer: from, index, offset });
       return null;
     }
     if (total > SNAPSHOT_BYTES_MAX) {
@@ -68,7 +68,11 @@ export class SnapshotReceiver {
     let transfer = this.#transfer;
     if (transfer?.index !== index || transfer.crc !== crc) {
       if (transfer !== null && index <= transfer.index && now - transfer.progressAt < STALL_MS) return null;
-      log.info('receiving a snapshot: what is missing here was purged', { peer: from, index, total });
+      log.info('receiving a snapshot, because the peer has purged the log entries that this node lacks', {
+        peer: from,
+        index,
+        total,
+      });
       transfer = { index, crc, total, pieces: [], received: 0, progressAt: now, from, askedAt: now };
       this.#transfer = transfer;
     }
@@ -84,7 +88,7 @@ export class SnapshotReceiver {
       return null;
     }
     this.#transfer = null;
-    return this.#whole(transfer);
+    return this.#assemble(transfer);
   }
 
   tick(now: MonoMs): void {
@@ -103,13 +107,13 @@ export class SnapshotReceiver {
     this.#p.ask(to, { kind: 'snapshotAsk', index, crc, offset: received });
   }
 
-  #whole({ index, crc, pieces }: Transfer): ReturnType<typeof decodeBase> | null {
+  #assemble({ index, crc, pieces }: Transfer): ReturnType<typeof decodeBase> | null {
     const bytes = Buffer.concat(pieces);
     try {
       if (crc32(bytes) !== crc) throw new Error('its checksum is wrong');
       const snapshot = decodeBase(bytes);
       if (snapshot.base.appliedIndex === index) return snapshot;
-      throw new Error(`it is of ${snapshot.base.appliedIndex}`);
+      throw new Error(`it ends at instance ${snapshot.base.appliedIndex}`);
     } catch (error) {
       this.#p.log.error('snapshot dropped', { index, bytes: bytes.length, reason: reasonOf(error) });
       return null;

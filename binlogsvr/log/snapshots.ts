@@ -62,7 +62,7 @@ export class Snapshots {
       .then(() => {
         // The log itself may have come meanwhile, from a peer that still has it.
         if (stopped() || appliedIndex() >= base.appliedIndex) return;
-        log.event('store', 'snapshot installed: the log goes on behind it', { peer: from, index: base.appliedIndex });
+        log.event('store', 'snapshot installed: the log continues after it', { peer: from, index: base.appliedIndex });
         installed(state);
       })
       .catch(failed)

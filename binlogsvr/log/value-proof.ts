@@ -29,7 +29,7 @@ type Accepted = Readonly<{ node: NodeId; ballot: Ballot; value: ValueBytes }>;
  * Which value was chosen at an instance this node knows to be chosen but can no longer read. Pure. Proven by any of:
  *
  *   chosen     a peer knows it
- *   ballot     a peer accepted it at the ballot of the own record: a ballot has one value per instance
+ *   ballot     a peer accepted it at the ballot of this node's record: a ballot has one value per instance
  *   majority   of the acceptors that decided it a majority said what they accepted: the value of the highest ballot among
  *              them. They share an acceptor with the majority that chose it, and whatever was proposed at that ballot or
  *              above is that value.
@@ -48,7 +48,7 @@ export function proveValue({ self, voters, own, heard }: ProofFacts): Proof {
     return {
       value: same.value,
       by: 'ballot',
-      because: `node ${same.node} accepted it at the ballot of the own record`,
+      because: `node ${same.node} accepted it at the ballot of this node's record`,
     };
   }
   if (!ruleHolds('bad-value-needs-majority')) {

@@ -33,7 +33,7 @@ export type ValueRepairPort = Readonly<{
   failed: (error: unknown) => void;
 }>;
 
-class Wanted {
+class PendingRepair {
   readonly instance: InstanceId;
   own: Remains | null = null;
   readonly heard = new Map<NodeId, Heard>();
@@ -58,7 +58,7 @@ class Wanted {
  */
 export class ValueRepair {
   readonly #p: ValueRepairPort;
-  readonly #wanted = new Map<InstanceId, Wanted>();
+  readonly #wanted = new Map<InstanceId, PendingRepair>();
   #answering = 0;
 
   constructor(port: ValueRepairPort) {
@@ -104,25 +104,25 @@ export class ValueRepair {
     }
   }
 
-  #want(instance: InstanceId): Wanted {
+  #want(instance: InstanceId): PendingRepair {
     if (this.#wanted.size >= REPAIRS_MAX)
-      throw corrupt(`instance ${instance} is bad; ${REPAIRS_MAX} others are wanted already`);
-    this.#p.log.warn('a stored value is bad, asking the peers for it', { instance });
-    const wanted = new Wanted(instance);
+      throw corrupt(`instance ${instance} is bad; ${REPAIRS_MAX} others are already being repaired`);
+    this.#p.log.warn('a value in the store is damaged, asking the peers for it', { instance });
+    const wanted = new PendingRepair(instance);
     this.#wanted.set(instance, wanted);
     this.#ask(wanted);
     this.#p.store.remains(instance).then(
       (own) => {
         wanted.own = own;
-        this.#judge(wanted);
+        this.#tryToProve(wanted);
       },
       (error: unknown) =>
-        this.#p.log.error('read what is left of a bad value failed', { instance, reason: reasonOf(error) }),
+        this.#p.log.error('cannot read the rest of a damaged record', { instance, reason: reasonOf(error) }),
     );
     return wanted;
   }
 
-  #ask(wanted: Wanted): void {
+  #ask(wanted: PendingRepair): void {
     if (wanted.state !== 'wanted') return;
     const { instance, heard } = wanted;
     wanted.askedAt = this.#p.clock.now();
@@ -141,10 +141,10 @@ export class ValueRepair {
     const before = wanted.heard.get(heard.node);
     if (heard.holding.kind === 'unknown' && before?.storeId === heard.storeId) return;
     wanted.heard.set(heard.node, heard);
-    this.#judge(wanted);
+    this.#tryToProve(wanted);
   }
 
-  #judge(wanted: Wanted): void {
+  #tryToProve(wanted: PendingRepair): void {
     if (wanted.state !== 'wanted') return;
     const { instance, own, heard } = wanted;
     const { self } = this.#p.voting;
@@ -153,7 +153,7 @@ export class ValueRepair {
     else void this.#store(wanted, proof);
   }
 
-  async #store(wanted: Wanted, { value, by, because }: Extract<Proof, { value: ValueBytes }>): Promise<void> {
+  async #store(wanted: PendingRepair, { value, by, because }: Extract<Proof, { value: ValueBytes }>): Promise<void> {
     const { store, log, conditions, clock, failed } = this.#p;
     const { instance } = wanted;
     wanted.state = 'storing';
@@ -165,7 +165,7 @@ export class ValueRepair {
     }
     wanted.state = 'done';
     this.#wanted.delete(instance);
-    log.event('store', 'a stored value was bad and is right again', { instance, repairedBy: by, because });
+    log.event('store', 'a damaged value in the store was repaired', { instance, repairedBy: by, because });
     conditions.poke(clock.now());
   }
 
@@ -194,6 +194,6 @@ const describe = (instance: InstanceId, waitsFor: string): string =>
 
 function corrupt(reason: string): PhxError {
   return new PhxError('STORE_CORRUPT', `read log: ${reason}`, {
-    hint: 'nothing is served in its place; it comes back by itself once enough nodes are up: check those, and this disk',
+    hint: 'the node repairs the value by itself once enough nodes are up, and nothing is served in its place; check the other nodes and this disk',
   });
 }

@@ -145,7 +145,7 @@ export class Acceptor {
     if (sameValue(slot.value, value)) return this.#window.isDurable(slot.record);
     invariant(
       slot.ballot === CHOSEN_BALLOT || ballot < slot.ballot,
-      `paxos: another value proposed at instance ${slot.instance}, ballot ${ballot}, than chosen at ${slot.ballot}`,
+      `paxos: the value proposed for instance ${slot.instance} at ballot ${ballot} differs from the one chosen at ballot ${slot.ballot}`,
     );
     return false;
   }

@@ -40,12 +40,12 @@ export class Learner {
   /** The same of the tick before: up to there a whole tick has been waited. */
   #due: InstanceId = NO_INSTANCE;
   /** The last answer brought nothing: no new request before the next tick. */
-  #resting = false;
+  #pausedUntilTick = false;
   #now = 0;
   /** How long an answer may take: over a slow link each takes seconds, and asking others meanwhile only fills that. */
-  #patienceMs = LEARN_RETRY_MS;
+  #timeoutMs = LEARN_RETRY_MS;
   /** Since when each of those asked owes an answer. */
-  readonly #owed = new Map<NodeId, number>();
+  readonly #unansweredSince = new Map<NodeId, number>();
 
   constructor(window: LogWindow, bounds: PaxosBounds, random: Random) {
     this.#window = window;
@@ -67,7 +67,7 @@ export class Learner {
     }
     if (this.#asked?.to === peer && upTo < this.#asked.from) {
       this.#asked = null; // it cannot serve what it was asked for
-      this.#resting = true;
+      this.#pausedUntilTick = true;
     }
     if (!this.#getsAccepts || upTo > this.#window.chosenUpTo + this.#bounds.aheadInstances) this.hurry(effects);
   }
@@ -100,16 +100,16 @@ export class Learner {
       this.#window.record(instance, CHOSEN_BALLOT, value, effects);
     }
     const progress = this.#window.knownUpTo > known;
-    const askedAt = this.#owed.get(from);
-    this.#owed.delete(from);
+    const askedAt = this.#unansweredSince.get(from);
+    this.#unansweredSince.delete(from);
     if (progress && askedAt !== undefined) {
-      this.#patienceMs = Math.min(LEARN_RETRY_MS_MAX, Math.max(LEARN_RETRY_MS, 2 * (this.#now - askedAt)));
+      this.#timeoutMs = Math.min(LEARN_RETRY_MS_MAX, Math.max(LEARN_RETRY_MS, 2 * (this.#now - askedAt)));
     }
     // An answer to what was asked long ago is none to the question that is out.
     const first = learned.entries[0]?.instance;
     if (this.#asked?.to === from && (progress || first === undefined || first >= this.#asked.from)) {
       this.#asked = null;
-      this.#resting = !progress;
+      this.#pausedUntilTick = !progress;
     }
     if (progress) this.hurry(effects);
   }
@@ -126,15 +126,15 @@ export class Learner {
 
   /** Asks for what is missing unless a request is out, the last one was fruitless or the disk has enough to write. */
   hurry(effects: Effects): void {
-    if (this.#asked !== null || this.#resting) return;
+    if (this.#asked !== null || this.#pausedUntilTick) return;
     if (this.#window.unwrittenBytes() > this.#bounds.learnPendingBytes) return;
     const known = this.#window.knownUpTo;
-    const able = this.#teachers();
-    if (able.length === 0) return;
-    const to = this.#next(able.sort((a, b) => a - b));
+    const sources = this.#sources();
+    if (sources.length === 0) return;
+    const to = this.#next(sources.sort((a, b) => a - b));
     this.#asked = { to, from: after(known), at: this.#now };
     this.#lastAsked = to;
-    if (!this.#owed.has(to)) this.#owed.set(to, this.#now);
+    if (!this.#unansweredSince.has(to)) this.#unansweredSince.set(to, this.#now);
     effects.sendNow.push({ to, message: { kind: 'learn', from: after(known) } });
   }
 
@@ -145,13 +145,13 @@ export class Learner {
   /** What was asked for is no longer wanted. */
   onInstalled(): void {
     this.#asked = null;
-    this.#resting = false;
+    this.#pausedUntilTick = false;
   }
 
   /** The stream to this peer is new: what was asked over the old one is lost. */
   onPeerUp(peer: NodeId): void {
     if (this.#asked?.to === peer) this.#asked = null;
-    this.#owed.delete(peer);
+    this.#unansweredSince.delete(peer);
   }
 
   /** Nobody is asked who cannot hear it: its turn would cost all the patience there is. It tells how far it is when it is back. */
@@ -162,10 +162,10 @@ export class Learner {
 
   onTick(now: number, effects: Effects): void {
     this.#now = now;
-    this.#resting = false;
-    if (this.#asked !== null && now - this.#asked.at >= this.#patienceMs) {
+    this.#pausedUntilTick = false;
+    if (this.#asked !== null && now - this.#asked.at >= this.#timeoutMs) {
       this.#asked = null;
-      this.#patienceMs = Math.min(LEARN_RETRY_MS_MAX, 2 * this.#patienceMs);
+      this.#timeoutMs = Math.min(LEARN_RETRY_MS_MAX, 2 * this.#timeoutMs);
     }
     const known = this.#window.knownUpTo;
     this.#due = this.#lag ?? NO_INSTANCE;
@@ -176,18 +176,18 @@ export class Learner {
   }
 
   /** Who may be asked now. */
-  #teachers(): NodeId[] {
+  #sources(): NodeId[] {
     const known = this.#window.knownUpTo;
     const ahead = [...this.#peers.keys()].filter((peer) => (this.#peers.get(peer) as InstanceId) > known);
-    const spares = !this.#getsAccepts && !this.#oneVoter && known >= this.#due;
-    return spares ? ahead.filter((peer) => peer !== this.#leader) : ahead;
+    const avoidsLeader = !this.#getsAccepts && !this.#oneVoter && known >= this.#due;
+    return avoidsLeader ? ahead.filter((peer) => peer !== this.#leader) : ahead;
   }
 
   /** Round-robin, so that a peer that does not answer is followed by another; the first by chance. */
-  #next(able: readonly NodeId[]): NodeId {
+  #next(sources: readonly NodeId[]): NodeId {
     const last = this.#lastAsked;
-    if (last === null) return able[this.#random.below(able.length)] as NodeId;
-    return able.find((peer) => peer > last) ?? (able[0] as NodeId);
+    if (last === null) return sources[this.#random.below(sources.length)] as NodeId;
+    return sources.find((peer) => peer > last) ?? (sources[0] as NodeId);
   }
 
   #settle(ballot: Ballot, upTo: InstanceId): void {

@@ -116,7 +116,7 @@ export class LogWindow {
   record(instance: InstanceId, ballot: Ballot, value: ValueBytes, effects: Effects): number {
     invariant(
       instance > this.#chosenUpTo,
-      () => `paxos: instance ${instance} written though ${this.#chosenUpTo} is settled`,
+      () => `paxos: instance ${instance} was written, but the log is chosen up to ${this.#chosenUpTo}`,
     );
     effects.persist.push({ kind: 'accepted', entry: { instance, ballot, value } });
     this.#handedOut += 1;
@@ -148,7 +148,10 @@ export class LogWindow {
    * promises: an acceptor forgets nothing it may still be asked about.
    */
   installed(upTo: InstanceId): void {
-    invariant(upTo > this.#chosenUpTo, () => `paxos: snapshot of ${upTo} though ${this.#chosenUpTo} is settled`);
+    invariant(
+      upTo > this.#chosenUpTo,
+      () => `paxos: a snapshot of ${upTo} was installed, but the log is chosen up to ${this.#chosenUpTo}`,
+    );
     for (const slot of this.#slots.values()) {
       if (slot.instance > upTo) continue;
       this.#slots.delete(slot.instance);

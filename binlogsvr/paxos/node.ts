@@ -51,7 +51,7 @@ export class PaxosNode {
   readonly #pipeline: Pipeline;
   readonly #node: NodeId;
   /** Everyone met so far, voters or not; learners are told what is chosen too. */
-  readonly #met = new Set<NodeId>();
+  readonly #knownPeers = new Set<NodeId>();
   #hintedAt: number | null = null;
   #nonVotersTold: InstanceId = NO_INSTANCE;
 
@@ -66,7 +66,7 @@ export class PaxosNode {
     const proposerOptions = { node, voters, votersSince, noop, changesVoters };
     this.#proposer = new Proposer(proposerOptions, this.#window, this.#acceptor, this.#learner, this.#pipeline);
     this.#learner.setVoters(node, voters);
-    for (const voter of voters) this.#meet(voter);
+    for (const voter of voters) this.#addPeer(voter);
   }
 
   /** Everything up to here is chosen, durable here and was emitted. */
@@ -135,7 +135,7 @@ export class PaxosNode {
     const effects = noEffects();
     switch (input.kind) {
       case 'message':
-        this.#meet(input.from);
+        this.#addPeer(input.from);
         this.#onMessage(input, effects);
         break;
       case 'persisted':
@@ -156,7 +156,7 @@ export class PaxosNode {
         this.#onTick(input.now, effects);
         break;
       case 'peerUp':
-        this.#meet(input.peer);
+        this.#addPeer(input.peer);
         this.#learner.onPeerUp(input.peer);
         this.#proposer.onPeerUp(input.peer, effects);
         effects.sendNow.push({ to: input.peer, message: this.#proposer.commitMessage() });
@@ -173,7 +173,7 @@ export class PaxosNode {
         this.#proposer.onInstalled(input.upTo, effects);
         break;
       case 'voters':
-        for (const voter of input.voters) this.#meet(voter);
+        for (const voter of input.voters) this.#addPeer(voter);
         this.#acceptor.mayVote = input.mayVote;
         this.#learner.setVoters(this.#node, input.voters);
         this.#proposer.setVoters(input.voters, input.upTo, input.since ?? NO_INSTANCE, effects);
@@ -229,7 +229,7 @@ export class PaxosNode {
     this.#tellNonVoters(effects);
     if (this.#hintedAt !== null && now - this.#hintedAt < HINT_MS) return;
     this.#hintedAt = now;
-    for (const to of this.#met) effects.sendNow.push({ to, message: this.#proposer.commitMessage() });
+    for (const to of this.#knownPeers) effects.sendNow.push({ to, message: this.#proposer.commitMessage() });
   }
 
   /** Every voter does, so that they need not ask the leader (learner.ts); by the tick, so that no append costs a message more for each. */
@@ -237,7 +237,7 @@ export class PaxosNode {
     const proposer = this.#proposer;
     if (this.chosenUpTo <= this.#nonVotersTold || !proposer.isVoter(this.#node)) return;
     this.#nonVotersTold = this.chosenUpTo;
-    for (const to of this.#met)
+    for (const to of this.#knownPeers)
       if (!proposer.isVoter(to)) effects.sendNow.push({ to, message: proposer.commitMessage() });
   }
 
@@ -250,7 +250,7 @@ export class PaxosNode {
     this.#proposer.announce(false, effects);
   }
 
-  #meet(peer: NodeId): void {
-    if (peer !== this.#node) this.#met.add(peer);
+  #addPeer(peer: NodeId): void {
+    if (peer !== this.#node) this.#knownPeers.add(peer);
   }
 }

@@ -208,11 +208,11 @@ export class Proposer {
   checkRivals(effects: Effects): void {
     if (this.#state === 'idle') return;
     this.#see(this.#acceptor.promised);
-    if (this.#acceptor.promised > this.#ballot || this.#isOverruled()) this.lose(effects);
+    if (this.#acceptor.promised > this.#ballot || this.#hasRivalValue()) this.lose(effects);
   }
 
   /** With the own ballot the highest, no value but the own could be chosen where it was proposed or is about to be. */
-  #isOverruled(): boolean {
+  #hasRivalValue(): boolean {
     if (this.#state !== 'filling' && this.#state !== 'leading') return false;
     if (this.#window.highest >= this.#next) return true;
     for (const { instance } of this.#pipeline.all()) {

@@ -53,7 +53,7 @@ export const statePath = (dir: string): string => join(dir, 'state');
 export function amnesiaError(path: string, reason: string, cause?: unknown): PhxError {
   return new PhxError('AMNESIA', `open store ${path}: ${reason}`, {
     cause,
-    hint: 'this acceptor forgot what it promised: it has to be set aside and rejoin as a new one',
+    hint: 'the store has lost Paxos promises or votes: it must be set aside, and the node must rejoin with a new store',
   });
 }
 
@@ -111,7 +111,7 @@ async function keepPrivate({ dir, log }: StoreOptions): Promise<void> {
   try {
     await chmod(dir, 0o700);
   } catch (error) {
-    log.warn('the log store may be readable for others', { dir, reason: reasonOf(error) }); // a mount that is not ours
+    log.warn('the log store may be readable by other users', { dir, reason: reasonOf(error) }); // a mount that is not ours
   }
 }
 
@@ -121,7 +121,7 @@ async function keepPrivate({ dir, log }: StoreOptions): Promise<void> {
  */
 export async function refuseDamagedTables({ dir, log }: StoreOptions): Promise<void> {
   const path = acceptorPath(dir);
-  log.warn('the last process with this store open died: checking all of it', { dir });
+  log.warn('the previous process crashed while it had the store open: checking the whole store', { dir });
   const damage = await damagedTable(path);
   if (damage !== null) throw amnesiaError(path, damage);
   const damagedState = await damagedTable(statePath(dir));
@@ -138,7 +138,7 @@ export async function replaceAcceptor(options: StoreOptions, reason: string): Pr
   const { dir } = options;
   const path = acceptorPath(dir);
   const aside = `${path}.forgotten-${new Date(options.clockWall()).toISOString().replaceAll(/[:.]/g, '')}`;
-  await refuseUnlessForgettable(path, options);
+  await assertReplaceable(path, options);
   try {
     await mkdir(dir, { recursive: true });
     await rm(join(dir, NEXT), { recursive: true, force: true });
@@ -155,7 +155,7 @@ export async function replaceAcceptor(options: StoreOptions, reason: string): Pr
   } catch (error) {
     throw error instanceof PhxError ? error : storeIo(`replace store ${path}`, error);
   }
-  options.log.warn('acceptor set aside, a new one begins', { setAside: aside, reason });
+  options.log.warn('the damaged store was set aside and replaced by an empty one', { setAside: aside, reason });
   return aside;
 }
 
@@ -175,7 +175,7 @@ export async function markAmnesia(dir: string, reason: string, log: Logger): Pro
     }
     await syncDirectory(acceptorPath(dir));
   } catch (error) {
-    log.error('mark store as amnesiac failed', { reason: reasonOf(error) });
+    log.error('cannot mark the store as having lost records', { reason: reasonOf(error) });
   }
 }
 
@@ -220,7 +220,7 @@ async function readIdentity(db: Database, path: string, options: StoreOptions): 
   return { identity: { cluster, node, storeId, createdWallMs }, format, marker };
 }
 
-async function refuseUnlessForgettable(path: string, options: StoreOptions): Promise<void> {
+async function assertReplaceable(path: string, options: StoreOptions): Promise<void> {
   if (!existsSync(path)) return;
   if (options.suspect === true && (await damagedTable(path)) !== null) return; // not even to be opened
   try {

@@ -23,8 +23,8 @@ export const FLIGHT_START: InflightLimit = { bytesMax: FLIGHT_BYTES_MAX, recent:
  * follows only a change that matters, down at once and up by doubling: one fast batch must not undo what slow ones showed.
  */
 export function afterBatch({ bytesMax, recent }: InflightLimit, batch: SyncedBatch): InflightLimit {
-  const telling = batch.bytes >= BULK_BYTES && (batch.bytes * 4 >= bytesMax || batch.ms * 2 > QUEUE_MS);
-  if (!telling) return { bytesMax, recent };
+  const significant = batch.bytes >= BULK_BYTES && (batch.bytes * 4 >= bytesMax || batch.ms * 2 > QUEUE_MS);
+  if (!significant) return { bytesMax, recent };
   const seen = [...recent, batch].slice(-RECENT_MAX);
   let bytes = 0;
   let ms = 0;

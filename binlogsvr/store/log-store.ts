@@ -147,7 +147,7 @@ export class SegmentLogStore implements LogStore {
       if (ledger.checkpointUseful) await writeCheckpoint(ledger, index);
       writer = await SegmentWriter.open(folder, marker, ledger.end);
     } else {
-      log.error('acceptor forgot', { dir, reason: amnesia });
+      log.error('the store has lost acceptor records', { dir, reason: amnesia });
       await markAmnesia(dir, amnesia, log);
     }
     const { promised, durableSeq, applied } = ledger;
@@ -283,7 +283,7 @@ export class SegmentLogStore implements LogStore {
       if (bytes > META_BYTES_MAX) {
         throw new PhxError(
           'TOO_LARGE',
-          `store fact ${key}: facts may have ${META_BYTES_MAX} bytes in all, not ${bytes}`,
+          `store fact ${key}: all facts together would take ${bytes} bytes, and the limit is ${META_BYTES_MAX}`,
         );
       }
       return jsonContent(KIND.meta, this.#ledger.durableSeq + 1, [key, value]);

@@ -67,7 +67,7 @@ export function dirInUse(path: string, cause: unknown): PhxError {
 export function storeIo(what: string, cause: unknown): PhxError {
   return new PhxError('STORE_IO', `${what}: ${causeOf(cause)}`, {
     cause,
-    hint: 'check the disk (space, errors); the node continues from what is on it when it is started again',
+    hint: 'check the disk (space, errors); after a restart the node continues from what is on the disk',
   });
 }
 

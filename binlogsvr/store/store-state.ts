@@ -105,7 +105,7 @@ export class StateDatabase {
         this.#log.warn('sample is damaged, using an older one', { key: digits });
       }
     } catch (error) {
-      this.#log.warn('read samples failed, doing without', { reason: causeOf(error) });
+      this.#log.warn('cannot read the GTID samples, continuing without them', { reason: causeOf(error) });
     }
     return null;
   }

@@ -93,7 +93,7 @@ class Reader {
       this.at += 1;
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) return value;
-      if (scale > 2 ** 49) throw new RangeError('a number in it does not end');
+      if (scale > 2 ** 49) throw new RangeError('a varint is too long');
     }
   }
 }
