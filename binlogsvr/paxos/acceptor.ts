@@ -8,14 +8,14 @@ type Prepare = Extract<Message, { kind: 'prepare' }>;
 type Accept = Extract<Message, { kind: 'accept' }>;
 
 /**
- * The memory of the algorithm (Paxos Made Simple, 2.2): promises to ignore lower ballots and accepts what it has not
- * promised to ignore. Whatever it says rests on records that are on disk first. A node that may not vote keeps the same
- * books, so that it learns values as they come, but says neither promise nor accepted.
+ * The Paxos acceptor (Paxos Made Simple, 2.2). It promises to ignore lower ballots and accepts every proposal that it
+ * has not promised to ignore. It sends a promise or a vote only after the record for it is on disk. A node that may not
+ * vote stores the same records, so that it learns values as they arrive, but it sends neither `promise` nor `accepted`.
  */
 export class Acceptor {
   readonly #window: LogWindow;
   #promised: Ballot;
-  /** The record `promised` rests on. */
+  /** The number of the record that stores `promised`. */
   #promisedRecord = 0;
   mayVote: boolean;
 
@@ -32,19 +32,19 @@ export class Acceptor {
     return this.#promised;
   }
 
-  /** The newest promise is on disk. */
+  /** True if the newest promise is on disk. */
   get promiseDurable(): boolean {
     return this.#window.isDurable(this.#promisedRecord);
   }
 
-  /** A promise to this node's own proposer; it counts once `promiseDurable`. */
+  /** Makes a promise to this node's own proposer. The promise counts once `promiseDurable` is true. */
   promiseOwn(ballot: Ballot, effects: Effects): void {
     invariant(ballot > this.#promised, () => `paxos: own ballot ${ballot} is not above the promised ${this.#promised}`);
     this.#promised = ballot;
     this.#promisedRecord = this.#window.recordPromise(ballot, effects);
   }
 
-  /** Takes a proposal of this node's own proposer; the vote counts once the record is durable. */
+  /** Accepts a proposal from this node's own proposer. The vote counts once the record is durable. */
   acceptOwn(instance: InstanceId, ballot: Ballot, value: ValueBytes, effects: Effects): void {
     invariant(
       ballot === this.#promised,
@@ -53,15 +53,21 @@ export class Acceptor {
     this.#window.record(instance, ballot, value, effects);
   }
 
-  /** This node's own proposal at `ballot` is on disk, so its vote counts. An overwritten one never does. */
+  /**
+   * True if this node's own proposal at `ballot` is on disk, so that its vote counts. A proposal that was overwritten
+   * never counts.
+   */
   hasVoted(instance: InstanceId, ballot: Ballot): boolean {
     const slot = this.#window.get(instance);
     return this.mayVote && slot !== undefined && slot.ballot === ballot && this.#window.isDurable(slot.record);
   }
 
   /**
-   * Phase 1b. Refused: a lower ballot than promised; while a lease runs, a stranger; a sender whose store is not bound
-   * as acceptor (it counts its own promise, which may be that of an acceptor that forgot).
+   * Phase 1b. The acceptor refuses a prepare in these cases:
+   * - The ballot is lower than the promised one.
+   * - A lease is running and the sender does not hold it.
+   * - This node may not vote, or the sender's store is not the acceptor bound for its node. The sender counts its own
+   *   promise, and its store may have lost earlier promises.
    */
   onPrepare(from: NodeId, prepare: Prepare, voter: boolean, leaseRuns: boolean, effects: Effects): void {
     const { ballot } = prepare;
@@ -72,14 +78,14 @@ export class Acceptor {
       return;
     }
     if (ballot === this.#promised) {
-      // A repeated prepare. If the promise is not on disk yet, the answer to the first one is still to leave.
+      // This is a repeated prepare. If the promise is not on disk yet, the reply to the first one is still queued.
       if (!this.promiseDurable) return;
     } else {
       this.#promised = ballot;
       this.#promisedRecord = this.#window.recordPromise(ballot, effects);
     }
-    // Everything above chosenUpTo, whatever `from` is: the proposer may have restarted and know less than it did
-    // when it sent this, so a stale promise must not leave out what it needs now.
+    // The promise reports everything above chosenUpTo, whatever `prepare.from` says. The proposer may have restarted
+    // and may know less than when it sent the prepare, so a delayed promise must not omit what it needs now.
     effects.sendAfterPersist.push({
       to: from,
       message: { kind: 'promise', ballot, chosenUpTo: this.#window.chosenUpTo, accepted: this.#window.entries() },
@@ -111,21 +117,22 @@ export class Acceptor {
     if (voted.length > 0) {
       effects.sendAfterPersist.push({ to: from, message: { kind: 'accepted', ballot, instances: voted } });
     }
-    // The value of a settled instance is no longer at hand to compare, so no vote: the proposer learns it instead.
+    // The value of an instance up to chosenUpTo is no longer in the window, so the acceptor cannot compare it and does
+    // not vote. The hint makes the proposer learn the value instead.
     if (settled) {
       const hint: Message = { kind: 'commit', ballot: NO_BALLOT, chosenUpTo: this.#window.chosenUpTo };
       effects.sendNow.push({ to: from, message: hint });
     }
   }
 
-  /** Whether `accepted` may be said after this step's records are on disk. */
+  /** Returns whether `accepted` may be sent once this step's records are on disk. */
   #accept(ballot: Ballot, entry: Entry, effects: Effects): boolean {
     const { instance, value } = entry;
     const slot = this.#window.get(instance);
     if (slot?.chosen) return this.#acceptChosen(ballot, value, slot);
     if (slot?.ballot === ballot) {
       invariant(sameValue(slot.value, value), () => `paxos: two values at instance ${instance}, ballot ${ballot}`);
-      // If it is not on disk yet, the answer to the first copy is still to leave.
+      // If the record is not on disk yet, the reply to the first copy of this accept is still queued.
       return this.#window.isDurable(slot.record);
     }
     if (!this.#window.hasRoom(instance, value.length)) return false;
@@ -138,8 +145,9 @@ export class Acceptor {
   }
 
   /**
-   * A value known to be chosen is never overwritten; a vote for the same value is harmless, as no other can follow.
-   * Another value is a late proposal from before it was chosen, unless its ballot is above the one it was chosen at.
+   * A value that is known to be chosen is never overwritten. A vote for the same value is harmless, because no other
+   * value can be chosen later. A different value is a delayed proposal from before the choice. If it does not have a
+   * lower ballot than the chosen value, Paxos is broken.
    */
   #acceptChosen(ballot: Ballot, value: ValueBytes, slot: Slot): boolean {
     if (sameValue(slot.value, value)) return this.#window.isDurable(slot.record);

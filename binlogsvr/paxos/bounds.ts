@@ -1,20 +1,22 @@
-/** What the core may hold or send at most, and how long it waits before it says something again. */
+/** The limits on what the Paxos core may hold or send. Its retry intervals follow below. */
 export type PaxosBounds = Readonly<{
   /**
-   * Own proposals under way in the data lane, and their bytes at most (fewer on a slow disk: the input `flight`); one value of
-   * any size always fits into an empty lane.
+   * The most proposals, and the most bytes, that a leader may have in flight in the data lane. On a slow disk the input
+   * `flight` lowers the byte limit. One value of any size always fits into an empty lane.
    */
   inFlightInstances: number;
   inFlightBytes: number;
-  /** Further proposals for lease values, so that a renewal never waits behind bulk (docs/SCHEDULES.md 28). */
+  /**
+   * Extra proposals reserved for lease values, so that a renewal never waits behind binlog data (docs/SCHEDULES.md 28).
+   */
   inFlightLease: number;
-  /** An acceptor ignores proposals further than this above its last chosen instance: it has to learn first. */
+  /** An acceptor ignores proposals more than this far above its last chosen instance. It must catch up first. */
   aheadInstances: number;
-  /** Bytes of values held above the last chosen instance; the next instance in order always fits. */
+  /** The most bytes of values held above the last chosen instance. The next instance in order always fits. */
   aheadBytes: number;
-  /** Learned values not on disk yet; more are asked for only below this. */
+  /** The learner requests no more values while more than this many bytes of chosen values wait for the disk. */
   learnPendingBytes: number;
-  /** Entries merged into one accept message. */
+  /** The most bytes of entries that one accept message combines. */
   acceptBytes: number;
 }>;
 
@@ -25,7 +27,7 @@ export const MAX_IN_FLIGHT_BYTES = 8 * MiB;
 export const MAX_IN_FLIGHT_LEASE = 8;
 export const ACCEPT_MESSAGE_BYTES_MAX = 4 * MiB;
 
-/** A follower may be two full windows behind its leader without having to learn. */
+/** With these limits a follower can fall two full windows behind its leader before it has to request values. */
 export const DEFAULT_BOUNDS: PaxosBounds = {
   inFlightInstances: MAX_IN_FLIGHT_INSTANCES,
   inFlightBytes: MAX_IN_FLIGHT_BYTES,
@@ -36,13 +38,13 @@ export const DEFAULT_BOUNDS: PaxosBounds = {
   acceptBytes: ACCEPT_MESSAGE_BYTES_MAX,
 };
 
-/** An unanswered prepare or accept is sent again after this, doubling for accepts up to the maximum. */
+/** An unanswered prepare or accept is resent after this time. For accepts the time doubles up to the maximum. */
 export const RESEND_MS = 200;
 export const RESEND_MS_MAX = 1600;
-/** An unanswered learn goes to another peer after this, later where answers take longer. */
+/** An unanswered `learn` request goes to another peer after this time. The time grows when replies are slow. */
 export const LEARN_RETRY_MS = 300;
 export const LEARN_RETRY_MS_MAX = 5000;
-/** Every node tells its peers this often how far it is. */
+/** Every node reports its position in the log to its peers at this interval. */
 export const HINT_MS = 1000;
-/** A campaign that cannot learn what it has to is given up: a new phase 1 may find another way. */
+/** A campaign is abandoned if its catch-up makes no progress for this long. A new phase 1 may find another way. */
 export const CATCH_UP_STALL_MS = 1000;

@@ -1,3 +1,4 @@
+/** Creates and merges the Effects that the Paxos core returns from each step. */
 import type { InstanceId } from '../../base/brands.ts';
 import { ACCEPT_MESSAGE_BYTES_MAX } from './bounds.ts';
 import type { Effects, Entry, Envelope, Message } from './types.ts';
@@ -15,9 +16,9 @@ export function noEffects(): Effects {
 }
 
 /**
- * Adds the effects of a later step to those of earlier ones, so that many inputs share one write and few messages.
- * `into` is changed and returned. `leadership` and `proposed` answer one input each: read them before merging (the
- * later non-null one survives).
+ * Adds the effects of a later step to those of earlier steps, so that many inputs share one write and few messages. It
+ * modifies and returns `into`. `leadership` and `proposed` are each the result of one input, so read them before
+ * merging: only the latest non-null value is kept.
  */
 export function mergeEffects(into: Effects, later: Effects): Effects {
   for (const envelope of later.sendNow) append(into.sendNow, envelope);
@@ -30,7 +31,7 @@ export function mergeEffects(into: Effects, later: Effects): Effects {
   return into;
 }
 
-/** Coalesces with the last message to the same peer, if there is one and the two can be said as one. */
+/** Queues a message. It is merged into the last queued message for the same peer if the two can be combined. */
 function append(queue: Envelope[], envelope: Envelope): void {
   for (let i = queue.length - 1; i >= 0; i -= 1) {
     const before = queue[i] as Envelope;
@@ -45,7 +46,7 @@ function append(queue: Envelope[], envelope: Envelope): void {
   queue.push(envelope);
 }
 
-/** One message that says what `a` and then `b` say, or null. */
+/** Returns one message that is equivalent to `a` followed by `b`, or null if there is none. */
 function mergeMessages(a: Message, b: Message): Message | null {
   if (a.kind === 'accept' && b.kind === 'accept' && a.ballot === b.ballot) {
     if (bytesOf(a.entries) + bytesOf(b.entries) > ACCEPT_MESSAGE_BYTES_MAX) return null;

@@ -8,43 +8,48 @@ import { CHOSEN_BALLOT, type Effects, type Message } from './types.ts';
 type Learned = Extract<Message, { kind: 'learned' }>;
 
 /**
- * Finds out what was chosen (Paxos Made Simple, 2.3). The leader's word "chosen up to here" settles what was accepted at
- * just that ballot; the rest is asked from peers that are ahead, one request at a time, in pieces the server bounds.
+ * The Paxos learner finds out which values were chosen (Paxos Made Simple, 2.3). A leader's `commit` message marks the
+ * values that this node accepted at exactly that leader's ballot as chosen. The learner requests all other values from
+ * peers that are ahead. It sends one request at a time, and the peer limits the size of each reply.
  *
- * A commit often overtakes the (bulky) accept it speaks of, so a gap is asked for only if it is still there one tick
- * later; a campaign that must catch up and a peer far ahead are no such case and asked at once.
+ * A small `commit` often overtakes the large `accept` that it refers to, so the learner requests a gap only if the gap
+ * is still there one tick later. It asks at once if a campaign must catch up or a peer is far ahead.
  *
- * A node that is no voter gets no accepts, so all the log reaches it this way. It spares the leader, for whom every commit waits:
+ * A node that is not a voter receives no accepts, so it gets the whole log this way. It avoids asking the leader,
+ * because every commit waits for the leader:
  *
- *   leader ──accept──► other voters ──"I am here", each tick; asked at once──► nodes without a vote
- *      └────────asked in its turn, only for what is still missing after a tick──────────┘
+ *   leader ──accept──► other voters ──report their position each tick, and are asked at once──► non-voters
+ *      └────────is asked in its turn, and only for what is still missing after a tick─────────────┘
  */
 export class Learner {
   readonly #window: LogWindow;
   readonly #bounds: PaxosBounds;
   readonly #random: Random;
-  /** How far each peer last said it is. May go back: a restarted peer knows less. */
+  /** The position that each peer last reported. It can decrease, because a restarted peer knows less. */
   readonly #peers = new Map<NodeId, InstanceId>();
-  /** The newest commit heard: accepts of that ballot which come after it are chosen as they come. */
+  /** The newest commit received. An accept that arrives later and that this commit covers is chosen on arrival. */
   #commit: Readonly<{ ballot: Ballot; upTo: InstanceId }> = { ballot: NO_BALLOT, upTo: NO_INSTANCE };
-  /** False: this node is not among the voters. */
+  /** False if this node is not a voter. */
   #getsAccepts = true;
-  /** Then there is no follower to wait for. */
+  /** With a single voter there is no follower to ask, so a non-voter asks the leader at once. */
   #oneVoter = false;
-  /** Who last spoke as one. */
+  /** The last peer that sent a message as the leader. */
   #leader: NodeId | null = null;
   #asked: Readonly<{ to: NodeId; from: InstanceId; at: number }> | null = null;
   #lastAsked: NodeId | null = null;
-  /** Where the best peer was at the last tick, if this node was behind it. */
+  /** The position of the most advanced peer at the last tick, if this node was behind it. */
   #lag: InstanceId | null = null;
-  /** The same of the tick before: up to there a whole tick has been waited. */
+  /** The value of `#lag` one tick earlier. Values up to here have been missing for a whole tick. */
   #due: InstanceId = NO_INSTANCE;
-  /** The last answer brought nothing: no new request before the next tick. */
+  /** Set when the last reply brought nothing new. No request is sent before the next tick. */
   #pausedUntilTick = false;
   #now = 0;
-  /** How long an answer may take: over a slow link each takes seconds, and asking others meanwhile only fills that. */
+  /**
+   * How long a reply may take. On a slow link each reply takes seconds, and asking other peers in the meantime only
+   * congests the link.
+   */
   #timeoutMs = LEARN_RETRY_MS;
-  /** Since when each of those asked owes an answer. */
+  /** For each peer with an unanswered request, the time at which the oldest one was sent. */
   readonly #unansweredSince = new Map<NodeId, number>();
 
   constructor(window: LogWindow, bounds: PaxosBounds, random: Random) {
@@ -58,7 +63,10 @@ export class Learner {
     this.#oneVoter = voters.length === 1;
   }
 
-  /** `peer` said that it is this far; `ballot` other than 0: that what was accepted at it up to there is chosen. */
+  /**
+   * `peer` reported its position. A `ballot` other than 0 also means that the values accepted at that ballot are chosen
+   * up to `upTo`.
+   */
   onCommit(peer: NodeId, ballot: Ballot, upTo: InstanceId, effects: Effects): void {
     this.hear(peer, upTo);
     if (ballot !== NO_BALLOT) {
@@ -66,7 +74,7 @@ export class Learner {
       this.#settle(ballot, upTo);
     }
     if (this.#asked?.to === peer && upTo < this.#asked.from) {
-      this.#asked = null; // it cannot serve what it was asked for
+      this.#asked = null; // The peer does not have what it was asked for.
       this.#pausedUntilTick = true;
     }
     if (!this.#getsAccepts || upTo > this.#window.chosenUpTo + this.#bounds.aheadInstances) this.hurry(effects);
@@ -76,12 +84,15 @@ export class Learner {
     this.#peers.set(peer, upTo);
   }
 
-  /** Instances were accepted at `ballot`: a commit heard before may cover them. */
+  /** Called after instances were accepted at `ballot`. An earlier commit may already cover them. */
   onAccepted(ballot: Ballot): void {
     if (ballot === this.#commit.ballot) this.#mark(ballot, this.#commit.upTo);
   }
 
-  /** Throws InvariantError if a value differs from one known chosen: consensus is broken and nothing may go on. */
+  /**
+   * Stores chosen values from a peer. It throws InvariantError if one differs from a value known to be chosen, because
+   * consensus is then broken and the node must stop.
+   */
   onLearned(from: NodeId, learned: Learned, effects: Effects): void {
     this.hear(from, learned.chosenUpTo);
     const known = this.#window.knownUpTo;
@@ -105,7 +116,7 @@ export class Learner {
     if (progress && askedAt !== undefined) {
       this.#timeoutMs = Math.min(LEARN_RETRY_MS_MAX, Math.max(LEARN_RETRY_MS, 2 * (this.#now - askedAt)));
     }
-    // An answer to what was asked long ago is none to the question that is out.
+    // A late reply to an earlier request does not complete the current request.
     const first = learned.entries[0]?.instance;
     if (this.#asked?.to === from && (progress || first === undefined || first >= this.#asked.from)) {
       this.#asked = null;
@@ -114,7 +125,7 @@ export class Learner {
     if (progress) this.hurry(effects);
   }
 
-  /** A peer wants chosen values; the replica reads them from the store. */
+  /** A peer requests chosen values. The replicated log reads them from the store and replies. */
   onLearn(from: NodeId, first: InstanceId, effects: Effects): void {
     if (first > NO_INSTANCE && first <= this.#window.chosenUpTo) {
       effects.serveLearn.push({ to: from, from: first });
@@ -124,7 +135,10 @@ export class Learner {
     effects.sendNow.push({ to: from, message: hint });
   }
 
-  /** Asks for what is missing unless a request is out, the last one was fruitless or the disk has enough to write. */
+  /**
+   * Requests the missing values, unless a request is pending, the last one brought nothing, or too much is still
+   * waiting for the disk.
+   */
   hurry(effects: Effects): void {
     if (this.#asked !== null || this.#pausedUntilTick) return;
     if (this.#window.unwrittenBytes() > this.#bounds.learnPendingBytes) return;
@@ -142,19 +156,22 @@ export class Learner {
     if (this.#lag !== null && this.#window.knownUpTo < this.#lag) this.hurry(effects);
   }
 
-  /** What was asked for is no longer wanted. */
+  /** A snapshot was installed, so the pending request is obsolete. */
   onInstalled(): void {
     this.#asked = null;
     this.#pausedUntilTick = false;
   }
 
-  /** The stream to this peer is new: what was asked over the old one is lost. */
+  /** A new stream to this peer is open. A request that was sent over the old one is lost. */
   onPeerUp(peer: NodeId): void {
     if (this.#asked?.to === peer) this.#asked = null;
     this.#unansweredSince.delete(peer);
   }
 
-  /** Nobody is asked who cannot hear it: its turn would cost all the patience there is. It tells how far it is when it is back. */
+  /**
+   * A disconnected peer is not asked, because each request to it would cost a full timeout. It reports its position
+   * again when it reconnects.
+   */
   onPeerDown(peer: NodeId): void {
     this.#peers.delete(peer);
     this.onPeerUp(peer);
@@ -175,7 +192,7 @@ export class Learner {
     this.#lag = best > known ? best : null;
   }
 
-  /** Who may be asked now. */
+  /** Returns the peers that may be asked now. */
   #sources(): NodeId[] {
     const known = this.#window.knownUpTo;
     const ahead = [...this.#peers.keys()].filter((peer) => (this.#peers.get(peer) as InstanceId) > known);
@@ -183,7 +200,7 @@ export class Learner {
     return avoidsLeader ? ahead.filter((peer) => peer !== this.#leader) : ahead;
   }
 
-  /** Round-robin, so that a peer that does not answer is followed by another; the first by chance. */
+  /** Picks peers round-robin, so that a silent peer is followed by another one. The first pick is random. */
   #next(sources: readonly NodeId[]): NodeId {
     const last = this.#lastAsked;
     if (last === null) return sources[this.#random.below(sources.length)] as NodeId;
@@ -197,7 +214,9 @@ export class Learner {
     this.#mark(ballot, upTo);
   }
 
-  /** A leader proposes one value per instance and ballot, so what was accepted at its ballot is what it saw chosen. */
+  /**
+   * A leader proposes one value per instance and ballot. So a value accepted at its ballot is the one it saw chosen.
+   */
   #mark(ballot: Ballot, upTo: InstanceId): void {
     for (const slot of this.#window.slots()) {
       if (slot.ballot === ballot && slot.instance <= upTo) this.#window.markChosen(slot);

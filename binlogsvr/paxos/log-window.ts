@@ -7,25 +7,26 @@ import { CHOSEN_BALLOT, type Chosen, type Effects, type Entry, type ValueBytes }
 /** What this node holds for one instance above the last emitted one. */
 export type Slot = Readonly<{
   instance: InstanceId;
-  /** Highest ballot this node accepted here, CHOSEN_BALLOT if the value was learned from a peer. */
+  /** The highest ballot accepted for this instance, or CHOSEN_BALLOT if the value was learned from a peer. */
   ballot: Ballot;
   value: ValueBytes;
-  /** Number of the record that holds this ballot and value; 0 if it was on disk at the start. */
+  /** The number of the record that stores this ballot and value, or 0 if it was already on disk at startup. */
   record: number;
-  /** Known to be chosen. */
+  /** True if the value is known to be chosen. */
   chosen: boolean;
 }>;
 
 /**
- * The open end of the log, shared by acceptor, learner and proposer:
+ * The newest part of the log, held in memory and shared by the acceptor, the learner and the proposer. A value leaves
+ * the window when it is emitted, which means returned in `Effects.chosen` to be applied.
  *
  *   1 ........... chosenUpTo ........... knownUpTo ........... highest
  *     chosen, on disk,       chosen without a    accepted here, perhaps with
  *     emitted: no slot       gap, not emitted    gaps, perhaps never chosen
  *
- * It also counts
- * the records handed out for writing, so that a late `persisted` answers for exactly the records it covers: a slot that
- * was overwritten meanwhile carries a newer record number and is not durable yet.
+ * The window also numbers the records that it hands out for writing, so that a late `persisted` input covers exactly
+ * the records that were written. A slot that was overwritten in the meantime has a newer record number and does not
+ * count as durable yet.
  */
 export class LogWindow {
   readonly #bounds: PaxosBounds;
@@ -37,7 +38,7 @@ export class LogWindow {
   #handedOut = 0;
   #durable = 0;
 
-  /** `tail`: accepted entries found on disk, in any order; those at or below `chosenUpTo` are ignored. */
+  /** `tail` has the accepted entries found on disk, in any order. Entries at or below `chosenUpTo` are ignored. */
   constructor(chosenUpTo: InstanceId, tail: readonly Entry[], bounds: PaxosBounds) {
     this.#bounds = bounds;
     this.#chosenUpTo = chosenUpTo;
@@ -50,12 +51,12 @@ export class LogWindow {
     }
   }
 
-  /** Everything up to here is chosen, durable on this node and was emitted. */
+  /** Every instance up to this one is chosen, is durable on this node and has been emitted. */
   get chosenUpTo(): InstanceId {
     return this.#chosenUpTo;
   }
 
-  /** Everything up to here is known to be chosen, though perhaps not durable yet. */
+  /** Every instance up to this one is known to be chosen, but may not be durable yet. */
   get knownUpTo(): InstanceId {
     while (this.#slots.get(after(this.#knownUpTo))?.chosen) this.#knownUpTo = after(this.#knownUpTo);
     return this.#knownUpTo;
@@ -82,7 +83,7 @@ export class LogWindow {
     return this.#slots.values();
   }
 
-  /** In instance order, as a promise reports them. */
+  /** Returns the entries in instance order, as a promise reports them. */
   entries(): Entry[] {
     return [...this.#slots.values()]
       .map(({ instance, ballot, value }) => ({ instance, ballot, value }))
@@ -91,13 +92,14 @@ export class LogWindow {
 
   hasRoom(instance: InstanceId, bytes: number): boolean {
     if (instance === after(this.#chosenUpTo)) return true;
-    // A value that takes another one's place needs only what it is longer: after a power cut more than the bound may be held.
+    // A value that replaces another one needs room only for the difference in length. This matters after a power cut,
+    // when the window may hold more than its limit.
     const more = bytes - (this.#slots.get(instance)?.value.length ?? 0);
     const fits = more <= 0 || this.#bytes + more <= this.#bounds.aheadBytes;
     return fits && instance <= this.#chosenUpTo + this.#bounds.aheadInstances;
   }
 
-  /** Bytes known to be chosen without a gap, which wait only for the disk. */
+  /** Returns the bytes of the values that are known to be chosen without a gap and wait only for the disk. */
   unwrittenBytes(): number {
     const known = this.knownUpTo;
     let bytes = 0;
@@ -105,14 +107,14 @@ export class LogWindow {
     return bytes;
   }
 
-  /** Hands out a record that says no more than this ballot; returns its number. */
+  /** Hands out a promise record for writing, and returns its number. */
   recordPromise(ballot: Ballot, effects: Effects): number {
     effects.persist.push({ kind: 'promised', ballot });
     this.#handedOut += 1;
     return this.#handedOut;
   }
 
-  /** Replaces what is held for the instance and hands out the record for it; returns its number. */
+  /** Replaces the slot of the instance, hands out its record for writing, and returns the record's number. */
   record(instance: InstanceId, ballot: Ballot, value: ValueBytes, effects: Effects): number {
     invariant(
       instance > this.#chosenUpTo,
@@ -134,7 +136,7 @@ export class LogWindow {
     return record <= this.#durable;
   }
 
-  /** The store has written all records up to the `upTo`-th handed out since the start. Late answers are harmless. */
+  /** The store has written the first `upTo` records handed out since startup. A late report is harmless. */
   persisted(upTo: number): void {
     invariant(
       upTo <= this.#handedOut,
@@ -144,8 +146,8 @@ export class LogWindow {
   }
 
   /**
-   * Everything up to there is chosen and durable without being held here. What was accepted above it stays, and so do the
-   * promises: an acceptor forgets nothing it may still be asked about.
+   * A snapshot has made every instance up to `upTo` chosen and durable. Promises and the values accepted above it are
+   * kept, because an acceptor must not forget anything that a proposer may still ask about.
    */
   installed(upTo: InstanceId): void {
     invariant(
@@ -162,7 +164,7 @@ export class LogWindow {
     if (this.#highest < upTo) this.#highest = upTo;
   }
 
-  /** Emits what has become chosen and durable without a gap. */
+  /** Emits the values that are now chosen and durable, up to the first gap. */
   drain(out: Chosen[]): void {
     for (;;) {
       const slot = ruleHolds('apply-in-order') ? this.#slots.get(after(this.#chosenUpTo)) : this.#firstChosen();

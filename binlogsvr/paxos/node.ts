@@ -12,36 +12,37 @@ import type { Effects, Entry, Holding, Input, ValueBytes } from './types.ts';
 export type PaxosOptions = Readonly<{
   node: NodeId;
   voters: readonly NodeId[];
-  /** The instance that made this set of voters; 0 or absent for the first one. At most `chosenUpTo`. */
+  /** The instance that established this set of voters, at most `chosenUpTo`. It is 0 or absent for the first set. */
   votersSince?: InstanceId;
-  /** This node's store is bound as an acceptor. Otherwise it only learns. */
+  /** True if this node's store is bound as an acceptor. Otherwise the node only learns. */
   mayVote: boolean;
-  /** From the newest promise record; accepted ballots in `tail` raise it. */
+  /** The ballot of the newest promise record. A higher accepted ballot in `tail` overrides it. */
   promised: Ballot;
-  /** Everything up to here was emitted in an earlier life and will not be again. */
+  /** An earlier process emitted every instance up to this one, and they are not emitted again. */
   chosenUpTo: InstanceId;
-  /** Accepted entries on disk above `chosenUpTo`, chosen or not. */
+  /** The accepted entries on disk above `chosenUpTo`, whether chosen or not. */
   tail: readonly Entry[];
-  /** What a new leader puts into holes. */
+  /** The value with which a new leader fills holes in the log. */
   noop: ValueBytes;
   /**
-   * Values after which the voters may differ. Such a value is proposed with nothing else under way, and once it is
-   * emitted this node's proposer rests until the input `voters` says who votes up to there, which must be given for each of
-   * them, accepted by the state machine or not: a phase 1 holds only for the voters it was won with (docs/SCHEDULES.md 5).
+   * Tells whether a value may change the set of voters. Such a value is proposed while nothing else is in flight. Once
+   * it is emitted, the proposer pauses until the input `voters` names the voters as of that instance. The caller must
+   * send that input for every such value, even one that the state machine rejected. The reason is that a phase 1 is
+   * valid only for the voters with which it was won (docs/SCHEDULES.md 5).
    */
   changesVoters?: (value: ValueBytes) => boolean;
-  /** Which peer is asked first when several could teach. */
+  /** Decides which peer is asked first when several have the missing values. */
   random: Random;
   bounds?: PaxosBounds;
 }>;
 
 /**
- * Multi-Paxos as a pure machine: an input goes in, what has to be done comes out; time and chance are inputs. Only
- * binlogsvr/replicated-log.ts acts on the effects. The contract with it:
- * - `persist` is written in the order it was handed out, and `sendAfterPersist` leaves only when every record handed out
- *   up to and including its own step is on disk;
- * - records are counted from 1 since construction over all steps, `persisted.upTo` is the last one on disk;
- * - an error of the store ends the process: nothing here can take a record back.
+ * Multi-Paxos as a pure state machine. Each step takes one input and returns the effects to carry out. Time and
+ * randomness are inputs too. Only binlogsvr/replicated-log.ts carries out the effects, under this contract:
+ * - The records in `persist` are written in the order in which they were handed out.
+ * - A message in `sendAfterPersist` is sent only when all records of its own step and of earlier steps are on disk.
+ * - Records are numbered from 1 across all steps since construction. `persisted.upTo` is the last one on disk.
+ * - A store error ends the process, because the core cannot take a record back.
  */
 export class PaxosNode {
   readonly #window: LogWindow;
@@ -50,7 +51,7 @@ export class PaxosNode {
   readonly #proposer: Proposer;
   readonly #pipeline: Pipeline;
   readonly #node: NodeId;
-  /** Everyone met so far, voters or not; learners are told what is chosen too. */
+  /** Every peer seen so far. This includes non-voters, because they are told what is chosen too. */
   readonly #knownPeers = new Set<NodeId>();
   #hintedAt: number | null = null;
   #nonVotersTold: InstanceId = NO_INSTANCE;
@@ -69,19 +70,20 @@ export class PaxosNode {
     for (const voter of voters) this.#addPeer(voter);
   }
 
-  /** Everything up to here is chosen, durable here and was emitted. */
+  /** Every instance up to this one is chosen, is durable on this node and has been emitted. */
   get chosenUpTo(): InstanceId {
     return this.#window.chosenUpTo;
   }
 
-  /** The answer to a quorum barrier: whatever is chosen was accepted by one of any majority. */
+  /** This node's reply to a read barrier. Every chosen value was accepted by at least one node of any majority. */
   get highestAccepted(): InstanceId {
     return this.#window.highest;
   }
 
   /**
-   * What this node's acceptor has above `chosenUpTo`; below that the store has it. A record not on disk yet counts: it was
-   * proposed at its ballot, and none it replaced had a higher one.
+   * Returns what this node's acceptor holds for an instance above `chosenUpTo`. Lower instances are in the store. A
+   * record counts even if it is not on disk yet: its value was proposed at its ballot, and no record that it replaced
+   * had a higher ballot.
    */
   holding(instance: InstanceId): Holding {
     if (instance <= this.chosenUpTo) return { kind: 'unknown' };
@@ -91,7 +93,10 @@ export class PaxosNode {
     return chosen ? { kind: 'chosen', value } : { kind: 'accepted', ballot, value };
   }
 
-  /** May propose. Not between a change of the voters and the input `voters`: it is on its way to lead then, as any campaign. */
+  /**
+   * True if this node may propose. Between a change of the voters and the input `voters` it is false, and the node
+   * counts as campaigning.
+   */
   get leading(): boolean {
     return this.#proposer.state === 'leading' && !this.#proposer.awaitsVoters;
   }
@@ -116,17 +121,17 @@ export class PaxosNode {
     return this.#proposer.voters;
   }
 
-  /** Own proposals that are not emitted yet. */
+  /** The number of this node's proposals that have not been emitted yet. */
   get inFlight(): number {
     return this.#pipeline.size;
   }
 
-  /** Bytes of values held above `chosenUpTo`. */
+  /** The bytes of the values held above `chosenUpTo`. */
   get bytesHeld(): number {
     return this.#window.bytes;
   }
 
-  /** Records handed out so far: what `persisted.upTo` will be when all of them are on disk. */
+  /** The number of records handed out so far. `persisted.upTo` equals it once all of them are on disk. */
   get recordsHandedOut(): number {
     return this.#window.handedOut;
   }
@@ -189,7 +194,7 @@ export class PaxosNode {
     const { from, message, voter, leaseRuns } = input;
     switch (message.kind) {
       case 'prepare':
-        // Who is behind the candidate may have to catch up before its promise counts.
+        // A node that is behind the candidate may have to catch up before its promise counts.
         this.#learner.hear(from, instanceId(Math.max(0, message.from - 1)));
         this.#acceptor.onPrepare(from, message, voter, leaseRuns, effects);
         break;
@@ -217,7 +222,7 @@ export class PaxosNode {
         this.#learner.onLearned(from, message, effects);
         break;
       default:
-        // A newer peer may say more than we know: harmless, as any message may be lost.
+        // A newer peer may send an unknown kind of message. Ignoring it is safe, because any message may be lost.
         message satisfies never;
     }
   }
@@ -232,7 +237,10 @@ export class PaxosNode {
     for (const to of this.#knownPeers) effects.sendNow.push({ to, message: this.#proposer.commitMessage() });
   }
 
-  /** Every voter does, so that they need not ask the leader (learner.ts); by the tick, so that no append costs a message more for each. */
+  /**
+   * Reports this voter's position to the non-voters. Every voter does so, so that they need not ask the leader
+   * (learner.ts). It runs once per tick, so that an append does not cost one more message for each non-voter.
+   */
   #tellNonVoters(effects: Effects): void {
     const proposer = this.#proposer;
     if (this.chosenUpTo <= this.#nonVotersTold || !proposer.isVoter(this.#node)) return;
@@ -241,7 +249,7 @@ export class PaxosNode {
       if (!proposer.isVoter(to)) effects.sendNow.push({ to, message: proposer.commitMessage() });
   }
 
-  /** What every step ends with: rivals first, then emission, then whatever that made possible. */
+  /** Ends every step. It checks for rival proposers first, then emits chosen values, then advances the proposer. */
   #settle(effects: Effects): void {
     this.#proposer.checkRivals(effects);
     this.#window.drain(effects.chosen);

@@ -4,7 +4,7 @@ import { type PaxosBounds, RESEND_MS, RESEND_MS_MAX } from './bounds.ts';
 import { bytesOf } from './effects.ts';
 import type { Effects, Entry, ValueBytes } from './types.ts';
 
-/** 'lease': a few small values that must never wait behind bulk. */
+/** The 'lease' lane carries a few small values that must never wait behind binlog data. */
 export type Lane = 'lease' | 'data';
 
 export type Proposal = Readonly<{
@@ -16,13 +16,13 @@ export type Proposal = Readonly<{
 }> & { sentAt: number; attempts: number };
 
 /**
- * The leader's proposals that are not emitted yet, within the bounds. A value that changes the voters travels alone:
- * nothing may be under way behind or beside it (docs/SCHEDULES.md 5).
+ * Tracks the leader's proposals until they are emitted, and enforces the in-flight limits. A value that changes the
+ * voters must be the only proposal in flight (docs/SCHEDULES.md 5).
  */
 export class Pipeline {
   readonly #bounds: PaxosBounds;
   readonly #proposals = new Map<InstanceId, Proposal>();
-  /** Of the data lane; as measured, never above the bounds. */
+  /** The byte limit of the data lane, from the measured disk speed. `inFlightBytes` of the bounds still caps it. */
   bytesMax: number;
   #dataCount = 0;
   #dataBytes = 0;
@@ -85,7 +85,10 @@ export class Pipeline {
     this.#changesVoters = false;
   }
 
-  /** What has been unanswered for long, ever more rarely: repeating bulk to a slow peer makes it slower. */
+  /**
+   * Returns the proposals that are due for a resend. The interval grows with each attempt, because resending large
+   * values to a slow peer makes it slower.
+   */
   dueForResend(now: number): Proposal[] {
     const due: Proposal[] = [];
     for (const proposal of this.#proposals.values()) {
@@ -97,7 +100,7 @@ export class Pipeline {
     return due;
   }
 
-  /** One accept message, or a few if there are many bytes, to each node whose vote is missing. */
+  /** Sends the proposals to each node that has not voted for them, in one accept message or, if large, in several. */
   send(
     proposals: readonly Proposal[],
     nodes: readonly NodeId[],
@@ -114,7 +117,7 @@ export class Pipeline {
   }
 }
 
-/** Entries of at most `bytesMax` together; a larger one goes alone. */
+/** Splits the proposals into groups of at most `bytesMax` bytes. A larger value forms a group of its own. */
 function pieces(proposals: readonly Proposal[], ballot: Ballot, bytesMax: number): Entry[][] {
   const out: Entry[][] = [];
   let piece: Entry[] = [];

@@ -23,7 +23,7 @@ type Accepted = Extract<Message, { kind: 'accepted' }>;
 
 export type ProposerState = 'idle' | 'preparing' | 'catching-up' | 'filling' | 'leading';
 
-/** Legal moves; 'lost' (to idle) and a new set of voters (to preparing) are possible from every active state. */
+/** The legal transitions. Every active state can go to idle (on 'lost') or to preparing (on a new set of voters). */
 const NEXT = {
   idle: ['preparing'],
   preparing: ['preparing', 'catching-up', 'idle'],
@@ -37,14 +37,15 @@ export type ProposerOptions = Readonly<{
   voters: readonly NodeId[];
   /** See PaxosOptions.votersSince. */
   votersSince: InstanceId;
-  /** Fills holes. */
+  /** The value that fills holes in the log. */
   noop: ValueBytes;
   /** See PaxosOptions.changesVoters. */
   changesVoters: (value: ValueBytes) => boolean;
 }>;
 
 /**
- * The distinguished proposer (Paxos Made Simple, 2.4 and 3).
+ * The Paxos proposer. It campaigns to become the leader and then proposes values. Paxos Made Simple (2.4 and 3) calls
+ * the leader the distinguished proposer.
  *
  *          campaign            majority promised,        everything a promise      everything found in
  *                              own promise on disk       calls chosen is emitted   phase 1 is emitted: 'won'
@@ -53,8 +54,10 @@ export type ProposerOptions = Readonly<{
  *    │                 └───┼─ voters changed: ───┴───────────────────────┴────────────────────┤
  *    │                     │  a new ballot                                                    │
  *    └─────────────────────┴──────────────────────────────────────────────────────────────────┘
- *      'lost': a higher ballot was seen, no majority can promise any more, nobody could teach what a promise
- *      called chosen, a rival's value was chosen, or this node is no longer a voter
+ *
+ * The proposer reports 'lost' when it sees a higher ballot, when a majority of promises is no longer possible, when no
+ * peer supplies the values that a promise reported as chosen, when a rival's value is chosen, or when this node is no
+ * longer a voter.
  */
 export class Proposer {
   readonly #options: ProposerOptions;
@@ -63,39 +66,43 @@ export class Proposer {
   readonly #learner: Learner;
   readonly #pipeline: Pipeline;
   #quorum: Quorum;
-  /** The voters without this node. */
+  /** The voters other than this node. */
   #others: readonly NodeId[];
   #state: ProposerState = 'idle';
   #ballot: Ballot = NO_BALLOT;
-  /** Highest ballot ever seen, so that the next campaign goes above it. */
+  /** The highest ballot ever seen. The next campaign uses a higher one. */
   #seen: Ballot = NO_BALLOT;
 
   // Phase 1.
   #promises = new Set<NodeId>();
   #refusals = new Set<NodeId>();
-  /** Highest-ballot value per instance that a promise told. */
+  /** For each instance, the value with the highest ballot that any promise reported. */
   #found = new Map<InstanceId, Entry>();
-  /** Highest instance a promise called chosen. */
+  /** The highest instance that any promise reported as chosen. */
   #target: InstanceId = NO_INSTANCE;
   #preparedAt = 0;
 
   // Between phase 1 and leading.
-  /** `mark` is no place in the log: it only grows whenever something was learned or written, last at `since`. */
+  /**
+   * `mark` is a progress counter, not a log position. It grows whenever a value is learned or written, and `since` is
+   * the time at which it last did.
+   */
   #catchUp: { mark: number; since: number } = { mark: 0, since: 0 };
   #fillNext: InstanceId = NO_INSTANCE;
   #fillUpTo: InstanceId = NO_INSTANCE;
 
-  /** Where the next own value goes: above everything found (docs/SCHEDULES.md 3). */
+  /** The instance of the next new proposal. It is above everything found in phase 1 (docs/SCHEDULES.md 3). */
   #next: InstanceId = NO_INSTANCE;
-  /** All voters were told that everything up to here is chosen. */
+  /** All voters have been told that every instance up to this one is chosen. */
   #announced: InstanceId = NO_INSTANCE;
   /**
-   * The last emitted value that may change the voters, and up to where the input `voters` has said who they are: nothing goes on
-   * while the one is behind the other (docs/SCHEDULES.md 5). Instances, not a count of answers: some come for nothing awaited.
+   * `#votersChange` is the last emitted instance that may change the voters. `#votersUpTo` is the instance up to which
+   * the input `voters` has named them. The proposer pauses while the second is below the first (docs/SCHEDULES.md 5).
+   * It compares instances instead of counting inputs, because some inputs arrive when it is not waiting for one.
    */
   #votersChange: InstanceId = NO_INSTANCE;
   #votersUpTo: InstanceId = NO_INSTANCE;
-  /** The instance that made the present set of voters. */
+  /** The instance that established the current set of voters. */
   #votersSince: InstanceId;
   #now = 0;
 
@@ -130,13 +137,13 @@ export class Proposer {
     return this.#quorum.has(node);
   }
 
-  /** Nothing happens while leading, nor while campaigning unless a ballot above the own one was seen. */
+  /** Starts a campaign. It does nothing on a leader, or during a campaign that has seen no ballot above its own. */
   campaign(effects: Effects): void {
     if (this.#state === 'leading' || (this.#state !== 'idle' && this.#seen <= this.#ballot)) return;
     this.#prepare(effects);
   }
 
-  /** Ends a campaign, not a leadership. */
+  /** Abandons a campaign. It has no effect on a leader. */
   giveUp(effects: Effects): void {
     if (this.#state !== 'idle' && this.#state !== 'leading') this.lose(effects);
   }
@@ -150,7 +157,7 @@ export class Proposer {
     if (ruleHolds('phase1-after-membership')) this.#prepare(effects);
   }
 
-  /** The instance, or null: not leading, or the lane is full. */
+  /** Returns the instance of the proposal, or null if this node is not the leader or the lane is full. */
   propose(value: ValueBytes, lane: Lane, effects: Effects): InstanceId | null {
     if (this.#state !== 'leading' || this.awaitsVoters) return null;
     const changesVoters = this.#options.changesVoters(value);
@@ -164,9 +171,10 @@ export class Proposer {
   onPromise(from: NodeId, promise: Promise1b, voter: boolean): void {
     if (promise.ballot !== this.#ballot || this.#state !== 'preparing' || !voter || !this.isVoter(from)) return;
     this.#learner.hear(from, promise.chosenUpTo);
-    // The new voters decide nothing before a majority of them holds the change that made them voters, and so everything
-    // decided before it. Else newcomers that hold nothing could outvote the old ones, and what only a few of those hold
-    // would be lost with them. Who lacks the change learns it (the prepare told it where we are) and is asked again in onTick.
+    // A new set of voters decides nothing until a majority of it holds the membership change, and therefore everything
+    // decided before it. Otherwise new members with empty logs could outvote the old ones, and a value that only a few
+    // old members hold would be lost with them. A voter that lacks the change learns it, because the prepare told it
+    // this node's position, and onTick asks it again.
     if (promise.chosenUpTo < this.#votersSince && ruleHolds('change-held-by-new-majority')) return;
     this.#promises.add(from);
     this.#refusals.delete(from);
@@ -174,7 +182,7 @@ export class Proposer {
     for (const entry of promise.accepted) this.#consider(entry);
   }
 
-  /** `ballot`: deposed at once. `lease`, `not-voter`: just no promise from this one. */
+  /** The reason `ballot` deposes this proposer at once. `lease` and `not-voter` only withhold that node's promise. */
   onNack(from: NodeId, nack: Nack, voter: boolean, effects: Effects): void {
     this.#see(nack.promised);
     if (nack.ballot !== this.#ballot || this.#state === 'idle' || !voter || !this.isVoter(from)) return;
@@ -187,13 +195,15 @@ export class Proposer {
     if (!this.#quorum.possibleWithout(this.#refusals)) this.lose(effects);
   }
 
-  /** Phase 2b. Votes of another ballot, or of a store that is not bound as acceptor, do not count. */
+  /**
+   * Phase 2b. A vote does not count if it has another ballot or comes from a store that is not bound as an acceptor.
+   */
   onAccepted(from: NodeId, accepted: Accepted, voter: boolean): void {
     if (accepted.ballot !== this.#ballot || this.#state === 'idle' || !voter || !this.isVoter(from)) return;
     for (const instance of accepted.instances) this.#vote(this.#pipeline.get(instance), from);
   }
 
-  /** The own votes: only for what is on disk at this very ballot. */
+  /** Counts this node's own votes, but only for values that are on disk at exactly the current ballot. */
   onPersisted(): void {
     for (const proposal of this.#pipeline.all()) {
       if (this.#acceptor.hasVoted(proposal.instance, this.#ballot)) this.#vote(proposal, this.#options.node);
@@ -201,9 +211,9 @@ export class Proposer {
   }
 
   /**
-   * Gives up when a rival is known: a higher promise, or a chosen value which is not this proposer's where only its own
-   * could be. Called in each step before anything is emitted or announced: "chosen up to here" said at this ballot
-   * settles what was proposed at it, so it must not be said over a rival's value.
+   * Steps down if there is evidence of a rival proposer: a higher promise, or another proposer's chosen value where
+   * only this one's could be chosen. Each step calls this before it emits or announces anything. A commit at this
+   * ballot tells peers that the values proposed at this ballot are chosen, so it must never cover a rival's value.
    */
   checkRivals(effects: Effects): void {
     if (this.#state === 'idle') return;
@@ -211,7 +221,10 @@ export class Proposer {
     if (this.#acceptor.promised > this.#ballot || this.#hasRivalValue()) this.lose(effects);
   }
 
-  /** With the own ballot the highest, no value but the own could be chosen where it was proposed or is about to be. */
+  /**
+   * While this ballot is the highest, only this proposer's values can be chosen at the instances that it has used or is
+   * about to use. Any other value there comes from a rival.
+   */
   #hasRivalValue(): boolean {
     if (this.#state !== 'filling' && this.#state !== 'leading') return false;
     if (this.#window.highest >= this.#next) return true;
@@ -230,7 +243,7 @@ export class Proposer {
     }
   }
 
-  /** Takes every step that has become possible. */
+  /** Makes every state transition that is now possible. */
   advance(effects: Effects): void {
     if (this.#state === 'idle' || this.awaitsVoters) return;
     if (this.#state === 'preparing' && this.#isPrepared()) {
@@ -251,7 +264,10 @@ export class Proposer {
     }
   }
 
-  /** Tells the voters, at once when nothing is left under way, as no next message would carry it (docs/SCHEDULES.md 17). */
+  /**
+   * Tells the voters what is chosen. It does so at once when nothing is in flight, because no further accept would
+   * carry that information (docs/SCHEDULES.md 17).
+   */
   announce(always: boolean, effects: Effects): void {
     if (this.#state !== 'filling' && this.#state !== 'leading') return;
     const now = always || (this.#pipeline.size === 0 && ruleHolds('announced-at-once'));
@@ -260,7 +276,7 @@ export class Proposer {
     for (const to of this.#others) effects.sendNow.push({ to, message: this.commitMessage() });
   }
 
-  /** How far this node is; from a leader also that its proposals up to there are chosen. */
+  /** Reports this node's position. From a leader it also means that its proposals up to there are chosen. */
   commitMessage(): Message {
     const leads = this.#state === 'filling' || this.#state === 'leading';
     return { kind: 'commit', ballot: leads ? this.#ballot : NO_BALLOT, chosenUpTo: this.#window.chosenUpTo };
@@ -281,9 +297,9 @@ export class Proposer {
     if (due.length > 0) this.#sendAccepts(due, effects);
   }
 
-  /** So much was chosen without this node that a snapshot came: whatever it was proposing is settled elsewhere. */
+  /** This node was so far behind that it installed a snapshot. Whatever it was proposing has been decided elsewhere. */
   onInstalled(upTo: InstanceId, effects: Effects): void {
-    // Among what it took the place of there may be changes of the voters.
+    // The snapshot may cover changes of the voters.
     this.#votersChange = upTo;
     if (this.#state !== 'idle') this.lose(effects);
   }
@@ -302,7 +318,7 @@ export class Proposer {
     effects.leadership = 'lost';
   }
 
-  /** Phase 1a for every instance above what this node knows. */
+  /** Phase 1a, for every instance above this node's `chosenUpTo`. */
   #prepare(effects: Effects): void {
     if (!this.#acceptor.mayVote || !this.isVoter(this.#options.node)) {
       if (this.#state === 'idle') effects.leadership = 'lost';
@@ -325,8 +341,8 @@ export class Proposer {
   }
 
   /**
-   * The own promise must be on disk whatever the others say: a proposer that restarts then always finds a ballot at
-   * which it has not proposed anything yet.
+   * This node's own promise must be on disk, however many others have promised. That way a proposer that restarts
+   * always picks a ballot at which it has not proposed anything yet.
    */
   #isPrepared(): boolean {
     return this.#acceptor.promiseDurable && this.#quorum.reached(new Set([...this.#promises, this.#options.node]));
@@ -352,14 +368,17 @@ export class Proposer {
     this.#move('filling');
   }
 
-  /** Proposes again what was found and no-ops in between, within the window; what is known chosen needs no proposal. */
+  /**
+   * Proposes the values found in phase 1 again and fills the holes with no-ops, within the in-flight limits. It skips
+   * values that are already known to be chosen.
+   */
   #fill(effects: Effects): void {
     const batch: Proposal[] = [];
     for (; this.#fillNext <= this.#fillUpTo; this.#fillNext = after(this.#fillNext)) {
       const instance = this.#fillNext;
       if (instance <= this.#window.chosenUpTo) continue;
       const slot = this.#window.get(instance);
-      // Beyond a change of the voters this ballot's phase 1 says nothing, whoever got the change chosen.
+      // This ballot's phase 1 is not valid beyond a change of the voters, whichever proposer got that change chosen.
       if (slot?.chosen && this.#options.changesVoters(slot.value)) break;
       if (slot?.chosen) continue;
       const value = this.#found.get(instance)?.value ?? this.#options.noop;

@@ -1,7 +1,7 @@
 import type { NodeId } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
 
-/** Who is asked, and how many make a decision: any two majorities of one voter set share a node. */
+/** A set of voters and the size of its majority. Any two majorities of the same set share at least one node. */
 export class Quorum {
   readonly voters: readonly NodeId[];
   readonly #set: ReadonlySet<NodeId>;
@@ -17,12 +17,12 @@ export class Quorum {
     return this.#set.has(node);
   }
 
-  /** Votes of others than voters do not count. */
+  /** True if the votes form a majority. Votes of non-voters do not count. */
   reached(votes: ReadonlySet<NodeId>): boolean {
     return this.#count(votes) >= this.majority;
   }
 
-  /** A majority could still say yes although these said no. */
+  /** True if a majority can still agree although these nodes have refused. */
   possibleWithout(refused: ReadonlySet<NodeId>): boolean {
     return this.voters.length - this.#count(refused) >= this.majority;
   }

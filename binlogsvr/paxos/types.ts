@@ -1,45 +1,46 @@
+/** The messages, inputs and effects of the Paxos core (node.ts). */
 import type { Ballot, InstanceId, NodeId } from '../../base/brands.ts';
 
-/** A value as the core sees it: bytes it never looks into. */
+/** A log value. The core treats it as opaque bytes. */
 export type ValueBytes = Uint8Array;
 
 export type Entry = Readonly<{ instance: InstanceId; ballot: Ballot; value: ValueBytes }>;
 
-/** Stands for "chosen" in a record or entry that was learned from a peer: above every ballot a node can make. */
+/** The ballot of a record or entry that was learned from a peer as chosen. It is higher than every real ballot. */
 export const CHOSEN_BALLOT = Number.MAX_SAFE_INTEGER as Ballot;
 
 /** Messages between acceptors, proposers and learners. Paxos Made Simple, section 2.2 and 3. */
 export type Message =
   /** Phase 1a for every instance from `from` on. */
   | Readonly<{ kind: 'prepare'; ballot: Ballot; from: InstanceId }>
-  /** Phase 1b: what this acceptor accepted above `chosenUpTo`; everything up to there it knows chosen. */
+  /** Phase 1b. It lists what the acceptor accepted above `chosenUpTo`. All earlier instances are known chosen. */
   | Readonly<{ kind: 'promise'; ballot: Ballot; chosenUpTo: InstanceId; accepted: readonly Entry[] }>
-  /** `promised` is the ballot that stands in the way, 0 when it is the lease or that this node may not vote. */
+  /** A refusal. `promised` is the higher ballot that caused it, or 0 if the reason is 'lease' or 'not-voter'. */
   | Readonly<{ kind: 'nack'; ballot: Ballot; promised: Ballot; reason: 'ballot' | 'lease' | 'not-voter' }>
-  /** Phase 2a; also tells how far the leader knows values chosen. Entries carry the same ballot. */
+  /** Phase 2a. It also reports up to where the leader knows values to be chosen. All entries carry `ballot`. */
   | Readonly<{ kind: 'accept'; ballot: Ballot; entries: readonly Entry[]; chosenUpTo: InstanceId }>
   /** Phase 2b. */
   | Readonly<{ kind: 'accepted'; ballot: Ballot; instances: readonly InstanceId[] }>
-  /** Whatever was accepted at `ballot` up to there is chosen. Ballot 0: only a hint how far the sender is. */
+  /** The values accepted at `ballot` are chosen up to `chosenUpTo`. With ballot 0 it only reports a position. */
   | Readonly<{ kind: 'commit'; ballot: Ballot; chosenUpTo: InstanceId }>
   | Readonly<{ kind: 'learn'; from: InstanceId }>
-  /** Chosen values, contiguous from the `from` that was asked. */
+  /** The reply to `learn`. It has consecutive chosen values, starting at the requested instance. */
   | Readonly<{ kind: 'learned'; entries: readonly Entry[]; chosenUpTo: InstanceId }>;
 
-/** What an acceptor has to say of one instance. */
+/** What an acceptor holds for one instance. */
 export type Holding =
   /** It knows this value to be chosen. */
   | Readonly<{ kind: 'chosen'; value: ValueBytes }>
-  /** The highest ballot it accepted there, and the value. */
+  /** It accepted this value, and `ballot` is the highest ballot that it accepted for the instance. */
   | Readonly<{ kind: 'accepted'; ballot: Ballot; value: ValueBytes }>
-  /** It never accepted anything there. */
+  /** It never accepted a value for the instance. */
   | Readonly<{ kind: 'nothing' }>
-  /** It cannot tell: purged, or gone bad here too. */
+  /** It cannot tell, because its record is purged or damaged. */
   | Readonly<{ kind: 'unknown' }>;
 
 export type Envelope = Readonly<{ to: NodeId; message: Message }>;
 
-/** What must be on disk before the messages that rest on it leave. */
+/** A record that must be on disk before the messages that depend on it are sent. */
 export type AcceptorRecord =
   | Readonly<{ kind: 'promised'; ballot: Ballot }>
   /** `ballot` is CHOSEN_BALLOT for a value learned as chosen. */
@@ -47,51 +48,57 @@ export type AcceptorRecord =
 
 export type Chosen = Readonly<{ instance: InstanceId; value: ValueBytes }>;
 
-/** What step() hands back; only binlogsvr/replicated-log.ts acts on it, top to bottom. */
+/** The result of step(). Only binlogsvr/replicated-log.ts acts on it, in the order of the fields. */
 export type Effects = {
-  /** Rests on nothing new on disk: prepare, accept, nack, commit, learn. */
+  /** Messages that depend on no new record: prepare, accept, nack, commit and learn. */
   sendNow: Envelope[];
-  /** Write and fsync ... */
+  /** Records to write and fsync. */
   persist: AcceptorRecord[];
-  /** ... before a promise or an accepted leaves. The core is told by the input `persisted`. */
+  /** `promise` and `accepted` messages, to send once the records are on disk. The input `persisted` tells the core. */
   sendAfterPersist: Envelope[];
-  /** In instance order without a gap; each is durable on this node first. */
+  /** Chosen values in instance order, without a gap. Each one is already durable on this node. */
   chosen: Chosen[];
-  /** Chosen values a peer asked for: the replica reads them from the store and answers with `learned`. */
+  /** Peers' requests for chosen values. The replicated log reads them from the store and replies with `learned`. */
   serveLearn: { to: NodeId; from: InstanceId }[];
-  /** 'won': may propose from now on. 'lost': leads no more, or its campaign failed; whoever waits for either is woken by it. */
+  /**
+   * 'won' means that this node may now propose. 'lost' means that it is no longer the leader or that its campaign
+   * failed. Either one wakes the callers that wait for the outcome.
+   */
   leadership: 'won' | 'lost' | null;
-  /** Answer to `propose`: where the value was proposed, or null: this node does not lead or the window is full. */
+  /** The result of `propose`: the instance used, or null if this node is not the leader or the window is full. */
   proposed: InstanceId | null;
 };
 
 export type Input =
-  /** `voter`: the sender's store is the acceptor bound for its node; `leaseRuns`: by our clock a lease forbids this stranger. */
+  /**
+   * A message from a peer. `voter` is true if the sender's store is the acceptor bound for its node. `leaseRuns` is
+   * true if, by this node's clock, a lease is running that the sender does not hold.
+   */
   | Readonly<{ kind: 'message'; from: NodeId; message: Message; voter: boolean; leaseRuns: boolean }>
-  /** The store has written everything handed out in `persist` up to and including the n-th record since start (from 1). */
+  /** The store has written the first `upTo` records that were handed out in `persist` since startup. */
   | Readonly<{ kind: 'persisted'; upTo: number }>
-  /** Try to become the distinguished proposer. */
+  /** Starts a campaign to become the leader. */
   | Readonly<{ kind: 'campaign' }>
-  /** A campaign whose peers are silent ends; nothing happens to who leads or does not campaign. */
+  /** Abandons a campaign whose peers do not reply. It has no effect on a leader or on an idle proposer. */
   | Readonly<{ kind: 'giveUp' }>
-  /** The lease value lane has a reserved window, so that a renewal never waits behind bulk. */
+  /** Proposes a value. The lease lane has a reserved window, so that a renewal never waits behind binlog data. */
   | Readonly<{ kind: 'propose'; value: ValueBytes; lane: 'lease' | 'data' }>
-  /** About every 50 ms: resend what was lost. `now` in ms, monotonic. */
+  /** Arrives about every 50 ms and triggers resends. `now` is monotonic time in ms. */
   | Readonly<{ kind: 'tick'; now: number }>
-  /** A stream to this peer came up: everything unanswered may be lost. */
+  /** A new stream to this peer is open. Unanswered messages to it may have been lost. */
   | Readonly<{ kind: 'peerUp'; peer: NodeId }>
-  /** There is no stream to this peer any more. */
+  /** The stream to this peer has closed. */
   | Readonly<{ kind: 'peerDown'; peer: NodeId }>
-  /** Own bulk under way is bounded by so many bytes from now on (inflight-limit.ts). */
+  /** Sets the byte limit for this node's proposals in the data lane (inflight-limit.ts). */
   | Readonly<{ kind: 'flight'; bytesMax: number }>
   /**
-   * A snapshot took the place of everything up to there, durably; nothing of it is emitted. `voters` up to there comes before or
-   * after, and nothing is proposed without it.
+   * A snapshot has durably replaced every instance up to `upTo`, and none of them is emitted. The input `voters` for
+   * `upTo` may come before or after this one. Nothing is proposed until it has come.
    */
   | Readonly<{ kind: 'installed'; upTo: InstanceId }>
   /**
-   * Who votes by all that was applied up to `upTo`. A leader runs phase 1 again under them; nobody goes on while a value that may
-   * change them was emitted behind `upTo`. `since`: the instance that made this set, where it was not emitted by this core (a
-   * snapshot was installed).
+   * Names the voters after the log was applied up to `upTo`. A leader then runs phase 1 again with them. The proposer
+   * stays paused if a value that may change the voters was emitted after `upTo`. `since` is the instance that
+   * established this set. It is needed if this core did not emit that instance, because a snapshot was installed.
    */
   | Readonly<{ kind: 'voters'; voters: readonly NodeId[]; mayVote: boolean; upTo: InstanceId; since?: InstanceId }>;
