@@ -9,26 +9,29 @@ import { decodeValue } from '../state/value-codec.ts';
 import type { LogValue } from '../state/values.ts';
 import { firstRetained, type LogStore } from '../store/store-port.ts';
 
-/** Recent applied values kept decoded: what replicas that keep up and lagging peers ask for. */
+/** The size of the cache of recently applied, decoded values. It serves up-to-date replicas and lagging peers. */
 export const CACHE_BYTES_MAX = 32 * 1024 * 1024;
-/** A small value may keep 8 KiB of memory: it lies in a buffer with others that came then. An idle cluster has two a second. */
+/**
+ * The number of entries is limited too. A small value can keep 8 KiB of memory alive, because it shares a buffer with
+ * values that arrived at the same time. An idle cluster adds two values a second.
+ */
 export const CACHE_ENTRIES_MAX = 4096;
 
 export type LogFile = NonNullable<ReplicatedState['file']>;
 export type LogEntry = Readonly<{ instance: InstanceId; value: LogValue }>;
 type Cached = Readonly<{ entry: Entry; value: LogValue }>;
 
-/** The applied part of the log, read from memory where it is recent and from the store otherwise. */
+/** Reads the applied part of the log. Recent values come from memory and older ones from the store. */
 export class AppliedLog {
   readonly #store: LogStore;
-  /** Gets a value whose checksum was bad from a peer, and puts it right in the store. */
+  /** Fetches a value with a bad checksum from a peer and repairs it in the store. */
   readonly #repair: (instance: InstanceId) => Promise<void>;
-  /** Contiguous; `#first` is the instance of `#cached[#head]`. */
+  /** Consecutive entries. `#first` is the instance of `#cached[#head]`. */
   #cached: Cached[] = [];
   #head = 0;
   #first: number;
   #bytes = 0;
-  /** Parsed once. */
+  /** Caches the parsed result of purged(). */
   #purged: Readonly<{ of: object; set: GtidSet }> | null = null;
 
   constructor(store: LogStore, appliedIndex: InstanceId, repair: (instance: InstanceId) => Promise<void>) {
@@ -56,7 +59,7 @@ export class AppliedLog {
     }
   }
 
-  /** A snapshot took the place of everything up to `appliedIndex`. */
+  /** Empties the cache after a snapshot has replaced the log up to `appliedIndex`. */
   restart(appliedIndex: InstanceId): void {
     this.#cached = [];
     this.#head = 0;
@@ -64,7 +67,7 @@ export class AppliedLog {
     this.#first = appliedIndex + 1;
   }
 
-  /** Applied values from `from`, contiguous, about `maxBytes` (at least one if there). */
+  /** Returns about `maxBytes` of consecutive applied values from `from` on, and at least one value if any exists. */
   async read(from: InstanceId, appliedIndex: InstanceId, maxBytes: number): Promise<readonly LogEntry[]> {
     if (from > appliedIndex) return [];
     if (from >= this.#first) {
@@ -74,7 +77,7 @@ export class AppliedLog {
     return entries.map((entry) => ({ instance: entry.instance, value: decodeValue(entry.value) }));
   }
 
-  /** The same as bytes, for a peer that catches up. */
+  /** Like read(), but returns the encoded values, for a peer that is catching up. */
   async entries(from: InstanceId, appliedIndex: InstanceId, maxBytes: number): Promise<readonly Entry[]> {
     if (from > appliedIndex) return [];
     if (from >= this.#first) return this.#fromCache(from, maxBytes).map((c) => c.entry);
@@ -88,7 +91,7 @@ export class AppliedLog {
     return entries.filter((entry) => entry.instance <= appliedIndex);
   }
 
-  /** The bytes of one applied value; null if it is purged or has gone bad here: it is not repaired for this. */
+  /** Returns the bytes of one applied value, or null if it is purged or damaged. It does not start a repair. */
   async intact(instance: InstanceId): Promise<Uint8Array | null> {
     if (instance >= this.#first) return this.#fromCache(instance, 1)[0]?.entry.value ?? null;
     try {
@@ -101,8 +104,9 @@ export class AppliedLog {
   }
 
   /**
-   * The newest saved state whose GTIDs all lie in `set` and that is not inside a transaction; where the log begins if none.
-   * @throws PhxError PURGED if the log begins with transactions outside `set` already gone
+   * Returns the newest saved state whose GTIDs are all in `set` and that is not in the middle of a transaction. If
+   * there is none, it returns the state at the start of the retained log.
+   * @throws PhxError PURGED if transactions that are not in `set` have been purged
    */
   async sampleFor(set: GtidSet | null, current: ReplicatedState): Promise<Readonly<{ state: ReplicatedState }>> {
     const { base } = this.#store;
@@ -120,8 +124,8 @@ export class AppliedLog {
   }
 
   /**
-   * The newest saved state that `holds`, `current` among them: true up to some point of the log and not behind it, so it is
-   * found by halving. null: none above where the log begins.
+   * Finds by binary search the newest saved state, `current` included, for which `holds` is true. `holds` must be true
+   * up to some point in the log and false after it. Returns null if there is no such state after the start of the log.
    */
   async sampleWhile(
     holds: (state: ReplicatedState) => boolean,
@@ -149,7 +153,7 @@ export class AppliedLog {
     return best;
   }
 
-  /** GTIDs of what the log does not hold. */
+  /** Returns the GTIDs that precede the retained log: those of the snapshot, or else those of the baseline. */
   purged({ baseline }: ReplicatedState): GtidSet {
     const { base } = this.#store;
     const of = base ?? baseline;
@@ -164,8 +168,8 @@ export class AppliedLog {
   }
 
   /**
-   * The format description event a file of a master begins with. Of the file the log was in where it begins now, the base
-   * remembers it.
+   * Returns the format description event at the start of a master's binlog file. If the retained log begins in the
+   * middle of that file, the event comes from the snapshot.
    */
   async formatDescriptionOf(file: LogFile, appliedIndex: InstanceId): Promise<Uint8Array> {
     const { base } = this.#store;
@@ -190,7 +194,7 @@ export class AppliedLog {
     return out;
   }
 
-  /** One of the values from `from` is bad: read one by one up to it, or repair it if it is the first. */
+  /** Handles a read that hit a damaged value. It returns only the value at `from`, and repairs it first if needed. */
   async #readAround(from: InstanceId): Promise<readonly Entry[]> {
     try {
       return await this.#store.read(from, 1);
@@ -202,7 +206,7 @@ export class AppliedLog {
   }
 }
 
-/** `entry`: the one at the file's start. */
+/** Extracts the format description event from `entry`, which must be the log entry at which the file starts. */
 export function formatDescriptionIn(entry: LogEntry | undefined, { instance, name }: LogFile): Uint8Array {
   invariant(entry?.instance === instance && entry.value.kind === 'append', `file start at ${instance} is gone`);
   const item = entry.value.items.findLast((each) => each.kind === 'file' && each.name === name);

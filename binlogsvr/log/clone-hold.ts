@@ -4,16 +4,16 @@ import type { Logger } from '../../base/ports.ts';
 import type { PurgeHold, Purger } from './purger.ts';
 
 /**
- * While this node's data is copied from another node, the log behind what the copy began with is kept here: no binlog comes
- * along with a CLONE. Each report of the agent renews the hold, one without a clone ends it, and an agent that reports no more
- * lets it run out (HOLD_MS_MAX).
+ * Prevents purging while this node is re-cloned. CLONE copies no binlog, so the node must keep the log from the point
+ * at which the copy began. Each report from the agent renews the hold, and a report without a clone ends it once MySQL
+ * has caught up. If the agent stops reporting, the hold expires after HOLD_MS_MAX.
  */
 export class CloneHold {
   readonly #purger: Pick<Purger, 'hold' | 'firstRetained'>;
   readonly #log: Logger;
   #base = '';
   #hold: PurgeHold | null = null;
-  /** Where the log ended when the copy was there; null: it is not. */
+  /** The end of the log at the time the copy finished, or null until then. */
   #until: InstanceId | null = null;
   #reached = 0;
 
@@ -23,14 +23,15 @@ export class CloneHold {
   }
 
   /**
-   * `base`: the GTIDs the copy began with, '' = nothing is copied; `index`: the log holds none of them behind it; `applied`: the end of
-   * the log. A copy that is there has yet to execute what was logged while it was made.
+   * Handles a report from the agent. `base` is the GTID set at which the copy began, or '' if no copy is running. The
+   * log has none of those GTIDs after `index`. `applied` is the end of the log. After the copy has finished, MySQL must
+   * still execute what was logged during it.
    */
   report(base: string, index: InstanceId, applied: InstanceId): void {
     if (base === '' && this.#hold !== null) {
       this.#until ??= applied;
       if (index < this.#until) {
-        if (index > this.#reached) this.#hold.renew(); // one that stands still lets it run out
+        if (index > this.#reached) this.#hold.renew(); // If MySQL makes no progress, the hold expires.
         this.#reached = index;
         return;
       }
@@ -46,12 +47,12 @@ export class CloneHold {
     this.#base = '';
     if (base === '') return;
     try {
-      // Where the index is not known exactly it is too small: more is held then.
+      // An index that is not known exactly is too low, so the hold then keeps more than it needs to.
       const from = instanceId(Math.max(index + 1, this.#purger.firstRetained));
       this.#hold = this.#purger.hold('the clone of this node', from);
       this.#base = base;
     } catch (error) {
-      this.#log.warn('cannot hold the log for a clone', { reason: reasonOf(error) }); // tried again with the next report
+      this.#log.warn('cannot hold the log for a clone', { reason: reasonOf(error) }); // The next report tries again.
     }
   }
 }

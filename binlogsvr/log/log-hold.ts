@@ -5,22 +5,22 @@ import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { LogSource } from './log-source.ts';
 
-/** Nobody needs longer: who wants to look again holds again. */
+/** The longest hold. A caller that needs more time takes a new hold. */
 export const HOLD_MS_MAX = 15_000;
 
 export type LogHoldOptions = Readonly<{
   source: LogSource;
   clock: Clock;
-  /** As LogListeners.onChange. */
+  /** The same as LogListeners.onChange. */
   onChange: (listener: () => void) => () => void;
 }>;
 
 type Hold = Readonly<{ id: number; epoch: number; at: InstanceId; ended: Promise<void>; end: () => void }>;
 
 /**
- * The log as a node's MySQL is to see it: for a moment, and only because `phxsql verify` asked, it ends at a given place. Nothing of
- * what decides knows about it: a hold makes a reader late, as a slow network would. It ends when it is told to, when its time
- * is over, and at once when its epoch is (a slave that is held could not execute what it needs to be elected).
+ * A view of the log for this node's MySQL that `phxsql verify` can pause briefly at a given position. Consensus and
+ * elections know nothing of a hold: it only delays a reader, as a slow network would. A hold ends on request, on its
+ * timeout, or at once when its epoch closes, because a held replica could not execute what it needs to be elected.
  *
  *   free ──hold(epoch, at, ms)──► held ──end(id) | ms over | epoch closed──► free
  */
@@ -34,14 +34,14 @@ export class LogHold implements LogSource {
   }
 
   /**
-   * `appendSeq`: accepted appends up to `at`. Resolves to the name of the hold.
-   * @throws PhxError BUSY if one is held already or the log has gone on; WRONG_EPOCH if the epoch is over
+   * Holds the log at `at` and returns the id of the hold. `appendSeq` is the number of appends accepted up to `at`.
+   * @throws PhxError BUSY if another hold is active or the log has advanced; WRONG_EPOCH if the epoch is over
    */
   hold(where: Readonly<{ epoch: number; at: InstanceId; appendSeq: number }>, ms: number): number {
     const { clock, onChange } = this.#options;
     if (this.#hold !== null) throw new PhxError('BUSY', 'hold the log: another hold is active');
     if (!this.#isCurrent(where.epoch)) throw new PhxError('WRONG_EPOCH', `hold the log: epoch ${where.epoch} is over`);
-    // What came behind that place may have been sent already.
+    // Entries after that position may already have been sent to MySQL.
     if (this.state.appendSeq > where.appendSeq)
       throw new PhxError('BUSY', 'hold the log: it has already advanced past that position');
     const { promise: ended, resolve } = Promise.withResolvers<void>();
@@ -65,7 +65,7 @@ export class LogHold implements LogSource {
     return hold.id;
   }
 
-  /** True: it was held until now. */
+  /** Ends the hold. Returns true if it was still in effect. */
   end(id: number): boolean {
     if (this.#hold?.id !== id) return false;
     const held = this.#isCurrent(this.#hold.epoch);

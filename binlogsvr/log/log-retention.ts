@@ -25,7 +25,7 @@ export type RetentionOptions = Readonly<{
 
 export type LogRetentionPort = Readonly<{
   self: NodeId;
-  /** Of this process. */
+  /** The incarnation of this process. */
   incarnation: number;
   clock: Clock;
   log: Logger;
@@ -36,27 +36,27 @@ export type LogRetentionPort = Readonly<{
   state: () => ReplicatedState;
   applied: () => AppliedLog;
   appliedIndex: () => InstanceId;
-  /** Up to here a saved state was handed to the store. */
+  /** The applied index of the newest state that was handed to the store. */
   savedIndex: () => InstanceId;
-  /** Everything up to here is chosen and durable here. */
+  /** Every instance up to this one is chosen and is durable on this node. */
   settled: () => InstanceId;
   peersUp: () => readonly NodeId[];
   voting: Voting;
-  /** What the acceptor has above what is applied. */
+  /** Returns what the acceptor holds for an instance that is not applied yet. */
   holding: (instance: InstanceId) => Holding;
   stopped: () => boolean;
   sendLearned: (to: NodeId, entries: readonly Entry[]) => void;
-  /** A snapshot is in the store: the log of this node goes on behind this state. */
+  /** Called when a snapshot is in the store. This node's log continues after this state. */
   installed: (state: ReplicatedState) => void;
   failed: (error: unknown) => void;
 }>;
 
 /**
- * What becomes of the log once it is applied: how much of it is kept, and what a peer gets that asks for what it lacks.
+ * Manages the applied log: how much of it is kept, and how missing or damaged parts are exchanged with peers.
  *
- *   a peer lacks instances ──► retained here: the values (LogServer)
- *                         └──► purged here: a snapshot, then the values behind it (Snapshots)
- *   a value is bad here ────► from a peer, once it is proven (ValueRepair)
+ *   a peer lacks instances ──► retained here: send the values (LogServer)
+ *                         └──► purged here: send a snapshot, then the values after it (Snapshots)
+ *   a local value is damaged ► fetch it from a peer, with proof that it is the chosen one (ValueRepair)
  */
 export class LogRetention {
   readonly server: LogServer;
@@ -82,7 +82,7 @@ export class LogRetention {
     });
   }
 
-  /** `storeId`: of the store the sender speaks of. */
+  /** Dispatches a peer's message. `storeId` identifies the sender's store. */
   message(from: NodeId, storeId: string, message: SnapshotAsk | SnapshotPiece | Needs | Recall | Recalled): void {
     if (message.kind === 'needs') this.purger.heard(from, message);
     else if (message.kind === 'recall' || message.kind === 'recalled') this.repairs.message(from, storeId, message);

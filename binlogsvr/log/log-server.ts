@@ -4,7 +4,7 @@ import type { Logger } from '../../base/ports.ts';
 import type { Entry } from '../paxos/types.ts';
 import type { AppliedLog } from './applied-log.ts';
 
-/** One answer to a peer that catches up; one value of any size always fits. */
+/** The size limit of one reply to a peer that is catching up. One value of any size always fits. */
 const LEARNED_BYTES_MAX = 2 * 1024 * 1024;
 
 export type LogServerPort = Readonly<{
@@ -12,14 +12,14 @@ export type LogServerPort = Readonly<{
   applied: () => AppliedLog;
   appliedIndex: () => InstanceId;
   sendLearned: (to: NodeId, entries: readonly Entry[]) => void;
-  /** Sends the snapshot that stands for what is purged. */
+  /** Sends the snapshot that replaces the purged part of the log. */
   sendSnapshot: (to: NodeId) => void;
 }>;
 
-/** Gives chosen values to peers that lack them. */
+/** Sends chosen values to peers that lack them. */
 export class LogServer {
   readonly #p: LogServerPort;
-  /** One answer under way per peer: it asks again for what it still lacks. */
+  /** Each peer has at most one reply in progress. It asks again for whatever it still lacks. */
   readonly #serving = new Set<NodeId>();
 
   constructor(port: LogServerPort) {

@@ -3,20 +3,24 @@ import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { LogValue } from '../state/values.ts';
 
-/** What readers of the applied log (dump server, tail comparison) need of the replica. */
+/** The view of the replicated log that its readers use: the dump server and the comparison of a binlog's tail. */
 export interface LogSource {
   readonly state: ReplicatedState;
-  /** Applied values from `from` on, in order; empty if there are none yet. */
+  /** Returns applied values in order from `from` on. The result is empty if there are none yet. */
   readLog(from: InstanceId, maxBytes: number): Promise<readonly Readonly<{ instance: InstanceId; value: LogValue }>[]>;
-  /** Resolves when something beyond `beyond` is applied; rejects with CANCELLED when `signal` fires. */
+  /** Resolves when an instance after `beyond` is applied. Rejects with CANCELLED when `signal` fires. */
   waitApplied(beyond: InstanceId, signal: AbortSignal): Promise<void>;
-  /** The format description event the file begins with, whether the log still holds it or not. */
+  /** Returns the format description event at the start of the file, even if that start has been purged. */
   formatDescriptionOf(file: NonNullable<ReplicatedState['file']>): Promise<Uint8Array>;
   /**
-   * The newest remembered state whose GTID set lies within `set`: where a reader that has `set` may begin.
-   * null: the state the log begins with. @throws PhxError PURGED if transactions outside `set` are gone already
+   * Returns the newest saved state whose GTIDs are all in `set`. A reader that has executed `set` can start there. If
+   * `set` is null, it returns the state at the start of the retained log.
+   * @throws PhxError PURGED if transactions that are not in `set` have been purged
    */
   sampleFor(set: GtidSet | null): Promise<Readonly<{ state: ReplicatedState }>>;
-  /** The newest remembered state that `holds`, which is true up to some point of the log and not behind it; null: none. */
+  /**
+   * Returns the newest saved state for which `holds` is true, or null if there is none. `holds` must be true up to some
+   * point in the log and false after it.
+   */
   sampleWhile(holds: (state: ReplicatedState) => boolean): Promise<ReplicatedState | null>;
 }

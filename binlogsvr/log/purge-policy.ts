@@ -1,16 +1,17 @@
+/** Decides how much of the log may be purged. It does no I/O: purger.ts gathers the facts and does the purging. */
 import { type InstanceId, instanceId, type NodeId } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
 
 /**
- * How much of the log a node keeps beyond what somebody needs. Too little: a CDC client or a backup that was away finds its
- * place gone. Too much: disk.
+ * How much of the log a node keeps beyond what the members need. If it keeps too little, a CDC client or a backup that
+ * was offline finds its position purged. Keeping more costs disk space.
  */
 export type PurgePolicy = Readonly<{
-  /** What is older may go. */
+  /** Entries older than this may be purged. */
   keepMs: number;
-  /** What lies before the newest so many bytes may go, whatever its age. */
+  /** Entries before the newest `keepBytes` bytes may be purged, whatever their age. */
   keepBytes: number;
-  /** A member that is dead or behind holds the log up to so many bytes; then it is left behind and has to be cloned. */
+  /** A dead or lagging member holds the log up to this size. After that it is left behind and must be re-cloned. */
   capBytes: number;
 }>;
 
@@ -19,48 +20,58 @@ const GiB = 1024 ** 3;
 
 export const DEFAULT_PURGE: PurgePolicy = { keepMs: 72 * HOUR_MS, keepBytes: 4 * GiB, capBytes: 16 * GiB };
 
-/** Of what the log and the free space beside it are together: a store that runs into a full disk closes, and only an open one can purge. */
+/**
+ * The share of the available space (the log plus the free space) that the log may use. A store closes when its disk is
+ * full, and only an open store can purge.
+ */
 const OF_DISK = 0.85;
 
-/** The cap where the disk is smaller than that. */
+/** Lowers the cap if the disk is too small for it. */
 export const capOnDisk = (capBytes: number, usedBytes: number, freeBytes: number): number =>
   Math.min(capBytes, Math.floor((usedBytes + freeBytes) * OF_DISK));
 
-/** `executed`: the node's MySQL has everything up to there durably; null: nobody here has heard. A learner does not vote. */
+/**
+ * What a member needs of the log. Its MySQL has durably executed everything up to `executed`, which is null if the
+ * member has not reported to this node. `votes` is false for a learner.
+ */
 export type Need = Readonly<{ node: NodeId; executed: InstanceId | null; votes: boolean }>;
-/** Somebody reads from `from` on, a clone for example. */
+/** A reader, such as a clone, needs the log from `from` on. */
 export type Hold = Readonly<{ name: string; from: InstanceId }>;
 
-/** The log may be cut behind certain instances only (0: behind none). Of those: */
+/**
+ * The inputs of a purge decision. The log can be cut only after certain instances. The first four fields each name one
+ * of those cut points, or are 0 if there is none.
+ */
 export type PurgeFacts = Readonly<{
-  /** the one it was cut behind last */
+  /** The cut point of the last purge. */
   purged: InstanceId;
-  /** the newest with nothing but what is older than keepMs before it */
+  /** The newest cut point before which everything is older than keepMs. */
   aged: InstanceId;
-  /** the newest with at least keepBytes behind it */
+  /** The newest cut point that leaves at least keepBytes. */
   sized: InstanceId;
-  /** the newest with at least capBytes behind it: 0 while the log is within its cap */
+  /** The newest cut point that leaves at least capBytes. It is 0 while the log is within its cap. */
   capped: InstanceId;
-  /** Every member that has a MySQL and votes, dead or alive, and learners while they are connected. */
+  /** Every voter that has a MySQL, dead or alive, and every learner that is connected. */
   needs: readonly Need[];
   holds: readonly Hold[];
 }>;
 
 export type PurgeDecision = Readonly<{
-  /** The log up to here may go. */
+  /** The log may be purged up to this instance. */
   upTo: InstanceId;
-  /** What keeps the policy from having its way, in words; '' if nothing. */
+  /** A description of what prevents purging as far as the policy allows, or '' if nothing does. */
   heldBy: string;
-  /** Nodes that lack what is gone, or goes now that the log is at its cap. */
+  /** The nodes that lack entries which are already purged, or which are purged now because the log is at its cap. */
   leftBehind: readonly NodeId[];
 }>;
 
 /**
- * By age and size, but never past what a member still needs, unless the cap is reached, and never past a hold: holds run out
- * by themselves. A node that is left behind holds nothing any more, until it was cloned.
+ * Purges by age and size, but keeps what a member still needs unless the cap is reached. It never purges past a hold,
+ * because holds expire by themselves. A node that is left behind holds nothing back until it has been re-cloned.
  *
- * What only a minority of the voters' MySQLs has stays, beyond any cap: the log was what made it survive the loss of these. Whoever will not
- * wait for the others takes them out of the cluster.
+ * Entries that only a minority of the voters' MySQL servers have executed are kept beyond any cap, because only the log
+ * lets them survive the loss of those servers. An operator who cannot wait for the other members must remove them from
+ * the cluster.
  */
 export function decidePurge({ purged, aged, sized, capped, needs, holds }: PurgeFacts): PurgeDecision {
   const wanted = Math.max(purged, aged, sized, capped);
@@ -86,7 +97,10 @@ export function decidePurge({ purged, aged, sized, capped, needs, holds }: Purge
   return { upTo, heldBy: holders.join(', '), leftBehind };
 }
 
-/** Up to where most of the voters' MySQLs have executed, `least` for one that was not heard of; `most` where no voter has a MySQL. */
+/**
+ * Returns the position that a majority of the voters' MySQL servers have executed. A voter that has not reported counts
+ * as `least`. If no voter has a MySQL, the result is `most`.
+ */
 function heldByMajority(needs: readonly Need[], least: number, most: number): number {
   const copies = needs.filter(({ votes }) => votes).map(({ executed }) => executed ?? least);
   return copies.sort((a, b) => b - a)[Math.floor(copies.length / 2)] ?? most;

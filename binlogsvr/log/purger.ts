@@ -12,16 +12,16 @@ import { firstRetained, type LogStore, type Sample } from '../store/store-port.t
 import type { UpkeepPace } from '../upkeep-pace.ts';
 import { capOnDisk, decidePurge, type Hold, type Need, type PurgeDecision, type PurgePolicy } from './purge-policy.ts';
 
-/** Between two slices of reclaimed space, for those who write. */
+/** The pause between two slices of space reclamation. It leaves the disk to the writers. */
 const SLICE_MS = 200;
-/** Holds at once; more are refused. */
+/** The most holds that can be active at once. Further ones are refused. */
 export const HOLDS_MAX = 16;
-/** A hold that is not renewed ends after this. */
+/** A hold that is not renewed expires after this time. */
 export const HOLD_MS_MAX = 3_600_000;
 
 export type PurgerPort = Readonly<{
   self: NodeId;
-  /** Of this process. */
+  /** The incarnation of this process. */
   incarnation: number;
   clock: Clock;
   log: Logger;
@@ -29,9 +29,9 @@ export type PurgerPort = Readonly<{
   policy: PurgePolicy;
   pace: UpkeepPace;
   state: () => ReplicatedState;
-  /** Up to here a saved state was handed to the store. */
+  /** The applied index of the newest state that was handed to the store. */
   savedIndex: () => InstanceId;
-  /** Of the store's disk. */
+  /** Returns the free space on the store's disk. */
   freeBytes: () => Promise<number>;
   peersUp: () => readonly NodeId[];
   send: (to: NodeId, needs: Needs) => void;
@@ -39,12 +39,13 @@ export type PurgerPort = Readonly<{
   failed: (error: unknown) => void;
 }>;
 
-/** Keeps the log from being purged from `from` on, until it is released or not renewed for HOLD_MS_MAX. */
+/** Protects the log from `from` on against purging, until it is released or goes HOLD_MS_MAX without a renewal. */
 export type PurgeHold = Readonly<{ renew(): void; release(): void }>;
 
 /**
- * Purges the log of this node by purge-policy.ts and gives the space back in slices. Every node tells the others how much of the
- * log its own MySQL holds durably; each purges by itself, so that one that was just restarted may keep more for a while.
+ * Purges this node's log as purge-policy.ts decides, and frees the disk space in slices. Every node tells the others
+ * how much of the log its MySQL holds durably. Each node purges independently, so one that has just restarted may keep
+ * more for a while.
  */
 export class Purger {
   readonly #p: PurgerPort;
@@ -58,7 +59,7 @@ export class Purger {
   #serial = 0;
   #decidedAt: number;
   #slicedAt = 0;
-  /** Something may be left below the first retained instance. */
+  /** True while the store may still hold data below the first retained instance. */
   #reclaim = true;
   #busy: Promise<void> | null = null;
 
@@ -69,23 +70,29 @@ export class Purger {
     this.#decidedAt = port.clock.now();
   }
 
-  /** How much of the log the local MySQL has executed; null: there is no MySQL. Until the first call nothing is known. */
+  /**
+   * Records how much of the log the local MySQL has executed, or null if the node has no MySQL. Until the first call
+   * the position is unknown.
+   */
   executed(index: InstanceId | null): void {
     this.#own.note(index, this.#p.clock.now());
   }
 
-  /** One that was overtaken does not count: it may name what is purged by now, and its node would be taken for left behind. */
+  /**
+   * Records a peer's report. A report that arrives after a newer one is ignored, because it may name a position that
+   * has since been purged, and its node would then count as left behind.
+   */
   heard(from: NodeId, needs: Needs): void {
     const last = this.#heard.get(from);
     if (last?.incarnation !== needs.incarnation || needs.serial >= last.serial) this.#heard.set(from, needs);
   }
 
-  /** The first instance of the log that is still here. */
+  /** The first instance that has not been purged. */
   get firstRetained(): InstanceId {
     return firstRetained(this.#p.store.base);
   }
 
-  /** @throws PhxError PURGED if `from` is gone already, BUSY */
+  /** @throws PhxError PURGED if `from` is already purged; BUSY if HOLDS_MAX holds are active */
   hold(name: string, from: InstanceId): PurgeHold {
     const { clock, store } = this.#p;
     if (from < firstRetained(store.base)) {
@@ -138,7 +145,7 @@ export class Purger {
     };
   }
 
-  /** Waits for what is under way. */
+  /** Waits for the purge or reclamation that is in progress. */
   async close(): Promise<void> {
     this.#reclaim = false;
     await this.#busy;
@@ -155,7 +162,7 @@ export class Purger {
       });
   }
 
-  /** Witnesses need nothing; a learner that is away is nobody's promise. */
+  /** Witnesses need no log, and the cluster does not promise to keep the log for a disconnected learner. */
   #needs(now: MonoMs): readonly Need[] {
     const { self, state, peersUp } = this.#p;
     const up = new Set(peersUp());
@@ -207,8 +214,8 @@ export class Purger {
   }
 
   /**
-   * A slave's MySQL that restarts has forgotten what was prepared, with its GTID, and gets it from the log again: beyond any
-   * cap, as the client may have been told that it is prepared.
+   * When a replica's MySQL restarts, it loses its prepared XA transactions and their GTIDs, and it must get them from
+   * the log again. So they are kept beyond any cap: the client may have been told that the transaction is prepared.
    */
   #heldByXa(): readonly Hold[] {
     const oldest = ruleHolds('purge-keeps-unresolved-xa') ? oldestXa(this.#p.state().xa) : null;
@@ -228,7 +235,7 @@ export class Purger {
     this.#reclaim = true;
   }
 
-  /** The newest sample within [low, high] for which `holds` is true, which gets false but once along the log. */
+  /** Finds the newest sample in [low, high] for which `holds` is true. Once false, `holds` must stay false. */
   async #newestSample(
     low: number,
     high: number,
@@ -248,7 +255,7 @@ export class Purger {
   }
 }
 
-/** What the MySQL had executed `durableMs` ago and has not lost since. */
+/** Tracks the position that MySQL had executed `durableMs` ago and has not lost since. */
 class DurableIndex {
   readonly #pace: UpkeepPace;
   #seen: { at: MonoMs; index: InstanceId }[] = [];
@@ -265,7 +272,7 @@ class DurableIndex {
       this.#durable = null;
       return;
     }
-    // A machine that crashed takes its MySQL back.
+    // After a machine crash, MySQL can come back at an earlier position.
     if (newest !== undefined && index < newest.index) this.#seen = [];
     if (this.#durable === null) this.#durable = undefined;
     else if (this.#durable !== undefined && index < this.#durable) this.#durable = index;
@@ -273,7 +280,7 @@ class DurableIndex {
       this.#seen.push({ at: now, index });
   }
 
-  /** undefined: never told; null: there is no MySQL. */
+  /** Returns undefined if no durable position is known yet, and null if the node has no MySQL. */
   at(now: MonoMs): InstanceId | null | undefined {
     while (this.#seen.length > 0 && now - (this.#seen[0] as { at: MonoMs }).at >= this.#pace.durableMs) {
       this.#durable = (this.#seen.shift() as { index: InstanceId }).index;

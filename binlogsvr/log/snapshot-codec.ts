@@ -1,3 +1,4 @@
+/** Encodes and decodes a snapshot (LogBase) for transfer to a peer. */
 import { z } from 'zod';
 import { instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
@@ -11,12 +12,12 @@ const BaseJson = z.object({
   formatDescription: z.base64(),
 });
 
-/** What a peer is sent in the place of the log up to `base.appliedIndex`; equal bases are equal bytes on all nodes. */
+/** A peer gets these bytes instead of the log up to `appliedIndex`. Equal snapshots give equal bytes on all nodes. */
 export function encodeBase({ appliedIndex, json, formatDescription }: LogBase): Buffer {
   return Buffer.from(JSON.stringify({ appliedIndex, json, formatDescription }));
 }
 
-/** @throws PhxError STORE_CORRUPT on anything encodeBase cannot have written of a state between two transactions */
+/** @throws PhxError STORE_CORRUPT unless the bytes are an encoded snapshot of a state between two transactions */
 export function decodeBase(bytes: Uint8Array): Readonly<{ base: LogBase; state: ReplicatedState }> {
   let base: LogBase;
   try {

@@ -5,16 +5,16 @@ import type { Logger } from '../../base/ports.ts';
 import type { SnapshotAsk, SnapshotPiece } from '../peers/peer-transport.ts';
 import { decodeBase } from './snapshot-codec.ts';
 
-/** A larger one is refused: it is held in memory until it is whole. */
+/** A larger snapshot is refused, because the receiver holds it in memory until it is complete. */
 export const SNAPSHOT_BYTES_MAX = 64 * 1024 * 1024;
-/** A piece that does not come is asked for again, of the next peer if there is one. */
+/** A piece that has not arrived after this time is requested again, from the next peer if there is one. */
 const RETRY_MS = 500;
-/** After so long without a new piece another snapshot is taken instead. */
+/** After this long without a new piece, the receiver is willing to switch to any other snapshot. */
 const STALL_MS = 3000;
 
 export type ReceiverPort = Readonly<{
   log: Logger;
-  /** Everything up to here is settled on this node. */
+  /** Every instance up to this one is chosen and is durable on this node. */
   settled: () => InstanceId;
   peersUp: () => readonly NodeId[];
   ask: (to: NodeId, ask: SnapshotAsk) => void;
@@ -32,13 +32,14 @@ type Transfer = {
 };
 
 /**
- * Puts a snapshot together. One piece is under way at a time, so that its sender is never ahead of this node; each is checked, and
- * so is the whole. A transfer that is interrupted goes on where it was, with any peer that has the same snapshot.
+ * Assembles a snapshot from its pieces. It requests one piece at a time, so the sender never gets ahead of this node.
+ * It verifies the checksum of each piece and of the whole. An interrupted transfer resumes at the same offset, with any
+ * peer that has the same snapshot.
  *
- *   idle ──first piece──► receiving ──piece in order──► receiving ... ──last piece, checksum right──► whole (handed out) ──► idle
- *                           │   ▲ └── nothing for RETRY_MS, or a damaged piece: the same offset is asked for again
- *                           │   └──── a newer snapshot, or any other after STALL_MS: from its beginning
- *                           └── the log came another way, or the whole is damaged ──► idle
+ *   idle ──first piece──► receiving ──next piece──► receiving ... ──last piece, good checksum──► returned ──► idle
+ *                           │   ▲ └── nothing for RETRY_MS, or a damaged piece: request the same offset again
+ *                           │   └──── a newer snapshot, or any other one after STALL_MS: start over with that one
+ *                           └── the log arrived by other means, or the assembled snapshot is damaged ──► idle
  */
 export class SnapshotReceiver {
   readonly #p: ReceiverPort;
@@ -52,7 +53,7 @@ export class SnapshotReceiver {
     return this.#transfer;
   }
 
-  /** The snapshot, if this piece made it whole. */
+  /** Returns the snapshot if this piece completes it. */
   piece(from: NodeId, piece: SnapshotPiece, now: MonoMs): ReturnType<typeof decodeBase> | null {
     const { log, settled, ask } = this.#p;
     const { index, crc, total, offset, data } = piece;
@@ -81,7 +82,7 @@ export class SnapshotReceiver {
       transfer.received += data.length;
       transfer.progressAt = now;
       transfer.from = from;
-    } else if (transfer.received > 0) return null; // a piece that came twice
+    } else if (transfer.received > 0) return null; // This piece is a duplicate.
     if (transfer.received < total) {
       transfer.askedAt = now;
       ask(from, { kind: 'snapshotAsk', index, crc, offset: transfer.received });

@@ -4,14 +4,14 @@ import type { SnapshotAsk, SnapshotPiece } from '../peers/peer-transport.ts';
 import type { LogBase } from '../store/store-port.ts';
 import { encodeBase } from './snapshot-codec.ts';
 
-/** One answer; the next leaves when it is asked for. */
+/** The size of one piece. The next piece is sent when the peer requests it. */
 export const SNAPSHOT_PIECE_BYTES = 256 * 1024;
 
 type Encoded = Readonly<{ base: LogBase; bytes: Buffer; crc: number }>;
 
 /**
- * What a peer gets that asks for purged instances: the base of this node's log, piece by piece as it asks for them. Nothing is
- * remembered about the peer: it says itself where it is, and begins anew if the log was purged further meanwhile.
+ * Sends this node's snapshot, piece by piece, to a peer that asked for purged instances. The sender keeps no state per
+ * peer. Each request names its offset, and the transfer starts over if another purge has replaced the snapshot.
  */
 export class SnapshotSender {
   readonly #base: () => LogBase | null;
@@ -23,7 +23,7 @@ export class SnapshotSender {
     this.#send = send;
   }
 
-  /** The first piece. */
+  /** Sends the first piece. */
   begin(to: NodeId): void {
     this.#piece(to, 0);
   }

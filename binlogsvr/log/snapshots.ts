@@ -15,15 +15,16 @@ export type SnapshotsPort = Readonly<{
   settled: () => InstanceId;
   peersUp: () => readonly NodeId[];
   stopped: () => boolean;
-  /** The store begins after this state now. */
+  /** Called when the snapshot is in the store. The log now begins after this state. */
   installed: (state: ReplicatedState) => void;
   failed: (error: unknown) => void;
 }>;
 
 /**
- * The log of a node that asks for what its peers purged goes on behind a snapshot: the replicated state where the peer's
- * retained log begins. Its acceptor keeps every promise and whatever it accepted above; what lies below is chosen, so that
- * nobody may be given a vote on it any more.
+ * Sends, receives and installs snapshots. A node that asks for instances which its peer has purged gets a snapshot: the
+ * replicated state at the start of the peer's retained log. Its own log then continues after that snapshot. Its
+ * acceptor keeps every promise and every value accepted above the snapshot. The instances below are chosen, so it never
+ * votes on them again.
  */
 export class Snapshots {
   readonly #p: SnapshotsPort;
@@ -41,7 +42,7 @@ export class Snapshots {
     this.#receiver = new SnapshotReceiver({ ...port, ask: (to, ask) => transport.send(to, ask) });
   }
 
-  /** `peer` asked for what is purged here. */
+  /** Starts a transfer to a peer that asked for purged instances. */
   begin(peer: NodeId): void {
     this.#sender.begin(peer);
   }
@@ -60,7 +61,7 @@ export class Snapshots {
     store
       .install(base)
       .then(() => {
-        // The log itself may have come meanwhile, from a peer that still has it.
+        // The log entries may have arrived in the meantime, from a peer that still has them.
         if (stopped() || appliedIndex() >= base.appliedIndex) return;
         log.event('store', 'snapshot installed: the log continues after it', { peer: from, index: base.appliedIndex });
         installed(state);

@@ -6,16 +6,20 @@ import type { ReplicatedState } from '../state/state-types.ts';
 import type { LogStore, Sample } from '../store/store-port.ts';
 import { DEFAULT_PACE, type UpkeepPace } from '../upkeep-pace.ts';
 
-/** What is applied in this time is applied again after a crash; without a majority only what was saved is known to be chosen. */
+/**
+ * Whatever was applied since the last save is applied again after a crash. A node that restarts without a majority
+ * knows only the saved part to be chosen.
+ */
 const SAVE_EVERY_MS = 100;
-/** While only the lease is renewed. */
+/** The interval while the log receives nothing but lease renewals. */
 const SAVE_SELDOM_MS = 1_000;
 const SAVE_EVERY_APPLIES = 256;
 const SAMPLE_EVERY_BYTES = 1024 * 1024;
 
 /**
- * Writes the applied state down now and then, without fsync and never awaited: it can be rebuilt from the log. A sample is
- * taken only between transactions, so that whoever begins there begins at the first chunk of what follows.
+ * Saves the applied state periodically. It does not fsync and nothing waits for it, because the state can be rebuilt
+ * from the log. It takes samples only between transactions, so a reader that starts at a sample starts at the first
+ * chunk of a transaction.
  */
 export class StateSaver {
   readonly #store: LogStore;
@@ -42,12 +46,12 @@ export class StateSaver {
     this.#savedAt = clock.now();
   }
 
-  /** Up to here a state was handed to the store. */
+  /** The applied index of the newest state that was handed to the store. */
   get savedIndex(): InstanceId {
     return this.#saved.appliedIndex;
   }
 
-  /** A snapshot took the place of what was applied so far; the store has its state already. */
+  /** A snapshot has replaced everything applied so far. The store already has its state. */
   installed(state: ReplicatedState): void {
     this.#state = state;
     this.#saved = state;
@@ -77,7 +81,7 @@ export class StateSaver {
     if (now - this.#savedAt > everyMs) this.#save(now);
   }
 
-  /** The last state, on a clean shutdown. */
+  /** Saves the final state on a clean shutdown. */
   async close(now: MonoMs): Promise<void> {
     await this.#saving;
     if (this.#state.appliedIndex > this.savedIndex || this.#samples.length > 0) {
@@ -104,7 +108,7 @@ export class StateSaver {
   }
 }
 
-/** All that was applied since are renewals of one lease. */
+/** True if everything applied since `before` is a renewal of the same lease. */
 function onlyRenewed(before: ReplicatedState, now: ReplicatedState): boolean {
   return before.epoch === now.epoch && now.renewal - before.renewal === now.appliedIndex - before.appliedIndex;
 }

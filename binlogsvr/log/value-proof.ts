@@ -1,3 +1,4 @@
+/** Decides from the peers' replies which value may replace a damaged one. value-repair.ts collects the replies. */
 import type { Ballot, NodeId } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { Quorum } from '../paxos/quorum.ts';
@@ -6,19 +7,19 @@ import { hasStore } from '../state/store-name.ts';
 import type { Member } from '../state/values.ts';
 import type { Remains } from '../store/store-port.ts';
 
-/** One peer's word, and of which store it is. */
+/** One peer's reply, and the store that it comes from. */
 export type Heard = Readonly<{ node: NodeId; storeId: string; holding: Holding }>;
 
 export type ProofFacts = Readonly<{
   self: Member;
-  /** The acceptors that decided the instance; null: this node no longer knows. */
+  /** The acceptors that decided the instance, or null if this node no longer knows them. */
   voters: readonly Member[] | null;
-  /** What can be read of this node's own record; null: nothing. */
+  /** What is still readable of this node's own record, or null if nothing is. */
   own: Remains | null;
   heard: readonly Heard[];
 }>;
 
-/** The value, by which of the three ways, and in words; or what is missing. */
+/** Either the value, with the kind of proof and an explanation, or a description of what is still missing. */
 export type Proof = Readonly<
   { value: ValueBytes; by: 'chosen' | 'ballot' | 'majority'; because: string } | { waitsFor: string }
 >;
@@ -26,16 +27,18 @@ export type Proof = Readonly<
 type Accepted = Readonly<{ node: NodeId; ballot: Ballot; value: ValueBytes }>;
 
 /**
- * Which value was chosen at an instance this node knows to be chosen but can no longer read. Pure. Proven by any of:
+ * Determines the value of an instance that this node knows to be chosen but can no longer read. It has no side effects.
+ * Any one of three proofs is enough:
  *
- *   chosen     a peer knows it
- *   ballot     a peer accepted it at the ballot of this node's record: a ballot has one value per instance
- *   majority   of the acceptors that decided it a majority said what they accepted: the value of the highest ballot among
- *              them. They share an acceptor with the majority that chose it, and whatever was proposed at that ballot or
- *              above is that value.
+ *   chosen     A peer knows the value to be chosen.
+ *   ballot     A peer accepted it at the ballot of this node's record. A ballot has one value per instance.
+ *   majority   A majority of the acceptors that decided the instance reported what they accepted, and this value has
+ *              the highest ballot among them. That majority shares an acceptor with the one that chose the value,
+ *              and every proposal at or above the choosing ballot has that value.
  *
- * The own record's ballot is believed only if record, ballot and value together have the checksum the store remembers: what
- * went bad might be the ballot. The checksum alone proves nothing. An acceptor that forgot is none of those that decided.
+ * The damage might be in the ballot of this node's record. So that ballot is trusted only if the record, with this
+ * ballot and the candidate value, matches the checksum that the store keeps separately. The checksum alone proves
+ * nothing. An acceptor that has lost its store does not count as one of those that decided.
  */
 export function proveValue({ self, voters, own, heard }: ProofFacts): Proof {
   for (const { node, holding } of heard) {
@@ -64,7 +67,8 @@ function byMajority(self: Member, voters: readonly Member[], own: Remains | null
   const told = heard.filter((each) => each.holding.kind !== 'unknown' && hasStore(voters, each));
   const highest = highestOf(acceptedOf(told));
   const answered = new Set(told.map(({ node }) => node));
-  // What the own record held at its ballot is not known. At a ballot not above the highest heard it makes no difference.
+  // The value of this node's own record is unknown. That does not matter if its ballot is not above the highest one
+  // that the peers reported.
   const counts = own !== null && highest !== null && own.ballot <= highest.ballot && own.fits(highest.value);
   if (counts && hasStore(voters, self)) answered.add(self.node);
   const quorum = new Quorum(voters.map(({ node }) => node));

@@ -9,13 +9,13 @@ import { firstRetained, type LogStore, type Remains } from '../store/store-port.
 import type { AppliedLog } from './applied-log.ts';
 import { type Heard, type Proof, proveValue } from './value-proof.ts';
 
-/** A reader waits this long for a bad value; then it hears why it has to come again. */
+/** A reader waits this long for a repair. Then it gets an error that says why it must retry. */
 const REPAIR_MS = 1000;
-/** Peers are asked again this often: what they know grows, and a question may be lost. */
+/** Peers are asked again at this interval, because they may have learned more and a request may be lost. */
 const ASK_AGAIN_MS = 500;
-/** Bad values wanted at once; a reader of one more is told to come again. */
+/** The most repairs that can be pending at once. A reader of a further damaged value is told to retry. */
 export const REPAIRS_MAX = 16;
-/** Peers' questions being answered at once; one more is dropped, it will be asked again. */
+/** The most requests from peers that are served at once. Further ones are dropped, and the peer asks again. */
 const ANSWERS_MAX = 16;
 
 export type ValueRepairPort = Readonly<{
@@ -27,7 +27,7 @@ export type ValueRepairPort = Readonly<{
   appliedIndex: () => InstanceId;
   peersUp: () => readonly NodeId[];
   voting: Pick<Voting, 'self' | 'votersAt'>;
-  /** What the acceptor has above what is applied. */
+  /** Returns what the acceptor holds for an instance that is not applied yet. */
   holding: (instance: InstanceId) => Holding;
   send: (to: NodeId, message: PeerMessage) => void;
   failed: (error: unknown) => void;
@@ -48,13 +48,14 @@ class PendingRepair {
 }
 
 /**
- * Gets back the values that have gone bad in this node's store, and tells peers what this node has of theirs. A bad value is
- * wanted until it is proven (value-proof.ts), whoever wanted it first: the node waits for the peers it takes.
+ * Repairs damaged values in this node's store, and answers the peers' requests about theirs. A repair stays pending
+ * until the value is proven (value-proof.ts), even if the reader that started it has gone. The node waits for as many
+ * peers as the proof needs.
  *
- *   read: STORE_CORRUPT ──► wanted ──every 500 ms, and when a peer comes──► recall ──► peers
- *                             │ ▲                                                       │
- *                             │ └──────────── not proven yet ◄──── recalled ◄───────────┘
- *                             └──proven──► storing ──on disk──► done: readers go on
+ *   read: STORE_CORRUPT ──► wanted ──every 500 ms, and on a new connection──► recall ──► peers
+ *                             │ ▲                                                          │
+ *                             │ └──────────── not proven yet ◄──── recalled ◄──────────────┘
+ *                             └──proven──► storing ──on disk──► done: readers continue
  */
 export class ValueRepair {
   readonly #p: ValueRepairPort;
@@ -65,12 +66,15 @@ export class ValueRepair {
     this.#p = port;
   }
 
-  /** Which values are bad and what each waits for, in words; '' if none is. */
+  /** Describes each damaged value and what its repair waits for. It is '' if there is none. */
   get status(): string {
     return [...this.#wanted.values()].map(({ instance, waitsFor }) => describe(instance, waitsFor)).join('; ');
   }
 
-  /** Resolves when the value is right again. @throws PhxError STORE_CORRUPT if it is not proven now; it stays wanted */
+  /**
+   * Resolves when the value is repaired.
+   * @throws PhxError STORE_CORRUPT if that takes longer than REPAIR_MS. The repair then stays pending.
+   */
   async repair(instance: InstanceId): Promise<void> {
     const { clock, conditions } = this.#p;
     const wanted = this.#wanted.get(instance) ?? this.#want(instance);
@@ -78,13 +82,13 @@ export class ValueRepair {
     throw corrupt(describe(instance, wanted.waitsFor));
   }
 
-  /** A peer asks, or answers. `storeId`: the store it speaks of. */
+  /** Handles a peer's request or reply. `storeId` identifies the sender's store. */
   message(from: NodeId, storeId: string, message: Recall | Recalled): void {
     if (message.kind === 'recall') void this.#answer(from, message.instance);
     else this.#heard(message.instance, { node: from, storeId, holding: message.holding });
   }
 
-  /** Chosen values came from a peer, perhaps from one that does not know the question above. */
+  /** Handles chosen values from a peer, which may run a release that does not understand `recall`. */
   learned(from: NodeId, storeId: string, entries: readonly Entry[]): void {
     if (this.#wanted.size === 0) return;
     for (const { instance, value } of entries) {
@@ -129,7 +133,7 @@ export class ValueRepair {
     wanted.rounds += 1;
     for (const peer of this.#p.peersUp()) {
       this.#p.send(peer, { kind: 'recall', instance });
-      // A peer of an older version does not know that question, but it may know the value to be chosen.
+      // A peer on an older release does not understand `recall`, but it may know the value to be chosen.
       if (wanted.rounds > 1 && !heard.has(peer)) this.#p.send(peer, { kind: 'learn', from: instance });
     }
   }
@@ -137,7 +141,7 @@ export class ValueRepair {
   #heard(instance: InstanceId, heard: Heard): void {
     const wanted = this.#wanted.get(instance);
     if (wanted === undefined) return;
-    // What was said once stays true, of that store.
+    // An earlier reply from the same store stays true, so 'unknown' does not replace it.
     const before = wanted.heard.get(heard.node);
     if (heard.holding.kind === 'unknown' && before?.storeId === heard.storeId) return;
     wanted.heard.set(heard.node, heard);
