@@ -1,5 +1,6 @@
 /** Committed transactions that MySQL's own replication cannot apply. */
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { allPids } from '../../../node/process/pids-file.ts';
 import { kill, type NodeStatus, type Status, TestCluster } from '../../support/cluster.ts';
@@ -136,6 +137,8 @@ describe.runIf(FULL)('a transaction that no replica can apply', () => {
     const { cluster } = scene;
     await scene.run('latin', `${MISMATCHED_TABLE}; INSERT INTO t VALUES (1, 'a')`);
     const { gtid, master } = await scene.until('a warning', ({ warnings }) => NAMED.test(warnings.join()));
+    const { ro } = await cluster.master();
+    expect(await cluster.sql(ro, 'SELECT 1 AS answers')).toEqual([{ answers: 1 }]);
     await scene.allEqual('latin');
     const events = await scene.events();
     expect(NAMED.exec(events)?.slice(1)).toEqual([gtid.replace(/:1-/, ':'), 'latin.t']);
@@ -175,5 +178,24 @@ describe.runIf(FULL)('a transaction that no replica can apply', () => {
     expect(readdirSync(cluster.nodeDir(former.id)).join()).toContain('mysql.set-aside-');
     expect(await scene.events()).toMatch(/an operator skipped.*which the cluster has skipped/s);
     expect(await scene.clones()).toBe(3);
+  });
+
+  test('IMPORT TABLESPACE reaches the replicas by a re-clone', async () => {
+    const { cluster } = scene;
+    await scene.run('imported', 'CREATE TABLE t (id INT PRIMARY KEY); INSERT INTO t VALUES (7)');
+    const { id } = await cluster.master();
+    const file = join(cluster.nodeDir(id), 'mysql', 'imported', 't.ibd');
+    const admin = await cluster.admin(id);
+    await admin.query('FLUSH LOCAL TABLES imported.t FOR EXPORT');
+    const exported = readFileSync(file);
+    await admin.query('UNLOCK TABLES').finally(() => admin.destroy());
+    await scene.run('imported', 'ALTER TABLE t DISCARD TABLESPACE');
+    writeFileSync(file, exported);
+    await scene.run('imported', 'ALTER TABLE t IMPORT TABLESPACE');
+    await scene.allEqual('imported');
+    expect(await scene.events()).toMatch(/applier error 1812 in transaction [\w:-]+ on table imported\.t/);
+    for (const replica of await cluster.slaves()) {
+      expect(await cluster.adminQuery(replica.id, 'SELECT id FROM imported.t')).toEqual([{ id: 7 }]);
+    }
   });
 });
