@@ -1,6 +1,6 @@
 import type { Clock } from '../base/ports.ts';
 
-/** How long something has been so, by looking at it again and again. */
+/** Measures how long a condition has been true. The caller checks it periodically. */
 export class ConditionTimer {
   readonly #clock: Clock;
   #since: number | null = null;
@@ -9,7 +9,7 @@ export class ConditionTimer {
     this.#clock = clock;
   }
 
-  /** Milliseconds; 0 if it is not so. */
+  /** Returns milliseconds, or 0 if the condition is false. */
   look(isSo: boolean): number {
     const now = this.#clock.now();
     this.#since = isSo ? (this.#since ?? now) : null;

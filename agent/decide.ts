@@ -10,28 +10,28 @@ import type { RecloneFacts, RecloneKind } from './recovery/reclone-plan.ts';
 import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict, xaUnlogged } from './roles/xa.ts';
 
 /**
- * What to do next, decided without doing it: `decide(observation)` is a pure function of what is known about the log
- * (binlogsvr's view), about the local mysqld (probes, exits) and of the role table in roles.ts. agent.ts performs the
- * answer and asks again. An answer that does nothing carries the reason in words; status shows it.
+ * Decides the agent's next action. `decide(observation)` is a pure function of binlogsvr's view of the log, the probes
+ * and exits of the local mysqld, and the role (roles.ts). agent.ts performs the action and asks again. The action
+ * 'wait' carries a reason, which the status shows.
  */
 
-/** A mysqld that has not answered for this long is killed: as a replica it has no lease that would run out first. */
+/** A mysqld that is silent for this long is killed. A replica has no lease that would expire first. */
 export const SILENT_MS_MAX = 10_000;
-/** New logins blocked and commits waiting for this long while sync is away: the ACL lock of docs/SCHEDULES.md 13. */
+/** If logins hang and commits wait for this long while sync is away, it is the ACL lock of docs/SCHEDULES.md 13. */
 export const LOGIN_BLOCKED_MS_MAX = 1_000;
-/** No master, and nothing executed of what this node lacks for this long, its appliers waiting for a lock: a reader's. */
+/** While there is no master, readers are killed once the appliers have waited this long for a lock. */
 export const BLOCKED_MS_MAX = 2_000;
-/** The same where no lock shows: a large transaction, or a row some reader has locked. */
+/** The same limit when no lock is visible. The cause is then a large transaction, or a reader's row lock. */
 export const STALLED_MS_MAX = 10_000;
 /** A stopped applier or receiver is attached again at most this often. */
 export const REATTACH_MS = 5_000;
 /** A channel that failed while it was sent batches is attached again sooner. */
 const UNBATCH_MS = 500;
-/** What the applier refuses after so many of these is refused for ever. */
+/** After this many retries, an applier error counts as permanent. */
 export const REFUSALS_MAX = 6;
 /** Each node waits its index times this before it proposes the first value of an empty log. */
 export const BASELINE_STAGGER_MS = 200;
-/** An older probe says nothing about now: it may not carry a decision to stand. */
+/** A node does not stand for election on the strength of an older probe. */
 export const PROBE_AGE_MS_MAX = 1_000;
 
 export type Observation = Readonly<{
@@ -40,20 +40,22 @@ export type Observation = Readonly<{
   /** What binlogsvr last said; null while it does not answer. */
   view: View | null;
   mysqld: MysqldFacts;
-  /** The epoch this incarnation last stood upon, or agreed to take over from, with the mysqld that runs now; what it wins is
-   * `stoodUpon + 1`. -1 = none. */
+  /**
+   * The epoch on which this agent last stood for election, or from which it agreed to take over, with the current
+   * mysqld. It would win `stoodUpon + 1`. -1 means none.
+   */
   stoodUpon: number;
   /** The epoch mysqld is open in (role master) or being opened for. */
   masterEpoch: number;
-  /** The last order to hand over that was carried out, or undone. */
+  /** The last switchover order that was carried out or undone. */
   handOverDone: number;
-  /** Why the lease is not being renewed and since when, by the lease keeper; null while all is well. */
+  /** Why the lease keeper is not renewing the lease, and since when; null while it is. */
   unhealthy: Readonly<{ reason: string; sinceMs: number }> | null;
-  /** Renewals are asked for and none was accepted for a lease, by the lease keeper; null or absent while all is well. */
+  /** Set when the log has accepted none of the lease keeper's renewals for a whole lease. */
   unanswered?: Readonly<{ reason: string; sinceMs: number }> | null;
-  /** The machine was suspended since the last look: a lease held before is over. */
+  /** The machine was suspended since the last observation, so any lease from before is over. */
   suspended: boolean;
-  /** Why role failed, and who can end that. */
+  /** Why the role is 'failed'. `cure` says what can end that. */
   failure: string;
   cure?: Remedy;
   /** The GTID at which the applier has stopped for good; '' or absent: there is none. */
@@ -65,14 +67,14 @@ export type Observation = Readonly<{
   /** Absent: this agent does not replace its node's data. */
   reprovision?: RecloneFacts;
   /**
-   * How long a proxy that hears of nothing newer may still take this node for the master: one takeover from when it left the
-   * role, or from when this agent began, who does not know what its predecessor was.
+   * How much longer a proxy with old news may take this node for the master. That lasts for one takeover time after the
+   * node left the role, or after this agent started, because it does not know the role of the agent before it.
    */
   trustedMs: number;
-  /** Milliseconds since the channel was last attached, and since there was a log without a first value. */
+  /** How long ago the channel was last attached. `emptyLogMs` is how long the log has been seen empty. */
   attachedMs: number;
   emptyLogMs: number;
-  /** How long there has been no open epoch, or this node has been asked to take over; absent: 0. */
+  /** How long there has been no open epoch, or how long this node has been asked to take over. */
   wantedMs?: number;
   /** How many nodes stand before this one (campaign-turn.ts); absent: none. */
   turn?: number;
@@ -86,48 +88,51 @@ export type Observation = Readonly<{
 export type Action =
   /** Nothing to do but wait; mysqld stays as it is. */
   | Readonly<{ do: 'wait'; reason: string }>
-  /** Kill and reap whatever runs, release an own open epoch, cut the binlog, start mysqld; `logsReplicated`: as xa.ts needs it. */
+  /**
+   * Kill and reap mysqld, release this node's open epoch, cut the binlog and start mysqld. See xa.ts for
+   * `logsReplicated`.
+   */
   | Readonly<{ do: 'recover'; reason: string; suspects: boolean; logsReplicated?: true }>
   /** mysqld runs, freshly recovered or adopted: compare it with the store and attach it as a replica. */
   | Readonly<{ do: 'settle'; reason: string }>
-  /** A replica that was kept offline takes readers. */
+  /** Let readers into a replica that was kept offline. */
   | Readonly<{ do: 'openForReads' }>
-  /** Readers' sessions on a replica are ended: one may hold a lock its appliers wait for. */
+  /** Kill the readers on a replica, because one of them may hold a lock that the appliers wait for. */
   | Readonly<{ do: 'closeReaders'; reason: string }>
   | Readonly<{ do: 'baseline'; gtidSet: string }>
   | Readonly<{ do: 'fence'; epoch: number; reason: string }>
   | Readonly<{ do: 'stand'; epoch: number; gtidExecuted: string }>
   | Readonly<{ do: 'promote'; epoch: number; gtidSet: string }>
-  /** This node is no member any more: end mysqld for good. */
+  /** Stop mysqld for good, because this node was removed from the cluster. */
   | Readonly<{ do: 'retire'; reason: string }>
-  /** Say of an own epoch that nobody will write in it. */
+  /** Close an epoch of this node, in which nobody will write. */
   | Readonly<{ do: 'release'; epoch: number; reason: string }>
   /** The adopted mysqld goes on as the master it still is. */
   | Readonly<{ do: 'resume'; epoch: number }>
-  /** Leave the master's role: soft if nothing waits, else by SIGKILL. `release` closes the epoch on the way. */
+  /** Stop being master: with SQL if no commit waits, otherwise with SIGKILL. `release` also closes the epoch. */
   | Readonly<{ do: 'demote'; epoch: number; release: boolean; reason: string }>
   /** A planned switchover: mysqld is closed, `to` is made master. */
   | Readonly<{ do: 'handOver'; id: number; epoch: number; to: number }>
   /** Have the dump server repair the DELETE at which the applier has stopped, and attach the applier again. */
   | Readonly<{ do: 'repairDeletes'; reason: string }>
   | Readonly<{ do: 'fail'; reason: string; cure: Remedy }>
-  /** Take the data anew from another node, or go on with that. */
+  /** Clone the data from another node, or continue a clone. */
   | Readonly<{ do: 'reprovision'; kind: RecloneKind; reason: string }>;
 
 const wait = (reason: string): Action => ({ do: 'wait', reason });
 const kill = (reason: string, suspects = false): Action => ({ do: 'recover', reason, suspects });
 
-/** The reason in the report of a node that is no member any more. */
+/** The reason that a removed node reports. */
 export const REMOVED = 'removed from the cluster';
 const SKIPPED = 'an operator has skipped a transaction';
 
 export function decide(o: Observation): Action {
   if (o.view?.membership?.kind === 'removed' && !BUSY_ROLES.has(o.role)) {
-    // What would be read of its mysqld is older with every moment.
+    // Its mysqld no longer follows the log, so reads from it would be more and more stale.
     const ended = o.role === 'stopped' && o.mysqld.state === 'none';
     return ended ? wait(REMOVED) : { do: 'retire', reason: REMOVED };
   }
-  // What lies in the data directory is neither the old data nor a whole copy.
+  // The data directory holds neither the old data nor a complete copy.
   if (o.reprovision?.underWay) return replaceData(o, 'behind', 'a re-provisioning was begun');
   switch (o.role) {
     case 'stopped':
@@ -151,7 +156,7 @@ export function decide(o: Observation): Action {
   }
 }
 
-/** These are left by their own ways first. */
+/** A removed node first leaves these roles in the normal way. */
 const BUSY_ROLES: ReadonlySet<AgentRole> = new Set(['promoting', 'master', 'demoting']);
 
 type Running = Extract<MysqldFacts, { state: 'running' }>;
@@ -160,12 +165,12 @@ const NO_DIFFERENCE: XaVerdict = { difference: null, sure: false };
 
 const ownsOpenEpoch = (o: Observation): boolean => o.view?.open === true && o.view.master === o.self;
 
-/** The agent began: a mysqld that outlived the last one is adopted without a restart, if it is what it should be. */
+/** A new agent adopts a mysqld that outlived the last one without a restart, if its state is right. */
 function decideAdoption(o: Observation): Action {
   const { mysqld, view } = o;
   if (mysqld.state === 'none' || mysqld.condemned) return kill('mysqld does not run');
   if (mysqld.probe === null) {
-    // Commits that no log will take may keep everybody from logging in (docs/SCHEDULES.md 13): no use in waiting for it.
+    // Commits that the log will never accept can block all logins (docs/SCHEDULES.md 13), so waiting is useless.
     const over = view !== null && (view.epoch > mysqld.openedFor || (view.epoch === mysqld.openedFor && !view.open));
     if (mysqld.openedFor > 0 && over) {
       return kill(`the adopted mysqld was opened for epoch ${mysqld.openedFor}, the log is at ${describe(view)}`, true);
@@ -185,7 +190,7 @@ function decideAdoption(o: Observation): Action {
   );
 }
 
-/** Recovered or adopted, read-only: may it become a replica? */
+/** Decides whether a recovered or adopted mysqld may become a replica. */
 function decideSettle(mysqld: Running): Action {
   if (mysqld.probe === null) {
     if (mysqld.silentMs > SILENT_MS_MAX) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
@@ -203,13 +208,13 @@ function decideSettle(mysqld: Running): Action {
 }
 
 /**
- * Reads of a former master's mysqld would be stale where a proxy still holds a bound of its last lease (I5,
- * docs/SCHEDULES.md 7): it stays offline until none can. Everything else goes before, and goes on meanwhile.
+ * A proxy that still trusts the former master's last lease would get stale reads from it (I5, docs/SCHEDULES.md 7). So
+ * that mysqld stays offline until no proxy can. Every other action has priority and goes on meanwhile.
  */
 function decideReaders(o: Observation, otherwise: Action): Action {
   if (otherwise.do !== 'wait' || o.mysqld.state === 'none' || o.mysqld.probe?.offlineMode !== true) return otherwise;
   if (o.trustedMs > 0 && ruleHolds('former-master-stays-offline')) return otherwise;
-  // What a client did to its binlog would be committed at once.
+  // With semi-sync off, a client's statement that writes to the binlog would commit at once.
   if (o.mysqld.probe.logsReplicated === true) return otherwise;
   return { do: 'openForReads' };
 }
@@ -220,8 +225,9 @@ function decideReplica(o: Observation): Action {
   if (trouble !== null) return trouble;
   if (mysqld.state === 'none' || mysqld.probe === null || view === null) return wait('binlogsvr does not answer');
 
-  // An epoch of its own that this mysqld was not elected with (the agent or mysqld died since, or the election was
-  // chosen late) is given up at once: nobody else may stand before its lease is over (docs/SCHEDULES.md 29).
+  // This node may own an epoch for which the current mysqld was not elected: the agent or mysqld has died since, or the
+  // election was chosen late. It releases that epoch at once, because nobody else may stand until the lease is over
+  // (docs/SCHEDULES.md 29).
   if (ownsOpenEpoch(o)) {
     if (o.stoodUpon !== view.epoch - 1 && ruleHolds('only-who-stood-promotes')) {
       return { do: 'release', epoch: view.epoch, reason: `this mysqld did not stand for epoch ${view.epoch}` };
@@ -252,7 +258,7 @@ function decideReplica(o: Observation): Action {
   return { do: 'stand', epoch: view.epoch, gtidExecuted: mysqld.probe.gtidExecuted };
 }
 
-/** Another node is master, with its lease running; `unlogged`: what keeps this one from taking over, if only that does. */
+/** Another node is master and holds its lease. `unlogged` is set if only XA keeps this node from taking over. */
 function decideFollower(o: Observation, probe: Probe, view: View, unlogged: string | null): Action {
   const asked = (view.membership?.takesOver ?? 0) !== 0;
   if (asked && unlogged !== null) return restartForXa(o, unlogged, XA_ASKED_TURN_MS, 'before it takes over');
@@ -268,8 +274,8 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
 }
 
 /**
- * A replica's mysqld forgets what is prepared, with its GTID, when it is killed; the log sends it again, and with
- * log_replica_updates=ON its end will be logged (docs/SCHEDULES.md 1). Once: the mysqld that comes up is not restarted for that.
+ * When a replica's mysqld is killed, it forgets its prepared XA transactions and their GTIDs. The log sends them again,
+ * and with log_replica_updates=ON their commits will be logged (docs/SCHEDULES.md 1). One restart is enough.
  */
 function restartForXa(o: Observation, why: string, turnMs: number, when: string): Action {
   const leftMs = (o.turn ?? 0) * turnMs - (o.wantedMs ?? 0);
@@ -278,15 +284,15 @@ function restartForXa(o: Observation, why: string, turnMs: number, when: string)
   return { do: 'recover', reason, suspects: false, logsReplicated: true };
 }
 
-/** What makes a replica's mysqld unfit to go on as it is. */
+/** Returns the action that a replica's mysqld needs before it can go on, or null if it is fit. */
 export function troubleOfReplica(o: Observation): Action | null {
   const { mysqld } = o;
   if (mysqld.state === 'none' || mysqld.condemned) return kill('mysqld ended');
   if (mysqld.silentMs > SILENT_MS_MAX) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
   const probe = mysqld.probe;
   if (probe === null) return null;
-  // Appliers, STOP REPLICA and KILL hang behind such a waiter; nothing of it was committed (docs/SCHEDULES.md 14). The
-  // cut needs the store, so without binlogsvr mysqld is left to its readers for now.
+  // The appliers, STOP REPLICA and KILL all hang behind such a statement, which has not committed (docs/SCHEDULES.md
+  // 14). Cutting the binlog needs the store, so while binlogsvr is away mysqld keeps serving reads.
   if (mysqld.waitingMs > 0 && o.view !== null) {
     return kill('a statement on this replica wrote to its binlog and waits for an ack nobody sends', true);
   }
@@ -301,7 +307,7 @@ export function troubleOfReplica(o: Observation): Action | null {
   const diverged = divergence(mysqld) ?? ofXa?.words ?? null;
   if (diverged !== null) return { do: 'fail', reason: diverged, cure: 'reprovision' };
   if (mysqld.relation === 'extra' && mysqld.judged) {
-    // The local store may only be behind (it re-learns the log after damage): settle asks a majority before it judges.
+    // The local store may just be behind, as after damage. So settle asks a majority before it judges.
     return { do: 'settle', reason: `mysqld has executed what this store does not know: ${mysqld.extra}` };
   }
   const channel = mysqld.channel;
@@ -314,7 +320,7 @@ export function troubleOfReplica(o: Observation): Action | null {
     o.attachedMs > REATTACH_MS &&
     o.view !== null
   ) {
-    // The local log would only refuse it again.
+    // Attaching again is useless, because the local log has purged what mysqld needs.
     if (o.view.needsClone !== '') return replaceData(o, 'behind', o.view.needsClone);
     const why = channel.error === '' ? '' : `: ${channel.error}`;
     return { do: 'settle', reason: `replication stopped${why}; attaches again` };
@@ -322,19 +328,19 @@ export function troubleOfReplica(o: Observation): Action | null {
   return null;
 }
 
-/** Such an error says nothing yet about the node's data, nor about which transaction failed. */
+/** An error in a batch proves nothing about the data yet, and does not name the transaction that failed. */
 function failedInBatches(channel: Channel | null): boolean {
   const failed = channel?.batched === true && !channel.applier && channel.applierFailed === true;
   return failed && ruleHolds('batch-error-is-retried-unbatched');
 }
 
-/** What shows that the data is not what the log made, though all it counts as executed is in the log. */
+/** Returns the evidence that the data differs from the log although all its GTIDs are in the log, or null. */
 function divergence({ lost, channel, refusals = 0 }: Running): string | null {
   if (lost) return `mysqld does not count as executed any more what it had executed: ${lost}`;
   if (failedInBatches(channel)) return null;
   if (channel?.conflict && !channel.applier)
     return `the log cannot be applied to this node's data: ${channel.conflict}`;
-  // Where another node executed it, its data has what comes of it.
+  // A node that has executed the transaction has its result, so a clone gets past it.
   if (channel?.refusal && !channel.applier && refusals >= REFUSALS_MAX)
     return `the log cannot be applied on this node, tried ${refusals + 1} times: ${channel.refusal}`;
   return null;
@@ -371,7 +377,7 @@ export function electable(o: Observation, mysqld: Running, view: View): string |
 function decideMaster(o: Observation): Action {
   const { mysqld, view, masterEpoch: epoch } = o;
   if (mysqld.state === 'none' || mysqld.condemned) return kill('mysqld of the master ended');
-  // That takes seconds in which nobody can write, and commits what waits for an ack (docs/SCHEDULES.md 9.6).
+  // A shutdown blocks writes for seconds, and commits what waits for an ack (docs/SCHEDULES.md 9.6).
   if (mysqld.shuttingDown) return kill('somebody shuts mysqld of the master down');
   if (view !== null && !(ownsOpenEpoch(o) && view.epoch === epoch)) {
     return { do: 'demote', epoch, release: false, reason: `epoch ${epoch} is over: ${describe(view)}` };
@@ -383,7 +389,7 @@ function decideMaster(o: Observation): Action {
   }
   const diverged = divergence(mysqld);
   if (diverged !== null) return { do: 'fail', reason: diverged, cure: 'reprovision' };
-  // What it brings in never reaches the binlog, and so not the log (docs/SCHEDULES.md 9.17).
+  // What a master replicates reaches neither its binlog nor the log (docs/SCHEDULES.md 9.17).
   const inbound = mysqld.channel;
   if (inbound?.foreign) return kill(`a replication channel '${inbound.foreign}' that is not ours`);
   if (inbound && (inbound.receiver !== 'OFF' || inbound.applier)) return kill('the master replicates from somewhere');
@@ -402,7 +408,7 @@ function decideMaster(o: Observation): Action {
   if (to !== 0 && id !== o.handOverDone && o.unhealthy === null) return { do: 'handOver', id, epoch, to };
   if (o.unhealthy !== null) return wait(`master of epoch ${epoch}; does not renew: ${o.unhealthy.reason}`);
   if (view === null) return wait(`master of epoch ${epoch}; binlogsvr does not answer`);
-  // Without a majority nobody could do better, with one another takes over: either way the log will tell.
+  // Without a majority no node could do better, and with one another node takes over. The log will show which.
   if (o.unanswered) {
     const { reason, sinceMs } = o.unanswered;
     return wait(`master of epoch ${epoch}; no renewal accepted for ${seconds(sinceMs)}: ${reason}`);

@@ -2,12 +2,12 @@ import type { MonoMs } from '../base/brands.ts';
 import { reasonOf } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
 
-/** Health wants an answer within a second (health.ts): a disk may take 600 ms for it. */
+/** The health check needs an answer within a second (health.ts), which leaves the disk 600 ms. */
 const EVERY_MS = 400;
 
 /**
- * Has one fresh block written and synced in the datadir, off the event loop: a disk that stalls or is full shows here before
- * any query does. Never two at a time: a stalled disk costs one thread of the pool, not all.
+ * Writes and syncs a new block in the data directory, off the event loop. A stalled or full disk shows here before any
+ * query notices. Only one write runs at a time, so a stalled disk blocks only one thread of the pool.
  */
 export class DiskProbe {
   readonly #write: () => Promise<void>;
@@ -16,12 +16,12 @@ export class DiskProbe {
   #running = false;
   #okAt: MonoMs;
   #error = '';
-  /** What the disk had written at the last look, and when that had grown. */
+  /** The disk's write counter at the last check, and when it last grew. */
   #seen: number | null = null;
   #grewAt = Number.NEGATIVE_INFINITY;
   #cancel: () => void = () => {};
 
-  /** `written`: a count that grows with whatever the disk writes; null: nobody knows. */
+  /** `written` returns a counter that grows with every write to the disk, or null if there is none. */
   constructor(write: () => Promise<void>, clock: Clock, written: () => Promise<number | null> = async () => null) {
     this.#write = write;
     this.#written = written;
@@ -29,7 +29,7 @@ export class DiskProbe {
     this.#okAt = clock.now();
   }
 
-  /** Begins one, unless one is under way. */
+  /** Starts a write, unless one is under way. */
   begin(): void {
     if (this.#running) return;
     this.#running = true;
@@ -46,7 +46,7 @@ export class DiskProbe {
     );
   }
 
-  /** Again and again from now on. A new mastership does not inherit how long ago the last one's disk answered. */
+  /** Starts probing periodically. The age of the last answer starts at zero for each new term as master. */
   restart(): void {
     this.#okAt = this.#clock.now();
     this.#repeat();
@@ -69,7 +69,7 @@ export class DiskProbe {
     this.#seen = now;
   }
 
-  /** Since it was last seen to write anything; Infinity: never. */
+  /** The time since the disk was last seen writing anything; Infinity if it never was. */
   get writesAgeMs(): number {
     return this.#clock.now() - this.#grewAt;
   }
@@ -78,7 +78,7 @@ export class DiskProbe {
     return this.#clock.now() - this.#okAt;
   }
 
-  /** Of the last attempt, '' if it went well. */
+  /** The error of the last attempt; '' if it succeeded. */
   get error(): string {
     return this.#error;
   }

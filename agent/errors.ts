@@ -1,9 +1,9 @@
-/** A step cannot be done yet, for the reason in its message; the agent asks again in a moment. */
+/** A step cannot be done yet. The agent tries again in a moment. */
 export class RetryLaterError extends Error {
   override readonly name = 'RetryLaterError';
 }
 
-/** mysqld cannot be trusted to do what was asked: only SIGKILL and recovery are left. */
+/** mysqld's state is in doubt, so it has to be killed and recovered. */
 export class MysqldUnsafeError extends Error {
   override readonly name = 'MysqldUnsafeError';
   constructor(reason: string, cause?: unknown) {
@@ -12,12 +12,12 @@ export class MysqldUnsafeError extends Error {
 }
 
 /**
- * What makes an unfit node fit again: its data taken anew from another node (only while another is known to have it: who has
- * the wrong secret knows of nobody); or a person.
+ * What makes a failed node fit again: a clone, or an operator. A node clones only while another is known to have the
+ * data, which a node with the wrong secret never learns.
  */
 export type Remedy = 'reprovision' | 'person';
 
-/** This node cannot serve until somebody has acted. */
+/** This node cannot serve until it is cloned or repaired. */
 export class NeedsRepairError extends Error {
   override readonly name = 'NeedsRepairError';
   readonly cure: Remedy;

@@ -2,33 +2,33 @@ import type { View } from '../proto/binlogsvr-types.ts';
 import type { DiskProbe } from './disk-probe.ts';
 import type { MysqldWatch } from './mysqld/mysqld-watch.ts';
 
-/** A renewal rests on an answer of mysqld and of its disk that is at most this old. */
+/** The lease is renewed only if mysqld and its disk have answered within this time. */
 export const HEALTH_AGE_MS_MAX = 1_000;
 /**
- * A disk that writes all the while may take so long for a block of ours: it stands behind a large transaction (1 GiB: 5 s at 200 MB/s),
- * which would be lost at each try if its master were.
+ * A disk that is busy writing may take this long for the probe's block, which queues behind a large transaction (1 GiB
+ * takes 5 s at 200 MB/s). If the master gave up its lease for that, the transaction could never commit.
  */
 export const DISK_BUSY_MS_MAX = 10_000;
-/** Commits that wait, on a store with a majority, must get on within this time (docs/SCHEDULES.md 13). */
+/** While there is a majority, waiting commits must make progress within this time (docs/SCHEDULES.md 13). */
 export const PROGRESS_MS_MAX = 3_000;
 
 export type Health = Readonly<{
-  /** Since mysqld last answered a read. */
+  /** The time since mysqld last answered a read. */
   silentMs: number;
-  /** Since a block was last written and synced in the datadir, and what the last attempt said. */
+  /** The time since a block was last synced in the data directory. `diskError` is the last attempt's error. */
   diskMs: number;
   diskError: string;
-  /** Since the disk was last seen to write anything. */
+  /** The time since the disk was last seen writing anything. */
   diskWritesMs: number;
-  /** Commits wait for acks, and since when nothing has been acked or appended although they do. */
+  /** Whether commits wait for acks. `stuckMs` is how long they have waited without any ack or append. */
   waiting: boolean;
   stuckMs: number;
   quorum: boolean;
 }>;
 
 /**
- * Why the lease must not be renewed now, or null. A master that merely lives but does not commit must lose its lease;
- * one whose cluster has no majority must not: nobody else could do better.
+ * Returns why the lease must not be renewed now, or null. A master that runs but does not commit must lose its lease.
+ * One without a majority must keep it, because no other node could do better.
  */
 export function objection(health: Health): string | null {
   if (health.silentMs > HEALTH_AGE_MS_MAX)

@@ -1,24 +1,24 @@
 import type { Clock } from '../base/ports.ts';
 
-/** Between attempts of something that failed; doubles up to the bound. */
+/** The first pause after a failure. It doubles up to a limit. */
 const RETRY_MS = 250;
 const RETRY_MS_MAX = 1_000;
-/** Of what starts a process. */
+/** The limit for actions that start a process. */
 const RETRY_START_MS_MAX = 5_000;
 
-/** The pause behind the attempt before which `failures` had failed. */
+/** Returns the pause after a failed attempt that had `failures` failed attempts before it. */
 export function retryMs(failures: number, starts: boolean): number {
   return Math.min(RETRY_MS * 2 ** Math.min(failures, 8), starts ? RETRY_START_MS_MAX : RETRY_MS_MAX);
 }
 
 /**
- * How the agent's loop rests between two looks: until its time is over or it is roused. After a failure only *news* (an exit, a turn
- * of the view, a stop) ends the rest early: the agent's own questions are answered all the time.
+ * Lets the agent's loop sleep until a timeout or a wake-up. After a failure only real news ends the sleep early: an
+ * exit, a change of the view, or a stop. Answers to the agent's own probes arrive all the time and do not.
  */
 export class LoopTimer {
   readonly #clock: Clock;
   #wake: (() => void) | null = null;
-  /** Roused since the last rest ended. */
+  /** A wake-up has come since the last sleep ended. */
   #woken = false;
   #news = false;
   #onlyNews = false;
@@ -33,12 +33,12 @@ export class LoopTimer {
     if (news || !this.#onlyNews) this.#wake?.();
   }
 
-  /** At once if somebody roused meanwhile. */
+  /** Returns at once if a wake-up has come in the meantime. */
   async sleep(ms: number): Promise<void> {
     await this.#until(ms, this.#woken);
   }
 
-  /** After a failure. */
+  /** Sleeps after a failure. */
   async pause(ms: number): Promise<void> {
     this.#onlyNews = true;
     await this.#until(ms, this.#news);

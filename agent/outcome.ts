@@ -1,7 +1,7 @@
 import type { Logger } from '../base/ports.ts';
 import { RetryLaterError } from './errors.ts';
 
-/** A refusal is an answer of the log, not a failure: the view will show why. @throws RetryLaterError if it may be asked again */
+/** Logs a refusal by the log, which is an answer and not a failure. @throws RetryLaterError if a retry may succeed */
 export function heed(
   log: Logger,
   what: string,

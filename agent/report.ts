@@ -1,11 +1,11 @@
 import type { AgentReport } from '../proto/binlogsvr-types.ts';
 import type { AgentContext, Exposure } from './context.ts';
 
-/** What only the agent itself knows of its report. */
+/** The parts of the report that only agent.ts knows. */
 export type OwnFacts = Omit<AgentReport, SeenByAll> &
   Readonly<{
     exposure: Exposure;
-    /** Settings somebody stored in the datadir, in words. */
+    /** Describes the settings that were stored with SET PERSIST. */
     ignored: string;
   }>;
 
@@ -31,9 +31,9 @@ export function composeReport(
   const { probe, channel } = watch;
   const now = role();
   const applying = channel?.applier ?? false;
-  // What is read of it would be older with every moment, and nothing would show it.
+  // A removed node no longer follows the log, so its reads would become stale unnoticed.
   const removed = views.view?.membership?.kind === 'removed';
-  // It runs for a moment with each try, and nobody should take this node for a healthy slave, or copy it.
+  // The applier runs briefly at each retry. That must not make the node look like a healthy replica or donor.
   const follows = applying && watch.refusals === 0;
   return {
     ...own,

@@ -1,7 +1,7 @@
 import type { View } from '../proto/binlogsvr-types.ts';
 import type { AgentOptions } from './context.ts';
 
-/** What the local MySQL is compared with: the log's set, and before the log begins the one it will begin with here. */
+/** Returns the GTIDs to compare mysqld with: the log's, or the bootstrap set while the log is still empty. */
 export function storeSetOf({ bootstrapSet = '' }: AgentOptions, { baseline, gtidSet }: View): string {
   return baseline ? gtidSet : bootstrapSet;
 }

@@ -1,13 +1,13 @@
 import type { Clock } from '../base/ports.ts';
 
-/** The wall clock may be set by this much, or run this much faster between two looks, without being called a suspend. */
+/** The wall clock may gain this much between two checks without that counting as a suspend. */
 const JUMP_MS_MIN = 1_000;
-/** After a suspend others have to be heard before this node believes what it knows. */
+/** After a suspend, the node distrusts its view for this long, until it has heard from the others. */
 const DOUBT_MS = 1_000;
 
 /**
- * Notices that the machine stood still: its wall clock went on, its monotonic clock (which leases are counted in) did
- * not. A step of the wall clock by more than a second looks the same and is treated alike: safe, and rare.
+ * Notices that the machine was suspended: its wall clock went on, and its monotonic clock, which times leases, did not.
+ * A step of the wall clock by more than a second looks the same and is treated alike, which is safe and rare.
  */
 export class SuspendDetector {
   readonly #clock: Clock;
@@ -21,7 +21,7 @@ export class SuspendDetector {
     this.#wall = clock.wall();
   }
 
-  /** True from a jump on, for a while. Called at least every 100 ms. */
+  /** Returns true for a while after a jump. It must be called at least every 100 ms. */
   look(): boolean {
     const mono = this.#clock.now();
     const wall = this.#clock.wall();
@@ -33,7 +33,7 @@ export class SuspendDetector {
     return this.#seenAt !== null;
   }
 
-  /** It has been acted upon. */
+  /** Clears the suspend, after the agent has acted on it. */
   forget(): void {
     this.#seenAt = null;
   }

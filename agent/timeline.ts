@@ -3,15 +3,15 @@ import { Histogram, SECONDS } from '../base/histogram.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import type { TurnAccount, View } from '../proto/binlogsvr-types.ts';
 
-/** Changes of master remembered, for status. */
+/** The number of failovers and switchovers that are kept for the status. */
 export const TURNS_MAX = 16;
-/** Who writes nothing for so long after a promotion says nothing about it any more. */
+/** A first write that comes later than this after a promotion is not recorded. */
 const FIRST_WRITE_MS_MAX = 60_000;
 
-/** What ended the epoch before: its holder gave it back (its mysqld is gone), its lease ran out, or it was asked to. */
+/** What ended the previous epoch: its master released it, its lease expired, or a switchover. */
 export type Cause = 'released' | 'lease_expired' | 'switchover';
 
-/** Of the changes that made this node master: seconds from the first mark until it served writes. */
+/** For each cause, the seconds from the first mark until this node accepted writes. */
 export type Durations = Readonly<Record<Cause, Histogram>>;
 
 export const noDurations = (): Durations => ({
@@ -21,8 +21,8 @@ export const noDurations = (): Durations => ({
 });
 
 /**
- * What a change of master consists of, as this node saw it: each in one log line, the last ones in every report. Times are
- * milliseconds of this node's clock since its first mark.
+ * What a change of master consists of, as this node saw it: each in one log line, the last ones in every report. Times
+ * are milliseconds of this node's clock since its first mark.
  *
  *   former   mysqld gone | trouble began ─► detected ─► reaped ─► released
  *            asked ─► closing ─► closed ─► drained ─► transferred            (switchover; or undone)
@@ -38,9 +38,9 @@ export class Timeline {
   readonly #durations: Durations;
   #kept: readonly Kept[] = [];
   #accounts: readonly TurnAccount[] = [];
-  /** The newest epoch the log told of, its master, and the master before. */
+  /** The newest epoch in the log, its master, and the master before that. */
   #seen = { epoch: 0, master: 0, before: 0 };
-  /** The promotion whose first write is waited for, and the appends there were before it. */
+  /** The promotion that still awaits its first write, and the number of appends before it. */
   #awaits: Readonly<{ turn: Kept; appendSeq: number }> | null = null;
 
   constructor(clock: Clock, log: Logger, durations: Durations = noDurations()) {
@@ -66,7 +66,9 @@ export class Timeline {
     this.next.mark('expired');
   }
 
-  /** A master is about to be killed: what its clients have waited for already, `agoMs`, is part of the failover. */
+  /**
+   * Called before a master is killed. The `agoMs` that its clients have already waited count as part of the failover.
+   */
   trouble(agoMs: number): void {
     if (this.former.has('mysqld gone')) return;
     this.former.mark('trouble began', agoMs);
@@ -78,13 +80,13 @@ export class Timeline {
     this.next.mark(this.next.has('expired') ? 'fenced' : 'released');
   }
 
-  /** To take over from a master that asks for it, or not any more; `given`: because it did. */
+  /** This node has agreed to take over, or no longer does. `given` is true if that is because it has taken over. */
   agreed(agreed: boolean, given: boolean): void {
     if (agreed) this.next.mark('asked');
     else if (!given) this.next.reset();
   }
 
-  /** Opened for writes with so many appends in the log: the next one is the first write. */
+  /** mysqld was opened for writes with `appendSeq` appends in the log. The next append is the first write. */
   promoted(appendSeq: number): void {
     const turn = this.#kept.at(-1);
     this.#awaits = turn?.account.side === 'next' ? { turn, appendSeq } : null;
@@ -143,7 +145,7 @@ class Track {
     this.#keep = keep;
   }
 
-  /** The first mark begins it, `agoMs` ago; a repeated one keeps its first time. */
+  /** The first mark starts the track, `agoMs` ago. A repeated mark keeps its first time. */
   mark(name: string, agoMs = 0): void {
     const now = monoMs(this.#clock.now() - agoMs);
     if (this.#began === null) {
@@ -157,7 +159,7 @@ class Track {
     return this.#marks.has(name);
   }
 
-  /** `epoch`: the one that begins with it. `end`: what came of it, in words. */
+  /** `epoch` is the epoch that begins with this change, and `end` describes the outcome. */
   finish(epoch: number, end: string): void {
     if (this.#began === null) return;
     const kind = this.#marks.has('asked') ? 'switchover' : 'failover';

@@ -3,10 +3,13 @@ import { PhxError, reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import type { AgentReport, BinlogsvrClient, View } from '../proto/binlogsvr-types.ts';
 
-/** binlogsvr says something at least every 500 ms; a view older than this is no view. */
+/** binlogsvr sends a view at least every 500 ms. An older view than this is ignored. */
 export const VIEW_AGE_MS_MAX = 2_000;
 const REPORT_EVERY_MS = 200;
-/** Once nothing has moved for a while. Above 500 a single late report would look like an agent that is gone (AGENT_REPORT_STALE_MS). */
+/**
+ * The interval while nothing changes. Above 500 ms one late report would look like a dead agent
+ * (AGENT_REPORT_STALE_MS).
+ */
 const REPORT_CALM_MS = 400;
 const CALM_AFTER_MS = 2_000;
 const REPORT_MS_MAX = 1_000;
@@ -18,13 +21,15 @@ export type ViewKeeperOptions = Readonly<{
   log: Logger;
   /** What to report now; null: nothing yet. */
   report: () => AgentReport | null;
-  /** `turn`: the epoch, its master or whether it is open changed, the lease is over, or the log moves again after a rest. */
+  /**
+   * `turn` is true if the epoch, its master or its being open has changed, the lease is over, or writes have resumed.
+   */
   changed: (turn: boolean) => void;
 }>;
 
 /**
- * The newest view of the local binlogsvr: heard by subscription, and as the answer to each report. A view that shows an
- * older applied index than one before is dropped, so the newest is what the store had at `asOf` or later.
+ * Keeps the newest view of the local binlogsvr, from a subscription and from the answers to reports. A view with an
+ * older applied index is dropped, so the current one shows the store at `asOf` or later.
  */
 export class ViewKeeper {
   readonly #options: ViewKeeperOptions;
@@ -58,24 +63,26 @@ export class ViewKeeper {
     return this.#options.clock.now() - this.#heardAt > VIEW_AGE_MS_MAX ? null : this.#view;
   }
 
-  /** The master is known, nobody writes, and this node's MySQL has executed everything: there is little to look at, or to tell. */
+  /**
+   * True if there is a master, nobody writes, and mysqld has executed everything. Probes and reports slow down then.
+   */
   get calm(): boolean {
     const { view } = this;
     return view?.open === true && view.lagMs === 0 && this.#options.clock.now() - this.#movedAt > CALM_AFTER_MS;
   }
 
-  /** Monotonic ms: the view was asked for then, or later. */
+  /** The view was asked for at this monotonic time, or later. */
   get asOf(): number {
     return this.#asOf;
   }
 
-  /** Sends a report that is put together from now on; resolves when it was answered or failed. */
+  /** Sends a report that is composed after this call, and resolves when it is answered or has failed. */
   async push(): Promise<void> {
     if (this.#reporting !== null) await this.#reporting;
     await this.#begin();
   }
 
-  /** A view asked for from now on, or UNAVAILABLE. */
+  /** Returns a view that was asked for after this call, or throws UNAVAILABLE. */
   async refresh(): Promise<View> {
     const now = this.#options.clock.now();
     await this.push();
@@ -88,7 +95,7 @@ export class ViewKeeper {
   accept(view: View, askedAt: number): void {
     const before = this.#view;
     if (before !== null && view.appliedIndex < before.appliedIndex) {
-      // Older, or binlogsvr restarted and is still applying; the latter must not blind us for long.
+      // Either the view is old, or binlogsvr has restarted and is still applying. The latter is ignored only briefly.
       if (this.#options.clock.now() - this.#heardAt <= VIEW_AGE_MS_MAX) return;
       this.#asOf = 0;
     }
@@ -148,7 +155,7 @@ export class ViewKeeper {
     this.#begin();
   }
 
-  /** One at a time. */
+  /** Only one report is under way at a time. */
   #begin(): Promise<void> {
     this.#reporting ??= this.#send().finally(() => {
       this.#reporting = null;

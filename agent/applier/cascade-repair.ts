@@ -50,7 +50,9 @@ export function cascadeChildren(
     .map((table) => ({ table, ancestors: above(table) }));
 }
 
-/** If ON DELETE SET NULL changes a column that another foreign key uses, the order of two deletes can decide the result. */
+/**
+ * If ON DELETE SET NULL changes a column that another foreign key uses, the order of two deletes can decide the result.
+ */
 function tablesWhereOrderMatters(keys: readonly Row[]): ReadonlySet<string> {
   const uses = Map.groupBy(
     keys.flatMap((key) => [columnOf(childOf(key), key['child_column']), columnOf(parentOf(key), key['parent_column'])]),

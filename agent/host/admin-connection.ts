@@ -7,13 +7,13 @@ import { type Row, sqlErrno } from '../mysqld/mysqld-admin.ts';
 /** A login over the local socket takes about 2 ms. */
 const CONNECT_MS_MAX = 2_000;
 
-/** `others` are tried where the password is refused: the cluster's secret is being replaced. */
+/** `others` are tried if the password is refused, which happens while the cluster's secret is being replaced. */
 export type MysqlLogin = Readonly<{ socket: string; user: string; password: string; others?: readonly string[] }>;
 
 /**
- * One connection to the local mysqld for one statement at a time, opened when needed and kept: while an ACL statement
- * waits for its ack nobody can log in, so what is open already must not be given up lightly (docs/SCHEDULES.md 13). A
- * statement that misses its deadline keeps the lane busy until it ends; `destroy` gives it up.
+ * One connection to the local mysqld, for one statement at a time. It is opened on demand and then kept, because nobody
+ * can log in while an ACL statement waits for its ack (docs/SCHEDULES.md 13). After a missed deadline the connection
+ * stays busy until the statement ends, or until `destroy`.
  */
 export class AdminConnection {
   readonly #login: MysqlLogin;
@@ -42,8 +42,8 @@ export class AdminConnection {
   }
 
   /**
-   * Runs `statements` in one round trip and hands back the rows of each (none for one that has no result). An error of
-   * the server is rejected as it is (see `sqlErrno`); a broken connection as MYSQL_DOWN; no answer as TIMEOUT.
+   * Runs `statements` in one round trip and returns the rows of each. It rejects with the server's own error (see
+   * `sqlErrno`), with MYSQL_DOWN if the connection breaks, and with TIMEOUT if there is no answer.
    */
   async run(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
     if (this.#busy) throw new PhxError('BUSY', 'ask mysqld: the statement before has not ended');
@@ -55,7 +55,7 @@ export class AdminConnection {
     return await withDeadline(this.#clock, deadlineMs, `mysqld: ${excerpt(statements)}`, work);
   }
 
-  /** Drops the connection; a statement under way goes on in the server, unheard. */
+  /** Drops the connection. A running statement continues in the server. */
   destroy(): void {
     this.#generation += 1;
     this.#busy = false;
@@ -127,7 +127,7 @@ export class AdminConnection {
         bigNumberStrings: true,
         dateStrings: true,
         connectTimeout: CONNECT_MS_MAX,
-        // None is ever prepared. By itself each connection, and each attempt at one, makes room for 16,000: half a MiB.
+        // Nothing is ever prepared. By default each connection attempt allocates half a MiB for 16,000 statements.
         maxPreparedStatements: 1,
       });
     } catch (error) {
@@ -141,12 +141,12 @@ export class AdminConnection {
 
 const ER_CON_COUNT_ERROR = 1040;
 
-/** All connections are taken, those mysqld keeps for its administrators too. */
+/** True if mysqld has no connection left, not even the one that it reserves for administrators. */
 export function isAtConnectionLimit(error: unknown): boolean {
   return error instanceof PhxError && sqlErrno(error.cause) === ER_CON_COUNT_ERROR;
 }
 
-/** The verb only: statements may hold passwords. */
+/** Returns only the verb, because statements may hold passwords. */
 function excerpt(statements: readonly string[]): string {
   return statements
     .map((text) => text.trim().split(/\s+/).slice(0, 3).join(' '))

@@ -1,8 +1,8 @@
 import { readFile, stat } from 'node:fs/promises';
 
 /**
- * Sectors written to the disk that `path` is on, since the kernel started; null where it is no block device of its own (overlay, FUSE,
- * network). Sources: proc_diskstats(5), `dev_t` as glibc's major() and minor() take it apart.
+ * Returns the sectors written since boot to the disk of `path`, or null if it is not on a block device (overlay, FUSE,
+ * network). See proc_diskstats(5), and glibc's major() and minor() for `dev_t`.
  */
 export async function sectorsWritten(path: string): Promise<number | null> {
   const { dev } = await stat(path);

@@ -15,11 +15,11 @@ const START_MS_MAX = 10_000;
 /** The part of `process` (or of a ChildProcess) that carries IPC. */
 export interface IpcChannel {
   send(message: FromAgent): void;
-  /** Returns how to stop listening. */
+  /** Returns a function that removes the listener. */
   onMessage(listener: (message: ToAgent) => void): () => void;
 }
 
-/** IPC of this very process with its parent. */
+/** Returns this process's IPC channel to its parent. */
 export function parentChannel(): IpcChannel {
   if (process.send === undefined) throw new PhxError('UNAVAILABLE', 'find supervisor: this process has no IPC channel');
   return {
@@ -52,7 +52,7 @@ export class IpcMysqldHost implements MysqldHost {
     this.#log = log;
   }
 
-  /** Resolves once the supervisor has told whether a mysqld runs (it says so to every new agent). */
+  /** Resolves once the supervisor has said whether a mysqld runs, which it tells every new agent. */
   static connect(options: Readonly<{ channel: IpcChannel; clock: Clock; log: Logger }>): Promise<IpcMysqldHost> {
     const host = new IpcMysqldHost(options.channel, options.clock, options.log);
     return new Promise((resolve, reject) => {

@@ -35,9 +35,9 @@ import { prepareSocketPath } from './socket-path.ts';
 import { SqlMysqldAdmin } from './sql-admin.ts';
 
 const PROBE_BLOCK_BYTES = 4096;
-/** mysqld makes its temporary tablespace (12 MiB) and a binlog file when it starts; with less it dies at once, or soon. */
+/** At its start mysqld creates a temporary tablespace (12 MiB) and a binlog file. With less space it soon dies. */
 const START_BYTES_MIN = 64 * 1024 * 1024;
-/** An empty one opens in a second or two; a large buffer pool takes longer. */
+/** An empty data directory opens in a second or two, but a large buffer pool takes longer. */
 const TRIAL_MS_MAX = 120_000;
 
 export type LocalMysqldOptions = Readonly<{
@@ -194,8 +194,8 @@ export class LocalMysqld implements MysqldServer {
     const { myCnf, datadir, outputLog, socket, tmpDir } = this.#paths;
     await rm(tmpDir, { recursive: true, force: true });
     await makePrivateDirectory(tmpDir);
-    // mysqld refuses a socket whose lock names a process that lives. One that was killed leaves its lock, and after a restart of the
-    // machine or container any other process may have its number. That no mysqld is left is known from the data directory's lock.
+    // mysqld refuses a socket whose lock file names a live process. A killed mysqld leaves that file behind, and after
+    // a reboot any process may have its pid. The data directory's lock has already shown that no mysqld runs.
     await rm(`${socket}.lock`, { force: true });
     const placeholder = placeholderFor((await this.binlog.index()).lines.at(-1) ?? '');
     if (placeholder !== null) await writeFile(join(datadir, placeholder), '');
@@ -216,7 +216,7 @@ export class LocalMysqld implements MysqldServer {
       await this.#initialise(trial);
       const initFile = join(trial, 'shutdown.sql');
       await writeFile(initFile, 'SHUTDOWN;\n');
-      // Relative to its data directory: nobody takes it for the node's.
+      // These paths are relative to the trial directory, so that nobody takes this server for the node's.
       const own = [`--datadir=${trial}`, '--socket=trial.sock', '--pid-file=trial.pid', `--log-error=${errorLog}`];
       const { file, args } = mysqldCommand(this.#options.mysqlInstall, myCnf, [...own, `--init-file=${initFile}`]);
       const { code, signal } = await runCommand(dyingWithUs([file, ...args]), {
@@ -252,7 +252,7 @@ export class LocalMysqld implements MysqldServer {
     return (await readFile(this.#paths.noted, 'utf8').catch(() => '')).trim();
   }
 
-  /** A block that was not there before: on a full disk one can still write where one has written. */
+  /** Writes a new block each time, because a full disk still accepts writes to existing blocks. */
   async probeDisk(): Promise<void> {
     const { diskProbe } = this.#paths;
     const fresh = `${diskProbe}.new`;
@@ -294,7 +294,7 @@ async function readPassword(file: string): Promise<string> {
   return parsePassword(decodeText(bytes), file);
 }
 
-/** False also for an empty folder, which is removed: somebody wiped it. */
+/** An empty folder counts as missing and is removed. */
 async function holdsSomething(path: string): Promise<boolean> {
   try {
     if ((await readdir(path)).length > 0) return true;

@@ -6,7 +6,7 @@ const ERROR_LINE = /^\S+ \d+ \[ERROR\] \[MY-\d+\] \[\w+\] (.*)$/;
 const BEGINNING = /\[MY-010116\]/;
 const TEXT_MAX = 300;
 
-/** Pure: what the last mysqld that wrote into this error log complained of first; '' if it did not. The rest follows from that. */
+/** Returns the first error of the last start in this error log, or ''. Later errors follow from the first. */
 export function complaintIn(log: string): string {
   const lines = log.split('\n');
   const last = lines.slice(
@@ -19,13 +19,13 @@ export function complaintIn(log: string): string {
   return said === undefined ? '' : said.trim().slice(0, TEXT_MAX);
 }
 
-/** Pure: the first errors of a mysqld that ran for one command, as it wrote them on stderr; without any its last words. */
+/** Returns the first errors in the stderr of a mysqld that ran one command, or its last lines if there are none. */
 export function complaintsIn(stderr: string): string {
   const errors = stderr.split('\n').filter((line) => line.includes('[ERROR]'));
   return (errors.length === 0 ? stderr.trim().split('\n').slice(-3) : errors.slice(0, 3)).join(' | ');
 }
 
-/** '' also where the log cannot be read. */
+/** Returns '' if the log cannot be read. */
 export async function mysqldComplaint(errorLog: string): Promise<string> {
   try {
     await using file = await open(errorLog, 'r');

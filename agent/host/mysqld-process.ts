@@ -4,8 +4,8 @@ import { PhxError } from '../../base/errors.ts';
 import { isMissing } from './datadir/durable-file.ts';
 
 /**
- * Pids of every mysqld that was started with our option file, whoever its parent is: the supervisor's child, or an orphan
- * of an earlier run (docs/SCHEDULES.md 12). An unpacked mysqld runs through a loader, so its name may be any argument.
+ * Returns the pids of every mysqld that was started with our option file: the supervisor's child, or an orphan of an
+ * earlier run (docs/SCHEDULES.md 12). An unpacked mysqld runs through a loader, so any argument may hold its name.
  */
 export async function findMysqlds(defaultsFile: string): Promise<readonly number[]> {
   const found: number[] = [];
@@ -31,7 +31,7 @@ async function commandLine(pid: number): Promise<readonly string[]> {
   return text.split('\0');
 }
 
-/** Clock ticks since boot when `pid` started: with the pid it names a process for ever. null if it is gone. */
+/** Returns when `pid` started, in clock ticks since boot, or null if it is gone. With the pid this is unique. */
 export async function startTicks(pid: number): Promise<number | null> {
   const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
   // The name in parentheses may hold blanks; the start time is the 20th field after it.
@@ -40,9 +40,9 @@ export async function startTicks(pid: number): Promise<number | null> {
 }
 
 /**
- * Pids holding a lock on `path`, by /proc/locks. mysqld locks ibdata1 for as long as it may write to the datadir, so this
- * sees one that was started in any other way too. Some file systems show another device number there than stat() does;
- * then the process must have the file open.
+ * Returns the pids that hold a lock on `path`, from /proc/locks. mysqld locks ibdata1 for as long as it may write to
+ * the data directory, so this also finds a mysqld that was started by hand. Some file systems show a different device
+ * number there than stat() does. In that case the process must also have the file open.
  */
 export async function lockHolders(path: string): Promise<readonly number[]> {
   const stats = await stat(path, { bigint: true }).catch((error: unknown) => {

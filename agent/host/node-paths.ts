@@ -8,7 +8,7 @@ export type NodePaths = Readonly<{
   logDir: string;
   /** Temporary files of mysqld: large sorts and index builds. */
   tmpDir: string;
-  /** Binlog tails that were cut off, for people. */
+  /** Binlog tails that were cut off, kept for the operator. */
   cutDir: string;
   myCnf: string;
   socket: string;
@@ -20,23 +20,27 @@ export type NodePaths = Readonly<{
   autoCnf: string;
   ibdata: string;
   cutPlan: string;
-  /** GTIDs that cuts took away and mysqld must not have executed; in the datadir, because it is about that one. */
+  /**
+   * GTIDs that were cut and that mysqld must not have executed. The file is in the data directory that it describes.
+   */
   cutRemoved: string;
-  /** The marker of a master that does not sync its commits. It is in the datadir, so a snapshot of the data includes it. */
+  /**
+   * The marker of a master that does not sync its commits. It is in the datadir, so a snapshot of the data includes it.
+   */
   unsynced: string;
-  /** GTIDs this data held for good some time ago, XA PREPAREs that mysqld forgets among them. */
+  /** GTIDs that were durable in this data some time ago, including XA PREPAREs that mysqld forgets. */
   noted: string;
   /** The skipped transactions whose changes this data does not contain. */
   skipped: string;
-  /** That something was written into this data around the log. */
+  /** Records that something was written to this data without going through the log. */
   unlogged: string;
-  /** Somebody wants another node's data instead of this. */
+  /** Exists if an operator has asked for this data to be replaced by a clone. */
   unwanted: string;
-  /** How far the replacement of the data directory is. */
+  /** The journal of a re-clone. */
   reprovision: string;
   /** Which process was opened for writes in which epoch. */
   openedMark: string;
-  /** Written and synced by the disk probe: in the datadir, because that is the disk in question. */
+  /** The disk probe's file. It is in the data directory, because that is the disk to check. */
   diskProbe: string;
 }>;
 

@@ -18,14 +18,14 @@ const POLL_MS = 50;
 export type OfflineServerOptions = Readonly<{
   install: MysqlInstall;
   datadir: string;
-  /** Beside the socket and whether nobody else may come in. */
+  /** More options, in addition to those for the socket and for keeping others out. */
   args: readonly string[];
   clock: Clock;
 }>;
 
 /**
- * A mysqld on somebody's data directory that nobody else can reach: no network, a socket in a folder of our own, no grants
- * needed to enter (FLUSH PRIVILEGES brings the others' back). It dies with us; `stop` ends it in order.
+ * Runs a mysqld on an existing data directory, reachable only through a socket in a private folder. It skips the grant
+ * tables until FLUSH PRIVILEGES. It dies with this process, and `stop` shuts it down cleanly.
  */
 export class OfflineServer implements AsyncDisposable {
   readonly #work: string;
@@ -64,7 +64,7 @@ export class OfflineServer implements AsyncDisposable {
       ...args,
     ]);
     const ended = runCommand(argv, { env: mysqldEnv(process.env), signal: abort.signal });
-    ended.catch(() => {}); // told where it matters
+    ended.catch(() => {}); // The error is reported where `ended` is awaited.
     let result: CommandResult | null = null;
     void ended.then(
       (end) => {
@@ -94,7 +94,7 @@ export class OfflineServer implements AsyncDisposable {
     return Array.isArray(rows) ? (rows as Row[]) : [];
   }
 
-  /** Clean: everything is in the data files. Throws MYSQL_UNSUITABLE if it did not end so. */
+  /** Shuts down cleanly, so that the data files are complete. Throws MYSQL_UNSUITABLE if that fails. */
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;

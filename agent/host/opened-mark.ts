@@ -3,9 +3,8 @@ import { readIfThere } from './datadir/durable-file.ts';
 import { startTicks } from './mysqld-process.ts';
 
 /**
- * A mark beside a running mysqld: in which epoch this very process (pid and start time) was opened for writes. The next
- * agent reads it to tell whether the mysqld it finds may still be the master. It need not survive a power cut, because
- * the process does not.
+ * Records in which epoch this process (pid and start time) was opened for writes. The next agent reads that to tell
+ * whether the mysqld it finds may still be master. The file need not survive a power cut, because the process does not.
  */
 export async function writeOpenedMark(path: string, pid: number, epoch: number): Promise<void> {
   const fresh = `${path}.new`;
@@ -22,7 +21,7 @@ export async function readOpenedMark(path: string, pid: number): Promise<number>
     const same = mark.pid === pid && mark.startTicks === (await startTicks(pid));
     return same && typeof mark.epoch === 'number' ? mark.epoch : 0;
   } catch {
-    return 0; // a mark that cannot be read vouches for nobody
+    return 0; // An unreadable mark proves nothing.
   }
 }
 

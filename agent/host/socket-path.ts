@@ -28,7 +28,10 @@ function privateTmp(options: { tmp?: string; uid?: number }): string {
   return join(options.tmp ?? tmpdir(), `phxsql-${options.uid ?? userInfo().uid}`);
 }
 
-/** `socketPathFor`, and its folder made: ours alone when it lies in the shared temporary directory (CONFIG_INVALID otherwise). */
+/**
+ * Like `socketPathFor`, and creates the folder. In the shared temporary directory it must be private, or this throws
+ * CONFIG_INVALID.
+ */
 export async function prepareSocketPath(runDir: string): Promise<string> {
   const path = socketPathFor(runDir);
   if (path.startsWith(`${runDir}/`)) {
@@ -37,7 +40,7 @@ export async function prepareSocketPath(runDir: string): Promise<string> {
   }
   const folder = privateTmp({});
   await mkdir(folder, { recursive: true, mode: 0o700 });
-  const stats = await lstat(folder); // lstat: a link planted by somebody else is not a directory
+  const stats = await lstat(folder); // lstat does not follow a link that another user planted.
   if (stats.isDirectory() && stats.uid === userInfo().uid && (stats.mode & 0o077) === 0) return path;
   throw new PhxError(
     'CONFIG_INVALID',

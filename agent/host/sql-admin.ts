@@ -20,13 +20,13 @@ import { kindOfApplierError, parseApplierError } from './applier-errors.ts';
 
 /** A probe answers within a few ms; one that takes this long counts as no answer. */
 const PROBE_MS_MAX = 800;
-/** However late it is answered, it shows that mysqld lives. */
+/** A ping may be slow, because even a late answer shows that mysqld is alive. */
 const PING_MS_MAX = 3_000;
-/** For a connection that is open and busy, where no other can be had. */
+/** How often to check whether a busy connection is free, when no other can be opened. */
 const BORROW_POLL_MS = 5;
-/** Clients that log in hold the connection kept for administrators for a moment each, before they are refused: one has to be quick. */
+/** Each refused client briefly holds the connection that is reserved for administrators, so the agent retries fast. */
 const FIRST_IN_POLL_MS = 10;
-/** A second connection is of no such need, and would take the one sync may want. */
+/** A spare connection is not urgent, and could take the one that sync needs. */
 const SPARE_AGAIN_MS = 5_000;
 const ER_UNKNOWN_SYSTEM_VARIABLE = 1193;
 const ER_EARLIER_WORKER_FAILED = 3030;
@@ -34,8 +34,9 @@ const ER_EARLIER_WORKER_FAILED = 3030;
 const VARIABLES_SQL =
   'SELECT @@GLOBAL.gtid_executed AS gtid_executed, @@GLOBAL.super_read_only AS super_read_only, @@GLOBAL.offline_mode AS offline_mode, @@GLOBAL.log_replica_updates AS log_replica_updates, @@GLOBAL.innodb_flush_log_at_trx_commit AS flushes, @@GLOBAL.sync_binlog AS sync_binlog';
 /**
- * Hex, as names need not be text. It looks up a privilege, and so stands behind an account statement that waits for its ack
- * (docs/SCHEDULES.md 13): a mysqld that is open for writes is not asked, or its probe could not tell of just that.
+ * It asks for hex, because XIDs need not be text. The statement checks a privilege, so it hangs behind an account
+ * statement that waits for its ack (docs/SCHEDULES.md 13). A writable mysqld is therefore not asked, or its probe could
+ * not report exactly that hang.
  */
 const XA_SQL = 'XA RECOVER CONVERT XID';
 
@@ -66,24 +67,23 @@ const CHANNEL_SQL = [
    UNION ALL SELECT LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE, 1, NULL
      FROM performance_schema.replication_applier_status_by_coordinator WHERE LAST_ERROR_NUMBER <> 0
     ORDER BY coordinator, committed LIMIT 64`,
-  // Metadata, global read, commit and backup locks; a row's lock is no state of its own.
+  // This finds metadata, global read, commit and backup locks. A wait for a row lock has no state of its own.
   `SELECT PROCESSLIST_STATE AS state FROM performance_schema.threads
     WHERE NAME RLIKE '^thread/sql/(replica|slave)_(worker|sql)$' AND PROCESSLIST_STATE LIKE 'Waiting for % lock' LIMIT 1`,
 ] as const;
 
 /**
- * Who waits for an ack: for the journal, when such a mysqld has to be killed. The server's own thread that reads acks
- * shows the same state.
+ * Lists the sessions that wait for an ack, for the journal when mysqld has to be killed. The server's own ack receiver
+ * thread shows the same state and is left out.
  */
 const WAITERS_SQL = `SELECT PROCESSLIST_USER AS user, PROCESSLIST_HOST AS host, LEFT(PROCESSLIST_INFO, 200) AS info
   FROM performance_schema.threads
  WHERE TYPE = 'FOREGROUND' AND PROCESSLIST_STATE LIKE 'Waiting for semi-sync ACK%' LIMIT 5`;
 
 /**
- * Talks to the local mysqld as the account that may do everything, over its socket only. Five connections stay open:
- * two for probes, so that one stuck question leaves the other, one each for pings, the channel and work; one more is opened for what is
- * done aside. Where clients have used up max_connections mysqld has one left for its administrators, so a single one of ours has to
- * do for everything then.
+ * Talks to the local mysqld over its socket, as the agent's account. Five connections stay open: two for probes, so
+ * that a stuck probe leaves one, and one each for pings, the channel and role changes. A sixth is opened for background
+ * tasks. If clients have used up max_connections, mysqld has one left for administrators, and that one does everything.
  */
 export class SqlMysqldAdmin implements MysqldAdmin {
   readonly #login: MysqlLogin;
@@ -95,7 +95,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   readonly #aside: AdminConnection;
   readonly #log: Logger;
   #spareNotBefore = 0;
-  /** What appliers complain of, as it was logged. */
+  /** The applier errors that were logged last. */
   #complaints = '';
 
   constructor(login: MysqlLogin, clock: Clock, log: Logger) {
@@ -110,7 +110,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   }
 
   async connect(): Promise<void> {
-    // The first one tells whether mysqld answers: it is asked again and again while that starts.
+    // The first connection is tried alone, because it is retried many times while mysqld starts.
     const [first, ...others] = [...this.#probes, this.#channel, this.#work];
     await first?.connect();
     await Promise.all(others.map((lane) => lane.connect()));
@@ -123,7 +123,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   async probe(): Promise<Probe> {
     const lane = this.#probes.find((each) => !each.busy && each.open) ?? this.#probes.find((each) => !each.busy);
     if (lane === undefined) throw new PhxError('TIMEOUT', 'probe mysqld: two probes have not been answered');
-    // Those that are not in use are opened now, while logins work.
+    // Open the idle connections now, while logins work.
     const spare = [...this.#probes, this.#ping].find((each) => each !== lane && !each.busy && !each.open);
     if (this.#clock.now() >= this.#spareNotBefore) {
       spare?.connect().catch((error: unknown) => {
@@ -141,7 +141,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
       pinned = pinnedDeviations(rows[2]?.[0] ?? {}, waitsForNobody() ? SEMI_SYNC : '').join(', ');
     } catch (error) {
       if (sqlErrno(error) !== ER_UNKNOWN_SYSTEM_VARIABLE) throw error;
-      // A plugin was uninstalled: mysqld lives, but not as it must.
+      // A plugin was uninstalled. mysqld is alive, but its settings are wrong.
       rows = await lane.run([VARIABLES_SQL, STATUS_SQL], PROBE_MS_MAX);
       pinned = (error as Error).message;
     }
@@ -244,7 +244,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     }
   }
 
-  /** On `lane`, for which the one connection mysqld keeps for administrators may have to be had. */
+  /** Runs on `lane`, and competes for the connection that mysqld reserves for administrators if it has to. */
   async #firstIn(
     lane: AdminConnection,
     statements: readonly string[],
@@ -261,7 +261,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     }
   }
 
-  /** On `lane`, or on any that is open if mysqld has no connection left for it. */
+  /** Runs on `lane`, or on any open connection if mysqld has none left for it. */
   async #run(
     lane: AdminConnection,
     statements: readonly string[],
@@ -288,7 +288,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
       await lane.connect(deadlineMs);
       return true;
     } catch (error) {
-      // It answers: what keeps us out is no lock.
+      // If mysqld refuses the connection, it is answering, so no lock blocks logins.
       return isAtConnectionLimit(error);
     } finally {
       lane.destroy();
@@ -303,7 +303,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   }
 }
 
-/** Commits were let through without an ack: never again trusted, whatever the variables say now (docs/SCHEDULES.md 9.7). */
+/** A mysqld that has let commits through without an ack is never trusted again (docs/SCHEDULES.md 9.7). */
 function asynchronous({ on }: SemiSync, unacked: number, off: number): string {
   if (!on) return 'Rpl_semi_sync_source_status is OFF';
   if (unacked > 0 || off > 0) return `semi-sync was off ${off} times, ${unacked} commits went without an ack`;

@@ -1,7 +1,7 @@
 import type { MonoMs } from '../../base/brands.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 
-/** What mysqld says about itself, without touching anything that a waiting commit holds. */
+/** What mysqld reports about itself. Reading it needs no lock that a waiting commit holds. */
 export type Probe = Readonly<{
   /** When the question left and when the answer came. */
   askedAt: MonoMs;
@@ -13,13 +13,16 @@ export type Probe = Readonly<{
   superReadOnly: boolean;
   offlineMode: boolean;
   semiSync: SemiSync;
-  /** What deviates of the pinned settings, in words; '' if nothing does. */
+  /** Describes the pinned settings that have wrong values; '' if there are none. */
   pinned: string;
-  /** XA transactions prepared after `gtidExecuted` was read (mysql/binlog/xa.ts names them); absent: none. Not looked at without `superReadOnly`. */
+  /**
+   * The prepared XA transactions (named by mysql/binlog/xa.ts), read after `gtidExecuted` and only with
+   * `superReadOnly`.
+   */
   prepared?: readonly string[];
   /** It was started with log_replica_updates=ON; absent: no. */
   logsReplicated?: boolean;
-  /** Each commit is on disk in the engine before it counts; absent: yes. */
+  /** Whether InnoDB flushes its redo log at each commit; absent: yes. */
   flushes?: boolean;
   /** The value of sync_binlog; absent: 1. */
   syncBinlog?: number;
@@ -39,13 +42,13 @@ export type SemiSync = Readonly<{
 export type Channel = Readonly<{
   receiver: 'ON' | 'OFF' | 'CONNECTING';
   applier: boolean;
-  /** Last error of either, in words; '' if none. */
+  /** The last error of the receiver or the applier; '' if there is none. */
   error: string;
-  /** What the applier found to be other than the log's transactions left it, in words; '' or absent: nothing. */
+  /** An applier error that shows that the data is not what the transaction expects; '' or absent: none. */
   conflict?: string;
-  /** What the applier does not take of the log for a reason that is none of the moment, in words; '' or absent: nothing. */
+  /** An applier error that does not look temporary, and is retried only a few times; '' or absent: none. */
   refusal?: string;
-  /** `error` includes one of the applier; absent: no. */
+  /** Whether `error` includes an applier error. */
   applierFailed?: boolean;
   /** The error that stopped the applier. In a stream with batches its GTID names the last member of a batch. */
   applierError?: ApplierError;
@@ -63,31 +66,31 @@ export type Waiter = Readonly<{ user: string; host: string; statement: string }>
 export type Row = Readonly<Record<string, unknown>>;
 
 /**
- * What the agent asks of the local mysqld, as the account that may do everything. Each question has its own deadline.
- * Errors: MYSQL_DOWN (cannot be reached, connection lost), MYSQL_AUTH, TIMEOUT, BUSY (the question before has not ended);
- * what mysqld itself refuses is rejected as it came.
+ * The agent's SQL access to the local mysqld. Each call has its own deadline. Calls reject with MYSQL_DOWN
+ * (unreachable, or connection lost), MYSQL_AUTH, TIMEOUT, BUSY (the previous call has not ended), or mysqld's own
+ * error.
  */
 export interface MysqldAdmin {
   /** Opens every connection; rejects while mysqld does not take logins yet. */
   connect(): Promise<void>;
-  /** After mysqld ended: nothing of the old process is used again. */
+  /** Drops all connections after mysqld has ended. */
   reset(): void;
   probe(): Promise<Probe>;
-  /** The cheapest read there is, on a connection of its own: it waits for no other session, as a probe may. */
+  /** Runs the cheapest possible read on its own connection. Unlike a probe, it never waits for another session. */
   ping(): Promise<void>;
   /** null: no channel is configured. A channel beside ours is an error of its own (docs/SCHEDULES.md 9.17). */
   channel(): Promise<Channel | null>;
-  /** Statements of a role change, in one round trip; rows of each. A missed deadline gives the connection up. */
+  /** Runs the statements of a role change in one round trip. A missed deadline drops the connection. */
   work(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]>;
-  /** Statements beside all that, on a connection of their own; rows of each. Rejects with BUSY while those before have not ended. */
+  /** Runs background statements on their own connection. Rejects with BUSY while the previous ones are running. */
   aside(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]>;
   /** Whether somebody new can log in, within `deadlineMs`. */
   canLogIn(deadlineMs: number): Promise<boolean>;
-  /** Whose commits wait, for the journal. */
+  /** Lists the sessions whose commits wait, for the journal. */
   waiters(): Promise<readonly Waiter[]>;
 }
 
-/** Number of an error the server itself sent, else null. */
+/** Returns the error number if the server itself sent the error, and null otherwise. */
 export function sqlErrno(error: unknown): number | null {
   const { errno, sqlState } = (error ?? {}) as { errno?: unknown; sqlState?: unknown };
   return typeof errno === 'number' && typeof sqlState === 'string' ? errno : null;

@@ -1,6 +1,6 @@
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 
-/** How mysqld is started from an option file: --defaults-file comes first or is not read at all. */
+/** Returns mysqld's command line. --defaults-file must come first, or mysqld ignores it. */
 export function mysqldCommand(
   install: MysqlInstall,
   defaultsFile: string,
@@ -10,7 +10,7 @@ export function mysqldCommand(
   return { file: file as string, args };
 }
 
-/** Environment of mysqld: with a parent pid in it RESTART would work, and a restart must go through the agent. */
+/** Returns mysqld's environment. With a parent pid in it RESTART would work, but restarts must go through the agent. */
 export function mysqldEnv(env: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
   const { MYSQLD_PARENT_PID: _, MYSQLD_RESTART_EXIT: __, NOTIFY_SOCKET: ___, MYSQL_GROUP_SUFFIX: ____, ...rest } = env;
   return rest;

@@ -9,15 +9,18 @@ export interface LocalBinlog {
   /** Where tails that were cut off are kept. */
   readonly cutDir: string;
   index(): Promise<BinlogIndex>;
-  /** The file of one index line in pieces, each valid until the next is asked for. Throws BINLOG_CORRUPT if it is not there. */
+  /**
+   * The file of one index line in pieces, each valid until the next is asked for. Throws BINLOG_CORRUPT if it is not
+   * there.
+   */
   read(index: BinlogIndex, line: string): AsyncIterable<Buffer>;
-  /** A server_uuid nobody has had. */
+  /** Returns a new server_uuid. */
   freshUuid(): string;
-  /** Cuts: a plan that is not on disk yet (binlog-truncation.ts). */
+  /** Writes the plan to disk and carries it out (binlog-truncation.ts). */
   cut(plan: CutPlan): Promise<void>;
-  /** Finishes a cut that was begun and not ended. True if there was one. */
+  /** Finishes an interrupted cut, and returns true if there was one. */
   finishCut(): Promise<boolean>;
-  /** What cuts of this data directory took away since the last forgetRemoved. Throws if the note cannot be read. */
+  /** Returns the GTIDs that were cut since the last forgetRemoved. Throws if the file cannot be read. */
   removed(): Promise<GtidSet>;
   forgetRemoved(): Promise<void>;
 
@@ -55,9 +58,8 @@ export interface MysqldStartup {
 }
 
 /**
- * All that the agent touches of its node: mysqld's connections, its processes, its files. The agent decides, this does;
- * the real one is host/local-mysqld.ts, a simulator has another. What fails is rejected, as PhxError where somebody can act
- * on it; nothing here retries.
+ * Everything on the node that the agent uses: mysqld's connections, processes and files. host/local-mysqld.ts
+ * implements it, and so does the simulator. Nothing here retries. A failure that an operator can act on is a PhxError.
  */
 export interface MysqldServer {
   readonly admin: MysqldAdmin;
@@ -66,35 +68,35 @@ export interface MysqldServer {
   readonly startup?: MysqldStartup;
   /** Where clients of this host (sync, proxy) reach mysqld. */
   readonly socket: string;
-  /** Where mysqld says what is wrong with it; for messages. */
+  /** The path of mysqld's error log, for messages. */
   readonly errorLog: string;
-  /** What the last mysqld said there it could not do; '' if nothing. Absent: as ''. */
+  /** Returns the first error of mysqld's last start, or ''. */
   complaint?(): Promise<string>;
 
-  /** A data directory is there; if not, `creating` is called and a fresh one is made. */
+  /** Creates a data directory if there is none, and calls `creating` before it does. */
   ensureDatadir(creating: () => void): Promise<void>;
   /**
-   * Writes what mysqld is started with. `logsReplicated`: what it replicates goes to its binlog too, without waiting for acks
-   * (semi-sync is off until it is promoted). Throws CONFIG_INVALID.
+   * Writes my.cnf. With `logsReplicated` mysqld also logs what it replicates, and semi-sync is off until it is
+   * promoted. Throws CONFIG_INVALID.
    */
   configure(options?: Readonly<{ logsReplicated: boolean }>): Promise<void>;
   /** Only called while `processes.current()` is null, after `configure`. Rejects with MYSQL_DOWN, TIMEOUT. */
   start(): Promise<MysqldProcess>;
 
   /**
-   * Starts and ends mysqld with the same settings and an empty data directory of its own: where that works, it is the data mysqld does
-   * not start with. Rejects with why it does not. Absent: cannot be tried.
+   * Starts and stops mysqld with the same settings and an empty data directory, to tell whether the data is what keeps
+   * it from starting. Rejects with the reason if that start fails too.
    */
   tryEmpty?(): Promise<void>;
 
-  /** The epoch `pid` (this very process) was opened for writes in, 0 if it was not. Outlives the agent, not mysqld. */
+  /** Returns the epoch in which this process was opened for writes, or 0. The record outlives the agent, not mysqld. */
   openedFor(pid: number): Promise<number>;
   markOpened(pid: number, epoch: number): Promise<void>;
   forgetOpened(): Promise<void>;
 
   /**
-   * Writes down, with the data, which GTIDs it holds for good; and reads that, '' if there is nothing. A mysqld that is started again has
-   * forgotten some (prefix-holes.ts), and of what was purged the log cannot tell which. Absent: nothing is kept.
+   * Saves and reads, in the data directory, the GTIDs that the data holds durably. A restarted mysqld forgets some of
+   * them (prefix-holes.ts), and the log cannot tell which once it has purged them.
    */
   note?(gtids: string): Promise<void>;
   noted?(): Promise<string>;
@@ -102,19 +104,19 @@ export interface MysqldServer {
   /** Absent: this server cannot follow a skip. */
   readonly skipped?: SkippedNote;
 
-  /** That something was written around the log, as long as the data it was written into is there. Absent: nothing is kept. */
+  /** Records that something was written without going through the log, for as long as that data exists. */
   unlogged?: Readonly<{ file: string; read: () => Promise<string>; write: (found: string) => Promise<void> }>;
 
-  /** Somebody asked for another node's data instead of this (`phxsql node restart --new-data`). Absent: nobody can. */
+  /** Whether an operator has asked for this data to be replaced (`phxsql node restart --new-data`). */
   unwanted?(): Promise<boolean>;
 
   /** Writes one fresh block to the disk of the data directory and syncs it. */
   probeDisk(): Promise<void>;
-  /** A count that grows with whatever is written to that disk; null, or absent: cannot be told. */
+  /** Returns a counter that grows with every write to that disk, or null if there is none. */
   diskWrites?(): Promise<number | null>;
-  /** Tells the certificate files mysqld is given apart; '' where it makes its own. Absent: as ''. */
+  /** Returns a digest of mysqld's certificate files, or '' if mysqld generates its own. */
   certificateStamp?(): Promise<string>;
-  /** What somebody stored with SET PERSIST, in words; '' if nothing. It is never loaded (docs/SCHEDULES.md 9.15). */
+  /** Describes what was stored with SET PERSIST, which is never loaded (docs/SCHEDULES.md 9.15); '' if nothing was. */
   ignoredSettings(): Promise<string>;
   /** What root@'%' gets on the first master. Throws CONFIG_INVALID. */
   rootPassword(): Promise<string>;
@@ -124,16 +126,16 @@ export interface MysqldServer {
 export interface MysqldProcesses {
   /** The child that runs now. null means it was reaped: its locks and files are free. */
   current(): MysqldProcess | null;
-  /** `listener` hears of each end of a child; the result stops that. */
+  /** Calls `listener` at each exit of a child, and returns a function that removes it. */
   onExit(listener: (exit: MysqldExit) => void): () => void;
   /** Signals the child. */
   signal(pid: number, signal: 'SIGKILL' | 'SIGTERM'): void;
-  /** `pid` is a mysqld that was started as ours is. */
+  /** Whether `pid` is a mysqld that was started with this node's option file. */
   isOurs(pid: number): Promise<boolean>;
-  /** Pids of all that were: the child, and orphans of an earlier run (docs/SCHEDULES.md 12). */
+  /** Returns all such pids: the child, and orphans of an earlier run (docs/SCHEDULES.md 12). */
   find(): Promise<readonly number[]>;
   /** SIGKILL for one that is not the child. */
   kill(pid: number): void;
-  /** Pids of whoever holds the lock mysqld holds for as long as it may write to the data directory. */
+  /** Returns the pids that hold the data directory's lock. mysqld holds it for as long as it may write there. */
   lockHolders(): Promise<readonly number[]>;
 }

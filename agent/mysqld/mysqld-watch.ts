@@ -8,7 +8,7 @@ import type { XaView } from '../../proto/binlogsvr-types.ts';
 import { XaJudge, type XaVerdict, xaDifference } from '../roles/xa.ts';
 import { type Channel, type MysqldAdmin, type Probe, sqlErrno } from './mysqld-admin.ts';
 
-/** How the GTIDs mysqld has executed stand to those in the local store. */
+/** How mysqld's executed GTIDs compare with those in the local store. */
 export type Relation = 'equal' | 'behind' | 'extra' | 'unknown';
 
 export type MysqldFacts =
@@ -16,19 +16,21 @@ export type MysqldFacts =
   | Readonly<{
       state: 'running';
       pid: number;
-      /** Killing it has begun: it is never trusted again, whatever it answers. */
+      /** The agent has decided to kill it, and no longer trusts its answers. */
       condemned: boolean;
-      /** It has said that it shuts down (SHUTDOWN, SIGTERM), which cannot be taken back; absent: no. */
+      /** It is shutting down (SHUTDOWN, SIGTERM), which cannot be undone. */
       shuttingDown?: boolean;
       /** The last answer of this very process. */
       probe: Probe | null;
       channel: Channel | null;
-      /** Milliseconds since the last answer, of a master also to a ping (since the start, if there was none). */
+      /** The time since it last answered a probe, or since its start. On a master a ping counts too. */
       silentMs: number;
       relation: Relation;
       /** The GTIDs behind `relation: 'extra'`, else ''. */
       extra: string;
-      /** The store's set was asked for after the probe: what looks extra is extra (a view may lag behind a probe). */
+      /**
+       * The store's set is newer than the probe, so extra GTIDs are really extra and not the result of a stale view.
+       */
       judged: boolean;
       /** How long commits have been waiting for an ack, without a pause. */
       waitingMs: number;
@@ -36,9 +38,9 @@ export type MysqldFacts =
       loginBlockedMs: number;
       /** GTIDs it does not count as executed any more; '' or absent: none. */
       lost?: string;
-      /** How often the channel was attached again because of what it refuses (Channel.refusal), with no transaction executed since. 0 or absent: never. */
+      /** How often the channel was attached again after a Channel.refusal without any transaction being executed. */
       refusals?: number;
-      /** It lacks something of the log: how long it has executed nothing. 0 or absent: it lacks nothing, or gets on. */
+      /** How long it has executed nothing although it is behind the log; 0 or absent if it is not behind. */
       stalledMs?: number;
       /** XA transactions prepared here and not in the log, or the other way round; absent: none. */
       xa?: XaVerdict;
@@ -47,21 +49,22 @@ export type MysqldFacts =
     }>;
 
 const PROBE_EVERY_MS = 200;
-/** While nobody writes. A renewal rests on an answer that is at most a second old (health.ts). */
+/** The interval while nobody writes. A renewal needs an answer that is at most a second old (health.ts). */
 const PROBE_CALM_MS = 400;
 /** While somebody waits for the next answer (an election, a promotion). */
 const PROBE_HURRIED_MS = 20;
-/** Without an answer to a probe for so long a master is pinged: before its renewals stop (health.ts). */
+/** A master whose probe is this late is pinged, before its renewals would stop (health.ts). */
 const OVERDUE_MS = 600;
 /**
- * For so long pings stand in for probes. mysqld's status is a sum over all sessions: with hundreds of them
- * waiting for a core that has taken more than a lease, while every client was served. The next master would have the same load.
+ * Pings stand in for probes for at most this long. mysqld's status is a sum over all sessions, and with hundreds of
+ * them waiting for a core it can take longer than a lease although every client is served. The next master would have
+ * the same load.
  */
 export const BUSY_MS_MAX = 30_000;
 const LOGIN_MS_MAX = 500;
 const ER_SERVER_SHUTDOWN = 1053;
 
-/** What the watch should look at beside the probe; the agent sets it with the role. */
+/** What to check in addition to the probe. The agent sets it from its role. */
 export type WatchMode = Readonly<{
   channel: boolean;
   pings: boolean;
@@ -76,7 +79,7 @@ type Watched = {
   shuttingDown: boolean;
   openedFor: number;
   unsynced: boolean;
-  /** To a probe; to a probe or a ping. */
+  /** When it last answered a probe. `lastHeard` includes pings. */
   lastAnswer: MonoMs;
   lastHeard: MonoMs;
   probe: Probe | null;
@@ -85,19 +88,19 @@ type Watched = {
   loginBlockedSince: MonoMs | null;
   /** GTIDs it no longer counts as executed. */
   lost: string;
-  /** When what it has executed last changed, or the wait for that began anew. */
+  /** When its executed set last changed, or when the wait for that was restarted. */
   advancedAt: MonoMs;
-  /** What moves while commits get through, and when it last did. */
+  /** A value that changes while commits get through, and when it last changed. */
   progress: string;
   progressAt: MonoMs;
-  /** Attached again behind a refusal, so many times with the same set executed. */
+  /** How many times the channel was attached again after a refusal, and the executed set at those times. */
   refused: Readonly<{ at: string; times: number }>;
   /** What it had executed when it was first attached; null before. A hole that opens after that comes from a batch. */
   attachedWith: GtidSet | null;
   readonly xa: XaJudge;
 };
 
-/** Probes the mysqld that runs, again and again, and remembers what follows from the answers together. */
+/** Probes the running mysqld periodically, and keeps what follows from the series of answers. */
 export class MysqldWatch {
   readonly #admin: MysqldAdmin;
   readonly #clock: Clock;
@@ -146,7 +149,7 @@ export class MysqldWatch {
     this.#schedule(0);
   }
 
-  /** It ended. */
+  /** Stops watching a mysqld that has ended. */
   end(): void {
     this.#watched = null;
     this.#cancelTimer();
@@ -159,24 +162,24 @@ export class MysqldWatch {
     this.end();
   }
 
-  /** It is going to be killed: nothing it says counts any more. */
+  /** Marks mysqld for killing. Its answers no longer count. */
   condemn(): void {
     if (this.#watched !== null) this.#watched.condemned = true;
   }
 
-  /** Something was done about a mysqld that does not get on: it gets its time again. */
+  /** Restarts the stall timer, after the agent has done something about a stalled mysqld. */
   excuse(): void {
     if (this.#watched !== null) this.#watched.advancedAt = this.#clock.now();
   }
 
-  /** The applier is about to try once more what it refused. */
+  /** Counts a retry of the transaction that the applier refused. */
   triesAgain(): void {
     const watched = this.#watched;
     if (watched === null || watched.probe === null) return;
     watched.refused = { at: watched.probe.gtidExecuted, times: this.refusals + 1 };
   }
 
-  /** How often it was refused where it is now: it gets no further. */
+  /** How often the applier has retried at its current position. */
   get refusals(): number {
     const { refused, probe } = this.#watched ?? {};
     return refused !== undefined && refused.at === probe?.gtidExecuted ? refused.times : 0;
@@ -211,7 +214,7 @@ export class MysqldWatch {
     if (hurry) this.#schedule(0);
   }
 
-  /** The epoch the mysqld that runs was opened for writes in since its binlog file began; 0: none. */
+  /** The epoch in which mysqld was opened for writes since its binlog file began; 0 if it was not. */
   get openedFor(): number {
     return this.#watched?.openedFor ?? 0;
   }
@@ -245,7 +248,7 @@ export class MysqldWatch {
     return this.#clock.now() - watched.progressAt;
   }
 
-  /** `storeSet` and `xa` as the store had them at `storeSetAsOf`. */
+  /** `storeSet` and `xa` are the store's state at the time `storeSetAsOf`. */
   facts(storeSet: string | null, storeSetAsOf: number, xa?: XaView | null): MysqldFacts {
     const watched = this.#watched;
     if (watched === null) return { state: 'none' };
@@ -276,7 +279,7 @@ export class MysqldWatch {
     };
   }
 
-  /** A probe that begins now (or is about to): null when it is not answered. */
+  /** Runs a probe that starts after this call. Returns null if mysqld does not answer. */
   async probeNow(): Promise<Probe | null> {
     if (this.#probing !== null) await this.#probing;
     return await this.#probe();
@@ -330,7 +333,7 @@ export class MysqldWatch {
     } catch (error) {
       watched.shuttingDown ||= sqlErrno(error) === ER_SERVER_SHUTDOWN;
       if (!this.#quiet && watched === this.#watched) {
-        this.#quiet = true; // once per silence
+        this.#quiet = true; // Log this only once for each silence.
         this.#log.warn('mysqld does not answer a probe', { mysqld: watched.pid, reason: reasonOf(error) });
       }
       if (watched === this.#watched) this.#changed();
@@ -348,7 +351,7 @@ export class MysqldWatch {
         () => {
           watched.lastHeard = this.#clock.now();
         },
-        () => {}, // the silence goes on, and is judged
+        () => {}, // The silence continues, and decide() judges it.
       );
     });
   }

@@ -2,7 +2,7 @@ import type { AgentRole, View } from '../../proto/binlogsvr-types.ts';
 import { syncAttached } from '../decide.ts';
 import type { WatchMode } from './mysqld-watch.ts';
 
-/** What of mysqld has to be looked at, and how often, in this role. */
+/** Returns what to check on mysqld in this role, and how often. */
 export function watchMode(role: AgentRole, view: View | null, masterEpoch: number, calm: boolean): WatchMode {
   return {
     calm,

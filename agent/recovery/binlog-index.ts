@@ -4,7 +4,7 @@ import { PhxError } from '../../base/errors.ts';
 /** One line per binlog file, oldest first, as mysqld wrote it (relative to the datadir, or absolute). */
 export type BinlogIndex = Readonly<{ path: string; lines: readonly string[] }>;
 
-/** Where the file of an index line is. Refuses a line that leads out of the folder the index is in. */
+/** Returns the path for a line of the index. It refuses a line that points outside the index's folder. */
 export function binlogPath(index: BinlogIndex, line: string): string {
   const folder = dirname(index.path);
   const path = isAbsolute(line) ? line : join(folder, line);

@@ -4,7 +4,7 @@ import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { BinlogIndex } from './binlog-index.ts';
 
 /**
- * Where the local binlog and the store part.
+ * The place where the local binlog and the store begin to differ.
  *
  *   binlog.000007   binlog.000008          binlog.000009
  *   [t1 t2 t3]      [t4 │ t5 t6]           [t7]
@@ -14,10 +14,10 @@ export type Tail =
   | Readonly<{ held: true; transactions: number }>
   | Readonly<{
       held: false;
-      /** Index into the index's lines, and the offset in that file, of the first byte to go. */
+      /** The line in the index, and the offset in that file, of the first byte to cut. */
       line: number;
       offset: number;
-      /** Complete transactions from there on (across files), and the first of them; '' if there is none. */
+      /** The number of complete transactions from there on, in all files. `firstGtid` is '' if there are none. */
       transactions: number;
       firstGtid: string;
       gtids: GtidSet;
@@ -41,21 +41,23 @@ export type CutPlan = Readonly<{
   index: string;
   /** Index lines that stay; the last of them is the file that is cut. */
   keep: readonly string[];
-  /** New length of that file; null: it stays as it is (only later files go). */
+  /** The new length of that file; null if only later files are removed. */
   length: number | null;
   drop: readonly string[];
   /** null: nothing complete is removed, the server keeps its identity. */
   serverUuid: string | null;
   aside: string | null;
-  /** For the log. */
+  /** For the agent's log only. */
   transactions: number;
   firstGtid: string;
-  /** Of all that goes; plans of earlier versions lack it. */
+  /** The GTIDs that are cut. Plans of earlier releases lack this field. */
   gtids?: string;
   reason: string;
 }>;
 
-/** What to do about a tail the log does not hold. `identity`: what the server is called from then on; when, for a name. */
+/**
+ * Plans the cut of a tail that the log does not hold. `identity` has the new server_uuid, and a time for file names.
+ */
 export function planCut(
   index: BinlogIndex,
   tail: Extract<Tail, { held: false }>,

@@ -10,11 +10,11 @@ export type NodeAnswer = Readonly<{
   logSet: string;
   /** Up to where its MySQL has executed its log. */
   executedIndex: number;
-  /** Its data may be what it was taken out of service for (phxsql verify). Absent: no. */
+  /** The node is in maintenance, possibly because `phxsql verify` found its data wrong. */
   maintenance?: boolean;
 }>;
 
-/** Where its mysqld listens, and its answer; null: it could not be asked, for the reason in `error`. */
+/** Where a node's mysqld listens, and the node's answer. If it did not answer, `error` says why. */
 export type NodeLook = Readonly<{ node: number; host: string; port: number; answer: NodeAnswer | null; error: string }>;
 
 export type Donor = Readonly<{
@@ -24,7 +24,7 @@ export type Donor = Readonly<{
   master: boolean;
   /** What it had executed when it was asked: the copy holds at least this. */
   gtidExecuted: string;
-  /** A copy ends with the process it is made from. */
+  /** A clone fails when this process ends. */
   mysqldPid: number;
   /** The skipped transactions whose changes its data does not contain, and so neither does the copy. */
   skipped: string;
@@ -32,11 +32,11 @@ export type Donor = Readonly<{
 
 export type DonorQuestion = Readonly<{
   looks: readonly NodeLook[];
-  /** Of the server that is to hold the copy. */
+  /** The version of the server that receives the copy. */
   mysqlVersion: string;
-  /** GTIDs the log of this node cannot serve: a copy without them would not be able to go on from it. */
+  /** The GTIDs that this node's log cannot serve. A copy must already contain them. */
   purged: string;
-  /** This node's own MySQL holds data, or may: nobody could look. */
+  /** This node's MySQL holds data, or could not be checked. */
   holdsData: boolean;
   /** A transaction that this node could not apply. A copy from before it would stop there again. */
   blockedAt?: string;
@@ -44,18 +44,18 @@ export type DonorQuestion = Readonly<{
   failures: ReadonlyMap<number, number>;
 }>;
 
-/** A slave is asked again so often before the master has to do it: a copy slows its commits down. */
+/** A replica may fail this often before the master becomes the donor, because a clone slows the master's commits. */
 const MASTER_AFTER_FAILURES = 2;
-/** Who is in maintenance comes last of all. */
+/** A node in maintenance is the last choice. */
 const MAINTENANCE_AFTER_FAILURES = 10;
 
-/** `soleWith`: the node whose own data is being replaced while no more than the donor has any to give; 0: none. */
+/** `soleWith` is a node that is being cloned while at most one donor exists; 0 if there is none. */
 export type DonorChoice = Readonly<{ donor: Donor | null; refusal: string; soleWith: number }>;
 
 /**
- * Whom to copy from: of those who have everything the log of this node cannot serve, the one that failed least, slaves before
- * the master, the freshest of them, who is in maintenance last. Null with the reason of each if nobody has the data: then what this node holds may be the
- * last copy.
+ * Chooses a donor among the nodes that have everything that this node's log cannot serve. It prefers few failures, then
+ * replicas to the master, then the freshest. A node in maintenance comes last. If there is no donor, `refusal` has each
+ * node's reason, and this node may hold the last copy of the data.
  */
 export function chooseDonor(question: DonorQuestion): DonorChoice {
   const { looks, failures } = question;
@@ -93,7 +93,7 @@ export function chooseDonor(question: DonorQuestion): DonorChoice {
   return { donor: fit[0]?.donor ?? null, refusal, soleWith: fit.length > 1 ? 0 : (copying?.node ?? 0) };
 }
 
-/** Why its data cannot stand in for this node's; '' if it can. */
+/** Returns why the node cannot be a donor, or ''. */
 function refusalOf(look: NodeLook, { mysqlVersion, purged, holdsData, blockedAt }: DonorQuestion): string {
   if (look.answer === null) return `cannot be asked (${look.error})`;
   const { agent, logSet } = look.answer;
@@ -107,12 +107,12 @@ function refusalOf(look: NodeLook, { mysqlVersion, purged, holdsData, blockedAt 
   if (!executed.isSubsetOf(GtidSet.parse(logSet))) return 'has executed what its log does not hold';
   if (!GtidSet.parse(purged).isSubsetOf(executed)) return 'lacks what the log no longer holds';
   if (blockedAt && !executed.contains(blockedAt)) return `has not applied ${blockedAt} either`;
-  // Where nobody has executed anything, the data of this node is from before the cluster: there is no other copy of it.
+  // If no node has executed anything, this node's data predates the cluster and is the only copy.
   if (executed.isEmpty && holdsData) return 'has executed nothing';
   return '';
 }
 
-/** CLONE takes a copy of the same release series only (docs/SCHEDULES.md 9.14); before 8.0.37 of the very same version. */
+/** CLONE works only within a release series (docs/SCHEDULES.md 9.14), and before 8.0.37 only within one version. */
 export function sameSeries(donor: string, recipient: string): boolean {
   const [theirs, ours] = [parseMysqlVersion(donor), parseMysqlVersion(recipient)];
   if (theirs === null || ours === null) return false;

@@ -6,11 +6,11 @@ export type RecloneOptions = Readonly<{ host: CloneHost; policy: ReclonePolicy }
 export type CloneSource = Readonly<{ host: string; port: number; maxMiBPerS: number }>;
 
 /**
- * What re-provisioning touches beyond the MysqldServer: the data directory as a whole, its journal, a CLONE, the other nodes. The
- * real one is host/local-clone.ts.
+ * What a re-clone needs in addition to the MysqldServer: the whole data directory, the journal, CLONE, and the other
+ * nodes. host/datadir/local-clone.ts implements it.
  */
 export interface CloneHost {
-  /** Of the server this node runs. */
+  /** The version of this node's server. */
   readonly mysqlVersion: string;
 
   /** Null if nothing is under way. @throws PhxError STORE_CORRUPT */
@@ -19,23 +19,26 @@ export interface CloneHost {
   writeJournal(journal: RecloneJournal): Promise<void>;
   removeJournal(): Promise<void>;
 
-  /** The three of these are only used while no mysqld runs, but for `measure`. */
+  /** Unlike `setAside` and `erase`, this may be called while mysqld runs. */
   measure(): Promise<DataFacts>;
-  /** Renames the data directory to `folder` beside it, with `reason` in it, and removes what was set aside before. Can be repeated. */
+  /**
+   * Renames the data directory to `folder` beside it, with `reason` in it, and removes what was set aside before. Can
+   * be repeated.
+   */
   setAside(folder: string, reason: string): Promise<void>;
   /** Removes the data directory, and what was planned for it. Can be repeated. */
   erase(): Promise<void>;
 
-  /** Everybody but this node, asked now. Never rejects: who does not answer says why. */
+  /** Asks all other nodes. It never rejects: a node that does not answer comes with the reason. */
   look(): Promise<readonly NodeLook[]>;
 
   /**
-   * Replaces the data of the local mysqld, which runs, by a copy of another's; on its own connection. Resolves when the copy is
-   * complete: mysqld then ends. Rejects with what mysqld said, or MYSQL_DOWN.
+   * Replaces the running mysqld's data with a clone, on its own connection. It resolves when the copy is complete, and
+   * mysqld then exits. It rejects with mysqld's error, or MYSQL_DOWN.
    */
   clone(source: CloneSource): Promise<void>;
-  /** How far that is; null before it has begun. */
+  /** Returns the clone's progress, or null before it has begun. */
   progress(): Promise<CloneProgress | null>;
-  /** Gives the connections up. */
+  /** Closes the connections. */
   hangUp(): void;
 }

@@ -7,7 +7,7 @@ import type { MysqldProcesses } from '../mysqld/mysqld-server.ts';
 /** A process that has been sent SIGKILL ends in milliseconds, unless it hangs on a disk. */
 const KILL_MS_MAX = 10_000;
 const POLL_MS = 10;
-/** From then on the status says what is being waited for. */
+/** After this long the status says what the agent is waiting for. */
 const SAY_MS = 500;
 
 export type KillOptions = Readonly<{
@@ -41,7 +41,7 @@ export async function killAndReap(options: KillOptions): Promise<void> {
     const holders = alive.size === 0 ? await processes.lockHolders() : [];
     if (alive.size === 0 && (holders.length === 0 || !ruleHolds('cut-waits-for-the-lock'))) return;
     const who = [...alive, ...holders].join(', ');
-    // After a restart of the agent one it had killed looks the same.
+    // A mysqld that the previous agent killed looks the same.
     const others = holders.filter((pid) => !killed.has(pid)).join(', ');
     const why =
       others === ''

@@ -7,14 +7,15 @@ import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../errors.
 import type { Probe } from '../mysqld/mysqld-admin.ts';
 import { sqlText } from '../mysqld/sql-text.ts';
 
-/** The log is read for it: 16 GiB of nothing but XA take some minutes. */
+/** This reads the log, which takes minutes for 16 GiB of XA transactions. */
 const LOOK_MS_MAX = 600_000;
 const CLOSE_MS_MAX = 30_000;
 
 /**
- * A mysqld that was restarted or cloned may hold transactions that its gtid_executed does not list (binlogsvr/api/prefix-holes.ts). If it
- * were attached like that, the log would send them a second time. So the agent first adds them with SET gtid_purged = '+…', which
- * writes them to mysql.gtid_executed, works on a read-only server and waits for no ack. Returns true if there were any.
+ * A mysqld that was restarted or cloned may hold transactions that its gtid_executed does not list
+ * (binlogsvr/api/prefix-holes.ts). If it were attached like that, the log would send them a second time. So the agent
+ * first adds them with SET gtid_purged = '+…', which writes them to mysql.gtid_executed, works on a read-only server
+ * and waits for no ack. Returns true if there were any.
  */
 export async function closePrefixHoles(context: AgentContext, probe: Probe): Promise<boolean> {
   const { options, admin, log, say } = context;
@@ -34,7 +35,8 @@ export async function closePrefixHoles(context: AgentContext, probe: Probe): Pro
     throw new RetryLaterError(`asks the log whether gtid_executed has holes: ${reasonOf(error)}`);
   }
   if (holes === '') return false;
-  // A GTID that an applier holds just now cannot be added. None holds a member of a batch, and stopping it could wait for a long DDL.
+  // A GTID that an applier currently owns cannot be added, so replication is stopped first. That is skipped for members
+  // of batches, which no applier owns, because stopping could wait for a long DDL.
   const stop = GtidSet.parse(holes).isSubsetOf(batchHoles(executed)) ? [] : ['STOP REPLICA'];
   try {
     await admin.work([...stop, addToExecuted(holes, probe)], CLOSE_MS_MAX);
@@ -46,8 +48,8 @@ export async function closePrefixHoles(context: AgentContext, probe: Probe): Pro
 }
 
 /**
- * Returns the statement that adds `holes` to gtid_executed. It can be repeated, and it adds nothing on a server that has executed less
- * than at `probe`, where the holes were found.
+ * Returns the statement that adds `holes` to gtid_executed. It can be repeated, and it adds nothing on a server that
+ * has executed less than at `probe`, where the holes were found.
  */
 export function addToExecuted(holes: string, probe: Probe): string {
   const seen = GtidSet.parse(probe.gtidExecuted)
@@ -58,8 +60,9 @@ export function addToExecuted(holes: string, probe: Probe): string {
 }
 
 /**
- * The log cannot always tell whether mysqld has executed what was purged. On an unsynced master, and while XA is in use, the agent keeps a note of what mysqld has
- * on disk (housekeeping.ts). Returns the purged GTIDs that mysqld does not list, if that note covers all of them.
+ * The log cannot always tell whether mysqld has executed what was purged. On an unsynced master, and while XA is in
+ * use, the agent keeps a note of what mysqld has on disk (housekeeping.ts). Returns the purged GTIDs that mysqld does
+ * not list, if that note covers all of them.
  */
 async function purgedAndNoted({ views, server }: AgentContext, executed: GtidSet): Promise<GtidSet> {
   const purged = GtidSet.parse(views.view?.purged ?? '').subtract(executed);

@@ -1,7 +1,7 @@
 import type { Donor } from './clone-donor.ts';
 
 /**
- * Getting a node's data anew from another node, as a plan on disk: a crash at any step is followed by the same step again.
+ * The steps of a re-clone. They are recorded on disk, so after a crash the same step runs again.
  *
  *   why ─► a majority answers ─► somebody else has the data ─► room for both ─► kill, reap
  *          (else nothing is touched, and it is asked again)                         │
@@ -13,7 +13,7 @@ import type { Donor } from './clone-donor.ts';
  *                                                                                              │
  *    journal gone ◄── replica ◄── settle ◄── recover, as before every start ◄── journal: settle ┘
  *
- * From `clone` on what lies in the data directory is a copy under way and nothing else: begun again, it is thrown away.
+ * From the step `clone` on, the data directory holds only an unfinished copy, which a new attempt throws away.
  */
 export type RecloneStep = 'aside' | 'clone' | 'settle';
 
@@ -24,14 +24,16 @@ export type RecloneJournal = Readonly<{
   reason: string;
   /** The folder the old data directory is renamed to, beside it; null: it is erased. */
   aside: string | null;
-  /** The node copied from, and what it had executed before: the log behind that is kept. 0 and '' before there is one. */
+  /** The donor, and in `base` what it had executed before the copy. The log after `base` is kept. 0 and '' at first. */
   donor: number;
   base: string;
   /** Copies begun so far. */
   attempts: number;
 }>;
 
-/** empty: nothing was ever written to it; behind: all it holds is in the log, but the log no longer holds what comes next. */
+/**
+ * 'empty': the data holds nothing worth keeping. 'behind': the log has all it holds, but has purged what comes next.
+ */
 export type RecloneKind = 'empty' | 'behind' | 'diverged';
 
 export type ReclonePolicy = Readonly<{
@@ -46,18 +48,18 @@ export type ReclonePolicy = Readonly<{
 export const DEFAULT_RECLONE_POLICY: ReclonePolicy = {
   mode: 'auto',
   divergedData: 'set-aside',
-  // About what a gigabit network carries: the donor goes on serving.
+  // This is about the speed of a gigabit network, and leaves the donor able to serve.
   cloneMaxMiBPerS: 100,
 };
 
-/** What the decision knows (decide.ts); null where this agent cannot re-provision at all. */
+/** What decide.ts knows about re-cloning. */
 export type RecloneFacts = Readonly<{
   mode: ReclonePolicy['mode'];
-  /** Begun and not complete: nothing else may be done with the data directory. */
+  /** A re-clone has begun and is not complete. Nothing else may use the data directory. */
   underWay: boolean;
-  /** Not to be tried before; 0 = now. */
+  /** The time until the next attempt is allowed. */
   retryInMs: number;
-  /** What became of the last try, in words; '' if there was none. */
+  /** The outcome of the last attempt; '' if there was none. */
   said: string;
   /** Why a new node should stop replaying the log and clone; '' or absent: it should not. */
   cloneIsFaster?: string;
@@ -67,18 +69,18 @@ export type DataFacts = Readonly<{
   /** Bytes of the data directory; 0 if there is none. */
   bytes: number;
   freeBytes: number;
-  /** Bytes of what was set aside before: it goes when something else is set aside. Null: nothing was. */
+  /** The size of the data that was set aside earlier, which the next such folder replaces; null if there is none. */
   asideBytes: number | null;
 }>;
 
-/** A fresh data directory with redo log and binlog, beside what is copied. */
+/** The space for a fresh data directory with its redo log and binlog, in addition to the copied data. */
 export const COPY_BYTES_MORE = 512 * 1024 * 1024;
 
 export type Disposal = Readonly<{ do: 'set-aside' | 'erase' }> | Readonly<{ do: 'refuse'; reason: string }>;
 
 /**
- * What becomes of the old data. The copy is taken to be as large as what is here. Data that is merely behind holds nothing the
- * log does not: it is kept only while that costs nothing.
+ * Decides what happens to the old data. The copy is assumed to be as large as the old data. Data that is only behind
+ * holds nothing that the log lacks, so it is kept only if there is room to spare.
  */
 export function dispose(
   kind: RecloneKind,
@@ -97,7 +99,7 @@ export function dispose(
 
 const PAUSES_MS = [1_000, 5_000, 15_000, 60_000, 300_000] as const;
 
-/** Before the next copy, after `failures` of them. */
+/** Returns the pause before the next attempt, after `failures` failed ones. */
 export function pauseAfter(failures: number): number {
   return PAUSES_MS[Math.min(Math.max(failures, 1), PAUSES_MS.length) - 1] as number;
 }
@@ -111,18 +113,21 @@ export type CloneProgress = Readonly<{
   estimateBytes: number;
 }>;
 
-/** A copy that does not move for so long is given up. A master's hangs while a commit waits (docs/SCHEDULES.md 26). */
-const STALL_MS = { slave: 60_000, master: 15_000 } as const;
-/** In these the recipient works by itself, and nothing shows how far it is. */
+/**
+ * A clone without progress for this long is given up. One from a master hangs while a commit waits (docs/SCHEDULES.md
+ * 26).
+ */
+const STALL_MS = { replica: 60_000, master: 15_000 } as const;
+/** In these stages the recipient works alone and shows no progress. */
 const QUIET_STAGES: readonly string[] = ['DROP DATA', 'FILE SYNC'];
 const QUIET_STALL_MS = 900_000;
 
 export function stallMs(donor: Pick<Donor, 'master'>, { stage }: CloneProgress): number {
   if (QUIET_STAGES.includes(stage)) return QUIET_STALL_MS;
-  return donor.master ? STALL_MS.master : STALL_MS.slave;
+  return donor.master ? STALL_MS.master : STALL_MS.replica;
 }
 
-/** Two of the same text: nothing moved. */
+/** Two equal keys mean that there was no progress. */
 export const progressKey = ({ stage, doneBytes }: CloneProgress): string => `${stage} ${doneBytes}`;
 
 /** `clones from node 2: 43 % (1.2 of 2.8 GiB), about 12 s left` */

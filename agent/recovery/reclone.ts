@@ -26,21 +26,23 @@ import { ReplayOrClone } from './replay-or-clone.ts';
 import { refusesSetting, signatureOf } from './start-failure.ts';
 
 const BARRIER_MS_MAX = 3_000;
-/** Nothing was touched: asked again after this. */
+/** The pause after a refusal that changed nothing. */
 const REFUSED_MS = 2_000;
-/** A copy of a terabyte takes three hours. */
+/** How long to wait for another node's clone. A terabyte takes three hours. */
 const TURN_MS_MAX = 6 * 3_600_000;
 const LOOK_MS = 1_000;
 const POLL_MS = 250;
-/** A donor that says nothing for so long is given up. */
+/** A donor that is silent for this long is given up. */
 const DONOR_SILENT_MS_MAX = 5_000;
-/** A server that holds a complete copy ends by itself; a large buffer pool takes its time. */
+/** mysqld exits by itself after a complete copy, which takes a while with a large buffer pool. */
 const END_MS_MAX = 60_000;
-/** Data with which mysqld ends at its start so many times in a row is replaced: a copy, or what the node had. */
+/** Data is replaced after mysqld has failed to start with it this many times in a row. */
 const STARTS_MAX = 3;
-/** So many copies from replicas may turn out unfit for the same reason. By then the master has been the donor, if it can. */
+/**
+ * Cloning stops after this many copies were unfit for the same reason. By then the master was the donor, if it can be.
+ */
 const UNFIT_COPIES_MAX = 4;
-/** A node whose applier keeps stopping with the same error is cloned at most so often within so long. */
+/** A node whose applier keeps stopping with the same error is cloned at most this often in SAME_ERROR_MS. */
 const SAME_ERROR_COPIES_MAX = 2;
 const SAME_ERROR_MS = 3_600_000;
 
@@ -51,19 +53,19 @@ const STATEMENT_MS_MAX = 5_000;
 const USER_SCHEMAS = `SELECT COUNT(*) AS \`schemas\` FROM information_schema.schemata
   WHERE schema_name NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`;
 
-/** Takes this node's data anew from another node, by the plan of reclone-plan.ts. Runs as one action of the agent. */
+/** Replaces this node's data with a clone, by the steps in reclone-plan.ts. It runs as one action of the agent. */
 export class Recloner {
   readonly #host: CloneHost;
   readonly #policy: ReclonePolicy;
-  /** For its turn, after another node's copy. */
+  /** Since when this node has been waiting for another node's clone to finish. */
   #waitsSince: MonoMs | null = null;
   #journal: RecloneJournal | null = null;
   readonly #failures = new Map<number, number>();
   #said = '';
   #notBefore = 0;
-  /** Ends at the start since the node was last a replica. */
+  /** The number of failed starts since the node was last a replica. */
   #starts = 0;
-  /** Why the data is kept all the same, '' if nobody asked yet. */
+  /** Why the data is kept although mysqld does not start; '' if that has not been decided. */
   #kept = '';
   /** The transaction at which the applier has stopped for good; '' if that is not the reason for the copy. */
   #blockedAt = '';
@@ -83,7 +85,7 @@ export class Recloner {
     this.#policy = policy;
   }
 
-  /** What an agent before this one left. @throws PhxError STORE_CORRUPT */
+  /** Reads the journal that the previous agent left. @throws PhxError STORE_CORRUPT */
   async load(): Promise<void> {
     this.#journal = await this.#host.readJournal();
   }
@@ -102,12 +104,12 @@ export class Recloner {
     return this.#host.mysqlVersion;
   }
 
-  /** The GTIDs a copy under way began with, until it has settled; '' = none is. */
+  /** The GTIDs that the current copy began with, until the node is a replica again; '' if there is no copy. */
   get base(): string {
     return this.#journal?.base ?? '';
   }
 
-  /** Begins, or goes on with what was begun. Throws RetryLaterError with the reason; `facts` then say when to come again. */
+  /** Begins or continues a re-clone. If it throws RetryLaterError, `facts` says when to try again. */
   async run(context: AgentContext, kind: RecloneKind, reason: string, blockedAt = ''): Promise<void> {
     const { clock, log } = context;
     this.#blockedAt = blockedAt;
@@ -120,7 +122,8 @@ export class Recloner {
           throw new RetryLaterError(`${reason}; ${NO_MORE_COPIES}`);
         }
         this.#seen.push(signatureOf(reason));
-        // Another copy from there may be no better: what its own mysqld holds in memory only comes with none (agent/recovery/prefix-holes.ts).
+        // Another copy from that donor may be no better, because no copy includes the GTIDs that its mysqld has only in
+        // memory (agent/recovery/prefix-holes.ts).
         this.#failed(this.#journal.donor);
         await this.#again(`the copy from node ${this.#journal.donor}: ${reason}`);
       }
@@ -140,7 +143,7 @@ export class Recloner {
     }
   }
 
-  /** The node is a replica again: the copy is what it should be, and nothing of the plan is left. */
+  /** Called when the node is a replica again. It checks the copy and removes the journal. */
   async settled(context: AgentContext): Promise<void> {
     this.#starts = 0;
     this.#kept = '';
@@ -152,7 +155,8 @@ export class Recloner {
     }
     if (journal?.step !== 'settle') return;
     const executed = GtidSet.parse(context.watch.probe?.gtidExecuted ?? '');
-    // What the donor held prepared, mysqld rolled back at its start, its GTIDs too: the log sends it (agent/roles/xa.ts).
+    // At its start mysqld rolled back the donor's prepared XA transactions and their GTIDs. The log sends them again
+    // (agent/roles/xa.ts).
     const prepared = GtidSet.of(...(context.views.view?.xa?.prepared ?? []).map(({ gtid }) => gtid));
     if (!GtidSet.parse(journal.base).subtract(prepared).isSubsetOf(executed)) {
       throw new NeedsRepairError(`the copy from node ${journal.donor} lacks what that had executed`, 'reprovision');
@@ -189,7 +193,9 @@ export class Recloner {
       });
   }
 
-  /** mysqld did not come up. Data it cannot be started with is taken anew; answers with what is to be said of it. */
+  /**
+   * Called when mysqld did not start. It begins a re-clone if the data is the cause, and returns the error to report.
+   */
   async startFailed(context: AgentContext, error: EndedAtStart): Promise<Error> {
     const journal = this.#journal;
     if (context.stopping() || (journal === null && !error.byItself)) return error;
@@ -212,8 +218,8 @@ export class Recloner {
   }
 
   /**
-   * Begins to, as with data that has diverged. Settings, a port that is taken or too little memory keep mysqld from starting, too:
-   * it has to start with an empty data directory first. '' if it has begun, else why the data is kept, and tried again.
+   * Begins a re-clone, as for diverged data, but only if mysqld starts with an empty data directory. A setting, a port
+   * in use or too little memory can also keep it from starting. Returns '' if it has begun, or why the data is kept.
    */
   async #replaceUnstartable(context: AgentContext, ended: string): Promise<string> {
     const { server } = context;
@@ -241,7 +247,8 @@ export class Recloner {
     const disposal = dispose(kind, this.#policy.divergedData, facts);
     if (disposal.do === 'refuse') throw new RetryLaterError(`${reason}; ${disposal.reason}`);
     const aside = disposal.do === 'set-aside' ? `set-aside-${stamp(clock.wall())}` : null;
-    // With a base others see that this data is going. Who began at the same time sees it too, or is seen: whoever sees one withdraws.
+    // The base in the report tells other nodes that this data is being replaced. If two nodes begin at once, at least
+    // one sees the other and withdraws.
     const base = donor?.gtidExecuted ?? '';
     await this.#write({ version: 1, step: 'aside', reason, aside, donor: 0, base, attempts: 0 });
     if (kind !== 'empty') {
@@ -260,18 +267,21 @@ export class Recloner {
       this.#afterErrors = [...this.#afterErrors, { signature: signatureOf(reason), at: clock.now() }];
   }
 
-  /** If fresh copies stop at the same error while another replica runs, the cause is on this node. @throws RetryLaterError */
+  /**
+   * If fresh copies stop at the same error while another replica runs, the cause is on this node. @throws
+   * RetryLaterError
+   */
   #refuseEndlessCopies(now: MonoMs, reason: string): void {
     this.#afterErrors = this.#afterErrors.filter(({ at }) => now - at < SAME_ERROR_MS);
     const same = this.#afterErrors.filter(({ signature }) => signature === signatureOf(reason));
     if (same.length >= SAME_ERROR_COPIES_MAX) throw new RetryLaterError(`${reason}; ${NO_MORE_COPIES}`);
   }
 
-  /** Two nodes that replace their data at once leave the cluster with one copy, and nobody to take over. @throws RetryLaterError */
+  /** If two nodes were cloned at once, the cluster would have one copy and no candidate. @throws RetryLaterError */
   #takeTurns(now: MonoMs, reason: string, other: number): void {
     if (other === 0 || !ruleHolds('one-copy-at-a-time')) return;
     this.#waitsSince ??= now;
-    // The other one may never get there: its disk too small, its person away.
+    // The other node may never finish, for example because its disk is too small.
     if (now - this.#waitsSince > TURN_MS_MAX) return;
     throw new RetryLaterError(
       `${reason}; its data stays as it is until node ${other} has its copy: only one node has all of it`,
@@ -282,25 +292,25 @@ export class Recloner {
     await takeDown(context, `re-provisions: ${journal.reason}`);
     if (journal.aside === null) {
       try {
-        // Who had the data when this was begun may be gone: it may have been begun before a power cut.
+        // The donor may be gone by now, because this re-clone may have begun before a power cut.
         await this.#findAnother(context, journal.reason, true);
       } catch (error) {
         await this.#withdraw();
         throw error;
       }
       context.say('erases the old data');
-      // First, as half of the data may start like a whole.
+      // Write the journal first, because mysqld might start with half-erased data.
       await this.#write({ ...journal, step: 'clone' });
       await this.#host.erase();
       return;
     }
     context.say(`sets the old data aside: ${journal.aside}`);
     await this.#host.setAside(journal.aside, journal.reason);
-    await this.#host.erase(); // what was planned for it
+    await this.#host.erase(); // This removes the cut plan of the old data.
     await this.#write({ ...journal, step: 'clone' });
   }
 
-  /** Nothing was touched: the node goes on with the data it has. */
+  /** Cancels a re-clone that has changed nothing yet. */
   async #withdraw(): Promise<void> {
     await this.#host.removeJournal();
     this.#journal = null;
@@ -315,7 +325,7 @@ export class Recloner {
     const what = `copies its data from node ${donor.node} (attempt ${attempts}): ${begun.reason}`;
     await takeDown(context, what);
     await this.#write({ ...begun, donor: donor.node, base: donor.gtidExecuted, attempts });
-    // With this report the log behind the base is kept here; before it, some may have been purged.
+    // From this report on, the local log is kept from the base onwards. Some of it may have been purged before.
     const view = await views.refresh().catch((error: unknown) => {
       throw new RetryLaterError(`waits for binlogsvr to keep the log: ${reasonOf(error)}`);
     });
@@ -339,7 +349,7 @@ export class Recloner {
       server.admin.reset();
     }
     this.#starts = 0;
-    // The copy has all of it, though its mysqld will not count the XA PREPAREs that the donor had in memory only.
+    // The copy holds all these GTIDs, but its mysqld will not list the XA PREPAREs that the donor had only in memory.
     await server.note?.(donor.gtidExecuted);
     await server.skipped?.save(donor.skipped);
     this.#copiedFromMaster = donor.master;
@@ -347,7 +357,7 @@ export class Recloner {
     log.event('reprovision', 'cloned', { donor: donor.node, tookMs: Math.round(clock.now() - began) });
   }
 
-  /** Until the copy is complete and mysqld has ended; throws when it does not get on. */
+  /** Runs until the copy is complete and mysqld has exited. It throws if the copy stalls. */
   async #clone(context: AgentContext, donor: Donor, pid: number): Promise<void> {
     const { clock, server } = context;
     let end: 'copied' | { error: unknown } | null = null;
@@ -393,7 +403,7 @@ export class Recloner {
     while (server.processes.current()?.pid === pid && clock.now() < until) await delay(clock, POLL_MS);
   }
 
-  /** What is here may be replaced only while somebody else has it. @throws RetryLaterError */
+  /** The local data may be replaced only while another node has it. @throws RetryLaterError */
   async #findAnother(context: AgentContext, reason: string, holdsData: boolean): Promise<DonorChoice> {
     const choice = await this.#findDonor(context, holdsData);
     if (choice.donor !== null || !ruleHolds('never-the-last-copy')) return choice;
@@ -402,7 +412,7 @@ export class Recloner {
     );
   }
 
-  /** Behind a barrier: the log is then known to its end, and a majority is there to go on from it. */
+  /** Runs a barrier first, which shows that the whole log is known and that a majority is available. */
   async #findDonor(context: AgentContext, holdsData: boolean): Promise<DonorChoice> {
     const { options, views, clock } = context;
     let view: View;
@@ -433,7 +443,7 @@ export class Recloner {
     return this.#seen.filter((signature) => signature === signatureOf(reason)).length;
   }
 
-  /** How often copies failed, all together. */
+  /** Counts a failed copy, and returns the total for all donors. */
   #failed(donor: number): number {
     this.#failures.set(donor, (this.#failures.get(donor) ?? 0) + 1);
     return [...this.#failures.values()].reduce((sum, each) => sum + each, 0);
@@ -445,7 +455,7 @@ export class Recloner {
   }
 }
 
-/** Neither transactions nor tables: there is nothing to keep. */
+/** True if mysqld has neither transactions nor user schemas. */
 async function isEmpty({ admin, watch }: AgentContext): Promise<boolean> {
   if (watch.probe === null || watch.probe.gtidExecuted !== '') return false;
   const [rows] = await admin.work([USER_SCHEMAS], STATEMENT_MS_MAX);
@@ -461,7 +471,7 @@ class CopyFailed extends Error {
   }
 }
 
-/** A recipient whose donor is gone tries to reach it for five minutes: we look ourselves. */
+/** Notices a lost donor quickly. MySQL itself would try to reach it for five minutes. */
 class DonorCheck {
   readonly #host: CloneHost;
   readonly #donor: Donor;
@@ -475,7 +485,7 @@ class DonorCheck {
     this.#heardAt = now;
   }
 
-  /** Why the copy cannot become complete, '' if nothing says so. */
+  /** Returns why the copy cannot complete, or ''. */
   async look(now: number): Promise<string> {
     if (now - this.#lookedAt < LOOK_MS) return '';
     this.#lookedAt = now;

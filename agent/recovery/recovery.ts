@@ -18,14 +18,14 @@ import { closePrefixHoles } from './prefix-holes.ts';
 import { findTail } from './tail-scan.ts';
 import { discardUnsyncedBinlog, resumeSyncing } from './unsynced-master.ts';
 
-/** mysqld does not run with this data directory, at least not now. */
+/** mysqld exited while it was starting. */
 export class EndedAtStart extends RetryLaterError {
   /** Nobody stopped or killed it. */
   readonly byItself: boolean;
   /** mysqld's own reason; '' if it gave none. */
   readonly complaint: string;
 
-  /** `complaint`: what it said itself. */
+  /** `complaint` is the first error in mysqld's own log. */
   constructor(errorLog: string, exit: MysqldExit | undefined, complaint = '') {
     const how = exit === undefined ? '' : ` (${describeExit(exit)})`;
     super(`mysqld ended while it started${how}${complaint === '' ? '' : `: ${complaint}`}; see ${errorLog}`);
@@ -36,14 +36,14 @@ export class EndedAtStart extends RetryLaterError {
 
 const FENCE_MS_MAX = 3_000;
 const BARRIER_MS_MAX = 3_000;
-/** A transaction of many GiB at the end is read from the log as a whole; a binlogsvr that hangs is ended by others. */
+/** A last transaction of many GiB has to be read from the log in full. The supervisor kills a binlogsvr that hangs. */
 const COMPARE_MS_MAX = 300_000;
 const ATTACH_MS_MAX = 10_000;
 const CONNECT_EVERY_MS = 25;
 const WAITERS_MS_MAX = 500;
 
 /**
- * From whatever state to a read-only mysqld that holds nothing the log does not:
+ * Brings mysqld from any state to a read-only server that holds nothing that the log lacks.
  *
  *   kill, reap ─► release an own open epoch ─► finish a begun cut ─► compare the tail ──all held──────────────┐
  *                 (best effort: nobody must        │                                                          │
@@ -51,8 +51,8 @@ const WAITERS_MS_MAX = 500;
  *                                                                (needs a majority)                        ▼  ▼
  *                  settle ◄── answers ◄── start mysqld, read-only, offline, no channel ◄── discard an unsynced binlog
  *
- * Runs before every start of mysqld, whatever the node was before. Each step can be repeated; a step that cannot be
- * done yet throws RetryLaterError, and the whole runs again.
+ * This runs before every start of mysqld. Each step can be repeated. A step that cannot be done yet throws
+ * RetryLaterError, and the whole function runs again.
  */
 export async function recover(
   context: AgentContext,
@@ -72,7 +72,7 @@ export async function recover(
   watch.begin(mysqld.pid, 0);
 }
 
-/** mysqld is out of service, dead and reaped, and with it every epoch of ours. */
+/** Takes mysqld out of service, kills and reaps it, and releases this node's epoch. */
 export async function takeDown(context: AgentContext, reason: string): Promise<void> {
   const { server, clock, log, watch, admin } = context;
   watch.condemn();
@@ -86,7 +86,7 @@ export async function takeDown(context: AgentContext, reason: string): Promise<v
   await server.forgetOpened();
 }
 
-/** Whose statements wait for an ack that will not come: they are about to be rolled back. */
+/** Records the statements that wait for an ack that will never come. They are about to be rolled back. */
 async function nameWaiters({ admin, clock, log }: AgentContext): Promise<void> {
   try {
     for (const waiter of await withDeadline(clock, WAITERS_MS_MAX, 'list waiting commits', admin.waiters())) {
@@ -98,8 +98,8 @@ async function nameWaiters({ admin, clock, log }: AgentContext): Promise<void> {
 }
 
 /**
- * mysqld is dead: an epoch of ours that is still open can be closed without waiting for its lease. Without a majority
- * that fails; then it is done later, by the replica's rules.
+ * Once mysqld is dead, this node's open epoch can be closed without waiting for its lease. That fails without a
+ * majority, and decide() then does it later.
  */
 async function releaseOwnEpoch(context: AgentContext): Promise<void> {
   const { views, options, log, timeline } = context;
@@ -155,8 +155,8 @@ async function cutTail(context: AgentContext): Promise<void> {
   };
   let tail = await find();
   if (!tail.held && tail.transactions > 0 && ruleHolds('cut-behind-fence')) {
-    // The store here may only be behind. What a majority does not know after this, and with our epoch closed, it will
-    // never take.
+    // The local store may just be behind. After a barrier, and with our epoch closed, the log will never accept a
+    // transaction that it does not have yet.
     settledAt = await settleLog(context, tail);
     tail = await find();
   }
@@ -169,7 +169,7 @@ async function cutTail(context: AgentContext): Promise<void> {
   await binlog.cut(plan);
 }
 
-/** The applied index by which a store knows all that was chosen until now, and no epoch of ours can take anything more. */
+/** Returns an applied index at which a store knows everything chosen so far and this node's epoch is closed. */
 async function settleLog(context: AgentContext, tail: Extract<Tail, { held: false }>): Promise<number> {
   const { options, views, clock } = context;
   const what = `the local binlog holds ${tail.transactions} transactions this store does not (from ${tail.firstGtid})`;
@@ -181,7 +181,7 @@ async function settleLog(context: AgentContext, tail: Extract<Tail, { held: fals
     views.accept(view, askedAt);
     if (!view.open || view.master !== options.self.id) return view.appliedIndex;
     const outcome = await options.client.fence(view.epoch, true, FENCE_MS_MAX);
-    // Where the log closed it otherwise the next barrier shows that.
+    // If the epoch was closed in another way, the next barrier shows that.
     if (outcome.accepted) return Math.max(view.appliedIndex, outcome.instance);
     throw new RetryLaterError(`${what}; closing epoch ${view.epoch}: ${outcome.reason}`);
   } catch (error) {
@@ -190,7 +190,7 @@ async function settleLog(context: AgentContext, tail: Extract<Tail, { held: fals
   }
 }
 
-/** Read-only and offline, answering; nobody watches it yet. */
+/** Starts mysqld read-only and offline, and waits until it answers. The caller starts watching it. */
 export async function startMysqld(context: AgentContext, logsReplicated = false): Promise<MysqldProcess> {
   const { options, server, clock, log } = context;
   const began = clock.now();
@@ -235,8 +235,8 @@ async function untilItAnswers(context: AgentContext, { pid }: MysqldProcess, exi
 }
 
 /**
- * mysqld runs and answers, read-only: a replica if the store holds all it has executed. What looks like more is judged
- * only against a store that knows all that was chosen (docs/SCHEDULES.md 11): without a majority the node waits.
+ * Makes a running, read-only mysqld a replica, if the store holds all that it has executed. Extra GTIDs are judged only
+ * against a store that knows everything chosen (docs/SCHEDULES.md 11), so without a majority the node waits.
  */
 export async function settle(context: AgentContext, reason: string): Promise<void> {
   const { options, views, watch, log } = context;
@@ -282,8 +282,8 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
 }
 
 /**
- * What was cut from the binlog, mysqld has rolled back, unless it was committed before (a clean SHUTDOWN commits what
- * waits): with a number of its own that is extra; with the number of another transaction of the log no set shows it.
+ * mysqld rolls back what was cut from its binlog, unless it had already committed it, as a clean SHUTDOWN does. If the
+ * log has given that GTID to another transaction, comparing sets cannot show the difference, so it is checked here.
  */
 async function checkRolledBack({ server }: AgentContext, gtidExecuted: string): Promise<void> {
   const removed = await server.binlog.removed();
@@ -298,20 +298,20 @@ async function checkRolledBack({ server }: AgentContext, gtidExecuted: string): 
   await server.binlog.forgetRemoved();
 }
 
-/** The replica's mysqld takes clients from here on. */
+/** Lets clients into the replica's mysqld. */
 export async function openForReads({ admin, watch }: AgentContext): Promise<void> {
   await admin.work(['SET GLOBAL offline_mode = OFF'], ATTACH_MS_MAX).catch(asDoubt('open mysqld for reads'));
   await watch.probeNow();
 }
 
-/** Nobody reads what a mysqld holds that is not the cluster's. */
+/** Keeps clients away from data that is not the cluster's. */
 export async function takeOffline({ admin, log }: AgentContext): Promise<void> {
   await admin.work(['SET GLOBAL offline_mode = ON'], ATTACH_MS_MAX).catch((error: unknown) => {
     log.warn('cannot take mysqld offline', { reason: reasonOf(error) });
   });
 }
 
-/** A channel that runs as it should (adoption) is left alone. */
+/** Attaches mysqld to the local dump server. A healthy channel, as after an adoption, is left alone. */
 export async function attach({ admin, options, watch }: AgentContext): Promise<void> {
   const channel = await admin.channel().catch(asDoubt('look at replication'));
   if (channel !== null && channel.receiver !== 'OFF' && channel.applier && channel.error === '') return;

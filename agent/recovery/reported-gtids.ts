@@ -4,8 +4,8 @@ import { ruleHolds } from '../../base/rules.ts';
 const WRITTEN_AFTER_MS = 2_000;
 
 /**
- * The GTIDs that the agent reports as executed; the log is purged by them. While no mysqld answers, the last answer counts. An unsynced
- * master can lose its last commits when it is killed, so an older answer counts for it.
+ * The GTIDs that the agent reports as executed; the log is purged by them. While no mysqld answers, the last answer
+ * counts. An unsynced master can lose its last commits when it is killed, so an older answer counts for it.
  */
 export class ReportedGtids {
   #withoutMysqld = '';

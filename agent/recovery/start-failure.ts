@@ -23,5 +23,7 @@ const ABOUT_A_SETTING = new RegExp(
 
 export const refusesSetting = (complaint: string): boolean => ABOUT_A_SETTING.test(complaint);
 
-/** Two failures with the same signature are the same failure. Page numbers, positions and GTIDs differ between copies. */
+/**
+ * Two failures with the same signature are the same failure. Page numbers, positions and GTIDs differ between copies.
+ */
 export const signatureOf = (reason: string): string => reason.replace(/[0-9a-f-]{36}|\d+/g, '#');

@@ -8,7 +8,7 @@ import type { LocalBinlog } from '../mysqld/mysqld-server.ts';
 import type { BinlogIndex } from './binlog-index.ts';
 import type { Tail } from './binlog-truncation.ts';
 
-/** Transactions compared in one call: bounds the memory a long binlog file takes here. */
+/** The number of transactions compared in one call. It limits the memory that a long binlog file needs. */
 const COMPARE_BATCH = 4096;
 
 /** What the store holds of a binlog: see BinlogsvrClient.compareTail. */
@@ -17,9 +17,9 @@ export interface TailComparer {
 }
 
 /**
- * Reads the local binlog backwards, file by file, until one all of whose transactions the store holds: the log holds a
- * prefix of what this server wrote, so everything before is in it too. A file without a transaction decides nothing.
- * Throws BINLOG_ENCRYPTED, BINLOG_CORRUPT (not a binlog at all), STORE_IO and whatever comparing throws.
+ * Reads the local binlog backwards, file by file, until it finds one whose transactions are all in the store. The log
+ * holds a prefix of what this server wrote, so all earlier files are in it too. An empty file decides nothing. Throws
+ * BINLOG_ENCRYPTED, BINLOG_CORRUPT (not a binlog at all), STORE_IO, and any error of the comparison.
  */
 export async function findTail(
   index: BinlogIndex,
@@ -32,7 +32,7 @@ export async function findTail(
     const scan = await scanFile(index.lines[line]!, (name) => binlog.read(index, name), store);
     compared += scan.count;
     if (scan.cutAt === null && scan.unreadable) {
-      // mysqld died while it created this file: it would not start with it.
+      // mysqld died while it created this file, and would not start with it.
       cut = {
         held: false,
         line,
@@ -61,7 +61,7 @@ export async function findTail(
 }
 
 type FileScan = {
-  /** Complete transactions, those of them held, and those not (all after the first that is not). */
+  /** The number of complete transactions. Those after the first one that the store lacks all count as not held. */
   count: number;
   held: number;
   lost: number;
@@ -69,12 +69,12 @@ type FileScan = {
   gtidsLost: GtidSet;
   /** Offset of the first transaction not held, or of damage; null = keep the whole file. */
   cutAt: number | null;
-  /** Not even a format description event. */
+  /** The file does not even have a format description event. */
   unreadable: boolean;
   reason: string;
 };
 
-/** All that the store holds, and nothing else. */
+/** Keeps exactly the transactions that the store holds. */
 function keptOf(matching: number): number {
   if (!ruleHolds('cut-no-less')) return matching + 1;
   if (!ruleHolds('cut-no-more')) return Math.max(0, matching - 1);
@@ -127,8 +127,8 @@ async function scanFile(
   if (scan.unreadable) scan.reason = `${basename(line)} has no format description`;
   const damage = scanner.corrupt;
   if (damage !== null && !scan.unreadable && scan.cutAt === null) {
-    // After an OS crash: what follows was never acknowledged, and mysqld might stop at it. A transaction that merely ends
-    // too early is no damage; mysqld rolls that back by itself.
+    // This is damage from an OS crash. What follows it was never acknowledged, and mysqld might stop at it. A
+    // transaction that is merely incomplete is not damage, and mysqld rolls it back by itself.
     scan.cutAt = scanner.truncatedAt ?? damage.offset;
     scan.reason = `${basename(line)} is damaged at ${damage.offset}: ${damage.reason}`;
   }

@@ -7,9 +7,10 @@ import { MysqldUnsafeError } from '../errors.ts';
 import { FLUSH_EACH_COMMIT, FRESH_FILE } from '../mysqld/replica-channel.ts';
 
 /*
- * By default a master syncs neither its binlog nor its redo log at a commit, because the replicated log has every acknowledged
- * transaction. After a power cut the two files can then disagree, and mysqld would count everything in its binlog as executed, with or
- * without the rows (docs/SCHEDULES.md 9.18). A marker in the data directory says that this may be so:
+ * By default a master syncs neither its binlog nor its redo log at a commit, because the replicated log has every
+ * acknowledged transaction. After a power cut the two files can then disagree, and mysqld would count everything in its
+ * binlog as executed, with or without the rows (docs/SCHEDULES.md 9.18). A marker in the data directory says that this
+ * may be so:
  *
  *   no marker ──promotion: write the marker, then stop syncing──► marker
  *       ▲                                                           │
@@ -27,15 +28,18 @@ const STOP_SYNCING: readonly string[] = ['SET GLOBAL sync_binlog = 0', 'SET GLOB
 
 const RESUME_SYNCING: readonly string[] = ['SET GLOBAL sync_binlog = 1', ...FLUSH_EACH_COMMIT];
 
-/** Before 8.0.30, InnoDB prepares and commits XA transactions outside the order of the binlog, so a crash need not leave a prefix of the log. */
+/**
+ * Before 8.0.30, InnoDB prepares and commits XA transactions outside the order of the binlog, so a crash need not leave
+ * a prefix of the log.
+ */
 export function mayRunUnsynced(mysqlVersion: string): boolean {
   const version = parseMysqlVersion(mysqlVersion);
   return version !== null && atLeast(version, [8, 0, 30]);
 }
 
 /**
- * Writes the marker for a mysqld that is being promoted, and tells whether that mysqld may stop syncing. It never rejects: a master
- * without a marker syncs each commit.
+ * Writes the marker for a mysqld that is being promoted, and tells whether that mysqld may stop syncing. It never
+ * rejects: a master without a marker syncs each commit.
  */
 export async function markUnsynced({ options, server, watch, clock, log }: AgentContext): Promise<boolean> {
   if (options.syncMaster === true) return false;
@@ -61,8 +65,8 @@ export async function stopSyncing({ admin }: AgentContext): Promise<void> {
 }
 
 /**
- * Makes a read-only mysqld that ran unsynced like any other again: both of its logs are on disk, it has begun a new binlog file, and the
- * marker is gone. It does nothing for a mysqld that syncs already.
+ * Makes a read-only mysqld that ran unsynced like any other again: both of its logs are on disk, it has begun a new
+ * binlog file, and the marker is gone. It does nothing for a mysqld that syncs already.
  */
 export async function resumeSyncing({ admin, server, watch, clock }: AgentContext): Promise<void> {
   if (!watch.unsynced) return;
@@ -73,7 +77,8 @@ export async function resumeSyncing({ admin, server, watch, clock }: AgentContex
       await withDeadline(clock, STATEMENT_MS_MAX, 'sync the binlog', server.binlog.syncNewest());
     }
     await server.binlog.markSynced();
-    // After a crash during a rotation only the binlog has all GTIDs (binlogsvr/api/rotation-check.ts), so the marker must be gone by now.
+    // After a crash during a rotation only the binlog has all GTIDs (binlogsvr/api/rotation-check.ts), so the marker
+    // must be gone by now.
     if (syncs) await admin.work(FRESH_FILE, STATEMENT_MS_MAX);
   } catch (error) {
     throw new MysqldUnsafeError(`sync what the former master wrote: ${reasonOf(error)}`, error);
@@ -82,9 +87,9 @@ export async function resumeSyncing({ admin, server, watch, clock }: AgentContex
 }
 
 /**
- * Runs before every start of mysqld, after the binlog has been compared with the log. Without a binlog, mysqld rolls back what InnoDB has
- * not committed, and takes its GTIDs from InnoDB, which keeps each with its transaction. The log sends the rest. The marker decides, not
- * the setting, which may have changed since.
+ * Runs before every start of mysqld, after the binlog has been compared with the log. Without a binlog, mysqld rolls
+ * back what InnoDB has not committed, and takes its GTIDs from InnoDB, which keeps each with its transaction. The log
+ * sends the rest. The marker decides, not the setting, which may have changed since.
  */
 export async function discardUnsyncedBinlog({ server: { binlog }, say, log }: AgentContext): Promise<void> {
   if (!(await binlog.isUnsynced()) || !ruleHolds('unsynced-binlog-is-discarded')) return;

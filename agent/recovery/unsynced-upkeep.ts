@@ -3,8 +3,8 @@ import { openEpoch, type TaskContext } from '../context.ts';
 const SYNC_EVERY_MS = 1_000;
 
 /**
- * Syncs the binlog of a master that does not sync at each commit (unsynced-master.ts) in the background. mysqld syncs a binlog file when
- * it rotates, and all commits wait for that. This keeps the wait short.
+ * Syncs the binlog of a master that does not sync at each commit (unsynced-master.ts) in the background. mysqld syncs a
+ * binlog file when it rotates, and all commits wait for that. This keeps the wait short.
  */
 export class UnsyncedUpkeep {
   readonly #context: TaskContext;

@@ -18,8 +18,9 @@ const RELEASE_MS_MAX = 3_000;
 const FRESH_FILE_MS_MAX = 5_000;
 
 /**
- * Out of the master's role without killing mysqld, which only works while nothing waits. Each step that does not go well
- * throws MysqldUnsafeError, and the caller kills instead: no SQL can be relied on while commits wait (docs/SCHEDULES.md 9.5, 15).
+ * Turns a master into a replica without killing mysqld, which works only while no commit waits. Any step that fails
+ * throws MysqldUnsafeError, and the caller then kills mysqld: no SQL is reliable while commits wait (docs/SCHEDULES.md
+ * 9.5, 15).
  *
  *   RW ports closed ─► sessions closed, none can be opened ─► super_read_only on ─► nothing waits
  *     ─► release: the epoch closed, by now nobody can read here either (docs/SCHEDULES.md 7)
@@ -29,7 +30,7 @@ export async function demote(context: AgentContext, epoch: number, release: bool
   const { log } = context;
   context.become('demoting', reason);
   log.event('recovery', 'demoting', { epoch, release, reason });
-  // An epoch that is over takes no appends any more; one that is being released still has to take what waits.
+  // A closed epoch accepts no more appends. One that is about to be released must still accept the waiting commits.
   await within(context, SESSIONS_MS_MAX, context.expose({ servingWrites: false, attachEpoch: release ? epoch : 0 }));
   if (ruleHolds('release-after-closing')) await quiesce(context, release ? DRAIN_MS_MAX : 0);
   if (release) await releaseEpoch(context, epoch);
@@ -37,7 +38,7 @@ export async function demote(context: AgentContext, epoch: number, release: bool
   log.info('demoted without a restart', { epoch });
 }
 
-/** The epoch is over and its mysqld closed: a replica from here on, if it holds nothing the log does not. */
+/** Makes a former master's closed mysqld a replica, if it holds nothing that the log lacks. */
 export async function follow(context: AgentContext): Promise<void> {
   const { server, views, admin, watch } = context;
   void context.expose({ servingWrites: false, attachEpoch: 0 });
@@ -57,8 +58,8 @@ export async function follow(context: AgentContext): Promise<void> {
 }
 
 /**
- * Nobody can write or read any more and no commit waits; throws MysqldUnsafeError if that cannot be had within the bounds.
- * `drainMs` 0: what waits now waits for ever, because the epoch takes no more appends.
+ * Ensures that no client can read or write and that no commit waits, or throws MysqldUnsafeError. `drainMs` is 0 if the
+ * epoch accepts no more appends, because a waiting commit would then wait for ever.
  */
 export async function quiesce(
   context: AgentContext,
@@ -68,13 +69,13 @@ export async function quiesce(
   const { admin, clock } = context;
   if (drainMs === 0 && (await probeOf(context)).semiSync.waiting > 0)
     throw new MysqldUnsafeError('commits wait that no log will take');
-  // Events write, too. (And 9.7.4 spins in its scheduler thread if a SHUTDOWN finds it running here: ten seconds lost.)
+  // Events write too. Also, MySQL 9.7.4 loses ten seconds if a SHUTDOWN finds the scheduler running here.
   await killSessions(
     context,
     [INTERNAL_ACCOUNTS.sync],
     ['SET GLOBAL offline_mode = ON', 'SET GLOBAL event_scheduler = OFF'],
   );
-  // Waits for statements that are running; those of killed sessions end soon or not at all.
+  // This waits for running statements. Those of killed sessions end either soon or never.
   await admin
     .work(
       [
@@ -94,7 +95,7 @@ export async function quiesce(
   }
 }
 
-/** Says `before`, then ends every session but the agent's, mysqld's own and those of `others`. */
+/** Runs the statements in `before`, then kills every session except the agent's, mysqld's own and those of `others`. */
 export async function killSessions(
   { admin, log }: AgentContext,
   others: readonly string[],
@@ -121,16 +122,19 @@ export async function killSessions(
   }
 }
 
-/** Those of readers on a replica. Locks they hold are free then; a query that ignores KILL keeps its own, and status says so. */
+/**
+ * Kills the readers on a replica to free their locks. A query that ignores KILL keeps its locks, and the status says
+ * so.
+ */
 export async function closeReaders(context: AgentContext, reason: string): Promise<void> {
   const { watch, log } = context;
   context.say(`${reason}: ends its readers' sessions`);
   log.event('session', "ends readers' sessions", { reason });
-  watch.excuse(); // asked again only after its time, whatever comes of it
+  watch.excuse(); // Whatever the outcome, wait before doing this again.
   await killSessions(context, [INTERNAL_ACCOUNTS.sync]);
 }
 
-/** With nothing waiting and every session closed the epoch may end before its lease does. */
+/** Ends the epoch before its lease does. No commit may be waiting, and every session must be closed. */
 export async function releaseEpoch({ options, log }: AgentContext, epoch: number): Promise<void> {
   try {
     const outcome = await options.client.fence(epoch, true, RELEASE_MS_MAX);
@@ -146,7 +150,7 @@ export async function probeOf({ watch }: AgentContext): Promise<Probe> {
   return probe;
 }
 
-/** Waits for `work`, but not longer: it goes on by itself. */
+/** Waits for `work` for a limited time. The work continues after that. */
 export function within({ clock }: AgentContext, ms: number, work: Promise<void>): Promise<void> {
   return new Promise((resolve) => {
     const cancel = clock.after(ms, resolve);

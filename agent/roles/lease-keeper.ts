@@ -11,11 +11,11 @@ export type LeaseKeeperOptions = Readonly<{
   log: Logger;
   lease: LeaseTimes;
   health: () => Health;
-  /** The log refuses the epoch: it is over. */
+  /** Called when the log refuses a renewal because the epoch is over. */
   lost: (epoch: number, reason: string) => void;
 }>;
 
-/** Renews the lease of one epoch at a time, every `renewMs`, beside whatever else the agent does. */
+/** Renews the lease of one epoch every `renewMs`, independently of the agent's loop. */
 export class LeaseKeeper {
   readonly #options: LeaseKeeperOptions;
   #epoch = 0;
@@ -23,7 +23,7 @@ export class LeaseKeeper {
   #asking = false;
   #unhealthySince: MonoMs | null = null;
   #reason = '';
-  /** The last renewal the log took (the election counts as one), and what came of the last one it did not take. */
+  /** When the log last accepted a renewal or the election. `#failure` is why it last refused one. */
   #renewedAt: MonoMs;
   #failure = '';
 
@@ -42,7 +42,7 @@ export class LeaseKeeper {
     return { reason: this.#reason, sinceMs: this.#options.clock.now() - this.#unhealthySince };
   }
 
-  /** Renewals do not come back, though they are asked for: since when, and why; null while they do. */
+  /** Since when, and why, renewals have been failing; null while they succeed. */
   get unanswered(): Readonly<{ reason: string; sinceMs: number }> | null {
     const sinceMs = this.#options.clock.now() - this.#renewedAt;
     if (this.#epoch === 0 || sinceMs <= this.#options.lease.leaseMs) return null;
@@ -94,7 +94,7 @@ export class LeaseKeeper {
       }
       this.#failure = outcome.reason;
       log.debug('renewal refused', { epoch, code: outcome.code, reason: outcome.reason });
-      // A binlogsvr that was restarted may not have read of the election again yet: that is no end of the epoch.
+      // A restarted binlogsvr may not have replayed the election yet, which does not mean that the epoch is over.
       if (outcome.code === 'WRONG_EPOCH' && outcome.epoch >= epoch) lost(epoch, outcome.reason);
     } catch (error) {
       if (generation !== this.#generation) return;

@@ -16,23 +16,23 @@ import { probeOf } from './demotion.ts';
 import { xaDifference, xaUnlogged } from './xa.ts';
 
 const STATEMENT_MS_MAX = 5_000;
-/** sync attaches in some 10 ms; it may have to wait for binlogsvr to come back. */
+/** sync attaches in tens of milliseconds, but may have to wait for binlogsvr to restart. */
 const ATTACH_MS_MAX = 10_000;
 const ATTACH_POLL_MS = 20;
 const RELEASE_MS_MAX = 3_000;
-/** Writes first, clients last. */
+/** Writes are enabled first, and clients are let in last. */
 export const OPEN_STATEMENTS = {
   writes: ['SET GLOBAL super_read_only = OFF', 'SET GLOBAL read_only = OFF'],
   clients: ['SET GLOBAL event_scheduler = ON', 'SET GLOBAL offline_mode = OFF'],
 } as const;
 
-/** The epoch is given back and mysqld stays as read-only as it was. */
+/** The epoch was released, and mysqld is still read-only. */
 export class GivenUp extends Error {
   override readonly name = 'GivenUp';
 }
 
 /**
- * Elected: from replica to a master that takes writes.
+ * Turns an elected replica into a master that accepts writes.
  *
  *   (semi-sync on, if it was started for XA: xa.ts)
  *   offline (reads through this node end; sync may stay), replica threads stopped, redo flushed, now and at each commit
@@ -41,7 +41,8 @@ export class GivenUp extends Error {
  *     ─► sync attached for this epoch, exactly one semi-sync client ── not in time ──► Release
  *     ─► super_read_only off ─► accounts that are missing ─► event scheduler ─► offline off ─► RW ports may come
  *
- * Until super_read_only goes nothing can be written here; from then on any doubt means SIGKILL. The lease is renewed beside.
+ * Nothing can be written until super_read_only goes off. From then on, any doubt means SIGKILL. The lease is renewed
+ * all the while.
  */
 export async function promote(
   context: AgentContext,
@@ -82,25 +83,29 @@ export async function promote(
     throw error;
   }
   await openForWrites(context, epoch, signal);
-  // Nobody has to wait for that: only the agent may start a channel.
+  // Clients need not wait for this, because only the agent may start a channel.
   await admin.work([FORGET_CHANNEL], STATEMENT_MS_MAX).catch((error: unknown) => {
     log.warn('cannot forget the channel of a former replica', { reason: reasonOf(error) });
   });
   log.info('promoted', { epoch, gtidExecuted: watch.probe?.gtidExecuted });
 }
 
-/** A master's binlog and its clients need a gtid_executed that lists everything. The applier has stopped, so no new hole can open. */
+/**
+ * A master's binlog and its clients need a gtid_executed that lists everything. The applier has stopped, so no new hole
+ * can open.
+ */
 async function probeWithoutHoles(context: AgentContext): Promise<Probe> {
   const probe = await probeOf(context);
   const statements = ruleHolds('holes-are-closed-before-promotion') ? closeBatchHoles(probe) : [];
   if (statements.length === 0) return probe;
   const close = (): Promise<unknown> => context.admin.work(statements, STATEMENT_MS_MAX);
-  // MySQL refuses the statement if the same one, on the agent's other connection, comes between its check and its write.
+  // MySQL refuses the statement if the same one, on the agent's other connection, comes between its check and its
+  // write.
   await close().catch(close).catch(asDoubt('close the holes in gtid_executed'));
   return probe;
 }
 
-/** The rest of a promotion: also what is left to do for an adopted mysqld whose agent died in the middle of it. */
+/** Runs the second half of a promotion. It also finishes one that the previous agent died in. */
 export async function openForWrites(context: AgentContext, epoch: number, signal: AbortSignal): Promise<void> {
   const { server, watch, options, timeline, views } = context;
   stopIf(signal);
@@ -113,7 +118,7 @@ export async function openForWrites(context: AgentContext, epoch: number, signal
   watch.opened(epoch);
   context.say(`opens mysqld for epoch ${epoch}`);
   try {
-    // What makes accounts waits for acks, which nobody gives any more once the epoch is over.
+    // Creating accounts waits for acks, which never come once the epoch is over.
     await unlessAborted(signal, 'the epoch ended, or mysqld did', open(context));
   } catch (error) {
     throw new MysqldUnsafeError(`open mysqld for writes: ${reasonOf(error)}`, error);
@@ -141,7 +146,7 @@ async function open({ admin, server, options, log }: AgentContext): Promise<void
   await admin.work(clients, STATEMENT_MS_MAX);
 }
 
-/** Attached in the view is sync's word, one client and status ON are mysqld's: both must hold. */
+/** Both sides must agree: sync reports that it is attached, and mysqld shows one client and status ON. */
 async function waitForSync(context: AgentContext, epoch: number, signal: AbortSignal): Promise<void> {
   const { views, clock } = context;
   const end = clock.now() + ATTACH_MS_MAX;
@@ -169,7 +174,7 @@ function stopIf(signal: AbortSignal): void {
   if (signal.aborted) throw new GivenUp('the epoch ended, or mysqld did');
 }
 
-/** Nobody else may stand while we hold an epoch we cannot serve. */
+/** Releases an epoch that this node cannot serve, because nobody else may stand while it is open. */
 async function giveUp(context: AgentContext, epoch: number, reason: string): Promise<void> {
   const { options, log } = context;
   void context.expose({ attachEpoch: 0 });

@@ -29,7 +29,7 @@ const NEXT = {
   failed: ['recovering', 'stopped'],
 } as const satisfies Record<AgentRole, readonly AgentRole[]>;
 
-/** `to`, having checked that the table above allows it. Staying in a role is always allowed. */
+/** Returns `to` after checking that the table above allows the change. Staying in a role is always allowed. */
 export function move(from: AgentRole, to: AgentRole): AgentRole {
   invariant(from === to || mayMove(from, to), `role ${from} -> ${to} is not in the table`);
   return to;

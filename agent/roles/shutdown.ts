@@ -12,8 +12,9 @@ const SHUTDOWN_MS_MAX = 10_000;
 const POLL_MS = 10;
 
 /**
- * The node is being stopped by its operator: mysqld ends cleanly if nothing waits for an ack (a clean SHUTDOWN would
- * commit what waits, and no cut undoes that: docs/SCHEDULES.md 9.6), by SIGKILL otherwise. `epoch`: the one it is master of, or 0.
+ * Stops mysqld because the operator is stopping the node. It shuts down cleanly if no commit waits for an ack, and is
+ * killed otherwise: a clean SHUTDOWN would commit what waits, and no cut undoes that (docs/SCHEDULES.md 9.6). `epoch`
+ * is the one in which the node is master, or 0.
  */
 export async function stopMysqld(context: AgentContext, epoch: number): Promise<void> {
   const { server, watch, clock, log, options } = context;
@@ -25,7 +26,7 @@ export async function stopMysqld(context: AgentContext, epoch: number): Promise<
   const pid = processes.current()?.pid ?? null;
   if (clean && pid !== null) {
     context.say('mysqld shuts down');
-    watch.end(); // our connections, too
+    watch.end(); // This also closes the agent's connections.
     processes.signal(pid, 'SIGTERM');
     const end = clock.now() + SHUTDOWN_MS_MAX;
     while (processes.current()?.pid === pid && clock.now() < end) await delay(clock, POLL_MS);

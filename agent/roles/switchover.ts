@@ -8,32 +8,34 @@ import { relate } from '../mysqld/mysqld-watch.ts';
 import { follow, probeOf, quiesce, releaseEpoch, within } from './demotion.ts';
 import { OPEN_STATEMENTS } from './promotion.ts';
 
-/** Until then sessions go on writing while no new ones are sent here: about what the proxies of all nodes need to hear of it. */
+/** The proxies of all nodes need about this long to stop sending new sessions here. Open sessions keep writing. */
 const PROXIES_MS = 100;
 const REPORT_MS_MAX = 500;
 const SCHEDULER_MS_MAX = 2_000;
 const READ_ONLY_MS_MAX = 2_500;
-/** After super_read_only is on, for what was under way to get into the log. */
+/** The time that running commits get to reach the log after super_read_only is on. */
 const DRAIN_MS_MAX = 1_500;
 const DRAIN_POLL_MS = 5;
-/** Half of it for the successor to execute the rest, the other half for the log. */
+/** Half of this is for the successor to execute the rest, and half for the log. */
 const TRANSFER_MS_MAX = 4_000;
 const OPEN_MS_MAX = 5_000;
 
 export type SwitchoverOrder = Readonly<{ id: number; epoch: number; to: number }>;
 
-/** '' if the epoch is over; else why the hand-over was undone and this node goes on as master. */
+/** '' if the epoch is over. Otherwise the reason why the switchover was undone and this node is still master. */
 export type HandedOver = string;
 
 /**
- * A planned switchover, on the master's side. mysqld stays up: it becomes a replica of its successor.
+ * Runs the master's side of a planned switchover. mysqld stays up and becomes a replica of its successor.
  *
  *   RW ports closed ─► sessions closed, none can be opened ─► super_read_only on ─► nothing waits, log = executed
  *     ─► Transfer, once the successor has executed all ──accepted──► replica (read once every bound of the lease ran out)
  *     │          │ refused                             └─unknown───► release: of the two the log takes one ─► replica
  *     └─ failed ─┴─► undone: open again, master as before
  *
- * From the moment a transfer may be in the log there is no way back (docs/SCHEDULES.md 7, 8, 15). @throws MysqldUnsafeError: kill
+ * Once a transfer may be in the log, there is no way back (docs/SCHEDULES.md 7, 8, 15).
+ *
+ * @throws MysqldUnsafeError if mysqld has to be killed
  */
 export async function handOver(context: AgentContext, order: SwitchoverOrder): Promise<HandedOver> {
   const { log, options, clock, timeline, admin } = context;
@@ -75,7 +77,7 @@ export async function handOver(context: AgentContext, order: SwitchoverOrder): P
   return '';
 }
 
-/** What mysqld has executed is what the log holds: nothing is under way any more. */
+/** Waits until mysqld has executed exactly what the log holds. */
 async function drained(context: AgentContext, probe: Probe): Promise<void> {
   const { views, clock } = context;
   const end = clock.now() + DRAIN_MS_MAX;
@@ -89,14 +91,14 @@ async function drained(context: AgentContext, probe: Probe): Promise<void> {
   }
 }
 
-/** Nothing was proposed: mysqld is opened again, and the lease was renewed all the while. */
+/** Opens mysqld again. Nothing was proposed, and the lease has been renewed all the while. */
 async function undo(context: AgentContext, { epoch, to, id }: SwitchoverOrder, reason: string): Promise<HandedOver> {
   const { admin, watch, views, options, log, timeline } = context;
   log.event('switchover', 'hand-over undone', { epoch, to, id, reason });
   const { view } = views;
   if (watch.pid === null) throw new MysqldUnsafeError(`mysqld ended while it was being handed over: ${reason}`);
   if (view !== null && !(view.open && view.epoch === epoch && view.master === options.self.id)) {
-    // Lost meanwhile, in another way: a commit that kept mysqld from being closed waits for ever now, and all behind it.
+    // The epoch was lost meanwhile. A commit that kept mysqld from closing now waits for ever, as do all behind it.
     await quiesce(context, 0);
     await follow(context);
     timeline.former.reset();

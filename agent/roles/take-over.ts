@@ -2,7 +2,7 @@ import { ruleHolds } from '../../base/rules.ts';
 import { electable, type Observation, troubleOfReplica } from '../decide.ts';
 import { xaUnlogged } from './xa.ts';
 
-/** Why the mysqld that runs here cannot take over from the master that asks for it, or null. Pure. */
+/** Returns why the local mysqld cannot take over from the master that asks, or null. */
 export function objectionToTakeOver(o: Observation): string | null {
   const { mysqld, view } = o;
   if (o.role !== 'replica') return `this node is ${o.role}`;
@@ -12,30 +12,30 @@ export function objectionToTakeOver(o: Observation): string | null {
   if (mysqld.channel?.applier !== true || mysqld.channel.receiver !== 'ON') return 'its replication does not run';
   const objection = electable(o, mysqld, view);
   if (objection !== null) return objection;
-  // Under load a moment's matter, so not what to tell of a node that has other reasons.
+  // Under load this passes in a moment, so any other reason is reported first.
   if (mysqld.relation === 'extra' || mysqld.relation === 'unknown') return 'mysqld is compared with the log';
   return ruleHolds('stand-logs-xa') ? xaUnlogged(mysqld.probe, view) : null;
 }
 
 /**
- * What this node answers a master that wants to hand over to it. To agree is like standing for election: it holds for the mysqld
- * that runs now, and only that one is promoted if the log names this node.
+ * This node's answer to a master that wants to hand over to it. Agreeing is like standing for election: it holds only
+ * for the current mysqld, and only that process is promoted if the log names this node.
  */
 export class TakeOver {
   #epoch = 0;
   #objection = '';
 
-  /** The epoch it was agreed to take over from; 0: none. */
+  /** The epoch from which this node has agreed to take over; 0 if none. */
   get epoch(): number {
     return this.#epoch;
   }
 
-  /** Why it was not agreed, '' if nobody asks. */
+  /** Why it has not agreed; '' if no master asks. */
   get objection(): string {
     return this.#objection;
   }
 
-  /** True if the answer is another one than before. */
+  /** Returns true if the answer has changed. */
   look(o: Observation): boolean {
     const asked = o.view?.membership?.takesOver ?? 0;
     const objection = asked === 0 ? '' : (objectionToTakeOver(o) ?? '');

@@ -3,29 +3,30 @@ import type { View, XaView } from '../../proto/binlogsvr-types.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';
 
 /**
- * XA transactions that are prepared and not resolved. A slave does not log what it replicates, so MySQL would commit or roll
- * them back there without a word to the binlog: to its clients on the read-only port, and to the next master's
- * (docs/SCHEDULES.md 1).
+ * Handles XA transactions that are prepared and not yet resolved. A replica does not log what it replicates, so MySQL
+ * would commit or roll them back there without writing to the binlog. That could happen for a client of the read-only
+ * port, or for any client after a promotion (docs/SCHEDULES.md 1).
  */
 
-/** What XA RECOVER shows and the log does not, or the other way round, is a divergence once it has been so for this long. */
+/** A difference between XA RECOVER and the log counts as divergence once it has lasted this long. */
 export const XA_DOUBT_MS = 2_000;
-/** Each candidate leaves it to those before it to restart for XA, so long each: readers keep the others meanwhile. */
+/** Candidates restart for XA this far apart, so that readers always have a replica. */
 export const XA_TURN_MS = 5_000;
-/** The same of those a master asks to take over, who waits for half of a switchover's 10 s; perhaps it asks one only. */
+/** The same in a switchover, where the master waits only half of its 10 s and may ask just one node. */
 export const XA_ASKED_TURN_MS = 2_000;
 
 type Prepared = Pick<Probe, 'gtidExecuted' | 'prepared'>;
 
 /**
- * How the XA transactions prepared in mysqld differ from those the log left there. What is gone, somebody resolved: the data is
- * not the log's. What is more was never logged (one that wrote nothing): a restart of mysqld rolls it back.
+ * How mysqld's prepared XA transactions differ from the log's. 'gone': somebody resolved one here, so the data has
+ * diverged. 'more': one was never logged because it wrote nothing, and a restart of mysqld rolls it back.
  */
 export type XaDifference = Readonly<{ kind: 'gone' | 'more'; words: string }>;
 
 /**
- * null: none, as far as can be said. `log` is newer than the probe, and holds all it has executed. What mysqld has not executed
- * yet is not expected; what the log has resolved may still be there until the newest step of the log is executed.
+ * Returns null if no difference can be shown. `log` is newer than the probe and holds all that mysqld has executed. A
+ * transaction that mysqld has not executed yet is not expected. One that the log has resolved may still be prepared
+ * until mysqld has executed the log's newest XA step.
  */
 export function xaDifference(
   { gtidExecuted, prepared = [] }: Prepared,
@@ -46,7 +47,7 @@ export function xaDifference(
   return { kind: 'more', words: `mysqld holds XA transaction ${more} prepared, the log does not` };
 }
 
-/** A difference, and whether it has lasted. Between executing a step and showing it there is a moment. */
+/** A difference, and whether it has lasted. XA RECOVER shows a step only a moment after it was executed. */
 export type XaVerdict = Readonly<{ difference: XaDifference | null; sure: boolean }>;
 
 export class XaJudge {
@@ -63,7 +64,7 @@ export class XaJudge {
   }
 }
 
-/** Why `probe`'s mysqld cannot become master as it runs, in words; null: what becomes of XA transactions there is logged. */
+/** Returns why this mysqld cannot become master without a restart, or null if it would log every XA commit. */
 export function xaUnlogged(
   { logsReplicated = false, prepared = [] }: Pick<Probe, 'logsReplicated' | 'prepared'>,
   view: Pick<View, 'xa'>,

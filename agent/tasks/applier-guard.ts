@@ -3,7 +3,7 @@ import type { Row } from '../mysqld/mysqld-admin.ts';
 import { sqlText } from '../mysqld/sql-text.ts';
 import { excludes } from './lock-conflicts.ts';
 
-/** Rows looked at: an applier has a handful of threads, a table may have many readers. */
+/** The number of rows to read. An applier has few threads, but a table may have many readers. */
 const ROWS_MAX = 256;
 const STATEMENT_LENGTH_MAX = 200;
 
@@ -12,12 +12,14 @@ const APPLIERS = ['replica_worker', 'replica_sql', 'slave_worker', 'slave_sql']
   .join(', ');
 const OURS = ['system user', 'event_scheduler', ...Object.values(INTERNAL_ACCOUNTS)].map(sqlText).join(', ');
 
-/** A session of a client, with the statement it runs, or ran last: who locks tables is idle meanwhile. */
+/** A client's session with its current or last statement. A session that holds LOCK TABLES may be idle. */
 const SESSION = `s.PROCESSLIST_ID AS id, s.PROCESSLIST_USER AS user, s.PROCESSLIST_HOST AS host,
   LEFT(COALESCE(s.PROCESSLIST_INFO, e.SQL_TEXT, ''), ${STATEMENT_LENGTH_MAX}) AS statement`;
 const OF_A_CLIENT = `s.PROCESSLIST_ID IS NOT NULL AND s.NAME NOT IN (${APPLIERS}) AND s.PROCESSLIST_USER NOT IN (${OURS})`;
 
-/** What the applier waits for, with all who hold anything there; and who holds rows it wants. */
+/**
+ * Selects the holders of metadata locks on objects that the applier waits for, and the holders of rows that it needs.
+ */
 export const BLOCKERS_SQL: readonly string[] = [
   `SELECT w.OBJECT_TYPE AS type, CONCAT_WS('.', w.OBJECT_SCHEMA, w.OBJECT_NAME) AS object, w.LOCK_TYPE AS wanted,
      h.LOCK_TYPE AS held, ${SESSION}
@@ -39,7 +41,7 @@ export const BLOCKERS_SQL: readonly string[] = [
 /** A client's session that keeps the applier waiting, and on what. */
 export type Blocker = Readonly<{ id: number; user: string; host: string; statement: string; object: string }>;
 
-/** Of the rows of BLOCKERS_SQL those that are in the applier's way; each session once. */
+/** Returns the sessions in the results of BLOCKERS_SQL that really block the applier, each once. */
 export function blockersIn(results: readonly (readonly Row[])[]): readonly Blocker[] {
   const found = new Map<number, Blocker>();
   for (const row of results.flat()) {
@@ -53,7 +55,7 @@ export function blockersIn(results: readonly (readonly Row[])[]): readonly Block
   return [...found.values()];
 }
 
-/** Who has been in the way long enough to be killed. Pure: `now` in ms of any clock that only goes on. */
+/** Decides which sessions have blocked the applier long enough to be killed. `now` is from any monotonic clock. */
 export class ApplierGuard {
   readonly #killAfterMs: number;
   #since = new Map<number, number>();
@@ -62,7 +64,7 @@ export class ApplierGuard {
     this.#killAfterMs = killAfterMs;
   }
 
-  /** `blockers`: those there are now. Connection ids are never used twice. */
+  /** `blockers` are the current ones. MySQL never reuses a connection id. */
   look(blockers: readonly Blocker[], now: number): readonly Blocker[] {
     this.#since = new Map(blockers.map(({ id }) => [id, this.#since.get(id) ?? now]));
     return blockers.filter(({ id }) => now - (this.#since.get(id) ?? now) >= this.#killAfterMs);

@@ -1,12 +1,12 @@
 import type { Applying } from '../../proto/binlogsvr-types.ts';
 import type { Row } from '../mysqld/mysqld-admin.ts';
 
-/** Smaller ones are over before it matters. */
+/** A transaction with fewer rows is over before its progress matters. */
 const ROWS_MIN = 1_000;
-/** A transaction that changed nothing for so long is taken for a large one too: it may be looking for its first row. */
+/** A transaction that has run this long counts as large too, because it may still be searching for its first row. */
 const SILENT_MS_MIN = 1_000;
 
-/** The transaction of the applier that has changed the most rows, and since when it is being executed. */
+/** Selects the applier's transaction that has changed the most rows, and how long it has been running. */
 export const PROGRESS_SQL = `SELECT w.APPLYING_TRANSACTION AS gtid, x.trx_rows_modified AS changed,
    TIMESTAMPDIFF(MICROSECOND, w.APPLYING_TRANSACTION_START_APPLY_TIMESTAMP, NOW(6)) DIV 1000 AS ms
   FROM performance_schema.replication_applier_status_by_worker w

@@ -7,15 +7,23 @@ import { addToExecuted } from '../recovery/prefix-holes.ts';
 import { WaitingReaders } from './waiting-readers.ts';
 
 const STATEMENT_MS_MAX = 5_000;
-/** After an applier error, batches resume at the latest this many transactions further on: more than 64 workers hold in batches. */
+/**
+ * After an applier error, batches resume at the latest this many transactions further on: more than 64 workers hold in
+ * batches.
+ */
 const UNBATCHED_TRANSACTIONS = 10_000;
 
 const GTID_WAIT = 'stage/sql/Waiting for GTID to be committed';
-/** A session in WAIT_FOR_EXECUTED_GTID_SET leaves this stage at every commit, so the count grows while it still waits. */
+/**
+ * A session in WAIT_FOR_EXECUTED_GTID_SET leaves this stage at every commit, so the count grows while it still waits.
+ */
 const GTID_WAITS_SQL = `SELECT COUNT_STAR AS waits FROM performance_schema.events_stages_summary_global_by_event_name WHERE EVENT_NAME = '${GTID_WAIT}'`;
 const COUNT_GTID_WAITS = `UPDATE performance_schema.setup_instruments SET ENABLED = 'YES' WHERE NAME = '${GTID_WAIT}'`;
 const LOG_SERVICES_SQL = 'SELECT @@GLOBAL.log_error_services AS services';
-/** MySQL logs two lines for each change of gtid_purged, and only this filter can drop them. It loads itself from 8.0.30 on. */
+/**
+ * MySQL logs two lines for each change of gtid_purged, and only this filter can drop them. It loads itself from 8.0.30
+ * on.
+ */
 const DROP_GTID_PURGED_LINES = [
   "SET GLOBAL log_error_services = CONCAT('log_filter_dragnet', IF(@@GLOBAL.log_error_services LIKE '%,%', ', ', '; '), @@GLOBAL.log_error_services)",
   "SET GLOBAL dragnet.log_error_filter_rules = 'IF err_code == 10916 OR err_code == 10917 THEN drop.'",
@@ -27,8 +35,9 @@ export function closeBatchHoles(probe: Probe): readonly string[] {
 }
 
 /**
- * The agent's part of batched apply while its mysqld is a replica. After each probe it closes the holes that batches have left in
- * gtid_executed, and looks whether sessions wait for GTIDs. After an applier error it asks for batches again once that stretch is done.
+ * The agent's part of batched apply while its mysqld is a replica. After each probe it closes the holes that batches
+ * have left in gtid_executed, and looks whether sessions wait for GTIDs. After an applier error it asks for batches
+ * again once that stretch is done.
  */
 export class BatchedApply {
   readonly #context: TaskContext;

@@ -6,11 +6,11 @@ export const CONNECTIONS_SQL = `SELECT @@GLOBAL.max_connections AS most,
   (SELECT VARIABLE_VALUE FROM performance_schema.global_status
     WHERE VARIABLE_NAME = 'Connection_errors_max_connections') AS refused`;
 
-/** Compares one look with the one before: the count of a mysqld that was started again begins anew. */
+/** Notices refused connections by comparing two checks. The count starts again when mysqld restarts. */
 export class Connections {
   #refused: number | null = null;
 
-  /** The warning about it; '' if nobody was refused since the last look. */
+  /** Returns the warning, or '' if no client was refused since the last check. */
   look(rows: readonly Row[]): string {
     const refused = Number(rows[0]?.['refused'] ?? 0);
     const since = refused - (this.#refused ?? refused);

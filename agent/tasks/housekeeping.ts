@@ -11,19 +11,19 @@ import { RUNNING_DDL_SQL, runningDdlIn, SHOW_STAGES_SQL } from './running-ddl.ts
 import { SLOW_TABLES_SQL, slowTablesIn } from './slow-tables.ts';
 import { UNLOGGED_SQL, UnloggedWrites } from './unlogged.ts';
 
-/** While it is behind by this, an applier is looked at so often: what it executes, and who is in its way. */
+/** An applier that lags by this much is checked every APPLIER_EVERY_MS for its progress and for blockers. */
 const BEHIND_MS_MIN = 300;
 const APPLIER_EVERY_MS = 400;
 const APPLIER_MS_MAX = 2_000;
 const MASTER_DDL_EVERY_MS = 2_000;
-/** A look at all tables; after one that took long, much later. */
+/** The interval for checking all tables. After a slow check the next one comes much later. */
 const TABLES_EVERY_MS = 30_000;
 const TABLES_MS_MAX = 5_000;
 const TABLES_SLOW_MS = 1_000;
 const TABLES_SELDOM_MS = 3_600_000;
 const CERTIFICATE_EVERY_MS = 2_000;
 const CERTIFICATE_MS_MAX = 5_000;
-/** What was executed at one look is on disk by the next: a slave's InnoDB syncs every second. */
+/** What was executed at one check is on disk by the next, because a replica's InnoDB syncs every second. */
 const NOTE_EVERY_MS = 20_000;
 const SESSIONS_EVERY_MS = 10_000;
 const SESSIONS_MS_MAX = 2_000;
@@ -79,7 +79,7 @@ export class Housekeeping {
     this.#masterDdlDue = this.#tablesDue + MASTER_DDL_EVERY_MS;
   }
 
-  /** What was found, in words. All nodes have the master's tables: only it speaks of them. */
+  /** The warnings for the status. All nodes have the same tables, so only the master warns about them. */
   get warnings(): readonly string[] {
     const tables = this.#context.role() === 'master' ? this.#slowTables : '';
     return [tables, this.#unlogged, this.#refused, ...this.#accounts.warnings, ...this.#setup].filter(
@@ -101,7 +101,7 @@ export class Housekeeping {
     return this.#behind || this.#context.role() === 'master' ? this.#ddl : null;
   }
 
-  /** What is to be done now; null: nothing. */
+  /** Returns the work that is due now, or null. */
   due(): (() => Promise<void>) | null {
     const now = this.#context.clock.now();
     if (!this.#behind && this.#context.role() !== 'master') this.#ddl = null;
@@ -131,14 +131,17 @@ export class Housekeeping {
     return role() === 'replica' && (views.view?.lagMs ?? 0) >= BEHIND_MS_MIN;
   }
 
-  /** Nobody waits for a learner, or a node that is never elected: it may be kept waiting. */
+  /** The applier of a learner, or of a node that is never elected, may be blocked, because no failover waits for it. */
   get #guarded(): boolean {
     const { options, views } = this.#context;
     const seat = views.view?.membership;
     return (options.killBlockersAfterMs ?? 0) > 0 && seat?.kind === 'voter' && seat.election !== 'never';
   }
 
-  /** A replica forgets the GTIDs of XA PREPAREs. An unsynced master forgets those of statements that change nothing in InnoDB. */
+  /**
+   * A replica forgets the GTIDs of XA PREPAREs. An unsynced master forgets those of statements that change nothing in
+   * InnoDB.
+   */
   get #mayForgetGtids(): boolean {
     const { views, watch } = this.#context;
     return (views.view?.xa?.last ?? '') !== '' || (watch.unsynced && ruleHolds('master-saves-its-gtids'));
@@ -175,7 +178,7 @@ export class Housekeeping {
     this.#setup = (await server.startup?.warnings()) ?? [];
   }
 
-  /** Everybody accepts both meanwhile, so nothing depends on when this is done. */
+  /** All nodes accept both passwords meanwhile, so the timing does not matter. */
   async #setPasswords(epoch: number): Promise<void> {
     const { admin, clock, log, options } = this.#context;
     this.#passwordsDue = clock.now() + EVENTS_RETRY_MS;
@@ -184,14 +187,14 @@ export class Housekeeping {
     log.info("the cluster's accounts have the passwords of the secret that comes", { epoch });
   }
 
-  /** Certificates are rotated while mysqld runs; sessions there are keep theirs. */
+  /** Reloads a rotated certificate. Open sessions keep the old one. */
   async #lookAtCertificate(): Promise<void> {
     const { admin, clock, log, server } = this.#context;
     this.#certificateDue = clock.now() + CERTIFICATE_EVERY_MS;
     const stamp = (await server.certificateStamp?.()) ?? '';
     const read = `${server.processes.current()?.pid} ${stamp}`;
     if (stamp === '' || read === this.#certificateRead) return;
-    // One that does not fit is refused, and what was there before stays in use.
+    // mysqld refuses a bad certificate and keeps using the old one.
     await admin.aside(['ALTER INSTANCE RELOAD TLS'], CERTIFICATE_MS_MAX);
     if (this.#certificateRead !== '') log.info('mysqld has read its certificate again');
     this.#certificateRead = read;
@@ -224,7 +227,7 @@ export class Housekeeping {
   async #lookAtTables(): Promise<void> {
     const { admin, clock } = this.#context;
     const began = clock.now();
-    this.#tablesDue = began + TABLES_SELDOM_MS; // if it fails
+    this.#tablesDue = began + TABLES_SELDOM_MS; // This stands if the check fails.
     const [rows = [], size = []] = await admin.aside([SLOW_TABLES_SQL, DATA_BYTES_SQL], TABLES_MS_MAX);
     this.#dataBytes = Number(size[0]?.['bytes'] ?? 0);
     this.#slowTables = slowTablesIn(rows);

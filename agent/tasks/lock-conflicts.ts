@@ -1,10 +1,10 @@
 /**
- * Which metadata locks of MySQL exclude each other (the tables in sql/mdl.cc, as its manual calls the locks). performance_schema tells
- * who holds what on an object and who waits there, but not who waits for whom: a reader beside the LOCK TABLES that the applier
- * waits for must not be taken for its cause.
+ * Says which of MySQL's metadata locks exclude each other (the tables in sql/mdl.cc). performance_schema shows who
+ * holds and who awaits a lock on an object, but not who waits for whom. A harmless reader must not be killed together
+ * with the LOCK TABLES that blocks the applier.
  */
 
-/** Of an object (a table, a routine): wanted lock -> held ones that keep it waiting. */
+/** For a table or routine: each wanted lock, and the granted locks that block it. */
 const OBJECT: Readonly<Record<string, readonly string[]>> = {
   SHARED: ['EXCLUSIVE'],
   SHARED_HIGH_PRIO: ['EXCLUSIVE'],
@@ -23,7 +23,7 @@ const OBJECT: Readonly<Record<string, readonly string[]>> = {
   ],
 };
 
-/** Objects that hold others, the server itself among them: only intentions go together there. */
+/** Objects that contain others, including the server itself. Only intention locks are compatible there. */
 const SCOPES: ReadonlySet<string> = new Set([
   'GLOBAL',
   'COMMIT',
@@ -33,7 +33,7 @@ const SCOPES: ReadonlySet<string> = new Set([
   'BACKUP TABLES',
 ]);
 
-/** Whether a granted lock `held` keeps somebody waiting who wants `wanted` on an object of `type`. */
+/** Whether the granted lock `held` blocks a request for `wanted` on an object of `type`. */
 export function excludes(type: string, wanted: string, held: string): boolean {
   if (SCOPES.has(type)) {
     if (wanted === 'SHARED' && held === 'SHARED') return false;

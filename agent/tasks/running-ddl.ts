@@ -5,7 +5,9 @@ import type { Row } from '../mysqld/mysqld-admin.ts';
 /** A shorter statement is over before anybody could act on it. */
 const DDL_MS_MIN = 300;
 
-/** MySQL counts the work of an ALTER TABLE by default, but shows it only if this consumer was on when the stage began. */
+/**
+ * MySQL counts the work of an ALTER TABLE by default, but shows it only if this consumer was on when the stage began.
+ */
 export const SHOW_STAGES_SQL =
   "UPDATE performance_schema.setup_consumers SET ENABLED = 'YES' WHERE NAME = 'events_stages_current'";
 

@@ -1,11 +1,11 @@
 import type { Row } from '../mysqld/mysqld-admin.ts';
 
-/** Named in the warning; the rest is counted. */
+/** The warning names this many tables and counts the rest. */
 const NAMED_MAX = 5;
 const COUNTED_MAX = 1_000;
 const EXECUTION_MS_MAX = 4_000;
 
-/** Tables of users without a primary key, and without a unique one that could take its place. */
+/** Selects user tables without a primary key or a unique key that could replace it. */
 export const SLOW_TABLES_SQL = `SELECT /*+ MAX_EXECUTION_TIME(${EXECUTION_MS_MAX}) */ CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) AS name
   FROM information_schema.TABLES t
  WHERE t.TABLE_TYPE = 'BASE TABLE' AND t.TABLE_SCHEMA NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema')
@@ -15,16 +15,19 @@ export const SLOW_TABLES_SQL = `SELECT /*+ MAX_EXECUTION_TIME(${EXECUTION_MS_MAX
       GROUP BY s.INDEX_NAME HAVING SUM(s.NULLABLE = 'YES') = 0)
  ORDER BY t.TABLE_SCHEMA, t.TABLE_NAME LIMIT ${COUNTED_MAX}`;
 
-/** ALTER TABLE is logged as a statement, and each node numbers its rows in the order they happen to lie there (MySQL bug 117241). */
+/**
+ * ALTER TABLE is logged as a statement, and each node numbers its rows in the order they happen to lie there (MySQL bug
+ * 117241).
+ */
 const KEY_REMEDY =
   'ALTER TABLE … ADD PRIMARY KEY of columns it has; never ADD … AUTO_INCREMENT, which numbers the rows differently on each node. ' +
   'For that CREATE TABLE new LIKE t, add the key there and, while nobody writes to t, INSERT INTO new (…) SELECT … FROM t, then RENAME TABLE t TO old, new TO t';
 
 const KEYLESS = 'without a primary key';
-/** Null: the warning is about something else. */
+/** Returns the remedy for this warning, or null if the warning is about something else. */
 export const keyRemedy = (warning: string): string | null => (warning.startsWith(KEYLESS) ? KEY_REMEDY : null);
 
-/** The warning about them; '' if there are none. A slave finds each row they change by reading the whole table. */
+/** Returns the warning, or ''. A replica reads the whole of such a table to find each changed row. */
 export function slowTablesIn(rows: readonly Row[]): string {
   if (rows.length === 0) return '';
   const names = rows.slice(0, NAMED_MAX).map((row) => String(row['name']));

@@ -6,8 +6,8 @@ import { Housekeeping } from './housekeeping.ts';
 import { SafetyChecks } from './safety-checks.ts';
 
 /**
- * What the agent does for mysqld beside the steps of its role, one thing at a time, on a connection of its own: nothing of it may
- * hold those steps up, and what fails is done again. What the guarantees need comes first.
+ * Runs the agent's background tasks on mysqld, one at a time and on their own connection, so that they never delay a
+ * role change. A task that fails runs again. Safety checks come first.
  */
 export class TaskRunner {
   readonly chores: Housekeeping;
@@ -17,7 +17,7 @@ export class TaskRunner {
   readonly #log: TaskContext['log'];
   readonly #watch: TaskContext['watch'];
   #busy = false;
-  /** Why a guard failed last; '' once one has not. */
+  /** Why a safety check last failed; '' once one has succeeded. */
   #unguarded = '';
 
   constructor(context: TaskContext) {
@@ -29,7 +29,7 @@ export class TaskRunner {
     this.#watch = context.watch;
   }
 
-  /** mysqld answered a probe. */
+  /** Called after each answered probe. */
   look(): void {
     if (this.#busy) return;
     const batchWork = this.batchedApply.due();
@@ -37,7 +37,8 @@ export class TaskRunner {
       this.#startNext();
       return;
     }
-    // Under load there are holes after every probe, so the other work follows it and does not wait for a turn of its own.
+    // Under load there are holes after every probe, so the other work follows it and does not wait for a turn of its
+    // own.
     this.#busy = true;
     void batchWork()
       .catch((error: unknown) => this.#log.debug('holes of batches are still open', { reason: reasonOf(error) }))
@@ -65,7 +66,7 @@ export class TaskRunner {
       });
   }
 
-  /** It is tried again at once: the same reason is told once. */
+  /** Logs each reason only once, because the check is retried at once. */
   #warn(reason: string): void {
     if (reason !== this.#unguarded) this.#log.warn('what a guarantee needs of mysqld is not done', { reason });
     this.#unguarded = reason;

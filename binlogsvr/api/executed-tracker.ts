@@ -3,25 +3,25 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import { oldestXa } from '../state/unresolved-xa.ts';
 
-/** Appends remembered until executed; beyond it every second one is forgotten and progress is seen in coarser steps. */
+/** Beyond this many unexecuted appends, every second one is forgotten and progress is seen in coarser steps. */
 export const TRACKED_MAX = 8192;
 
 /**
- * The log's GTIDs after some append; covers the instances from `from` on. Sets share what they have in common. `forgets`: where
- * the oldest XA transaction begins that is prepared there and unresolved.
+ * The log's GTIDs after an append, covering the instances from `from` on. The sets share their common parts. `forgets`
+ * is where the oldest XA transaction begins that is unresolved at that point.
  */
 type Mark = { from: InstanceId; readonly set: GtidSet; at: MonoMs; readonly forgets: InstanceId | null };
 
 const forgottenBy = ({ xa }: ReplicatedState): InstanceId | null => oldestXa(xa)?.from ?? null;
 
-/** How far the local mysqld has executed what is applied here, from the agent's reports. */
+/** Tracks from the agent's reports how much of the applied log the local mysqld has executed. */
 export class ExecutedTracker {
   #marks: Mark[] = [];
   #state: ReplicatedState;
   #executed: GtidSet | null = null;
-  /** Of the last mark that was executed. */
+  /** `forgets` of the last executed mark. */
   #forgets: InstanceId | null = null;
-  /** False: the first mark stands for all the log held at a start, and nobody has looked how much of it is executed. */
+  /** False while the first mark stands for the whole log at the start, and it is unknown how much of it is executed. */
   #isPlaced = true;
 
   /** What happened before the start counts as applied now. */
@@ -38,7 +38,7 @@ export class ExecutedTracker {
     if (this.#marks.length > TRACKED_MAX) this.#thin();
   }
 
-  /** A snapshot took the log from where it was applied to here: all of that is executed once its GTIDs are. */
+  /** A snapshot has moved the log forward. That whole stretch counts as executed once its GTIDs are. */
   installed(state: ReplicatedState, now: MonoMs): void {
     const from = instanceId(this.#state.appliedIndex + 1);
     this.#state = state;
@@ -46,7 +46,7 @@ export class ExecutedTracker {
   }
 
   executed(set: GtidSet, now: MonoMs): void {
-    // A crash can take a slave back to an earlier, consistent set.
+    // A crash can take a replica back to an earlier, consistent set.
     if (this.#executed !== null && !this.#executed.isSubsetOf(set)) this.#restart(now);
     this.#executed = set;
     let low = 0;
@@ -62,12 +62,12 @@ export class ExecutedTracker {
     this.#isPlaced = true;
   }
 
-  /** How much is executed of what was there before the start is to be looked up in the log. */
+  /** If false, the caller has to look up in the log how much mysqld has executed, and call place(). */
   get isPlaced(): boolean {
     return this.#isPlaced || this.#executed === null;
   }
 
-  /** `state`: of the log, the newest that was found to be executed; null: not even what was purged is. */
+  /** `state` is the newest state of the log that mysqld has executed; null if it even lacks what was purged. */
   place(state: ReplicatedState | null): void {
     const [first] = this.#marks;
     if (this.isPlaced || first === undefined) return;
@@ -86,9 +86,9 @@ export class ExecutedTracker {
   }
 
   /**
-   * The same without what mysqld forgets when it is restarted: XA transactions it holds prepared. Null where no index can be told
-   * that is not far too low: after a start, until place(), and while mysqld has executed what the log here lacks, as after a loss of
-   * the store.
+   * Like executedIndex, but before the prepared XA transactions that mysqld would forget at a restart. It is null when
+   * any index would be far too low: after a start until place(), and while mysqld is ahead of the local log, as after
+   * the loss of the store.
    */
   get lastingIndex(): InstanceId | null {
     if (!this.#isPlaced || this.#executed?.isSubsetOf(this.#state.gtidSet) === false) return null;

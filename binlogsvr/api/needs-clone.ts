@@ -1,17 +1,17 @@
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 
-/** Longer lists of what is missing are cut: it is for people to read. */
+/** A longer list of missing GTIDs is cut, because people read it. */
 const MISSING_CHARS_MAX = 200;
 
-/** Until an agent has asked its mysqld, which takes a while to start, it tells no GTIDs: that is not a MySQL without any. */
+/** An agent reports no GTIDs until its mysqld has started. That must not be taken for an empty MySQL. */
 const hasLooked = ({ gtidExecuted, role }: AgentReport): boolean =>
   gtidExecuted !== '' || role === 'replica' || role === 'master';
 
 /**
- * What the node's MySQL is sure to have for good; null: nobody has looked. `executed`: GTIDs of the report. Taken for one that holds nothing, a
- * MySQL that is being started would be left behind by all logs. Of a copy that is under way what it began with is sure to arrive: what the
- * log has to be kept for lies behind it.
+ * Returns the GTIDs that the node's MySQL is sure to have, or null if the agent has not checked yet. `executed` are the
+ * GTIDs of the report. If a starting MySQL were taken for an empty one, every log would stop waiting for it. A clone in
+ * progress is sure to bring what it began with, so the log has to be kept only from there.
  *
  * @throws PhxError GTID_INVALID
  */
@@ -22,8 +22,8 @@ export function sureToHave(report: AgentReport, executed: GtidSet): GtidSet | nu
 }
 
 /**
- * Why the node's MySQL cannot follow the log any more, in words; '' if it can. `purged`: the GTIDs of what the log does not
- * hold. Before an agent has looked into its mysqld nothing is said.
+ * Returns why the node's MySQL cannot follow the log any more, or ''. `purged` are the GTIDs that the log no longer
+ * holds. It returns '' until the agent has checked its mysqld.
  */
 export function needsClone(report: AgentReport | null, executed: GtidSet, purged: GtidSet): string {
   if (report === null || !hasLooked(report) || purged.isSubsetOf(executed)) return '';

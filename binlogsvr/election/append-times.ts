@@ -2,13 +2,13 @@ import type { InstanceId, MonoMs } from '../../base/brands.ts';
 
 /** Appends that come within this count as one. */
 const MARK_MS = 20;
-/** Beyond it what is oldest becomes coarser. */
+/** Beyond this many marks, the oldest are merged. */
 export const MARKS_MAX = 4096;
 
 /** Appends up to `upTo`, the first of them applied at `at`. */
 type Mark = Readonly<{ upTo: InstanceId; at: MonoMs }>;
 
-/** When what is in the log was applied here, by this node's clock: tells how far behind a MySQL is, in time. */
+/** Remembers when each append was applied here, so that a MySQL's lag can be given as a time. */
 export class AppendTimes {
   #marks: Mark[] = [];
 
@@ -22,7 +22,7 @@ export class AppendTimes {
     if (this.#marks.length > MARKS_MAX) this.#thin();
   }
 
-  /** How long, at `sampledAt`, the oldest append had been in the log that was not executed by who had executed up to `executed`. */
+  /** Returns the age at `sampledAt` of the oldest append after the index `executed`. */
   lagMs(executed: InstanceId, sampledAt: MonoMs): number {
     let low = 0;
     let high = this.#marks.length;
@@ -35,7 +35,7 @@ export class AppendTimes {
     return first === undefined ? 0 : Math.max(0, sampledAt - first.at);
   }
 
-  /** Of the older half two become one: what is said of them is the longer lag. */
+  /** Merges the marks of the older half in pairs, keeping the longer lag of each pair. */
   #thin(): void {
     const half = this.#marks.length >>> 1;
     const older: Mark[] = [];

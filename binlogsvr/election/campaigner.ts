@@ -7,15 +7,15 @@ import type { ReplicatedState } from '../state/state-types.ts';
 
 type NackReason = Extract<Message, { kind: 'nack' }>['reason'];
 
-/** A campaign without an answer is looked at again after this. */
+/** An unanswered campaign is checked again after this long. */
 const CAMPAIGN_MS = 1000;
-/** A campaign in which nothing is applied for so long has silent peers: whoever still wants to lead begins another one. */
+/** A campaign in which nothing is applied for this long has silent peers, and is given up for a new one. */
 const CAMPAIGN_MS_MAX = 2000;
-/** After a lost campaign: random up to this, so that two candidates do not meet for ever. */
+/** The most jitter after a lost campaign, so that two candidates do not collide for ever. */
 const CAMPAIGN_JITTER_MS = 150;
-/** The master regains the proposer's role within this, as long as nobody may take over by the clock. */
+/** While its lease runs, the master campaigns within this time to become the proposer again. */
 const AUTO_CAMPAIGN_JITTER_MS = 50;
-/** ... and leaves others that much room, and as much again at random, once they may. */
+/** Once others may take over, the master first waits this long, plus up to 100% jitter. */
 const AUTO_CAMPAIGN_BACKOFF_MS = 300;
 
 /** What a candidate knows and can do. */
@@ -34,7 +34,7 @@ export type CampaignPort = Readonly<{
   takeoverInMs: () => number;
   /** Begins a phase 1. */
   campaign: () => void;
-  /** Ends a campaign; who leads goes on leading. */
+  /** Ends a campaign. A node that already leads keeps leading. */
   giveUp: () => void;
 }>;
 
@@ -43,7 +43,7 @@ export class Campaigner {
   readonly #p: CampaignPort;
   #autoAt: number | null = null;
   #lastNack: NackReason | null = null;
-  /** When the campaign began, or something was last applied in it, and up to where. */
+  /** When the campaign began or last applied something, and the applied index at that time. */
   #campaign: Readonly<{ at: number; appliedIndex: number }> | null = null;
   /** Calls of lead() under way. */
   #wanting = 0;
@@ -59,7 +59,7 @@ export class Campaigner {
       await this.#lead(timeoutMs);
     } finally {
       this.#wanting -= 1;
-      // A prepare that is repeated for ever would depose somebody long after anyone wanted it.
+      // A prepare that is repeated for ever could depose a leader long after anybody wanted that.
       if (this.#wanting === 0 && !this.#isMaster()) this.#p.giveUp();
     }
   }

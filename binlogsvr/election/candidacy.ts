@@ -4,9 +4,9 @@ import type { MembershipView } from '../../proto/binlogsvr-types.ts';
 import { electionOf, isElectable, kindOf, memberAt, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 
-/** Others leave a preferred node that is connected this long to stand first. */
+/** The other nodes give a connected, preferred node this long to stand first. */
 export const PREFER_MS = 1000;
-/** After a hand-over began this node does not stand for so long. */
+/** After it has begun a switchover, this node does not stand for this long. */
 const LEAVE_MS = 10_000;
 
 export type CandidacyFacts = Readonly<{
@@ -24,7 +24,7 @@ export type CandidacyFacts = Readonly<{
   takesOver?: number;
 }>;
 
-/** What this node may do in an election, for its agent: whether it may stand, and how long it leaves that to others. */
+/** Tells the agent whether this node may stand for election, and how long it must let others stand first. */
 export class Candidacy {
   readonly #clock: Clock;
   /** Since when a new master is wanted, by this node's clock. */
@@ -60,12 +60,14 @@ export class Candidacy {
     };
   }
 
-  /** From now on the agent of this node is told to hand over, and this node does not stand in that epoch's place for a while. */
+  /** Orders the agent to hand over, and keeps this node from standing again for a while. */
   handOver(to: NodeId, epoch: number, id: number): void {
     this.#handOver = { to, epoch, id, until: this.#clock.now() + LEAVE_MS };
   }
 
-  /** The order is not to be begun any more; one that ended the epoch still keeps this node from standing at once. */
+  /**
+   * Cancels an order that has not begun. An order that has ended the epoch still keeps this node from standing at once.
+   */
   withdraw(id: number): void {
     if (this.#handOver?.id === id) this.#handOver = { ...this.#handOver, id: 0 };
   }

@@ -7,9 +7,9 @@ import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import { AppendTimes } from './append-times.ts';
 import { ExcusedLag } from './excused-lag.ts';
 
-/** A word older than this says nothing about now; one comes with every report of an agent (200 ms). */
+/** Older progress reports are ignored. One comes with every report of an agent (200 ms). */
 export const PROGRESS_MS_MAX = 2_000;
-/** After a large transaction was applied here, until an agent elsewhere has looked how far it is. */
+/** After a large transaction is applied here, another node's agent needs this long to measure its progress in it. */
 const LOOK_MS = 1_000;
 
 export type CandidatesPort = Readonly<{
@@ -17,14 +17,14 @@ export type CandidatesPort = Readonly<{
   clock: Clock;
   state: () => ReplicatedState;
   send: (to: NodeId, message: Progress) => void;
-  /** What this node has to say of its own MySQL. */
+  /** Returns this node's own progress report. */
   own: () => Omit<Progress, 'kind'>;
 }>;
 
-/** Who could take over soonest: how far behind it is, and how long it would take to execute the rest; null: not known yet. */
+/** The node that could take over soonest, its lag, and the time it needs to catch up (null if not known yet). */
 export type Candidate = Readonly<{ node: NodeId; lagMs: number; catchUpMs: number | null }>;
 
-/** Why the node of `view` could not be elected if its master died now; '' if it could, once it has executed what it lacks. */
+/** Returns why the node could not be elected if the master died now, or '' if it only has to catch up. */
 export function candidacy(view: View): string {
   const { agent, agentAlive, voting, membership, needsClone } = view;
   if (!voting) return 'its store does not vote';
@@ -36,8 +36,8 @@ export function candidacy(view: View): string {
 }
 
 /**
- * How far the nodes are that could take over from this one. Every node tells the master how much of the log its MySQL has
- * executed; how long that is ago, the master reads off its own clock, so that what a node's log lacks counts as well.
+ * Tracks the lag of the nodes that could take over from this master. Each node reports how much of the log its MySQL
+ * has executed. The master turns that into a time by its own clock, so a log that is behind counts as lag too.
  */
 export class Candidates {
   readonly #p: CandidatesPort;
@@ -60,7 +60,7 @@ export class Candidates {
     }
   }
 
-  /** There is a large transaction that who has executed up to `executed` has not. */
+  /** True if a large transaction lies after the index `executed`. */
   hasLargeBeyond(executed: InstanceId): boolean {
     return this.#large !== null && this.#large.instance > executed;
   }
@@ -97,7 +97,7 @@ export class Candidates {
       const { word, at } = heard;
       if (now - at > PROGRESS_MS_MAX || word.refusal !== '') continue;
       const lagMs = this.#times.lagMs(word.executed, at);
-      // What it said before it can have looked at a large transaction says nothing about that.
+      // An estimate from before the node could have seen a large transaction does not include it.
       const knows = !this.hasLargeBeyond(word.executed) || at - (this.#large?.at ?? at) > LOOK_MS;
       const catchUpMs = knows ? word.catchUpMs : null;
       if (least === null || lagMs < least.lagMs) least = { node: member.node, lagMs, catchUpMs };

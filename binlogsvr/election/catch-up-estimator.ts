@@ -1,28 +1,30 @@
 import type { Applying } from '../../proto/binlogsvr-types.ts';
 
-/** What is extrapolated gets so much on top. */
+/** Estimates are multiplied by this safety margin. */
 const MARGIN = 1.25;
-/** Two looks at less distance say nothing about the pace. */
+/** Two samples that are closer together do not show the pace. */
 const APART_MS_MIN = 1_000;
-/** Looks remembered of one transaction; beyond it every second one is forgotten. */
+/** The samples kept for one transaction. Beyond this number every second one is forgotten. */
 const LOOKS_MAX = 64;
 
 type Point = Readonly<{ gtid: string; rows: number; ms: number }>;
 
 /**
- * How long a slave still needs, estimated. Many small transactions: as long as it has been behind. A large one shows how many of its
- * rows are done, and changes them at an even pace, or ever more slowly: where a table has no key the applier reads the table for each
- * event of rows, past all those it has deleted before. So ms = c + a * rows + b * rows², by three looks; measured with 500,000 rows on
- * two busy appliers, that was never too short (test/unit/binlogsvr/election/catch-up-estimator.test.ts). What came behind it meanwhile takes as long as
- * it has been waiting. Pure: no clock.
+ * Estimates how long a replica needs to catch up. With many small transactions that is its lag. A large transaction
+ * shows how many rows are done, and proceeds at an even or a falling pace: without a key the applier reads the table
+ * for each row event, past all the rows that it has already deleted.
+ *
+ * So the model is ms = c + a * rows + b * rows², fitted to three samples. With 500,000 rows on two busy appliers it was
+ * never too short (test/unit/binlogsvr/election/catch-up-estimator.test.ts). The transactions that queue behind it are
+ * assumed to take as long as they have waited.
  */
 export class CatchUpEstimator {
-  /** Of the transaction that is being executed, ever more rows. */
+  /** The samples of the current transaction, with growing row counts. */
   #looks: Point[] = [];
 
   /**
-   * `total`: rows of the transaction that is being executed; null: not known. `large`: there is a large one among what is left. Returns
-   * null where it takes as long as nobody knows yet.
+   * `total` is the number of rows in the current transaction, or null. `large` says that a large transaction is still
+   * to come. Returns null if the time cannot be estimated yet.
    */
   look(applying: Applying | null, total: number | null, lagMs: number, large: boolean): number | null {
     if (applying === null) {
@@ -42,9 +44,9 @@ export class CatchUpEstimator {
 }
 
 /**
- * Ms for each row now, and how much more for each row that comes; two guesses, of which the longer one counts, as appliers get more of
- * the machine now and less then: from the first look on, and by how it went before and after half of the rows (between two looks the
- * pace is a + b * the rows of both), to which what came before the first row does not matter.
+ * Returns the milliseconds per row now, and how much that grows with each row. An applier's share of the machine
+ * varies, so it takes the slower of two estimates. One uses the time since the transaction began. The other compares
+ * the pace before and after half of the rows, and so ignores the time before the first row.
  */
 function paceOf(first: Point, looks: readonly Point[], now: Point): Readonly<{ pace: number; slowing: number }> {
   const whole = now.ms / now.rows;

@@ -2,7 +2,7 @@ import { reasonOf } from '../../base/errors.ts';
 import type { Random } from '../../base/ports.ts';
 import { type ReplacerPort, waitingStore } from '../members/store-replacer.ts';
 
-/** Nobody leads for so long, and as much again at random. */
+/** Campaign after this long without a leader, plus up to 100% jitter. */
 const VACANT_MS = 3000;
 const LEAD_MS = 2000;
 
@@ -22,13 +22,13 @@ export type FallbackCampaignPort = Pick<
   }>;
 
 /**
- * The only node that may become master has lost its store, say: it is elected once the log has bound its fresh one, and the log
- * binds it once somebody leads; but of the others, a witness or members that are never elected, nobody leads by itself. So after
- * a while any voter does, as proposer and no more.
+ * Makes any voter the proposer when a fresh store waits to be bound and nobody leads. Suppose that the only electable
+ * node has lost its store. It can be elected only after the log has bound its new store, which needs a leader, and
+ * witnesses and members that are never elected do not lead by themselves.
  *
  *   a fresh store waits, no lease runs, nobody leads ──3 to 6 s──► lead() ──► store-replacer.ts binds the store
  *
- * A proposer that is there already binds the store sooner than that. So whoever is deposed by this would not have done it.
+ * An existing proposer binds the store sooner than that, so this deposes only one that would not have done it.
  */
 export class FallbackCampaign {
   readonly #p: FallbackCampaignPort;

@@ -2,12 +2,14 @@ import type { FlowStatus } from '../../proto/binlogsvr-types.ts';
 import type { Candidate } from './candidates.ts';
 
 /**
- * From the end of the takeover, with everything executed, until clients write again: fence, election, sync attached, mysqld opened.
- * docs/ARCHITECTURE.md has what was measured; a busy machine takes longer than an idle one.
+ * The time from the end of the takeover, with everything executed, until clients write again: the fence, the election,
+ * attaching sync and opening mysqld. It allows for a busy machine.
  */
 export const PROMOTION_MS = 1_500;
 
-/** The worst case is predicted: a whole node dies, so that its lease has to run out first. Executing the rest goes on meanwhile. */
+/**
+ * Predicts the worst case, in which a whole node dies and its lease has to expire. The candidate catches up meanwhile.
+ */
 export function flowStatus(candidate: Candidate | null, delayMs: number, takeoverMs: number): FlowStatus {
   if (candidate === null) return { delayMs, candidate: 0, candidateLagMs: -1, predictedFailoverMs: -1 };
   const { node, lagMs, catchUpMs } = candidate;

@@ -5,24 +5,24 @@ import type { ReplicatedState } from '../state/state-types.ts';
 import type { LogValue } from '../state/values.ts';
 import { type LeaseKey, leaseKeyOf } from './lease-clock.ts';
 
-/** Wall against monotonic clock: a difference above this since the proposal, either way, and neither is believed any more. */
+/** If the wall clock and the monotonic clock differ by more than this since the proposal, neither is trusted. */
 export const CLOCK_JUMP_MS_MAX = 500;
-/** Proposals remembered until applied; more than one renewal is never under way in earnest. */
+/** The number of proposals remembered until they are applied. Normally only one renewal is under way. */
 const PROPOSALS_MAX = 64;
 
 type Times = Readonly<{ now: MonoMs; wall: number }>;
 
 /**
- * How long this node itself may say that it holds the lease (invariant I5): `leaseMs` counted from before it proposed the
- * election or renewal, known only once that value was applied as accepted, and only if this process proposed it.
+ * Says how long this node may claim the lease (invariant I5): `leaseMs`, counted from before it proposed the election
+ * or renewal. That holds only once the value is applied and accepted, and only if this process proposed it.
  */
 export class HolderLease {
   readonly #self: NodeId;
   readonly #leaseMs: number;
-  /** Lease value to the first time this process proposed it: of two copies the older one may be what was chosen. */
+  /** When this process first proposed each lease value. Of two copies, the older one may be the one that was chosen. */
   readonly #proposed = new Map<string, Times>();
   #held: (LeaseKey & Times) | null = null;
-  /** Epochs up to here were released by this process: nothing holds them again. */
+  /** This process has released all epochs up to this one, and never holds their lease again. */
   #endedEpoch = 0;
 
   constructor(self: NodeId, leaseMs: number) {
@@ -31,8 +31,10 @@ export class HolderLease {
   }
 
   /**
-   * To be called before the value leaves.
-   * @throws PhxError WRONG_EPOCH: a renewal of an epoch this process gave up. It would bring no lease and keep the others waiting.
+   * Must be called before the value is sent.
+   *
+   * @throws PhxError WRONG_EPOCH for a renewal of a released epoch, which would bring no lease and only delay the
+   * others
    */
   proposing(value: LogValue, times: Times): void {
     if (value.kind === 'renew' && value.epoch <= this.#endedEpoch) {
@@ -57,7 +59,7 @@ export class HolderLease {
     if (times !== undefined && key.epoch > this.#endedEpoch) this.#held = { ...key, ...times };
   }
 
-  /** The log says so much; a lease of another epoch is none. */
+  /** Called when a snapshot replaces the state. A lease of another epoch ends. */
   installed(state: ReplicatedState): void {
     if (this.#held !== null && (!state.open || state.master !== this.#self || state.epoch !== this.#held.epoch)) {
       this.#held = null;
@@ -79,7 +81,7 @@ export class HolderLease {
       this.#held = null;
       return 0;
     }
-    // Monotonic time stands still while the machine is suspended, for however short; wall time may be set back.
+    // Monotonic time stands still during even a short suspend, and wall time can be set back. So both are checked.
     const elapsed = ruleHolds('lease-by-both-clocks') ? Math.max(mono, wall) : mono;
     return Math.max(0, this.#leaseMs - elapsed);
   }

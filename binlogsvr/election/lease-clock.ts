@@ -4,18 +4,20 @@ import type { LeaseTimes } from '../../base/topology.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { LogValue } from '../state/values.ts';
 
-/** Where a lease value stands: the election or transfer that began `epoch` (renewal 0) or one of its renewals. */
+/** The position of a lease value: the election or transfer that began `epoch` (renewal 0), or one of its renewals. */
 type Place = Readonly<{ epoch: Epoch; renewal: number }>;
 
 /**
- * Names a lease value. The process that proposed it belongs to the name: a renewal proposed by a process that died, and
- * again by its successor, is two leases that run from two times, of which one will be chosen.
+ * Identifies a lease value, including the process that proposed it. If a process dies and its successor proposes the
+ * same renewal, these are two leases with two start times, and only one will be chosen.
  */
 export type LeaseKey = Place & Readonly<{ incarnation: number }>;
 
 type Lease = Pick<ReplicatedState, 'open' | 'epoch' | 'renewal' | 'leaseIncarnation'>;
 
-/** Proposers of one place remembered: beyond it the earliest sighting is forgotten, which only makes elections wait. */
+/**
+ * The proposers remembered for one position. Beyond this the earliest is forgotten, which can only delay an election.
+ */
 const SIGHTINGS_MAX = 8;
 
 /** The newest lease value known, and how long ago it was first accepted or learned, as peers are told it. */
@@ -30,14 +32,17 @@ export type LeaseAge = LeaseKey & Readonly<{ ageMs: (now: MonoMs) => number }>;
 export class LeaseClock {
   readonly #takeoverMs: number;
   #newest: Place | null = null;
-  /** Incarnation to first sighting, of the values at `#newest`. */
+  /** For the values at `#newest`: when each incarnation's value was first seen. */
   #sightings = new Map<number, number>();
 
   constructor(times: LeaseTimes) {
     this.#takeoverMs = times.takeoverMs;
   }
 
-  /** A newer key replaces the one before; of equal ones the earliest sighting counts. `ageMs`: how long ago a peer saw it. */
+  /**
+   * A newer key replaces the one before; of equal ones the earliest sighting counts. `ageMs`: how long ago a peer saw
+   * it.
+   */
   observe(key: LeaseKey, now: MonoMs, ageMs = 0): void {
     const at = now - Math.max(0, ageMs);
     const order = this.#newest === null ? 1 : compare(key, this.#newest);
@@ -53,13 +58,15 @@ export class LeaseClock {
     this.#sightings.delete(earliest);
   }
 
-  /** Until the open epoch may be fenced by others; 0 when it may, or when no epoch is open. Never seen: the whole time. */
+  /**
+   * Returns the time until others may fence the open epoch, or 0. If its lease was never seen, that is the full time.
+   */
   takeoverInMs(state: Lease, now: MonoMs): number {
     if (!state.open) return 0;
     const order = this.#newest === null ? -1 : compare(this.#newest, state);
     if (order < 0) return this.#takeoverMs;
-    // Either a value newer than the state was seen, or who proposed the state's own was forgotten. Any of those seen may turn
-    // out to be the lease, so the latest sighting counts.
+    // Either a value newer than the state was seen, or the proposer of the state's own value was forgotten. Any value
+    // that was seen may turn out to be the lease, so the latest sighting counts.
     const at = (order === 0 ? this.#sightings.get(state.leaseIncarnation) : undefined) ?? this.#latest().at;
     return Math.max(0, at + this.#takeoverMs - now);
   }

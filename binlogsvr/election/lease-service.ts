@@ -12,8 +12,8 @@ import type { LogValue } from '../state/values.ts';
 import { seriesObjection } from './mysql-series.ts';
 
 /**
- * What an agent may ask for concerning lease and elections. Each answers with an Outcome where nothing was, or can any
- * more be, changed by the request; it throws where the outcome is unknown (TIMEOUT, UNAVAILABLE).
+ * Handles an agent's requests about the lease and elections. Each method returns an Outcome when the result is certain,
+ * and throws when it is unknown (TIMEOUT, UNAVAILABLE).
  */
 export class LeaseService {
   readonly #replica: ReplicatedLog;
@@ -78,14 +78,14 @@ export class LeaseService {
     const outcome: Promise<Outcome> = this.#decide(timeoutMs, async (left) => {
       const { state, leading, incarnation } = this.#replica;
       this.#assertMaster(epoch);
-      // Who was made master by a transfer has not led yet, and holds no lease before this.
+      // A node that became master by a transfer is not the proposer yet, and holds no lease before its first renewal.
       if (!leading && state.renewal === 0) {
         await this.#replica.lead(left());
         this.#assertMaster(epoch);
       } else if (!leading) throw new PhxError('NOT_LEADER', 'this node is not the proposer at the moment');
       return { kind: 'renew', epoch: state.epoch, renewal: this.#replica.state.renewal + 1, incarnation };
     }).finally(() => {
-      // One of an earlier epoch may end late, while that of the next one is under way.
+      // A renewal of an earlier epoch may end late, while one of the next epoch is under way.
       if (this.#renewing?.outcome === outcome) this.#renewing = null;
     });
     this.#renewing = { epoch, outcome };
@@ -118,10 +118,12 @@ export class LeaseService {
   }
 
   /**
-   * The holder makes `to` master, which is known to have executed everything up to `executedUpTo` (an applied index). Only
-   * after every session on the local mysqld is closed and none can be opened: once it is proposed this node states no lease,
-   * whatever becomes of it (docs/SCHEDULES.md 7). A refusal comes before that, and nothing was done; from then on all that is
-   * not accepted is thrown, and the epoch can only be released.
+   * The lease holder makes `to` master, which is known to have executed the log up to the index `executedUpTo`. Every
+   * session on the local mysqld must be closed, and no new one possible: once the transfer is proposed, this node
+   * claims no lease, whatever the outcome (docs/SCHEDULES.md 7).
+   *
+   * A refusal is returned only before that point, and means that nothing was done. After it, every failure is thrown,
+   * and the epoch can only be released.
    */
   async transfer(epoch: number, to: number, executedUpTo: number, timeoutMs: number): Promise<Outcome> {
     const replica = this.#replica;
@@ -175,7 +177,7 @@ export class LeaseService {
     }
   }
 
-  /** `choose` says what to propose; null: what was wanted is so already. */
+  /** `choose` returns the value to propose, or null if there is nothing left to do. */
   async #decide(timeoutMs: number, choose: (left: () => number) => Promise<LogValue | null>): Promise<Outcome> {
     const until = this.#clock.now() + timeoutMs;
     const left = (): number => Math.max(0, until - this.#clock.now());
@@ -192,7 +194,7 @@ export class LeaseService {
     return this.#outcome(applied.accepted, applied.code, applied.reason, applied.instance);
   }
 
-  /** A definite refusal as an Outcome; anything else is thrown on. */
+  /** Turns a definite refusal into an Outcome, and rethrows any other error. */
   refusal(error: unknown): Outcome {
     if (!(error instanceof PhxError) || !REFUSALS.has(error.code)) throw error;
     return this.#outcome(false, error.code, error.message, 0 as InstanceId);
@@ -204,7 +206,7 @@ export class LeaseService {
   }
 }
 
-/** After these nothing was changed, and nothing will be. */
+/** These errors mean that nothing was changed, and nothing will be. */
 const REFUSALS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
   'WRONG_EPOCH',
   'NOT_SUCCESSOR',

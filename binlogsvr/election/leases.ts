@@ -11,8 +11,8 @@ import { HolderLease } from './holder-lease.ts';
 import { LeaseClock, leaseKeyOf } from './lease-clock.ts';
 
 /**
- * The two clocks of the lease, which must not be mixed (docs/SCHEDULES.md 7): the holder's own, which allows reads, and
- * everybody's, which only delays elections.
+ * Keeps the two clocks of the lease apart (docs/SCHEDULES.md 7). The holder's clock allows reads. The clock that every
+ * node keeps only delays elections.
  */
 export class Leases {
   readonly #self: NodeId;
@@ -21,7 +21,10 @@ export class Leases {
   readonly #holder: HolderLease;
   #wasDue = false;
 
-  /** A restarted node does not know when it first saw the lease values in its store: they count as seen now, until a peer says they are older. */
+  /**
+   * A restarted node does not know when it first saw the lease values in its store: they count as seen now, until a
+   * peer says they are older.
+   */
   constructor(self: NodeId, times: LeaseTimes, clock: Clock, state: ReplicatedState, tail: readonly Entry[]) {
     this.#self = self;
     this.#clock = clock;
@@ -32,13 +35,13 @@ export class Leases {
     for (const entry of tail) this.accepting(entry.value);
   }
 
-  /** Before a value of this node's leaves. */
+  /** Called before this node sends a value that it proposes. */
   proposing(value: LogValue): void {
     if (value.kind === 'append') return;
     this.#holder.proposing(value, { now: this.#clock.now(), wall: this.#clock.wall() });
   }
 
-  /** A value is about to be accepted here; bulk is not decoded for it. */
+  /** Called before a value is accepted here. Appends are not decoded. */
   accepting(value: Uint8Array): void {
     const key = peekLeaseKey(value);
     if (key !== null && ruleHolds('takeover-from-accepting')) this.#everybody.observe(key, this.#clock.now());
@@ -53,7 +56,7 @@ export class Leases {
     this.#holder.applied(value, accepted, state, { now, wall: this.#clock.wall() });
   }
 
-  /** A snapshot brought another state: when its lease value was first heard of nobody here knows. */
+  /** A snapshot has replaced the state. The age of its lease value is unknown, so it counts as seen now. */
   installed(state: ReplicatedState): void {
     const { open, epoch, renewal, leaseIncarnation: incarnation } = state;
     if (open) this.#everybody.observe({ epoch, renewal, incarnation }, this.#clock.now());

@@ -5,28 +5,31 @@ import type { ReplicatedState } from '../state/state-types.ts';
 import { hasStore, sameStore } from '../state/store-name.ts';
 
 /**
- * MySQL replicates from an older series to a newer one, never back. While nodes are upgraded one after the other the older ones
- * go first therefore: who is newer than a voter that is alive is not elected, unless there has been no master for a while: an older one may be
- * alive and yet unable, its mysqld down or its data lost. `phxsql upgrade finalize` ends that: the log says which series all have reached.
+ * MySQL replicates only from an older series to a newer one. So during a rolling upgrade, a node with a newer series
+ * than a live voter cannot become master. The exception is a cluster that has had no master for a while, because the
+ * older node may be alive but unable to serve. `phxsql upgrade finalize` records in the log the series that all nodes
+ * have reached.
  *
  *   8.4 8.4 8.4 ─► 9.7 8.4 8.4: 1 is not elected ─► 9.7 9.7 (8.4 stopped): either is ─► 9.7 9.7 9.7 ─► finalize: 9.7 for ever
  */
 
-/** So long older ones go first, from when a master is wanted. */
+/** Nodes with an older series have priority for this long after a master is first needed. */
 export const OLDER_FIRST_MS = 10_000;
 
-/** `9.7` of `9.7.4`; '' of what is no version (a witness has none). */
+/** Returns `9.7` for `9.7.4`, and '' if there is no version, as on a witness. */
 export function seriesOf(version: string): string {
   return /^(\d{1,3}\.\d{1,3})(\.|$)/.exec(version)?.[1] ?? '';
 }
 
-/** Below 0: `a` is the older one. */
+/** Returns a negative number if `a` is older. */
 export function compareSeries(a: string, b: string): number {
   const [x = [], y = []] = [a, b].map((each) => each.split('.').map(Number));
   return (x[0] ?? 0) - (y[0] ?? 0) || (x[1] ?? 0) - (y[1] ?? 0);
 }
 
-/** Why a node with this MySQL may not be master now, or null. `wantedMs`: for so long a master has been wanted. */
+/**
+ * Returns why a node with this MySQL may not be master now, or null. `wantedMs` is how long a master has been needed.
+ */
 export function seriesObjection(
   own: Software | undefined,
   state: Pick<ReplicatedState, 'members' | 'mysqlSeries'>,

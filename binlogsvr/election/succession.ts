@@ -6,9 +6,9 @@ import { Conditions } from '../conditions.ts';
 import type { SuccessorAsk, SuccessorSays } from '../peers/peer-transport.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 
-/** The master asks this often; a word comes back at once, and again with each step of the successor's MySQL. */
+/** The master asks this often. The successor answers at once, and again whenever its MySQL advances. */
 export const ASK_MS = 20;
-/** A question, or a word, older than this says nothing about now. */
+/** Older questions and answers are ignored. */
 export const WORD_MS_MAX = 500;
 
 export type SuccessionPort = Readonly<{
@@ -27,7 +27,7 @@ export type SuccessionPort = Readonly<{
 type Word = SuccessorSays & Readonly<{ at: number }>;
 
 /**
- * What the binlogsvrs of a master and of who may follow it say to each other before a planned hand-over.
+ * The exchange between the binlogsvrs of a master and a possible successor before a planned switchover.
  *
  *   master                          successor
  *   asks, again and again ────────► its view shows it; its agent looks at mysqld often and agrees, or says why not
@@ -80,14 +80,14 @@ export class Succession {
     this.#conditions.close();
   }
 
-  /** What `node` last said of taking `epoch` over; null: nothing, lately. */
+  /** Returns the recent answer of `node` about taking over `epoch`, or null. */
   wordOf(node: NodeId, epoch: number): SuccessorSays | null {
     const word = this.#words.get(node);
     if (word === undefined || word.epoch !== epoch || this.#p.clock.now() - word.at > WORD_MS_MAX) return null;
     return word;
   }
 
-  /** Asks `nodes` again and again until `holds` or `deadline`: whether it held. */
+  /** Keeps asking `nodes` until `holds` is true or `deadline` passes, and returns whether it became true. */
   async until(nodes: readonly NodeId[], epoch: number, holds: () => boolean, deadline: number): Promise<boolean> {
     const { clock, send } = this.#p;
     for (;;) {
@@ -99,10 +99,7 @@ export class Succession {
     }
   }
 
-  /**
-   * The index up to which `to` has executed the log: everything there is.
-   * @throws PhxError WRONG_EPOCH, NOT_EXECUTED
-   */
+  /** Waits until `to` has executed the whole log, and returns that index. @throws PhxError WRONG_EPOCH, NOT_EXECUTED */
   async executedAll(to: NodeId, epoch: number, timeoutMs: number): Promise<InstanceId> {
     const { clock, state, self } = this.#p;
     const ours = (): boolean => state().open && state().epoch === epoch && state().master === self;

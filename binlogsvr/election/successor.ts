@@ -8,20 +8,21 @@ import type { Member } from '../state/values.ts';
 export type SuccessorFacts = Readonly<{
   /** The store the log names is connected. */
   connected: boolean;
-  /** How far that store said it is, durably. */
+  /** The index up to which that store has the log durably, by its own report. */
   chosenUpTo: number;
-  /** What it says of taking over, null if nothing. Left out: it was not asked. */
+  /** Its answer about taking over; null if it gave none, and absent if it was not asked. */
   word?: SuccessorSays | null;
 }>;
 
-/** A successor may lack this much of the log when it is chosen: it has it before it is made master. */
+/** A successor may lack this many log entries when it is chosen. It gets them before it becomes master. */
 export const SUCCESSOR_LAG_MAX = 64;
-/** ... and its MySQL may be so far behind when the master begins to close: that long, or longer, nobody can write. */
+/** The most that its MySQL may lag when the master begins to close. Nobody can write for at least that long. */
 export const SUCCESSOR_LAG_MS_MAX = 250;
 
 /**
- * To whom the master hands over: an electable, connected member that has the log and, if asked, agrees; preferred ones first,
- * then who has executed, or has, most of it, then the lower number. That its MySQL has executed everything is for the apply rule to hold (I4).
+ * Chooses the successor: an electable, connected member that has the log and, if asked, agrees. Preferred members come
+ * first, then the one that is furthest, then the lowest number. The apply rule ensures that its MySQL has executed
+ * everything (I4).
  */
 export function chooseSuccessor(
   state: ReplicatedState,

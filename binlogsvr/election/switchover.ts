@@ -7,11 +7,11 @@ import type { ReplicatedState } from '../state/state-types.ts';
 import type { Succession } from './succession.ts';
 import { chooseSuccessor, SUCCESSOR_LAG_MS_MAX } from './successor.ts';
 
-/** Slaves that were asked have this long to answer before one of those that did is chosen. */
+/** Replicas get this long to answer before the successor is chosen from those that did. */
 const CHOICE_MS = 500;
-/** Of the time there is, at most this part goes by until the successor is close behind. */
+/** At most this share of the timeout is spent waiting for the successor to catch up. */
 const READY_SHARE = 0.5;
-/** At the end an order is withdrawn; an agent that has begun by then comes to its own end within this. */
+/** At the deadline the order is withdrawn. An agent that has already begun finishes within this time. */
 const END_MS = 10_000;
 
 /** The order to the agent of this node, as its view shows it. */
@@ -34,8 +34,8 @@ export type SwitchoverPort = Readonly<{
 }>;
 
 /**
- * A planned hand-over, on the master's node: nothing is closed before the successor is close behind and has agreed; the agent
- * then closes mysqld and asks for the transfer.
+ * Runs a planned switchover on the master's node. Nothing is closed until the successor has nearly caught up and has
+ * agreed. The agent then closes mysqld and asks for the transfer.
  *
  *   choose ─► agreed, close behind ─► order ──► agent: closes, Transfer ──► another epoch
  *                 └─ refused, late: nothing was done    └─ undone: the master goes on
@@ -49,7 +49,7 @@ export class Switchover {
     this.#p = port;
   }
 
-  /** `to` 0: the freshest slave. @throws PhxError TIMEOUT: unknown, look at the status */
+  /** If `to` is 0, the freshest replica is chosen. @throws PhxError TIMEOUT if the outcome is unknown */
   async switchover(to: number, timeoutMs: number): Promise<SwitchoverOutcome> {
     const { clock, state, self } = this.#p;
     const deadline = clock.now() + timeoutMs;
@@ -71,7 +71,11 @@ export class Switchover {
     }
   }
 
-  /** For who leaves the cluster. @throws PhxError MEMBER_REFUSED, BUSY: the master goes on; TIMEOUT: unknown */
+  /**
+   * Hands over because this node leaves the cluster.
+   *
+   * @throws PhxError MEMBER_REFUSED or BUSY if it stays master, and TIMEOUT if the outcome is unknown
+   */
   async leave(to: NodeId, timeoutMs: number): Promise<void> {
     const now = this.#p.clock.now();
     const { epoch } = this.#p.state();
@@ -145,7 +149,7 @@ export class Switchover {
     const reason = undone()?.undoneReason;
     if (reason !== undefined) throw refused(`undone, node ${self} goes on as master: ${reason}`);
     if (!over()) throw new PhxError('TIMEOUT', `hand over to node ${to}: not done in time, look at the status`);
-    // Given back instead of handed over, if the transfer failed: whoever is elected is master then.
+    // If the transfer failed, the epoch was released instead, and whichever node is elected becomes master.
     await succession.until([], epoch, () => state().epoch > epoch, Math.max(deadline, clock.now() + CHOICE_MS));
     const { master, open } = state();
     if (state().epoch === epoch)

@@ -1,7 +1,8 @@
 /**
- * Works around MySQL bugs 80821 and 102586. If one statement deletes a parent row and also a child row that the parent's
- * ON DELETE CASCADE has just removed, MySQL logs the child's deletion although the row was already gone. Every replica
- * then stops with error 1032. This file rewrites such a statement so that it deletes the same rows, each of them once.
+ * Works around MySQL bugs 80821 and 102586. If one statement deletes a parent row and also a child row that the
+ * parent's ON DELETE CASCADE has just removed, MySQL logs the child's deletion although the row was already gone. Every
+ * replica then stops with error 1032. This file rewrites such a statement so that it deletes the same rows, each of
+ * them once.
  *
  * No error is ignored. Each row that the master logged must still be found on the replica, so a replica that really
  * lacks a row stops as before.
@@ -72,8 +73,9 @@ function repairStatement(changes: readonly Change[], ancestors: Ancestors): read
 
 /**
  * The master marks the rows of a logged cascade, so that the replica does not cascade from them again. The mark belongs
- * to an event, and is missing if such a row joins the event of a row that the statement deleted itself. The replica then
- * removes the row's children before their own, logged deletion. So the mark is added wherever such a deletion follows.
+ * to an event, and is missing if such a row joins the event of a row that the statement deleted itself. The replica
+ * then removes the row's children before their own, logged deletion. So the mark is added wherever such a deletion
+ * follows.
  */
 function withoutCascading(changes: readonly Change[], ancestors: Ancestors): readonly Change[] {
   const childFollows = new Set<string>();

@@ -3,9 +3,9 @@ import { ByteReader } from '../byte-reader.ts';
 import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, parseEventHeader } from './binlog-event.ts';
 
 /**
- * Counts the rows a transaction changes, from its events: how far a replica is in executing it can be told only against that. Values
- * are stepped over by the lengths the table map gives; none is looked at. Source: the manual of MySQL's binlog event classes
- * (Table_map_event, Rows_event), and what 9.7 writes.
+ * Counts the rows a transaction changes, from its events: how far a replica is in executing it can be told only against
+ * that. Values are stepped over by the lengths the table map gives; none is looked at. Source: the manual of MySQL's
+ * binlog event classes (Table_map_event, Rows_event), and what 9.7 writes.
  */
 export class RowCounter {
   readonly #tables = new Map<number, readonly Column[]>();
@@ -58,7 +58,10 @@ export class RowCounter {
     );
   }
 
-  /** table u48 | flags u16 | extra: length u16 with itself | columns | which are there, of an update before and after | rows */
+  /**
+   * table u48 | flags u16 | extra: length u16 with itself | columns | which are there, of an update before and after |
+   * rows
+   */
   #countRows(body: Uint8Array, update: boolean): number | null {
     const reader = new ByteReader(body, 'rows event', 'BINLOG_CORRUPT');
     const columns = this.#tables.get(tableId(reader));

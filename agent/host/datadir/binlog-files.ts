@@ -6,8 +6,8 @@ import { readIfThere } from './durable-file.ts';
 const READ_BYTES = 1 << 20;
 
 /**
- * The list of local binlog files. While mysqld edits it, a complete copy lies beside it under another name; if it died
- * in between, it would rename the copy at its next start: we read it likewise.
+ * Reads the list of binlog files. While mysqld edits the list, it keeps a complete copy under another name, and after a
+ * crash it would start from that copy. This function does the same.
  */
 export async function readBinlogIndex(path: string): Promise<BinlogIndex> {
   const text = (await readIfThere(path)) ?? (await readIfThere(`${path}_crash_safe`)) ?? '';
@@ -15,7 +15,7 @@ export async function readBinlogIndex(path: string): Promise<BinlogIndex> {
   return { path, lines };
 }
 
-/** The file of an index line in pieces of one buffer: each is valid until the next is asked for. */
+/** Reads a binlog file in pieces. They share one buffer, so each is valid only until the next is read. */
 export async function* readBinlogFile(index: BinlogIndex, line: string): AsyncGenerator<Buffer, void, void> {
   const path = binlogPath(index, line);
   const file = await open(path, 'r').catch((cause: unknown) => {

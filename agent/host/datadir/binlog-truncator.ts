@@ -18,11 +18,11 @@ import {
 } from './durable-file.ts';
 import { writeServerUuid } from './server-uuid.ts';
 
-/** Of a tail that is cut off at most this much is kept aside for people, and of the last cuts only so many. */
+/** At most this much of a cut tail is kept for the operator, and only for the last few cuts. */
 export const ASIDE_BYTES_MAX = 64 * 1024 * 1024;
 export const ASIDE_FILES_MAX = 8;
 const COPY_BYTES = 1 << 20;
-/** Flags of the first event: after the 4 bytes of magic, 17 into the event's header. */
+/** The offset of the first event's flags: 4 bytes of magic, then 17 bytes into the event's header. */
 const FLAGS_OFFSET = 4 + 17;
 
 export type CutPaths = Readonly<{ plan: string; autoCnf: string; cutDir: string; removed: string }>;
@@ -33,7 +33,7 @@ export type CutStep = (typeof CUT_STEPS)[number];
 
 export type CutOptions = Readonly<{ paths: CutPaths; log: Logger; afterStep?: (step: CutStep) => void }>;
 
-/** Cuts: from a plan not yet on disk. mysqld must be dead and reaped. */
+/** Writes the plan to disk and carries it out. mysqld must be dead and reaped. */
 export async function cut(plan: CutPlan, options: CutOptions): Promise<void> {
   await writeDurably(options.paths.plan, `${JSON.stringify(plan, null, 2)}\n`);
   options.afterStep?.('plan');
@@ -41,8 +41,8 @@ export async function cut(plan: CutPlan, options: CutOptions): Promise<void> {
 }
 
 /**
- * Finishes a cut that was begun and not ended. True if there was one. A cut never removes the file it shortens: if that is not
- * there, the plan was made for another data directory (a backup was put in its place since) and is dropped.
+ * Finishes an interrupted cut, and returns true if there was one. A cut never removes the file that it shortens. So if
+ * that file is missing, the plan belongs to a data directory that has since been replaced, and is dropped.
  */
 export async function finishCut(options: CutOptions): Promise<boolean> {
   const { paths, log } = options;
@@ -104,8 +104,8 @@ async function perform(plan: CutPlan, { paths, log, afterStep }: CutOptions): Pr
 }
 
 /**
- * What cuts took away that mysqld did not yet prove to have rolled back. It lies in the data directory, and goes where that
- * goes: about a copy of another node's data it says nothing.
+ * Returns the GTIDs that were cut and that mysqld is not yet known to have rolled back. The file is in the data
+ * directory, so that it disappears when that data is replaced.
  */
 export async function readRemoved(path: string): Promise<GtidSet> {
   return GtidSet.parse(((await readIfThere(path)) ?? '').trim());
@@ -117,7 +117,7 @@ async function truncate(path: string, length: number | null): Promise<void> {
     if (length !== null && (await file.stat()).size > length) await file.truncate(length);
     const flags = Buffer.alloc(1);
     await file.read(flags, 0, 1, FLAGS_OFFSET);
-    // The event's checksum is over the header with this flag cleared: it stays right.
+    // The event's checksum is computed with this flag cleared, so it stays valid.
     flags.writeUInt8(flags.readUInt8() | EVENT_FLAG_IN_USE);
     await file.write(flags, 0, 1, FLAGS_OFFSET);
     await file.sync();
@@ -126,7 +126,7 @@ async function truncate(path: string, length: number | null): Promise<void> {
   }
 }
 
-/** The bytes that go, end to end, up to ASIDE_BYTES_MAX. Not repeated once it is complete, or the bytes are gone. */
+/** Saves up to ASIDE_BYTES_MAX of the bytes that are cut. It does nothing if they are already saved, or gone. */
 async function keepAside(plan: CutPlan, index: BinlogIndex, aside: string): Promise<void> {
   if (await exists(aside)) return;
   await makePrivateDirectory(dirname(aside));
@@ -161,7 +161,7 @@ async function keepAside(plan: CutPlan, index: BinlogIndex, aside: string): Prom
     await target.close();
   }
   await rename(fresh, aside);
-  const older = (await readdir(dirname(aside))).filter((name) => name.endsWith('.bin')).sort(); // names are times
+  const older = (await readdir(dirname(aside))).filter((name) => name.endsWith('.bin')).sort(); // The names are timestamps.
   for (const name of older.slice(0, -ASIDE_FILES_MAX)) await rm(join(dirname(aside), name), { force: true });
   await syncDirectory(dirname(aside));
 }

@@ -3,14 +3,12 @@ import { basename, dirname, join } from 'node:path';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { exists, isMissing, syncDirectory, writeDurably } from './durable-file.ts';
 
-/** In a folder that was set aside: why. */
+/** This file in a folder that was set aside says why. */
 const REASON_FILE = 'REASON';
 
 /**
- * A MySQL data directory as a whole, and what was set aside of it:
- *
- *    mysql/                              in use
- *    mysql.set-aside-20261121T180000Z/   data that is not the cluster's: at most one is kept, for people
+ * Measures, erases or sets aside a whole MySQL data directory. `mysql/` is in use. Replaced data becomes a folder such
+ * as `mysql.set-aside-20261121T180000Z/`, of which the newest is kept for the operator.
  */
 export class DataFolder {
   readonly #path: string;
@@ -23,7 +21,7 @@ export class DataFolder {
     return bytesOf(this.#path);
   }
 
-  /** Of all that was set aside; null if nothing was. */
+  /** The size of everything that was set aside; null if nothing was. */
   async asideBytes(): Promise<number | null> {
     const folders = await this.#aside();
     if (folders.length === 0) return null;
@@ -31,7 +29,7 @@ export class DataFolder {
     return sizes.reduce((sum, each) => sum + each, 0);
   }
 
-  /** `folder`: a name such as set-aside-20261121T180000Z. Done again, it does what is left of it. */
+  /** `folder` is a name such as set-aside-20261121T180000Z. A second call finishes an interrupted one. */
   async setAside(folder: string, reason: string): Promise<void> {
     const target = `${this.#path}.${folder}`;
     if (!(await exists(target)) && (await exists(this.#path))) {
@@ -67,7 +65,7 @@ export class DataFolder {
   }
 }
 
-/** Of all files below, as they lie on disk. What vanishes meanwhile counts nothing. */
+/** The disk space of all files under `path`. Files that vanish meanwhile are not counted. */
 async function bytesOf(path: string): Promise<number> {
   let bytes = 0;
   const entries = await readdir(path, { withFileTypes: true }).catch((error: unknown) => {

@@ -4,7 +4,7 @@ import { PhxError, reasonOf } from '../../../base/errors.ts';
 
 /** Files that must be whole or absent after a power cut. */
 
-/** Whole text under `path`, or the old one: temporary name, sync, rename, sync of the folder. */
+/** Replaces the file atomically: it writes a temporary file, syncs it, renames it and syncs the folder. */
 export async function writeDurably(path: string, text: string, mode = 0o600): Promise<void> {
   const fresh = `${path}.new`;
   const file = await open(fresh, 'w', mode);
@@ -32,7 +32,7 @@ export async function syncDirectory(path: string): Promise<void> {
   }
 }
 
-/** null if there is none. */
+/** Returns null if the file does not exist. */
 export async function readIfThere(path: string): Promise<string | null> {
   try {
     return await readFile(path, 'utf8');
@@ -61,8 +61,10 @@ export async function makePrivateDirectory(path: string): Promise<void> {
 }
 
 /**
- * The JSON of a file written by writeDurably, if `sound` takes it. @throws PhxError STORE_CORRUPT: `path` is no `what` of this
- * version; since it is written in one piece, a damaged one means a damaged disk, and `remedy` says what to do about it
+ * Parses the JSON of a file that writeDurably wrote, and checks it with `sound`. Such a file is written atomically, so
+ * damage means a damaged disk, and `remedy` says what to do.
+ *
+ * @throws PhxError STORE_CORRUPT
  */
 export function parseDurable<T>(
   text: string,

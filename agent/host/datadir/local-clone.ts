@@ -22,9 +22,9 @@ import { parseJournal } from './reclone-journal.ts';
 const LOOK_MS = 1_000;
 const SETTING_MS_MAX = 5_000;
 const PROGRESS_MS_MAX = 2_000;
-/** Nobody waits for this: a copy that hangs is noticed by its progress. */
+/** In effect there is no limit. A clone that hangs is noticed by its lack of progress. */
 const CLONE_MS_MAX = 7 * 86_400_000;
-/** Complete, and mysqld ends because nobody there would start it again. */
+/** This error means success: the copy is complete, and mysqld exits because it cannot restart itself. */
 const ER_RESTART_SERVER_FAILED = 3707;
 
 /** In the order of the stages. */
@@ -33,17 +33,17 @@ const PROGRESS_SQL =
 
 export type LocalCloneOptions = Readonly<{
   self: NodeAddress;
-  /** As configured; the log may know more. */
+  /** The configured nodes. The log may know more members. */
   nodes: readonly NodeAddress[];
   dataDir: string;
   mysqlVersion: string;
   security: Security;
-  /** Of this node: it knows who is a member. */
+  /** This node's binlogsvr, which knows the members. */
   store: Pick<BinlogsvrClient, 'status'>;
   clock: Clock;
 }>;
 
-/** What re-provisioning touches of this machine, and of the other nodes. */
+/** The files, connections and calls to other nodes that a re-clone needs. */
 export class LocalCloneHost implements CloneHost {
   readonly mysqlVersion: string;
   readonly #options: LocalCloneOptions;
@@ -93,7 +93,7 @@ export class LocalCloneHost implements CloneHost {
 
   async erase(): Promise<void> {
     await this.#folder.erase();
-    // Of a binlog that is gone.
+    // That plan was for a binlog that no longer exists.
     await removeDurably(this.#paths.cutPlan);
   }
 
@@ -103,7 +103,7 @@ export class LocalCloneHost implements CloneHost {
       (status) => (status.members ?? []).filter(({ kind }) => kind !== 'witness'),
       () => [],
     );
-    // By the log; where that cannot be asked, whoever is configured.
+    // Use the log's members, or the configured nodes if the log cannot be asked.
     const known = members.length === 0 ? nodes : nodesOf(members, nodes);
     return Promise.all(known.filter(({ id }) => id !== self.id).map((each) => this.#ask(each)));
   }
@@ -123,14 +123,14 @@ export class LocalCloneHost implements CloneHost {
         SETTING_MS_MAX,
       );
       const { tls } = security;
-      // With an authority to compare it with, MySQL refuses a donor whose certificate that has not issued; its name is not looked at.
+      // Given a CA, MySQL refuses a donor whose certificate that CA did not issue. It does not check the host name.
       if (tls !== null && tls.mysql !== null)
         await this.#work.run([`SET GLOBAL clone_ssl_ca = ${sqlText(tls.mysqlCa)}`], SETTING_MS_MAX);
       const require = tls === null ? 'REQUIRE NO SSL' : 'REQUIRE SSL';
       await this.#work.run([`CLONE INSTANCE FROM ${from} IDENTIFIED BY ${sqlText(password)} ${require}`], CLONE_MS_MAX);
     } catch (error) {
       if (sqlErrno(error) === ER_RESTART_SERVER_FAILED) return;
-      // Without the error itself, which holds the statement.
+      // The cause is left out, because it holds the statement and so the password.
       throw new PhxError('MYSQL_DOWN', reasonOf(error));
     }
   }
@@ -164,7 +164,7 @@ export class LocalCloneHost implements CloneHost {
   }
 }
 
-/** Rows of clone_progress: one a stage, of the last copy. */
+/** Reads performance_schema.clone_progress, which has one row for each stage of the last clone. */
 export function progressOf(rows: readonly Row[]): CloneProgress | null {
   if (rows.length === 0) return null;
   const stages = rows.map((row) => ({

@@ -3,7 +3,9 @@ import { parseDurable } from './durable-file.ts';
 
 const STEPS: readonly RecloneStep[] = ['aside', 'clone', 'settle'];
 
-/** @throws PhxError STORE_CORRUPT: what to do with the data directory is not known then */
+/**
+ * @throws PhxError STORE_CORRUPT if the journal is damaged, in which case the state of the data directory is unknown
+ */
 export function parseJournal(text: string, path: string): RecloneJournal {
   return parseDurable<RecloneJournal>(text, {
     path,

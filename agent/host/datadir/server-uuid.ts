@@ -10,8 +10,9 @@ export function writeServerUuid(autoCnf: string, uuid: string, owner?: number): 
 }
 
 /**
- * Notes in auto.cnf which node it belongs to, and replaces one that was copied from another node. Two servers with one server_uuid can
- * give a number two contents. Only a binlog shows that (docs/SCHEDULES.md 10), and an unsynced master may lose the end of its binlog.
+ * Notes in auto.cnf which node it belongs to, and replaces one that was copied from another node. Two servers with one
+ * server_uuid can give a number two contents. Only a binlog shows that (docs/SCHEDULES.md 10), and an unsynced master
+ * may lose the end of its binlog.
  */
 export async function claimServerUuid(autoCnf: string, node: number, freshUuid: () => string): Promise<void> {
   const text = (await readIfThere(autoCnf)) ?? '';

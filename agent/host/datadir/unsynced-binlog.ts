@@ -37,8 +37,9 @@ export async function syncNewestBinlog({ binlogIndex }: UnsyncedPaths): Promise<
 }
 
 /**
- * Leaves the data directory without a binlog; mysqld must be dead. The marker goes last and every step can be repeated, so the next
- * recovery finishes what a crash interrupted. The files are only renamed here, because deleting many gigabytes takes seconds.
+ * Leaves the data directory without a binlog; mysqld must be dead. The marker goes last and every step can be repeated,
+ * so the next recovery finishes what a crash interrupted. The files are only renamed here, because deleting many
+ * gigabytes takes seconds.
  */
 export async function discardBinlog(
   { datadir, binlogIndex, autoCnf, unsynced }: UnsyncedPaths,
