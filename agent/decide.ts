@@ -133,7 +133,7 @@ export function decide(o: Observation): Action {
     return ended ? wait(REMOVED) : { do: 'retire', reason: REMOVED };
   }
   // The data directory holds neither the old data nor a complete copy.
-  if (o.reprovision?.underWay) return replaceData(o, 'behind', 'a re-provisioning was begun');
+  if (o.reprovision?.underWay) return replaceData(o, 'behind', 'a re-clone is in progress');
   switch (o.role) {
     case 'stopped':
       return decideAdoption(o);
@@ -144,9 +144,9 @@ export function decide(o: Observation): Action {
     case 'replica':
       return decideReaders(o, decideReplica(o));
     case 'promoting':
-      return kill('the promotion was broken off');
+      return kill('the promotion was interrupted');
     case 'demoting':
-      return kill('the demotion was broken off');
+      return kill('the demotion was interrupted');
     case 'master':
       return decideMaster(o);
     case 'failed':
@@ -177,7 +177,7 @@ function decideAdoption(o: Observation): Action {
     }
     if (mysqld.silentMs > SILENT_MS_MAX)
       return kill(`the adopted mysqld has not answered for ${seconds(mysqld.silentMs)}`);
-    return wait('asks the mysqld that outlived the last agent');
+    return wait('waiting for an answer from the mysqld that outlived the last agent');
   }
   if (mysqld.probe.superReadOnly) return decideSettle(mysqld);
   if (view === null)
@@ -201,7 +201,7 @@ function decideSettle(mysqld: Running): Action {
   if (mysqld.probe.pinned !== '') return kill(`mysqld has changed settings: ${mysqld.probe.pinned}`);
   const { difference, sure } = mysqld.xa ?? NO_DIFFERENCE;
   if (difference !== null && ruleHolds('xa-prepared-as-logged')) {
-    if (!sure) return wait(`looks once more: ${difference.words}`);
+    if (!sure) return wait(`checking again: ${difference.words}`);
     return { do: 'fail', reason: difference.words, cure: 'reprovision' };
   }
   return { do: 'settle', reason: 'compares mysqld with the store' };
@@ -263,7 +263,7 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
   const asked = (view.membership?.takesOver ?? 0) !== 0;
   if (asked && unlogged !== null) return restartForXa(o, unlogged, XA_ASKED_TURN_MS, 'before it takes over');
   if (!asked && probe.logsReplicated === true) {
-    return kill(`node ${view.master} is master: mysqld need not log any more what it replicates`);
+    return kill(`node ${view.master} is master: mysqld no longer needs to log what it replicates`);
   }
   const { cloneIsFaster = '', retryInMs } = o.reprovision ?? {};
   if (!asked && cloneIsFaster !== '' && retryInMs === 0)
@@ -356,7 +356,7 @@ function decideBaseline(o: Observation, probe: Probe, view: View): Action {
     return wait(`the adopted server has executed ${probe.gtidExecuted}, not the ${wanted} it was adopted with`);
   }
   const turn = o.index * BASELINE_STAGGER_MS;
-  if (o.emptyLogMs < turn) return wait('the log is empty; leaves its first value to a node listed earlier');
+  if (o.emptyLogMs < turn) return wait('the log is empty; waiting for a node listed earlier to found the cluster');
   return { do: 'baseline', gtidSet: wanted };
 }
 

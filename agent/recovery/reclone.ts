@@ -159,7 +159,10 @@ export class Recloner {
     // (agent/roles/xa.ts).
     const prepared = GtidSet.of(...(context.views.view?.xa?.prepared ?? []).map(({ gtid }) => gtid));
     if (!GtidSet.parse(journal.base).subtract(prepared).isSubsetOf(executed)) {
-      throw new NeedsRepairError(`the copy from node ${journal.donor} lacks what that had executed`, 'reprovision');
+      throw new NeedsRepairError(
+        `the copy from node ${journal.donor} lacks transactions that the donor had executed`,
+        'reprovision',
+      );
     }
     await this.#host.removeJournal();
     this.#journal = null;
@@ -284,7 +287,7 @@ export class Recloner {
     // The other node may never finish, for example because its disk is too small.
     if (now - this.#waitsSince > TURN_MS_MAX) return;
     throw new RetryLaterError(
-      `${reason}; its data stays as it is until node ${other} has its copy: only one node has all of it`,
+      `${reason}; its data is kept until node ${other} has finished cloning, because only one node has all the data`,
     );
   }
 
@@ -330,7 +333,7 @@ export class Recloner {
       throw new RetryLaterError(`waits for binlogsvr to keep the log: ${reasonOf(error)}`);
     });
     if (!GtidSet.parse(view.purged ?? '').isSubsetOf(GtidSet.parse(donor.gtidExecuted))) {
-      throw new RetryLaterError(`node ${donor.node} lacks what the log no longer holds by now`);
+      throw new RetryLaterError(`node ${donor.node} lacks transactions that the log has purged meanwhile`);
     }
     await this.#host.erase();
     await server.ensureDatadir(() => context.say(`creates a fresh data directory; ${what}`));

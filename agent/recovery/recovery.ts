@@ -245,7 +245,7 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
   if (probe === null) throw new RetryLaterError('mysqld does not answer');
   if (probe.semiSync.waiting > 0) throw new MysqldUnsafeError('commits wait for an ack');
   if (await context.server.unwanted?.()) {
-    throw new NeedsRepairError('somebody asked for new data (node restart --new-data)', 'reprovision');
+    throw new NeedsRepairError('an operator asked for new data (node restart --new-data)', 'reprovision');
   }
   let view = await views.refresh().catch((error: unknown) => {
     throw new RetryLaterError(`compares mysqld with the store: ${reasonOf(error)}`);
@@ -268,7 +268,7 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
     throw new NeedsRepairError(`mysqld has executed transactions that are not in the log: ${extra}`, 'reprovision');
   }
   const ofXa = xaDifference(probe, view.xa);
-  if (ofXa !== null && ruleHolds('xa-prepared-as-logged')) throw new RetryLaterError(`looks once more: ${ofXa.words}`);
+  if (ofXa !== null && ruleHolds('xa-prepared-as-logged')) throw new RetryLaterError(`checking again: ${ofXa.words}`);
   await checkRolledBack(context, probe.gtidExecuted);
   const closed = relation === 'behind' && (await closePrefixHoles(context, probe));
   watch.holesJudged(probe.gtidExecuted);
@@ -318,9 +318,7 @@ export async function attach({ admin, options, watch }: AgentContext): Promise<v
   if (channel?.refusal) watch.triesAgain();
   const { logsReplicated = false, semiSync } = watch.probe ?? {};
   if (logsReplicated && semiSync?.on === true) {
-    throw new MysqldUnsafeError(
-      'mysqld logs what it replicates and would wait for acks of that: it has to be started anew',
-    );
+    throw new MysqldUnsafeError('mysqld logs what it replicates and would wait for acks, so it has to be restarted');
   }
   await admin
     .work(

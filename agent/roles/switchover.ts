@@ -66,7 +66,7 @@ export async function handOver(context: AgentContext, order: SwitchoverOrder): P
     log.info('handed over', { ...order, instance: outcome.instance });
   } catch (error) {
     const reason = reasonOf(error);
-    log.warn('cannot tell what became of the transfer: the log decides', { ...order, reason });
+    log.warn('the outcome of the transfer is unknown, so the log will decide', { ...order, reason });
     if (!ruleHolds('no-way-back-from-a-transfer')) return await undo(context, order, reason);
     await releaseEpoch(context, epoch);
     timeline.former.mark('released');

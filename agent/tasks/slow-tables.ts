@@ -33,5 +33,5 @@ export function slowTablesIn(rows: readonly Row[]): string {
   const names = rows.slice(0, NAMED_MAX).map((row) => String(row['name']));
   const more = rows.length - names.length;
   const rest = more === 0 ? '' : ` and ${rows.length === COUNTED_MAX ? `at least ${more}` : more} more`;
-  return `${KEYLESS}: ${names.join(', ')}${rest}; slaves execute changes of many rows there slowly, and a failover waits for them; phxsql doctor tells how to give them one`;
+  return `${KEYLESS}: ${names.join(', ')}${rest}; replicas apply large changes to them slowly, which delays a failover; phxsql doctor shows how to add a key`;
 }

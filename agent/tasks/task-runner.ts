@@ -68,7 +68,7 @@ export class TaskRunner {
 
   /** Logs each reason only once, because the check is retried at once. */
   #warn(reason: string): void {
-    if (reason !== this.#unguarded) this.#log.warn('what a guarantee needs of mysqld is not done', { reason });
+    if (reason !== this.#unguarded) this.#log.warn('a safety check on mysqld failed', { reason });
     this.#unguarded = reason;
   }
 }

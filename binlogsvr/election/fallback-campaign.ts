@@ -47,7 +47,7 @@ export class FallbackCampaign {
     this.#due ??= now + VACANT_MS + random.below(VACANT_MS);
     if (now < this.#due) return;
     this.#due = null;
-    log.info('leads, as nobody else does and a fresh store waits to be bound');
+    log.info('becoming the leader, because there is none and a new store waits to be bound');
     lead(LEAD_MS).catch((error: unknown) => log.info('does not lead either', { reason: reasonOf(error) }));
   }
 

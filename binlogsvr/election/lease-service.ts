@@ -135,7 +135,7 @@ export class LeaseService {
         if (seat === undefined || !isElectable(seat) || to === this.#self) {
           throw new PhxError(
             'MEMBER_REFUSED',
-            `node ${to} cannot take over: it is no other member that may be elected`,
+            `node ${to} cannot take over: it is not another member that may be elected`,
           );
         }
         const { lastTransactionIndex } = replica.state;

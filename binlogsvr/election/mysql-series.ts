@@ -67,7 +67,7 @@ export function seriesToFinalize(
     const runs = node === self ? own : hello?.runs;
     if (node !== self && hello === undefined) return no(`node ${node} is not connected`);
     if (runs === undefined || runs.build === '')
-      return no(`node ${node} runs a version of ours that does not know of upgrades`);
+      return no(`node ${node} runs a PhxSQL version that does not support finalizing upgrades`);
     const series = seriesOf(runs.mysql);
     if (series === '' && kind !== 'witness') return no(`node ${node} does not say which MySQL it has`);
     if (series !== '') found.set(node, series);

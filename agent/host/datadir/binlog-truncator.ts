@@ -51,11 +51,11 @@ export async function finishCut(options: CutOptions): Promise<boolean> {
   const plan = parsePlan(text, paths.plan);
   const last = plan.keep.at(-1);
   if (last !== undefined && !(await exists(binlogPath({ path: plan.index, lines: plan.keep }, last)))) {
-    log.warn('the cut of the binlog that was begun was meant for another data directory', { file: last });
+    log.warn('dropped an unfinished binlog cut that belongs to another data directory', { file: last });
     await removeDurably(paths.plan);
     return false;
   }
-  log.warn('finishing the cut of the binlog that was begun', { plan: paths.plan });
+  log.warn('finishing an interrupted binlog cut', { plan: paths.plan });
   await perform(plan, options);
   return true;
 }
@@ -171,7 +171,7 @@ function parsePlan(text: string, path: string): CutPlan {
   return parseDurable<CutPlan>(text, {
     path,
     what: 'cut plan',
-    remedy: 'remove it only with the binlog checked by hand',
+    remedy: 'check the binlog by hand before you remove this file',
     sound: (plan) =>
       plan?.version === 1 &&
       typeof plan.index === 'string' &&

@@ -76,9 +76,9 @@ export function parseDurable<T>(
   }: Readonly<{ path: string; what: string; remedy: string; sound: (content: T) => boolean }>,
 ): T {
   const bad = (cause?: unknown): PhxError =>
-    new PhxError('STORE_CORRUPT', `read ${path}: it is no ${what} of this version`, {
+    new PhxError('STORE_CORRUPT', `read ${path}: it is not a valid ${what} for this version`, {
       cause,
-      hint: `it is written in one piece: a damaged one means a damaged disk; ${remedy}`,
+      hint: `this file is written atomically, so the disk may be damaged; ${remedy}`,
     });
   let content: T;
   try {

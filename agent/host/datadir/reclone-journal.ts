@@ -10,7 +10,7 @@ export function parseJournal(text: string, path: string): RecloneJournal {
   return parseDurable<RecloneJournal>(text, {
     path,
     what: 're-provisioning journal',
-    remedy: 'with the data directory beside it removed, remove it too and the node begins again',
+    remedy: 'remove this file and the data directory, and the node clones again',
     sound: (journal) =>
       journal?.version === 1 &&
       STEPS.includes(journal.step) &&

@@ -69,7 +69,7 @@ table('XA transactions are prepared', [
     'restarted for it, and another is master',
     observe({ view: withXa(), mysqld: has({ logsReplicated: true }) }),
     'recover',
-    /need not log any more/,
+    /no longer needs to log/,
   ],
   [
     'restarted for it, the lease of another is over',
@@ -103,7 +103,7 @@ table('XA transactions prepared here are not those of the log', [
     /mysqld holds/,
   ],
   ['not even by that', observe({ role: 'recovering', mysqld: running(more(true)) }), 'fail', /mysqld holds/],
-  ['freshly started', observe({ role: 'recovering', mysqld: differs(false) }), 'wait', /looks once more/],
+  ['freshly started', observe({ role: 'recovering', mysqld: differs(false) }), 'wait', /checking again/],
   ['freshly started, for a while', observe({ role: 'recovering', mysqld: differs(true) }), 'fail', null],
   [
     'on the master, whose own it may be',

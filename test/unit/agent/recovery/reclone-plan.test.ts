@@ -215,7 +215,7 @@ describe('the journal', () => {
     ['null', 'null'],
   ])('%s: nothing is done by it', (_, text) => {
     expect(() => parseJournal(text, '/n/run/reprovision.json')).toThrow(
-      /reprovision\.json: it is no re-provisioning journal/,
+      /reprovision\.json: it is not a valid re-provisioning journal/,
     );
   });
 });

@@ -199,7 +199,7 @@ describe('a node that diverged', () => {
     const scene = await Scene.begin();
     scene.host.offer(1, LOGGED, { role: 'master', servingReads: false, servingWrites: true });
     scene.host.offer(2, LOGGED, { role: 'recovering', servingReads: false, gtidExecuted: '', cloneBase: T(1).gtid });
-    expect(await scene.run()).toMatch(/stays as it is until node 2 has its copy/);
+    expect(await scene.run()).toMatch(/is kept until node 2 has finished cloning/);
     expect(scene.host.done).toEqual([]);
     expect(scene.agent.mysqld.child).not.toBeNull();
     scene.host.offer(2, LOGGED);
@@ -214,7 +214,7 @@ describe('a node that diverged', () => {
       await write(journal);
       scene.host.offer(2, LOGGED, { role: 'recovering', servingReads: false, cloneBase: T(1).gtid });
     };
-    expect(await scene.run()).toMatch(/stays as it is until node 2 has its copy/);
+    expect(await scene.run()).toMatch(/is kept until node 2 has finished cloning/);
     expect(scene.host.done).toEqual(['journal aside', 'journal gone']);
     expect(scene.facts.underWay).toBe(false);
     expect(scene.agent.mysqld.child).not.toBeNull();
@@ -339,7 +339,7 @@ describe('a node that diverged', () => {
     scene.host.offer(2, LOGGED);
     scene.host.copies.set(102, async () => [T(1)]);
     expect(await scene.run()).toBe('copied');
-    await expect(scene.comeBack()).rejects.toThrow(/lacks what that had executed/);
+    await expect(scene.comeBack()).rejects.toThrow(/lacks transactions that the donor had executed/);
     scene.agent.context.become('failed', 'the copy is unfit');
     scene.host.offer(2, LOGGED);
     expect(await scene.run()).toBe('copied');
@@ -365,7 +365,7 @@ describe('a node that diverged', () => {
     };
     await copy();
     for (let n = 0; n < 5 && donors.at(-1) !== 1; n += 1) {
-      await expect(scene.comeBack()).rejects.toThrow(/lacks what that had executed/);
+      await expect(scene.comeBack()).rejects.toThrow(/lacks transactions that the donor had executed/);
       scene.agent.context.become('failed', 'the copy is unfit');
       await copy();
     }

@@ -70,7 +70,13 @@ describe('what can be finalized', () => {
   test.each([
     ['a member is away', NEW, at(), all.slice(1), /node 2 is not connected/],
     ['one is older', NEW, at(), [hello(2, '8.4.6'), ...all.slice(1)], /node 2 still runs MySQL 8.4/],
-    ['one does not tell', NEW, at(), [hello(2, null), ...all.slice(1)], /node 2 runs a version of ours/],
+    [
+      'one does not tell',
+      NEW,
+      at(),
+      [hello(2, null), ...all.slice(1)],
+      /node 2 runs a PhxSQL version that does not support/,
+    ],
     ['it was already', NEW, at('9.7'), all, /finalized already/],
   ])('nothing: %s', (_, own, state, connected, reason) => {
     const found = seriesToFinalize(1, own, state, connected);
