@@ -1,3 +1,4 @@
+/** Delays, deadlines and cancellation for promises and streams. */
 import { PhxError } from './errors.ts';
 import type { Clock } from './ports.ts';
 
@@ -21,7 +22,9 @@ export function delay(clock: Clock, ms: number, signal?: AbortSignal): Promise<v
   });
 }
 
-/** `work`, or a TIMEOUT error naming `what` after `ms`. The orphan's rejection is swallowed: its outcome is no longer wanted. */
+/**
+ * Settles like `work`, or rejects after `ms` with a TIMEOUT that names `what`. A later failure of `work` is ignored.
+ */
 export function withDeadline<T>(clock: Clock, ms: number, what: string, work: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     const cancel = clock.after(ms, () =>
@@ -40,7 +43,7 @@ export function withDeadline<T>(clock: Clock, ms: number, what: string, work: Pr
   });
 }
 
-/** `work`, or a CANCELLED error that says `why` once `signal` fires; what `work` comes to then is no longer wanted. */
+/** Settles like `work`, or rejects with CANCELLED and the message `why` when `signal` fires. `work` is then ignored. */
 export function unlessAborted<T>(signal: AbortSignal, why: string, work: Promise<T>): Promise<T> {
   return new Promise((resolve, reject) => {
     const end = (): void => reject(new PhxError('CANCELLED', why));
@@ -51,8 +54,8 @@ export function unlessAborted<T>(signal: AbortSignal, why: string, work: Promise
 }
 
 /**
- * An abort of its own that follows `parent`, until it is disposed of. (Node keeps a signal of AbortSignal.any alive, with all
- * that listens to it, until it fires.)
+ * An abort controller that also fires when `parent` does, until it is disposed. It replaces AbortSignal.any, because
+ * Node keeps such a signal and all its listeners alive until it fires.
  */
 export class LinkedAbort implements Disposable {
   readonly #controller = new AbortController();
@@ -79,8 +82,9 @@ export class LinkedAbort implements Disposable {
 }
 
 /**
- * What a stream says, until it has said nothing for `silentMs` or `signal` fires: then its own signal does. Whoever it comes from says
- * something sooner, if only that all is as it was; a stream that broke unnoticed says nothing for ever.
+ * Yields the items of a stream, and aborts the stream when it has been silent for `silentMs` or when `signal` fires.
+ * The sender must send something more often than that, even if nothing has changed. This detects a connection that
+ * broke unnoticed, which would otherwise stay silent forever.
  */
 export async function* untilSilent<T>(
   clock: Clock,

@@ -1,16 +1,19 @@
-/** A type for each number people confuse. Brands are applied where a value enters (decoders, config), trusted inside. */
+/**
+ * Distinct types for numbers that are easily confused. A brand is applied where a value enters the program (decoders,
+ * configuration) and is trusted from then on.
+ */
 declare const tag: unique symbol;
 export type Brand<T, Name extends string> = T & { readonly [tag]: Name };
 
-/** Node number of the configuration, 1..255. */
+/** A node's number in the configuration, from 1 to 255. */
 export type NodeId = Brand<number, 'NodeId'>;
-/** Slot in the replicated log, from 1. 0 means "before the first". */
+/** A position in the replicated log, counted from 1. 0 means "before the first". */
 export type InstanceId = Brand<number, 'InstanceId'>;
-/** Paxos ballot: round * 256 + node id, so that numbers order ballots and two nodes never share one. 0 = none. */
+/** A Paxos ballot: round * 256 + node id. Ballots compare as numbers, and two nodes never share one. 0 means none. */
 export type Ballot = Brand<number, 'Ballot'>;
-/** Election number, from 1, the fencing token of appends and renewals. 0 = no election yet. */
+/** The number of an election, counted from 1. It is the fencing token of appends and renewals. 0 means none yet. */
 export type Epoch = Brand<number, 'Epoch'>;
-/** Milliseconds of CLOCK_MONOTONIC (one clock for all processes of a host). Never compared across hosts. */
+/** Milliseconds of CLOCK_MONOTONIC, which all processes of a host share. Values of two hosts are never compared. */
 export type MonoMs = Brand<number, 'MonoMs'>;
 
 export const nodeId = (n: number): NodeId => n as NodeId;

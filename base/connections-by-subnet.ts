@@ -1,16 +1,19 @@
+/** Groups client connections by the subnet that they come from. */
 import { isIP } from 'node:net';
 
-/** Of a client's socket: an IPv4 address seen through an IPv6 listener (`::ffff:10.0.0.1`) is the IPv4 address. */
+/**
+ * Normalises a client's address. An IPv6 listener reports an IPv4 client as `::ffff:10.0.0.1`; this returns `10.0.0.1`.
+ */
 export function plainAddress(address: string): string {
   const mapped = address.startsWith('::ffff:') ? address.slice(7) : '';
   return isIP(mapped) === 4 ? mapped : address;
 }
 
-/** Whom an address is counted with: of IPv6 anybody has a whole /64 for himself. */
+/** Returns the group of an address: the address itself for IPv4, and its /64 for IPv6, where one client owns a /64. */
 export function networkOf(address: string): string {
   const plain = plainAddress(address);
   if (isIP(plain) !== 6) return plain;
-  // In one spelling, without leading zeros, a dotted end or a zone.
+  // URL normalises the address, removing leading zeros and a dotted IPv4 suffix. The zone is removed first.
   const { hostname } = new URL(`http://[${plain.replace(/%.*/, '')}]`);
   const [head = '', tail] = hostname.slice(1, -1).split('::');
   const groups = head === '' ? [] : head.split(':');
@@ -19,7 +22,7 @@ export function networkOf(address: string): string {
   return `${[...groups, ...zeros, ...rest].slice(0, 4).join(':')}::/64`;
 }
 
-/** Guests by the network they come from: where there is no room for all, who comes in crowds should push out its own. */
+/** Connections grouped by subnet. A full listener uses this to evict from the subnet with the most connections. */
 export class ConnectionsBySubnet<T extends Readonly<{ address: string }>> {
   readonly #networks = new Map<string, Set<T>>();
   #size = 0;
@@ -44,12 +47,12 @@ export class ConnectionsBySubnet<T extends Readonly<{ address: string }>> {
     if (clients.size === 0) this.#networks.delete(network);
   }
 
-  /** Those who come from where `address` does. */
+  /** Returns the connections from the same subnet as `address`. */
   of(address: string): ReadonlySet<T> {
     return this.#networks.get(networkOf(address)) ?? new Set();
   }
 
-  /** Those of the network that has most, the oldest first. */
+  /** The connections of the subnet that has the most, oldest first. */
   get largest(): ReadonlySet<T> {
     let largest: ReadonlySet<T> = new Set();
     for (const clients of this.#networks.values()) if (clients.size > largest.size) largest = clients;

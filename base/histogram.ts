@@ -1,14 +1,19 @@
 import { invariant } from './invariant.ts';
 
-/** Upper bounds in seconds for what takes between half a millisecond and ten seconds. */
+/** Bucket bounds, in seconds, for durations between half a millisecond and ten seconds. */
 export const SECONDS: readonly number[] = [0.0005, 0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10];
-/** For how many things go together. */
+/** Bucket bounds for the number of items in a batch. */
 export const AMOUNTS: readonly number[] = [1, 2, 4, 8, 16, 32, 64, 128, 256, 512];
 
-/** What was counted: plain JSON. `counts[i]`: how many were at most `bounds[i]` and more than the bound before; one more for the rest. */
+/**
+ * A histogram's data as plain JSON. `counts[i]` is the number of values above the previous bound and at most
+ * `bounds[i]`. One extra element counts the values above the last bound.
+ */
 export type HistogramCounts = Readonly<{ bounds: readonly number[]; counts: readonly number[]; sum: number }>;
 
-/** Counts how often a quantity fell between bounds. Cheap enough for every commit: a short loop, no allocation. */
+/**
+ * Counts values in buckets. It is cheap enough for every commit, because it runs a short loop and allocates nothing.
+ */
 export class Histogram {
   readonly #bounds: readonly number[];
   readonly #counts: number[];
@@ -30,7 +35,7 @@ export class Histogram {
     this.#sum += value;
   }
 
-  /** Of all values. */
+  /** The sum of all observed values. */
   get sum(): number {
     return this.#sum;
   }

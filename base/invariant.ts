@@ -1,14 +1,14 @@
-/** A broken assumption of our own code: never handled, only reported by cli/main.ts, which then exits. */
+/** Signals a broken assumption in our own code. It is never handled: cli/main.ts reports it and exits. */
 export class InvariantError extends Error {
   override readonly name = 'InvariantError';
 }
 
-/** `message`: as a function where it costs something to put together. */
+/** Throws InvariantError unless `condition` is true. Pass `message` as a function if it is expensive to build. */
 export function invariant(condition: boolean, message: string | (() => string)): asserts condition {
   if (!condition) throw new InvariantError(typeof message === 'string' ? message : message());
 }
 
-/** For the default branch of a switch over a union: the compiler reports the missing case. */
+/** Call this in the default branch of a switch over a union, so that the compiler reports a missing case. */
 export function unreachable(x: never): never {
   throw new InvariantError(`unhandled case: ${JSON.stringify(x)}`);
 }

@@ -1,22 +1,25 @@
 /** Messages between a node's supervisor and its children over Node's IPC channel. */
 
-/** Supervisor -> agent: mysqld is a child of the supervisor, so that it outlives a restart of the agent and dies with the node. */
+/**
+ * From the supervisor to the agent. mysqld is a child of the supervisor, so that it survives a restart of the agent and
+ * ends with the node.
+ */
 export type ToAgent =
-  /** Sent when the agent starts and after each change. `exit` tells how the one before ended. */
+  /** Sent when the agent starts and after each change. `exit` tells how the previous mysqld ended. */
   Readonly<{
     kind: 'mysqld';
     pid: number | null;
-    /** Monotonic ms (CLOCK_MONOTONIC) when it was spawned, with `pid`. */
+    /** The time at which the process `pid` was spawned, in ms of CLOCK_MONOTONIC. */
     startedAt: number | null;
     exit: Readonly<{ pid: number; code: number | null; signal: string | null }> | null;
   }>;
 
-/** Agent -> supervisor. */
+/** From the agent to the supervisor. */
 export type FromAgent =
   | Readonly<{ kind: 'startMysqld'; file: string; args: readonly string[]; cwd: string; logFile: string }>
   | Readonly<{ kind: 'signalMysqld'; pid: number; signal: 'SIGKILL' | 'SIGTERM' }>;
 
-/** Supervisor -> binlogsvr: the process ids shown in status. */
+/** From the supervisor to binlogsvr: the process ids that the status shows. */
 export type ToBinlogsvr = Readonly<{ kind: 'pids'; pids: NodePids }>;
 
 export type NodePids = Readonly<{
@@ -29,7 +32,7 @@ export type NodePids = Readonly<{
   proxy: readonly number[];
 }>;
 
-/** Supervisor -> each of its children, again and again, and the answer: the same message. */
+/** The supervisor sends this liveness check to each child periodically. The child replies with the same message. */
 export type AliveQuestion = Readonly<{ kind: 'alive' }>;
 
 export const isAliveMessage = (message: unknown): message is AliveQuestion =>

@@ -1,9 +1,9 @@
 /**
- * Values that somebody pushes for one reader who wants the newest only: what it does not get round to is dropped, so that a
- * slow reader costs no memory.
+ * A channel for a single reader that needs only the newest value. A value that the reader has not taken yet is
+ * overwritten by the next one, so a slow reader costs no memory.
  *
- *   push ──► newest (one place) ──► read
- *   end ───► error, behind what was pushed before it
+ *   push ──► newest (one slot) ──► read
+ *   end ───► error, thrown after the last pushed value has been read
  */
 export class Newest<T> {
   #value: Readonly<{ of: T }> | null = null;
@@ -15,15 +15,16 @@ export class Newest<T> {
     this.#wake();
   }
 
-  /** Nothing more comes. The first reason counts. */
+  /** Ends the channel with an error. If it is called more than once, the first error is kept. */
   end(error: Error): void {
     this.#ended ??= { error };
     this.#wake();
   }
 
   /**
-   * Until `signal` fires, which is no error. `stop` tells whoever pushes that nobody reads any more: at once when the signal
-   * fires, and when the reader leaves; perhaps twice. @throws what end() was told
+   * Yields values until `signal` fires, which is not an error. `stop` tells the producer that the reader has gone. It
+   * is called at once when the signal fires and also when the reader leaves, so it may be called twice.
+   * @throws the error that was passed to end()
    */
   async *read(signal: AbortSignal, stop: () => void): AsyncGenerator<T, void, undefined> {
     const onAbort = (): void => {

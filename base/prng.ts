@@ -1,6 +1,6 @@
 import type { Random } from './ports.ts';
 
-/** Seeded generator (mulberry32): the same seed gives the same run on any machine. */
+/** A seeded random generator (mulberry32). The same seed gives the same sequence on any machine. */
 export class Prng implements Random {
   #state: number;
 

@@ -1,7 +1,10 @@
 import type { NodeId } from './brands.ts';
 
-/** Who speaks MySQL's replication protocol has an id of its own, so that nobody mistakes its own events, or another's, by it. */
+/**
+ * The MySQL server_id of each component that speaks the replication protocol. Every one has its own id, so that none of
+ * them mistakes another's events for its own, or the reverse.
+ */
 export const mysqldServerId = (node: NodeId): number => 1000 + node;
-/** What is no mysqld: far above those. */
+/** The ids of sync and the dump server lie far above those of the mysqlds. */
 export const syncServerId = (node: NodeId): number => 0x7f00_0000 + node;
 export const dumpServerId = (node: NodeId): number => 0x7f00_0100 + node;

@@ -1,6 +1,10 @@
+/** Types for a node's addresses, the lease times and the cluster's security settings. */
 import type { NodeId } from './brands.ts';
 
-/** Where a node listens. Defaults: RW 54321, RO 54322, statement-aware 54323, dump 6000, gRPC 17000, mysqld 11111, HTTP 18080. */
+/**
+ * The addresses on which a node listens. The default ports are 54321 (read-write), 54322 (read-only), 54323
+ * (statement-aware), 6000 (dump), 17000 (gRPC), 11111 (mysqld) and 18080 (HTTP).
+ */
 export type NodeAddress = Readonly<{
   id: NodeId;
   host: string;
@@ -10,47 +14,50 @@ export type NodeAddress = Readonly<{
   rpc: number;
   mysql: number;
   http: number;
-  /** The statement-aware port, if the node has one: for its clients alone, so the log does not carry it. */
+  /** The statement-aware port, if the node has one. Only clients use it, so the log does not carry it. */
   split?: number | undefined;
 }>;
 
-/** Of this machine, and reached from nowhere else. */
+/** True if the host is a loopback address, which no other machine can reach. */
 export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || /^127(\.\d{1,3}){3}$/.test(host);
 }
 
-/** As gRPC takes it; also of an IPv6 address. */
+/** Formats a node's RPC address for gRPC, with brackets around an IPv6 address. */
 export const rpcAddress = ({ host, rpc }: Pick<NodeAddress, 'host' | 'rpc'>): string =>
   host.includes(':') ? `[${host}]:${rpc}` : `${host}:${rpc}`;
 
-/** Where clients, followers and proxies reach a node: what peers need not know. */
+/** The ports on which clients, binlog clients and proxies reach a node. Paxos peers do not need them. */
 export type NodePorts = Pick<NodeAddress, 'rw' | 'ro' | 'dump' | 'mysql' | 'http'>;
 
-/** Milliseconds. The holder counts `leaseMs` from before it proposed; others wait `takeoverMs` from first accepting or learning. */
+/**
+ * The lease times in milliseconds. The holder counts `leaseMs` from just before it proposed the lease. Other nodes wait
+ * `takeoverMs` from when they first accepted or learned it.
+ */
 export type LeaseTimes = Readonly<{ leaseMs: number; renewMs: number; takeoverMs: number }>;
 
 export const DEFAULT_LEASE: LeaseTimes = { leaseMs: 3000, renewMs: 500, takeoverMs: 3400 };
 
-/** How processes of one cluster trust each other. Without `tls` all addresses must be loopback. */
+/** How the processes of a cluster authenticate each other. Without `tls`, all addresses must be loopback addresses. */
 export type Security = Readonly<{
-  /** Bytes every node of the cluster holds; bearer of all RPC, source of internal passwords. */
+  /** The secret that all nodes share. It is the bearer token of every RPC, and internal passwords derive from it. */
   clusterSecret: string;
-  /** What else is accepted while the secret is being replaced. */
+  /** Further secrets that are accepted while the secret is being rotated. */
   otherSecrets?: readonly string[];
   tls: TlsFiles | null;
 }>;
 
-/** Paths of PEM files; they are read again when they change. A key and its certificate may be one file. */
+/** The paths of PEM files, which are read again when they change. A key and its certificate may share one file. */
 export type TlsFiles = Readonly<{
-  /** The name certificates of this cluster carry (proto/identity.ts). */
+  /** The name that the certificates of this cluster carry (proto/identity.ts). */
   cluster: string;
-  /** Who issues certificates; several while the authority is replaced. */
+  /** The certificate authority. The file holds several while the authority is being replaced. */
   ca: string;
-  /** This node's, or an administrator's, with which it calls and answers. */
+  /** The certificate of this node or of an administrator, for both outgoing and incoming calls. */
   cert: string;
   key: string;
-  /** What mysqld and the dump server show their clients, key and certificate; null: what mysqld makes for itself. */
+  /** The key and certificate that mysqld and the dump server present to clients. If null, mysqld generates its own. */
   mysql: string | null;
-  /** Who issued that, on all nodes: `ca`, unless mysqld shows certificates of the user's own. */
+  /** The issuer of the `mysql` certificates on all nodes. It is `ca` unless the user supplied those certificates. */
   mysqlCa: string;
 }>;

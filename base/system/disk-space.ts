@@ -1,16 +1,17 @@
+/** Measures and checks free disk space. */
 import { stat, statfs } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { PhxError } from '../errors.ts';
 
 const MIB = 1024 * 1024;
 
-/** Of the file system of `path`: what an ordinary user may still write, and its size. */
+/** Returns the size of the file system of `path`, and how much of it an unprivileged user can still write. */
 export async function diskSpace(path: string): Promise<Readonly<{ freeBytes: number; sizeBytes: number }>> {
   const { bavail, blocks, bsize } = await statfs(path);
   return { freeBytes: bavail * bsize, sizeBytes: blocks * bsize };
 }
 
-/** Bytes an ordinary user may still write to the file system of `path`, or of its nearest existing parent. */
+/** Returns the bytes that an unprivileged user can still write at `path`, or at its nearest existing parent. */
 export async function freeDiskBytes(path: string): Promise<number> {
   for (let at = path; ; at = dirname(at)) {
     try {
@@ -21,14 +22,16 @@ export async function freeDiskBytes(path: string): Promise<number> {
   }
 }
 
-/** A path on each disk a node has: its data_dir, and its log store where that is mounted on one of its own. */
+/** Returns one path on each of a node's disks: its data_dir, and its log store if that is on another file system. */
 export async function disksUnder(dataDir: string): Promise<readonly string[]> {
   const store = join(dataDir, 'store');
   const [data, log] = await Promise.all([dataDir, store].map((path) => stat(path).catch(() => null)));
   return !log || log.dev === data?.dev ? [dataDir] : [dataDir, store];
 }
 
-/** Throws DISK_TOO_SMALL unless `neededBytes` are free where `path` is or would be. `purpose` completes "for …". */
+/**
+ * Throws DISK_TOO_SMALL unless `neededBytes` are free at `path`, which need not exist. `purpose` follows "needed for".
+ */
 export async function requireFreeDisk(path: string, neededBytes: number, purpose: string): Promise<void> {
   const free = await freeDiskBytes(path);
   if (free >= neededBytes) return;

@@ -3,12 +3,12 @@ import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { PhxError } from '../errors.ts';
 
-/** flock's own exit status for "held by someone else". */
+/** The exit status of flock when another process holds the lock. */
 const STATUS_HELD = 1;
 
 /**
- * An exclusive lock on a file that the kernel releases when this process ends, however it ends: flock(1) holds it in
- * a child that lives as long as our end of its stdin. Works across containers sharing a volume, unlike pid files.
+ * An exclusive file lock that the kernel releases when this process ends for any reason. flock(1) holds it in a child
+ * process that exits when its stdin closes. Unlike a pid file, it works across containers that share a volume.
  */
 export class FileLock implements AsyncDisposable {
   readonly #release: () => Promise<void>;
@@ -18,7 +18,7 @@ export class FileLock implements AsyncDisposable {
     this.#release = release;
   }
 
-  /** null when somebody else holds it (and `waitMs`, default 0, has passed). */
+  /** Returns null if another process still holds the lock after `waitMs`. */
   static async tryAcquire(file: string, waitMs = 0): Promise<FileLock | null> {
     await mkdir(dirname(file), { recursive: true });
     const wait = waitMs === 0 ? ['--nonblock'] : ['--timeout', String(waitMs / 1000)];
@@ -29,7 +29,7 @@ export class FileLock implements AsyncDisposable {
         stdio: ['pipe', 'pipe', 'pipe'],
       },
     );
-    child.stdin.on('error', () => {}); // EPIPE of a child that is already gone: its exit is what counts
+    child.stdin.on('error', () => {}); // EPIPE only means that the child has exited, which is handled below.
     const exited = new Promise<void>((resolve) => {
       child.once('close', () => resolve());
       child.once('error', () => resolve());

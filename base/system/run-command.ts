@@ -1,11 +1,12 @@
+/** Runs external commands, with a timeout and cancellation. */
 import { spawn } from 'node:child_process';
 import { PhxError } from '../errors.ts';
 
-/** Of each output stream this much is kept: the end, where the reason of a failure is. */
+/** Only this much of the end of each output stream is kept. The end is where a command explains its failure. */
 const OUTPUT_BYTES_MAX = 256 * 1024;
 
 export type CommandResult = Readonly<{
-  /** Exit status; 128 + signal number is not invented here: null when a signal ended it. */
+  /** The exit status, or null if a signal ended the command. It is not mapped to 128 + the signal number. */
   code: number | null;
   signal: NodeJS.Signals | null;
   stdout: string;
@@ -17,18 +18,22 @@ export type CommandOptions = Readonly<{
   cwd?: string;
   signal?: AbortSignal;
   timeoutMs?: number;
-  /** Whole lines of stdout as they come. */
+  /** Receives each complete line of stdout as it arrives. */
   onLine?: (line: string) => void;
 }>;
 
-/** argv that ends when this process does, even by kill -9 (util-linux; setpriv execs, so the pid is the command's own). */
+/**
+ * Wraps `argv` so that the command is killed when this process ends, even by kill -9. setpriv (util-linux) execs the
+ * command, so the child's pid is that of the command itself.
+ */
 export function dyingWithUs(argv: readonly string[]): readonly string[] {
   return ['setpriv', '--pdeathsig', 'KILL', '--', ...argv];
 }
 
 /**
- * Runs a command to its end with stdin closed. A non-zero status is a result; only a command that cannot be started
- * (UNAVAILABLE), a time-out (TIMEOUT) or an abort (CANCELLED) throws, and then the command has been killed and reaped.
+ * Runs a command to completion with stdin closed. A non-zero exit status is returned, not thrown. It throws only if the
+ * command cannot be started (UNAVAILABLE), times out (TIMEOUT) or is aborted (CANCELLED). By then the command has been
+ * killed and reaped.
  */
 export function runCommand(argv: readonly string[], options: CommandOptions = {}): Promise<CommandResult> {
   const [file, ...args] = argv;

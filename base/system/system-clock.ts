@@ -1,7 +1,10 @@
 import { monoMs } from '../brands.ts';
 import type { Clock } from '../ports.ts';
 
-/** The machine's clocks. performance.now() is relative to process start; hrtime is CLOCK_MONOTONIC, shared by all processes. */
+/**
+ * The machine's real clocks. It uses hrtime, which is CLOCK_MONOTONIC and shared by all processes, because
+ * performance.now() is relative to the start of the process.
+ */
 export const systemClock: Clock = {
   now() {
     // Every append reads the clock a dozen times, and hrtime.bigint() would allocate twice for each.

@@ -1,3 +1,4 @@
+/** Checksums and number encodings that the store's formats share. */
 import { crc32 } from '@node-rs/crc32';
 import { invariant } from '../../base/invariant.ts';
 
@@ -6,7 +7,8 @@ export const CRC_BYTES = 4;
 
 /**
  * Fills in the checksum of a LevelDB value. It covers the key too, so a value that appears under another key counts as
- * damaged. The polynomial is zlib's and not the CRC-32C with which LevelDB guards, and after damage reseals, its blocks.
+ * damaged. It uses zlib's polynomial, not the CRC-32C that LevelDB uses for its blocks and recomputes over damaged
+ * data.
  */
 export function seal(key: Uint8Array, record: Buffer): Buffer {
   record.writeUInt32BE(crc32(record.subarray(CRC_BYTES), crc32(key)), 0);

@@ -1,3 +1,4 @@
+/** Manages the store's directory: it creates, opens, replaces and sets aside the acceptor's database. */
 import { randomInt, randomUUID } from 'node:crypto';
 import { existsSync } from 'node:fs';
 import { chmod, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
@@ -22,7 +23,7 @@ import type { StoreIdentity } from './store-port.ts';
 import { damagedTable } from './table-check.ts';
 
 export type StoreOptions = Readonly<{
-  /** Holds `acceptor` and `state`. */
+  /** The directory that contains `acceptor` and `state`. */
   dir: string;
   cluster: string;
   node: NodeId;
@@ -30,7 +31,7 @@ export type StoreOptions = Readonly<{
   clockWall: () => number;
   /** The previous process crashed while it had the store open, so every LevelDB block is checked first. */
   suspect?: boolean;
-  /** Is told, in words, how far the migration of an older store has come. */
+  /** Receives progress messages while a store of an older format is migrated. */
   onMigration?: (progress: string) => Promise<void>;
 }>;
 
@@ -38,13 +39,16 @@ export type StoreOptions = Readonly<{
 export type Acceptor = Readonly<{ db: Database; identity: StoreIdentity; format: number; marker: number }>;
 
 const ACCEPTOR = 'acceptor';
-/** A store that is being built. It is worthless after a crash. */
+/** A store that is being built. It is discarded after a crash. */
 const BUILDING = 'acceptor.building';
 /** A complete store. It becomes the acceptor if there is none. */
 const NEXT = 'acceptor.next';
 /** The old store after a migration, until it is deleted. */
 const MIGRATED = 'acceptor.migrated';
-/** This file in the acceptor's directory records that damage was found, so amnesia outlasts the evidence for it. */
+/**
+ * This file in the acceptor's directory records that records were lost (amnesia). The store then stays marked even if
+ * the damage can no longer be detected.
+ */
 const AMNESIA_FILE = 'AMNESIA';
 
 export const acceptorPath = (dir: string): string => join(dir, ACCEPTOR);
@@ -74,7 +78,8 @@ export async function openAcceptor(options: StoreOptions): Promise<Acceptor> {
   const db = await openExisting(path);
   try {
     const acceptor = { db, ...(await readIdentity(db, path, options)) };
-    // LevelDB names a new manifest without syncing its folder, and an earlier process may have died right after a rename.
+    // LevelDB does not sync its folder after it names a new manifest, and an earlier process may have died right after
+    // a rename.
     await syncDirectory(path);
     await syncDirectory(dir);
     await discardUnfinished(dir);
@@ -85,7 +90,7 @@ export async function openAcceptor(options: StoreOptions): Promise<Acceptor> {
   }
 }
 
-/** Deletes what an interrupted migration or replacement left beside the acceptor. Without an acceptor it deletes nothing. */
+/** Deletes the leftovers of an interrupted migration or replacement. If there is no acceptor, it deletes nothing. */
 export async function discardUnfinished(dir: string): Promise<void> {
   if (!existsSync(acceptorPath(dir))) return;
   await rm(join(dir, BUILDING), { recursive: true, force: true });
@@ -98,7 +103,7 @@ export async function discardUnfinished(dir: string): Promise<void> {
   await rm(join(dir, MIGRATED), { recursive: true, force: true });
 }
 
-/** Puts the store that buildAcceptor made in the place of the closed old one, and leaves that for the next opening to delete. */
+/** Replaces the closed old store by the one that buildAcceptor made. The next opening deletes the old one. */
 export async function swapInMigrated(dir: string): Promise<void> {
   await rename(acceptorPath(dir), join(dir, MIGRATED));
   await syncDirectory(dir);
@@ -106,18 +111,19 @@ export async function swapInMigrated(dir: string): Promise<void> {
   await syncDirectory(dir);
 }
 
-/** What it holds are the rows of all users, and the hashes of their passwords; LevelDB lets everybody read its files. */
+/** The store contains every user's rows and password hashes, and LevelDB makes its files world-readable. */
 async function keepPrivate({ dir, log }: StoreOptions): Promise<void> {
   try {
     await chmod(dir, 0o700);
   } catch (error) {
-    log.warn('the log store may be readable by other users', { dir, reason: reasonOf(error) }); // a mount that is not ours
+    // The directory may be a mount point that another user owns.
+    log.warn('the log store may be readable by other users', { dir, reason: reasonOf(error) });
   }
 }
 
 /**
- * Before LevelDB sees them. What is rebuildable is thrown away if damaged.
- * @throws PhxError AMNESIA
+ * Checks the table files before LevelDB reads them. A damaged state database is deleted, because it can be rebuilt.
+ * @throws PhxError AMNESIA if the acceptor's database is damaged
  */
 export async function refuseDamagedTables({ dir, log }: StoreOptions): Promise<void> {
   const path = acceptorPath(dir);
@@ -131,8 +137,9 @@ export async function refuseDamagedTables({ dir, log }: StoreOptions): Promise<v
 }
 
 /**
- * Sets a damaged acceptor aside and begins a new one under a new store id: it learns everything again, and votes only
- * once the log says so. Refuses a store that is open, or someone else's. Returns where the old one went.
+ * Sets a damaged acceptor aside and creates an empty one with a new store id. The new one learns the whole log again,
+ * and votes only after the log has bound it as an acceptor. A store that is open or belongs to another node is refused.
+ * Returns the path to which the old store was moved.
  */
 export async function replaceAcceptor(options: StoreOptions, reason: string): Promise<string> {
   const { dir } = options;
@@ -147,7 +154,7 @@ export async function replaceAcceptor(options: StoreOptions, reason: string): Pr
     await rename(join(dir, NEXT), path);
     await rm(statePath(dir), { recursive: true, force: true });
     await syncDirectory(dir);
-    // One is kept to be looked at: each has a whole log.
+    // Only the newest damaged store is kept for inspection, because each one contains a whole log.
     const older = (await readdir(dir)).filter(
       (name) => name.startsWith(`${basename(path)}.forgotten-`) && join(dir, name) !== aside,
     );
@@ -222,7 +229,8 @@ async function readIdentity(db: Database, path: string, options: StoreOptions): 
 
 async function assertReplaceable(path: string, options: StoreOptions): Promise<void> {
   if (!existsSync(path)) return;
-  if (options.suspect === true && (await damagedTable(path)) !== null) return; // not even to be opened
+  // LevelDB could crash on such a store, so it is not opened.
+  if (options.suspect === true && (await damagedTable(path)) !== null) return;
   try {
     const db = await openExisting(path);
     try {
@@ -242,8 +250,8 @@ function buildEmpty(options: StoreOptions, meta: Readonly<Record<string, string>
 }
 
 /**
- * Builds a store under a temporary name and renames it to NEXT when it is complete and on disk. `fill` gets its index, its
- * segment folder and its marker, and has to write the first checkpoint.
+ * Builds a store under a temporary name and renames it to NEXT when it is complete and on disk. `fill` gets its index,
+ * its segment folder and its marker, and must write the first checkpoint.
  */
 export async function buildAcceptor(
   { dir }: StoreOptions,
@@ -252,7 +260,7 @@ export async function buildAcceptor(
 ): Promise<void> {
   const building = join(dir, BUILDING);
   await rm(building, { recursive: true, force: true });
-  // Its first byte is not zero, so the search for it passes quickly over preallocated space.
+  // The marker's first byte is not zero, so the search for it passes quickly over preallocated space.
   const marker = randomInt(2 ** 24, 2 ** 32);
   const db = await openDatabase(building, true);
   try {

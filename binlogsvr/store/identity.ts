@@ -1,3 +1,4 @@
+/** The identity record of a store, which names its owner and its format version. */
 import { decodeJson, encodeJson } from './bytes.ts';
 import type { StoreIdentity } from './store-port.ts';
 
@@ -5,7 +6,10 @@ import type { StoreIdentity } from './store-port.ts';
 export const STORE_FORMAT = 3;
 export const STORE_FORMAT_FIRST = 1;
 
-/** Every format keeps its identity under this key of DIR/acceptor, so every release can refuse a newer store by its number. */
+/**
+ * Every format keeps its identity under this key of DIR/acceptor, so every release can recognise and refuse a store of
+ * a newer format.
+ */
 export const IDENTITY_KEY: Buffer = Buffer.from('F');
 
 /** A store that replaced one with amnesia has this meta key. Its value is the reason. */

@@ -1,29 +1,38 @@
 import type { LogStore } from './store-port.ts';
 
 /**
- * Which process wrote which of a store's records. Numbers alone do not tell a store from an older image of itself: that one, too, goes on
- * counting, and soon has as many records, of another content. So every process that opens a store writes down, before it says or
- * writes anything else, from which record on the records are its own:
+ * Records which process wrote which records of a store. Each process that opens the store is one incarnation.
  *
- *      record     1 2 3 4 5 6 7 8 9 10 11 12            image taken at 8, restored after 12:
- *      life       A A A A A B B B B B  B  B                       1 … 5 A, 6 … 8 B, 9 … C
- *                                                        who saw record 10 of B refuses a store in which C wrote it
+ * Sequence numbers alone cannot distinguish a store from a restored older image of it. The restored store continues
+ * counting and soon has as many records, with different contents. So before it sends or writes anything else, every
+ * process that opens the store saves the number of its first record:
+ *
+ *   record        1 2 3 4 5 6 7 8 9 10 11 12      An image taken at 8 and restored after 12 has
+ *   incarnation   A A A A A B B B B B  B  B       1 to 5 from A, 6 to 8 from B, and 9 onward from C.
+ *
+ * A peer that saw record 10 from B refuses a store in which C wrote record 10.
  */
 export type Life = Readonly<{
-  /** Of the process, at random; never 0. */
+  /** The random id of the process. It is never 0. */
   incarnation: number;
   firstSeq: number;
 }>;
 
-/** A record somebody saw; `life`: of the process that wrote it, 0: not known. */
+/** A record that a peer saw, and the incarnation that wrote it (0 if that is unknown). */
 export type StorePosition = Readonly<{ seq: number; life: number }>;
 
-/** Lives that wrote nothing do not count. Of a record before the oldest that is remembered nobody knows who wrote it. */
+/**
+ * The most incarnations that a store remembers. Those that wrote nothing do not count. The writer of a record before
+ * the oldest remembered incarnation is unknown.
+ */
 export const LIVES_MAX = 128;
 
 const META = 'lives';
 
-/** Begins a life: on disk when it resolves. Answers with all that are remembered, this one last. @throws PhxError STORE_IO */
+/**
+ * Saves a new incarnation, which is on disk when this resolves. Returns all remembered incarnations, this one last.
+ * @throws PhxError STORE_IO
+ */
 export async function beginLife(store: LogStore, incarnation: number): Promise<readonly Life[]> {
   const firstSeq = store.durableSeq + 1;
   const json = await store.getMeta(META);
@@ -34,12 +43,12 @@ export async function beginLife(store: LogStore, incarnation: number): Promise<r
   return lives.map(([life, first]) => ({ incarnation: life, firstSeq: first }));
 }
 
-/** Whose record that is; 0: nobody knows. */
+/** Returns the incarnation that wrote record `seq`, or 0 if that is unknown. */
 export function writerOf(lives: readonly Life[], seq: number): number {
   return lives.findLast(({ firstSeq }) => firstSeq <= seq)?.incarnation ?? 0;
 }
 
-/** Whether a store with these lives, and records up to `durableSeq`, still has the record that was seen. */
+/** Tells whether a store with these incarnations and records up to `durableSeq` still has a record that a peer saw. */
 export function stillHas(lives: readonly Life[], durableSeq: number, { seq, life }: StorePosition): boolean {
   if (durableSeq < seq) return false;
   const writer = writerOf(lives, seq);

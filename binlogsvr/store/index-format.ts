@@ -31,7 +31,7 @@ export type Block = Readonly<{
   laterSegment: number;
 }>;
 
-/** Sums up all records before `end`. Opening a store replays only the records that follow. */
+/** Summarises all records before `end`. Opening a store replays only the records that follow. */
 export type Checkpoint = Readonly<{
   end: Place;
   /** Every instance up to this one is chosen, and is purged or has its slot in a block. */

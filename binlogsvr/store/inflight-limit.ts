@@ -1,26 +1,29 @@
+/** Adapts the limit on binlog data in flight to the measured speed of the disk. */
 import { MAX_IN_FLIGHT_BYTES } from '../paxos/bounds.ts';
 
-/** Under these it does not pay: a disk syncs so much in about the time it takes to sync anything. */
+/** A lower limit would not help, because a disk syncs this much about as fast as it syncs anything. */
 export const FLIGHT_BYTES_MIN = 256 * 1024;
 export const FLIGHT_BYTES_MAX = MAX_IN_FLIGHT_BYTES;
-/** A renewal waits about so long for the bulk before it, at most. */
+/** The target for the longest time that a lease renewal waits behind binlog data. */
 export const QUEUE_MS = 100;
-/** Smaller batches say nothing: what they took is the fsync, or a hiccup. */
+/** Smaller batches are not measured. Their duration reflects the fsync latency or a hiccup, not the throughput. */
 const BULK_BYTES = 64 * 1024;
 const RECENT_MAX = 8;
 
-/** A synced write: bytes of values, and how long it took. */
+/** A synced write: the bytes of its values, and how long it took. */
 export type SyncedBatch = Readonly<{ bytes: number; ms: number }>;
 export type InflightLimit = Readonly<{ bytesMax: number; recent: readonly SyncedBatch[] }>;
 
 export const FLIGHT_START: InflightLimit = { bytesMax: FLIGHT_BYTES_MAX, recent: [] };
 
 /**
- * How many bytes of bulk may be under way, so that what the disk still has to sync takes about QUEUE_MS: measured bytes per
- * ms x QUEUE_MS, between the bounds. Pure. It is the leader's own disk that is measured: nodes of a cluster are alike.
+ * Computes how many bytes of binlog data may be in flight, so that the disk needs about QUEUE_MS to sync them. The
+ * limit is the measured bytes per ms times QUEUE_MS, within the minimum and the maximum. Only the leader's own disk is
+ * measured, on the assumption that the nodes of a cluster are alike. The function has no side effects.
  *
- * A batch counts if it is a fair part of the bound, or took so long that a renewal behind it would have waited. The bound
- * follows only a change that matters, down at once and up by doubling: one fast batch must not undo what slow ones showed.
+ * A batch is measured if it is a substantial part of the limit, or took long enough to delay a renewal. The limit
+ * follows only significant changes. It drops at once but at most doubles, so that one fast batch cannot undo what slow
+ * ones showed.
  */
 export function afterBatch({ bytesMax, recent }: InflightLimit, batch: SyncedBatch): InflightLimit {
   const significant = batch.bytes >= BULK_BYTES && (batch.bytes * 4 >= bytesMax || batch.ms * 2 > QUEUE_MS);

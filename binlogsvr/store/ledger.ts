@@ -6,7 +6,10 @@ import { BLOCK_INSTANCES, type Block, type Checkpoint, wholeBlocks } from './ind
 import { type Content, endOf, KIND, type Place, type Slot } from './segment-format.ts';
 import { firstRetained, type LogBase, type SavedState } from './store-port.ts';
 
-/** A checkpoint is due when this many instances can be sealed, or when so many bytes or other records follow the last one. */
+/**
+ * A checkpoint is due when this many instances can be sealed, or when this many bytes or other records follow the last
+ * one.
+ */
 export const CHECKPOINT_INSTANCES = 1024;
 export const CHECKPOINT_BYTES = 32 * 1024 * 1024;
 export const CHECKPOINT_OTHER_RECORDS = 64;
@@ -19,9 +22,9 @@ export function emptyCheckpoint(end: Place): Checkpoint {
 }
 
 /**
- * What the store knows about its records without reading them. It is the last checkpoint plus the records that follow,
- * and it learns of a record only when that is on disk. It does no I/O. Its size is bounded by the Paxos window plus the
- * instances that are applied but not sealed yet.
+ * The store's in-memory summary of its records: the last checkpoint plus the records that follow it. A record is added
+ * only when it is on disk. The ledger does no I/O. Its size is bounded by the Paxos window plus the instances that are
+ * applied but not yet sealed, which means entered in the index.
  */
 export class Ledger {
   #end: Place;
@@ -59,7 +62,7 @@ export class Ledger {
   get sealed(): InstanceId {
     return this.#sealed;
   }
-  /** The instances up to this one are chosen and keep the record they have. A later record counts only as a promise. */
+  /** The instances up to this one are chosen and keep their current record. A later record counts only as a promise. */
   get settled(): InstanceId {
     return this.#settled;
   }
@@ -100,7 +103,7 @@ export class Ledger {
     return oldest;
   }
 
-  /** Takes the next record, whether it was just written or is being replayed. */
+  /** Adds the next record, whether it was just written or is being replayed. */
   note({ kind, seq, instance, ballot, payload }: Content, slot: Slot): void {
     this.#end = endOf(slot);
     if (seq > this.#durableSeq) this.#durableSeq = seq;
@@ -115,7 +118,7 @@ export class Ledger {
     if (kind === KIND.base) this.#noteBase(JSON.parse(asBuffer(payload).toString()) as LogBase);
   }
 
-  /** Takes the saved state as applied. If an instance up to it has no record, this returns that instance instead. */
+  /** Marks the saved state as applied and returns null. If an instance up to it has no record, it returns that one. */
   takeApplied(state: SavedState): InstanceId | null {
     for (let i = Math.max(this.#settled, this.appliedIndex) + 1; i <= state.appliedIndex; i += 1) {
       if (!this.#live.has(i as InstanceId)) return instanceId(i);
@@ -132,7 +135,7 @@ export class Ledger {
     );
   }
 
-  /** A checkpoint would say more than the one on disk. */
+  /** True if a new checkpoint would cover more than the one on disk. */
   get checkpointUseful(): boolean {
     return this.#sealable > this.#sealed || this.#end.position > this.#checkpointed.position;
   }
@@ -168,7 +171,7 @@ export class Ledger {
     return { checkpoint, blocks: blocks.reverse() };
   }
 
-  /** The plan is on disk. */
+  /** Called when the planned checkpoint is on disk. */
   noteCheckpoint({ checkpoint }: CheckpointPlan): void {
     this.#checkpointed = checkpoint.end;
     if (checkpoint.sealed > this.#sealed) this.#sealed = checkpoint.sealed;

@@ -25,7 +25,7 @@ export class LogIndex {
     this.#db = db;
   }
 
-  /** Returns null if it is missing or damaged, as do the other readers. @throws PhxError STORE_IO */
+  /** Returns null if the record is missing or damaged, as do the other readers. @throws PhxError STORE_IO */
   async checkpoint(): Promise<Checkpoint | null> {
     return (await this.#json(CHECKPOINT_KEY)) as Checkpoint | null;
   }
@@ -59,7 +59,10 @@ export class LogIndex {
     await this.#db.batch([{ type: 'put', key, value: encodeJson(key, slot) }], { sync: true });
   }
 
-  /** Deletes some of the keys below `instance`, and returns whether more may be left. LevelDB frees space only by compacting. */
+  /**
+   * Deletes some of the keys below `instance`, and returns whether more may be left. It also compacts their range,
+   * because LevelDB frees space only by compacting.
+   */
   async dropBelow(instance: InstanceId): Promise<boolean> {
     const keys = await this.#db.keys({ gte: blockKey(0), lt: blockKey(instance), limit: DROPPED_KEYS_MAX }).all();
     if (keys.length === 0) return false;

@@ -38,13 +38,13 @@ import {
 } from './store-port.ts';
 import { StateDatabase } from './store-state.ts';
 
-/** The limit for all facts of putMeta together, because every checkpoint repeats them. */
+/** The size limit for all putMeta entries together. They are limited because every checkpoint repeats them. */
 export const META_BYTES_MAX = 256 * 1024;
 /** One call of reclaim deletes at most this many segment files. */
 const RECLAIMED_SEGMENTS_MAX = 4;
 const NO_PAYLOAD = new Uint8Array(0);
 
-/** One synced write. Its records are made when its turn comes, because only then are their numbers known. */
+/** One synced write. Its records are built when its turn comes, because only then are their numbers known. */
 type Append = Readonly<{
   records: () => readonly Content[];
   resolve: (slots: readonly Slot[]) => void;
@@ -72,17 +72,20 @@ export class SegmentLogStore implements LogStore {
   readonly #reader: LogReader;
   /** A store that opened with amnesia has no writer. */
   readonly #writer: SegmentWriter | null;
-  /** The first append is under way, and the others wait for it. */
+  /** A queue whose first append is in progress. */
   readonly #appends: Append[] = [];
   #drained: (() => void) | null = null;
   #writing = false;
-  /** Checkpoints run one after the other. This settles when the last one is done. */
+  /** Checkpoints run one after the other. This promise settles when the last one is done. */
   #checkpoints: Promise<void> = Promise.resolve();
   #checkpointsPending = 0;
   #reclaiming: Promise<boolean> | null = null;
-  /** Operations of several steps that close() has to wait for. */
+  /** Multi-step operations that close() must wait for. */
   readonly #running = new Set<Promise<void>>();
-  /** After a failed write nobody knows what is on disk, so every call fails with this until the store is opened again. */
+  /**
+   * After a failed write the contents of the disk are unknown, so every call fails with this error until the store is
+   * opened again.
+   */
   #refusal: PhxError | null = null;
   #amnesia: string | null;
   #closing: Promise<void> | undefined;
@@ -106,8 +109,9 @@ export class SegmentLogStore implements LogStore {
   }
 
   /**
-   * Opens the store, and first migrates it if it has an older format. Damage that still lets it open is told in
-   * `report.amnesia`, and then only reads work. `forget` is the way out of that and of the error AMNESIA.
+   * Opens the store, and first migrates it if it has an older format. If the store opens despite damage,
+   * `report.amnesia` gives the reason and only reads work. Call `forget` to recover from that, or from the error
+   * AMNESIA.
    * @throws PhxError DIR_IN_USE, DIR_FOREIGN, STORE_FORMAT, STORE_IO, DISK_TOO_SMALL, AMNESIA
    */
   static async open(options: StoreOptions): Promise<Opened> {
@@ -159,8 +163,8 @@ export class SegmentLogStore implements LogStore {
   }
 
   /**
-   * Sets aside a store that opens with amnesia or not at all, and makes a new one with a new store id and the meta
-   * `amnesiac` = `reason`. The log then comes again from the peers.
+   * Sets aside a store that opens with amnesia or not at all. It creates a new one with a new store id and with the
+   * meta entry `amnesiac` set to `reason`. The node then fetches the log from its peers.
    */
   static async forget(options: StoreOptions, reason: string): Promise<Readonly<{ setAside: string }>> {
     return { setAside: await replaceAcceptor(options, reason) };
@@ -314,7 +318,7 @@ export class SegmentLogStore implements LogStore {
     }
   }
 
-  /** Gives the records their sequence numbers. Of a record about a settled instance only the promise is new. */
+  /** Assigns sequence numbers. A record for a settled instance is stored only as a promise, as its value is known. */
   #numbered(records: readonly AcceptorRecord[]): Content[] {
     const { settled, durableSeq } = this.#ledger;
     const numbered: Content[] = [];
@@ -380,7 +384,7 @@ export class SegmentLogStore implements LogStore {
     else this.#drained?.();
   }
 
-  /** The record makes the new base durable. The checkpoint lets reclaim delete the segments before it. */
+  /** The record makes the new snapshot durable. The checkpoint lets reclaim delete the segments before it. */
   async #moveBase(base: LogBase): Promise<void> {
     await this.#appendOne(() => jsonContent(KIND.base, 0, base));
     await this.#checkpoint();
@@ -405,7 +409,7 @@ export class SegmentLogStore implements LogStore {
     return this.#checkpoints;
   }
 
-  /** Deletions are not synced. What a power cut brings back is found and deleted again. */
+  /** Deletions are not synced. If a power cut brings a file back, a later call deletes it again. */
   async #reclaimSlice(): Promise<boolean> {
     const { firstRetained } = this.#ledger;
     try {

@@ -1,3 +1,4 @@
+/** Recovers the store at startup by replaying the records that follow the newest checkpoint. */
 import { open, readFile, unlink } from 'node:fs/promises';
 import { ruleHolds } from '../../base/rules.ts';
 import type { Entry } from '../paxos/types.ts';
@@ -18,8 +19,9 @@ export type Replayed = Readonly<{
 }>;
 
 /**
- * Feeds whole groups to a ledger, and tells a torn write from a loss. A group is written only after the one before it is
- * on disk. So a hole is a loss if any record of a later group exists, and otherwise it may be a write that a crash cut short.
+ * Feeds whole groups to a ledger, and distinguishes a torn write from lost data. A group is written only after the one
+ * before it is on disk. So a hole means lost data if any record of a later group exists. Otherwise it may be a write
+ * that a crash interrupted.
  */
 export class GroupReplay {
   readonly #ledger: Ledger;
@@ -68,7 +70,7 @@ function describeDamaged({ kind, seq, instance, slot }: ParsedRecord): string {
 }
 
 /**
- * Reads the records that follow the checkpoint, and checks every record on which the acceptor's votes still rest. It
+ * Reads the records that follow the checkpoint, and checks every record on which the acceptor's votes still depend. It
  * changes no file. It holds one segment and the tail in memory.
  */
 export async function replay(

@@ -1,3 +1,4 @@
+/** Names, lists and reads the segment files. */
 import { type FileHandle, open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { HEADER_BYTES, type ParsedRecord, parseRecord, type Slot } from './segment-format.ts';
@@ -27,7 +28,8 @@ export async function listSegments(folder: string): Promise<number[]> {
 }
 
 /**
- * Reads the records that the slots name. The result has null where a record is missing, damaged or another one.
+ * Reads the records that the slots name. The result has null where a record is missing, damaged or not the expected
+ * one.
  * @throws PhxError STORE_IO
  */
 export async function readRecords(folder: string, slots: readonly Slot[]): Promise<(ParsedRecord | null)[]> {

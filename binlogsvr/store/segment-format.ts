@@ -23,7 +23,7 @@ export const KIND = {
   /** An accepted or learned value. */
   entry: 1,
   promise: 2,
-  /** A fact of putMeta. The payload is JSON: [key, value]. */
+  /** An entry of putMeta. The payload is JSON: [key, value]. */
   meta: 3,
   /** A purge or an installed snapshot. The payload is the LogBase as JSON. */
   base: 4,
@@ -52,7 +52,7 @@ export type Place = Readonly<{ segment: number; offset: number; position: number
 /** Where a record lies, how long its payload is, and the checksum of its body. */
 export type Slot = Place & Readonly<{ length: number; crc: number }>;
 
-/** What a record says. */
+/** The contents of a record. */
 export type Content = Readonly<{ kind: Kind; seq: number; instance: InstanceId; ballot: Ballot; payload: Uint8Array }>;
 
 export type ParsedRecord = Content &

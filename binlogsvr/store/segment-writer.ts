@@ -11,7 +11,7 @@ const GROWTH = 4;
 const OVERGROWN_BYTES = 2 * SEGMENT_BYTES_MAX;
 /** Zeros are synced in pieces of this size, so an append never waits behind many of them. */
 const ZEROS = Buffer.alloc(256 * 1024);
-/** Preallocation writes every byte twice. That pays only if a segment gets at least this many small writes. */
+/** Preallocation writes every byte twice. That is worthwhile only if a segment gets this many small writes. */
 const SMALL_WRITES_MIN = 64;
 const SMALL_WRITE_BYTES = 64 * 1024;
 /** Groups up to this size are encoded into one reused buffer. Its pages cost no memory until they are used. */
@@ -72,7 +72,10 @@ export class SegmentWriter {
     }
   }
 
-  /** Writes one group and calls `done` when it is on disk. Only one append may be under way, and none may follow an error. */
+  /**
+   * Writes one group and calls `done` when it is on disk. Only one append may be in progress at a time, and none may
+   * follow an error.
+   */
   append(records: readonly Content[], done: Done): void {
     const length = groupBytes(records);
     if (this.#isFull(length)) {
@@ -110,7 +113,7 @@ export class SegmentWriter {
     write(fd, bytes, 0, length, start.offset, wrote);
   }
 
-  /** No append may be under way. */
+  /** The caller must wait for any append in progress first. */
   async close(): Promise<void> {
     this.#closed = true;
     await this.#preparing;

@@ -1,9 +1,10 @@
+/** Opens the store's LevelDB databases and translates their errors. */
 import { Level } from 'level';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 
-/** Bytes in, bytes out. What LevelDB offers beyond the browser's stores is missing in the types of `level`. */
+/** A LevelDB database with binary keys and values. The types of `level` omit the methods that browsers lack. */
 export type Database = Level<Uint8Array, Uint8Array> & {
-  /** Bytes on disk of this range of keys; what is still in memory does not count. */
+  /** Returns the bytes that this key range takes on disk. Data that is still in memory does not count. */
   approximateSize(start: Uint8Array, end: Uint8Array): Promise<number>;
   compactRange(start: Uint8Array, end: Uint8Array): Promise<void>;
 };
@@ -11,20 +12,24 @@ export type BatchOp =
   | Readonly<{ type: 'put'; key: Uint8Array; value: Uint8Array }>
   | Readonly<{ type: 'del'; key: Uint8Array }>;
 
-/** corrupt: LevelDB noticed damage itself; locked: another process (or this one) has it open; io: anything else. */
+/**
+ * 'corrupt' means that LevelDB detected damage, and 'locked' that this or another process has the database open. Every
+ * other error is 'io'.
+ */
 export type DatabaseFault = 'corrupt' | 'locked' | 'io';
 
 /**
- * LevelDB maps the tables it has open into memory, so that what it read of a table counts as memory of the process until the table is
- * closed. It keeps 64 open at the least, ten files of another kind beside them. A table is as large as the write buffer it comes from, until
- * it is merged: 400 MiB written and read leave 174 MiB mapped with these sizes, 379 MiB with a buffer of 8.
+ * These two sizes limit memory use. LevelDB maps its open tables into memory, so whatever it has read of a table counts
+ * as process memory until the table is closed. It keeps at least 64 tables open, plus ten other files. Until it is
+ * compacted, a table is as large as the write buffer that it came from. Writing and reading 400 MiB leaves 174 MiB
+ * mapped with these sizes, and 379 MiB with a buffer of 8 MiB.
  */
 const OPEN_FILES_MAX = 74;
 const TABLE_BYTES = 2 * 1024 * 1024;
 
 /**
- * Compression stays off: binlog values are mostly small and hot, and a flipped "compressed" mark would make LevelDB
- * allocate whatever length it reads out of the damaged block.
+ * Opens a database without compression. Binlog values are mostly small and recent, and a flipped "compressed" flag
+ * would make LevelDB allocate whatever length it reads from the damaged block.
  */
 export async function openDatabase(path: string, createIfMissing: boolean): Promise<Database> {
   const db = new Level<Uint8Array, Uint8Array>(path, { keyEncoding: 'view', valueEncoding: 'view' }) as Database;
@@ -44,13 +49,13 @@ export function faultOf(error: unknown): DatabaseFault {
     const code = (at as Error & { code?: string }).code;
     if (code === 'LEVEL_LOCKED') return 'locked';
     if (code === 'LEVEL_CORRUPTION' || code === 'LEVEL_NOT_FOUND') return 'corrupt';
-    // A file that should be there, or ends too early, is damage and not a failing disk.
+    // A missing or truncated file counts as damage, not as a failing disk.
     if (/No such file or directory|Invalid argument|does not exist/.test(at.message)) return 'corrupt';
   }
   return 'io';
 }
 
-/** LevelDB's own words sit in the innermost cause. */
+/** Returns LevelDB's own message, which is in the innermost cause. */
 export function causeOf(error: unknown): string {
   let at = error;
   while (at instanceof Error && at.cause instanceof Error) at = at.cause;

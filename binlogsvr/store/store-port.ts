@@ -1,102 +1,111 @@
+/** The interface of the log store. log-store.ts implements it on disk, and the tests also implement it in memory. */
 import { type Ballot, type InstanceId, instanceId, type NodeId } from '../../base/brands.ts';
 import type { AcceptorRecord, Entry } from '../paxos/types.ts';
 
-/** Who this store is: made once with the store, named in the log when the node becomes an acceptor. */
+/** Identifies a store. It is created with the store, and the log names it when the node becomes an acceptor. */
 export type StoreIdentity = Readonly<{ cluster: string; node: NodeId; storeId: string; createdWallMs: number }>;
 
 export type OpenReport = Readonly<{
   identity: StoreIdentity;
-  /** No acceptor record was ever written. */
+  /** True if no acceptor record was ever written. */
   empty: boolean;
-  /** The highest ballot promised or accepted at (but CHOSEN_BALLOT), settled instances included. */
+  /** The highest ballot promised or accepted for any instance, settled ones included. It is never CHOSEN_BALLOT. */
   promised: Ballot;
-  /** Sequence number of the newest acceptor record. */
+  /** The sequence number of the newest acceptor record. */
   durableSeq: number;
   /**
-   * Accepted entries above `applied.appliedIndex` (0 if null), in instance order, not necessarily chosen or contiguous: all the
-   * acceptor must remember above it. Up to it every instance is chosen and there to be read.
+   * The accepted entries above `applied.appliedIndex` (0 if `applied` is null), in instance order. They need not be
+   * chosen or consecutive. They are all that the acceptor must remember above that index. Every instance up to the
+   * index is chosen and can be read from the store.
    */
   tail: readonly Entry[];
-  /** The newest saved applied state, never below `base`, or null: then the log is replayed from the first instance. */
+  /** The newest saved state, which is never older than `base`. If it is null, the whole log is replayed. */
   applied: SavedState | null;
-  /** Why this store's acceptor may not vote (a hole or a bad checksum was found), or null. */
+  /** The reason why this store's acceptor may not vote, such as a missing record or a bad checksum, or null. */
   amnesia: string | null;
 }>;
 
-/** The state machine's state after `appliedIndex`, rebuildable, written without fsync. */
+/** The state of the state machine after `appliedIndex`. It can be rebuilt, so it is written without fsync. */
 export type SavedState = Readonly<{ appliedIndex: InstanceId; json: string }>;
 
 /**
- * A GTID sample: the state before `instance`; lets a dump start without reading the log from its beginning, and the log be
- * purged up to it. `wallMs`: when it was taken by this node's wall clock, if that is known.
+ * A GTID sample: the state before `instance`. A binlog dump can start at a sample instead of reading the log from its
+ * beginning, and the log can be purged up to one. `wallMs` is this node's wall-clock time when the sample was taken, if
+ * that is known.
  */
 export type Sample = Readonly<{ instance: InstanceId; json: string; wallMs?: number }>;
 
 /**
- * What stands for the part of the log that is gone: the state after its last instance, `appliedIndex`, and the format
- * description event of the master's binlog file the log is in then (base64, '' if it is in none). Sent to a peer it is called a
- * snapshot. It is not the baseline: that is the log's first value, and what MySQL held before it.
+ * The snapshot that replaces the purged part of the log. It holds the state after the last purged instance,
+ * `appliedIndex`, and the format description event of the master's binlog file at that point (base64, or '' if there is
+ * no such file). It is not the baseline, which is the log's first value and describes what MySQL held before the log
+ * began.
  */
 export type LogBase = SavedState & Readonly<{ formatDescription: string }>;
 
 /**
- * What can still be read of the record of a value that has gone bad. `fits`: ballot and this value together are what the
- * checksum was made of that the store remembers apart from the record.
+ * What is still readable of a damaged record. `fits` tells whether this ballot and a given value match the checksum
+ * that the store keeps separately from the record.
  */
 export type Remains = Readonly<{ ballot: Ballot; fits: (value: Uint8Array) => boolean }>;
 
-/** The newest instances before the saved state are never purged: the store may still have to write about them. */
+/** This many instances before the saved state are never purged, because the store may still have to index them. */
 export const PURGE_MARGIN = 64;
 
-/** Where the log begins. */
+/** Returns the first instance that has not been purged. */
 export function firstRetained(base: LogBase | null): InstanceId {
   return instanceId((base?.appliedIndex ?? 0) + 1);
 }
 
 /**
- * Durable side of one binlogsvr. Errors: STORE_IO (stop the process: an acceptor that cannot remember must not answer),
- * STORE_CORRUPT (that value must be fetched again from peers).
+ * The durable storage of one binlogsvr. After STORE_IO the process must stop, because an acceptor that cannot store its
+ * promises must not answer. After STORE_CORRUPT the value must be fetched again from the peers.
  */
 export interface LogStore {
   /**
-   * One synced write, one at a time; the last record for an instance counts. Resolves, with the sequence number of its last
-   * record, when it is on disk.
+   * Makes one synced write. Only one may be in progress at a time. The last record for an instance wins. It resolves
+   * with the sequence number of its last record once that is on disk.
    */
   write(records: readonly AcceptorRecord[]): Promise<number>;
   /**
-   * Entries from `from`, contiguous, at most `maxBytes` (at least one if there), checksums verified. Ends before a damaged one;
-   * STORE_CORRUPT is thrown only if that is `from` itself. PURGED: `from` is below the first retained instance.
+   * Returns consecutive entries from `from` on, with verified checksums. It returns at most `maxBytes`, but at least
+   * one entry if any exists, and it stops before a damaged entry.
+   * @throws PhxError STORE_CORRUPT if `from` itself is damaged; PURGED if `from` is below the first retained instance
    */
   read(from: InstanceId, maxBytes: number): Promise<readonly Entry[]>;
-  /** Of a record that read() calls STORE_CORRUPT; null: nothing can be read of it, or nothing is there to compare it with. */
+  /**
+   * Returns what is left of a record for which read() throws STORE_CORRUPT. It returns null if nothing is readable, or
+   * if there is no checksum to compare with.
+   */
   remains(instance: InstanceId): Promise<Remains | null>;
-  /** Replaces a chosen value whose checksum was bad by the one fetched from peers. Synced, outside the dense sequence. */
+  /** Replaces a damaged chosen value by one from the peers. The write is synced and takes no sequence number. */
   repair(entry: Entry): Promise<void>;
-  /** Unsynced. All instances up to `appliedIndex` must have been chosen and written: the store may seal them. */
+  /** Saves without fsync. All instances up to `appliedIndex` must be chosen and written, as the store may seal them. */
   saveState(state: SavedState, samples: readonly Sample[]): Promise<void>;
-  /** The newest sample at or below `instance`, or null. */
+  /** Returns the newest sample at or below `instance`, or null. */
   sampleAtOrBelow(instance: InstanceId): Promise<Sample | null>;
-  /** Small durable facts (founders, peers' last seen sequence numbers). Synced. */
+  /** Small durable entries, such as the first voters and the peers' last sequence numbers. Writes are synced. */
   getMeta(key: string): Promise<string | null>;
   putMeta(key: string, value: string): Promise<void>;
   readonly durableSeq: number;
-  /** The purged part of the log, null if it is all there. The log begins at the instance after `base.appliedIndex`. */
+  /** The snapshot of the purged part of the log, or null if nothing is purged. The log continues after it. */
   readonly base: LogBase | null;
   /**
-   * Everything up to `base.appliedIndex` may go; that is at least PURGE_MARGIN below the saved state. Nothing happens if as
-   * much was purged before. One synced write, from which on reads below are PURGED; the space comes back by reclaim().
+   * Purges the log up to `base.appliedIndex`, which must be at least PURGE_MARGIN below the saved state. It does
+   * nothing if that much is already purged. It makes one synced write, after which reads of those instances throw
+   * PURGED. reclaim() frees the space.
    */
   purge(base: LogBase): Promise<void>;
   /**
-   * Puts a base from a peer in the place of everything up to `base.appliedIndex`: one synced, atomic write. Promises, and what
-   * was accepted above it, stay. Nothing happens if the saved state is as far already.
+   * Replaces everything up to `base.appliedIndex` by a snapshot from a peer, in one synced, atomic write. Promises and
+   * the values accepted above the snapshot are kept. It does nothing if the saved state has already reached that index.
    */
   install(base: LogBase): Promise<void>;
-  /** Deletes one slice of what was purged, bounded in bytes and instances; false when nothing is left. One at a time. */
+  /** Deletes one bounded slice of purged data, and returns false when nothing is left. Only one runs at a time. */
   reclaim(): Promise<boolean>;
-  /** About how many bytes the log takes from `from` on; what was just written may not count yet. */
+  /** Returns roughly how many bytes the log takes from `from` on. Very recent writes may not count yet. */
   bytesFrom(from: InstanceId): Promise<number>;
-  /** This acceptor forgot something, though nothing here shows it: from now on the store opens with that amnesia. */
+  /** Records that this acceptor has lost records although no damage is visible. The store then opens with amnesia. */
   markForgotten(reason: string): Promise<void>;
   close(): Promise<void>;
 }

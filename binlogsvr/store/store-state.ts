@@ -10,31 +10,36 @@ const APPLIED_KEY = Buffer.from('a');
 const HINT_KEY = Buffer.from('d');
 const SAMPLE_PREFIX = 's';
 
-/** Under load the durable hint follows by this much; written at once after a pause. Writing it after each append would cost some 10 %. */
+/**
+ * Under load the durable hint is written at this interval, and after a pause it is written at once. Writing it after
+ * every append would cost about 10 %.
+ */
 const HINT_EVERY_MS = 20;
 
-/** Samples deleted at a time. */
+/** One call deletes at most this many samples. */
 const SAMPLES_DROPPED = 256;
 
-/** The newest sequence number, and the bytes of records, that were on disk. They tell a lost last write from a torn one. */
+/**
+ * The newest sequence number and byte position known to be on disk. They distinguish a lost last write from a torn one.
+ */
 export type DurableHint = Readonly<{ seq: number; position: number }>;
 
 type Owner = Readonly<{ storeId: string }>;
 
 /**
- * The rebuildable database: nothing here is synced, and all of it may be lost.
+ * The LevelDB database DIR/state, which can be rebuilt. Nothing in it is synced, and all of it may be lost.
  *
- *   o  {storeId}               whose it is; of any other store it is thrown away
- *   a  SavedState              newest applied state
- *   d  DurableHint             never ahead of the truth; formats 1 and 2 had no position
- *   s<16 hex digits> {json, wallMs}    GTID samples by instance; version 1 had no wallMs
+ *   o                  {storeId}        the owner; the database of another store is deleted
+ *   a                  SavedState       the newest applied state
+ *   d                  DurableHint      never ahead of the disk; formats 1 and 2 had no position
+ *   s<16 hex digits>   {json, wallMs}   the GTID samples by instance; format 1 had no wallMs
  *
- * Each value is | crc32 over key and body | JSON |. What is damaged counts as absent.
+ * Each value is a crc32 over the key and the body, followed by the body as JSON. A damaged value counts as absent.
  */
 export class StateDatabase {
   readonly #db: Database;
   readonly #log: Logger;
-  /** Writes one after the other: two batches under way could land in either order. */
+  /** Serialises the writes, because two concurrent batches could complete in either order. */
   #queue: Promise<void> = Promise.resolve();
   #seq = 0;
   #position = 0;
@@ -68,7 +73,7 @@ export class StateDatabase {
     return (await readJson(this.#db, APPLIED_KEY)) as SavedState | null;
   }
 
-  /** Its numbers are 0 if there is none. */
+  /** Returns zeros if there is no hint. */
   async durableHint(): Promise<DurableHint> {
     const hint = (await readJson(this.#db, HINT_KEY)) as Partial<DurableHint> | null;
     return { seq: hint?.seq ?? 0, position: hint?.position ?? 0 };
@@ -110,7 +115,7 @@ export class StateDatabase {
     return null;
   }
 
-  /** Deletes some samples below `instance`; they are of no use once the log there is purged. */
+  /** Deletes some of the samples below `instance`. They are useless once that part of the log is purged. */
   async dropSamplesBelow(instance: InstanceId): Promise<void> {
     await this.#db.clear({ gte: Buffer.from(SAMPLE_PREFIX), lt: sampleKey(instance), limit: SAMPLES_DROPPED });
   }
@@ -156,7 +161,7 @@ async function openOrRebuild(path: string, log: Logger): Promise<Database> {
   }
 }
 
-/** null: absent or damaged. */
+/** Returns null if the value is absent or damaged. */
 async function readJson(db: Database, key: Buffer): Promise<unknown> {
   try {
     const value = await db.get(key);

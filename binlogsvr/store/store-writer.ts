@@ -6,7 +6,7 @@ import { afterBatch, FLIGHT_START, type InflightLimit } from './inflight-limit.t
 import type { LogStore } from './store-port.ts';
 
 /**
- * When a write begins if none is under way.
+ * When to start a write if none is in progress.
  *
  * - 'now': before the caller goes on, so that its remaining work overlaps the write.
  * - 'after this frame': in a microtask, so that the messages of one frame share a write.
@@ -15,11 +15,12 @@ import type { LogStore } from './store-port.ts';
 export type WriteStart = 'now' | 'after this frame' | 'after sending';
 
 /**
- * Group fsync: one synced write at a time carries everything that waits. What rests on a write leaves when it is done.
+ * Group commit for acceptor records. One synced write runs at a time and carries all records that are waiting. The
+ * messages that depend on a write are sent when it completes.
  *
- *   add ──► pending ──(nothing under way)──► store.write ──► done(after, count) ──► pending again ...
+ *   add ──► pending ──(no write in progress)──► store.write ──► done(after, count) ──► pending again ...
  *
- * The queue is bounded by the core's windows: it hands out no record beyond them.
+ * The queue is bounded, because the Paxos core hands out no records beyond its windows.
  */
 export class StoreWriter {
   readonly #store: LogStore;
@@ -41,7 +42,7 @@ export class StoreWriter {
     done: (after: readonly Envelope[], upTo: number) => void,
     failed: (error: unknown) => void,
     clock: Clock,
-    /** So many bytes of bulk may be under way from now on. */
+    /** Receives each new limit on the bytes of binlog data in flight. */
     flight: (bytesMax: number) => void,
     meters?: LogMeters,
   ) {
@@ -53,7 +54,7 @@ export class StoreWriter {
     this.#meters = meters;
   }
 
-  /** A record was handed to the store since the start. */
+  /** True once any record has been queued for the store. */
   get used(): boolean {
     return this.#used;
   }
@@ -66,7 +67,7 @@ export class StoreWriter {
     this.#running ??= this.#run(start);
   }
 
-  /** Waits for the write under way; what was added after it is dropped, as after a crash. */
+  /** Waits for the write in progress. Records that were added after it began are dropped, as in a crash. */
   async stop(): Promise<void> {
     this.#stopped = true;
     await this.#running;

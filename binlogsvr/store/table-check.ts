@@ -3,14 +3,15 @@ import { join } from 'node:path';
 import { crc32c } from '@node-rs/crc32';
 
 /**
- * LevelDB trusts what it reads out of a table (it has no paranoid checks here), and some damage makes it abort the whole
- * process: a store like that would kill every process that opens it, for ever. So after such a death every block of every
- * table is checked before LevelDB sees it.
+ * Verifies LevelDB's table files without LevelDB. LevelDB trusts what it reads from a table (paranoid checks are not
+ * enabled here), and some damage makes it abort the process. Such a store would crash every process that opens it. So
+ * after a crash, every block of every table is checked before LevelDB reads it.
  *
  *   table: | block ... | index block | footer |       block: | bytes | type (0: not compressed) | crc |
  *   footer: 48 bytes, | metaindex handle | index handle | padding | magic |; handle: varint offset, varint size
  *
- * Format: LevelDB's doc/table_format.md; the crc is a CRC-32C over bytes and type, rotated and offset ("masked").
+ * LevelDB's doc/table_format.md describes the format. The crc is a CRC-32C over the bytes and the type, rotated and
+ * offset ("masked").
  */
 
 const FOOTER_BYTES = 48;
@@ -20,7 +21,10 @@ const MASK_DELTA = 0xa282ead8;
 
 type Handle = Readonly<{ offset: number; size: number }>;
 
-/** What is damaged in the tables of a closed database, in words, or null. Reads all of it: not for every start. */
+/**
+ * Describes the first damage in the tables of a closed database, or returns null. It reads every table in full, so it
+ * is too slow for every start.
+ */
 export async function damagedTable(databaseDir: string): Promise<string | null> {
   const files = await readdir(databaseDir).catch(() => []);
   for (const file of files.filter((name) => /\.(ldb|sst)$/.test(name)).sort()) {
@@ -30,7 +34,7 @@ export async function damagedTable(databaseDir: string): Promise<string | null> 
   return null;
 }
 
-/** `table`: a whole table file. */
+/** Describes the first damage in the contents of one table file, or returns null. */
 export function damageOf(table: Buffer): string | null {
   try {
     const footer = table.subarray(-FOOTER_BYTES);
@@ -47,7 +51,7 @@ export function damageOf(table: Buffer): string | null {
   }
 }
 
-/** @throws RangeError if the block is not what was written */
+/** @throws RangeError if the block is damaged */
 function checkedBlock(table: Buffer, { offset, size }: Handle): Buffer {
   const end = offset + size;
   if (end + TRAILER_BYTES > table.length) throw new RangeError(`a block ends at ${end}, beyond the file`);
@@ -59,7 +63,10 @@ function checkedBlock(table: Buffer, { offset, size }: Handle): Buffer {
   return table.subarray(offset, end);
 }
 
-/** The values of an index block: entries of shared, unshared and value length, key and value, then the restart points. */
+/**
+ * Yields the block handles in an index block. Each entry has three lengths (shared key, unshared key, value), then the
+ * key and the value. The restart points follow the entries.
+ */
 function* handlesIn(index: Buffer): Generator<Handle> {
   const restarts = index.readUInt32LE(index.length - 4);
   const end = index.length - 4 * (restarts + 1);
@@ -85,7 +92,7 @@ class Reader {
     return { offset: this.varint(), size: this.varint() };
   }
 
-  /** Little endian, seven bits a byte; as a number, exact up to 2^53. */
+  /** Reads a little-endian varint with seven bits per byte. The result is exact up to 2^53. */
   varint(): number {
     let value = 0;
     for (let scale = 1; ; scale *= 128) {

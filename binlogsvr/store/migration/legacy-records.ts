@@ -145,7 +145,10 @@ export function fitsLegacySlot(slot: LegacySlot, instance: InstanceId, ballot: B
   return value.length === slot.length && crc32(Buffer.concat([key, head, value])) === slot.crc;
 }
 
-/** Says what is wrong with the numbers that follow a checkpoint. It returns null if they are its open ones and all newer ones. */
+/**
+ * Checks that the numbers after a checkpoint are exactly its open ones and all newer ones. Returns null if they are,
+ * and otherwise a description of the first mismatch.
+ */
 export function findGap(checkpoint: LegacyCheckpoint, seqs: readonly number[]): string | null {
   const found = [...seqs].sort((a, b) => a - b);
   const expected = [...checkpoint.open];

@@ -1,3 +1,4 @@
+/** Verifies and reads a store of format 1 or 2, so that migration.ts can copy it. */
 import { type Ballot, type InstanceId, instanceId } from '../../../base/brands.ts';
 import { CHOSEN_BALLOT, type Entry } from '../../paxos/types.ts';
 import { causeOf, type Database, faultOf, readRecord, storeIo } from '../store-database.ts';
@@ -45,7 +46,7 @@ export type DamagedValue = Readonly<{
 type Wanted = Readonly<{ instance: InstanceId; slot: LegacySlot | null }>;
 
 /**
- * Checks the records on which the votes of a store of format 1 or 2 rest.
+ * Checks the records on which the votes of a store of format 1 or 2 depend.
  * @throws PhxError STORE_IO
  */
 export async function verifyLegacy(
@@ -116,7 +117,7 @@ async function* wantedBlocks(db: Database, { base, sealed, live }: LegacySummary
   yield [...live].map(([instance, slot]) => ({ instance, slot }));
 }
 
-/** Reads consecutive instances in one pass, and then reads singly those that the pass did not find. */
+/** Reads consecutive instances in one pass. Those that the pass did not find are then read one by one. */
 async function readSlice(db: Database, wanted: readonly Wanted[]): Promise<(Entry | DamagedValue)[]> {
   const first = (wanted[0] as Wanted).instance;
   const found = new Array<Entry | undefined>(wanted.length).fill(undefined);
