@@ -1,15 +1,15 @@
 import { PhxError } from '../../base/errors.ts';
 import { encodeErr, parseErr } from '../../mysql/protocol/result.ts';
 import type { Backend } from '../routing/view.ts';
-import { type BackendSession, ServerRefused } from './backend.ts';
+import { type BackendSession, type OwnAnswer, ServerRefused } from './backend.ts';
 
 /**
  * Carries out KILL for sessions of the statement-aware port.
  *
  * A client cancels a statement by sending KILL with the id from its greeting, on a second connection. A server's own id
  * would mean somebody else on a replica or on the next master. So the port hands out ids that no server has, and gives
- * each of the client's server sessions that id as a connection attribute. Any worker can then find those sessions, and
- * it kills them with the privileges of the account that asked.
+ * each of the client's server sessions that id as a connection attribute. Any worker on any node can then find those
+ * sessions, and it kills them with the privileges of the account that asked.
  */
 const OWN_IDS_FROM = 0x8000_0000;
 export const SESSION_ATTRIBUTE = 'phxsql_session';
@@ -25,6 +25,8 @@ export const sessionAttribute = (id: number): Readonly<Record<string, string>> =
 export interface Killer {
   /** The master, if there is one, and the replicas on which a statement may be running. */
   readonly killTargets: Readonly<{ master: Backend | null; replicas: readonly Backend[] }>;
+  /** Runs a query as the port's own account. Resolves with null if the server does not allow that. */
+  queryAsPort(target: Backend, sql: string): Promise<OwnAnswer['rows'] | null>;
   /** Runs `act` in a session of the killer's account on `target`. */
   visit<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T>;
 }
@@ -50,10 +52,10 @@ export async function sessionIdOf(killer: Killer, threadId: number): Promise<num
   const { master, replicas } = killer.killTargets;
   if (master === null || replicas.length === 0) return null;
   try {
-    const id = await killer.visit(master, (backend) => findOne(backend, 'ATTR_VALUE', `PROCESSLIST_ID = ${threadId}`));
+    const id = await findOne(killer, master, 'ATTR_VALUE', `PROCESSLIST_ID = ${threadId}`);
     // A client of another port can send any attribute, so the id has to lead back to the same session.
     if (id === null || !isSessionId(id)) return null;
-    return (await killer.visit(master, (backend) => threadIdOf(backend, id))) === threadId ? id : null;
+    return (await threadIdOf(killer, master, id)) === threadId ? id : null;
   } catch (error) {
     if (error instanceof PhxError) return null;
     throw error;
@@ -63,12 +65,10 @@ export async function sessionIdOf(killer: Killer, threadId: number): Promise<num
 async function killOn(killer: Killer, target: Backend, what: string, id: number): Promise<Result> {
   let threadId: number | null = null;
   try {
-    return await killer.visit(target, async (backend) => {
-      threadId = await threadIdOf(backend, id);
-      if (threadId === null) return 'absent';
-      await backend.query(`KILL ${what} ${threadId}`);
-      return 'killed';
-    });
+    threadId = await threadIdOf(killer, target, id);
+    if (threadId === null) return 'absent';
+    await killer.visit(target, (backend) => backend.query(`KILL ${what} ${threadId}`));
+    return 'killed';
   } catch (error) {
     if (!(error instanceof PhxError)) throw error;
     if (!(error instanceof ServerRefused)) return 'unreachable';
@@ -80,15 +80,24 @@ async function killOn(killer: Killer, target: Backend, what: string, id: number)
   }
 }
 
-const threadIdOf = (backend: BackendSession, id: number): Promise<number | null> =>
-  findOne(backend, 'PROCESSLIST_ID', `ATTR_VALUE = '${id}'`);
+const threadIdOf = (killer: Killer, target: Backend, id: number): Promise<number | null> =>
+  findOne(killer, target, 'PROCESSLIST_ID', `ATTR_VALUE = '${id}'`);
 
-/** Null unless exactly one session matches. Every account sees its own sessions that come from the same host. */
-async function findOne(backend: BackendSession, column: string, condition: string): Promise<number | null> {
-  const { rows } = await backend.query(
+/**
+ * Null unless exactly one session matches. The port's own account sees all sessions. Where it cannot be used, the
+ * killer's account still sees its own sessions that come from the same host, which means through this node.
+ */
+async function findOne(killer: Killer, target: Backend, column: string, condition: string): Promise<number | null> {
+  const queryOf = (table: string): string =>
     `SELECT /*+ MAX_EXECUTION_TIME(5000) SET_VAR(sql_big_selects = ON) */ CONVERT(${column} USING binary) ` +
-      `FROM performance_schema.session_account_connect_attrs WHERE ATTR_NAME = '${SESSION_ATTRIBUTE}' AND ${condition} LIMIT 2`,
-  );
+    `FROM performance_schema.${table} WHERE ATTR_NAME = '${SESSION_ATTRIBUTE}' AND ${condition} LIMIT 2`;
+  let rows = await killer.queryAsPort(target, queryOf('session_connect_attrs')).catch((error: unknown) => {
+    if (error instanceof ServerRefused) return null;
+    throw error;
+  });
+  if (rows === null || rows.length > 1) {
+    ({ rows } = await killer.visit(target, (backend) => backend.query(queryOf('session_account_connect_attrs'))));
+  }
   const found = rows.length === 1 ? Number(rows[0]?.[0]) : 0;
   return Number.isInteger(found) && found > 0 ? found : null;
 }

@@ -1,5 +1,6 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { connect } from 'node:net';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { type TestMysqld, testMysqlInstall } from '../../support/mysqld.ts';
@@ -29,6 +30,8 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     servers = await TwoServers.start();
     await servers.both(`CREATE TABLE d.blocked (a INT); CREATE USER plain@'%' IDENTIFIED BY '${plain.password}';
       CREATE USER stranger@'%' IDENTIFIED BY 's'; GRANT SELECT ON d.* TO plain@'%', stranger@'%'`);
+    await servers.both(`CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT ON mysql.user TO phxsql_proxy;
+      GRANT SELECT ON performance_schema.session_connect_attrs TO phxsql_proxy`);
     await servers.slave.query('SET GLOBAL super_read_only = 0');
     await using proxy = await servers.proxy();
     locker = await dial(proxy, { port: servers.slave.port });
@@ -81,6 +84,25 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     await killer.query(`KILL QUERY ${id}`);
     expect(await killed).toMatchObject({ errno: 1317 });
     for (const connection of [victim, killer]) await connection.end();
+  });
+
+  it("reaches a session that came through another node, with the killer's own privileges", async () => {
+    await using proxy = await servers.proxy({ ownPasswords: () => ['own'] });
+    // Another node's port connects from its own address, and gives the session its id as an attribute.
+    const id = 0x8123_4567;
+    const victim = await dial(proxy, {
+      ...plain,
+      stream: connect({ host: '127.0.0.1', port: servers.slave.port, localAddress: '127.0.0.2' }),
+      connectAttributes: { phxsql_session: String(id) },
+    });
+    const [killer, stranger] = [await dial(proxy, plain), await dial(proxy, { user: 'stranger', password: 's' })];
+    const killed = read(victim);
+    await running(servers.slave, 1);
+    const denied = { errno: 1095, message: `You are not owner of thread ${id}` };
+    await expect(stranger.query(`KILL QUERY ${id}`)).rejects.toMatchObject(denied);
+    await killer.query(`KILL QUERY ${id}`);
+    expect(await killed).toMatchObject({ errno: 1317 });
+    for (const connection of [victim, killer, stranger]) await connection.end();
   });
 
   it('works while there is no master', async () => {
