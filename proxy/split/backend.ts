@@ -22,15 +22,17 @@ import { BackendLogin, type BackendLoginOptions } from './login/backend-login.ts
 import type { Reply } from './reply.ts';
 import { Watermark } from './watermark.ts';
 
+/** A connection from the statement-aware port to one mysqld. */
+
 /** The error of a statement that KILL QUERY has ended. */
 export const QUERY_INTERRUPTED = 1317;
 
 const KEEPALIVE_MS = 30_000;
-/** Answers to what we ask ourselves. */
+/** The largest packet that may answer one of the port's own queries. */
 const OWN_ANSWER_BYTES_MAX = 8 * 1024 * 1024;
-/** Packets nobody asked for. */
+/** How many packets may arrive unasked. */
 const INBOX_MAX = 16;
-/** What we ask ourselves is answered by then, what it has to wait for aside; so is a login. */
+/** The timeout of a login, and of the port's own queries beyond the time that they are meant to wait. */
 const OWN_ANSWER_MS = 10_000;
 /** How long a server has to close after COM_QUIT. */
 const CLOSE_MS = 1000;
@@ -49,23 +51,29 @@ type Opened = Readonly<{
 export type BackendHost = Readonly<{
   clock: Clock;
   guard: LeaseGuard;
-  /** fresh_reads = "quorum": what the master said is held until a majority has confirmed its epoch. Null: the lease says it. */
+  /**
+   * With fresh_reads = "quorum", the master's answers are held until a majority has confirmed its epoch. Null if the
+   * lease is enough.
+   */
   confirmer: ReadConfirmer | null;
-  /** Every server of a worker reads into it; a chunk is copied before the event loop turns. */
+  /** All server connections of a worker read into this buffer. Each chunk is copied before the event loop turns. */
   readBuffer: Buffer;
   connectMs: number;
-  /** Servers are told whom they speak with (PROXY protocol). */
+  /** Whether servers get the client's address in a PROXY header. */
   sendsHeader: boolean;
-  /** Certificate authorities the servers' certificates are checked against; null: encrypted only, as MySQL's own are self-made. */
+  /**
+   * The authorities that must have signed the servers' certificates. Null accepts any certificate, because MySQL's
+   * default ones are self-signed.
+   */
   serverCa: (() => Buffer) | null;
-  /** And the names in them against the host that was dialled. */
+  /** Whether a certificate must also name the host that was dialled. */
   serverNames: boolean;
 }>;
 
-/** Of what we ask ourselves. `ok` is the packet at its end. */
+/** The answer to one of the port's own queries. `ok` is its last packet. */
 export type OwnAnswer = Readonly<{ rows: readonly (readonly (string | null)[])[]; ok: TrackedOk }>;
 
-/** The server refused what we asked ourselves; `err` is its packet. */
+/** The server has refused one of the port's own queries. `err` is its ERR packet. */
 export class ServerRefused extends PhxError {
   readonly err: Buffer;
 
@@ -80,32 +88,31 @@ export class ServerRefused extends PhxError {
 }
 
 /**
- * One session on one server, used for one thing at a time:
- *
- *   dialled ─ login ─► idle ⇄ asked by us (query, command: packets are collected)
- *                       ⇅
- *                      answering a client (Reply: bytes pass)         any ─ lost ─► over
+ * One session on one server. After the login it is idle, or does one of two things. It runs a query of the port's own,
+ * whose packets are collected. Or it answers a client, and its bytes pass through a Reply. It can be lost at any time.
  */
 export class BackendSession implements ReadHolder {
   readonly target: Backend;
-  /** 0: a slave. Of a master the epoch it was chosen under: nothing it says counts once that is over (I5). */
+  /**
+   * 0 for a replica. For a master, the epoch in which it was chosen. Its answers are void once that epoch is over (I5).
+   */
   readonly epoch: number;
   readonly greeting: Handshake;
   secure: boolean;
   /** The OK packet with which the server accepted the login. */
   loginOk: Buffer = Buffer.alloc(0);
-  /** What it has certainly executed. */
+  /** The transactions that the server has certainly executed. */
   executed = Watermark.NONE;
-  /** Of SessionState.version: what it was told. */
+  /** The SessionState.version that this session has been brought up to. */
   toldVersion = -1;
   database = '';
   autocommit = true;
-  /** COM_RESET_CONNECTION has to be said first. */
+  /** The session needs a COM_RESET_CONNECTION before its next use. */
   needsReset = false;
   usedAt = 0;
   /** The session's max_allowed_packet. Null until askPacketLimit() has run. */
   packetLimit: number | null = null;
-  /** The session ended while nothing was asked of it; `farewell` is an ERR packet the server sent unasked. */
+  /** Called if the session ends while it is idle. `farewell` is an ERR packet that the server sent unasked. */
   onLost: (reason: string, farewell: Buffer | null, byServer: boolean) => void = () => {};
   #socket: Socket;
   readonly #host: BackendHost;
@@ -122,10 +129,10 @@ export class BackendSession implements ReadHolder {
   readonly #held = new HeldReads();
   #clientFull = false;
   #loggedIn = false;
-  /** We wait for an answer of our own. */
+  /** One of the port's own queries is waiting for its answer. */
   #asking = false;
   #lost: PhxError | null = null;
-  /** Why the server's end is closed while what it said is held. */
+  /** Why the server has closed, if its last bytes are still held for a majority. */
   #lastWord: string | null = null;
   #farewell: Buffer | null = null;
   #lastGtids = '';
@@ -140,7 +147,10 @@ export class BackendSession implements ReadHolder {
     this.#host = options.host;
   }
 
-  /** Connects and waits for the greeting; with TLS unless the server is on this machine. Rejects with MYSQL_DOWN or ServerRefused. */
+  /**
+   * Connects and waits for the greeting. The login will use TLS unless the server is on this machine. Rejects with
+   * MYSQL_DOWN or ServerRefused.
+   */
   static async dial(target: Backend, epoch: number, host: BackendHost, client: HeaderSource): Promise<BackendSession> {
     let session: BackendSession | null = null;
     let received: (chunk: Buffer) => void = () => {};
@@ -185,12 +195,12 @@ export class BackendSession implements ReadHolder {
         };
         socket.on('data', (chunk) => received(chunk));
         socket.once('error', (error) => failed(error.message));
-        socket.once('close', () => failed('it closed the connection without a word'));
+        socket.once('close', () => failed('it closed the connection before its greeting'));
       });
       if (isErr(greeting)) throw new ServerRefused(`dial mysqld of node ${target.node}`, greeting);
       const parsed = parseHandshake(greeting);
       const secure = !isLoopback(target.host);
-      // Each of ours does: somebody in between has taken it out, and would read the password next.
+      // All our servers offer TLS. Somebody in between has removed the flag, and would read the password next.
       if (secure && !hasCapability(parsed.capabilities, CAPABILITY.SSL)) throw new Error('it offers no TLS');
       session = new BackendSession({ target, epoch, greeting: parsed, host, socket, secure });
     } catch (error) {
@@ -217,12 +227,12 @@ export class BackendSession implements ReadHolder {
     return this.#relay !== null || this.#asking;
   }
 
-  /** Logs in. Null: done; otherwise the server's ERR packet. Rejects with MYSQL_DOWN or MYSQL_AUTH. */
+  /** Logs in. Returns null on success, or the server's ERR packet. Rejects with MYSQL_DOWN or MYSQL_AUTH. */
   login(options: Omit<BackendLoginOptions, 'greeting' | 'secure'>): Promise<Buffer | null> {
     return this.#within(0, () => this.#login(options));
   }
 
-  /** A machine that froze after its greeting says nothing and closes nothing. */
+  /** Applies a timeout, because a machine that freezes after its greeting neither answers nor closes. */
   async #within<T>(waitMs: number, asked: () => Promise<T>): Promise<T> {
     const cancel = this.#host.clock.after(OWN_ANSWER_MS + waitMs, () => this.#fail('it does not answer', true));
     try {
@@ -318,7 +328,7 @@ export class BackendSession implements ReadHolder {
     });
   }
 
-  /** What it has executed, if it says so; true if it did. */
+  /** Notes the executed GTIDs in an OK packet. Returns false if it has none. */
   learn(ok: TrackedOk): boolean {
     this.autocommit = (ok.status & SERVER_STATUS.AUTOCOMMIT) !== 0;
     const told = ok.changes.find((change) => change.kind === 'gtids');
@@ -330,7 +340,10 @@ export class BackendSession implements ReadHolder {
     return true;
   }
 
-  /** From here on its bytes are `reply`'s, until that is done. Rejects with MYSQL_DOWN; write() sends the command. */
+  /**
+   * Passes the server's bytes to `reply` until that is done. The caller sends the command with write(). Rejects with
+   * MYSQL_DOWN.
+   */
   relay(reply: Reply, to: (bytes: readonly Buffer[]) => void): Promise<void> {
     return new Promise((resolve, reject) => {
       if (this.#lost !== null) reject(this.#lost);
@@ -338,17 +351,19 @@ export class BackendSession implements ReadHolder {
     });
   }
 
-  /** The answer under way will never come: `relay` rejects with `error`. The session stays busy, and is only good for closing. */
+  /** Gives up on the current answer, so that `relay` rejects with `error`. The session can then only be closed. */
   stopWaiting(error: Error): void {
     this.#relay?.reject(error);
   }
 
-  /** A whole command. */
+  /** Sends a whole command. */
   send(payload: Uint8Array): void {
     this.#send(payload, 0);
   }
 
-  /** Null: taken. Otherwise when there is room again, or nobody to take it any more. */
+  /**
+   * Returns null if there is room for more. Otherwise the promise resolves when there is, or when the session is lost.
+   */
   write(bytes: Buffer): Promise<void> | null {
     if (this.#lost !== null) return null;
     const taken = tryWriteTo(this.#socket, bytes, bytes.length);
@@ -356,7 +371,7 @@ export class BackendSession implements ReadHolder {
     return new Promise((resolve) => this.#drainWaiters.push(resolve));
   }
 
-  /** The client takes no more for now. */
+  /** Stops reading while the client cannot take more. */
   pause(): void {
     this.#clientFull = true;
     this.#socket.pause();
@@ -368,12 +383,12 @@ export class BackendSession implements ReadHolder {
     if (!this.#held.full) this.#socket.resume();
   }
 
-  /** It may not be used any more, whatever it is doing. */
+  /** Ends the session at once, whatever it is doing. */
   fail(reason: string): void {
     this.#fail(reason, false);
   }
 
-  /** Politely, when nothing is under way. */
+  /** Ends the session, with COM_QUIT if it is idle. */
   close(): void {
     this.onLost = () => {};
     if (this.#lost === null && this.#loggedIn && !this.busy) {
@@ -398,7 +413,7 @@ export class BackendSession implements ReadHolder {
     plain.on('error', () => {}); // its own says it too
     const secure = connectTls({
       socket: plain,
-      // Its name is whatever its machine made of it; the authority, if there is one of the cluster, is what counts.
+      // A certificate's name is often arbitrary, so by default only its authority is checked.
       rejectUnauthorized: serverCa !== null,
       checkServerIdentity: (_, certificate) =>
         serverNames ? checkServerIdentity(this.target.host, certificate) : undefined,
@@ -426,7 +441,7 @@ export class BackendSession implements ReadHolder {
     socket.on('drain', () => this.#releaseDrain());
   }
 
-  /** What it said before counts, and may still wait for a majority. */
+  /** The server's last bytes still count, and may be waiting for a majority. */
   #closedByServer(reason: string): void {
     this.#lastWord ??= reason;
     if (this.#held.empty) this.#fail(this.#lastWord, true);
@@ -447,7 +462,7 @@ export class BackendSession implements ReadHolder {
 
   #receive(chunk: Buffer): void {
     if (this.#lost !== null) return;
-    // I5: the clock is looked at after the bytes were read from the master's socket, for each chunk.
+    // I5: the lease is checked for each chunk, after it was read from the master's socket.
     if (this.epoch > 0 && !this.#host.guard.mayForward(this.epoch)) {
       this.#fail(`the lease of node ${this.target.node} (epoch ${this.epoch}) is not confirmed`, false);
       return;
@@ -461,7 +476,7 @@ export class BackendSession implements ReadHolder {
     if (this.#held.full) this.#socket.pause();
   }
 
-  /** Of ReadHolder. */
+  /** Implements ReadHolder: a majority has answered. */
   confirmed(ticket: number, epoch: number): boolean {
     if (this.#lost !== null || !this.#held.covers(ticket)) return this.#lost === null && !this.#held.empty;
     if (epoch !== this.epoch) {
@@ -500,7 +515,8 @@ export class BackendSession implements ReadHolder {
       if (waiting !== null) waiting.resolve(packet);
       else if (!this.#asking && isErr(packet.payload)) this.#farewell = Buffer.from(packet.payload);
       else this.#inbox.push(packet);
-      if (this.#inbox.length > INBOX_MAX) throw new PhxError('MYSQL_PROTOCOL', 'it says more than it was asked');
+      if (this.#inbox.length > INBOX_MAX)
+        throw new PhxError('MYSQL_PROTOCOL', 'it sends packets that nobody asked for');
     }
   }
 

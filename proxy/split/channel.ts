@@ -8,32 +8,34 @@ import { CompressedStream, type Compression } from '../../mysql/protocol/compres
 import { PACKET_PAYLOAD_MAX } from '../../mysql/protocol/packet.ts';
 import { copyOf, readInto, tryWriteTo } from '../relay/direct-io.ts';
 
-/** What a client may send ahead of what is being read; the rest stays in the kernel. */
+/** A client's connection to the statement-aware port, with TLS, compression and back-pressure. */
+
+/** How much is read ahead of what the session needs. The rest stays in the kernel. */
 const READ_AHEAD_BYTES = 64 * 1024;
-/** A command up to here is looked at as a whole; of a longer one the beginning, and it passes as it comes. */
+/** A command up to this size is read whole. A longer one is judged by its beginning and then streamed. */
 export const COMMAND_BYTES_MAX = 1024 * 1024;
-/** How much of a long command is its beginning: with the types of as many parameters as a statement may have. */
+/** The beginning of a long command. It has room for the types of as many parameters as a statement may have. */
 export const COMMAND_HEAD_BYTES = 256 * 1024;
 const HEADER_BYTES = 4;
 const COMMANDS_PER_TURN = 64;
 /** MySQL reads an empty packet as COM_SLEEP, which no client may send. */
 const EMPTY_COMMAND = Buffer.from([0]);
-/** After our last byte was taken by the kernel: how long a client has to close its side. */
+/** How long a client has to close its side after we have closed ours. */
 const LINGER_MS = 1000;
 
 /** The pieces of a short answer are joined here, so that one system call writes them. All sessions share it. */
 const joined = Buffer.allocUnsafeSlow(16 * 1024);
 
 export type Command = Readonly<{
-  /** All of it, or its first COMMAND_HEAD_BYTES. */
+  /** The whole payload, or the first COMMAND_HEAD_BYTES of a long command. */
   payload: Buffer;
-  /** Its first packet has so many bytes of payload; null: the payload above is all of it. */
+  /** For a long command, the length of its first packet. Null if `payload` is complete. */
   long: number | null;
-  /** Of its last packet. Not known of a long one. */
+  /** The sequence number of its last packet. It is not known for a long command. */
   sequence: number;
 }>;
 
-/** A client's connection: bytes in the order they are asked for, TLS when it asks for it, never more read than is needed. */
+/** Hands out the client's bytes on request, and reads little more than is needed. */
 export class ClientChannel {
   #socket: Socket;
   readonly #clock: Clock;
@@ -46,15 +48,15 @@ export class ClientChannel {
   #compressed: CompressedStream | null = null;
   #readsDirectly = false;
   #commandsInPieces = 0;
-  /** We have said our last word, and drop what the client still sends. */
+  /** We have closed our side, and drop what the client still sends. */
   #lingering = false;
-  /** What was written past the socket's stream, which therefore has not counted it. */
+  /** The bytes written directly to the socket, which its stream has not counted. */
   bytesWrittenDirectly = 0;
-  /** The connection is gone, by whomever. */
+  /** Called when either side has closed the connection. */
   onClosed: () => void = () => {};
   /** The client has closed its side, or the connection is gone. */
   onEnded: () => void = () => {};
-  /** There is room for more after a write that returned false. */
+  /** Called when there is room again after a write that returned false. */
   onDrain: () => void = () => {};
 
   constructor(socket: Socket, clock: Clock) {
@@ -109,7 +111,7 @@ export class ClientChannel {
     readInto(this.#socket, readBuffer, (length) => this.#receive(copyOf(readBuffer, 0, length)));
   }
 
-  /** Enough is here, compressed or not: the rest stays in the kernel. */
+  /** Whether enough is buffered, compressed or not, to stop reading. */
   get #full(): boolean {
     if (this.#queue.length >= Math.max(this.#wanted, READ_AHEAD_BYTES)) return true;
     return this.#compressed !== null && this.#compressed.waiting >= READ_AHEAD_BYTES;
@@ -135,10 +137,10 @@ export class ClientChannel {
     this.onClosed();
   }
 
-  /** Waits for `bytes` to be there; false: the client has ended before. Throws MYSQL_PROTOCOL. */
+  /** Waits until `bytes` bytes are buffered. Returns false if the client ends first. Throws MYSQL_PROTOCOL. */
   async has(bytes: number): Promise<boolean> {
     while (this.#queue.length < bytes) {
-      // One frame at a time, and only if it is wanted: each may be 16 MiB.
+      // Each frame may expand to 16 MiB, so only one is expanded at a time, and only when it is needed.
       const frame = this.#compressed?.next() ?? null;
       if (frame !== null) {
         this.#queue.push(frame);
@@ -156,14 +158,14 @@ export class ClientChannel {
     return true;
   }
 
-  /** `bytes` that are there. */
+  /** Takes bytes that are already buffered. */
   take(bytes: number): Buffer {
     const taken = this.#queue.take(bytes);
     if (!this.#full) this.#socket.resume();
     return taken;
   }
 
-  /** The bytes that are there, at most `most`; waits for the first one. Null: the client has ended. */
+  /** Takes up to `most` bytes, and waits if there are none. Returns null if the client has ended. */
   async some(most: number): Promise<Buffer | null> {
     if (!(await this.has(1))) return null;
     const taken = this.#queue.takeSome(most);
@@ -171,7 +173,7 @@ export class ClientChannel {
     return taken;
   }
 
-  /** One packet of at most `most` bytes, before commands begin. Null: the client has ended. Throws TOO_LARGE. */
+  /** Reads one login packet of at most `most` bytes. Returns null if the client has ended. Throws TOO_LARGE. */
   async packet(most: number): Promise<Readonly<{ payload: Buffer; sequence: number }> | null> {
     if (!(await this.has(HEADER_BYTES))) return null;
     const length = this.#length();
@@ -183,8 +185,8 @@ export class ClientChannel {
   }
 
   /**
-   * The next command. Of a long one nothing is taken: `some` gives its bytes, headers included. Null: the client has ended.
-   * Throws MYSQL_PROTOCOL when it does not begin with sequence 0.
+   * Reads the next command, or returns null if the client has ended. A long command stays in the buffer with its
+   * headers, for passPackets. Throws MYSQL_PROTOCOL if the sequence does not begin with 0.
    */
   command(): Promise<Command | null> {
     if (this.#lingering || this.#closed) return Promise.resolve(null);
@@ -236,8 +238,8 @@ export class ClientChannel {
   }
 
   /**
-   * Passes packets on as they come, to `to` (which says when there is room again), until one that `isLast`; each header may be
-   * changed on the way. False: the client has ended inside.
+   * Streams packets to `to`, up to and including the one that `isLast` accepts. `to` returns a promise when it is full,
+   * and `header` may change each header. `complete` is false if the client ends first.
    */
   async passPackets(
     isLast: (length: number) => boolean,
@@ -267,7 +269,7 @@ export class ClientChannel {
     this.#compressed.push(this.#queue.take(this.#queue.length));
   }
 
-  /** False: there is no room; onDrain follows. */
+  /** Returns false if the socket is full. onDrain is then called when it has room again. */
   write(bytes: Buffer): boolean {
     if (this.#closed) return true;
     const framed = this.#compressed?.frames(bytes) ?? bytes;
@@ -281,7 +283,7 @@ export class ClientChannel {
     return taken;
   }
 
-  /** As write, several at once. */
+  /** Like write, for several pieces at once. */
   writeAll(pieces: readonly Buffer[]): boolean {
     if (pieces.length < 2) return pieces.length === 0 || this.write(pieces[0]!);
     let length = 0;
@@ -339,7 +341,7 @@ export class ClientChannel {
     });
   }
 
-  /** Says a last word and closes, giving the client a moment to read it. */
+  /** Sends a last packet and closes, giving the client a moment to read it. */
   end(last: Buffer | null): void {
     if (this.#closed || this.#lingering) return;
     if (last === null) this.#socket.end();

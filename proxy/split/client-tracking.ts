@@ -2,9 +2,9 @@ import { type SessionChange, type TrackedOk, transactionChange } from '../../mys
 import { type BackendSession, ServerRefused } from './backend.ts';
 
 /**
- * Decides which session changes a client with CLIENT_SESSION_TRACK sees. The port asks the servers to report everything,
- * and the client gets what the server's global settings ask for. Once the client has set one of the session_track_* variables, that
- * variable is the client's, and the changes that it governs pass unfiltered.
+ * Decides which session changes a client with CLIENT_SESSION_TRACK sees. The port asks the servers to report
+ * everything, and the client gets what the server's global settings ask for. Once the client has set one of the
+ * session_track_* variables, that variable is the client's, and the changes that it governs pass unfiltered.
  */
 export class ClientTracking {
   readonly #taken = new Set<string>();

@@ -10,7 +10,9 @@ import { Reply, type ReplyShape } from './reply.ts';
 import type { Servers } from './servers.ts';
 import type { Statement } from './sql/classify.ts';
 
-/** What goes to a server: a whole payload, or a long command as it comes, with another statement id if it has one. */
+/** Sends one command to one server, and passes its answer to the client. */
+
+/** A whole payload, or a long command that is streamed, with the statement id to put into it. */
 export type Outgoing = Buffer | Readonly<{ statementId: number | null }>;
 
 export type Outcome = Readonly<{
@@ -33,10 +35,7 @@ const LARGE_COMMAND_BYTES = 64 * 1024;
 const REFUSAL_MS = 2000;
 const HEADER_BYTES = 4;
 
-/**
- * One command to one server and its answer to the client, with back-pressure both ways: the server is not read from while the client
- * does not take, nor the client while the server does not.
- */
+/** Back-pressure works both ways: neither side is read while the other one cannot take more. */
 export class Exchange {
   readonly #channel: ClientChannel;
   readonly #servers: Servers;
@@ -45,7 +44,7 @@ export class Exchange {
   /** The server that ran the last statement, and how many warnings it reported. */
   #warnedBy: BackendSession | null = null;
   #warnings = 0;
-  /** An answer has told an id of a row it inserted. */
+  /** An answer has reported an insert id. */
   inserted = false;
 
   readonly #shown = (ok: TrackedOk): TrackedOk => (this.#client.tracks ? this.#servers.state.tracking.shown(ok) : ok);
@@ -67,7 +66,10 @@ export class Exchange {
     this.#warnings = 0;
   }
 
-  /** Never rejects but for bugs and for a client that breaks the protocol. */
+  /**
+   * Reports a server that is lost during the command in the outcome. Rejects if the client breaks the protocol, or if
+   * asking for the packet limit fails.
+   */
   async run(
     backend: BackendSession,
     shape: ReplyShape,
@@ -111,7 +113,7 @@ export class Exchange {
       file = this.#passFile(backend, reply.serverSequence).catch((error: Error) => backend.stopWaiting(error));
     });
     try {
-      // An answer, or the loss of the server, ends the wait for a whole command as well: there is no more to send.
+      // A short command needs no wait for room, because nothing more is sent before its answer.
       if (Buffer.isBuffer(outgoing) && !large) void backend.write(encodePacket(outgoing, 0));
       else {
         answered.catch(() => {}); // It is awaited below, unless sending fails first.
@@ -125,7 +127,7 @@ export class Exchange {
     } finally {
       this.#current = null;
     }
-    // A server that is paused for a slow client has said all.
+    // The answer is complete, so a server that was paused for a slow client can be read again.
     backend.resume();
     if (reply.error !== null) told = false;
     this.#servers.answered(backend, told);
@@ -144,7 +146,7 @@ export class Exchange {
     return status === ok.status && warnings === ok.warnings ? ok : { ...ok, status, warnings };
   }
 
-  /** A command without an answer. Rejects with MYSQL_DOWN. */
+  /** Sends a command that has no answer. Rejects with MYSQL_DOWN. */
   async sendOnly(backend: BackendSession, command: Command, outgoing: Outgoing): Promise<void> {
     await this.#send(backend, command, outgoing, null);
   }
@@ -164,7 +166,8 @@ export class Exchange {
    * Sends a command. If the server refuses it as too large, returns the sequence number that the client expects next.
    *
    * MySQL refuses a packet by its header and closes the connection. Writing more would cause a reset, and Node would
-   * drop the unread error with the socket. So the body of a packet that reaches the limit waits for the server's verdict.
+   * drop the unread error with the socket. So the body of a packet that reaches the limit waits for the server's
+   * verdict.
    */
   async #send(
     backend: BackendSession,
@@ -217,7 +220,7 @@ export class Exchange {
         inHeader = true;
       },
     );
-    if (!complete) throw new PhxError('CANCELLED', `the client left inside of command ${command.payload[0]}`);
+    if (!complete) throw new PhxError('CANCELLED', `the client left in the middle of command ${command.payload[0]}`);
     return dropped ? sequence + 1 : undefined;
   }
 
@@ -236,16 +239,16 @@ export class Exchange {
       },
     );
     if (complete || backend.lost !== null) return;
-    backend.fail('the client left inside of a file');
-    throw new PhxError('CANCELLED', 'the client left inside of a file');
+    backend.fail('the client left in the middle of a file');
+    throw new PhxError('CANCELLED', 'the client left in the middle of a file');
   }
 }
 
-/** Of a command with a statement id. */
+/** Where the statement id is in a command's payload. */
 const ID_START = 1;
 const ID_END = 5;
 
-/** Affected rows, then the insert id. */
+/** `counts` holds the affected rows and then the insert id. */
 function hasInsertId(counts: Buffer): boolean {
   const first = counts[0]!;
   const at = first < 0xfb ? 1 : first === 0xfc ? 3 : first === 0xfd ? 4 : 9;

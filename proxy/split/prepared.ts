@@ -6,20 +6,22 @@ import { Reply } from './reply.ts';
 import { settingOf, type TextContext } from './session-state.ts';
 import type { Statement } from './sql/classify.ts';
 
+/** Keeps a client's prepared statements, and prepares them again on each server that has to run them. */
+
 /** A statement as one server knows it. */
 export type Home = { readonly id: number; typesKnown: boolean };
 
-/** A client's prepared statement: its text, so that any server can be told it, and what it was executed with. */
+/** A client's prepared statement, with everything that another server needs to run it. */
 export type PreparedStatement = {
-  /** What the client calls it. */
+  /** The id that the client knows. */
   readonly id: number;
-  /** Null: it is not kept, hence only where it was prepared. */
+  /** Null if the text is not kept. The statement then runs only where it was prepared. */
   readonly text: Buffer | null;
   readonly meaning: Statement;
-  /** What its text meant when it was prepared; it goes on meaning that. */
+  /** The settings under which it was prepared. They keep deciding what its text means. */
   readonly context: TextContext;
   readonly parameters: number;
-  /** Types of the parameters, of the last execution that gave them: later ones rely on the server's memory. */
+  /** The parameter types of the last execution that sent them. Later executions expect the server to remember them. */
   types: Buffer | null;
   /** Where COM_STMT_SEND_LONG_DATA has left data for the next execution. */
   longData: BackendSession | null;
@@ -29,7 +31,7 @@ export type PreparedStatement = {
   readonly homes: Map<BackendSession, Home>;
 };
 
-/** Of one session, all its statements' texts together. */
+/** The limit for the texts of all statements of one session. */
 export const STATEMENT_TEXT_BYTES_MAX = 16 * 1024 * 1024;
 
 /** The prepared statements of one client's session. */
@@ -46,7 +48,7 @@ export class PreparedStatements {
     return this.#textBytes + text.length <= STATEMENT_TEXT_BYTES_MAX;
   }
 
-  /** `text` null: it is not to be kept, and the statement was prepared on the master. */
+  /** `text` is null if it is not to be kept. The statement has then been prepared on the master. */
   add(
     text: Buffer | null,
     meaning: Statement,
@@ -72,7 +74,7 @@ export class PreparedStatements {
     return statement;
   }
 
-  /** Forgets it; the servers are told without an answer. */
+  /** Closes a statement here and on the servers, which do not answer. */
   close(id: number): void {
     const statement = this.#byId.get(id);
     if (statement === undefined) return;
@@ -81,7 +83,7 @@ export class PreparedStatements {
     for (const [backend, home] of statement.homes) backend.send(encodeStatementCommand(COMMAND.STMT_CLOSE, home.id));
   }
 
-  /** A server's session is gone. */
+  /** Forgets what a lost server session held. */
   forget(backend: BackendSession): void {
     for (const statement of this.#byId.values()) {
       statement.homes.delete(backend);
@@ -93,15 +95,15 @@ export class PreparedStatements {
     }
   }
 
-  /** COM_RESET_CONNECTION, COM_CHANGE_USER: the servers have forgotten them too. */
+  /** Forgets all statements, as the servers do on COM_RESET_CONNECTION and COM_CHANGE_USER. */
   clear(): void {
     this.#byId.clear();
     this.#textBytes = 0;
   }
 
   /**
-   * The statement as `backend` knows it, prepared there now if it does not. `now`: how that session reads text at present.
-   * Rejects with ServerRefused, MYSQL_DOWN, UNAVAILABLE.
+   * Returns the statement's id on `backend`, and prepares it there if necessary. `now` has the session's current
+   * settings. Rejects with ServerRefused, MYSQL_DOWN or UNAVAILABLE.
    */
   async homeOn(backend: BackendSession, statement: PreparedStatement, now: TextContext): Promise<Home> {
     const known = statement.homes.get(backend);
@@ -115,10 +117,10 @@ export class PreparedStatements {
       await changeContext(backend, now, then);
       made = await prepareOn(backend, statement.text);
     } finally {
-      // However far it came: the session is to be as its client has set it.
+      // Even after an error, the session must get its client's settings back.
       if (backend.lost === null) {
         await changeContext(backend, then, now).catch((error: unknown) => {
-          backend.fail('it did not go back to what its client had set');
+          backend.fail('the settings of the session could not be restored');
           throw error;
         });
       }
@@ -131,7 +133,7 @@ export class PreparedStatements {
   }
 }
 
-/** How a session reads text becomes `to`; it is `from`. */
+/** Changes the settings by which a session reads SQL text. */
 async function changeContext(backend: BackendSession, from: TextContext, to: TextContext): Promise<void> {
   const { database } = to;
   if (database !== from.database && database !== '') {
@@ -140,7 +142,7 @@ async function changeContext(backend: BackendSession, from: TextContext, to: Tex
   }
   const settings = Object.entries(to.variables).filter(([name, value]) => from.variables[name] !== value);
   if (settings.length > 0 || from.variables['collation_connection'] !== to.variables['collation_connection']) {
-    // All of them: setting one of the character sets sets others.
+    // All are set, because setting one character set changes other variables.
     const all = Object.entries(to.variables).map(([name, value]) => settingOf(name, value));
     await backend.query(`SET SESSION ${all.join(', ')}`);
   }
@@ -165,7 +167,7 @@ async function prepareOn(backend: BackendSession, text: Buffer): Promise<{ id: n
   return { id, refused: reply.error };
 }
 
-/** What is not kept dies with its server. */
+/** A statement whose text is not kept is lost with its server. */
 function unkept(meaning: Statement): Statement {
   return { ...meaning, route: 'master', fragile: 'a prepared statement whose text is not kept' };
 }

@@ -6,14 +6,16 @@ import { encodeEof } from '../../mysql/protocol/result.ts';
 import { encodeTrackedOk, parseTrackedOk, type TrackedOk } from '../../mysql/protocol/session-track.ts';
 import { parsePrepared } from '../../mysql/protocol/statement.ts';
 
-/** What a command is answered with. rows: of COM_STMT_FETCH, and the columns of COM_FIELD_LIST. text: one packet of anything. */
+/** Converts a server's answer into the packets that the client expects. */
+
+/** The form of an answer. 'rows' is for COM_STMT_FETCH and COM_FIELD_LIST, and 'text' is any single packet. */
 export type ReplyShape = 'results' | 'prepared' | 'rows' | 'ok' | 'text';
 
 export type ReplyOptions = Readonly<{
   shape: ReplyShape;
-  /** The client wants EOF packets: it did not negotiate DEPRECATE_EOF. The server always did. */
+  /** The client did not negotiate DEPRECATE_EOF. The connections to servers always do. */
   eofPackets: boolean;
-  /** The client negotiated SESSION_TRACK: OK packets may tell it of changes, those that `shown` leaves. */
+  /** The client negotiated SESSION_TRACK, and gets the session changes that `shown` selects. */
   tracks: boolean;
   shown: (ok: TrackedOk) => TrackedOk;
   /** The session's status flags before the command. */
@@ -22,39 +24,38 @@ export type ReplyOptions = Readonly<{
   amend?: ((ok: TrackedOk) => TrackedOk) | undefined;
   /** The command executes a prepared statement that may return OUT parameters. */
   mayHaveOutParameters?: boolean;
-  /** Each OK and each end of a result, as the server sent it. */
+  /** Called with each OK packet and each end of a result, as the server sent it. */
   onOk: (ok: TrackedOk) => void;
-  /** shape prepared: the id the client is to know the statement by. */
+  /** For COM_STMT_PREPARE, returns the statement id that the client gets. */
   statementId?: ((prepared: ReturnType<typeof parsePrepared>) => number) | undefined;
 }>;
 
 /**
- * Turns a server's answer to one command into what the client gets: packets pass as they are, but for sequence numbers (an EOF packet
- * put in shifts what follows), OK packets (session changes) and statement ids.
+ * Packets pass unchanged, except for OK packets, statement ids, and the sequence numbers after an inserted EOF packet.
  *
  *   results:  first ─OK─► (more? first : done)          first ─ERR─► done
  *             first ─count─► columns ─► rows ─end─► (more? first : done)
- *             first ─fb: a file is wanted─► first, behind the file
+ *             first ─request for a file─► first, after the file
  *   prepared: first ─OK─► columns (of parameters, then of the result) ─► done
  *
  * An ERR packet is not passed on but kept, because the caller may have a better answer.
  *
- * Some clients want an EOF packet after the columns. Its status flags are only known from the end of the result, so rows
- * wait behind it until the end comes or the server's first buffer is full. Longer results are never collected.
+ * Some clients want an EOF packet after the columns. Its status flags are only known from the end of the result, so
+ * rows wait behind it until the end comes or the server's first buffer is full. Longer results are never collected.
  */
 export class Reply {
   readonly #options: ReplyOptions;
   #stage: 'first' | 'columns' | 'rows' | 'done';
-  /** Packets of columns still to come; `prepared` has two lists. */
+  /** The column packets still to come. The answer to a prepare has two lists. */
   #columnsLeft = 0;
   #secondList = 0;
-  /** An EOF goes before the next packet, unless that says that a cursor was opened. */
+  /** An EOF packet is due before the next packet, unless that one reports an open cursor. */
   #eofDue = false;
   /** Bytes of the current packet that pass unread. */
   #bodyLeft = 0;
   /** The packet is continued by the next one. */
   #continued = false;
-  /** What came of a packet that has to be seen whole. */
+  /** The beginning of a packet that has to be read whole. */
   #partial: Buffer | null = null;
   #shift = 0;
   #lastStatus: number;
@@ -81,22 +82,22 @@ export class Reply {
     return this.#stage === 'done' && this.#bodyLeft === 0 && !this.#continued;
   }
 
-  /** Something of it went to the client: it cannot be had from another server any more. */
+  /** Part of the answer has gone to the client, so no other server can answer instead. */
   get passed(): boolean {
     return this.#passed;
   }
 
-  /** Between two packets of what was passed on, and not inside of the columns: an ERR of our own may follow. */
+  /** Whether an ERR packet of ours may follow: not within a packet, and not among the columns. */
   get atBoundary(): boolean {
     return this.#bodyLeft === 0 && !this.#continued && this.#stage !== 'columns';
   }
 
-  /** The server's ERR that ended it. */
+  /** The server's ERR packet, if that ended the answer. */
   get error(): Buffer | null {
     return this.#error?.payload ?? null;
   }
 
-  /** The error as a packet for the client, behind the EOF that is due before it: said once. */
+  /** Frames an error for the client, after any held rows and a due EOF packet. Call it once. */
   errorPacket(payload: Uint8Array): Buffer {
     const sequence = this.#error?.sequence ?? this.#lastSequence + 1;
     const before = this.#eofDue ? [this.#eof(sequence)] : [];
@@ -116,7 +117,10 @@ export class Reply {
     return this.#lastSequence;
   }
 
-  /** Takes the server's next bytes, which it may change; what to send on, in order. Throws MYSQL_PROTOCOL or TOO_LARGE. */
+  /**
+   * Takes the server's next bytes, which it may modify, and returns what to send on. Throws MYSQL_PROTOCOL or
+   * TOO_LARGE.
+   */
   push(received: Buffer): Buffer[] {
     const out = this.#scan(received);
     if (this.#openEof !== null && !this.#mayHold) this.#openEof = null;
@@ -220,7 +224,7 @@ export class Reply {
     return marker === 0xff || (marker === 0xfe && length < PACKET_PAYLOAD_MAX);
   }
 
-  /** A packet that passed unread is over. */
+  /** Called at the end of a packet that passed unread. */
   #bodyEnded(flush: () => void, out: Buffer[]): void {
     if (this.#stage !== 'columns' || this.#columnsLeft > 0) return;
     if (this.#options.shape === 'prepared') {
@@ -237,7 +241,7 @@ export class Reply {
     this.#eofDue = this.#options.eofPackets;
   }
 
-  /** An EOF of ours in front of the server's packet `sequence`. */
+  /** Makes an EOF packet to insert before the server's packet `sequence`. */
   #eof(sequence: number): Buffer {
     // With autocommit off, reading a table has begun a transaction.
     const begins = this.#options.shape === 'results' && (this.#lastStatus & SERVER_STATUS.AUTOCOMMIT) === 0;
@@ -288,7 +292,7 @@ export class Reply {
     return [framed(payload)];
   }
 
-  /** An OK, or the OK that stands at the end of rows. */
+  /** Handles an OK packet, including the one that ends a result set. */
   #end(payload: Buffer, sequence: number, framed: (bytes: Uint8Array) => Buffer): Buffer[] {
     const received = parseOk(payload);
     this.#options.onOk(received);
@@ -338,8 +342,10 @@ function parseOk(payload: Buffer): TrackedOk {
 const HEADER_BYTES = 4;
 const EOF_STATUS_AT = HEADER_BYTES + 3;
 const SET_AT_THE_END = SERVER_STATUS.SESSION_STATE_CHANGED | SERVER_STATUS.QUERY_WAS_SLOW;
-/** MySQL sends nothing of a result before its end or before 16 KiB (net_buffer_length), so holding less delays no row. */
+/**
+ * MySQL sends nothing of a result before its end or before 16 KiB (net_buffer_length), so holding less delays no row.
+ */
 const HELD_BYTES_MAX = 16_000;
 const OUT_PARAMETERS_BYTES_MAX = 16 * 1024 * 1024;
-/** An OK packet that tells of a session's changes may be long, not this long. */
+/** Session changes can make an OK packet long, but not this long. */
 const WHOLE_BYTES_MAX = 4 * 1024 * 1024;

@@ -17,7 +17,9 @@ import { isSystemSchema, type Statement } from './sql/classify.ts';
 import type { KillRequest } from './sql/kill-statement.ts';
 import { REACH, type Reach, type Reader } from './views.ts';
 
-/** A command on its way: what it is for the server it goes to. */
+/** Chooses the server for each command of a session, and decides what happens if that server is lost. */
+
+/** A client's command. `outgoing` adapts it to the server that gets it. */
 export type Job = Readonly<{
   command: Command;
   outgoing: (backend: BackendSession) => Outgoing | Promise<Outgoing>;
@@ -25,31 +27,34 @@ export type Job = Readonly<{
   statementId?: (prepared: ReturnType<typeof parsePrepared>, backend: BackendSession) => number;
 }>;
 
-/** What a slave says because it is a slave, or because it goes: the master may still answer. */
-const SLAVE_ERRORS: ReadonlySet<number> = new Set([1053, 1290, 1836, 3032, 1927]);
-/** Of these: the statement writes, whatever it looks like. */
+/** A replica gives these errors because it is read-only or shutting down. The master may still answer. */
+const REPLICA_ERRORS: ReadonlySet<number> = new Set([1053, 1290, 1836, 3032, 1927]);
+/** These errors mean that the statement writes, although it looks like a read. */
 const READ_ONLY_ERRORS: ReadonlySet<number> = new Set([1290, 1836]);
-/** A read during which so many servers went away may be what they go away of: it is not tried on the next one. */
+/** A read that has lost this many servers may be what crashes them, so it is not tried again. */
 const SERVERS_LOST_MAX = 2;
-/** The statement was refused before anything of it was done. */
+/** These errors mean that the statement has done nothing. */
 const NOTHING_DONE: ReadonlySet<number> = new Set([1046, 1064, 1305]);
 
 /**
- * Decides where a command goes and what becomes of it if that server is lost:
+ * A read goes to a replica. It goes to the master instead if no replica is there or up to date, if the replica refuses
+ * it as a replica, or if that is lost before its first byte. Everything else goes to the master, and so does a long
+ * command, which cannot be repeated.
  *
- *   read ─► slave ─ not there, too late, refuses as a slave, lost before its first byte ─┐   (a long command cannot be repeated: master)
- *   else ───────────────────────────────────────────────────────────────────────────────► master
- *   lost at the master:  only read, nothing sent on yet, nothing lost with it ─► the next master
- *                        only read, whole packets sent on ─► an error in its place
- *                        else ─► the connection is closed without a word: the outcome is unknown, and nothing is run twice
+ * If the master is lost during a command:
+ *
+ *   a read, nothing sent on, no session state lost   it runs on the next master
+ *   a read, whole packets sent on                    the result ends with an error
+ *   anything else                                    the connection closes without an error, because the outcome
+ *                                                    is unknown and nothing may run twice
  */
 export class Runner {
   readonly #channel: ClientChannel;
   readonly #servers: Servers;
   readonly #exchange: Exchange;
-  /** While the command at hand ran. */
+  /** How many servers the current command has lost. */
   #serversLost = 0;
-  /** Where the last statement ran; null: nowhere that still is. */
+  /** The server session that ran the last statement, or null if there is none or it is gone. */
   #last: BackendSession | null = null;
   #lastLost = false;
   /** Where a statement has been prepared since then. Preparing replaces the warnings, but not the row counts. */
@@ -65,7 +70,7 @@ export class Runner {
     this.#exchange = exchange;
   }
 
-  /** A server's session is gone. */
+  /** Notes what was lost with a server session. */
   forget(backend: BackendSession): void {
     if (this.#last === backend) {
       this.#last = null;
@@ -79,7 +84,7 @@ export class Runner {
     }
   }
 
-  /** The session ends as soon as the command at hand is at a point where the client can be told. */
+  /** Ends the session as soon as the client can be told, which may be after the current command. */
   endAfter(reason: string): void {
     this.#endReason = reason;
   }
@@ -88,7 +93,7 @@ export class Runner {
     return { command, outgoing: () => (command.long === null ? command.payload : { statementId: null }) };
   }
 
-  /** Runs it where it belongs and tells the client what came of it. Rejects with SessionOver. */
+  /** Runs a command on the right server and answers the client. Rejects with SessionOver. */
   run(meaning: Statement, shape: ReplyShape, job: Job): Promise<void> {
     const { state } = this.#servers;
     if (this.#exchange.inserted) this.#insertIdLost = false;
@@ -98,15 +103,16 @@ export class Runner {
     if (meaning.follows) {
       const last = (meaning.asksWarnings ? this.#lastPrepared : null) ?? this.#last;
       if (last === null && this.#lastLost) {
-        return this.sayError(1105, 'HY000', 'the server that ran the statement before is gone', job.command);
+        return this.sayError(1105, 'HY000', 'the server that ran the previous statement is gone', job.command);
       }
       if (last !== null && last.epoch === 0) {
         // Looking a view up now would replace the warnings and row counts that the statement asks for.
         const unknown = state.fragile === '' ? REACH.ROWS : REACH.SESSION;
         const reach = this.#servers.views.known(meaning.tables, this.#reader) ?? unknown;
         if (meaning.route === 'follow' && !this.#needsMaster(meaning, reach)) return this.runOn(last, shape, job);
-        const why = 'this asks about the statement before, which a slave ran, and for what only the master knows';
-        const instead = 'ask them apart, or begin the statement before with /*phxsql:master*/';
+        const why =
+          'this asks about the previous statement, which a replica ran, and also for something that only the master knows';
+        const instead = 'ask for them separately, or begin the previous statement with /*phxsql:master*/';
         return this.sayError(1105, 'HY000', `${why}: ${instead}`, job.command);
       }
     }
@@ -145,21 +151,21 @@ export class Runner {
     const { views } = this.#servers;
     let reach = meaning.tables.length === 0 ? REACH.ROWS : views.known(meaning.tables, this.#reader);
     for (let tries = 0; tries < REPLICAS_TRIED_MAX && !this.#needsMaster(meaning, reach ?? REACH.ROWS); tries += 1) {
-      let slave: BackendSession | null = null;
+      let replica: BackendSession | null = null;
       let outcome: Outcome;
       try {
         this.endIfDue();
-        slave = this.#servers.replicaIfReady() ?? (await this.#servers.readyReplica());
-        if (slave === null) break;
-        reach ??= await views.lookUp(meaning.tables, this.#reader, slave);
+        replica = this.#servers.replicaIfReady() ?? (await this.#servers.readyReplica());
+        if (replica === null) break;
+        reach ??= await views.lookUp(meaning.tables, this.#reader, replica);
         if (this.#needsMaster(meaning, reach)) break;
-        outcome = await this.#send(slave, shape, meaning, job);
+        outcome = await this.#send(replica, shape, meaning, job);
       } catch (error) {
         // KILL QUERY has hit one of our own statements. It was meant for the client's.
         if (error instanceof ServerRefused && error.errno === QUERY_INTERRUPTED) {
           return this.#sayRefusal(error.err, job.command);
         }
-        if (slave !== null && slave.lost !== null) {
+        if (replica !== null && replica.lost !== null) {
           this.#servers.dropReplica();
           continue;
         }
@@ -171,12 +177,12 @@ export class Runner {
       if (lost === null) {
         if (reply.error !== null) {
           const errno = reply.error.readUInt16LE(1);
-          const refused = SLAVE_ERRORS.has(errno) || (shape === 'prepared' && errno !== QUERY_INTERRUPTED);
+          const refused = REPLICA_ERRORS.has(errno) || (shape === 'prepared' && errno !== QUERY_INTERRUPTED);
           const replayable = meaning.replayable && !READ_ONLY_ERRORS.has(errno);
           if (refused && !reply.passed) return this.#runOnMaster({ ...meaning, replayable }, shape, job);
           this.#channel.write(reply.errorPacket(reply.error));
         }
-        this.#done(slave, shape, job, reply.error !== null);
+        this.#done(replica, shape, job, reply.error !== null);
         return;
       }
       this.#servers.dropReplica();
@@ -193,7 +199,7 @@ export class Runner {
     this.#channel.end(null);
   }
 
-  /** What was prepared has not run: who asks about the statement before does not mean it. */
+  /** Notes which server holds the warnings and row counts that a later statement may ask for. */
   #done(backend: BackendSession, shape: ReplyShape, { command }: Job, failed: boolean): void {
     const type = command.payload[0];
     if (type === COMMAND.SET_OPTION || (type === COMMAND.INIT_DB && !failed) || shape === 'text') return;
@@ -214,18 +220,18 @@ export class Runner {
         if (this.#servers.mustSettle(meaning)) await this.#servers.settle(master);
         if (meaning.tracking.length > 0) await this.#servers.handOverTracking(master, meaning.tracking);
         if (!meaning.follows && this.#lostVariables.concerns(meaning)) await this.#checkVariables(meaning, master);
-        // What follows the statement before asks for its warnings or rows: a question of ours in between would clear those.
+        // A query of ours would clear the warnings or row counts that the statement asks for.
         if (!meaning.locksRows && !meaning.follows) await this.#servers.catchUpMaster(master, meaning);
         outcome = await this.#send(master, shape, meaning, job);
       } catch (error) {
         if (master !== null && master.lost !== null) {
-          // Nothing of the command has gone to it.
+          // The server has received nothing of the command.
           this.#servers.lostInUse(master);
           if (lostWithMaster !== '') throw new SessionOver(`${master.lost}, and ${lostWithMaster}`);
           if (job.command.long === null) continue;
         }
         if (error instanceof ServerRefused) return this.#sayRefusal(error.err, job.command);
-        if (error instanceof PhxError && SAID.has(error.code)) {
+        if (error instanceof PhxError && ANSWERED_ERRORS.has(error.code)) {
           return this.sayError(1053, '08S01', error.message, job.command);
         }
         throw error;
@@ -271,7 +277,7 @@ export class Runner {
     return outgoing instanceof Promise ? outgoing.then(run) : run(outgoing);
   }
 
-  /** A command that belongs to one server: a cursor's rows, the warnings of the statement before. */
+  /** Runs a command that only one server can answer, such as a fetch from a cursor or SHOW WARNINGS. */
   async runOn(backend: BackendSession, shape: ReplyShape, job: Job): Promise<void> {
     const { reply, lost } = await this.#send(backend, shape, null, job);
     if (lost === null) {
@@ -291,14 +297,14 @@ export class Runner {
     else await this.sayError(1053, '08S01', lost, job.command);
   }
 
-  /** Whatever servers there are answer; without any this port does: it lives. */
+  /** Any connected server answers a ping. Without one the port answers itself, because the session is still alive. */
   async ping(command: Command): Promise<void> {
     const backend = this.#servers.master ?? this.#servers.slave;
     if (backend === null) return this.sayOk();
     await this.runOn(backend, 'ok', this.asItIs(command));
   }
 
-  /** COM_RESET_CONNECTION. */
+  /** Handles COM_RESET_CONNECTION. */
   async reset(command: Command): Promise<void> {
     const { master, state } = this.#servers;
     this.#insertIdLost = false;
@@ -326,7 +332,7 @@ export class Runner {
     await this.#ask(master, () => this.#servers.wasReset(master));
   }
 
-  /** What a statement at the master leaves in the session. */
+  /** Records what a statement on the master has left in the session. */
   #leave(meaning: Statement, error: Buffer | null, master: BackendSession): void {
     const { state, views } = this.#servers;
     if (error !== null && !meaning.stepwise && NOTHING_DONE.has(error.readUInt16LE(1))) return;
@@ -336,7 +342,7 @@ export class Runner {
     if (meaning.redefines) views.invalidate(master.executed);
   }
 
-  /** Something of ours after the client has its answer. */
+  /** Runs queries of ours after the client has its answer. */
   async #ask(master: BackendSession, ask: () => Promise<void>): Promise<void> {
     try {
       await ask();
@@ -349,12 +355,12 @@ export class Runner {
     }
   }
 
-  /** Throws SessionOver. */
+  /** Throws SessionOver if endAfter has been called. */
   endIfDue(): void {
     if (this.#endReason !== '') throw new SessionOver(this.#endReason);
   }
 
-  /** Part of an answer is with the client. */
+  /** Ends an answer of which the client has a part. */
   #interrupted(reply: Reply, reason: string): void {
     if (!reply.atBoundary) this.#channel.destroy();
     else {
@@ -363,7 +369,7 @@ export class Runner {
     }
   }
 
-  /** As an answer to a command nothing was sent of. */
+  /** Answers a command that no server has received with an error. */
   async sayError(errno: number, sqlState: string, why: string, command: Command, prefix = 'phxsql: '): Promise<void> {
     await this.#sayRefusal(encodeErr({ errno, sqlState, message: `${prefix}${why}` }), command);
   }
@@ -382,7 +388,7 @@ export class Runner {
     this.#channel.write(encodePacket(encodeOk({ status: this.#servers.state.status }), 1));
   }
 
-  /** The rest of a long command is read and dropped; the sequence of its last packet. */
+  /** Reads and drops the rest of a long command. Returns the sequence number of the command's last packet. */
   async discard(command: Command): Promise<number> {
     if (command.long === null) return command.sequence;
     const { sequence } = await this.#channel.passPackets(
@@ -407,5 +413,5 @@ const INTERRUPTED = encodeErr({
   sqlState: '70100',
   message: 'Query execution was interrupted',
 });
-/** Errors of ours a client hears as an answer; the session goes on. */
-const SAID: ReadonlySet<string> = new Set(['NO_MASTER', 'UNAVAILABLE', 'MYSQL_DOWN']);
+/** The client gets these errors of ours as an answer, and its session goes on. */
+const ANSWERED_ERRORS: ReadonlySet<string> = new Set(['NO_MASTER', 'UNAVAILABLE', 'MYSQL_DOWN']);

@@ -5,33 +5,34 @@ import { ClientTracking } from './client-tracking.ts';
 import type { Statement } from './sql/classify.ts';
 import type { TextMode } from './sql/lexer.ts';
 
-/** What a statement's text means depends on: the database, and variables by name in the order they are to be set in. */
+/** Follows the state of a client's session from the master's OK packets, so that other servers can be given it. */
+
+/** The settings that decide what SQL text means: the database, and variables in the order in which to set them. */
 export type TextContext = Readonly<{ database: string; variables: Readonly<Record<string, string>> }>;
 
 /**
- * What a client's session consists of, as the master tells it after each statement, and whether it could be made again elsewhere:
+ * The kinds of state, and what they mean for routing:
  *
- *   database, autocommit, RESTORED     made again on a slave before it reads, on a new master before it goes on
- *   transaction, LOCK TABLES,          reads stay at the master while it lasts; lost with the master
- *   SET TRANSACTION
- *   `pins`                             from here on every read stays at the master
- *   `fragile`                          with the master the session is lost
+ *   database, autocommit, RESTORED variables     are set on a replica before it reads, and on a new master
+ *   transaction, LOCK TABLES, SET TRANSACTION    keep reads on the master while they last, and are lost with it
+ *   `pins`                                       says why every read stays on the master from now on
+ *   `fragile`                                    says why the session ends with its master
  *
- * COM_RESET_CONNECTION and COM_CHANGE_USER end all of it.
+ * COM_RESET_CONNECTION and COM_CHANGE_USER clear all of it.
  */
 export class SessionState {
   database: string;
   /** The SESSION_STATUS_FLAGS of the master's last answer. */
   status: number = SERVER_STATUS.AUTOCOMMIT;
-  /** LOCK TABLES. */
+  /** LOCK TABLES is in effect. */
   tablesLocked = false;
-  /** SET TRANSACTION for the next one, or what the current one began with. */
+  /** The characteristics of the current transaction, or those that SET TRANSACTION has set for the next. */
   characteristics = '';
   pins = '';
   fragile = '';
-  /** Grows with whatever another server would have to be told. */
+  /** Grows with each change that another server would have to copy. */
   version = 0;
-  /** A server has told how sessions begin. */
+  /** A server has reported the session's initial settings. */
   begun = false;
   /** The client has sent COM_RESET_CONNECTION, which also undoes what the login had set. */
   wasReset = false;
@@ -45,10 +46,10 @@ export class SessionState {
   /** The INITIAL_VARIABLES as assignments, with the values that the session began with. */
   #initial: readonly string[] = [];
   readonly #variables = new Map<string, string>();
-  /** Of TEXT_VARIABLES what the server has told. */
+  /** The reported values of the TEXT_VARIABLES. */
   #text: Readonly<Record<string, string>> = {};
   #textMode: TextMode = { backslashEscapes: true, ansiQuotes: false, charset: 'other' };
-  /** As it was at the beginning, and is after a reset. */
+  /** The initial settings. They apply after a reset, until a server has reported the new ones. */
   #atFirst = { text: this.#text, mode: this.#textMode, status: this.status };
 
   constructor(database: string) {
@@ -76,24 +77,24 @@ export class SessionState {
     return { database: this.database, variables: this.#text };
   }
 
-  /** Why a read has to go to the master now; '' = it need not. */
+  /** Why a read has to go to the master now, or '' if it need not. */
   get readsAtMaster(): string {
     if (this.inTransaction) return 'a transaction is open';
     if (!this.autocommit) return 'autocommit is off';
     if (this.tablesLocked) return 'tables are locked';
-    if (this.characteristics !== '') return 'SET TRANSACTION was said';
+    if (this.characteristics !== '') return 'SET TRANSACTION was in effect';
     return this.pins;
   }
 
-  /** Why the session ends with its master; '' = it can go on with the next one. */
+  /** Why the session would end with its master, or '' if it could go on with the next one. */
   get lostWithMaster(): string {
     if (this.inTransaction) return 'a transaction was open';
     if (this.tablesLocked) return 'tables were locked';
-    if (this.characteristics !== '') return 'SET TRANSACTION was said';
+    if (this.characteristics !== '') return 'SET TRANSACTION was in effect';
     return this.fragile || (this.collation === 'unknown' ? 'the collation of the connection was not known yet' : '');
   }
 
-  /** What the server said when it was told to tell everything: how it reads text. */
+  /** Takes the initial settings from the answer to TRACK_EVERYTHING. */
   begin(ok: TrackedOk): void {
     const values = new Map<string, string>();
     for (const change of ok.changes) {
@@ -164,13 +165,13 @@ export class SessionState {
     this.collation = named === null ? 'unknown' : 'guessed';
   }
 
-  /** What a statement may leave, whatever its outcome. */
+  /** Records what a statement may have left, even if it failed. The first reasons are kept. */
   leave(pins: string, fragile: string): void {
     this.pins ||= pins;
     this.fragile ||= fragile;
   }
 
-  /** As the server does for COM_RESET_CONNECTION; the database stays. */
+  /** Resets the state as COM_RESET_CONNECTION does, which keeps the database. */
   reset(): void {
     this.status = this.#atFirst.status;
     this.begun = false;
@@ -189,7 +190,10 @@ export class SessionState {
     this.version += 1;
   }
 
-  /** Makes the variables again on another server, where autocommit is as said; null = there is nothing to say. */
+  /**
+   * The statement that sets the session's variables on another server, or null if none is needed. `autocommit` is that
+   * server's current value.
+   */
   restoreStatement(autocommit: boolean): string | null {
     const byNames = this.#resultsCollation !== '';
     const settings = [...this.#variables]
@@ -237,7 +241,7 @@ export class SessionState {
 
 const UNKNOWN_CHANGE = 'a change of the session that this port does not know';
 
-/** As in SET. */
+/** An assignment for a SET statement. */
 export const settingOf = (name: string, value: string): string => `${name}=${literal(name, value)}`;
 
 function literal(name: string, value: string): string {
@@ -255,12 +259,13 @@ const CHARACTER_SETS = [
 /** Makes the server report the collation. Unlike a SELECT, it leaves ROW_COUNT() and FOUND_ROWS() as any SET does. */
 export const REPORT_COLLATION = 'SET SESSION collation_connection=@@SESSION.collation_connection';
 
-/** What the server reads a statement's text by. (The collation last: setting a character set sets it too.) */
+/** The variables that decide what SQL text means. The collation is last, because setting a character set changes it. */
 const TEXT_VARIABLES = ['sql_mode', 'character_set_client', 'character_set_connection', 'collation_connection'];
 
 /**
- * Session variables anybody may set, that mean the same wherever they are set. What is set beside them pins the session. (Not
- * sql_auto_is_null: with it a comparison with NULL asks for the row inserted last, which a slave does not know of.)
+ * Session variables that need no privilege and mean the same on every server. Setting any other keeps the session on
+ * the master. sql_auto_is_null is not here, because it makes IS NULL find the last inserted row, which a replica does
+ * not know.
  */
 const RESTORED: ReadonlySet<string> = new Set([
   ...CHARACTER_SETS,
@@ -281,7 +286,7 @@ const RESTORED: ReadonlySet<string> = new Set([
   ...['max_points_in_geometry', 'explicit_defaults_for_timestamp', 'information_schema_stats_expiry'],
 ]);
 
-/** swe7 has letters where others have a backslash, and is none of these. */
+/** swe7 is left out, because it has a letter where the others have the backslash. */
 const SINGLE_BYTE: ReadonlySet<string> = new Set([
   ...[
     'latin1',

@@ -38,7 +38,9 @@ import {
 } from './sql/classify.ts';
 import { connectionIdOf } from './sql/kill-statement.ts';
 
-/** What a command means that is no SQL text: the server tells what it changes. */
+/** Runs one client's session on the statement-aware port: the login, and then one command after another. */
+
+/** How a command without SQL text is routed. The server reports what it changes. */
 const COMMAND_MEANING: Statement = {
   ...UNKNOWN_STATEMENT,
   ...{ cost: 'none', pins: '', fragile: '', locksRows: true, selfContained: [true] },
@@ -53,7 +55,7 @@ const STATEMENT_COMMAND_BYTES: ReadonlyMap<number, number> = new Map([
   [COMMAND.STMT_FETCH, 9],
 ]);
 
-/** A client of the replication protocol, or of the server's own processes: not here (I7). */
+/** The commands of replication clients, which have to use the dump port (I7). */
 const REFUSED_COMMANDS: ReadonlySet<number> = new Set([
   COMMAND.BINLOG_DUMP,
   COMMAND.BINLOG_DUMP_GTID,
@@ -61,12 +63,9 @@ const REFUSED_COMMANDS: ReadonlySet<number> = new Set([
 ]);
 
 /**
- * One client of the statement-aware port, from accept to close:
- *
- *   dial a server ─► greet, log in ─► ┌─► command ─► where to? ─► exchange ─┐ ─► QUIT, client gone, SessionOver ─► closed
- *                                     └────────────────────────────────────┘
- *
- * One thing happens at a time; what comes from outside (a new view, a server that closes) reaches it through its servers.
+ * A session dials a server, greets the client, logs in, and serves commands until COM_QUIT, a closed connection or
+ * SessionOver. It does one thing at a time. Outside events, such as a new view or a server that closes, reach it
+ * through its Servers.
  */
 export class SplitSession {
   readonly #channel: ClientChannel;
@@ -74,15 +73,15 @@ export class SplitSession {
   readonly #client: HeaderSource;
   #prepared = new PreparedStatements();
   #servers: Servers | null = null;
-  /** Those of a client that is known, and is not logged in at them yet. */
+  /** The same servers, but already set while the login at the first one is in progress. */
   #entered: Servers | null = null;
   #runner: Runner | null = null;
   #capabilities = 0;
   #idle = true;
   #closed = false;
   #cutFrom: number | null = null;
-  /** Whom it was with at the last view. */
-  #with = 0;
+  /** The node that the session used at the last view. */
+  #lastNode = 0;
   #stopped = false;
 
   constructor(channel: ClientChannel, host: SplitHost, client: HeaderSource) {
@@ -92,12 +91,12 @@ export class SplitSession {
     channel.onClosed = () => (this.#servers ?? this.#entered)?.close();
   }
 
-  /** The node of its master session, and of its slave session; 0 = none. */
+  /** The nodes of its sessions on the master and on a replica. 0 means none. */
   get nodes(): Readonly<{ master: number; slave: number }> {
     return { master: this.#servers?.master?.target.node ?? 0, slave: this.#servers?.slave?.target.node ?? 0 };
   }
 
-  /** It ended because of what became of the server on this node; null: it did not. */
+  /** The node whose server caused the session to end, or null. */
   get cutFrom(): number | null {
     return this.#cutFrom;
   }
@@ -108,7 +107,7 @@ export class SplitSession {
 
   onView(): void {
     const { master, slave } = this.nodes;
-    this.#with = master || slave || this.#with;
+    this.#lastNode = master || slave || this.#lastNode;
     this.#servers?.onView(this.#host.view);
   }
 
@@ -145,7 +144,7 @@ export class SplitSession {
 
   async #serveAll(): Promise<void> {
     while (!this.#closed) {
-      // Who sends on without reading has one answer waiting here, not all of them.
+      // A client that sends commands without reading has only one answer buffered here.
       const drained = this.#channel.drained();
       if (drained !== null) await drained;
       const command = await this.#channel.command();
@@ -164,7 +163,7 @@ export class SplitSession {
     this.#closed = true;
     if (error instanceof LoginRefused) this.#channel.end(error.packet);
     else if (error instanceof SessionOver) {
-      this.#cutFrom = this.#with;
+      this.#cutFrom = this.#lastNode;
       this.#channel.end(this.#farewell(error.message));
     } else if (error instanceof PhxError) {
       const message = `phxsql: ${error.message}`;
@@ -178,7 +177,7 @@ export class SplitSession {
     }
   }
 
-  /** To an idle client with sequence 0, as mysqld sends its idle time-out; in answer to a command with 1. */
+  /** The error that ends a session. An idle client gets it with sequence 0, like mysqld's idle timeout. */
   #farewell(reason: string): Buffer {
     const packet = encodeSessionOver(reason);
     if (!this.#idle) packet[3] = 1;
@@ -228,12 +227,12 @@ export class SplitSession {
   #over(reason: string, farewell: Buffer | null): void {
     if (this.#closed) return;
     if (!this.#idle) {
-      // Between two steps of a command: the next one finds no master and says so.
+      // A command is in progress. Its next step will tell the client.
       this.#runner?.endAfter(reason);
       return;
     }
     this.#closed = true;
-    this.#cutFrom = this.#with;
+    this.#cutFrom = this.#lastNode;
     this.#channel.end(farewell === null ? encodeSessionOver(reason) : encodePacket(farewell, 0));
   }
 
@@ -309,7 +308,7 @@ export class SplitSession {
     return hasCapability(this.#capabilities, CAPABILITY.QUERY_ATTRIBUTES);
   }
 
-  /** What SQL text means; of a long one what its beginning says. */
+  /** Classifies SQL text. A long statement is judged by its beginning. */
   #meaningOf(text: Buffer | null, long: boolean): Statement {
     if (text === null) return UNREAD_STATEMENT;
     const several = hasCapability(this.#capabilities, CAPABILITY.MULTI_STATEMENTS);
@@ -322,7 +321,7 @@ export class SplitSession {
     return { ...UNKNOWN_STATEMENT, pins: '', fragile, usesInsertId, variables };
   }
 
-  /** Null if the statement may run. Otherwise the client is being told that it is too fast. */
+  /** Returns null if the statement may run. Otherwise the client is told that it has exceeded a rate limit. */
   #limited(meaning: Statement, command: Command): Promise<void> | null {
     const why = this.#host.rates.take(this.#servers!.state.database, meaning.cost, this.#host.clock.now());
     return why === null ? null : this.#runner!.sayError(1226, '42000', why, command, '');
@@ -346,14 +345,14 @@ export class SplitSession {
     const text = command.payload.subarray(1);
     const { state } = this.#servers!;
     const read = this.#meaningOf(text, command.long !== null);
-    // The database of now is the statement's for good.
+    // A prepared statement keeps the database that is current now.
     const meaning: Statement = {
       ...read,
       route: read.route === 'read' && isSystemSchema(state.database) ? 'master' : read.route,
       tables: read.tables.map(({ schema, name }) => ({ schema: schema || state.database, name })),
     };
     const kept = command.long === null && this.#prepared.hasRoomFor(text) ? text : null;
-    // Preparing leaves nothing of what executing would. What is not kept runs where it was prepared.
+    // Preparing leaves no state in the session. A statement whose text is not kept has to run where it was prepared.
     const preparing: Statement = {
       ...COMMAND_MEANING,
       route: kept !== null && meaning.route === 'read' ? 'read' : 'master',
@@ -454,7 +453,7 @@ export class SplitSession {
         this.#channel.destroy();
         return;
       }
-      // Nothing answers this command: the next execution says it.
+      // This command has no answer, so the next execution reports the error.
       statement.longDataLost = true;
       await runner.discard(command);
     }

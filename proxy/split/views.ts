@@ -63,7 +63,9 @@ export class ViewCache {
     return entry !== undefined && reader.now - entry.at < CACHE_MS ? entry.reach : null;
   }
 
-  /** Null if the account sees no such table. `visited` has the tables of this search, so that each is asked for once. */
+  /**
+   * Null if the account sees no such table. `visited` has the tables of this search, so that each is asked for once.
+   */
   async #follow(table: TableName, replica: BackendSession, visited: Map<string, Reach | null>): Promise<Reach | null> {
     const key = `${table.schema}\0${table.name}`;
     if (visited.has(key)) return visited.get(key) ?? null;

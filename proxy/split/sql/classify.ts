@@ -389,7 +389,7 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
     else if (called === 'unknown') unknownFunction = token.text;
     if (token.kind === 'word' && token.text === 'LAST_INSERT_ID') usesInsertId = true;
   });
-  const why = unknownFunction === '' ? '' : `the function ${unknownFunction.slice(0, 64)}, which may not only read`;
+  const why = unknownFunction === '' ? '' : `the function ${unknownFunction.slice(0, 64)}, which may write`;
   const fragile = why || (locks ? USER_LOCKS : userVariables ? 'user variables' : '');
   return {
     marks: { pins: why, fragile, usesInsertId, tracking, follows, asksWarnings, callsReadFunction },

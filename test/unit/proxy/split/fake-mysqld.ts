@@ -14,17 +14,17 @@ import { encodeErr, encodeOk, encodeResultSet } from '../../../../mysql/protocol
 import { queryTextAt } from '../../../../mysql/protocol/statement.ts';
 import { FakeBackend } from '../fakes.ts';
 
-/** It would compress; the port never asks it to. */
+/** It offers every capability, including compression, which the port never asks for. */
 const CAPABILITIES = 0xffff_ffff;
 /** Statement 1, of no parameters and no columns. */
 const PREPARED = Buffer.from([0, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
 const DENIED = encodeErr({ errno: 1045, sqlState: '28000', message: 'Access denied' });
 const READ_ONLY = encodeErr({ errno: 1290, sqlState: 'HY000', message: 'read only' });
 
-/** What it calls the session of the first login; the next one is one more. */
+/** The connection id of the first login. Later logins count up from it. */
 export const FIRST_ID = 100;
 
-/** What a statement is answered with; null: nothing, ever. */
+/** Returns the answer to a statement: null for none at all, or undefined for the default. */
 export type Script = (sql: string, socket: Socket) => Buffer | null | undefined;
 
 export const ok = (changes: readonly (readonly [string, string])[] = [], status = 2): Buffer => {
@@ -41,17 +41,17 @@ export const ok = (changes: readonly (readonly [string, string])[] = [], status 
 /** 'silent': it greets, hears a login, and says nothing more. */
 type Welcome = 'answered' | 'silent' | 'refused';
 
-/** Of the one log all servers execute. */
+/** The UUID of the one log that all servers execute. */
 const LOG = '00000000-0000-0000-0000-000000000001';
 
-/** At the end of rows, from a server that has executed the log up to `gno`. */
+/** The end of a result from a server that has executed the log up to `gno`. */
 function endTelling(gno: number): Buffer {
   const gtids = Buffer.concat([Buffer.from([0]), encodeLenencBytes(`${LOG}:1-${gno}`)]);
   const entry = Buffer.concat([Buffer.from([3]), encodeLenencBytes(gtids)]);
   return Buffer.concat([Buffer.from([0xfe, 0, 0, 2, 0x40, 0, 0]), encodeLenencBytes(''), encodeLenencBytes(entry)]);
 }
 
-/** A server that lets everybody in and answers each SELECT with its name: for what a port does when servers come and go. */
+/** A fake server that lets everybody in and answers each SELECT with its own name. */
 export class FakeMysqld implements AsyncDisposable {
   readonly statements: string[] = [];
   readonly logins: HandshakeResponse[] = [];
@@ -83,7 +83,7 @@ export class FakeMysqld implements AsyncDisposable {
     return server;
   }
 
-  /** How far it has executed the log, which it tells from now on; who waits for more is answered once it is there. */
+  /** Sets how far it has executed the log. It reports that from now on, and wakes whoever waits for it. */
   set executed(gno: number) {
     this.#executed = gno;
     for (const look of [...this.#waiting]) look();

@@ -16,7 +16,7 @@ const dial = (proxy: TestWorker): Promise<Connection> =>
 const kills = (server: FakeMysqld): string[] => server.statements.filter((sql) => /kill/i.test(sql));
 
 describe('KILL by the number a connection was greeted with', () => {
-  it('meets that client’s session on whatever master there is, never another one’s', async () => {
+  it('hits that client’s session on the current master, and never another', async () => {
     await using first = await FakeMysqld.start('first');
     await using second = await FakeMysqld.start('second');
     await using proxy = await start();
@@ -32,7 +32,7 @@ describe('KILL by the number a connection was greeted with', () => {
     for (const connection of [one, other, killer]) connection.destroy();
   });
 
-  it('whose session is not there any more is unknown, and nobody is hit', async () => {
+  it('gives error 1094 and hits nobody if the session is gone', async () => {
     await using first = await FakeMysqld.start('first');
     await using second = await FakeMysqld.start('second');
     await using proxy = await start();

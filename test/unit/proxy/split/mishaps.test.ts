@@ -78,7 +78,7 @@ describe('what servers and clients do at a bad moment', () => {
     expect(second.statements).not.toContain('DROP TABLE t');
   });
 
-  it('who sends on and on without reading has few answers waiting here', async () => {
+  it('few answers are buffered for a client that sends without reading', async () => {
     const answer = encodeResultSet(['v'], [['x'.repeat(60_000)]], 1, { deprecateEof: true });
     await using first = await FakeMysqld.start('first', (sql, socket) => {
       if (sql !== 'DO 1') return undefined;

@@ -39,7 +39,7 @@ async function session(master?: Script, slave?: Script, more: Partial<ProxyWorke
 }
 
 describe('where a statement goes', () => {
-  it('what asks about the statement before does not ask about one that was only prepared', async () => {
+  it('ROW_COUNT() and FOUND_ROWS() ignore a statement that was only prepared', async () => {
     await using at = await session();
     await at.connection.query(INSERT);
     await at.connection.prepare(READ); // at the slave
@@ -49,7 +49,7 @@ describe('where a statement goes', () => {
     expect(await at.who('SELECT FOUND_ROWS()')).toBe('slave');
   });
 
-  it('a read that a slave refuses, as it writes, is not run twice at masters', async () => {
+  it('a read that turns out to write is not repeated on the next master', async () => {
     const silent: Script = (sql) => (sql === READ ? null : undefined);
     const refused: Script = (sql) =>
       sql === READ ? encodeErr({ errno: 1290, sqlState: 'HY000', message: 'read only' }) : undefined;
@@ -89,7 +89,7 @@ describe('where a statement goes', () => {
     expect(await at.who()).toBe('next');
   });
 
-  it('while a slave answers, the master hears of who would lose something with it', async () => {
+  it('a session with locks keeps its master connection alive while a replica answers', async () => {
     let now = fastClock.now();
     await using at = await session(undefined, undefined, { clock: { ...fastClock, now: () => now } });
     at.master.executed = 1;

@@ -99,7 +99,7 @@ describe('what a session consists of', () => {
     expect(state.lostWithMaster).toBe('tables were locked');
     state.learn(statement('UNLOCK TABLES'), ok([{ kind: 'transaction', state: '________' }]));
     state.learn(statement('SET TRANSACTION READ ONLY'), ok([{ kind: 'characteristics', statements: 'SET ...;' }]));
-    expect(state.readsAtMaster).toBe('SET TRANSACTION was said');
+    expect(state.readsAtMaster).toBe('SET TRANSACTION was in effect');
     state.learn(statement('SELECT 1'), ok([{ kind: 'characteristics', statements: '' }]));
     expect(state.readsAtMaster).toBe('');
   });

@@ -5,7 +5,7 @@ import { DEFAULT_TEXT_MODE, lex, type TextMode, TOKENS_MAX } from '../../../../.
 const judge = (sql: string | Buffer, mode: Partial<TextMode> = {}, known: readonly string[] = []) =>
   classify(Buffer.from(sql), { ...DEFAULT_TEXT_MODE, ...mode }, new Set(known));
 
-describe('what a slave may run', () => {
+describe('statements that a replica may run', () => {
   it.each([
     'SELECT 1',
     'select * from t where a = ?',
@@ -95,34 +95,26 @@ describe('what a session carries from there on', () => {
     ["XA START 'a'", 'an XA transaction', 'an XA transaction'],
     ['CALL p(1)', 'a stored procedure was called', 'a stored procedure was called'],
     ['FLUSH TABLES WITH READ LOCK', 'FLUSH with a lock', 'FLUSH with a lock'],
-    ['SELECT f(1)', 'the function F, which may not only read', 'the function F, which may not only read'],
-    ['SELECT `count`(1)', 'the function COUNT, which may not only read', 'the function COUNT, which may not only read'],
-    ['SELECT d.f (1)', 'the function F, which may not only read', 'the function F, which may not only read'],
-    ['DO f(1)', 'the function F, which may not only read', 'the function F, which may not only read'],
-    [
-      'INSERT INTO t (a) VALUES (f(1))',
-      'the function F, which may not only read',
-      'the function F, which may not only read',
-    ],
+    ['SELECT f(1)', 'the function F, which may write', 'the function F, which may write'],
+    ['SELECT `count`(1)', 'the function COUNT, which may write', 'the function COUNT, which may write'],
+    ['SELECT d.f (1)', 'the function F, which may write', 'the function F, which may write'],
+    ['DO f(1)', 'the function F, which may write', 'the function F, which may write'],
+    ['INSERT INTO t (a) VALUES (f(1))', 'the function F, which may write', 'the function F, which may write'],
     ['GIBBERISH', 'a statement this port cannot read', 'a statement this port cannot read'],
     ['INSERT INTO t VALUES (1); CREATE TEMPORARY TABLE u (a INT)', 'temporary tables', 'temporary tables'],
     ['/*!50000 CREATE TEMPORARY TABLE u (a INT) */', 'temporary tables', 'temporary tables'],
     ["CREATE TABLE t AS SELECT GET_LOCK('a', 1)", '', 'user locks'],
-    [
-      'CREATE TABLE t AS SELECT f(1)',
-      'the function F, which may not only read',
-      'the function F, which may not only read',
-    ],
+    ['CREATE TABLE t AS SELECT f(1)', 'the function F, which may write', 'the function F, which may write'],
     ["SHOW TABLES WHERE GET_LOCK('a', 1)", '', 'user locks'],
     ["KILL GET_LOCK('a', 1)", '', 'user locks'],
-    ['SHOW TABLES WHERE f(1)', 'the function F, which may not only read', 'the function F, which may not only read'],
+    ['SHOW TABLES WHERE f(1)', 'the function F, which may write', 'the function F, which may write'],
   ])('%s', (sql, pins, fragile) => {
     expect(judge(sql)).toMatchObject({ route: 'master', pins, fragile });
   });
 });
 
 describe('what depends on more than the words', () => {
-  it('asks where the statement before ran', () => {
+  it('a question about the previous statement goes to the same server', () => {
     for (const sql of [
       'SHOW WARNINGS',
       'SHOW COUNT(*) ERRORS',
@@ -133,7 +125,7 @@ describe('what depends on more than the words', () => {
       expect(judge(sql).route, sql).toBe('follow');
   });
 
-  it('what asks for more beside it has no server that knows both', () => {
+  it('a question that also needs the master is marked as such', () => {
     for (const sql of [
       'SELECT FOUND_ROWS(), @a',
       'SELECT ROW_COUNT(), f(1)',
