@@ -64,7 +64,12 @@ export const CLUSTER_ACCOUNTS: readonly ServiceAccount[] = [
   ours('sync', 'localhost', { global: ['REPLICATION SLAVE'], dynamic: ['CONNECTION_ADMIN'] }),
   ours('clone', '%', { dynamic: ['BACKUP_ADMIN'] }),
   VERIFY_ACCOUNT,
-  ours('proxy', '%', { tables: [['mysql', 'user', 'SELECT']] }),
+  ours('proxy', '%', {
+    tables: [
+      ['mysql', 'user', 'SELECT'],
+      ['performance_schema', 'session_connect_attrs', 'SELECT'],
+    ],
+  }),
 ];
 
 /** information_schema does not work without the first of these, and CLONE does not work without the second. */

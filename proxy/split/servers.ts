@@ -423,6 +423,8 @@ export class Servers implements Killer {
     return { master, replicas: slaves.filter(({ node }) => node !== master?.node) };
   }
 
+  readonly queryAsPort: Killer['queryAsPort'] = (target, sql) => this.#host.accounts.query(target, sql);
+
   /** Uses the session's own connection to `target` if it has one, and otherwise opens one for the occasion. */
   async visit<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T> {
     const own = [this.master, this.slave].find((each) => each?.target.node === target.node && each.lost === null);

@@ -51,14 +51,19 @@ export class AccountLookup {
     this.#passwords = passwords;
   }
 
+  /** Runs a query as the port's own account. Resolves with null if the server does not allow it. */
+  query(target: Backend, sql: string): Promise<Rows | null> {
+    const key = `${target.host}:${target.port}`;
+    const reader = this.#readers.get(key) ?? new AccountReader(target, this.#host, this.#passwords);
+    this.#readers.set(key, reader);
+    return reader.read(sql);
+  }
+
   /** The result is never older than the call. Rejects with MYSQL_DOWN or ServerRefused. */
   async find(target: Backend, user: string, clientAddress: string): Promise<LookupResult> {
     // The client wrote the name in a character set other than UTF-8.
     if (user.includes('\ufffd')) return 'unknown';
-    const key = `${target.host}:${target.port}`;
-    const reader = this.#readers.get(key) ?? new AccountReader(target, this.#host, this.#passwords);
-    this.#readers.set(key, reader);
-    const rows = await reader.read(user);
+    const rows = await this.query(target, accountsSql(user));
     if (rows === null) return 'unknown';
     const proxyAddress = rows[0]?.[0] ?? '';
     const serverSeesClient = this.#host.sendsHeader && !isLoopback(clientAddress);
@@ -68,12 +73,12 @@ export class AccountLookup {
   }
 }
 
-/** One connection to one server. Its queries run in turn, and callers that wait for the same user share one. */
+/** One connection to one server. Its queries run in turn, and callers that wait for the same query share it. */
 class AccountReader {
   readonly #target: Backend;
   readonly #host: BackendHost;
   readonly #passwords: () => readonly string[];
-  /** The queries that have not started yet, by user. */
+  /** The queries that have not started yet, by their text. */
   readonly #queued = new Map<string, PromiseWithResolvers<Rows | null>>();
   #running = false;
   #session: BackendSession | null = null;
@@ -87,9 +92,9 @@ class AccountReader {
   }
 
   /** Resolves with null if the server does not let the port read its accounts. */
-  read(user: string): Promise<Rows | null> {
-    const query = this.#queued.get(user) ?? Promise.withResolvers<Rows | null>();
-    this.#queued.set(user, query);
+  read(sql: string): Promise<Rows | null> {
+    const query = this.#queued.get(sql) ?? Promise.withResolvers<Rows | null>();
+    this.#queued.set(sql, query);
     if (!this.#running) void this.#runQueue();
     return query.promise;
   }
@@ -97,10 +102,10 @@ class AccountReader {
   async #runQueue(): Promise<void> {
     this.#running = true;
     this.#cancelIdle();
-    for (const [user, query] of this.#queued) {
-      this.#queued.delete(user);
+    for (const [sql, query] of this.#queued) {
+      this.#queued.delete(sql);
       try {
-        query.resolve(await this.#query(user));
+        query.resolve(await this.#query(sql));
       } catch (error) {
         // The other callers would only wait for the same failure, one after the other.
         for (const each of [query, ...this.#queued.values()]) each.reject(error);
@@ -111,7 +116,7 @@ class AccountReader {
     if (this.#session !== null) this.#cancelIdle = this.#host.clock.after(IDLE_MS, () => this.#disconnect());
   }
 
-  async #query(user: string): Promise<Rows | null> {
+  async #query(sql: string): Promise<Rows | null> {
     const { clock, connectMs } = this.#host;
     if (clock.now() < this.#refusedUntil) return null;
     let cancel = (): void => {};
@@ -121,7 +126,7 @@ class AccountReader {
       this.#session = session;
       // A frozen server must cost the caller no more time than a failed connect would.
       cancel = clock.after(connectMs, () => session.fail('it does not answer'));
-      return (await session.query(accountsSql(user))).rows;
+      return (await session.query(sql)).rows;
     } catch (error) {
       this.#disconnect();
       if (!(error instanceof ServerRefused) || SERVER_UNAVAILABLE.has(parseErr(error.err).errno)) throw error;
