@@ -205,7 +205,7 @@ async function openStore(
     if (!(error instanceof PhxError) || error.code !== 'AMNESIA') throw error;
     reason = error.message;
   }
-  log.event('store', 'THE STORE FORGOT WHAT IT VOTED FOR: it is set aside, this node joins again as a learner', {
+  log.event('store', 'THE STORE FORGOT WHAT IT VOTED FOR: it is set aside, and this node joins again as a learner', {
     node: self.id,
     reason,
   });

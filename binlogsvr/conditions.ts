@@ -21,11 +21,11 @@ export class Conditions {
    * fires, and with UNAVAILABLE on close.
    */
   wait(holds: () => boolean, deadline: number, signal?: AbortSignal): Promise<boolean> {
-    if (this.#closed) return Promise.reject(new PhxError('UNAVAILABLE', 'wait: the replica is closing'));
+    if (this.#closed) return Promise.reject(new PhxError('UNAVAILABLE', 'wait: the replicated log is closing'));
     if (signal?.aborted) return Promise.reject(new PhxError('CANCELLED', 'wait cancelled'));
     if (holds()) return Promise.resolve(true);
     if (this.#waiting.size >= CONDITIONS_MAX) {
-      return Promise.reject(new PhxError('BUSY', `wait: ${CONDITIONS_MAX} others wait already`));
+      return Promise.reject(new PhxError('BUSY', `wait: ${CONDITIONS_MAX} other waits are already pending`));
     }
     return new Promise((resolve, reject) => {
       const onAbort = (): void => waiting.fail(new PhxError('CANCELLED', 'wait cancelled'));
@@ -59,6 +59,7 @@ export class Conditions {
 
   close(): void {
     this.#closed = true;
-    for (const waiting of this.#waiting) waiting.fail(new PhxError('UNAVAILABLE', 'wait: the replica is closing'));
+    for (const waiting of this.#waiting)
+      waiting.fail(new PhxError('UNAVAILABLE', 'wait: the replicated log is closing'));
   }
 }

@@ -66,7 +66,9 @@ export class Proposals {
         queue.length >= PROPOSE_WAITERS_MAX ||
         (queue.length > 0 && this.#queuedBytes + bytes.length > PROPOSE_WAITING_BYTES_MAX)
       ) {
-        reject(new PhxError('BUSY', `propose: ${queue.length} values of ${this.#queuedBytes} bytes wait already`));
+        reject(
+          new PhxError('BUSY', `propose: ${queue.length} values of ${this.#queuedBytes} bytes are already waiting`),
+        );
       } else {
         queue.push(proposal);
         this.#queuedBytes += bytes.length;
@@ -114,7 +116,10 @@ export class Proposals {
     if (proposal.bytes === bytes || Buffer.compare(proposal.bytes, bytes) === 0) {
       this.#in.meters?.proposed.observe(Math.max(0, now - proposal.since) / 1000);
       proposal.resolve(applied);
-    } else proposal.reject(new PhxError('NOT_LEADER', `propose: instance ${applied.instance} took another value`));
+    } else
+      proposal.reject(
+        new PhxError('NOT_LEADER', `propose: instance ${applied.instance} was decided for another value`),
+      );
   }
 
   /** Rejects the proposals up to `upTo`, which a snapshot has covered. Their outcome can no longer be determined. */
@@ -122,7 +127,9 @@ export class Proposals {
     for (const [instance, proposal] of this.#placed) {
       if (instance > upTo) continue;
       this.#placed.delete(instance);
-      proposal.reject(new PhxError('UNAVAILABLE', `propose: instance ${instance} came by a snapshot, outcome unknown`));
+      proposal.reject(
+        new PhxError('UNAVAILABLE', `propose: instance ${instance} is covered by a snapshot, outcome unknown`),
+      );
     }
   }
 
@@ -142,7 +149,7 @@ export class Proposals {
   }
 
   close(): void {
-    const error = new PhxError('UNAVAILABLE', 'propose: the replica is closing, outcome unknown');
+    const error = new PhxError('UNAVAILABLE', 'propose: the replicated log is closing, outcome unknown');
     for (const proposal of this.#placed.values()) proposal.reject(error);
     this.#placed.clear();
     for (const lane of ['lease', 'data'] as const) this.#refuse(this.#queues[lane], error);

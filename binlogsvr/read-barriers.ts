@@ -118,7 +118,8 @@ export class ReadBarriers {
   }
 
   async #target(deadline: number, timeoutMs: number): Promise<number> {
-    if (this.#queries.size >= BARRIERS_MAX) throw new PhxError('BUSY', `barrier: ${BARRIERS_MAX} others wait already`);
+    if (this.#queries.size >= BARRIERS_MAX)
+      throw new PhxError('BUSY', `barrier: ${BARRIERS_MAX} other barriers are already pending`);
     this.#id += 1;
     const query = new QuorumQuery(this.#id, this.#p.voting.nodes, this.#p.clock.now());
     this.#queries.set(query.id, query);

@@ -159,7 +159,7 @@ export function objectionTo(
 const WANTED: Readonly<Record<Callers, string>> = {
   'own node': 'and only this node itself may ask for that',
   nodes: 'and only nodes may ask for that',
-  administrators: "and that takes an administrator's ([tls] admin, made by phxsql ca issue --admin)",
+  administrators: "and this needs an administrator's certificate ([tls] admin, made by phxsql ca issue --admin)",
   members: 'and only nodes and administrators of this cluster may ask',
 };
 

@@ -171,7 +171,7 @@ function readFiles({ ca, cert, key }: Files): Material {
 
 /** @throws Error if a file is not PEM or the key does not match */
 function check(material: Material): void {
-  if (certificatesIn(material.ca.toString()).length === 0) throw new Error('no certificate in the file of ca');
+  if (certificatesIn(material.ca.toString()).length === 0) throw new Error('no certificate in the CA file');
   createSecureContext(material);
 }
 

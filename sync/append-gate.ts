@@ -29,7 +29,7 @@ export class AppendGate implements AppendStore {
    * @throws PhxError BUSY
    */
   async close(ms: number): Promise<number> {
-    if (this.#closed !== null) throw new PhxError('BUSY', 'hold the appends: another one holds them');
+    if (this.#closed !== null) throw new PhxError('BUSY', 'hold the appends: they are already held by another request');
     const { promise: opened, resolve } = Promise.withResolvers<void>();
     this.#ids += 1;
     const closed: Closed = {
@@ -44,7 +44,8 @@ export class AppendGate implements AppendStore {
     const cancel = this.#clock.after(Math.min(ms, GATE_MS_MAX), closed.open);
     this.#closed = closed;
     await Promise.race([Promise.allSettled([...this.#underWay]), opened]);
-    if (this.#closed !== closed) throw new PhxError('BUSY', 'hold the appends: what was under way took too long');
+    if (this.#closed !== closed)
+      throw new PhxError('BUSY', 'hold the appends: the appends in flight did not finish in time');
     return closed.id;
   }
 

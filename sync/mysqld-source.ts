@@ -116,7 +116,7 @@ export class MysqldSource implements SourceConnection {
     this.#socket.resume();
   }
 
-  destroy(error: Error = new PhxError('CANCELLED', 'connection closed by us')): void {
+  destroy(error: Error = new PhxError('CANCELLED', 'sync closed the connection')): void {
     this.#fail(error);
   }
 

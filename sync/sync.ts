@@ -105,7 +105,7 @@ export class Sync {
   async #attached(target: SyncTarget, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
-        this.#report({ state: 'connecting', epoch: target.epoch, reason: 'asking the store where it stands' });
+        this.#report({ state: 'connecting', epoch: target.epoch, reason: 'waiting for the state of the log' });
         // Without a majority, settle() may wait for an earlier append until the store closes. The store closes only
         // after sync has stopped, so this wait must be abortable.
         const state = await unlessAborted(signal, 'sync detached', this.#options.store.settle(target.epoch));
@@ -240,7 +240,7 @@ export class Sync {
       changed: (delayMs) => {
         const before = this.#status.delayMs ?? 0;
         if (before === 0 || delayMs === 0) {
-          log.info(delayMs === 0 ? 'acks are not delayed any more' : 'acks are delayed: no candidate keeps up', {
+          log.info(delayMs === 0 ? 'acks are no longer delayed' : 'acks are delayed: no candidate keeps up', {
             delayMs,
             candidateLagMs: flow.candidateLagMs(),
           });

@@ -37,7 +37,9 @@ export class PreparedXaWatch {
     if (this.#looking || oldest.every(({ gtid }) => this.#preparedAt.has(gtid))) return;
     this.#looking = true;
     this.#read(oldest)
-      .catch((error: unknown) => this.#log.debug('cannot tell since when', { reason: reasonOf(error) }))
+      .catch((error: unknown) =>
+        this.#log.debug('cannot read when an XA transaction was prepared', { reason: reasonOf(error) }),
+      )
       .finally(() => {
         this.#looking = false;
       });

@@ -56,7 +56,7 @@ export function converse(call: ServerDuplexStream<Question, Answer>, answers: An
     if (renew) return { renew: await answers.renew(renew, timeoutMs) };
     if (lease) return { lease: await answers.lease(lease, timeoutMs) };
     if (position) return { position: await answers.position(position, timeoutMs) };
-    throw new PhxError('UNAVAILABLE', 'a question this version does not know');
+    throw new PhxError('UNAVAILABLE', 'this version does not know this kind of request');
   };
   const tell = (more: Answer): void => {
     waiting -= 1;
@@ -243,7 +243,7 @@ export function registerRpc(
 }
 
 function toolsOf(tools: NodeTools | null): NodeTools {
-  if (tools === null) throw new PhxError('UNAVAILABLE', 'this binlogsvr runs without the tools of a node');
+  if (tools === null) throw new PhxError('UNAVAILABLE', 'this binlogsvr runs without the operator tools');
   return tools;
 }
 

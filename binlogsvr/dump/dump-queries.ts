@@ -135,6 +135,6 @@ function unsupported(sql: string): QueryAnswer {
     kind: 'error',
     errno: ER_NOT_SUPPORTED_YET,
     sqlState: '42000',
-    message: `this is the binlog store of a PhxSQL cluster, it answers only what replicas ask, not: ${sql.slice(0, 80)}`,
+    message: `this is the binlog store of a PhxSQL cluster. It answers only the queries of replicas, not: ${sql.slice(0, 80)}`,
   };
 }

@@ -410,7 +410,7 @@ export class DumpSession {
   #receive(chunk: Buffer): void {
     this.#reader.push(chunk);
     if (this.#reader.pendingBytes > this.#inputMax) {
-      this.#options.log.warn('dump client said too much', { client: this.name, bytes: this.#reader.pendingBytes });
+      this.#options.log.warn('dump client sent too much data', { client: this.name, bytes: this.#reader.pendingBytes });
       this.close();
     }
     this.#wake?.();

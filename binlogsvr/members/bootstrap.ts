@@ -58,17 +58,20 @@ export type BootstrapStep = Readonly<{
   reason: string;
 }>;
 
-const JOINS = 'joining: waiting for the cluster to take this node in';
+const JOINS = 'joining: waiting for the cluster to add this node';
 /**
  * The reason for a node that is configured alone (node/main/lone-bootstrap.ts) and must wait for members to dial it.
  */
 const REJOINS =
-  'the store is empty: waiting for the members of its cluster to call; to found a new cluster instead, empty data_dir and let found_until in the configuration be a day to come';
+  'the store is empty: waiting for the members of its cluster to connect. To bootstrap a new cluster instead, empty data_dir and set found_until in the configuration to a future date';
 
 export function decideBootstrap(founding: Bootstrap, facts: BootstrapFacts): BootstrapStep {
   if (founding.kind === 'confirmed') return { next: null, reason: '' };
   if (founding.kind === 'unbound' && facts.forgot) {
-    return { next: null, reason: 'store was begun after damage: learning until replaced in the log' };
+    return {
+      next: null,
+      reason: 'the store replaces a damaged one: it learns the log and votes once the leader has registered it',
+    };
   }
   if (facts.joining) return { next: null, reason: facts.nodes.length > 1 ? JOINS : REJOINS };
   if (founding.kind === 'bound') {
@@ -79,11 +82,12 @@ export function decideBootstrap(founding: Bootstrap, facts: BootstrapFacts): Boo
   if (founding.kind === 'unbound' && facts.listened !== undefined) {
     const callers = [...facts.met.values()].filter((hello) => hello.chosenUpTo > 0).map(({ node }) => node);
     if (callers.length > 0) return { next: null, reason: belong(callers) };
-    if (!facts.listened) return { next: null, reason: 'founding: listens whether this node has a cluster already' };
+    if (!facts.listened)
+      return { next: null, reason: 'bootstrap: waiting to see whether an existing cluster contacts this node' };
   }
   const missing = facts.nodes.filter((node) => node !== facts.self.node && !facts.met.has(node));
   if (missing.length > 0) {
-    return { next: null, reason: `founding: waiting to meet ${names(missing)}` };
+    return { next: null, reason: `bootstrap: waiting to meet ${names(missing)}` };
   }
   const hellos = facts.nodes.filter((node) => node !== facts.self.node).map((node) => facts.met.get(node) as PeerHello);
   if (founding.kind === 'bound') {
@@ -91,13 +95,16 @@ export function decideBootstrap(founding: Bootstrap, facts: BootstrapFacts): Boo
     if (open.length > 0) {
       return {
         next: null,
-        reason: `founding: waiting for ${names(open.map((h) => h.node))} to bind to the same stores`,
+        reason: `bootstrap: waiting for ${names(open.map((h) => h.node))} to agree on the same stores`,
       };
     }
     return { next: { kind: 'confirmed', founders: founding.founders }, reason: '' };
   }
   if (!facts.empty) {
-    return { next: null, reason: 'store holds records but belongs to no acceptor: waiting to be replaced in the log' };
+    return {
+      next: null,
+      reason: 'the store holds records but belongs to no voter: waiting for the leader to register it',
+    };
   }
   const list = [facts.self, ...hellos.map((h) => ({ node: h.node, storeId: h.storeId }))].sort(
     (a, b) => a.node - b.node,
@@ -106,7 +113,7 @@ export function decideBootstrap(founding: Bootstrap, facts: BootstrapFacts): Boo
   if (strangers.length > 0) {
     return { next: null, reason: belong(strangers.map((h) => h.node)) };
   }
-  return { next: { kind: 'bound', founders: list }, reason: 'founding: binding' };
+  return { next: { kind: 'bound', founders: list }, reason: 'bootstrap: recording the first voters' };
 }
 
 export type Electorate = Readonly<{
@@ -138,12 +145,12 @@ export function electorate(
 /** Returns the reason why this store has no vote, or '' if the log names it as an acceptor. */
 function whyVoteless(state: ReplicatedState, self: Member): string {
   if (wasRemoved(state, self.node, self.storeId)) {
-    return 'this node was removed from the cluster: to join again it has to begin with an empty data directory';
+    return 'this node was removed from the cluster: to join again it must start with an empty data directory';
   }
   const seat = memberAt(state, self.node);
   if (seat === undefined) return 'this node is not a member of the cluster';
   if (seat.storeId !== self.storeId) {
-    return `store ${self.storeId} is not the one the log names (${seat.storeId}): learning until the leader replaces it`;
+    return `store ${self.storeId} is not the one the log names (${seat.storeId}): it learns the log and votes once the leader has registered it`;
   }
   return votes(seat) ? '' : 'a learner: follows the log without a vote';
 }
@@ -159,7 +166,7 @@ export function bootstrapFromJson(json: string | null): Bootstrap {
 }
 
 const belong = (nodes: readonly NodeId[]): string =>
-  `empty store: ${names(nodes)} already belong to a cluster; learning until replaced in the log`;
+  `empty store: ${names(nodes)} already belong to a cluster, so this node learns the log and votes once the leader has registered its store`;
 
 function names(nodes: readonly NodeId[]): string {
   return nodes.map((node) => `node ${node}`).join(', ');

@@ -44,23 +44,23 @@ export type ForceFacts = Readonly<{
 export function forceRefusal(lost: readonly StoreName[], facts: ForceFacts): string {
   const { self, state, quorum, connected, configVersion } = facts;
   const voters = votersOf(state.members);
-  if (state.baseline === null) return 'the cluster is not founded yet';
+  if (state.baseline === null) return 'the cluster has not been bootstrapped yet';
   if (state.configVersion !== configVersion) {
-    return `the order is for configuration ${configVersion}, this node has ${state.configVersion}`;
+    return `the request is for configuration ${configVersion}, this node has ${state.configVersion}`;
   }
   if (quorum) return 'a majority of the voters is connected: there is nothing to force';
   if (!hasStore(voters, self)) return 'this node does not vote';
   for (const each of lost) {
-    if (sameStore(each, self)) return 'this node is among those that are said to be lost';
-    if (!hasStore(voters, each)) return `node ${each.node} with store ${each.storeId} is no voter`;
+    if (sameStore(each, self)) return 'this node is itself listed as lost';
+    if (!hasStore(voters, each)) return `node ${each.node} with store ${each.storeId} is not a voter`;
     if (hasStore(connected, each)) return `node ${each.node} is not lost: it is connected`;
   }
   const left = withoutLost(voters, lost);
-  if (left.length * 2 > voters.length) return 'those who are left are a majority: bring them together instead';
+  if (left.length * 2 > voters.length) return 'the remaining voters are a majority: reconnect them instead';
   if (left.length > SURVIVORS_MAX) {
-    const most = `at most ${SURVIVORS_MAX} survivors can be sure to hold together what any of them has`;
-    return `${left.length} voters would be left, and ${most}: stop the others, they count as lost and come back empty`;
+    const most = `at most ${SURVIVORS_MAX} survivors are guaranteed to keep everything that any of them has`;
+    return `${left.length} voters would be left, and ${most}: stop the others, which then count as lost and must rejoin empty`;
   }
   const silent = left.filter((each) => !sameStore(each, self) && !hasStore(connected, each));
-  return silent.length === 0 ? '' : `node ${silent[0]?.node} is to survive and is not connected`;
+  return silent.length === 0 ? '' : `node ${silent[0]?.node} is not listed as lost, but is not connected`;
 }

@@ -57,14 +57,15 @@ export class VoterChange {
     hold(true);
     try {
       await conditions.wait(() => inFlight() === 0 || !leading(), until(HOLD_MS));
-      if (leading() && inFlight() > 0) throw new PhxError('BUSY', 'what is under way did not end in time: ask again');
+      if (leading() && inFlight() > 0)
+        throw new PhxError('BUSY', 'the proposals in flight did not finish in time: try again');
       const upTo = chosenUpTo();
       const lacking = (): readonly Member[] => voters.filter((each) => !this.#holds(each, upTo));
       const holders = (): number => voters.length - lacking().length;
       await askUntil(this.#p, lacking, () => holders() * 2 > voters.length || !leading(), until(HOLD_MS));
-      if (!leading()) throw new PhxError('NOT_LEADER', 'this node ceased to lead before the change was proposed');
+      if (!leading()) throw new PhxError('NOT_LEADER', 'this node lost the leadership before the change was proposed');
       if (holders() * 2 <= voters.length) {
-        throw new PhxError('BUSY', `only ${holders()} of the ${voters.length} voters there would be have caught up`);
+        throw new PhxError('BUSY', `only ${holders()} of the ${voters.length} future voters have caught up`);
       }
       applied = await this.#p.submit(value, deadline);
     } finally {
@@ -78,13 +79,9 @@ export class VoterChange {
     const { conditions, leading, campaigning } = this.#p;
     await conditions.wait(() => leading() || !campaigning(), deadline);
     if (leading()) return;
-    throw new PhxError(
-      'TIMEOUT',
-      'the change is in the log, but a majority of the voters there are now has not said so',
-      {
-        hint: 'ask again, before a node is stopped',
-      },
-    );
+    throw new PhxError('TIMEOUT', 'the change is in the log, but a majority of the new voters has not confirmed it', {
+      hint: 'repeat the command before you stop any node',
+    });
   }
 
   /** Returns the voters after the change. A change that the state machine would refuse is refused before the hold. */
@@ -98,7 +95,7 @@ export class VoterChange {
   #assertWorking(voters: readonly Member[]): void {
     const up = voters.filter((each) => this.#isUp(each));
     if (up.length * 2 > voters.length) return;
-    const reason = `of the ${voters.length} voters there would be only ${up.length} are connected: no working majority`;
+    const reason = `only ${up.length} of the ${voters.length} future voters are connected, so there would be no working majority`;
     throw new PhxError('MEMBER_REFUSED', reason);
   }
 

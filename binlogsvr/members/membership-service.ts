@@ -179,11 +179,15 @@ export class Membership {
     const deadline = clock.now() + timeoutMs;
     try {
       if (this.#busy !== '' || this.#replacer.busy) {
-        throw new PhxError('BUSY', `${what}: ${this.#busy || 'binding a fresh store'} is under way, one at a time`);
+        throw new PhxError(
+          'BUSY',
+          `${what}: ${this.#busy || 'registering a new store'} is in progress, and changes are made one at a time`,
+        );
       }
       this.#busy = what;
       try {
-        if (state().baseline === null) throw new PhxError('MEMBER_REFUSED', `${what}: the cluster is not founded yet`);
+        if (state().baseline === null)
+          throw new PhxError('MEMBER_REFUSED', `${what}: the cluster has not been bootstrapped yet`);
         await lead(timeoutMs);
         const { accepted, code, reason, instance } = await work(deadline);
         return this.#outcome(accepted, code ?? '', reason, instance);
@@ -201,7 +205,8 @@ export class Membership {
     const known = memberAt(this.#p.state(), node);
     if (known !== undefined) return known;
     const hello = this.#p.hellos().find((each) => each.node === node);
-    if (hello === undefined) throw refused(`node ${node} is not connected: start it with this cluster to join`);
+    if (hello === undefined)
+      throw refused(`node ${node} is not connected: configure it to join this cluster and start it`);
     const { accepted, code, reason } = await this.#p.submit(this.#learner(hello), deadline);
     const seat = memberAt(this.#p.state(), node);
     if (!accepted || seat === undefined) throw new PhxError(code ?? 'MEMBER_REFUSED', reason);
@@ -223,10 +228,11 @@ export class Membership {
       const begun = clock.now();
       while (peerChosen(node) < target) {
         if (storeOf(node) !== storeId) throw away;
-        if (!leading()) throw new PhxError('NOT_LEADER', `node ${node} was catching up: this node leads no more`);
+        if (!leading())
+          throw new PhxError('NOT_LEADER', `node ${node} was still catching up when this node lost the leadership`);
         if (clock.now() >= deadline) {
           const left = target - peerChosen(node);
-          throw new PhxError('BUSY', `node ${node} is still ${left} values behind: ask again when it has caught up`);
+          throw new PhxError('BUSY', `node ${node} is still ${left} values behind: try again when it has caught up`);
         }
         ask(node);
         await conditions.wait(() => peerChosen(node) >= target, Math.min(deadline, clock.now() + ASK_MS));
@@ -244,7 +250,7 @@ export class Membership {
     const { self, state } = this.#p;
     if (this.#isMaster(node)) await this.#leave(deadline);
     if (node !== self || votersOf(state().members).length === 1) return;
-    throw new PhxError('NOT_LEADER', `node ${node} does not take its own seat away: ask another member`);
+    throw new PhxError('NOT_LEADER', `node ${node} cannot remove itself: ask another member`);
   }
 
   /** Returns true if `node` is this node and is the master of an open epoch. */
@@ -259,13 +265,13 @@ export class Membership {
       connected: storeOf(node) === storeId,
       chosenUpTo: peerChosen(node),
     }));
-    if (successor.node === null) throw refused(`nobody can take over from this node: ${successor.reason}`);
-    if (this.#handOver === null) throw refused('this node is the master and cannot hand over: stop it first');
-    this.#p.log.info('handing over before this node leaves its place', { to: successor.node });
+    if (successor.node === null) throw refused(`no node can take over from this one: ${successor.reason}`);
+    if (this.#handOver === null) throw refused('this node is the master and cannot switch over: stop it first');
+    this.#p.log.info('switching over before this node leaves or enters maintenance', { to: successor.node });
     await this.#handOver(successor.node, deadline - clock.now());
     const left = (): boolean => !(state().open && state().master === self);
     if (await conditions.wait(left, deadline)) return;
-    throw new PhxError('BUSY', `this node is handing over to node ${successor.node} and still the master: ask again`);
+    throw new PhxError('BUSY', `the switchover to node ${successor.node} has not finished yet: try again`);
   }
 
   /** On the leader, adds a node that wants to join as a learner. */
@@ -282,14 +288,14 @@ export class Membership {
     );
     if (newcomer === undefined) return;
     const { node, storeId } = newcomer;
-    this.#busy = `taking in node ${node}`;
+    this.#busy = `admitting node ${node}`;
     submit(this.#learner(newcomer), clock.now() + ADMIT_MS)
       .then(
         ({ accepted, reason }) => {
-          if (accepted) log.info('took in a node that joins, as a learner', { node, storeId });
-          else log.warn('could not take in a node that joins', { node, reason });
+          if (accepted) log.info('added a joining node as a learner', { node, storeId });
+          else log.warn('could not add a joining node', { node, reason });
         },
-        (error: unknown) => log.warn('could not take in a node that joins', { node, reason: reasonOf(error) }),
+        (error: unknown) => log.warn('could not add a joining node', { node, reason: reasonOf(error) }),
       )
       .finally(() => {
         this.#busy = '';
@@ -318,7 +324,7 @@ export class Membership {
     const verdict = judgeMembership(state, instanceId(state.appliedIndex + 1), this.#learner(hello));
     const reason = 'code' in verdict ? verdict.reason : '';
     if (reason !== '' && this.#unfit.get(hello.node) !== reason) {
-      this.#p.log.warn('cannot take in a node that wants to join', { node: hello.node, reason });
+      this.#p.log.warn('cannot add a node that wants to join', { node: hello.node, reason });
     }
     this.#unfit.set(hello.node, reason);
     return reason === '';

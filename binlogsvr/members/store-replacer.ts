@@ -96,7 +96,7 @@ export class StoreReplacer {
     this.#busy = true;
     void this.#replace(member, fresh)
       .catch((error: unknown) => {
-        this.#p.log.warn('binding a fresh store failed', { node: member.node, reason: reasonOf(error) });
+        this.#p.log.warn('registering a new store failed', { node: member.node, reason: reasonOf(error) });
       })
       .finally(() => {
         this.#busy = false;
@@ -122,7 +122,7 @@ export class StoreReplacer {
       const { configVersion } = state();
       const instance = this.#p.propose({ kind: 'replaceStore', node, oldStoreId, newStoreId, configVersion });
       if (instance === null) return;
-      log.info('binding a fresh store', { node, oldStoreId, newStoreId, instance });
+      log.info('registering a new store', { node, oldStoreId, newStoreId, instance });
       await conditions.wait(() => state().appliedIndex >= instance, clock.now() + RETRY_MS);
     } finally {
       hold(false);

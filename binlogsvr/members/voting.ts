@@ -66,7 +66,7 @@ export class Voting {
   readonly #sets: VoterSets;
   readonly #lost: readonly StoreName[];
   #founding: Bootstrap;
-  #reason = 'founding: not begun';
+  #reason = 'bootstrap: not started';
   #electorate: Electorate;
   #port: VotingPort | null = null;
   #writing = false;
@@ -176,14 +176,14 @@ export class Voting {
     const { node, storeId, joins, logVersion = 0 } = hello;
     const { baseline } = state;
     if (wasRemoved(state, node, storeId)) {
-      return `node ${node} was removed from the cluster: to join again it has to begin with an empty data directory`;
+      return `node ${node} was removed from the cluster: to join again it must start with an empty data directory`;
     }
     if (logVersion < state.logVersion) {
-      return `node ${node} runs a build that is too old for what the log holds by now: install a newer one there`;
+      return `node ${node} runs a build that is too old for what the log holds now: install a newer build on that node`;
     }
-    if (joins !== undefined) return baseline === null ? 'the cluster is not founded yet' : null;
+    if (joins !== undefined) return baseline === null ? 'the cluster has not been bootstrapped yet' : null;
     return isStranger && !this.#mayTell(hello, state)
-      ? `node ${node} is not known to node ${this.#self.node}: not in its configuration, no member by the log`
+      ? `node ${node} is not known to node ${this.#self.node}: it is neither in its configuration nor a member in its log`
       : null;
   }
 
@@ -309,7 +309,7 @@ export class Voting {
     this.#store.putMeta(BOOTSTRAP_META, bootstrapToJson(next)).then(() => {
       this.#writing = false;
       this.#founding = next;
-      this.#log.info(`founding ${next.kind}`, { members: this.founders });
+      this.#log.info(`bootstrap ${next.kind}`, { members: this.founders });
       if (port.stopped()) return;
       this.#count(port.state(), false);
       port.announce();
@@ -323,7 +323,7 @@ export class Voting {
     const isVotersNode = found.members.some(({ node }) => node === this.#self.node);
     if (isVotersNode && forgetfulMayVote()) return { ...found, mayVote: true };
     if (found.mayVote || this.#forgot === null) return found;
-    return { ...found, reason: `${found.reason}; the store before was set aside: ${this.#forgot}` };
+    return { ...found, reason: `${found.reason}; the previous store was set aside: ${this.#forgot}` };
   }
 }
 

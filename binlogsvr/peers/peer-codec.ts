@@ -301,7 +301,7 @@ function entriesIn(wire: readonly WireEntry[], crc: number): Entry[] {
   const entries = wire.map((e) => ({ instance: instanceIn(e.instance), ballot: ballotIn(e.ballot), value: e.value }));
   // If a value is missing, protobufjs may return an empty array instead of bytes.
   const isWhole = entries.every(({ value }) => value instanceof Uint8Array);
-  if (!isWhole || entriesCrc(entries) !== crc) throw new PhxError('PEER_REFUSED', 'read values: damaged on the way');
+  if (!isWhole || entriesCrc(entries) !== crc) throw new PhxError('PEER_REFUSED', 'read values: damaged in transit');
   return entries;
 }
 

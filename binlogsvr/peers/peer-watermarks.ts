@@ -90,8 +90,8 @@ export class PeerWatermarks implements Floors {
     if (stillHas(this.lives, durableSeq, seen) || this.#forgotten !== null) return;
     const reason =
       durableSeq < seen.seq
-        ? `this store went back: node ${by} has seen its record ${seen.seq}, the newest one is ${durableSeq}`
-        : `this store went back: node ${by} has seen another record ${seen.seq} of it`;
+        ? `this store went back in time: node ${by} has seen its record ${seen.seq}, the newest one is ${durableSeq}`
+        : `this store went back in time: node ${by} has seen a different version of its record ${seen.seq}`;
     this.#forgotten = this.#store.markForgotten(reason).then(() => {
       throw new PhxError('AMNESIA', reason, {
         hint: 'nothing to do: the node joins again as a learner, and then votes again',
@@ -109,7 +109,7 @@ export class PeerWatermarks implements Floors {
       return null;
     }
     const now = durableSeq < seen.seq ? `has ${durableSeq}` : 'has another one';
-    return `store ${storeId} of node ${node} went back: it confirmed record ${seen.seq} and now ${now}`;
+    return `store ${storeId} of node ${node} went back in time: it confirmed record ${seen.seq} and now ${now}`;
   }
 
   /** Records that a message from that store has confirmed the record `seq`. */

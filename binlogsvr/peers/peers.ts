@@ -210,7 +210,7 @@ export class GrpcPeers implements PeerTransport {
     if (this.#peers.get(peer.id) !== peer) return;
     this.#peers.delete(peer.id);
     this.#quiet(peer);
-    this.#o.log.info('peer let go', { peer: peer.id, reason });
+    this.#o.log.info('peer forgotten', { peer: peer.id, reason });
     for (const side of [peer.out, peer.in]) side?.stream.close(this.#farewell(reason, side.hello));
     peer.dialling?.destroy(reason);
   }
@@ -364,7 +364,7 @@ export class GrpcPeers implements PeerTransport {
     const objection = this.#objection(hello.node, wire) ?? this.#handler?.admit(hello, true) ?? null;
     if (objection !== null) return objection;
     const joiners = [...this.#peers.values()].filter(({ joiner }) => joiner).length;
-    return joiners < JOINERS_MAX ? null : `${JOINERS_MAX} nodes that are no members are here already`;
+    return joiners < JOINERS_MAX ? null : `${JOINERS_MAX} non-members are already connected`;
   }
 
   /** Checks a hello. Returns true if it is accepted. */
@@ -413,7 +413,7 @@ export class GrpcPeers implements PeerTransport {
     if (wire.cluster !== cluster) return `node ${wire.node} belongs to cluster ${wire.cluster}, not ${cluster}`;
     if (wire.node !== id) return `node ${wire.node} answers at the address of node ${id}`;
     if (Buffer.compare(wire.checksum, checksum) !== 0) {
-      return `the configuration of node ${wire.node} differs in what all nodes must agree on`;
+      return `the configuration of node ${wire.node} differs in settings that all nodes must agree on`;
     }
     return null;
   }
@@ -451,7 +451,7 @@ export class GrpcPeers implements PeerTransport {
       this.#o.log.info('peer stream ended', { peer: peer.id, side, reason });
       if (peer.out !== null || peer.in !== null || this.#closed) return;
       this.#handler?.onPeerDown(peer.id);
-      if (peer.joiner) this.#letGo(peer, 'it went away before it was a member');
+      if (peer.joiner) this.#letGo(peer, 'it disconnected before it became a member');
     }
   }
 

@@ -99,14 +99,14 @@ export async function runBinlogsvr(): Promise<void> {
       logs: async (request) => JSON.stringify(await readLogs(dataDir, request)),
       logLevel: askForLevel,
       hold: async (request) => {
-        if (holds === null) throw new PhxError('BUSY', 'hold: this node is about to start');
+        if (holds === null) throw new PhxError('BUSY', 'hold: this node is still starting');
         return holds.hold(request);
       },
       endHold: (id) => holds?.end(id) ?? false,
       noteVerify: (text, facts) => log.event('verify', text, facts),
       forceQuorum: (lost) => {
         writeLostVoters(dataDir, lost);
-        log.event('member', 'voters are given up for lost: this process begins anew without them', { lost });
+        log.event('member', 'voters were declared lost: this process restarts without them', { lost });
         clock.after(ANSWER_MS, () => process.exit(1));
       },
     },
@@ -139,7 +139,7 @@ export async function runBinlogsvr(): Promise<void> {
       const password = readReplicaPassword(replicaPasswordFileOf(config.rootPasswordFile));
       return password === null ? [] : [password];
     } catch (error) {
-      log.warn('the password followers were given is not taken', { reason: reasonOf(error) });
+      log.warn('cannot read the password of binlog clients, so it is not accepted', { reason: reasonOf(error) });
       return [];
     }
   };

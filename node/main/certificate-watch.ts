@@ -13,9 +13,9 @@ export function watchCertificates(look: () => readonly CertificateStatus[], cloc
   const tell = (): void => {
     for (const { use, endsInMs, problem, renewal } of look()) {
       const endsInDays = Math.floor(endsInMs / EVERY_MS);
-      if (problem !== '') log.warn('the certificate that lies there is not used', { use, reason: problem });
+      if (problem !== '') log.warn('the certificate on disk is not in use', { use, reason: problem });
       if (endsInMs <= CERTIFICATE_ENDS_MS)
-        log.warn(`a certificate ends: ${nextCertificate(renewal)}`, { use, endsInDays });
+        log.warn(`a certificate expires: ${nextCertificate(renewal)}`, { use, endsInDays });
     }
     clock.after(EVERY_MS, tell);
   };

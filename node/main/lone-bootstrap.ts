@@ -62,7 +62,7 @@ export class LoneFounder {
     if (!baseline || !this.#alone || this.#founded) return;
     writeAtomically(
       this.#mark,
-      'this node founded a cluster: without its store it joins, and founds none\n',
+      'This node has bootstrapped a cluster. Without its store it rejoins that cluster and does not bootstrap another.\n',
       'durable',
     );
     this.#founded = true;

@@ -24,7 +24,7 @@ export function readLostVoters(dataDir: string): readonly StoreName[] {
     return schema.parse(JSON.parse(readFileSync(path, 'utf8')));
   } catch (error) {
     throw new PhxError('CONFIG_INVALID', `read ${path}: ${reasonOf(error)}`, {
-      hint: 'phxsql force-quorum wrote it; the log of this node may say who was removed (phxsql events --kind member)',
+      hint: 'phxsql force-quorum wrote this file. The events of this node may show which nodes were removed (phxsql events --kind member)',
     });
   }
 }

@@ -33,7 +33,7 @@ export class VerifyHolds {
       }
       default:
         request satisfies never;
-        throw new PhxError('CONFIG_INVALID', 'hold: of appends and dump one is wanted');
+        throw new PhxError('CONFIG_INVALID', 'hold: the kind must be appends or dump');
     }
   }
 

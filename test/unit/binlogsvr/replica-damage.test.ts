@@ -150,7 +150,7 @@ describe('a flipped byte on the way', () => {
     const body = wire[message.kind] as { entries?: { value: Uint8Array }[]; accepted?: { value: Uint8Array }[] };
     const value = (body.entries ?? body.accepted)?.[1]?.value as Uint8Array;
     value[3] = (value[3] as number) ^ 1;
-    expect(() => fromWire(wire)).toThrow('damaged on the way');
+    expect(() => fromWire(wire)).toThrow('damaged in transit');
   });
 });
 

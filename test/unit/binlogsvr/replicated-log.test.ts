@@ -202,7 +202,7 @@ describe('stores that forgot', () => {
     await world.run(1000);
     // Nodes 1 and 3 are a majority of nodes, but not of acceptors.
     expect(world.at(3).mayVote).toBe(false);
-    expect(world.at(3).votingReason).toContain('learning');
+    expect(world.at(3).votingReason).toContain('learns the log');
     await expect(world.done(lost)).rejects.toMatchObject({ code: 'TIMEOUT' });
     await world.boot(2);
     await world.until('bound again', () => world.at(3).mayVote);

@@ -43,7 +43,7 @@ describe('founding', () => {
   test('waits for every configured node', () => {
     expect(decideBootstrap(UNBOUND, facts([hello(2)]))).toEqual({
       next: null,
-      reason: 'founding: waiting to meet node 3',
+      reason: 'bootstrap: waiting to meet node 3',
     });
   });
 
@@ -99,7 +99,7 @@ test('a node that is configured alone and may not found waits for the members to
   const { next, reason } = decideBootstrap(UNBOUND, facts([], { nodes: [nodeId(1)], joining: true }));
   expect(next).toBeNull();
   expect(reason).toMatch(
-    /waiting for the members of its cluster to call; to found a new cluster instead, .*found_until/,
+    /waiting for the members of its cluster to connect\. To bootstrap a new cluster instead, .*found_until/,
   );
   expect(decideBootstrap(UNBOUND, facts([], { joining: true })).reason).toMatch(/^joining/);
 });
@@ -107,7 +107,10 @@ test('a node that is configured alone and may not found waits for the members to
 test('a node that is configured alone listens first whether members of a cluster call', () => {
   const alone = (listened: boolean, ...hellos: PeerHello[]) =>
     decideBootstrap(UNBOUND, facts(hellos, { nodes: [nodeId(1)], listened }));
-  expect(alone(false)).toMatchObject({ next: null, reason: expect.stringMatching(/^founding: listens/) });
+  expect(alone(false)).toMatchObject({
+    next: null,
+    reason: expect.stringMatching(/^bootstrap: waiting to see whether/),
+  });
   expect(alone(true).next).toMatchObject({ kind: 'bound' });
   for (const listened of [false, true]) {
     const { next, reason } = alone(listened, hello(2, { chosenUpTo: 7, empty: false }));
@@ -128,6 +131,6 @@ describe('who votes', () => {
     const state = { ...initialState(), baseline: { node: nodeId(1), gtidSet: '' }, members: LIST };
     expect(electorate(state, UNBOUND, 'x', member(1), nodes).mayVote).toBe(true);
     const fresh = electorate(state, UNBOUND, 'x', member(1, 'fresh'), nodes);
-    expect(fresh).toMatchObject({ mayVote: false, reason: expect.stringContaining('learning') });
+    expect(fresh).toMatchObject({ mayVote: false, reason: expect.stringContaining('learns the log') });
   });
 });

@@ -33,15 +33,15 @@ describe('voters are given up only', () => {
 
   test('by an order for these members, of voters by their stores', () => {
     expect(forceRefusal([store(2), store(3)], facts(3, { configVersion: 3 }))).toContain('configuration 3');
-    expect(forceRefusal([store(2, 'other'), store(3)], facts(3))).toContain('is no voter');
-    expect(forceRefusal([store(9), store(2), store(3)], facts(3))).toContain('is no voter');
-    expect(forceRefusal([store(1), store(2)], facts(3))).toContain('this node is among');
+    expect(forceRefusal([store(2, 'other'), store(3)], facts(3))).toContain('is not a voter');
+    expect(forceRefusal([store(9), store(2), store(3)], facts(3))).toContain('is not a voter');
+    expect(forceRefusal([store(1), store(2)], facts(3))).toContain('this node is itself listed as lost');
     expect(forceRefusal([store(2), store(3)], facts(3, { self: store(9) }))).toBe('this node does not vote');
   });
 
   test('where all who are left together hold what any of them has accepted', () => {
     const lost = [store(3), store(4), store(5)];
-    expect(forceRefusal(lost, facts(5))).toBe('node 2 is to survive and is not connected');
+    expect(forceRefusal(lost, facts(5))).toBe('node 2 is not listed as lost, but is not connected');
     expect(forceRefusal(lost, facts(5, { connected: [store(2)] }))).toBe('');
     const four = [4, 5, 6, 7].map((node) => store(node));
     expect(forceRefusal(four, facts(7, { connected: [store(2), store(3)] }))).toContain('at most 2 survivors');

@@ -124,7 +124,7 @@ describe('joining', () => {
     await world.until('node 1 is founded alone', () => world.at(1).mayVote);
     await world.run(1000);
     expect(world.at(2)).toMatchObject({ mayVote: false, founders: [] });
-    expect(world.network.refused.join()).toContain('not founded yet');
+    expect(world.network.refused.join()).toContain('not been bootstrapped yet');
   });
 
   test('a learner is not elected; a witness votes and is not elected either', async () => {
@@ -361,7 +361,7 @@ describe('refused', () => {
     });
     expect(await world.done(membership.remove(nodeId(1), 1000))).toMatchObject({
       code: 'MEMBER_REFUSED',
-      reason: expect.stringContaining('cannot hand over'),
+      reason: expect.stringContaining('cannot switch over'),
     });
     world.kill(3);
     expect(await world.done(membership.remove(nodeId(2), 1000))).toMatchObject({

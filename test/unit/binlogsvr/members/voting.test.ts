@@ -108,7 +108,7 @@ it('a stranger is talked to if it wants to join, or if it has a log and this sto
     ...{ node: nodeId(4), storeId: 'store-4', incarnation: 1, durableSeq: 9, chosenUpTo: instanceId(9), empty: false },
     ...{ founders: [], leaseAge: null },
   };
-  const unknown = 'node 4 is not known to node 3: not in its configuration, no member by the log';
+  const unknown = 'node 4 is not known to node 3: it is neither in its configuration nor a member in its log';
   const joins = { host: '127.0.0.1', rpc: 17004 };
   const said = [];
   for (const state of [empty, stateOf(FOUNDERS, [])]) {
@@ -116,7 +116,7 @@ it('a stranger is talked to if it wants to join, or if it has a log and this sto
       said.push(voting.objection(each, state, true));
     }
   }
-  expect(said).toEqual([null, unknown, 'the cluster is not founded yet', unknown, unknown, null]);
+  expect(said).toEqual([null, unknown, 'the cluster has not been bootstrapped yet', unknown, unknown, null]);
   expect(voting.objection({ ...hello, chosenUpTo: instanceId(0) }, empty, false)).toBeNull();
 });
 
