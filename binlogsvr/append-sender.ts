@@ -79,7 +79,7 @@ export class AppendSender {
 
   accept(to: NodeId, accept: Accept): void {
     const follower = this.#follower(to);
-    const isNewAppend = this.#note(accept.entries);
+    const isNewAppend = this.#recordEntries(accept.entries);
     if (follower.held?.ballot !== accept.ballot || !isNewAppend) this.#flushAccept(follower, accept);
     const { held } = follower;
     if (held?.kind !== 'accept') follower.heldSince = this.#proposedAt;
@@ -87,7 +87,7 @@ export class AppendSender {
     follower.held = merged;
     if (isNewAppend && this.#mayBundle(follower, merged)) {
       follower.bundled = this.#newest;
-      this.#watch();
+      this.#watchForPause();
     } else {
       this.#flush(follower);
     }
@@ -106,7 +106,7 @@ export class AppendSender {
     if (follower.held?.ballot !== ballot || !mayWait) this.#flushAccept(follower, commit);
     const { held } = follower;
     follower.held = held?.kind === 'accept' ? { kind: 'accept', ballot, entries: held.entries, chosenUpTo } : commit;
-    if (mayWait) this.#watch();
+    if (mayWait) this.#watchForPause();
     else this.#flushSoon(follower);
   }
 
@@ -133,7 +133,7 @@ export class AppendSender {
   }
 
   /** Records the entries. Returns true if they consist of the newest append and nothing else. */
-  #note(entries: readonly Entry[]): boolean {
+  #recordEntries(entries: readonly Entry[]): boolean {
     for (const { instance, value } of entries) {
       if (!isAppend(value)) {
         if (instance > this.#urgent) this.#urgent = instance;
@@ -188,15 +188,15 @@ export class AppendSender {
    * Watches for a pause in the stream. To save work, appends do not move the timer. It is set again when it fires and
    * finds that the stream has continued.
    */
-  #watch(): void {
+  #watchForPause(): void {
     this.#cancelTimer ??= this.#clock.after(Math.ceil(this.#rhythm.pausesAt - this.#clock.now()), () => {
       this.#cancelTimer = null;
-      if (this.#clock.now() < this.#rhythm.pausesAt) this.#watch();
-      else this.#paused();
+      if (this.#clock.now() < this.#rhythm.pausesAt) this.#watchForPause();
+      else this.#onPause();
     });
   }
 
-  #paused(): void {
+  #onPause(): void {
     const waits = [...this.#followers.values()].some(({ held }) => held !== null);
     if (this.#chosen < this.#newest) this.#stalled = this.#newest;
     else if (waits) this.#rhythm.newsWaitedInVain();

@@ -134,7 +134,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
       certificates: () => certificateStatus(security.tls, clock.wall()),
     },
   );
-  const { replica } = services;
+  const replicatedLog = services.replica;
   peers.register(server);
   registerRpc(server, services, security, self.id, options.tools ?? null);
   let closing: Promise<void> | null = null;
@@ -150,9 +150,9 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
     await close();
     throw error;
   }
-  log.info('binlogsvr listens', { node: self.id, rpc: self.rpc, appliedIndex: replica.state.appliedIndex });
+  log.info('binlogsvr listens', { node: self.id, rpc: self.rpc, appliedIndex: replicatedLog.state.appliedIndex });
   return {
-    replica,
+    replica: replicatedLog,
     agentReport: () => services.agentReport,
     setSyncStatus: (status) => services.setSyncStatus(status),
     setPids: (json) => services.setPids(json),

@@ -4,7 +4,7 @@ import { PhxError } from '../base/errors.ts';
 /** The most waits that may be pending at once. Further waits are refused. */
 export const CONDITIONS_MAX = 1024;
 
-type Waiting = Readonly<{
+type Waiter = Readonly<{
   holds: () => boolean;
   deadline: number;
   settle: (held: boolean) => void;
@@ -13,7 +13,7 @@ type Waiting = Readonly<{
 
 /** Lets callers wait until a condition holds. The owner calls poke() after every change, and at least every tick. */
 export class Conditions {
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new Set<Waiter>();
   #closed = false;
 
   /**
@@ -33,7 +33,7 @@ export class Conditions {
         this.#waiting.delete(waiting);
         signal?.removeEventListener('abort', onAbort);
       };
-      const waiting: Waiting = {
+      const waiting: Waiter = {
         holds,
         deadline,
         settle: (held) => {

@@ -76,9 +76,9 @@ export class NodeServices {
   readonly #process: ProcessFacts;
   readonly #startedAt: number;
   readonly #tracker: ExecutedTracker;
-  readonly #standing: Candidacy;
+  readonly #candidacy: Candidacy;
   readonly #succession: Succession;
-  readonly #handOver: Switchover;
+  readonly #switchover: Switchover;
   readonly #cloneHold: CloneHold;
   readonly #candidates: Candidates;
   readonly #catchUp = new CatchUpEstimator();
@@ -92,9 +92,9 @@ export class NodeServices {
   #turns: NonNullable<AgentReport['turns']> = [];
   #pidsJson = '';
 
-  private constructor(replica: ReplicatedLog, options: Metered, process: ProcessFacts, startedAt: number) {
+  private constructor(replicatedLog: ReplicatedLog, options: Metered, process: ProcessFacts, startedAt: number) {
     const { clock, self, transport, log, meters } = options;
-    this.replica = replica;
+    this.replica = replicatedLog;
     this.meters = meters;
     this.#node = self;
     this.#runs = options.runs;
@@ -102,10 +102,10 @@ export class NodeServices {
     this.#clock = clock;
     this.#process = process;
     this.#startedAt = startedAt;
-    this.lease = new LeaseService(replica, self, clock, () => this.#standing.wantedMs);
-    this.#tracker = new ExecutedTracker(replica.state, clock.now());
-    this.#standing = new Candidacy(clock);
-    const state = (): ReplicatedState => replica.state;
+    this.lease = new LeaseService(replicatedLog, self, clock, () => this.#candidacy.wantedMs);
+    this.#tracker = new ExecutedTracker(replicatedLog.state, clock.now());
+    this.#candidacy = new Candidacy(clock);
+    const state = (): ReplicatedState => replicatedLog.state;
     const agent = (): AgentReport | null => (this.view().agentAlive ? this.agentReport : null);
     this.#succession = new Succession({
       self,
@@ -117,33 +117,33 @@ export class NodeServices {
       lagMs: () => this.#lagMs(),
       changed: () => this.feed.touch(),
     });
-    this.#handOver = new Switchover({
+    this.#switchover = new Switchover({
       self,
       clock,
       log,
       state,
       agent,
-      chosenUpTo: () => replica.chosenIndex,
+      chosenUpTo: () => replicatedLog.chosenIndex,
       peer: (node, storeId) => {
-        const peer = replica.peers().find((each) => sameStore(each, { node, storeId }));
+        const peer = replicatedLog.peers().find((each) => sameStore(each, { node, storeId }));
         return { connected: peer?.connected ?? false, chosenUpTo: peer?.chosenIndex ?? 0 };
       },
       succession: this.#succession,
       orders: {
         handOver: (to, epoch, id) => {
-          this.#standing.handOver(to, epoch, id);
+          this.#candidacy.handOver(to, epoch, id);
           this.feed.touch();
         },
         withdraw: (id) => {
-          this.#standing.withdraw(id);
+          this.#candidacy.withdraw(id);
           this.feed.touch();
         },
       },
     });
-    replica.membership.handOver = this.#handOver.leave.bind(this.#handOver);
-    replica.events.onSuccession((from, message) => this.#succession.heard(from, message));
-    this.#preparedXa = new PreparedXaWatch(replica, clock, log);
-    this.#cloneHold = new CloneHold(replica.keeping.purger, log);
+    replicatedLog.membership.handOver = this.#switchover.leave.bind(this.#switchover);
+    replicatedLog.events.onSuccession((from, message) => this.#succession.heard(from, message));
+    this.#preparedXa = new PreparedXaWatch(replicatedLog, clock, log);
+    this.#cloneHold = new CloneHold(replicatedLog.keeping.purger, log);
     this.#candidates = new Candidates({
       self,
       clock,
@@ -157,9 +157,9 @@ export class NodeServices {
         heldUp: isApplierHeldUp(this.agentReport),
       }),
     });
-    replica.events.onProgress((from, message) => this.#candidates.heard(from, message));
+    replicatedLog.events.onProgress((from, message) => this.#candidates.heard(from, message));
     this.feed = new ViewFeed(clock, () => this.view());
-    replica.onApplied((applied, state) => {
+    replicatedLog.onApplied((applied, state) => {
       this.#tracker.applied(applied, state, clock.now());
       meters.applied(applied);
       const event = logEvent(applied, state);
@@ -167,8 +167,8 @@ export class NodeServices {
       this.#candidates.applied(applied);
       if (applied.value.kind === 'append') this.feed.progressed();
     });
-    replica.events.onInstalled((state) => this.#tracker.installed(state, clock.now()));
-    replica.events.onChange(() => {
+    replicatedLog.events.onInstalled((state) => this.#tracker.installed(state, clock.now()));
+    replicatedLog.events.onChange(() => {
       this.feed.touch();
       this.#succession.poke();
     });
@@ -181,32 +181,33 @@ export class NodeServices {
   }
 
   view(): View {
-    const { replica } = this;
+    const replicatedLog = this.replica;
     return buildView({
       node: this.#node,
-      state: replica.state,
-      chosenIndex: replica.chosenIndex,
-      leading: replica.leading,
-      quorum: replica.quorum,
-      mayVote: replica.mayVote,
-      votingReason: replica.votingReason,
-      takeoverInMs: replica.takeoverInMs,
-      leaseRemainingMs: replica.leaseRemainingMs,
+      state: replicatedLog.state,
+      chosenIndex: replicatedLog.chosenIndex,
+      leading: replicatedLog.leading,
+      quorum: replicatedLog.quorum,
+      mayVote: replicatedLog.mayVote,
+      votingReason: replicatedLog.votingReason,
+      takeoverInMs: replicatedLog.takeoverInMs,
+      leaseRemainingMs: replicatedLog.leaseRemainingMs,
       report: this.#report,
       sync: this.#sync,
       lagMs: this.#lagMs(),
-      needsClone: needsClone(this.#report?.report ?? null, this.#executed, replica.purged),
-      purged: replica.purged,
-      membership: this.#standing.view({
+      needsClone: needsClone(this.#report?.report ?? null, this.#executed, replicatedLog.purged),
+      purged: replicatedLog.purged,
+      membership: this.#candidacy.view({
         self: this.#node,
-        state: replica.state,
-        takeoverInMs: replica.takeoverInMs,
-        removed: replica.removal.self,
+        state: replicatedLog.state,
+        takeoverInMs: replicatedLog.takeoverInMs,
+        removed: replicatedLog.removal.self,
         takesOver: this.#succession.takesOver,
         seriesObjection: seriesObjection(
-          ...([this.#runs, replica.state, replica.membership.connected, this.#standing.wantedMs] as const),
+          ...([this.#runs, replicatedLog.state, replicatedLog.membership.connected, this.#candidacy.wantedMs] as const),
         ),
-        isUp: (node, storeId) => replica.peers().some((peer) => peer.connected && sameStore(peer, { node, storeId })),
+        isUp: (node, storeId) =>
+          replicatedLog.peers().some((peer) => peer.connected && sameStore(peer, { node, storeId })),
       }),
       nowMs: this.#clock.now(),
     });
@@ -214,10 +215,10 @@ export class NodeServices {
 
   /** Returns the reason why these voters may not be declared permanently lost, or '' if they may. */
   forceRefusal(lost: readonly StoreName[], configVersion: number): string {
-    const { replica } = this;
-    const { node, storeId } = replica.hello();
-    const connected = replica.peers().filter((peer) => peer.connected);
-    const facts = { state: replica.state, quorum: replica.quorum, connected, configVersion };
+    const replicatedLog = this.replica;
+    const { node, storeId } = replicatedLog.hello();
+    const connected = replicatedLog.peers().filter((peer) => peer.connected);
+    const facts = { state: replicatedLog.state, quorum: replicatedLog.quorum, connected, configVersion };
     return forceRefusal(lost, { self: { node, storeId }, ...facts });
   }
 
@@ -228,7 +229,7 @@ export class NodeServices {
 
   /** @throws PhxError TIMEOUT if the outcome is unknown. The status then shows what happened. */
   switchover(to: number, timeoutMs: number): Promise<SwitchoverOutcome> {
-    return this.#handOver.switchover(to, timeoutMs);
+    return this.#switchover.switchover(to, timeoutMs);
   }
 
   /** Waits until the node `to` has executed the whole log, and then calls LeaseService.transfer. */
@@ -270,7 +271,7 @@ export class NodeServices {
   status(): NodeStatus {
     return {
       view: this.view(),
-      executedIndex: this.#copying ? 0 : this.#tracker.executedIndex,
+      executedIndex: this.#isCloning ? 0 : this.#tracker.executedIndex,
       lagMs: this.#lagMs(),
       members: this.replica.state.members.map(memberStatus),
       configVersion: this.replica.state.configVersion,
@@ -320,7 +321,7 @@ export class NodeServices {
     this.#turns = turns ?? [];
     this.repairedTables.reported(report);
     this.#trackExecuted(report, executed);
-    this.#keepWhatIsNeeded(report);
+    this.#retainNeededLog(report);
     for (const listener of this.#reportListeners) listener(report);
     this.#succession.reported();
     this.#preparedXa.look();
@@ -346,7 +347,7 @@ export class NodeServices {
   /**
    * Prevents the purge of log entries that this node's mysqld, or the clone that will replace its data, still needs.
    */
-  #keepWhatIsNeeded({ cloneBase }: AgentReport): void {
+  #retainNeededLog({ cloneBase }: AgentReport): void {
     const lasting = this.#tracker.lastingIndex;
     // An unknown position is not reported. One that is too low would make this node seem to need purged entries, so
     // that it would have to be left behind.
@@ -413,7 +414,7 @@ export class NodeServices {
     return open && master === this.#node;
   }
 
-  get #copying(): boolean {
+  get #isCloning(): boolean {
     return (this.#report?.report.cloneBase ?? '') !== '';
   }
 

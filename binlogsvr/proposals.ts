@@ -21,7 +21,7 @@ type Proposal = {
 };
 
 /** What Proposals needs from the replicated log. */
-export type ProposeIn = Readonly<{
+export type ProposalsPort = Readonly<{
   /** Passes the value to the Paxos core. Returns its slot, or null if no slot is free now. */
   propose: (bytes: Uint8Array, lane: Lane) => InstanceId | null;
   /** Returns true if this node is leading or campaigning, so that waiting for a slot makes sense. */
@@ -35,15 +35,15 @@ export type ProposeIn = Readonly<{
  * outcome is known only when that slot is applied.
  */
 export class Proposals {
-  readonly #in: ProposeIn;
+  readonly #port: ProposalsPort;
   readonly #queues: Record<Lane, Proposal[]> = { lease: [], data: [] };
   readonly #placed = new Map<InstanceId, Proposal>();
   #queuedBytes = 0;
   #held = false;
 
-  constructor(proposeIn: ProposeIn) {
-    this.#in = proposeIn;
-    proposeIn.meters?.watch(
+  constructor(port: ProposalsPort) {
+    this.#port = port;
+    port.meters?.watch(
       () => this.#queues.lease.length + this.#queues.data.length,
       () => this.placed,
     );
@@ -60,7 +60,7 @@ export class Proposals {
       const queue = this.#queues[lane];
       // A lane keeps the caller's order, so a new value never overtakes a queued one.
       if (!this.#held && queue.length === 0 && this.#place(proposal, lane)) return;
-      if (!this.#in.mayWait()) {
+      if (!this.#port.mayWait()) {
         reject(new PhxError('NOT_LEADER', 'propose: this node is not the proposer'));
       } else if (
         queue.length >= PROPOSE_WAITERS_MAX ||
@@ -89,7 +89,7 @@ export class Proposals {
     for (const lane of ['lease', 'data'] as const) {
       const queue = this.#queues[lane];
       if (queue.length === 0) continue;
-      if (!this.#in.mayWait()) {
+      if (!this.#port.mayWait()) {
         this.#refuse(queue, new PhxError('NOT_LEADER', 'propose: lost the leadership before the value was proposed'));
         continue;
       }
@@ -114,7 +114,7 @@ export class Proposals {
     if (proposal === undefined) return;
     this.#placed.delete(applied.instance);
     if (proposal.bytes === bytes || Buffer.compare(proposal.bytes, bytes) === 0) {
-      this.#in.meters?.proposed.observe(Math.max(0, now - proposal.since) / 1000);
+      this.#port.meters?.proposed.observe(Math.max(0, now - proposal.since) / 1000);
       proposal.resolve(applied);
     } else
       proposal.reject(
@@ -156,7 +156,7 @@ export class Proposals {
   }
 
   #place(proposal: Proposal, lane: Lane): boolean {
-    const instance = this.#in.propose(proposal.bytes, lane);
+    const instance = this.#port.propose(proposal.bytes, lane);
     if (instance === null) return false;
     this.#placed.set(instance, proposal);
     return true;

@@ -51,7 +51,7 @@ export class QuorumQuery {
 /** The most barriers that may be pending at once. Further barriers are refused. */
 export const BARRIERS_MAX = 64;
 /** After a barrier has waited this long for the log, this node tries to lead and finish the open instances itself. */
-const PATIENCE_MS = 300;
+const LEAD_AFTER_MS = 300;
 
 export type BarrierPort = Readonly<{
   self: NodeId;
@@ -68,19 +68,19 @@ export type BarrierPort = Readonly<{
 
 /** Waits until everything chosen anywhere before the call is applied here, without disturbing a working leader. */
 export class ReadBarriers {
-  readonly #p: BarrierPort;
+  readonly #port: BarrierPort;
   readonly #queries = new Map<number, QuorumQuery>();
   #id: number;
 
   /** `firstId` is random, so that a late answer to a query of an earlier process matches no query of this one. */
   constructor(port: BarrierPort, firstId: number) {
-    this.#p = port;
+    this.#port = port;
     this.#id = firstId;
   }
 
   /** @throws PhxError NO_QUORUM, TIMEOUT, BUSY */
   async pass(timeoutMs: number): Promise<void> {
-    const { clock, conditions, voting, state } = this.#p;
+    const { clock, conditions, voting, state } = this.#port;
     const deadline = clock.now() + timeoutMs;
     for (let since = -1; since !== state().membersSince; ) {
       if (!(await conditions.wait(() => voting.settled, deadline))) {
@@ -94,11 +94,11 @@ export class ReadBarriers {
   }
 
   async #reach(target: number, deadline: number, timeoutMs: number): Promise<void> {
-    const { clock, conditions, state } = this.#p;
+    const { clock, conditions, state } = this.#port;
     const reached = (): boolean => state().appliedIndex >= target;
-    if (await conditions.wait(reached, Math.min(deadline, clock.now() + PATIENCE_MS))) return;
+    if (await conditions.wait(reached, Math.min(deadline, clock.now() + LEAD_AFTER_MS))) return;
     // Perhaps only a minority accepted the instance and its proposer is gone. A new proposer will settle it.
-    this.#p.lead(deadline - clock.now()).catch(() => {}); // If this node cannot lead, another one may.
+    this.#port.lead(deadline - clock.now()).catch(() => {}); // If this node cannot lead, another one may.
     if (!(await conditions.wait(reached, deadline))) {
       throw new PhxError('TIMEOUT', `barrier: instance ${target} not applied within ${timeoutMs} ms`);
     }
@@ -121,13 +121,13 @@ export class ReadBarriers {
     if (this.#queries.size >= BARRIERS_MAX)
       throw new PhxError('BUSY', `barrier: ${BARRIERS_MAX} other barriers are already pending`);
     this.#id += 1;
-    const query = new QuorumQuery(this.#id, this.#p.voting.nodes, this.#p.clock.now());
+    const query = new QuorumQuery(this.#id, this.#port.voting.nodes, this.#port.clock.now());
     this.#queries.set(query.id, query);
     try {
-      const own = this.#p.ownAnswer();
-      if (own !== null) query.answer(this.#p.self, own);
+      const own = this.#port.ownAnswer();
+      if (own !== null) query.answer(this.#port.self, own);
       this.#ask(query);
-      await this.#p.conditions.wait(() => query.reached !== null, deadline);
+      await this.#port.conditions.wait(() => query.reached !== null, deadline);
     } finally {
       this.#queries.delete(query.id);
     }
@@ -136,6 +136,6 @@ export class ReadBarriers {
   }
 
   #ask(query: QuorumQuery): void {
-    for (const node of query.open) if (node !== this.#p.self) this.#p.ask(node, query.id);
+    for (const node of query.open) if (node !== this.#port.self) this.#port.ask(node, query.id);
   }
 }

@@ -117,7 +117,7 @@ function writeStartOf(input: Input, { chosen }: Effects): WriteStart {
  *                                      └──► chosen ──► state machine ──► proposals, listeners, waiters
  */
 export class ReplicatedLog implements LogSource, PeerHandler {
-  readonly #o: ReplicatedLogOptions;
+  readonly #options: ReplicatedLogOptions;
   readonly self: Member;
   /** Handles changes of the cluster's membership. */
   readonly membership: Membership;
@@ -148,7 +148,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
 
   private constructor(options: ReplicatedLogOptions, voting: Voting, floors: PeerWatermarks, state: ReplicatedState) {
     const { self, store, report, clock, log, random, lease, transport, meters } = options;
-    this.#o = options;
+    this.#options = options;
     this.self = { node: self, storeId: report.identity.storeId };
     this.#voting = voting;
     this.floors = floors;
@@ -259,11 +259,11 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     const self = { node: options.self, storeId: report.identity.storeId };
     const voting = await Voting.load({ ...options, self }, state);
     const floors = await PeerWatermarks.load(store, 1 + options.random.below(2 ** 31), options.pace);
-    const replica = new ReplicatedLog(options, voting, floors, state);
-    options.transport.start(replica);
+    const replicatedLog = new ReplicatedLog(options, voting, floors, state);
+    options.transport.start(replicatedLog);
     options.transport.roster(state);
-    replica.#start();
-    return replica;
+    replicatedLog.#start();
+    return replicatedLog;
   }
 
   get state(): ReplicatedState {
@@ -315,7 +315,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   }
 
   peers(): readonly PeerStatus[] {
-    return this.#o.transport.peers().map((link) => ({ ...link, chosenIndex: this.#peers.chosenUpTo(link.node) }));
+    return this.#options.transport.peers().map((link) => ({ ...link, chosenIndex: this.#peers.chosenUpTo(link.node) }));
   }
 
   /**
@@ -324,7 +324,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
    */
   propose(value: LogValue, lane: Lane, timeoutMs: number): Promise<Applied> {
     this.#leases.proposing(value);
-    return this.#proposals.submit(encodeValue(value), lane, timeoutMs, this.#o.clock.now());
+    return this.#proposals.submit(encodeValue(value), lane, timeoutMs, this.#options.clock.now());
   }
 
   /**
@@ -373,7 +373,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#stop();
     await this.#writer.stop();
     await this.keeping.purger.close();
-    await this.#saver.close(this.#o.clock.now());
+    await this.#saver.close(this.#options.clock.now());
     await this.floors.save();
   }
 
@@ -382,14 +382,14 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       ...this.self,
       incarnation: this.floors.incarnation,
       lives: this.floors.lives,
-      durableSeq: this.#o.store.durableSeq,
+      durableSeq: this.#options.store.durableSeq,
       chosenUpTo: this.#core.chosenUpTo,
-      empty: this.#o.report.empty && !this.#writer.used,
+      empty: this.#options.report.empty && !this.#writer.used,
       ...this.#voting.founding,
       members: this.#state.members,
       leaseAge: this.#leases.age(),
       logVersion: LOG_VERSION,
-      ...(this.#o.runs === undefined ? {} : { runs: this.#o.runs }),
+      ...(this.#options.runs === undefined ? {} : { runs: this.#options.runs }),
       ...this.#voting.joins(this.#state),
     };
   }
@@ -400,14 +400,14 @@ export class ReplicatedLog implements LogSource, PeerHandler {
 
   onPeerUp(hello: PeerHello): void {
     if (this.#stopped) return;
-    this.#meet(hello);
+    this.#recordHello(hello);
     this.#step({ kind: 'peerUp', peer: hello.node });
     this.#barriers.peerUp();
     this.keeping.repairs.peerUp();
   }
 
   onPeerChanged(hello: PeerHello): void {
-    if (!this.#stopped) this.#meet(hello);
+    if (!this.#stopped) this.#recordHello(hello);
   }
 
   onPeerDown(node: NodeId): void {
@@ -425,12 +425,12 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     switch (message.kind) {
       case 'query': {
         const { highestAccepted, chosenUpTo } = this.#core;
-        this.#o.transport.send(from, { kind: 'answer', id: message.id, highestAccepted, chosenUpTo });
+        this.#options.transport.send(from, { kind: 'answer', id: message.id, highestAccepted, chosenUpTo });
         return;
       }
       case 'answer':
         if (voter) this.#barriers.answer(message.id, from, message.highestAccepted);
-        this.#conditions.poke(this.#o.clock.now());
+        this.#conditions.poke(this.#options.clock.now());
         return;
       case 'needs':
       case 'snapshot':
@@ -464,7 +464,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#step({ kind: 'message', from, message, voter, leaseRuns });
   }
 
-  #meet(hello: PeerHello): void {
+  #recordHello(hello: PeerHello): void {
     this.#peers.meet(hello);
     this.#leases.told(hello.leaseAge);
     this.#voting.met(hello);
@@ -479,18 +479,18 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#applying.add(effects.chosen);
     if (effects.leadership !== null) {
       const what = effects.leadership === 'won' ? 'became proposer' : 'does not lead';
-      this.#o.log.info(what, { node: this.self.node, promised: this.#core.promised });
+      this.#options.log.info(what, { node: this.self.node, promised: this.#core.promised });
     }
     if (effects.leadership !== null || effects.chosen.length > 0) {
       this.#proposals.pump();
-      this.#conditions.poke(this.#o.clock.now());
+      this.#conditions.poke(this.#options.clock.now());
       if (effects.leadership !== null || !effects.chosen.every(holdsAppend)) this.events.changed();
     }
     return effects;
   }
 
   #apply({ instance, value: bytes }: Chosen): void {
-    const now = this.#o.clock.now();
+    const now = this.#options.clock.now();
     const value = decodeValue(bytes);
     const { state, applied } = apply(this.#state, instance, value);
     this.#state = state;
@@ -501,7 +501,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#proposals.applied(bytes, applied, now);
     if (!changesMembers(bytes)) return;
     this.#voting.applied(state, changesVoters(bytes));
-    this.#o.transport.roster(state);
+    this.#options.transport.roster(state);
   }
 
   /** Called when a snapshot has been written to the store. This node's log continues after it. */
@@ -513,11 +513,11 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#saver.installed(state);
     this.events.installed(state);
     this.#voting.installed(state);
-    this.#o.transport.roster(state);
+    this.#options.transport.roster(state);
     // This comes last, because it at once applies later values that are known to be chosen, and one of them may change
     // the membership.
     this.#step({ kind: 'installed', upTo: state.appliedIndex });
-    this.#conditions.poke(this.#o.clock.now());
+    this.#conditions.poke(this.#options.clock.now());
     this.events.changed();
   }
 
@@ -534,11 +534,11 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   #start(): void {
     this.#voting.start({
       state: () => this.#state,
-      empty: () => this.#o.report.empty && !this.#writer.used,
+      empty: () => this.#options.report.empty && !this.#writer.used,
       stopped: () => this.#stopped,
       voters: (voters, mayVote, upTo) =>
         this.#step({ kind: 'voters', voters, mayVote, upTo, since: this.#state.membersSince }),
-      announce: () => this.#o.transport.announce(),
+      announce: () => this.#options.transport.announce(),
       changed: () => this.events.changed(),
       failed: (error) => this.#fatal(error),
     });
@@ -548,12 +548,12 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   #armTick(): void {
     const leads = this.#core.leading || this.#state.master !== this.self.node;
     const calm = leads && this.#proposals.placed === 0 && this.#state.open && this.takeoverInMs > 1000;
-    this.#cancelTick = this.#o.clock.after(calm ? 2 * TICK_MS : TICK_MS, () => this.#tick());
+    this.#cancelTick = this.#options.clock.after(calm ? 2 * TICK_MS : TICK_MS, () => this.#tick());
   }
 
   #tick(): void {
     this.#armTick();
-    const now = this.#o.clock.now();
+    const now = this.#options.clock.now();
     this.#step({ kind: 'tick', now });
     this.#proposals.expire(now);
     this.#voting.tick(now);
@@ -577,8 +577,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
 
   #fatal(error: unknown): void {
     if (this.#stopped) return;
-    this.#o.log.event('store', 'store failed: this node stops', { reason: reasonOf(error) });
+    this.#options.log.event('store', 'store failed: this node stops', { reason: reasonOf(error) });
     this.#stop();
-    this.#o.onFatal(error);
+    this.#options.onFatal(error);
   }
 }

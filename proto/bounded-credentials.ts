@@ -35,22 +35,22 @@ export class BoundedCredentials extends ChannelCredentials {
     callCredentials?: CallCredentials,
   ): experimental.SecureConnector {
     const inner = this.#inner._createSecureConnector(target, options, callCredentials);
-    const shaking = new Set<Socket>();
+    const handshaking = new Set<Socket>();
     return {
       async connect(socket) {
-        shaking.add(socket);
+        handshaking.add(socket);
         const timer = setTimeout(() => socket.destroy(), HANDSHAKE_MS);
         try {
           return await inner.connect(socket);
         } finally {
           clearTimeout(timer);
-          shaking.delete(socket);
+          handshaking.delete(socket);
         }
       },
       waitForReady: () => inner.waitForReady(),
       getCallCredentials: () => inner.getCallCredentials(),
       destroy() {
-        for (const socket of shaking) socket.destroy();
+        for (const socket of handshaking) socket.destroy();
         inner.destroy();
       },
     };

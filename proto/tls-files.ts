@@ -9,7 +9,7 @@ import type { TlsFiles } from '../base/topology.ts';
 import type { CertificateStatus } from './binlogsvr-types.ts';
 
 /** How often the files are checked for changes. */
-const LOOK_EVERY_MS = 2_000;
+const POLL_EVERY_MS = 2_000;
 
 type Material = Readonly<{ ca: Buffer; cert: Buffer; key: Buffer }>;
 type CaListener = experimental.CaCertificateUpdateListener;
@@ -46,7 +46,7 @@ export class CertificateFiles implements experimental.CertificateProvider {
     this.#files = files;
     this.#material = readMaterial(files);
     this.#facts = factsOf(this.#material);
-    setInterval(() => this.look(), LOOK_EVERY_MS).unref();
+    setInterval(() => this.look(), POLL_EVERY_MS).unref();
   }
 
   get facts(): CertificateFacts {

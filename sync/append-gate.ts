@@ -15,9 +15,9 @@ type Closed = Readonly<{ id: number; opened: Promise<void>; open: () => void }>;
 export class AppendGate implements AppendStore {
   readonly #store: AppendStore;
   readonly #clock: Clock;
-  #underWay = new Set<Promise<unknown>>();
+  #inFlight = new Set<Promise<unknown>>();
   #closed: Closed | null = null;
-  #ids = 0;
+  #lastId = 0;
 
   constructor(store: AppendStore, clock: Clock) {
     this.#store = store;
@@ -31,9 +31,9 @@ export class AppendGate implements AppendStore {
   async close(ms: number): Promise<number> {
     if (this.#closed !== null) throw new PhxError('BUSY', 'hold the appends: they are already held by another request');
     const { promise: opened, resolve } = Promise.withResolvers<void>();
-    this.#ids += 1;
+    this.#lastId += 1;
     const closed: Closed = {
-      ...{ id: this.#ids, opened },
+      ...{ id: this.#lastId, opened },
       open: () => {
         if (this.#closed !== closed) return;
         this.#closed = null;
@@ -43,7 +43,7 @@ export class AppendGate implements AppendStore {
     };
     const cancel = this.#clock.after(Math.min(ms, GATE_MS_MAX), closed.open);
     this.#closed = closed;
-    await Promise.race([Promise.allSettled([...this.#underWay]), opened]);
+    await Promise.race([Promise.allSettled([...this.#inFlight]), opened]);
     if (this.#closed !== closed)
       throw new PhxError('BUSY', 'hold the appends: the appends in flight did not finish in time');
     return closed.id;
@@ -63,11 +63,11 @@ export class AppendGate implements AppendStore {
   async append(...request: Parameters<AppendStore['append']>): ReturnType<AppendStore['append']> {
     while (this.#closed !== null) await this.#closed.opened;
     const work = this.#store.append(...request);
-    this.#underWay.add(work);
+    this.#inFlight.add(work);
     try {
       return await work;
     } finally {
-      this.#underWay.delete(work);
+      this.#inFlight.delete(work);
     }
   }
 }

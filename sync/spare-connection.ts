@@ -48,7 +48,7 @@ export class SpareConnection {
     this.#stop = new AbortController();
     this.#connection?.destroy();
     this.#connection = null;
-    if (socketPath !== '') void this.#keep(socketPath, this.#stop.signal);
+    if (socketPath !== '') void this.#maintain(socketPath, this.#stop.signal);
   }
 
   /** Resolves to the spare connection as soon as there is one. A new spare is then opened. */
@@ -73,7 +73,7 @@ export class SpareConnection {
     this.aim('');
   }
 
-  async #keep(socketPath: string, stop: AbortSignal): Promise<void> {
+  async #maintain(socketPath: string, stop: AbortSignal): Promise<void> {
     while (!stop.aborted) {
       try {
         const connection = await this.#logIn(socketPath, stop);
@@ -88,7 +88,7 @@ export class SpareConnection {
         });
         this.#serve();
         this.#onChange();
-        await this.#untilGone(connection, gone, stop);
+        await this.#pingUntilGone(connection, gone, stop);
         if (this.#connection === connection) this.#connection = null;
         this.#onChange();
         if (!connection.alive) await delay(this.#clock, RETRY_MS, stop).catch(() => {});
@@ -113,7 +113,7 @@ export class SpareConnection {
   #taken: () => void = () => {};
 
   /** Pings the connection until it is taken, dead or no longer wanted. */
-  async #untilGone(connection: SourceConnection, gone: Promise<void>, stop: AbortSignal): Promise<void> {
+  async #pingUntilGone(connection: SourceConnection, gone: Promise<void>, stop: AbortSignal): Promise<void> {
     using here = new LinkedAbort(stop);
     void gone.then(() => here.abort());
     while (!here.signal.aborted) {

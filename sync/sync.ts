@@ -93,7 +93,7 @@ export class Sync {
     if (target.epoch === 0) return;
     const stop = new AbortController();
     this.#stop = stop;
-    this.#running = this.#running.then(() => this.#attached(target, stop.signal));
+    this.#running = this.#running.then(() => this.#stayAttached(target, stop.signal));
   }
 
   async close(): Promise<void> {
@@ -102,7 +102,7 @@ export class Sync {
     await this.#running;
   }
 
-  async #attached(target: SyncTarget, signal: AbortSignal): Promise<void> {
+  async #stayAttached(target: SyncTarget, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       try {
         this.#report({ state: 'connecting', epoch: target.epoch, reason: 'waiting for the state of the log' });
@@ -176,7 +176,7 @@ export class Sync {
       const ended = now();
       group.appended(sessions, ended - began, ended, this.#options.groupCommitMs ?? 0);
       this.meters.appended(batch, ended);
-      this.#count(batch.transactions);
+      this.#countAppend(batch.transactions);
       if (paused && reader.pendingBytes < PENDING_BYTES_MAX / 2) {
         paused = false;
         connection.resume();
@@ -251,7 +251,7 @@ export class Sync {
   }
 
   /** Counts an append that was applied. */
-  #count(transactions: number): void {
+  #countAppend(transactions: number): void {
     const status = { ...this.#status };
     status.appends += 1;
     status.ackedTransactions += transactions;

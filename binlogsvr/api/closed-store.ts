@@ -18,7 +18,7 @@ import { toServiceError } from '../../proto/rpc-errors.ts';
 export const STORE_RETRY_MS = 5_000;
 
 /** The errors that are worth retrying. A disk may get free space or recover, but other store errors are permanent. */
-const HEALS: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['STORE_IO', 'DISK_TOO_SMALL']);
+const RETRYABLE: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['STORE_IO', 'DISK_TOO_SMALL']);
 
 export type ClosedStoreOptions = Readonly<{
   self: NodeAddress;
@@ -51,7 +51,7 @@ export async function openWhenPossible<T>(
       try {
         return await open((progress) => answerWith('STORE_IO', progress));
       } catch (error) {
-        if (!(error instanceof PhxError) || !HEALS.has(error.code)) throw error;
+        if (!(error instanceof PhxError) || !RETRYABLE.has(error.code)) throw error;
         if (logged !== error.message)
           log.event('store', 'the store is closed', { node: self.id, reason: error.message });
         logged = error.message;

@@ -40,7 +40,7 @@ import { TailComparison } from './tail-compare.ts';
 import { SUBSCRIBERS_MAX, type ViewFeed } from './view-feed.ts';
 
 /** The most unanswered requests on one stream. At this limit the server stops reading the stream. */
-const QUESTIONS_MAX = 64;
+const REQUESTS_MAX = 64;
 
 type Answers = Readonly<{
   [What in keyof Asked]: (of: Asked[What], timeoutMs: number) => Promise<Answered[What]> | Answered[What];
@@ -50,8 +50,8 @@ type Answers = Readonly<{
 export function converse(call: ServerDuplexStream<Question, Answer>, answers: Answers): void {
   let open = true;
   let waiting = 0;
-  const answer = async (question: Question): Promise<Partial<Answered>> => {
-    const { report, renew, lease, position, timeoutMs } = question;
+  const answer = async (request: Question): Promise<Partial<Answered>> => {
+    const { report, renew, lease, position, timeoutMs } = request;
     if (report) return { report: await answers.report(report, timeoutMs) };
     if (renew) return { renew: await answers.renew(renew, timeoutMs) };
     if (lease) return { lease: await answers.lease(lease, timeoutMs) };
@@ -61,13 +61,13 @@ export function converse(call: ServerDuplexStream<Question, Answer>, answers: An
   const tell = (more: Answer): void => {
     waiting -= 1;
     if (open) call.write(more);
-    if (waiting < QUESTIONS_MAX) call.resume();
+    if (waiting < REQUESTS_MAX) call.resume();
   };
-  call.on('data', (question: Question) => {
-    const { number } = question;
+  call.on('data', (request: Question) => {
+    const { number } = request;
     waiting += 1;
-    if (waiting >= QUESTIONS_MAX) call.pause();
-    answer(question).then(
+    if (waiting >= REQUESTS_MAX) call.pause();
+    answer(request).then(
       (answered) => tell({ number, code: '', reason: '', ...answered }),
       (error: unknown) =>
         tell({ number, code: error instanceof PhxError ? error.code : 'UNAVAILABLE', reason: reasonOf(error) }),
@@ -90,7 +90,7 @@ export function converse(call: ServerDuplexStream<Question, Answer>, answers: An
  */
 const CALL_MS_MAX = 30_000;
 /** The share of the caller's timeout that the server may use. The rest is for sending the response. */
-const ANSWERED_BY = 0.95;
+const DEADLINE_SHARE = 0.95;
 /** The most batches that may wait in a binlog tail comparison. At this limit the server stops reading the stream. */
 const COMPARE_BATCHES_MAX = 8;
 
@@ -121,7 +121,7 @@ export function registerRpc(
   self: number,
   tools: NodeTools | null,
 ): void {
-  const { replica, lease } = services;
+  const { replica: replicatedLog, lease } = services;
   const unary =
     <Request, Reply>(callers: Callers, answer: (request: Request, timeoutMs: number) => Promise<Reply> | Reply) =>
     (call: Unary<Request>, done: sendUnaryData<unknown>): void => {
@@ -147,7 +147,7 @@ export function registerRpc(
     };
   const { service } = serviceClass('binlogsvr.proto', 'Binlogsvr');
   const subscribe = service['Subscribe'] as MethodDefinition<unknown, View>;
-  const views = { ...subscribe, responseSerialize: onceInARow(subscribe.responseSerialize) };
+  const views = { ...subscribe, responseSerialize: cacheLast(subscribe.responseSerialize) };
   server.addService({ ...service, Subscribe: views } as ServiceDefinition, {
     baseline: unary('own node', ({ gtidSet }: { gtidSet: string }, ms) => lease.baseline(gtidSet, ms)),
     stand: unary('own node', ({ gtidExecuted, basedOnEpoch }: { gtidExecuted: string; basedOnEpoch: number }, ms) =>
@@ -164,19 +164,19 @@ export function registerRpc(
     report: unary('own node', (report: AgentReport) => services.report(report)),
     forgottenXa: unary('own node', async ({ gtidExecuted }: { gtidExecuted: string }) => {
       const executed = GtidSet.parse(gtidExecuted);
-      if (await mayLackGtidsOfRotation(replica, executed, mysqldServerId(nodeId(self)))) {
+      if (await mayLackGtidsOfRotation(replicatedLog, executed, mysqldServerId(nodeId(self)))) {
         throw new PhxError(
           'DIVERGED',
           'mysqld may have crashed while it rotated its binlog, and may hold more than it lists',
         );
       }
-      return { gtidSet: (await prefixHoles(replica, executed)).toString() };
+      return { gtidSet: (await prefixHoles(replicatedLog, executed)).toString() };
     }),
     lease: unary('members', (): LeaseReply => services.leaseReply()),
     ask: streaming('members', (call: ServerDuplexStream<Question, Answer>) => {
-      const stranger = objectionTo(call, security, 'own node', self);
+      const notOwnNode = objectionTo(call, security, 'own node', self);
       const own = (): void => {
-        if (stranger !== null) throw stranger;
+        if (notOwnNode !== null) throw notOwnNode;
       };
       converse(call, {
         report: (report) => {
@@ -185,12 +185,12 @@ export function registerRpc(
         },
         renew: ({ epoch }, ms) => {
           own();
-          return lease.renew(epoch, Math.min(CALL_MS_MAX, ms * ANSWERED_BY));
+          return lease.renew(epoch, Math.min(CALL_MS_MAX, ms * DEADLINE_SHARE));
         },
         lease: () => services.leaseReply(),
         position: async (_, ms) => {
-          await replica.barrier(Math.min(CALL_MS_MAX, ms * ANSWERED_BY));
-          return { gtidSet: replica.state.gtidSet.toString() };
+          await replicatedLog.barrier(Math.min(CALL_MS_MAX, ms * DEADLINE_SHARE));
+          return { gtidSet: replicatedLog.state.gtidSet.toString() };
         },
       });
     }),
@@ -199,7 +199,7 @@ export function registerRpc(
       done: sendUnaryData<unknown>,
     ): void => {
       const objection = objectionTo(call, security, 'own node', self);
-      if (objection === null) serveComparison(call, done, replica);
+      if (objection === null) serveComparison(call, done, replicatedLog);
       else done(toServiceError(objection));
     },
     subscribe: streaming('members', (call: ServerWritableStream<object, View>) => serveViews(call, services.feed)),
@@ -232,7 +232,7 @@ export function registerRpc(
       services.lease.skip(gtids, epoch, ms),
     ),
     changeSettings: unary('administrators', (change: SettingsChange, ms) =>
-      replica.membership.changeSettings(change, ms),
+      replicatedLog.membership.changeSettings(change, ms),
     ),
     finalizeUpgrade: unary('administrators', (_: object, ms) => services.finalizeUpgrade(ms)),
     switchover: unary('administrators', ({ to, timeoutMs }: { to: number; timeoutMs: number }) =>
@@ -248,7 +248,7 @@ function toolsOf(tools: NodeTools | null): NodeTools {
 }
 
 /** Caches the last result of `encode`, so that a view that goes to all subscribers is encoded only once. */
-function onceInARow<T, R>(encode: (value: T) => R): (value: T) => R {
+function cacheLast<T, R>(encode: (value: T) => R): (value: T) => R {
   let last: Readonly<{ value: T; encoded: R }> | null = null;
   return (value) => {
     if (last?.value !== value) last = { value, encoded: encode(value) };
@@ -271,9 +271,9 @@ function serveViews(call: ServerWritableStream<object, View>, feed: ViewFeed): v
 function serveComparison(
   call: ServerReadableStream<{ transactions: TailTransaction[] }, unknown>,
   done: sendUnaryData<unknown>,
-  replica: ReplicatedLog,
+  replicatedLog: ReplicatedLog,
 ): void {
-  const comparison = new TailComparison(replica);
+  const comparison = new TailComparison(replicatedLog);
   let waiting = 0;
   let finished = false;
   let work: Promise<void> = Promise.resolve();
@@ -308,5 +308,5 @@ function serveComparison(
 function timeLeft(deadline: Date | number): number {
   const at = typeof deadline === 'number' ? deadline : deadline.getTime();
   const left = Number.isFinite(at) ? at - Date.now() : CALL_MS_MAX;
-  return Math.min(CALL_MS_MAX, Math.max(0, left * ANSWERED_BY));
+  return Math.min(CALL_MS_MAX, Math.max(0, left * DEADLINE_SHARE));
 }

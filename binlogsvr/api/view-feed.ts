@@ -32,8 +32,8 @@ export class ViewFeed {
   readonly #build: () => View;
   readonly #subscriptions = new Set<Subscription>();
   #checking = false;
-  #told: View | null = null;
-  #toldAt = Number.NEGATIVE_INFINITY;
+  #sent: View | null = null;
+  #sentAt = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | null = null;
   #timerAt = Number.POSITIVE_INFINITY;
 
@@ -54,14 +54,14 @@ export class ViewFeed {
       this.#checking = false;
       if (this.#subscriptions.size === 0) return;
       const view = this.#build();
-      if (this.#told === null || differsUrgently(view, this.#told)) this.#tell(view);
-      else if (differsInProgress(view, this.#told)) this.#arm(this.#toldAt + PROGRESS_MS);
+      if (this.#sent === null || differsUrgently(view, this.#sent)) this.#broadcast(view);
+      else if (differsInProgress(view, this.#sent)) this.#arm(this.#sentAt + PROGRESS_MS);
     });
   }
 
   /** Called when the log has grown and nothing else has changed. No view is built until one is due. */
   progressed(): void {
-    if (this.#subscriptions.size > 0) this.#arm(this.#toldAt + PROGRESS_MS);
+    if (this.#subscriptions.size > 0) this.#arm(this.#sentAt + PROGRESS_MS);
   }
 
   add(subscriber: Subscriber): { ready: () => void; remove: () => void } {
@@ -88,12 +88,12 @@ export class ViewFeed {
     this.#timerAt = Number.POSITIVE_INFINITY;
   }
 
-  #tell(view: View): void {
-    this.#told = view;
-    this.#toldAt = this.#clock.now();
+  #broadcast(view: View): void {
+    this.#sent = view;
+    this.#sentAt = this.#clock.now();
     for (const subscription of this.#subscriptions) this.#push(subscription, view);
     this.close();
-    this.#arm(this.#toldAt + HEARTBEAT_MS);
+    this.#arm(this.#sentAt + HEARTBEAT_MS);
   }
 
   #push(subscription: Subscription, view: View): void {
@@ -111,7 +111,7 @@ export class ViewFeed {
     this.#timerAt = at;
     this.#cancelTimer = this.#clock.after(Math.max(0, at - this.#clock.now()), () => {
       this.close();
-      this.#tell(this.#build());
+      this.#broadcast(this.#build());
     });
   }
 }

@@ -15,18 +15,18 @@ export interface DumpServer extends AsyncDisposable {
  * @throws PhxError PORT_IN_USE
  */
 export async function startDumpServer(options: DumpServerOptions): Promise<DumpServer> {
-  const places = new DumpSlots<DumpSession>();
+  const slots = new DumpSlots<DumpSession>();
   let connectionId = 0;
   const server: Server = createServer({ noDelay: true }, (socket: Socket) => {
     connectionId += 1;
-    const session = new DumpSession(socket, connectionId, options, places);
-    places.come(session);
+    const session = new DumpSession(socket, connectionId, options, slots);
+    slots.come(session);
     session
       .run()
       .catch((error: unknown) =>
         options.log.info('dump client left', { client: session.name, reason: reasonOf(error) }),
       )
-      .finally(() => places.leave(session));
+      .finally(() => slots.leave(session));
   });
   await new Promise<void>((resolve, reject) => {
     server.once('error', (error: NodeJS.ErrnoException) => {
@@ -43,7 +43,7 @@ export async function startDumpServer(options: DumpServerOptions): Promise<DumpS
   const close = (): Promise<void> => {
     closing ??= new Promise((resolve) => {
       server.close(() => resolve());
-      places.closeAll();
+      slots.closeAll();
     });
     return closing;
   };

@@ -104,7 +104,7 @@ export class DumpSession {
   readonly address: string;
   readonly #id: number;
   readonly #options: DumpServerOptions;
-  readonly #places: DumpSlots<DumpSession>;
+  readonly #slots: DumpSlots<DumpSession>;
   readonly #reader = new PacketReader({ maxPayloadBytes: COMMAND_BYTES_MAX });
   readonly #gone = new AbortController();
   readonly #variables = new Map<string, string>();
@@ -112,11 +112,11 @@ export class DumpSession {
   #inputMax = LOGIN_INPUT_BYTES_MAX;
   #user = '';
 
-  constructor(socket: Socket, id: number, options: DumpServerOptions, places: DumpSlots<DumpSession>) {
+  constructor(socket: Socket, id: number, options: DumpServerOptions, slots: DumpSlots<DumpSession>) {
     this.#socket = socket;
     this.#id = id;
     this.#options = options;
-    this.#places = places;
+    this.#slots = slots;
     this.address = socket.remoteAddress ?? '';
     this.#listen();
   }
@@ -149,7 +149,7 @@ export class DumpSession {
         cancel();
       }
       this.#inputMax = INPUT_BYTES_MAX;
-      this.#places.loggedIn(this);
+      this.#slots.loggedIn(this);
       await this.#commands();
     } catch (error) {
       if (!this.#gone.signal.aborted) throw error;
@@ -294,7 +294,7 @@ export class DumpSession {
   async #dump(start: DumpStart, { serverId, flags }: Pick<BinlogDump, 'serverId' | 'flags'>): Promise<void> {
     const own = serverId === this.#options.ownServerId;
     // A replica made from a copy of this node's files has the same UUID as its mysqld, so the prefix separates them.
-    if (!this.#places.dump(this, own, `${own ? 'own ' : ''}${this.#followerName(serverId)}`)) {
+    if (!this.#slots.dump(this, own, `${own ? 'own ' : ''}${this.#clientName(serverId)}`)) {
       this.#send(encodeErr({ errno: 1040, sqlState: '08004', message: 'Too many connections' }), 1);
       return;
     }
@@ -359,13 +359,13 @@ export class DumpSession {
           this.#send(encodeEof(), writer.sequence);
           return;
         }
-        await this.#news(stream, sentAt + periodMs - this.#options.clock.now());
+        await this.#waitForLog(stream, sentAt + periodMs - this.#options.clock.now());
         await beat(stream);
       }
     } catch (error) {
       if (this.#gone.signal.aborted) return;
       void writer.flush().catch(() => {}); // The valid events are sent before the error.
-      if (!passes(error)) this.#fatal(reasonOf(error), writer.sequence);
+      if (!isTemporary(error)) this.#fatal(reasonOf(error), writer.sequence);
       throw error;
     }
   }
@@ -376,7 +376,7 @@ export class DumpSession {
   }
 
   /** Identifies the client by its UUID, or else its server id. mysqlbinlog sends server id 0 and gets no name. */
-  #followerName(serverId: number): string {
+  #clientName(serverId: number): string {
     const uuid = this.#replicaUuid;
     return uuid !== '' || serverId === 0 ? uuid : `server id ${serverId}`;
   }
@@ -387,7 +387,7 @@ export class DumpSession {
   }
 
   /** Waits until something new is applied, for at most `ms`. */
-  async #news(stream: DumpFeed, ms: number): Promise<void> {
+  async #waitForLog(stream: DumpFeed, ms: number): Promise<void> {
     using timeout = new LinkedAbort(this.#gone.signal);
     const cancel = this.#options.clock.after(Math.max(0, ms), () => timeout.abort());
     try {
@@ -442,7 +442,7 @@ function randomNonce(): Buffer {
  * Returns true for a temporary error, which is not sent to the client. A replica that receives an error stops until it
  * is started again, whereas one whose connection just ends reconnects by itself.
  */
-function passes(error: unknown): boolean {
+function isTemporary(error: unknown): boolean {
   // A damaged log entry is fetched again from a peer.
   return error instanceof PhxError && (error.retryable || error.code === 'STORE_CORRUPT');
 }

@@ -12,7 +12,7 @@ export const DUMP_CLIENTS_MAX = 64;
  */
 const OWN_MAX = 2;
 
-type Guest = Readonly<{ address: string; close: () => void }>;
+type Client = Readonly<{ address: string; close: () => void }>;
 
 /**
  * Tracks the connections to the dump port. The node's own mysqld follows the log through this port, so no other client
@@ -21,19 +21,19 @@ type Guest = Readonly<{ address: string; close: () => void }>;
  * A connection is first unauthenticated, then logged in, and then dumping. If one of the first two stages is full, an
  * older connection is closed to make room. If all dump slots are taken, the dump is refused.
  */
-export class DumpSlots<T extends Guest> {
-  readonly #strangers = new ConnectionsBySubnet<T>();
+export class DumpSlots<T extends Client> {
+  readonly #unauthenticated = new ConnectionsBySubnet<T>();
   readonly #loggedIn = new ConnectionsBySubnet<T>();
   /** The clients that are dumping, each with the name that identifies it. */
   readonly #dumping = new Map<T, string>();
 
-  come(guest: T): void {
-    enter(this.#strangers, guest);
+  come(client: T): void {
+    enter(this.#unauthenticated, client);
   }
 
-  loggedIn(guest: T): void {
-    this.#strangers.delete(guest);
-    enter(this.#loggedIn, guest);
+  loggedIn(client: T): void {
+    this.#unauthenticated.delete(client);
+    enter(this.#loggedIn, client);
   }
 
   /**
@@ -41,24 +41,24 @@ export class DumpSlots<T extends Guest> {
    * mysqld, an existing dump with the same `name` is closed, because it is the client's previous connection, which the
    * network dropped silently. The name '' matches no other client.
    */
-  dump(guest: T, own: boolean, name: string): boolean {
+  dump(client: T, own: boolean, name: string): boolean {
     for (const [before, its] of this.#dumping) {
       if (name === '' || its !== name) continue;
       this.#dumping.delete(before);
       before.close();
     }
     if (this.#dumping.size >= DUMP_CLIENTS_MAX + (own ? OWN_MAX : 0)) return false;
-    this.#loggedIn.delete(guest);
-    this.#dumping.set(guest, name);
+    this.#loggedIn.delete(client);
+    this.#dumping.set(client, name);
     return true;
   }
 
-  leave(guest: T): void {
-    for (const guests of [this.#strangers, this.#loggedIn, this.#dumping]) guests.delete(guest);
+  leave(client: T): void {
+    for (const clients of [this.#unauthenticated, this.#loggedIn, this.#dumping]) clients.delete(client);
   }
 
   closeAll(): void {
-    for (const guest of [...this.#strangers, ...this.#loggedIn, ...this.#dumping.keys()]) guest.close();
+    for (const client of [...this.#unauthenticated, ...this.#loggedIn, ...this.#dumping.keys()]) client.close();
   }
 }
 
@@ -66,11 +66,11 @@ export class DumpSlots<T extends Guest> {
  * Adds a client. If the stage is full, it first closes the oldest connection of the subnet that has the most. A working
  * client would have moved to the next stage by then.
  */
-function enter<T extends Guest>(guests: ConnectionsBySubnet<T>, guest: T): void {
-  if (guests.size >= DUMP_CLIENTS_MAX) {
-    const [oldest] = guests.largest;
-    if (oldest !== undefined) guests.delete(oldest);
+function enter<T extends Client>(clients: ConnectionsBySubnet<T>, client: T): void {
+  if (clients.size >= DUMP_CLIENTS_MAX) {
+    const [oldest] = clients.largest;
+    if (oldest !== undefined) clients.delete(oldest);
     oldest?.close();
   }
-  guests.add(guest);
+  clients.add(client);
 }

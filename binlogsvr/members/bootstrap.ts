@@ -58,30 +58,30 @@ export type BootstrapStep = Readonly<{
   reason: string;
 }>;
 
-const JOINS = 'joining: waiting for the cluster to add this node';
+const JOINING_REASON = 'joining: waiting for the cluster to add this node';
 /**
  * The reason for a node that is configured alone (node/main/lone-bootstrap.ts) and must wait for members to dial it.
  */
-const REJOINS =
+const REJOINING_REASON =
   'the store is empty: waiting for the members of its cluster to connect. To bootstrap a new cluster instead, empty data_dir and set found_until in the configuration to a future date';
 
-export function decideBootstrap(founding: Bootstrap, facts: BootstrapFacts): BootstrapStep {
-  if (founding.kind === 'confirmed') return { next: null, reason: '' };
-  if (founding.kind === 'unbound' && facts.forgot) {
+export function decideBootstrap(bootstrap: Bootstrap, facts: BootstrapFacts): BootstrapStep {
+  if (bootstrap.kind === 'confirmed') return { next: null, reason: '' };
+  if (bootstrap.kind === 'unbound' && facts.forgot) {
     return {
       next: null,
       reason: 'the store replaces a damaged one: it learns the log and votes once the leader has registered it',
     };
   }
-  if (facts.joining) return { next: null, reason: facts.nodes.length > 1 ? JOINS : REJOINS };
-  if (founding.kind === 'bound') {
-    const { founders } = founding;
+  if (facts.joining) return { next: null, reason: facts.nodes.length > 1 ? JOINING_REASON : REJOINING_REASON };
+  if (bootstrap.kind === 'bound') {
+    const { founders } = bootstrap;
     const confirmed = [...facts.met.values()].some((hello) => hello.founded && sameStores(hello.founders, founders));
     if (confirmed) return { next: { kind: 'confirmed', founders }, reason: '' };
   }
-  if (founding.kind === 'unbound' && facts.listened !== undefined) {
+  if (bootstrap.kind === 'unbound' && facts.listened !== undefined) {
     const callers = [...facts.met.values()].filter((hello) => hello.chosenUpTo > 0).map(({ node }) => node);
-    if (callers.length > 0) return { next: null, reason: belong(callers) };
+    if (callers.length > 0) return { next: null, reason: belongToClusterReason(callers) };
     if (!facts.listened)
       return { next: null, reason: 'bootstrap: waiting to see whether an existing cluster contacts this node' };
   }
@@ -90,15 +90,15 @@ export function decideBootstrap(founding: Bootstrap, facts: BootstrapFacts): Boo
     return { next: null, reason: `bootstrap: waiting to meet ${names(missing)}` };
   }
   const hellos = facts.nodes.filter((node) => node !== facts.self.node).map((node) => facts.met.get(node) as PeerHello);
-  if (founding.kind === 'bound') {
-    const open = hellos.filter((hello) => !sameStores(hello.founders, founding.founders));
+  if (bootstrap.kind === 'bound') {
+    const open = hellos.filter((hello) => !sameStores(hello.founders, bootstrap.founders));
     if (open.length > 0) {
       return {
         next: null,
         reason: `bootstrap: waiting for ${names(open.map((h) => h.node))} to agree on the same stores`,
       };
     }
-    return { next: { kind: 'confirmed', founders: founding.founders }, reason: '' };
+    return { next: { kind: 'confirmed', founders: bootstrap.founders }, reason: '' };
   }
   if (!facts.empty) {
     return {
@@ -109,9 +109,9 @@ export function decideBootstrap(founding: Bootstrap, facts: BootstrapFacts): Boo
   const list = [facts.self, ...hellos.map((h) => ({ node: h.node, storeId: h.storeId }))].sort(
     (a, b) => a.node - b.node,
   );
-  const strangers = hellos.filter((h) => (h.founders.length > 0 ? !sameStores(h.founders, list) : !h.empty));
-  if (strangers.length > 0) {
-    return { next: null, reason: belong(strangers.map((h) => h.node)) };
+  const foreign = hellos.filter((h) => (h.founders.length > 0 ? !sameStores(h.founders, list) : !h.empty));
+  if (foreign.length > 0) {
+    return { next: null, reason: belongToClusterReason(foreign.map((h) => h.node)) };
   }
   return { next: { kind: 'bound', founders: list }, reason: 'bootstrap: recording the first voters' };
 }
@@ -127,45 +127,45 @@ export type Electorate = Readonly<{
 /** Returns the current voters. They come from the log once it has a baseline, and before that from the bootstrap. */
 export function electorate(
   state: ReplicatedState,
-  founding: Bootstrap,
+  bootstrap: Bootstrap,
   bootstrapReason: string,
   self: Member,
   nodes: readonly NodeId[],
   lost: readonly StoreName[] = [],
 ): Electorate {
   if (state.baseline !== null) {
-    const reason = whyVoteless(state, self);
+    const reason = noVoteReason(state, self);
     return { members: withoutLost(votersOf(state.members), lost), mayVote: reason === '', reason };
   }
-  if (founding.kind === 'confirmed') return { members: founding.founders, mayVote: true, reason: '' };
-  const members = founding.kind === 'bound' ? founding.founders : nodes.map((node) => ({ node, storeId: '' }));
+  if (bootstrap.kind === 'confirmed') return { members: bootstrap.founders, mayVote: true, reason: '' };
+  const members = bootstrap.kind === 'bound' ? bootstrap.founders : nodes.map((node) => ({ node, storeId: '' }));
   return { members, mayVote: false, reason: bootstrapReason };
 }
 
 /** Returns the reason why this store has no vote, or '' if the log names it as an acceptor. */
-function whyVoteless(state: ReplicatedState, self: Member): string {
+function noVoteReason(state: ReplicatedState, self: Member): string {
   if (wasRemoved(state, self.node, self.storeId)) {
     return 'this node was removed from the cluster: to join again it must start with an empty data directory';
   }
-  const seat = memberAt(state, self.node);
-  if (seat === undefined) return 'this node is not a member of the cluster';
-  if (seat.storeId !== self.storeId) {
-    return `store ${self.storeId} is not the one the log names (${seat.storeId}): it learns the log and votes once the leader has registered it`;
+  const member = memberAt(state, self.node);
+  if (member === undefined) return 'this node is not a member of the cluster';
+  if (member.storeId !== self.storeId) {
+    return `store ${self.storeId} is not the one the log names (${member.storeId}): it learns the log and votes once the leader has registered it`;
   }
-  return votes(seat) ? '' : 'a learner: follows the log without a vote';
+  return votes(member) ? '' : 'a learner: follows the log without a vote';
 }
 
 export const BOOTSTRAP_META = 'founding';
 
-export function bootstrapToJson(founding: Bootstrap): string {
-  return JSON.stringify(founding);
+export function bootstrapToJson(bootstrap: Bootstrap): string {
+  return JSON.stringify(bootstrap);
 }
 
 export function bootstrapFromJson(json: string | null): Bootstrap {
   return json === null ? { kind: 'unbound' } : (JSON.parse(json) as Bootstrap);
 }
 
-const belong = (nodes: readonly NodeId[]): string =>
+const belongToClusterReason = (nodes: readonly NodeId[]): string =>
   `empty store: ${names(nodes)} already belong to a cluster, so this node learns the log and votes once the leader has registered its store`;
 
 function names(nodes: readonly NodeId[]): string {

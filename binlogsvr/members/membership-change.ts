@@ -37,10 +37,10 @@ export type VoterChangePort = Omit<ReplacerPort, 'propose'> &
  * (Outbox).
  */
 export class VoterChange {
-  readonly #p: VoterChangePort;
+  readonly #port: VoterChangePort;
 
   constructor(port: VoterChangePort) {
-    this.#p = port;
+    this.#port = port;
   }
 
   /**
@@ -48,9 +48,9 @@ export class VoterChange {
    * is unknown or too few voters know of the change
    */
   async make(build: (state: ReplicatedState) => LogValue, deadline: number): Promise<Applied> {
-    const { clock, conditions, leading, chosenUpTo, inFlight, hold } = this.#p;
+    const { clock, conditions, leading, chosenUpTo, inFlight, hold } = this.#port;
     const until = (ms: number): number => Math.min(deadline, clock.now() + ms);
-    const value = build(this.#p.state());
+    const value = build(this.#port.state());
     const voters = this.#votersAfter(value);
     this.#assertWorking(voters);
     let applied: Applied;
@@ -62,21 +62,21 @@ export class VoterChange {
       const upTo = chosenUpTo();
       const lacking = (): readonly Member[] => voters.filter((each) => !this.#holds(each, upTo));
       const holders = (): number => voters.length - lacking().length;
-      await askUntil(this.#p, lacking, () => holders() * 2 > voters.length || !leading(), until(HOLD_MS));
+      await askUntil(this.#port, lacking, () => holders() * 2 > voters.length || !leading(), until(HOLD_MS));
       if (!leading()) throw new PhxError('NOT_LEADER', 'this node lost the leadership before the change was proposed');
       if (holders() * 2 <= voters.length) {
         throw new PhxError('BUSY', `only ${holders()} of the ${voters.length} future voters have caught up`);
       }
-      applied = await this.#p.submit(value, deadline);
+      applied = await this.#port.submit(value, deadline);
     } finally {
       hold(false);
     }
-    if (applied.accepted && ruleHolds('change-known-to-majority')) await this.#known(deadline);
+    if (applied.accepted && ruleHolds('change-known-to-majority')) await this.#waitUntilKnown(deadline);
     return applied;
   }
 
-  async #known(deadline: number): Promise<void> {
-    const { conditions, leading, campaigning } = this.#p;
+  async #waitUntilKnown(deadline: number): Promise<void> {
+    const { conditions, leading, campaigning } = this.#port;
     await conditions.wait(() => leading() || !campaigning(), deadline);
     if (leading()) return;
     throw new PhxError('TIMEOUT', 'the change is in the log, but a majority of the new voters has not confirmed it', {
@@ -86,10 +86,10 @@ export class VoterChange {
 
   /** Returns the voters after the change. A change that the state machine would refuse is refused before the hold. */
   #votersAfter(value: LogValue): readonly Member[] {
-    const state = this.#p.state();
+    const state = this.#port.state();
     const verdict = judgeMembership(state, instanceId(state.appliedIndex + 1), value as MembershipValue);
     if ('code' in verdict) throw new PhxError(verdict.code, verdict.reason);
-    return withoutLost(votersOf(verdict.change.members ?? state.members), this.#p.lost);
+    return withoutLost(votersOf(verdict.change.members ?? state.members), this.#port.lost);
   }
 
   #assertWorking(voters: readonly Member[]): void {
@@ -100,10 +100,10 @@ export class VoterChange {
   }
 
   #isUp({ node, storeId }: Member): boolean {
-    return node === this.#p.self || this.#p.storeOf(node) === storeId;
+    return node === this.#port.self || this.#port.storeOf(node) === storeId;
   }
 
   #holds(member: Member, upTo: number): boolean {
-    return this.#isUp(member) && (member.node === this.#p.self || this.#p.peerChosen(member.node) >= upTo);
+    return this.#isUp(member) && (member.node === this.#port.self || this.#port.peerChosen(member.node) >= upTo);
   }
 }

@@ -45,17 +45,17 @@ export type Switchover = (to: NodeId, timeoutMs: number) => Promise<void>;
  * it a voter.
  */
 export class Membership {
-  readonly #p: MembershipPort;
+  readonly #port: MembershipPort;
   readonly #change: VoterChange;
   readonly #replacer: StoreReplacer;
-  readonly #vacancy: FallbackCampaign;
+  readonly #fallbackCampaign: FallbackCampaign;
   /** A description of the change in progress, or '' if there is none. */
   #busy = '';
   #admitAt = 0;
   #allowBatchesAt = 0;
   /** The last reason, per joining node, why the log would refuse it. It keeps a warning from being repeated. */
-  readonly #unfit = new Map<NodeId, string>();
-  #handOver: Switchover | null = null;
+  readonly #joinRefusals = new Map<NodeId, string>();
+  #switchover: Switchover | null = null;
 
   constructor(members: MembershipPort) {
     const submit: MembershipPort['submit'] = async (value, deadline) => {
@@ -63,25 +63,25 @@ export class Membership {
       return members.submit(value, deadline);
     };
     const port = { ...members, submit };
-    this.#p = port;
+    this.#port = port;
     this.#change = new VoterChange(port);
     this.#replacer = new StoreReplacer({ ...port, propose: port.proposeNow });
-    this.#vacancy = new FallbackCampaign(port);
+    this.#fallbackCampaign = new FallbackCampaign(port);
   }
 
   /** Sets how a master switches over before it removes itself. Without this, the master refuses. */
   set handOver(handOver: Switchover) {
-    this.#handOver = handOver;
+    this.#switchover = handOver;
   }
 
   /** Every connected peer's last hello. */
   get connected(): readonly PeerHello[] {
-    return this.#p.hellos();
+    return this.#port.hellos();
   }
 
   tick(now: number): void {
     if (this.#busy !== '') return;
-    this.#vacancy.tick(now);
+    this.#fallbackCampaign.tick(now);
     this.#replacer.tick(now);
     if (!this.#replacer.busy) this.#admit(now);
     this.#allowBatches(now);
@@ -89,29 +89,29 @@ export class Membership {
 
   /** Makes a learner, or a node that wants to join, a voter once it has caught up. */
   add(node: NodeId, kind: 'voter' | 'witness', election: ElectionRule, timeoutMs: number): Promise<MemberOutcome> {
-    return this.#one(`adding node ${node}`, timeoutMs, async (deadline) => {
-      const seat = await this.#seated(node, deadline);
-      if (votes(seat)) throw refused(`node ${node} is a ${kindOf(seat)} already`);
-      const member = memberOf(seat, kind, election, seat.address);
+    return this.#runExclusive(`adding node ${node}`, timeoutMs, async (deadline) => {
+      const entry = await this.#ensureMember(node, deadline);
+      if (votes(entry)) throw refused(`node ${node} is a ${kindOf(entry)} already`);
+      const member = memberOf(entry, kind, election, entry.address);
       const value = (state: ReplicatedState): LogValue => ({
         kind: 'addMember',
         member,
         configVersion: state.configVersion,
       });
-      await this.#caughtUp(seat, deadline);
+      await this.#waitUntilCaughtUp(entry, deadline);
       return this.#change.make(value, deadline);
     });
   }
 
   /** Replaces `node` with `by` once `by` has caught up. A master switches over first, as in remove(). */
   replace(node: NodeId, by: NodeId, timeoutMs: number): Promise<MemberOutcome> {
-    return this.#one(`replacing node ${node}`, timeoutMs, async (deadline) => {
-      const old = memberAt(this.#p.state(), node);
+    return this.#runExclusive(`replacing node ${node}`, timeoutMs, async (deadline) => {
+      const old = memberAt(this.#port.state(), node);
       if (old === undefined) throw refused(`node ${node} is not a member`);
-      const seat = await this.#seated(by, deadline);
-      const member = memberOf(seat, kindOf(old), old.election ?? 'neutral', seat.address);
-      await this.#caughtUp(seat, deadline);
-      await this.#staysOut(node, deadline);
+      const entry = await this.#ensureMember(by, deadline);
+      const member = memberOf(entry, kindOf(old), old.election ?? 'neutral', entry.address);
+      await this.#waitUntilCaughtUp(entry, deadline);
+      await this.#refuseOwnRemoval(node, deadline);
       return this.#change.make(
         ({ configVersion }) => ({ kind: 'replaceMember', node, member, configVersion }),
         deadline,
@@ -124,39 +124,42 @@ export class Membership {
    * asks the new master.
    */
   remove(node: NodeId, timeoutMs: number): Promise<MemberOutcome> {
-    return this.#one(`removing node ${node}`, timeoutMs, async (deadline) => {
+    return this.#runExclusive(`removing node ${node}`, timeoutMs, async (deadline) => {
       const value = ({ configVersion }: ReplicatedState): LogValue => ({ kind: 'removeMember', node, configVersion });
-      await this.#staysOut(node, deadline);
+      await this.#refuseOwnRemoval(node, deadline);
       return this.#change.make(value, deadline);
     });
   }
 
   setElection(node: NodeId, election: ElectionRule, timeoutMs: number): Promise<MemberOutcome> {
-    return this.#one(`the election rule of node ${node}`, timeoutMs, (deadline) =>
-      this.#p.submit({ kind: 'setElection', node, election, configVersion: this.#p.state().configVersion }, deadline),
+    return this.#runExclusive(`the election rule of node ${node}`, timeoutMs, (deadline) =>
+      this.#port.submit(
+        { kind: 'setElection', node, election, configVersion: this.#port.state().configVersion },
+        deadline,
+      ),
     );
   }
 
   /** Turns maintenance on or off. A master switches over first, and the caller then asks the new master. */
   setMaintenance(node: NodeId, on: boolean, timeoutMs: number): Promise<MemberOutcome> {
-    return this.#one(`maintenance of node ${node}`, timeoutMs, async (deadline) => {
+    return this.#runExclusive(`maintenance of node ${node}`, timeoutMs, async (deadline) => {
       this.#requireKnown('setMaintenance'); // This check comes first so that no switchover is wasted.
-      if (on && this.#isMaster(node)) await this.#leave(deadline);
-      const { configVersion } = this.#p.state();
-      return this.#p.submit({ kind: 'setMaintenance', node, on, configVersion }, deadline);
+      if (on && this.#isMaster(node)) await this.#switchAway(deadline);
+      const { configVersion } = this.#port.state();
+      return this.#port.submit({ kind: 'setMaintenance', node, on, configVersion }, deadline);
     });
   }
 
   changeSettings(change: SettingsChange, timeoutMs: number): Promise<MemberOutcome> {
-    return this.#one('changing the settings', timeoutMs, (deadline) =>
-      this.#p.submit({ ...change, kind: 'changeSettings' }, deadline),
+    return this.#runExclusive('changing the settings', timeoutMs, (deadline) =>
+      this.#port.submit({ ...change, kind: 'changeSettings' }, deadline),
     );
   }
 
   /** Records in the log that all members run the new MySQL series. It fails in the same ways as the other changes. */
   finalizeUpgrade(own: Software | undefined, timeoutMs: number): Promise<MemberOutcome> {
-    return this.#one('finalizing the upgrade', timeoutMs, async (deadline) => {
-      const { self, state, submit } = this.#p;
+    return this.#runExclusive('finalizing the upgrade', timeoutMs, async (deadline) => {
+      const { self, state, submit } = this.#port;
       const found = seriesToFinalize(self, own, state(), this.connected);
       if (found.series === null) throw refused(found.reason);
       const applied = await submit({ kind: 'finalizeUpgrade', mysqlSeries: found.series }, deadline);
@@ -166,7 +169,7 @@ export class Membership {
 
   /** Throws unless every member's build knows this kind of value. An older build would exit on reading it. */
   #requireKnown(kind: LogValue['kind']): void {
-    const { self, state } = this.#p;
+    const { self, state } = this.#port;
     const version = LOG_VERSION_OF[kind];
     const { logVersion, members } = state();
     if (version <= logVersion) return;
@@ -174,8 +177,12 @@ export class Membership {
     if (objection !== null) throw refused(objection);
   }
 
-  async #one(what: string, timeoutMs: number, work: (deadline: number) => Promise<Applied>): Promise<MemberOutcome> {
-    const { clock, state, lead } = this.#p;
+  async #runExclusive(
+    what: string,
+    timeoutMs: number,
+    work: (deadline: number) => Promise<Applied>,
+  ): Promise<MemberOutcome> {
+    const { clock, state, lead } = this.#port;
     const deadline = clock.now() + timeoutMs;
     try {
       if (this.#busy !== '' || this.#replacer.busy) {
@@ -201,33 +208,33 @@ export class Membership {
   }
 
   /** Returns the member entry of a node, and first adds the node as a learner if it has none. */
-  async #seated(node: NodeId, deadline: number): Promise<Member> {
-    const known = memberAt(this.#p.state(), node);
+  async #ensureMember(node: NodeId, deadline: number): Promise<Member> {
+    const known = memberAt(this.#port.state(), node);
     if (known !== undefined) return known;
-    const hello = this.#p.hellos().find((each) => each.node === node);
+    const hello = this.#port.hellos().find((each) => each.node === node);
     if (hello === undefined)
       throw refused(`node ${node} is not connected: configure it to join this cluster and start it`);
-    const { accepted, code, reason } = await this.#p.submit(this.#learner(hello), deadline);
-    const seat = memberAt(this.#p.state(), node);
-    if (!accepted || seat === undefined) throw new PhxError(code ?? 'MEMBER_REFUSED', reason);
-    return seat;
+    const { accepted, code, reason } = await this.#port.submit(this.#learner(hello), deadline);
+    const entry = memberAt(this.#port.state(), node);
+    if (!accepted || entry === undefined) throw new PhxError(code ?? 'MEMBER_REFUSED', reason);
+    return entry;
   }
 
   #learner({ node, storeId, joins }: PeerHello): Extract<LogValue, { kind: 'addLearner' }> {
     const member = memberOf({ node, storeId }, 'learner', 'neutral', joins ?? null);
-    return { kind: 'addLearner', member, configVersion: this.#p.state().configVersion };
+    return { kind: 'addLearner', member, configVersion: this.#port.state().configVersion };
   }
 
   /** Waits until a new node is only a moment behind, which works however fast the log grows. */
-  async #caughtUp({ node, storeId }: Member, deadline: number): Promise<void> {
-    const { clock, conditions, chosenUpTo, peerChosen, ask, storeOf, leading } = this.#p;
+  async #waitUntilCaughtUp({ node, storeId }: Member, deadline: number): Promise<void> {
+    const { clock, conditions, chosenUpTo, peerChosen, ask, storeOf, leading } = this.#port;
     // The code is BUSY because the node may reconnect.
-    const away = new PhxError('BUSY', `node ${node} is not connected with store ${storeId}`);
+    const disconnected = new PhxError('BUSY', `node ${node} is not connected with store ${storeId}`);
     for (;;) {
       const target = chosenUpTo();
       const begun = clock.now();
       while (peerChosen(node) < target) {
-        if (storeOf(node) !== storeId) throw away;
+        if (storeOf(node) !== storeId) throw disconnected;
         if (!leading())
           throw new PhxError('NOT_LEADER', `node ${node} was still catching up when this node lost the leadership`);
         if (clock.now() >= deadline) {
@@ -237,7 +244,7 @@ export class Membership {
         ask(node);
         await conditions.wait(() => peerChosen(node) >= target, Math.min(deadline, clock.now() + ASK_MS));
       }
-      if (storeOf(node) !== storeId) throw away;
+      if (storeOf(node) !== storeId) throw disconnected;
       if (clock.now() - begun <= ROUND_MS) return;
     }
   }
@@ -246,29 +253,29 @@ export class Membership {
    * Ensures that this node does not propose its own removal. A master switches over first. A removed node cannot lead
    * under the new voters, so it could never find out whether enough of them know of the change.
    */
-  async #staysOut(node: NodeId, deadline: number): Promise<void> {
-    const { self, state } = this.#p;
-    if (this.#isMaster(node)) await this.#leave(deadline);
+  async #refuseOwnRemoval(node: NodeId, deadline: number): Promise<void> {
+    const { self, state } = this.#port;
+    if (this.#isMaster(node)) await this.#switchAway(deadline);
     if (node !== self || votersOf(state().members).length === 1) return;
     throw new PhxError('NOT_LEADER', `node ${node} cannot remove itself: ask another member`);
   }
 
   /** Returns true if `node` is this node and is the master of an open epoch. */
   #isMaster(node: NodeId): boolean {
-    const { self, state } = this.#p;
+    const { self, state } = this.#port;
     return node === self && state().open && state().master === self;
   }
 
-  async #leave(deadline: number): Promise<void> {
-    const { self, clock, conditions, state, storeOf, peerChosen, chosenUpTo } = this.#p;
+  async #switchAway(deadline: number): Promise<void> {
+    const { self, clock, conditions, state, storeOf, peerChosen, chosenUpTo } = this.#port;
     const successor = chooseSuccessor(state(), self, chosenUpTo(), ({ node, storeId }) => ({
       connected: storeOf(node) === storeId,
       chosenUpTo: peerChosen(node),
     }));
     if (successor.node === null) throw refused(`no node can take over from this one: ${successor.reason}`);
-    if (this.#handOver === null) throw refused('this node is the master and cannot switch over: stop it first');
-    this.#p.log.info('switching over before this node leaves or enters maintenance', { to: successor.node });
-    await this.#handOver(successor.node, deadline - clock.now());
+    if (this.#switchover === null) throw refused('this node is the master and cannot switch over: stop it first');
+    this.#port.log.info('switching over before this node leaves or enters maintenance', { to: successor.node });
+    await this.#switchover(successor.node, deadline - clock.now());
     const left = (): boolean => !(state().open && state().master === self);
     if (await conditions.wait(left, deadline)) return;
     throw new PhxError('BUSY', `the switchover to node ${successor.node} has not finished yet: try again`);
@@ -276,7 +283,7 @@ export class Membership {
 
   /** On the leader, adds a node that wants to join as a learner. */
   #admit(now: number): void {
-    const { leading, hellos, state, submit, clock, log } = this.#p;
+    const { leading, hellos, state, submit, clock, log } = this.#port;
     if (!leading() || now < this.#admitAt || state().baseline === null) return;
     this.#admitAt = now + ADMIT_EVERY_MS;
     const newcomer = hellos().find(
@@ -284,7 +291,7 @@ export class Membership {
         hello.joins !== undefined &&
         memberAt(state(), hello.node) === undefined &&
         !wasRemoved(state(), hello.node, hello.storeId) &&
-        this.#fits(hello),
+        this.#canAdmit(hello),
     );
     if (newcomer === undefined) return;
     const { node, storeId } = newcomer;
@@ -304,7 +311,7 @@ export class Membership {
 
   /** The proposer of an upgraded cluster allows batches as soon as every member is connected and runs a build that supports them. */
   #allowBatches(now: number): void {
-    const { self, leading, state, submit, log } = this.#p;
+    const { self, leading, state, submit, log } = this.#port;
     const { baseline, logVersion, members } = state();
     const wanted = LOG_VERSION_OF.allowBatches;
     if (logVersion >= wanted || baseline === null || !leading() || now < this.#allowBatchesAt) return;
@@ -319,20 +326,20 @@ export class Membership {
    * Returns true if the log would accept this node as a learner. Otherwise it would be refused over and over, and other
    * joining nodes would wait behind it.
    */
-  #fits(hello: PeerHello): boolean {
-    const state = this.#p.state();
+  #canAdmit(hello: PeerHello): boolean {
+    const state = this.#port.state();
     const verdict = judgeMembership(state, instanceId(state.appliedIndex + 1), this.#learner(hello));
     const reason = 'code' in verdict ? verdict.reason : '';
-    if (reason !== '' && this.#unfit.get(hello.node) !== reason) {
-      this.#p.log.warn('cannot add a node that wants to join', { node: hello.node, reason });
+    if (reason !== '' && this.#joinRefusals.get(hello.node) !== reason) {
+      this.#port.log.warn('cannot add a node that wants to join', { node: hello.node, reason });
     }
-    this.#unfit.set(hello.node, reason);
+    this.#joinRefusals.set(hello.node, reason);
     return reason === '';
   }
 
   #outcome(accepted: boolean, code: string, reason: string, instance: number): MemberOutcome {
-    const { epoch, appendSeq, configVersion, open, master, members } = this.#p.state();
-    const ask = code === 'NOT_LEADER' && open && master !== this.#p.self ? master : 0;
+    const { epoch, appendSeq, configVersion, open, master, members } = this.#port.state();
+    const ask = code === 'NOT_LEADER' && open && master !== this.#port.self ? master : 0;
     const voters = votersOf(members).length;
     return { accepted, code, reason, instance, epoch, appendSeq, configVersion, voters, ask };
   }

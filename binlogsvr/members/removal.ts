@@ -17,26 +17,26 @@ export type RemovalPort = Readonly<{
  * safe because a removal is permanent.
  */
 export class Removal {
-  readonly #replica: RemovalPort;
+  readonly #replicatedLog: RemovalPort;
   #told = false;
 
-  constructor(replica: RemovalPort) {
-    this.#replica = replica;
+  constructor(replicatedLog: RemovalPort) {
+    this.#replicatedLog = replicatedLog;
   }
 
   of({ node, storeId }: Store): boolean {
-    return wasRemoved(this.#replica.state, node, storeId);
+    return wasRemoved(this.#replicatedLog.state, node, storeId);
   }
 
   /** True if this node's own store was removed. */
   get self(): boolean {
-    return this.#told || this.of(this.#replica.self);
+    return this.#told || this.of(this.#replicatedLog.self);
   }
 
   /** Records that a member has reported this node's store as removed. */
   told(): void {
     if (this.#told) return;
     this.#told = true;
-    this.#replica.events.changed();
+    this.#replicatedLog.events.changed();
   }
 }

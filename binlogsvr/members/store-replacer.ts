@@ -76,12 +76,12 @@ export async function askUntil(
 
 /** On the leader, makes a node's new store its acceptor once that store has caught up (docs/SCHEDULES.md 6). */
 export class StoreReplacer {
-  readonly #p: ReplacerPort;
+  readonly #port: ReplacerPort;
   #busy = false;
   #notBefore = 0;
 
   constructor(port: ReplacerPort) {
-    this.#p = port;
+    this.#port = port;
   }
 
   get busy(): boolean {
@@ -89,18 +89,18 @@ export class StoreReplacer {
   }
 
   tick(now: number): void {
-    if (!this.#p.leading() || this.#busy || now < this.#notBefore) return;
-    const waiting = waitingStore(this.#p);
+    if (!this.#port.leading() || this.#busy || now < this.#notBefore) return;
+    const waiting = waitingStore(this.#port);
     if (waiting === null) return;
     const { member, fresh } = waiting;
     this.#busy = true;
     void this.#replace(member, fresh)
       .catch((error: unknown) => {
-        this.#p.log.warn('registering a new store failed', { node: member.node, reason: reasonOf(error) });
+        this.#port.log.warn('registering a new store failed', { node: member.node, reason: reasonOf(error) });
       })
       .finally(() => {
         this.#busy = false;
-        this.#notBefore = this.#p.clock.now() + RETRY_MS;
+        this.#notBefore = this.#port.clock.now() + RETRY_MS;
       });
   }
 
@@ -109,7 +109,7 @@ export class StoreReplacer {
    * may vote. This method drains the pipeline and polls the new store until it has everything.
    */
   async #replace(member: Member, newStoreId: string): Promise<void> {
-    const { clock, conditions, state, leading, chosenUpTo, inFlight, storeOf, peerChosen, hold, log } = this.#p;
+    const { clock, conditions, state, leading, chosenUpTo, inFlight, storeOf, peerChosen, hold, log } = this.#port;
     const { node, storeId: oldStoreId } = member;
     hold(true);
     try {
@@ -117,10 +117,10 @@ export class StoreReplacer {
       if (inFlight() > 0 || !leading()) return;
       const upTo = chosenUpTo();
       const caughtUp = (): boolean => peerChosen(node) >= upTo;
-      if (!(await askUntil(this.#p, () => [member], caughtUp, clock.now() + HOLD_MS))) return;
+      if (!(await askUntil(this.#port, () => [member], caughtUp, clock.now() + HOLD_MS))) return;
       if (storeOf(node) !== newStoreId || chosenUpTo() !== upTo || inFlight() > 0 || !leading()) return;
       const { configVersion } = state();
-      const instance = this.#p.propose({ kind: 'replaceStore', node, oldStoreId, newStoreId, configVersion });
+      const instance = this.#port.propose({ kind: 'replaceStore', node, oldStoreId, newStoreId, configVersion });
       if (instance === null) return;
       log.info('registering a new store', { node, oldStoreId, newStoreId, instance });
       await conditions.wait(() => state().appliedIndex >= instance, clock.now() + RETRY_MS);

@@ -65,7 +65,7 @@ export class Voting {
   readonly #met = new Map<NodeId, PeerHello>();
   readonly #sets: VoterSets;
   readonly #lost: readonly StoreName[];
-  #founding: Bootstrap;
+  #bootstrap: Bootstrap;
   #reason = 'bootstrap: not started';
   #electorate: Electorate;
   #port: VotingPort | null = null;
@@ -90,11 +90,11 @@ export class Voting {
     this.#join = options.join;
     this.#addresses = options.addresses;
     this.#listenMs = options.listenMs;
-    this.#founding = founding;
+    this.#bootstrap = founding;
     this.#forgot = forgot;
     this.#sets = sets;
     this.#lost = options.lost ?? [];
-    this.#electorate = this.#elect(state);
+    this.#electorate = this.#computeVoters(state);
   }
 
   static async load(options: VotingOptions, state: ReplicatedState): Promise<Voting> {
@@ -119,8 +119,8 @@ export class Voting {
   }
 
   get founders(): readonly Member[] {
-    if (this.#founding.kind === 'unbound') return [];
-    return this.#founding.founders.map((founder) => {
+    if (this.#bootstrap.kind === 'unbound') return [];
+    return this.#bootstrap.founders.map((founder) => {
       const address = this.#addresses?.get(founder.node);
       return address === undefined ? founder : { ...founder, address };
     });
@@ -128,7 +128,7 @@ export class Voting {
 
   /** The bootstrap fields of this node's hello. */
   get founding(): Pick<PeerHello, 'founders' | 'founded'> {
-    return { founders: this.founders, founded: this.#founding.kind === 'confirmed' };
+    return { founders: this.founders, founded: this.#bootstrap.kind === 'confirmed' };
   }
 
   /** The node ids of the voters. */
@@ -164,8 +164,8 @@ export class Voting {
    * that does not ask to join, so the node would never learn of the removal.
    */
   joins(state: ReplicatedState): Pick<PeerHello, 'joins'> {
-    const seat = memberAt(state, this.#self.node);
-    return this.#join === undefined || seat?.storeId === this.#self.storeId ? {} : { joins: this.#join };
+    const member = memberAt(state, this.#self.node);
+    return this.#join === undefined || member?.storeId === this.#self.storeId ? {} : { joins: this.#join };
   }
 
   /**
@@ -182,7 +182,7 @@ export class Voting {
       return `node ${node} runs a build that is too old for what the log holds now: install a newer build on that node`;
     }
     if (joins !== undefined) return baseline === null ? 'the cluster has not been bootstrapped yet' : null;
-    return isStranger && !this.#mayTell(hello, state)
+    return isStranger && !this.#mayLearnFrom(hello, state)
       ? `node ${node} is not known to node ${this.#self.node}: it is neither in its configuration nor a member in its log`
       : null;
   }
@@ -196,29 +196,29 @@ export class Voting {
    * They must not include a removed or lost store, because voters that were declared lost may have continued as a
    * separate cluster (force-quorum.ts).
    */
-  #mayTell({ chosenUpTo, members = [] }: PeerHello, state: ReplicatedState): boolean {
+  #mayLearnFrom({ chosenUpTo, members = [] }: PeerHello, state: ReplicatedState): boolean {
     if (chosenUpTo <= state.appliedIndex) return false;
-    if (state.baseline === null && this.#founding.kind === 'unbound') return true;
+    if (state.baseline === null && this.#bootstrap.kind === 'unbound') return true;
     const hasOneOf = (stores: readonly StoreName[]): boolean => members.some((member) => hasStore(stores, member));
     return hasOneOf([this.#self, ...state.members]) && !hasOneOf([...state.removed, ...this.#lost]);
   }
 
   met(hello: PeerHello): void {
     this.#met.set(hello.node, hello);
-    this.#found();
+    this.#advanceBootstrap();
   }
 
   tick(now: MonoMs): void {
     this.#startedAt ??= now;
     if (this.#listened || now - this.#startedAt < (this.#listenMs ?? 0)) return;
     this.#listened = true;
-    this.#found();
+    this.#advanceBootstrap();
   }
 
   /** Starts the bootstrap, if one is needed. */
   start(port: VotingPort): void {
     this.#port = port;
-    this.#found();
+    this.#advanceBootstrap();
   }
 
   /**
@@ -232,7 +232,7 @@ export class Voting {
       if (sets !== null) await this.#store.putMeta(VOTER_SETS_META, sets);
       await saveConfigState(this.#store, state);
     };
-    this.#inOrder(votersToo ? save : null, () => this.#count(state, votersToo));
+    this.#inOrder(votersToo ? save : null, () => this.#applyVoters(state, votersToo));
   }
 
   /** Runs `act` after `save` and after all saves in progress. If there is nothing to wait for, it runs at once. */
@@ -269,10 +269,10 @@ export class Voting {
   /** Must be called when a snapshot is on disk and has replaced the applied state. The core waits for the answer. */
   installed(state: ReplicatedState): void {
     this.#sets.restart(state);
-    this.#inOrder(null, () => this.#count(state, true));
+    this.#inOrder(null, () => this.#applyVoters(state, true));
   }
 
-  #count(state: ReplicatedState, must: boolean): void {
+  #applyVoters(state: ReplicatedState, must: boolean): void {
     if (!this.#refresh(state) && !must) return;
     this.#port?.voters(this.nodes, this.#electorate.mayVote, state.appliedIndex);
     this.#port?.changed();
@@ -282,15 +282,16 @@ export class Voting {
   #refresh(state: ReplicatedState): boolean {
     const before = this.#electorate;
     if (state.membersSince > 0 && !ruleHolds('change-counts-once-applied')) return false;
-    this.#electorate = this.#elect(state);
+    this.#electorate = this.#computeVoters(state);
     return before.mayVote !== this.#electorate.mayVote || !sameStores(before.members, this.#electorate.members);
   }
 
   /** Takes every bootstrap step that is possible now. Each step is on disk before it takes effect. */
-  #found(): void {
+  #advanceBootstrap(): void {
     const port = this.#port;
-    if (port === null || this.#writing || port.state().baseline !== null || this.#founding.kind === 'confirmed') return;
-    const { next, reason } = decideBootstrap(this.#founding, {
+    if (port === null || this.#writing || port.state().baseline !== null || this.#bootstrap.kind === 'confirmed')
+      return;
+    const { next, reason } = decideBootstrap(this.#bootstrap, {
       self: this.#self,
       nodes: this.#nodes,
       empty: port.empty(),
@@ -301,25 +302,25 @@ export class Voting {
     });
     if (reason !== this.#reason) {
       this.#reason = reason;
-      this.#count(port.state(), false);
+      this.#applyVoters(port.state(), false);
       port.changed();
     }
     if (next === null) return;
     this.#writing = true;
     this.#store.putMeta(BOOTSTRAP_META, bootstrapToJson(next)).then(() => {
       this.#writing = false;
-      this.#founding = next;
+      this.#bootstrap = next;
       this.#log.info(`bootstrap ${next.kind}`, { members: this.founders });
       if (port.stopped()) return;
-      this.#count(port.state(), false);
+      this.#applyVoters(port.state(), false);
       port.announce();
       port.changed();
-      this.#found();
+      this.#advanceBootstrap();
     }, port.failed);
   }
 
-  #elect(state: ReplicatedState): Electorate {
-    const found = electorate(state, this.#founding, this.#reason, this.#self, this.#nodes, this.#lost);
+  #computeVoters(state: ReplicatedState): Electorate {
+    const found = electorate(state, this.#bootstrap, this.#reason, this.#self, this.#nodes, this.#lost);
     const isVotersNode = found.members.some(({ node }) => node === this.#self.node);
     if (isVotersNode && forgetfulMayVote()) return { ...found, mayVote: true };
     if (found.mayVote || this.#forgot === null) return found;

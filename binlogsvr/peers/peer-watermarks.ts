@@ -12,7 +12,7 @@ const META = 'peer-floors';
 /** The number of stores remembered per node. An old store may come back long after it was replaced. */
 const STORES_PER_NODE_MAX = 4;
 
-type Floor = {
+type Watermark = {
   /** The newest record that the store confirmed as durable, and the process that wrote it (0 if unknown). */
   seq: number;
   life: number;
@@ -33,7 +33,7 @@ export class PeerWatermarks implements Floors {
   /** The processes that have written to this node's store. This process is the last one. */
   readonly lives: readonly Life[];
   readonly #store: LogStore;
-  readonly #floors: Map<NodeId, Map<string, Floor>>;
+  readonly #watermarks: Map<NodeId, Map<string, Watermark>>;
   readonly #saveEveryMs: number;
   #dirty = false;
   /** Set when this node's own store turns out to be rolled back. It rejects once that is recorded on disk. */
@@ -45,13 +45,13 @@ export class PeerWatermarks implements Floors {
     store: LogStore,
     incarnation: number,
     lives: readonly Life[],
-    floors: Map<NodeId, Map<string, Floor>>,
+    watermarks: Map<NodeId, Map<string, Watermark>>,
     saveEveryMs: number,
   ) {
     this.#store = store;
     this.incarnation = incarnation;
     this.lives = lives;
-    this.#floors = floors;
+    this.#watermarks = watermarks;
     this.#saveEveryMs = saveEveryMs;
   }
 
@@ -64,18 +64,22 @@ export class PeerWatermarks implements Floors {
     const lives = await beginLife(store, incarnation);
     const json = await store.getMeta(META);
     const saved = json === null ? [] : (JSON.parse(json) as [NodeId, [string, number, number?][]][]);
-    const floorOf = (seq: number, life = 0): Floor => ({ seq, life, incarnation: 0, writes: 0 });
-    const floors = saved.map(
-      ([node, stores]) => [node, new Map(stores.map(([id, seq, life]) => [id, floorOf(seq, life)]))] as const,
+    const watermarkOf = (seq: number, life = 0): Watermark => ({ seq, life, incarnation: 0, writes: 0 });
+    const watermarks = saved.map(
+      ([node, stores]) => [node, new Map(stores.map(([id, seq, life]) => [id, watermarkOf(seq, life)]))] as const,
     );
-    return new PeerWatermarks(store, incarnation, lives, new Map(floors), floorsMs);
+    return new PeerWatermarks(store, incarnation, lives, new Map(watermarks), floorsMs);
   }
 
   wentBack({ node, storeId, incarnation, durableSeq, lives }: PeerHello): StorePosition | null {
-    const floor = this.#floors.get(node)?.get(storeId);
-    if (floor === undefined || floor.incarnation === incarnation || !ruleHolds('store-that-went-back-is-refused'))
+    const watermark = this.#watermarks.get(node)?.get(storeId);
+    if (
+      watermark === undefined ||
+      watermark.incarnation === incarnation ||
+      !ruleHolds('store-that-went-back-is-refused')
+    )
       return null;
-    const { seq, life } = floor;
+    const { seq, life } = watermark;
     const known = ruleHolds('records-have-their-life') ? (lives ?? []) : [];
     return stillHas(known, durableSeq, { seq, life }) ? null : { seq, life };
   }
@@ -114,10 +118,10 @@ export class PeerWatermarks implements Floors {
 
   /** Records that a message from that store has confirmed the record `seq`. */
   confirmed(node: NodeId, storeId: string, seq: number): void {
-    const floor = this.#floors.get(node)?.get(storeId);
-    if (floor !== undefined && seq > floor.seq) {
-      floor.seq = seq;
-      floor.life = floor.writes;
+    const watermark = this.#watermarks.get(node)?.get(storeId);
+    if (watermark !== undefined && seq > watermark.seq) {
+      watermark.seq = seq;
+      watermark.life = watermark.writes;
       this.#dirty = true;
     }
   }
@@ -135,7 +139,7 @@ export class PeerWatermarks implements Floors {
     if (!this.#dirty) return Promise.resolve();
     this.#dirty = false;
     const json = JSON.stringify(
-      [...this.#floors].map(([node, stores]) => [node, [...stores].map(([id, { seq, life }]) => [id, seq, life])]),
+      [...this.#watermarks].map(([node, stores]) => [node, [...stores].map(([id, { seq, life }]) => [id, seq, life])]),
     );
     this.#saving = this.#store.putMeta(META, json).finally(() => {
       this.#saving = null;
@@ -144,10 +148,10 @@ export class PeerWatermarks implements Floors {
   }
 
   #note({ node, storeId, durableSeq, incarnation, lives }: PeerHello): void {
-    let stores = this.#floors.get(node);
+    let stores = this.#watermarks.get(node);
     if (stores === undefined) {
       stores = new Map();
-      this.#floors.set(node, stores);
+      this.#watermarks.set(node, stores);
     }
     const before = stores.get(storeId);
     stores.delete(storeId);

@@ -35,8 +35,8 @@ const DIAL_MS = 1000;
  * Every fourth dial may take longer. TLS, HTTP/2 and the hello need four round trips, and each can take 300 ms between
  * continents.
  */
-const PATIENT_DIAL_MS = 4000;
-const PATIENT_DIAL_EVERY = 4;
+const SLOW_DIAL_MS = 4000;
+const SLOW_DIAL_EVERY = 4;
 /**
  * Every third dial goes to the IP address that the last valid hello came from, because DNS may have failed together
  * with a host or a network.
@@ -46,7 +46,7 @@ const REMEMBERED_DIAL_EVERY = 3;
 const LINGER_MS = 100;
 const LOGGED_REASONS_MAX = 16;
 /** A removed node is disconnected after this delay, so that it can first learn of its removal. */
-const LET_GO_MS = 1000;
+const FORGET_MS = 1000;
 /** The most nodes that may be connected without being members yet. */
 const JOINERS_MAX = 8;
 const REDIAL_MS_MIN = 100;
@@ -94,7 +94,7 @@ type Peer = {
   /** The number of dials since the last hello. */
   dials: number;
   redialTimer: NodeJS.Timeout | null;
-  letGoTimer: NodeJS.Timeout | null;
+  forgetTimer: NodeJS.Timeout | null;
   storeId: string;
   reason: string;
   /** The refusals that have been logged since the peer was last connected. */
@@ -110,18 +110,18 @@ type Peer = {
  * 1000 ms. It also does so if either side refuses the other, and `reason` then says why.
  */
 export class GrpcPeers implements PeerTransport {
-  readonly #o: GrpcPeersOptions;
+  readonly #options: GrpcPeersOptions;
   readonly #peers = new Map<NodeId, Peer>();
   /** Incoming streams whose hello has not been accepted yet. */
-  readonly #strangers = new Set<PeerStream>();
+  readonly #unverified = new Set<PeerStream>();
   #handler: PeerHandler | null = null;
   #closed = false;
 
   constructor(options: GrpcPeersOptions) {
-    this.#o = options;
+    this.#options = options;
     for (const address of options.nodes) {
       if (address.id === options.self.id) continue;
-      this.#know(address.id, address, false);
+      this.#addPeer(address.id, address, false);
     }
   }
 
@@ -154,18 +154,18 @@ export class GrpcPeers implements PeerTransport {
 
   roster({ members, removed }: Pick<ReplicatedState, 'members' | 'removed'>): void {
     for (const { node, address } of members) {
-      if (node === this.#o.self.id) continue;
+      if (node === this.#options.self.id) continue;
       const peer = this.#peers.get(node);
       if (peer !== undefined) {
         peer.joiner = false;
         // The node may have been removed and added again. A node that applies both changes at once must keep it.
-        if (peer.letGoTimer !== null) clearTimeout(peer.letGoTimer);
-        peer.letGoTimer = null;
+        if (peer.forgetTimer !== null) clearTimeout(peer.forgetTimer);
+        peer.forgetTimer = null;
       }
       if (address === undefined) continue;
       const { host, rpc } = address;
       if (peer === undefined) {
-        this.#dial(this.#know(node, { host, rpc }, false));
+        this.#dial(this.#addPeer(node, { host, rpc }, false));
         continue;
       }
       const isNew = peer.address === null;
@@ -179,12 +179,12 @@ export class GrpcPeers implements PeerTransport {
       const wasRemoved = removed.some(
         ({ node, storeId }) => node === peer.id && (storeId === peer.storeId || peer.storeId === ''),
       );
-      if (isMember || !wasRemoved || peer.letGoTimer !== null) continue;
-      peer.letGoTimer = setTimeout(() => this.#letGo(peer, 'this node was removed from the cluster'), LET_GO_MS);
+      if (isMember || !wasRemoved || peer.forgetTimer !== null) continue;
+      peer.forgetTimer = setTimeout(() => this.#forget(peer, 'this node was removed from the cluster'), FORGET_MS);
     }
   }
 
-  #know(id: NodeId, address: Peer['address'], joiner: boolean): Peer {
+  #addPeer(id: NodeId, address: Peer['address'], joiner: boolean): Peer {
     const peer: Peer = {
       id,
       address,
@@ -196,7 +196,7 @@ export class GrpcPeers implements PeerTransport {
       redialMs: REDIAL_MS_MIN,
       dials: 0,
       redialTimer: null,
-      letGoTimer: null,
+      forgetTimer: null,
       storeId: '',
       reason: 'not connected yet',
       logged: new Set(),
@@ -206,19 +206,19 @@ export class GrpcPeers implements PeerTransport {
   }
 
   /** Forgets a peer. If it is still connected, it is sent `reason`. */
-  #letGo(peer: Peer, reason: string): void {
+  #forget(peer: Peer, reason: string): void {
     if (this.#peers.get(peer.id) !== peer) return;
     this.#peers.delete(peer.id);
-    this.#quiet(peer);
-    this.#o.log.info('peer forgotten', { peer: peer.id, reason });
-    for (const side of [peer.out, peer.in]) side?.stream.close(this.#farewell(reason, side.hello));
+    this.#cancelTimers(peer);
+    this.#options.log.info('peer forgotten', { peer: peer.id, reason });
+    for (const side of [peer.out, peer.in]) side?.stream.close(this.#refusalHello(reason, side.hello));
     peer.dialling?.destroy(reason);
   }
 
-  #quiet(peer: Peer): void {
+  #cancelTimers(peer: Peer): void {
     if (peer.redialTimer !== null) clearTimeout(peer.redialTimer);
-    if (peer.letGoTimer !== null) clearTimeout(peer.letGoTimer);
-    peer.letGoTimer = null;
+    if (peer.forgetTimer !== null) clearTimeout(peer.forgetTimer);
+    peer.forgetTimer = null;
     peer.redialTimer = null;
   }
 
@@ -234,10 +234,10 @@ export class GrpcPeers implements PeerTransport {
   async close(): Promise<void> {
     this.#closed = true;
     for (const peer of this.#peers.values()) {
-      this.#quiet(peer);
+      this.#cancelTimers(peer);
       for (const stream of [peer.out?.stream, peer.in?.stream, peer.dialling]) stream?.destroy('this node is closing');
     }
-    for (const stream of this.#strangers) stream.destroy('this node is closing');
+    for (const stream of this.#unverified) stream.destroy('this node is closing');
   }
 
   #dial(peer: Peer): void {
@@ -251,10 +251,10 @@ export class GrpcPeers implements PeerTransport {
     const Exchange = serviceClass('paxos.proto', 'Peer');
     const client = new Exchange(
       again ?? rpcAddress(address),
-      channelCredentials(this.#o.security, peer.id),
+      channelCredentials(this.#options.security, peer.id),
       CHANNEL_OPTIONS,
     ) as unknown as ExchangeClient;
-    const call = client.exchange(authMetadata(this.#o.security));
+    const call = client.exchange(authMetadata(this.#options.security));
     const destroy = (): void => {
       call.cancel();
       client.close();
@@ -279,7 +279,7 @@ export class GrpcPeers implements PeerTransport {
         this.#redial(peer);
       },
     });
-    const dialMs = peer.dials % PATIENT_DIAL_EVERY === 0 ? PATIENT_DIAL_MS : DIAL_MS;
+    const dialMs = peer.dials % SLOW_DIAL_EVERY === 0 ? SLOW_DIAL_MS : DIAL_MS;
     const timer = setTimeout(() => stream.destroy(`no answer within ${dialMs} ms`), dialMs);
     peer.dialling = stream;
     stream.hello(this.#hello());
@@ -296,14 +296,14 @@ export class GrpcPeers implements PeerTransport {
 
   /** Handles an incoming stream, which may come from a peer or from anyone else. */
   #onDialled(call: ServerCall): void {
-    const objection = objectionTo(call, this.#o.security, 'nodes');
+    const objection = objectionTo(call, this.#options.security, 'nodes');
     if (objection !== null) {
-      this.#o.log.warn('refused a peer', { peer: call.getPeer(), reason: objection.message });
+      this.#options.log.warn('refused a peer', { peer: call.getPeer(), reason: objection.message });
       call.on('error', () => {});
       call.emit('error', toServiceError(objection));
       return;
     }
-    const certified = nodeOf(call, this.#o.security);
+    const certified = nodeOf(call, this.#options.security);
     if (this.#closed || this.#handler === null) {
       call.end();
       return;
@@ -315,11 +315,11 @@ export class GrpcPeers implements PeerTransport {
       {
         onHello: (wire) => {
           clearTimeout(timer);
-          this.#strangers.delete(stream);
+          this.#unverified.delete(stream);
           if (certified !== null && wire.node !== certified) {
             const reason = `it says it is node ${wire.node}, with the certificate of node ${certified}`;
-            this.#o.log.warn('refused a peer', { peer: call.getPeer(), reason });
-            stream.close(this.#farewell(reason, helloFromWire(wire)));
+            this.#options.log.warn('refused a peer', { peer: call.getPeer(), reason });
+            stream.close(this.#refusalHello(reason, helloFromWire(wire)));
             return;
           }
           peer ??= this.#peerOf(wire, stream);
@@ -336,12 +336,12 @@ export class GrpcPeers implements PeerTransport {
         },
         onEnd: (reason) => {
           clearTimeout(timer);
-          this.#strangers.delete(stream);
+          this.#unverified.delete(stream);
           if (peer !== null) this.#onEnd(peer, 'in', stream, reason);
         },
       },
     );
-    this.#strangers.add(stream);
+    this.#unverified.add(stream);
     const timer = setTimeout(() => stream.destroy(`no hello within ${DIAL_MS} ms`), DIAL_MS);
   }
 
@@ -349,16 +349,16 @@ export class GrpcPeers implements PeerTransport {
     const peer = this.#peers.get(wire.node as NodeId);
     if (peer !== undefined) return peer;
     const hello = helloFromWire(wire);
-    const reason = this.#objectionToStranger(wire);
-    if (reason === null) return this.#know(nodeId(wire.node), hello.joins ?? null, true);
-    this.#o.log.warn('refused a peer', { reason });
-    stream.close(this.#farewell(reason, hello));
+    const reason = this.#objectionToUnknownPeer(wire);
+    if (reason === null) return this.#addPeer(nodeId(wire.node), hello.joins ?? null, true);
+    this.#options.log.warn('refused a peer', { reason });
+    stream.close(this.#refusalHello(reason, hello));
     return null;
   }
 
   /** Returns the reason to refuse an unknown peer, or null if it may join or has newer log than this node. */
-  #objectionToStranger(wire: WireHello): string | null {
-    const { self } = this.#o;
+  #objectionToUnknownPeer(wire: WireHello): string | null {
+    const { self } = this.#options;
     if (wire.node === self.id) return `node id ${wire.node} is this node's own`;
     const hello = helloFromWire(wire);
     const objection = this.#objection(hello.node, wire) ?? this.#handler?.admit(hello, true) ?? null;
@@ -374,7 +374,7 @@ export class GrpcPeers implements PeerTransport {
       if (wire.confirmed > 0) {
         handler.floors.refused(peer.id, { seq: wire.confirmed, life: wire.confirmedLife ?? 0 });
       }
-      if (wire.removed === true && wire.cluster === this.#o.cluster) handler.removal.told();
+      if (wire.removed === true && wire.cluster === this.#options.cluster) handler.removal.told();
       this.#refused(peer, `node ${peer.id} refuses this node: ${wire.refused}`);
       stream.destroy(peer.reason);
       return false;
@@ -383,7 +383,7 @@ export class GrpcPeers implements PeerTransport {
     const reason = this.#objection(peer.id, wire) ?? handler.admit(hello);
     if (reason !== null) {
       this.#refused(peer, reason);
-      stream.close(this.#farewell(reason, hello));
+      stream.close(this.#refusalHello(reason, hello));
       return false;
     }
     peer.storeId = hello.storeId;
@@ -402,13 +402,13 @@ export class GrpcPeers implements PeerTransport {
     if (other !== null && other.hello.incarnation !== hello.incarnation) {
       other.stream.destroy('the peer was restarted');
     }
-    this.#o.log.info('peer connected', { peer: peer.id, side, storeId: hello.storeId });
+    this.#options.log.info('peer connected', { peer: peer.id, side, storeId: hello.storeId });
     handler.onPeerUp(hello);
     return true;
   }
 
   #objection(id: NodeId, wire: WireHello): string | null {
-    const { cluster, checksum } = this.#o;
+    const { cluster, checksum } = this.#options;
     if (wire.protocol !== PROTOCOL) return `node ${wire.node} speaks protocol ${wire.protocol}, not ${PROTOCOL}`;
     if (wire.cluster !== cluster) return `node ${wire.node} belongs to cluster ${wire.cluster}, not ${cluster}`;
     if (wire.node !== id) return `node ${wire.node} answers at the address of node ${id}`;
@@ -423,7 +423,7 @@ export class GrpcPeers implements PeerTransport {
     if (!peer.logged.has(reason)) {
       if (peer.logged.size >= LOGGED_REASONS_MAX) peer.logged.clear();
       peer.logged.add(reason);
-      this.#o.log.warn('peer refused', { peer: peer.id, reason });
+      this.#options.log.warn('peer refused', { peer: peer.id, reason });
     }
     peer.reason = reason;
     peer.redialMs = REDIAL_MS_MAX;
@@ -448,15 +448,15 @@ export class GrpcPeers implements PeerTransport {
     if (was?.stream === stream) {
       peer[side] = null;
       peer.reason = reason;
-      this.#o.log.info('peer stream ended', { peer: peer.id, side, reason });
+      this.#options.log.info('peer stream ended', { peer: peer.id, side, reason });
       if (peer.out !== null || peer.in !== null || this.#closed) return;
       this.#handler?.onPeerDown(peer.id);
-      if (peer.joiner) this.#letGo(peer, 'it disconnected before it became a member');
+      if (peer.joiner) this.#forget(peer, 'it disconnected before it became a member');
     }
   }
 
   /** Builds the final hello for a node that is being refused. */
-  #farewell(refused: string, to: PeerHello): WireHello {
+  #refusalHello(refused: string, to: PeerHello): WireHello {
     const handler = this.#handler as PeerHandler;
     const { seq: confirmed, life: confirmedLife } = handler.floors.wentBack(to) ?? { seq: 0, life: 0 };
     return { ...this.#hello(), refused, confirmed, confirmedLife, removed: handler.removal.of(to) };
@@ -465,8 +465,8 @@ export class GrpcPeers implements PeerTransport {
   #hello(): WireHello {
     const hello = (this.#handler as PeerHandler).hello();
     return {
-      cluster: this.#o.cluster,
-      checksum: this.#o.checksum,
+      cluster: this.#options.cluster,
+      checksum: this.#options.checksum,
       node: hello.node,
       storeId: hello.storeId,
       durableSeq: hello.durableSeq,

@@ -124,9 +124,13 @@ export async function runBinlogsvr(): Promise<void> {
   sendSettingsToSupervisor(binlogsvr.replica);
   watchCertificates(() => certificateStatus(security.tls, clock.wall()), clock, log);
 
-  const { replica } = binlogsvr;
-  const held = new LogHold({ source: replica, clock, onChange: (listener) => replica.events.onChange(listener) });
-  const gate = new AppendGate(appendStoreOf(replica), clock);
+  const replicatedLog = binlogsvr.replica;
+  const held = new LogHold({
+    source: replicatedLog,
+    clock,
+    onChange: (listener) => replicatedLog.events.onChange(listener),
+  });
+  const gate = new AppendGate(appendStoreOf(replicatedLog), clock);
   holds = new VerifyHolds(held, gate);
 
   const account = (name: 'sync' | 'replica') => ({
@@ -134,7 +138,7 @@ export async function runBinlogsvr(): Promise<void> {
     password: internalPassword(security.clusterSecret, name),
     others: otherPasswords(security, name),
   });
-  const followersOwn = (): readonly string[] => {
+  const binlogClientPasswords = (): readonly string[] => {
     try {
       const password = readReplicaPassword(replicaPasswordFileOf(config.rootPasswordFile));
       return password === null ? [] : [password];
@@ -184,7 +188,7 @@ export async function runBinlogsvr(): Promise<void> {
           ...account('replica'),
           // The passwords are read at each login, so that one that was just set works at once.
           get others(): readonly string[] {
-            return [...otherPasswords(security, 'replica'), ...followersOwn()];
+            return [...otherPasswords(security, 'replica'), ...binlogClientPasswords()];
           },
         },
         tls: security.tls === null ? null : mysqlCertificateFiles(security.tls),
