@@ -1,5 +1,5 @@
 /** The digest of "Unix crypt using SHA-256". MySQL's salt is longer than the 16 bytes that libraries accept. */
-import { createHash, hash } from 'node:crypto';
+import { createHash } from 'node:crypto';
 
 const ROUNDS_PER_STEP = 250;
 const CRYPT_ALPHABET = './0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
@@ -14,7 +14,7 @@ export function shaCrypt(password: Buffer, salt: Buffer, rounds: number): string
 
 /** Does the same in short steps, for a caller that must not block. */
 export function* shaCryptSteps(password: Buffer, salt: Buffer, rounds: number): Generator<void, string> {
-  const sha256 = (parts: readonly Buffer[]): Buffer => hash('sha256', Buffer.concat(parts), 'buffer');
+  const sha256 = (parts: readonly Buffer[]): Buffer => createHash('sha256').update(Buffer.concat(parts)).digest();
   const alternate = sha256([password, salt, password]);
   const start = createHash('sha256').update(password).update(salt).update(Buffer.alloc(password.length, alternate));
   for (let bits = password.length; bits > 0; bits >>= 1) start.update(bits & 1 ? alternate : password);
