@@ -318,7 +318,7 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
     );
     expect(logs.length).toBeGreaterThan(12);
     for (const file of logs) look(file, readFileSync(file, 'latin1'));
-    const stored = globSync(join(cluster.dir, 'node-1/store/**/*.{log,ldb}'))
+    const stored = globSync(join(cluster.dir, 'node-1/store/**/*.{log,ldb,seg}'))
       .map((file) => readFileSync(file, 'latin1'))
       .join('');
     expect(stored.includes(INTERNAL_ACCOUNTS.clone), 'the accounts are made in the replicated log').toBe(true);
