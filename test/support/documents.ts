@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 const ROOT = new URL('../../', import.meta.url);
 const PROGRAM = /^(?:PHXSQL_\w+=\S+ )?(?:phxsql |npm |npx |docker |systemctl |node (?:test|deploy)\/)/;
 /** Blocks show settings, too. */
-const SETTING = /^\[|^\w+ = /;
+const SETTING = /^\[|^[\w."]+ = /;
 /** Stands for something of the reader's: `member remove N`, `--dir DIR`, `events …`. */
 const PLACEHOLDER = /…|\b[A-Z]+\b(?!=)|\.{3}|[<[]/;
 
@@ -24,7 +24,7 @@ export const DOCUMENTS: readonly string[] = [
 export function shownCommands(file: string): readonly string[] {
   const text = readFileSync(new URL(file, ROOT), 'utf8');
   const fenced = [...text.matchAll(/^```.*\n([\s\S]*?)^```/gm)].map(([, body]) => body ?? '');
-  const examples = fenced.flatMap((body) => body.split(/^Examples?:\n/m)[1] ?? []);
+  const examples = fenced.flatMap((body) => body.split(/^Examples?:\n/m)[1]?.split('\n\n')[0] ?? []);
   const outside = text.replaceAll(/^```.*\n[\s\S]*?^```/gm, '');
   const inline = [...outside.matchAll(/`([^`\n]+)`/g)].map(([, code]) => code ?? '');
   return [

@@ -30,7 +30,13 @@ const OWN_INSTALL = {
   PATH: `/var/lib/npm/bin:${process.env['PATH']}`,
 };
 /** Those that run the tests, this one among them. */
-const BY_CI = ['npm ci && npm test', 'npm ci && npm run check && npm test', 'npm test', 'npm run test:full'];
+const BY_CI = [
+  'npm ci && npm test',
+  'npm ci && npm run check && npm test',
+  'npm test',
+  'npm run test:full',
+  'npm run test:clients',
+];
 
 const steps: readonly Step[] = [
   ...[...FIRST_CLUSTER, ...EXAMPLES, ...EXISTING_SERVER, ...CONTAINERS, ...DEVELOPERS],

@@ -42,7 +42,7 @@ export const FIRST_CLUSTER: readonly Step[] = [
     phxsql events --since 12h`),
   until('phxsql watch', /master/),
   ...plain(`
-    phxsql doctor
+    npx phxsql doctor
     npx phxsql switchover
     phxsql status --last-failover
     phxsql maintenance on 3
@@ -70,7 +70,26 @@ export const EXAMPLES: readonly Step[] = [
     phxsql events
     phxsql events --since 12h
     phxsql events --since 12h --kind election failover
-    phxsql events --kind reprovision`),
+    phxsql events --kind reprovision
+    phxsql events --kind writes
+    phxsql events --since '2026-01-31 14:00' --kind writes
+    phxsql cluster status
+    phxsql cluster status --json | jq .master
+    phxsql cluster status --last-failover
+    phxsql logs
+    phxsql logs --node 2 --process mysqld --lines 20
+    phxsql sql -e 'SELECT @@server_id'
+    phxsql sql mysql --read-only -e 'SHOW TABLES' -- --batch
+    phxsql config set max_connections=2000 long_query_time=0.5
+    phxsql config list
+    phxsql config unset max_connections
+    phxsql account admin restore
+    phxsql account wildcards enable
+    phxsql account wildcards enable --yes`),
+  typing('phxsql sql', 'SELECT 1'),
+  until('phxsql logs --follow', /node 1/),
+  // It is refused, because there is a master.
+  { command: 'phxsql skip-transaction 3e11fa47-71ca-11e1-9e33-c80aa9429562:23 --discard-its-changes', codes: [1] },
   until(`phxsql events --follow --json | jq --unbuffered -c '{at, kind, what}'`, /kind/),
   until('phxsql watch', /master/),
   until('phxsql watch --json | jq --unbuffered -c .master', /\d/),
@@ -275,6 +294,7 @@ export const SEVERAL_HOSTS: Places = [
         systemctl reload phxsql@node
         phxsql config check --config /etc/phxsql/node.toml
         phxsql config show --config /etc/phxsql/node.toml --json
+        phxsql config set log.keep_hours=7d --config /etc/phxsql/node.toml
         phxsql verify`),
       ...BACKUP,
       ...RESCUE,
