@@ -12,8 +12,9 @@ const NEWEST_WEIGHT = 0.125;
 export const GROUP_BYTES_MAX = 128 * 1024;
 
 /**
- * Decides how long the next append waits for more commits. An append costs every node about the same whether it carries one small
- * transaction or fifty, and the sessions that were just acknowledged usually commit again soon. A lone session never waits.
+ * Decides how long the next append waits for more commits. An append costs every node about the same whether it carries
+ * one small transaction or fifty, and the sessions that were just acknowledged usually commit again soon. A lone
+ * session never waits.
  */
 export class GroupCommit {
   #roundMs: number | null = null;

@@ -13,22 +13,22 @@ import { knowsAllXa } from '../state/unresolved-xa.ts';
 const READ_BYTES = 4 * 1024 * 1024;
 
 /**
- * The prefix rule: every mysqld of the cluster commits in log order, so its data holds the log up to the last transaction in its
- * gtid_executed, even where that set has holes. Holes come from three things:
+ * The prefix rule: every mysqld of the cluster commits in log order, so its data holds the log up to the last
+ * transaction in its gtid_executed, even where that set has holes. Holes come from three things:
  *
  * - A batch commits under the GTID of its last member only (mysql/gtid/batch-gtids.ts).
  * - A statement that changes nothing in InnoDB has its GTID only in the binlog, which recovery may have removed.
  * - A replica keeps the GTID of an XA PREPARE in memory only (log_replica_updates=OFF; measured on 9.7.4).
  *
- * The exception is an XA PREPARE that is still unresolved at that last transaction. A restart or a CLONE has rolled it back, so the
- * log must send it again:
+ * The exception is an XA PREPARE that is still unresolved at that last transaction. A restart or a CLONE has rolled it
+ * back, so the log must send it again:
  *
  *      log           PREPARE x  p1 │ COMMIT x  e1 │ PREPARE y  p2 │ t        p1 is a hole to close
  *      gtid_executed               │           e1 │               │ t        p2 is sent again
  *
- * Returns the GTIDs that such a mysqld must count as executed before it is attached. Only the stretches of the log that use XA, and
- * the one with the last executed transaction, are read.
- * @throws PhxError PURGED if holes lie in the purged part of the log and it cannot tell which XA transactions were prepared there
+ * Returns the GTIDs that such a mysqld must count as executed before it is attached. Only the stretches of the log that
+ * use XA, and the one with the last executed transaction, are read.
+ * @throws PhxError PURGED if holes lie in the purged part of the log and its prepared XA transactions are unknown
  */
 export async function prefixHoles(source: LogSource, mysqldSet: GtidSet): Promise<GtidSet> {
   const executed = mysqldSet.intersect(source.state.gtidSet);

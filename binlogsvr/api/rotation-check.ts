@@ -11,12 +11,13 @@ import type { AppendItem } from '../state/values.ts';
 const READ_BYTES = 4 * 1024 * 1024;
 
 /**
- * While mysqld rotates its binlog, it takes the newest GTIDs over from InnoDB and inserts them into mysql.gtid_executed itself
- * (Gtid_state::save_gtids_of_last_binlog_into_table in MySQL's source). If it crashes during that insert and its binlog is then
- * discarded, it holds the last transactions of that file without their GTIDs. Nothing tells this apart from having lost them.
+ * While mysqld rotates its binlog, it takes the newest GTIDs over from InnoDB and inserts them into mysql.gtid_executed
+ * itself (Gtid_state::save_gtids_of_last_binlog_into_table in MySQL's source). If it crashes during that insert and its
+ * binlog is then discarded, it holds the last transactions of that file without their GTIDs. Nothing tells this apart
+ * from having lost them.
  *
- * Returns true if that may have happened to the mysqld with `serverId`: the last transaction that it lists is its own, and behind it the
- * log has more of the same binlog file, up to the size at which mysqld rotates.
+ * Returns true if that may have happened to the mysqld with `serverId`: the last transaction that it lists is its own,
+ * and behind it the log has more of the same binlog file, up to the size at which mysqld rotates.
  */
 export async function mayLackGtidsOfRotation(source: LogSource, listed: GtidSet, serverId: number): Promise<boolean> {
   const { gtidSet: logged, members } = source.state;

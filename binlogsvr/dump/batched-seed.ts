@@ -16,9 +16,10 @@ export function possibleBatchMembers(has: GtidSet): GtidSet {
 }
 
 /**
- * Keeps a client from getting transactions again that its data already holds as members of a batch. That client is the node's own
- * mysqld when it reconnects, or was seeded from a dump or a CLONE of a replica. A hole in its GTID set counts as a batch only if it has
- * a batch's shape and the log has nothing but plain row transactions in it. Any other hole is sent as it is.
+ * Keeps a client from getting transactions again that its data already holds as members of a batch. That client is the
+ * node's own mysqld when it reconnects, or was seeded from a dump or a CLONE of a replica. A hole in its GTID set
+ * counts as a batch only if it has a batch's shape and the log has nothing but plain row transactions in it. Any other
+ * hole is sent as it is.
  */
 export class BatchedSeed {
   #holes: GtidSet;

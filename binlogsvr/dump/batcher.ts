@@ -49,8 +49,8 @@ const follows = (last: RowTransaction, next: RowTransaction): boolean =>
   next.gno === last.gno + 1 && next.clock.sequence === last.clock.sequence + 1 && sameServer(last, next);
 
 /**
- * Joins consecutive row transactions into batches for the node's own mysqld: one GTID event, one BEGIN, the table maps and row events
- * of all members, one XID. Everything else passes in its place, with a new logical clock at most.
+ * Joins consecutive row transactions into batches for the node's own mysqld: one GTID event, one BEGIN, the table maps
+ * and row events of all members, one XID. Everything else passes in its place, with a new logical clock at most.
  *
  *      transaction ──► block, until it has 17 ──► batch, up to 8 blocks ──► events
  *

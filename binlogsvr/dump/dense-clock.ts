@@ -7,9 +7,9 @@ import type { LogicalClock } from '../../mysql/binlog/row-transaction.ts';
 const UNITS_MAX = 1024;
 
 /**
- * Gives the units of a batched stream (batches and single transactions) their logical clocks. MySQL's applier waits for all its workers
- * at every gap in sequence_number, so the units are numbered densely. A unit may run once every unit that holds one of its members'
- * dependencies has committed.
+ * Gives the units of a batched stream (batches and single transactions) their logical clocks. MySQL's applier waits for
+ * all its workers at every gap in sequence_number, so the units are numbered densely. A unit may run once every unit
+ * that holds one of its members' dependencies has committed.
  *
  *      master's sequence_number    101 │ 102 … 118 │ 119 … 152 │ 153
  *      sequence_number sent        101 │    102    │    103    │ 104      last_committed 125 becomes 103

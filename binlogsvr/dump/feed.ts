@@ -65,9 +65,9 @@ export type FeedOptions = DumpStreamOptions &
   }>;
 
 /**
- * What one client of the dump port is sent, and when.
+ * The stream for one client of the dump port. BatchedSeed skips what the client already holds from batches.
  *
- *      log ──► DumpStream ──► BatchedSeed (skips what the client holds from batches) ──► Batcher (own mysqld only) ──► client
+ *      log ──► DumpStream ──► BatchedSeed ──► Batcher (own mysqld only) ──► client
  */
 export class DumpFeed {
   readonly #source: LogSource;

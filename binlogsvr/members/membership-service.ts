@@ -309,7 +309,7 @@ export class Membership {
       });
   }
 
-  /** The proposer of an upgraded cluster allows batches as soon as every member is connected and runs a build that supports them. */
+  /** On the leader, allows batches as soon as every member is connected and runs a build that supports them. */
   #allowBatches(now: number): void {
     const { self, leading, state, submit, log } = this.#port;
     const { baseline, logVersion, members } = state();
