@@ -25,7 +25,7 @@ class TurnClock extends VirtualClock {
   }
 }
 
-/** A leader's core and its followers, as far as the sender sees them. Followers answer in the order of `answering`. */
+/** Models a leader's core and its followers for the sender. Followers answer in the order of `answering`. */
 class Leader {
   readonly clock = new TurnClock();
   readonly followers: readonly NodeId[];

@@ -87,12 +87,12 @@ lease_ms = 3000
 max_connections = 100
 `;
 
-/** A decoder of records answers null for damage: the store then calls it amnesia or fetches the value again. */
+/** A record decoder returns null for damage. The store then reports lost votes or fetches the value again. */
 const refusedIfNull = (found: unknown): void => {
   if (found === null) throw new PhxError('STORE_CORRUPT', 'refused');
 };
 
-/** What protobufjs throws: the stream it came on ends. */
+/** An error from protobufjs counts as a refusal, because it ends the stream that the frame came on. */
 function decodeFrame(bytes: Uint8Array): void {
   try {
     decodeMessages(bytes);
@@ -123,7 +123,7 @@ function segmentFile(): Buffer {
   return file;
 }
 
-/** The parser may lose records of a damaged file, but a record that it calls intact is one that was written. */
+/** The parser may lose records of a damaged file, but any record that it calls intact must have been written. */
 function replaySegment(bytes: Uint8Array): void {
   const ledger = new Ledger(emptyCheckpoint(FIRST_PLACE));
   const groups = new GroupReplay(ledger);

@@ -9,7 +9,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { crcOf, UUID, World } from './replica-world.ts';
 import { accepted, B1 } from './store/log-store-values.ts';
 
-/** Ten appends, applied by all; then node 2 restarts with a flipped byte where the seventh value is, and nothing in memory. */
+/** Applies ten appends on all nodes. Node 2 then restarts with an empty cache and a flipped byte in the seventh. */
 async function damaged(): Promise<{ world: World; at: number }> {
   const world = await World.start();
   await world.elect(1);
@@ -36,7 +36,7 @@ describe('a flipped byte in the store is repaired from a peer, never served', ()
   test('to a replica that reads the dump', async () => {
     const { world, at } = await damaged();
     const stream = await DumpStream.open(world.at(2), { kind: 'gtid', has: GtidSet.EMPTY }, { serverId: 9, crc: true });
-    // These appends hold no file, so that no event leaves: what counts is that the stream gets past the damage.
+    // These appends start no file, so no event is sent. The test checks only that the stream gets past the damage.
     const read = async (): Promise<boolean> => {
       for await (const _ of stream.events());
       return stream.caughtUp;
@@ -168,7 +168,7 @@ describe('a store that went back', () => {
     expect(world.fatal[0]).toMatchObject({ code: 'AMNESIA', message: expect.stringContaining('went back') });
     expect(disk?.amnesia).toContain('went back');
     world.kill(3);
-    disk?.forget('store-anew', disk.amnesia as string); // as the next process does: see openStore in binlogsvr.ts
+    disk?.forget('store-anew', disk.amnesia as string); // The next process does this (openStore in binlogsvr.ts).
     await world.boot(3);
     world.network.heal();
     expect(world.at(3).mayVote).toBe(false);

@@ -15,7 +15,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { MemoryDisk } from '../../support/memory-store.ts';
 import { crcOf, UUID, World } from './replica-world.ts';
 
-/** Small enough that a few hundred appends fill it. */
+/** These limits are small enough for a few hundred appends to fill the log. */
 const SMALL: PurgePolicy = { keepMs: 3_600_000, keepBytes: 60_000, capBytes: 1_000_000 };
 
 async function start(purge: PurgePolicy = SMALL): Promise<World> {
@@ -37,7 +37,10 @@ async function append(world: World, count: number, bytes = 300): Promise<void> {
   }
 }
 
-/** Every running node's MySQL executes what its log has applied, as far as `behind` lets it, for long enough to count. */
+/**
+ * Makes every running node's MySQL execute its applied log, up to the limit in `behind`, and lets enough time pass for
+ * that to count as durable.
+ */
 async function execute(world: World, behind: Readonly<Record<number, number>> = {}, ms = 25_000): Promise<void> {
   for (let passed = 0; passed < ms; passed += 1000) {
     for (const [node, replica] of world.replicas) {
@@ -74,7 +77,7 @@ describe('purge', () => {
       expect(needs.map((need) => need.node)).toEqual([1, 2, 3]);
     }
     await world.shutDown(2);
-    await world.boot(2); // so that nothing comes from memory
+    await world.boot(2); // The restart empties the cache.
     await expect(world.done(world.at(2).readLog(instanceId(5), 100))).rejects.toMatchObject({ code: 'PURGED' });
     await append(world, 10);
     await world.until('all', () => world.allApplied(world.at(1).state.appliedIndex));
@@ -147,7 +150,7 @@ describe('purge', () => {
     world.at(3).keeping.purger.executed(instanceId(1900));
     await world.run(5000);
     expect(world.at(1).keeping.purger.status().needs[2]).toEqual({ node: 3, executed: 700 });
-    // A machine that crashed takes its MySQL back.
+    // A machine crash can move its MySQL's position back.
     world.at(3).keeping.purger.executed(instanceId(500));
     await world.run(2000);
     expect(world.at(1).keeping.purger.status().needs[2]).toEqual({ node: 3, executed: 500 });
@@ -166,11 +169,11 @@ describe('purge', () => {
     expect(begins(world, 3)).toBeLessThanOrEqual(base + 1);
     expect(world.at(3).keeping.purger.status().heldBy).toContain('the clone of this node');
     expect(begins(world, 1)).toBeGreaterThan(base);
-    // Another donor, which had less than this log still holds: it is held from where it begins.
+    // Another donor had less than the start of this log, so the log is kept from where it starts.
     hold.report('fewer GTIDs', instanceId(1), end());
     await execute(world, { 3: base });
     expect(begins(world, 3)).toBeLessThanOrEqual(base + 1);
-    // The copy is there, and has yet to execute what came meanwhile.
+    // The clone is complete, but has yet to execute what arrived in the meantime.
     hold.report('', base, end());
     await execute(world, { 3: base });
     expect(begins(world, 3)).toBeLessThanOrEqual(base + 1);
@@ -210,7 +213,7 @@ describe('purge', () => {
     await execute(world);
     expect(begins(world, 1)).toBeGreaterThan(held);
     expect(world.at(1).keeping.purger.status().leftBehind).toEqual([3]);
-    // It will be cloned, and holds nothing any more.
+    // The node will be re-cloned, so it no longer holds back the purge.
     expect(world.at(1).keeping.purger.status().bytes).toBeLessThan(100_000);
   });
 
@@ -229,7 +232,7 @@ describe('purge', () => {
     expect(() => world.at(1).keeping.purger.hold('late', instanceId(300))).toThrow('begins at');
   });
 
-  /** Prepared at the beginning, with all executed by all; then far more than the cap. */
+  /** Prepares an XA transaction at the start, appends far more than the cap, and lets every node execute it all. */
   async function prepared(): Promise<
     Readonly<{ world: World; from: number; step: (step: XaStep) => Promise<number> }>
   > {
@@ -296,7 +299,7 @@ describe('purge', () => {
 });
 
 describe('a node that asks for what is purged', () => {
-  /** Node 3 is away while everything it lacks is purged. */
+  /** Node 3 is down while everything that it lacks is purged. */
   async function leftBehind(): Promise<World> {
     const world = await start({ ...SMALL, capBytes: 150_000 });
     await append(world, 50);
@@ -307,7 +310,7 @@ describe('a node that asks for what is purged', () => {
     expect(begins(world, 1)).toBeGreaterThan(600);
     for (const node of [1, 2]) {
       await world.shutDown(node);
-      await world.boot(node); // so that nothing comes from memory
+      await world.boot(node); // The restart empties the cache.
     }
     await world.until('leads again', () => world.at(1).leading);
     return world;
@@ -327,7 +330,7 @@ describe('a node that asks for what is purged', () => {
     await world.boot(3);
     await expectCaughtUp(world);
     expect(begins(world, 3)).toBeGreaterThan(600);
-    // Its vote counts: nodes 1 and 3 are a majority.
+    // Node 3's vote counts: nodes 1 and 3 are a majority.
     world.kill(2);
     await append(world, 5);
     expect(world.at(3).mayVote).toBe(true);
@@ -365,7 +368,7 @@ describe('a node that asks for what is purged', () => {
     const chosenUpTo = instanceId(index + 2);
     const said = { leaseAge: null, firstRetained: index + 1 };
     replica.onMessage(nodeId(1), storeId, { kind: 'learned', entries: behind, chosenUpTo, ...said });
-    await world.run(50); // on disk
+    await world.run(50); // The write reaches the disk.
     const sender = new SnapshotSender(
       () => base,
       (_, piece) => replica.onMessage(nodeId(1), storeId, piece),
@@ -411,7 +414,7 @@ describe('a node that asks for what is purged', () => {
         flips += 1;
         const data = Buffer.from(message.data);
         data[10] = (data[10] as number) ^ 4;
-        // A sender that read damaged memory would make a right checksum of the piece.
+        // A sender that read damaged memory would compute a valid checksum for the damaged piece.
         return which === 'piece' ? { ...message, data } : { ...message, data, pieceCrc: crcOf(data) };
       };
       await world.boot(3);

@@ -1,3 +1,5 @@
+// A cluster of replicated logs on in-memory disks, network and clock, for tests.
+
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { type InstanceId, type MonoMs, monoMs, type NodeId, nodeId } from '../../../base/brands.ts';
@@ -55,12 +57,12 @@ export class VirtualClock implements Clock {
 
 export type Packet = Readonly<{ from: NodeId; to: NodeId; storeId: string; incarnation: number; message: PeerMessage }>;
 
-/** Which packets a script means: all that is given must hold. */
+/** Selects packets. Every field that is given must match. */
 export type Match = Readonly<{
   from?: number;
   to?: number;
   kind?: PeerMessage['kind'];
-  /** An accept or a learned with a value of this kind among its entries. */
+  /** Matches an accept or a learned message with a value of this kind among its entries. */
   carrying?: LogValue['kind'];
 }>;
 
@@ -72,13 +74,13 @@ function matches({ from, to, kind, carrying }: Match, packet: Packet): boolean {
   return carrying === undefined || carries(message, carrying);
 }
 
-/** A value of this kind is among the message's entries. */
+/** Returns true if a value of this kind is among the message's entries. */
 export function carries(message: PeerMessage, kind: LogValue['kind']): boolean {
   if (message.kind !== 'accept' && message.kind !== 'learned') return false;
   return message.entries.some((entry) => decodeValue(entry.value).kind === kind);
 }
 
-/** Packets that meet the match wait here, until they are delivered, all at once and in order, or dropped. */
+/** Holds matching packets until they are dropped, or delivered together and in order. */
 export class Held {
   packets: Packet[] = [];
   readonly match: Match;
@@ -89,19 +91,19 @@ export class Held {
     this.#end = end;
   }
 
-  /** Stops holding; what was held arrives at the next step, even if its sender has died since. */
+  /** Stops holding. The held packets arrive at the next step, even if their sender has died since. */
   release(): void {
     this.#end(this);
   }
 
-  /** Stops holding; what was held never arrives. */
+  /** Stops holding. The held packets never arrive. */
   drop(): void {
     this.packets = [];
     this.#end(this);
   }
 }
 
-/** All messages of a cluster in one queue, delivered a step later in order. */
+/** Queues all messages of a cluster and delivers them in order one step later. */
 class Network {
   readonly handlers = new Map<NodeId, PeerHandler>();
   readonly nodes: NodeId[];
@@ -143,7 +145,7 @@ class Network {
           }
         });
       },
-      roster: () => {}, // everybody is connected with everybody
+      roster: () => {}, // All nodes are always connected with each other.
       peers: () =>
         this.nodes
           .filter((node) => node !== self)
@@ -173,7 +175,7 @@ class Network {
     for (const [a, b] of pairs) if (this.linked(a, b)) this.#connect(a, b);
   }
 
-  /** From now on packets that match wait; a link that is only slow. */
+  /** Holds matching packets from now on, like a link that is slow but not broken. */
   hold(match: Match): Held {
     const held = new Held(match, (ended) => {
       this.#holds = this.#holds.filter((each) => each !== ended);
@@ -183,7 +185,7 @@ class Network {
     return held;
   }
 
-  /** Frozen processes hear nothing until they go on; then everything. */
+  /** A frozen process receives nothing until it is thawed, and then receives everything. */
   freeze(node: NodeId, frozen: boolean): void {
     if (frozen) this.#frozen.add(node);
     else this.#frozen.delete(node);
@@ -232,7 +234,7 @@ class Network {
   }
 }
 
-/** What one process sees of the time: while it is frozen its timers wait, though the time goes on. */
+/** One process's clock. While the process is frozen, time passes but its timers do not fire. */
 class NodeClock implements Clock {
   readonly #clock: VirtualClock;
   #wallJump = 0;
@@ -280,7 +282,7 @@ class NodeClock implements Clock {
   }
 }
 
-/** A cluster of replicas on in-memory disks, network and clock. */
+/** The nodes of the cluster, with the operations that tests perform on them. */
 export class World {
   readonly clock = new VirtualClock();
   readonly nodes: readonly NodeId[];
@@ -295,12 +297,12 @@ export class World {
   #storeCount = 0;
   #gno = 0;
 
-  /** Of nodes booted from here on. */
+  /** These settings apply to nodes that are booted later. */
   purge: PurgePolicy = DEFAULT_PURGE;
   freeBytes = Number.POSITIVE_INFINITY;
-  /** How fast every disk syncs values; null: at once. */
+  /** How fast every disk syncs values. With null, a sync takes no time. */
   diskBytesPerMs: number | null = null;
-  /** May change what is delivered, or drop it (null). */
+  /** May change a message before it is delivered, or drop it by returning null. */
   tamper: (from: NodeId, to: NodeId, message: PeerMessage) => PeerMessage | null = (_from, _to, message) => message;
 
   constructor(size: number, seed: number) {
@@ -359,13 +361,13 @@ export class World {
     return replica;
   }
 
-  /** A node the cluster was not founded with: it asks to be taken in. */
+  /** Starts a node that is not a founder and asks to join. */
   async join(n: number, rpc?: number): Promise<ReplicatedLog> {
     if (!this.network.nodes.includes(nodeId(n))) this.network.nodes.push(nodeId(n));
     return this.boot(n, rpc);
   }
 
-  /** Kill -9: nothing is saved, the replica's later words are not heard. */
+  /** Acts like kill -9: nothing is saved, and the node's later messages are not delivered. */
   kill(n: number): void {
     const node = nodeId(n);
     const replica = this.at(node);
@@ -376,7 +378,7 @@ export class World {
     void replica.close().catch(() => {});
   }
 
-  /** From now on nothing that node writes becomes durable: a kill before resumeDisk() is a crash before the fsync. */
+  /** Keeps the node's writes from becoming durable. A kill before resumeDisk() is a crash before the fsync. */
   stallDisk(n: number): void {
     if (!this.#stalled.has(nodeId(n))) this.#stalled.set(nodeId(n), []);
   }
@@ -387,7 +389,7 @@ export class World {
     for (const go of waiting) go();
   }
 
-  /** SIGSTOP: it neither hears nor acts, while the time goes on. */
+  /** Acts like SIGSTOP: the node neither receives nor acts while time passes. */
   freeze(n: number): void {
     this.clocks.get(nodeId(n))?.freeze(true);
     this.network.freeze(nodeId(n), true);
@@ -423,12 +425,12 @@ export class World {
     if (!holds()) throw new Error(`not within ${ms} ms: ${what}`);
   }
 
-  /** Resolves when that much time has passed; somebody else lets it pass. */
+  /** Resolves when that much time has passed. Other code must advance the clock. */
   pause(ms: number): Promise<void> {
     return new Promise((resolve) => void this.clock.after(ms, resolve));
   }
 
-  /** The outcome of `work`, while time goes on. */
+  /** Advances time until `work` has settled, and returns its outcome. */
   async done<T>(work: Promise<T>, ms = 20_000): Promise<T> {
     let settled = false;
     const watched = work.finally(() => {
@@ -439,7 +441,7 @@ export class World {
     return work;
   }
 
-  /** Baseline by `node`, then its election: it is master, leader and holds the lease. */
+  /** Elects `node`, after it proposes the baseline if needed. It is then master and leader and holds the lease. */
   async elect(node: number): Promise<number> {
     const lease = this.lease(node);
     if (this.at(node).state.baseline === null) {

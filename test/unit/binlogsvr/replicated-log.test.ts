@@ -95,7 +95,7 @@ describe('three replicas', () => {
     const world = await World.start();
     await world.elect(1);
     expect((await world.done(world.lease(1).renew(1, 1000))).accepted).toBe(true);
-    world.at(1).releaseLease(1); // and its store may not vote at the moment
+    world.at(1).releaseLease(1); // Its store may not be able to vote at this moment either.
     const refused = await world.done(world.lease(1).renew(1, 1000));
     expect(refused).toMatchObject({ accepted: false, code: 'WRONG_EPOCH' });
     await world.until('takeover due', () => world.at(2).takeoverInMs === 0);
@@ -197,10 +197,10 @@ describe('stores that forgot', () => {
     world.kill(2);
     world.disks.delete(nodeId(3));
     await world.boot(3);
-    // Under way before the binding of the fresh store is, behind which nothing is proposed.
+    // This is proposed before the new store's registration starts, because that holds all later proposals.
     const lost = world.at(1).propose(world.appendValue(1), 'data', 2000);
     await world.run(1000);
-    // Nodes 1 and 3 are a majority of nodes, but not of acceptors.
+    // Nodes 1 and 3 are a majority of the nodes, but node 3's store is not a voter.
     expect(world.at(3).mayVote).toBe(false);
     expect(world.at(3).votingReason).toContain('learns the log');
     await expect(world.done(lost)).rejects.toMatchObject({ code: 'TIMEOUT' });

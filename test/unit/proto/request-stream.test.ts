@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import type { LeaseReply } from '../../../proto/binlogsvr-types.ts';
 import { type Answer, type Question, RequestStream } from '../../../proto/request-stream.ts';
 
-/** The streams that were opened, and what was written to each. */
+/** A fake server that records the streams that were opened and what was written to each. */
 function server() {
   const streams: { asked: Question[]; emit: (event: string, value?: unknown) => void }[] = [];
   const talk = new RequestStream('there:1', () => {
@@ -60,7 +60,7 @@ test('a stream that breaks fails what waits, and the next question opens another
   streams[0]?.emit('error', Object.assign(new Error('gone'), { code: status.UNAVAILABLE }));
   await expect(lost).rejects.toMatchObject({ code: 'UNAVAILABLE' });
   const next = talk.ask('lease', {}, 1000);
-  streams[0]?.emit('end'); // of the old one
+  streams[0]?.emit('end'); // This ends the old stream.
   streams[1]?.emit('data', answer(streams[1]?.asked[0], { lease: lease(5) }));
   expect(await next).toMatchObject({ remainingMs: 5 });
 });

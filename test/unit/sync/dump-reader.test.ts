@@ -47,7 +47,7 @@ test('a transaction that ends beyond 4 GiB of its file is acked where it ends, n
   reader.packet(packet(encodeRotate({ file, position: 4, serverId: 1, crc: true })));
   reader.packet(packet(encodeFormatDescription(1, 0, 4)));
   const transaction = transactionOf(1);
-  // Its first event ends below 4 GiB, the others beyond.
+  // The transaction's first event ends below 4 GiB, and the others end above it.
   let end = 2 ** 32 - parseEventHeader(transaction).size - 1;
   for (let at = 0; at < transaction.length; ) {
     const { size } = parseEventHeader(transaction.subarray(at));

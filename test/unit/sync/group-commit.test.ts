@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { GROUP_BYTES_MAX, GroupCommit } from '../../../sync/group-commit.ts';
 
-/** An append that took 2 ms has ended at time 100. */
+/** Returns the state after an append that ended at time 100. */
 function after(sessions: number, waitMsMax = 8, roundMs = 2): GroupCommit {
   const group = new GroupCommit();
   group.appended(sessions, roundMs, 100, waitMsMax);

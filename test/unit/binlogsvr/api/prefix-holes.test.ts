@@ -14,7 +14,7 @@ import { MemoryLog } from '../../../support/memory-log.ts';
 const UUID = 'aaaaaaaa-0000-0000-0000-000000000001';
 const gtid = (n: number): string => `${UUID}:${n}`;
 
-/** Reads are counted, and samples are far apart, as those of a real store. */
+/** A log that counts its reads and can keep its samples far apart, as a real store does. */
 class CountingLog extends MemoryLog {
   reads = 0;
   #every = 1;
@@ -172,7 +172,7 @@ describe('the holes before the last transaction that a mysqld has executed', () 
   });
 });
 
-/** The obvious twin: what MySQL 9.7.4 was measured to do. */
+/** A simple model of how MySQL 9.7.4 was measured to keep and forget GTIDs. */
 class ForgetfulMysql {
   readonly #kept = new Set<number>();
   readonly #inMemory = new Set<number>();
@@ -197,7 +197,7 @@ class ForgetfulMysql {
     this.#prepared.clear();
   }
 
-  /** Filled in, and sent again what it rolled back: it goes on as if nothing had happened, with more on disk. */
+  /** The holes are closed and what was rolled back is sent again, so the server continues with more GTIDs on disk. */
   restart(): void {
     for (const each of this.#resolved) if (this.#inMemory.delete(each)) this.#kept.add(each);
   }

@@ -33,7 +33,7 @@ class Bench {
     this.log.apply({ kind: 'append', epoch: epochOf(1), follows: this.log.state.appendSeq, items });
   }
 
-  /** A transaction whose GTID event was made at `second`. */
+  /** Appends a transaction whose GTID event has the timestamp `second`. */
   transaction(second: number, xa?: XaStep): void {
     this.#transactions += 1;
     const events = new Uint8Array(20);

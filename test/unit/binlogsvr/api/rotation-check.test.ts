@@ -12,7 +12,10 @@ import { MemoryLog } from '../../../support/memory-log.ts';
 const UUID = 'aaaaaaaa-0000-0000-0000-000000000001';
 const MASTER = 1001;
 
-/** The master's transactions 1 to 3 lie in a file that the third one fills if `fills`. Transactions 4 and 5 lie in the next file. */
+/**
+ * Returns a log with the master's transactions 1 to 3 in one file and 4 and 5 in the next. If `fills` is true,
+ * transaction 3 fills the first file.
+ */
 function logOf(fills: boolean, nodes = 3): MemoryLog {
   const log = new MemoryLog();
   const members = Array.from({ length: nodes }, (_, i) => ({ node: nodeId(i + 1), storeId: `s${i}` }));

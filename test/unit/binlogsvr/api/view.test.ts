@@ -127,7 +127,7 @@ test('subscribers get it at once, what is urgent in the same turn, and slow ones
   expect(slow.length).toBe(1);
   ready();
   expect(slow.at(-1)?.epoch).toBe(5);
-  // Mere progress: soon, not at once.
+  // Progress of the log is sent after a delay.
   facts = { ...facts, state: { ...facts.state, appendSeq: 1 } };
   feed.touch();
   await turn();
@@ -135,7 +135,7 @@ test('subscribers get it at once, what is urgent in the same turn, and slow ones
   advance(PROGRESS_MS);
   expect(quick.length).toBe(before + 1);
   expect(quick.at(-1)?.appendSeq).toBe(1);
-  // Times and counts go with the heartbeat.
+  // Times and counters are sent only with the heartbeat.
   facts = { ...facts, lagMs: facts.lagMs + 1 };
   feed.touch();
   await turn();

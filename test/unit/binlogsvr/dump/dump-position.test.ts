@@ -11,7 +11,7 @@ import { MemoryLog } from '../../../support/memory-log.ts';
 const recorded = readFileSync(join(import.meta.dirname, '../../../../mysql/testdata/binlog.000001'));
 const formatDescription = recorded.subarray(4, 4 + recorded.readUInt32LE(13));
 
-/** What a heartbeat would say, and the end of the last event that said where it ends. */
+/** Reads the stream. Returns the heartbeat's position and the end of the last event that carried a position. */
 async function read(stream: DumpStream): Promise<{ heartbeat: number; sent: number }> {
   let sent = 0;
   for await (const events of stream.events()) {
@@ -30,7 +30,7 @@ test('with nothing written since a file began, a heartbeat is not behind what wa
   const { heartbeat, sent } = await read(early);
   expect(sent).toBe(4 + formatDescription.length);
   expect(heartbeat).toBe(sent);
-  // One that begins there is sent the same event without a position.
+  // A client that starts there is sent the same event without a position.
   const late = await DumpStream.open(log, { kind: 'gtid', has: log.state.gtidSet }, { serverId: 9, crc: true });
   const again = await read(late);
   expect(again.heartbeat).toBeGreaterThanOrEqual(again.sent);

@@ -12,7 +12,7 @@ import { crcOf, UUID } from '../replica-world.ts';
 const EVENT_BYTES = 100;
 const GONE = { code: 'PURGED', message: 'Could not find first log file name in binary log index file' };
 
-/** An event of EVENT_BYTES at `position` of its file. */
+/** Returns an event of EVENT_BYTES at `position` in its file. */
 function eventAt(position: number): Buffer {
   const event = Buffer.alloc(EVENT_BYTES);
   event.writeUInt32LE(1_700_000_000, 0);
@@ -23,7 +23,10 @@ function eventAt(position: number): Buffer {
   return event;
 }
 
-/** Two files of five transactions each, from position 200 on; the log begins after the second of file 2. */
+/**
+ * PurgedLog has two files of five transactions each, which start at position 200. It is purged up to the second
+ * transaction of file 2.
+ */
 const recorded = readFileSync(join(import.meta.dirname, '../../../../mysql/testdata/binlog.000001'));
 const formatDescription = recorded.subarray(4, 4 + recorded.readUInt32LE(13));
 

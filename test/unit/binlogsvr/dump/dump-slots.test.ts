@@ -48,7 +48,7 @@ describe('the dump port', () => {
     for (let i = 0; i < count; i += 1) {
       const socket = connect(at(from)).on('error', () => {});
       silent.push(socket);
-      await once(socket, 'data'); // greeted
+      await once(socket, 'data'); // The greeting has arrived.
     }
   };
   const logIn = async (from?: string): Promise<RawMysql> => {
@@ -56,7 +56,7 @@ describe('the dump port', () => {
     clients.push(client);
     return client;
   };
-  /** The error it hears; 0: events come. */
+  /** Starts a dump. Returns the error number, or 0 if events arrive. */
   const dump = async (client: RawMysql, serverId: number, uuid = ''): Promise<number> => {
     await client.run(`SET @source_binlog_checksum = 'CRC32', @replica_uuid = '${uuid}'`);
     client.send(encodeBinlogDumpGtid({ flags: 0, serverId, file: '', position: 4, gtidSet: GtidSet.EMPTY.encode() }));
@@ -100,7 +100,7 @@ describe('the dump port', () => {
     expect(await dump(await logIn(), 5000)).toBe(1236);
   });
 
-  /** Greeted; it does not close when the server does. */
+  /** Returns a socket that has received the greeting and stays open when the server closes its side. */
   const stubborn = async (): Promise<Socket> => {
     const socket = connect({ ...at(), allowHalfOpen: true }).on('error', () => {});
     silent.push(socket);
@@ -110,7 +110,7 @@ describe('the dump port', () => {
 
   test('closes on who was refused and goes on sending', async () => {
     const socket = await stubborn();
-    socket.write(encodePacket(Buffer.alloc(100), 1)); // no login
+    socket.write(encodePacket(Buffer.alloc(100), 1)); // This is not a valid login.
     await once(socket, 'end');
     const more = (): void => {
       while (socket.writable && socket.write(Buffer.alloc(64 * 1024, 1)));

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { type EventSocket, EventWriter, frameEvent, GATHER_BYTES } from '../../../../binlogsvr/dump/event-writer.ts';
 
-/** A socket that remembers what it was given, and has room until told otherwise. */
+/** A socket that records what is written to it, and has room unless the test says otherwise. */
 class FakeSocket implements EventSocket {
   readonly written: Buffer[] = [];
   room = true;
@@ -21,7 +21,7 @@ const writerOn = (socket: FakeSocket): EventWriter => new EventWriter(socket, 25
 
 const event = (bytes: number, fill: number): Buffer => Buffer.alloc(bytes, fill);
 
-/** What the same events are one by one. */
+/** Returns the bytes of the same events when they are framed one by one. */
 function framed(events: readonly Buffer[]): Buffer {
   let sequence = 250;
   return Buffer.concat(

@@ -10,7 +10,7 @@ import { batchesIn, RowLog, range, type Shape, type Unit, UUID, unitsOf } from '
 const batches = (waiting: Waiting = 'nobody') => ({ batches: { waiting: () => waiting } });
 const rowsIn = (units: readonly Unit[]): number[] => units.flatMap(({ rows }) => rows);
 
-/** What the node's own mysqld is sent of a backlog. */
+/** Builds a backlog and returns what the node's own mysqld is sent. */
 async function backlog(...parts: readonly (readonly [number, Shape?] | 'rotate')[]): Promise<Unit[]> {
   const log = await RowLog.make();
   for (const part of parts) await (part === 'rotate' ? log.rotate() : log.commit(...part));
@@ -130,7 +130,7 @@ describe('when transactions are sent', () => {
 });
 
 describe('the logical clocks of a batched stream', () => {
-  /** Returns the transactions that an applier could start before one that they depend on has committed. */
+  /** Returns the transactions that an applier could start before one of their dependencies has committed. */
   function tooEarly(log: RowLog, units: readonly Unit[]): number[] {
     return units.flatMap((unit, i) => {
       const needed = Math.max(...[unit.gno, ...unit.rows].map((gno) => log.dependencies.get(gno) ?? 0));
@@ -210,7 +210,10 @@ describe('a client whose GTID set has the holes of batches', () => {
     expect(rowsIn(await sent(SEED, false, { kind: 'xa prepare' }))).toEqual([...range(18, 50), 69, 70]);
   });
 
-  /** Returns the rows that an outside replica gets if it stops after `applied` of the empty transactions and attaches again. */
+  /**
+   * Returns the rows that an outside replica gets if it stops after `applied` of the empty transactions and then
+   * attaches again.
+   */
   async function interrupted(applied: number): Promise<number[]> {
     const first = (await sent(SEED, true)).slice(0, applied);
     const has = first.reduce((set, { uuid, gno }) => set.add(`${uuid}:${gno}`), GtidSet.parse(SEED));

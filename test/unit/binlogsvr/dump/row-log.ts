@@ -20,14 +20,14 @@ export const UUID = 'aaaaaaaa-0000-0000-0000-000000000001';
 
 export type Shape = Readonly<{
   kind?: 'rows' | 'ddl' | 'savepoint' | 'xa prepare';
-  /** How many transactions back its dependency lies. Default: it has none. */
+  /** How many transactions back its dependency lies. By default it has none. */
   dependsOn?: number;
   rowBytes?: number;
   sqlMode?: number;
   timeZone?: string;
 }>;
 
-/** A transaction as a client of the dump port sees it. `rows` are the numbers of the transactions whose row events it has. */
+/** A transaction as a binlog client sees it. `rows` numbers the transactions whose row events it contains. */
 export type Unit = Readonly<{
   uuid: string;
   gno: number;
@@ -52,7 +52,7 @@ export class RowLog extends MemoryLog {
   readonly clock = new HandClock();
   /** The bytes of each transaction, by its number. */
   readonly written = new Map<number, Buffer>();
-  /** The number of the newest transaction that each one depends on; 0: none. */
+  /** The number of the newest transaction that each one depends on, or 0. */
   readonly dependencies = new Map<number, number>();
   #files = 0;
   #sequence = 0;

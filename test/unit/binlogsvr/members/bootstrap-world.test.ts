@@ -4,10 +4,9 @@ import type { MemoryDisk } from '../../../support/memory-store.ts';
 import { World } from '../replica-world.ts';
 
 /**
- * Found by the simulator (seeds 97447, 91494):
- *
- *   node 1 is bound; 2 and 3 are confirmed, and decide ──► power cut of all: nobody knows what was chosen ──► node 3 loses its
- *   store, so it will never again say that it is bound ──► 2 has a vote, and 1 waits for the word of 3
+ * Node 1 is only bound, while nodes 2 and 3 are confirmed and choose values. All three lose power, so no node knows
+ * what was chosen. Node 3 then loses its store and can never again report its binding. Node 1 must rely on node 2's
+ * report, or it would wait for node 3 forever and leave node 2 without a majority.
  */
 it('a founder that was bound votes by the word of a confirmed one, when another has lost its store', async () => {
   const world = new World(3, 1);
@@ -17,7 +16,7 @@ it('a founder that was bound votes by the word of a confirmed one, when another 
   world.stallDisk(1);
   world.network.heal();
   await world.run(50);
-  // So much of node 1 becomes durable: that it is bound.
+  // Only node 1's binding becomes durable.
   world.resumeDisk(1);
   world.stallDisk(1);
   await world.until('2 and 3 vote', () => world.at(2).mayVote && world.at(3).mayVote);

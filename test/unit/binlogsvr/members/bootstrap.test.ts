@@ -59,7 +59,7 @@ describe('founding', () => {
     const wiped = hello(3, { storeId: 'store-3b' });
     const step = decideBootstrap(BOUND, facts([hello(2, { founders: LIST }), wiped]));
     expect(step.next).toBeNull();
-    // The wiped one sees the others' list, which is not its own.
+    // The wiped node sees that the others are bound to a list without its new store.
     const own = facts([hello(1, { founders: LIST }), hello(2, { founders: LIST })], { self: member(3, 'store-3b') });
     expect(decideBootstrap(UNBOUND, own)).toMatchObject({
       next: null,
@@ -67,7 +67,7 @@ describe('founding', () => {
     });
   });
 
-  /** Found by the simulator (seed 97447). */
+  /** A founder that has lost its store can never report its binding again. */
   test('who was bound goes by the word of one that is confirmed, when another lost its store since', () => {
     const lost = hello(3, { storeId: 'store-3b' });
     const said = (change: Partial<PeerHello>) =>
@@ -75,7 +75,8 @@ describe('founding', () => {
     expect(said({})).toBeNull();
     expect(said({ founded: true })).toEqual({ kind: 'confirmed', founders: LIST });
     expect(said({ founded: true, founders: [...LIST.slice(0, 2), member(3, 'store-3b')] })).toBeNull();
-    expect(decideBootstrap(BOUND, facts([hello(2, { founders: LIST, founded: true })])).next).not.toBeNull(); // 3 is down
+    // Node 3 is down.
+    expect(decideBootstrap(BOUND, facts([hello(2, { founders: LIST, founded: true })])).next).not.toBeNull();
     expect(
       decideBootstrap(UNBOUND, facts([hello(2, { founders: LIST, founded: true, empty: false }), lost])).next,
     ).toBeNull();

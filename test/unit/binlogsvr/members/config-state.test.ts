@@ -6,10 +6,9 @@ import { MemoryDisk, MemoryLogStore } from '../../../support/memory-store.ts';
 import { World } from '../replica-world.ts';
 
 /**
- * Found by the simulator (seed 1023 of its first day):
- *
- *   node 2 forgets, its fresh store is bound by the log ──► power cut of all: nobody's applied state was synced
- *   ──► node 1 forgets ──► 2 and 3 are a majority of the acceptors, but of those the log had before, only 3 is left
+ * Node 2 loses its store, and the log registers its new one. All nodes then lose power before their applied state is
+ * synced, and node 1 loses its store. Nodes 2 and 3 are a majority of the current voters, but of the previous voters
+ * only node 3 is left.
  */
 it('a fresh store, once bound, is an acceptor after a power cut of all too', async () => {
   const world = await World.start(3);

@@ -27,7 +27,7 @@ describe('voters are given up only', () => {
     expect(forceRefusal([store(2), store(3)], facts(3, { connected: [store(3)] }))).toBe(
       'node 3 is not lost: it is connected',
     );
-    // Another store of that node is not the one that is lost.
+    // A different store of the same node is not the lost one.
     expect(forceRefusal([store(2), store(3)], facts(3, { connected: [store(3, 'fresh')] }))).toBe('');
   });
 

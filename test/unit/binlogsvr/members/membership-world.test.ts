@@ -6,7 +6,7 @@ import { votersOf } from '../../../../binlogsvr/state/membership.ts';
 import type { MemberOutcome } from '../../../../proto/binlogsvr-types.ts';
 import { World } from '../replica-world.ts';
 
-/** Appends one after the other at the master, as long as it runs; the longest pause between two that were accepted. */
+/** Appends continuously at the master, and measures the longest pause between two accepted appends. */
 class Load {
   readonly #world: World;
   accepted: number[] = [];
@@ -32,14 +32,15 @@ class Load {
     while (!this.#stopped) {
       const master = [...world.replicas.entries()].find(([node, { state }]) => state.open && state.master === node);
       const value = master === undefined ? null : world.appendValue(master[0]);
-      const applied = value === null ? null : await master?.[1].propose(value, 'data', 2000).catch(() => null); // asked again below
+      // After a failure the loop tries again.
+      const applied = value === null ? null : await master?.[1].propose(value, 'data', 2000).catch(() => null);
       if (applied?.accepted) {
         const now = world.clock.now();
         this.longestMs = Math.max(this.longestMs, now - this.#last);
         this.#last = now;
         this.accepted.push(applied.instance);
       }
-      await world.pause(1); // or no time would pass at all
+      await world.pause(1); // Otherwise no time would pass.
     }
   }
 }
@@ -63,7 +64,7 @@ async function allEqual(world: World): Promise<void> {
   for (const log of logs) expect(log).toEqual(logs[0]);
 }
 
-/** Three voters, node 1 master, and node 4, which has caught up and has no vote. */
+/** Starts three voters with node 1 as master, and node 4 as a learner that has caught up. */
 async function withLearner(): Promise<World> {
   const world = await World.start();
   await world.elect(1);
@@ -73,7 +74,7 @@ async function withLearner(): Promise<World> {
   return world;
 }
 
-/** Renews the lease of `node` until told otherwise. */
+/** Renews the lease of `node` until the returned function is called. */
 function keepRenewing(world: World, node: number): () => void {
   const lease = world.lease(node);
   let on = true;
@@ -101,7 +102,7 @@ describe('joining', () => {
     expect(world.at(4)).toMatchObject({ mayVote: false, votingReason: 'a learner: follows the log without a vote' });
     expect(world.at(1).state.members[3]).toMatchObject({ node: 4, kind: 'learner', address: { rpc: 17004 } });
     expect(voters(world, 1)).toEqual([1, 2, 3]);
-    // Without a vote it helps no majority.
+    // A learner does not count towards a majority.
     world.kill(2);
     world.kill(3);
     const lost = world.at(1).propose(world.appendValue(1), 'data', 1000);
@@ -111,7 +112,7 @@ describe('joining', () => {
   test('who cannot be taken in keeps nobody else out', async () => {
     const world = await withLearner();
     const has = (id: number): boolean => world.at(1).state.members.some(({ node }) => node === id);
-    await world.join(5, 17004); // at the address of node 4
+    await world.join(5, 17004); // This is node 4's address.
     await world.join(6);
     await world.until('the other is taken in', () => has(6));
     expect(has(5)).toBe(false);
@@ -141,7 +142,7 @@ describe('joining', () => {
       const outcome = await world.done(world.lease(node).stand('', 1, 2000));
       expect(outcome).toMatchObject({ accepted: false, code: 'MEMBER_REFUSED' });
     }
-    // Its vote counts: 1, 2 and 4 are a majority of four.
+    // Node 4's vote counts: nodes 1, 2 and 4 are a majority of four.
     world.kill(3);
     expect(await world.elect(2)).toBe(2);
     expect((await world.append(2)).accepted).toBe(true);
@@ -149,7 +150,7 @@ describe('joining', () => {
 });
 
 describe('changes under load', () => {
-  /** The phases of ticks, renewals and changes against one another, and whom a crash takes while five vote. */
+  /** The cases vary the timing of ticks, renewals and changes, and which node crashes while there are five voters. */
   test.each([
     { pauseMs: 200, dies: null },
     { pauseMs: 35, dies: null },
@@ -181,10 +182,10 @@ describe('changes under load', () => {
       expect(load.longestMs).toBeLessThan(DEFAULT_LEASE.leaseMs);
       expect(load.accepted.length).toBeGreaterThan(30);
       expect(world.at(1).state).toMatchObject({ epoch: 1, master: 1, appendSeq: load.accepted.length });
-      // The master's lease ran through all of it.
+      // The master held its lease throughout.
       expect(world.at(1).leaseRemainingMs).toBeGreaterThan(0);
       await allEqual(world);
-      // Those who stayed need nobody who left: one of them may die.
+      // The remaining voters do not need the removed ones, and even one of their own may die.
       for (const node of [2, 3].filter((each) => each !== dies)) {
         expect(world.at(node)).toMatchObject({ mayVote: false });
         expect(world.at(node).votingReason).toContain('removed from the cluster');
@@ -210,7 +211,7 @@ describe('changes under load', () => {
       const transfer = (upTo: number): Promise<boolean> =>
         lease.transfer(epoch, to, upTo, timeoutMs).then(
           ({ accepted }) => accepted,
-          () => false, // an append slipped in between: the successor has to execute that too
+          () => false, // An append got in between, and the successor has to execute that too.
         );
       let accepted = await transfer(lastTransactionIndex);
       for (let i = 0; !accepted && i < 20; i += 1) accepted = await transfer(world.at(1).state.lastTransactionIndex);
@@ -249,7 +250,7 @@ describe('changes under load', () => {
     await world.boot(3);
     await world.run(500);
     expect(world.network.refused.join()).toContain('node 3 was removed from the cluster');
-    // Its own log does not say so: it was away.
+    // Its own log does not show the removal, because it was down.
     expect(world.at(3)).toMatchObject({ removal: { self: true }, state: { removed: [] } });
     await world.boot(2);
     await load.stop();
@@ -260,15 +261,15 @@ describe('changes under load', () => {
 });
 
 /**
- * Found by the simulator (seeds 34131, 93471, 138771, 82172): only the leader had heard that the change was chosen when it was
- * answered; the removed node was switched off, one of the others lost its store, and nobody was left who could say so.
+ * If the change were answered while only the leader knew it to be chosen, the removed node could be switched off and
+ * another could lose its store. No node would then be left that knew of the change.
  */
 test.each([true, false])(
   'a change is answered when a majority of the new voters knows of it (rule change-known-to-majority: %s)',
   async (holds) => {
     if (!holds) onTestFinished(switchOff('change-known-to-majority'));
     const world = await withLearner();
-    // Node 2 accepts the change; that it was chosen nobody hears.
+    // Node 2 accepts the change, but no follower hears that it was chosen.
     const held = (['commit', 'prepare', 'learned'] as const).map((kind) => world.network.hold({ from: 1, kind }));
     const change = world.at(1).membership.replace(nodeId(3), nodeId(4), 8000);
     let answered = false;
@@ -297,7 +298,7 @@ test('who leads no more before that does not say that the change is made, though
   await expect(world.done(change)).rejects.toMatchObject({ code: 'TIMEOUT' });
 });
 
-/** Found by reading. Old and new majorities need not meet after one replacement: what new voters chose, old ones cannot tell. */
+/** After a replacement, old and new majorities need not intersect, so old voters cannot tell what new ones chose. */
 test.each([true, false])(
   'a barrier that hears of other voters asks those (rule barrier-asks-present-voters: %s)',
   async (holds) => {
@@ -309,7 +310,7 @@ test.each([true, false])(
     for (const node of [1, 4]) world.network.cut(3, node);
     const value = world.appendValue(1);
     await world.done(world.at(1).propose(value as NonNullable<typeof value>, 'data', 3000));
-    // Node 2 hears node 3 again, and nobody else: two of the three it knows as voters.
+    // Node 2 reaches only node 3 again. Together they are two of the three voters that node 2 knows.
     world.network.heal();
     for (const node of [1, 4]) for (const other of [2, 3]) world.network.cut(node, other);
     const barrier = await world.done(
@@ -328,7 +329,7 @@ test.each([true, false])(
   },
 );
 
-/** Found by the simulator (seeds 60942, 51098, 158591): the fresh store of the only node that may be master waited for ever. */
+/** Without another leader, the new store of the only node that may become master would wait forever. */
 test('where only a node may become master that lost its store, another one leads for as long as it takes to bind it', async () => {
   const world = await World.start();
   await world.elect(1);
@@ -338,7 +339,8 @@ test('where only a node may become master that lost its store, another one leads
   world.disks.get(nodeId(1))?.forget('fresh-1', 'damaged');
   await world.boot(1);
   await world.run(DEFAULT_LEASE.leaseMs - 100);
-  expect(world.nodes.filter((node) => world.at(node).leading)).toEqual([]); // not while the lease may run
+  // No node leads while the lease may still be valid.
+  expect(world.nodes.filter((node) => world.at(node).leading)).toEqual([]);
   await world.until('its fresh store votes', () => world.at(1).mayVote);
   await world.done(world.lease(1).fence(1, true, 2000));
   expect(await world.elect(1)).toBe(2);

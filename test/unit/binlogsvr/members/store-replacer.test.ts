@@ -9,7 +9,10 @@ import { HandClock } from '../../../support/hand-clock.ts';
 
 const CHOSEN = 10;
 
-/** What a leader proposes within a second, where node 2's fresh store has the last chosen value after `diskMs`, and says so when asked. */
+/**
+ * Returns what a leader proposes within a second if node 2's new store has the last chosen value on disk after `diskMs`
+ * and reports that when asked.
+ */
 async function proposedWithDiskOf(diskMs: number): Promise<readonly LogValue[]> {
   const clock = new HandClock();
   const conditions = new Conditions();

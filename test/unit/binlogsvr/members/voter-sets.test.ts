@@ -4,7 +4,7 @@ import { VOTER_SETS_MAX, VoterSets } from '../../../../binlogsvr/members/voter-s
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 
-/** A state whose voters, by store, were made by instance `since`. */
+/** Returns a state whose voters have these stores and were set by instance `since`. */
 function state(since: number, ...stores: readonly string[]): ReplicatedState {
   const members = stores.map((storeId, i) => ({ node: nodeId(i + 1), storeId }));
   return { ...initialState(), baseline: { node: nodeId(1), gtidSet: '' }, membersSince: instanceId(since), members };

@@ -33,7 +33,7 @@ it('a node that was removed, and comes back with an empty disk, says that it wan
   });
   const nodes = FOUNDERS.map(({ node }) => node);
   const options = { store, log: silentLogger, self, nodes, join, addresses: undefined };
-  // It was restarted while it had read no further than to its old seat.
+  // The node restarted after reading the log only as far as its old membership.
   const voting = await Voting.load(options, seated);
   let state = seated;
   let counted = 0;
@@ -57,7 +57,7 @@ it('a node that was removed, and comes back with an empty disk, says that it wan
   voting.applied(gone, true);
   await expect.poll(() => counted).toBe(1);
   expect(voting.joins(gone)).toEqual({ joins: join });
-  expect(said).toEqual([]); // nothing new
+  expect(said).toEqual([]); // There was nothing new to announce.
 });
 
 it.each([true, false])('who votes after a change (rule change-counts-once-applied: %s)', async (holds) => {

@@ -9,7 +9,7 @@ const nameOf = (message: PeerMessage): string =>
   message.kind === 'recalled' ? `recalled: ${message.holding.kind}` : message.kind;
 const named = MESSAGES.map((message) => [nameOf(message), message] as const);
 
-/** What comes out of these bytes; an error is the loud way. */
+/** Decodes the bytes, or returns 'refused' if that throws. */
 function heard(bytes: Uint8Array): readonly (PeerMessage | null)[] | 'refused' {
   try {
     return decodeMessages(bytes);

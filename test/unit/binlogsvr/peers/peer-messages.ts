@@ -6,12 +6,15 @@ import { accepted, B1, B2 } from '../store/log-store-values.ts';
 
 const { Exchange: exchange } = serviceClass('paxos.proto', 'Peer').service;
 
-/** As gRPC sends it, frame and all. */
+/** Encodes a message in a frame, as gRPC sends it. */
 export function encodeMessage(message: PeerMessage): Buffer {
   return exchange?.requestSerialize({ messages: [toWire(message)] }) as Buffer;
 }
 
-/** What a frame holds; null for a kind unknown here. @throws Error of protobufjs, PhxError PEER_REFUSED */
+/**
+ * Returns the messages of a frame, with null for an unknown kind.
+ * @throws Error from protobufjs, or PhxError PEER_REFUSED
+ */
 export function decodeMessages(bytes: Uint8Array): readonly (PeerMessage | null)[] {
   const frame = exchange?.requestDeserialize(Buffer.from(bytes)) as { messages: WireMessage[] };
   return frame.messages.map(fromWire);
@@ -27,7 +30,7 @@ const instance = instanceId(7);
 const chosenUpTo = instanceId(3);
 const leaseAge = { epoch: 1, renewal: 2, ageMs: 30, incarnation: 4 };
 
-/** One of each kind, `recalled` with each holding. */
+/** One message of each kind, and a `recalled` for each kind of holding. */
 export const MESSAGES: readonly PeerMessage[] = [
   { kind: 'prepare', ballot: B1, from: instance },
   { kind: 'promise', ballot: B1, accepted: entries, chosenUpTo, durableSeq: 3, leaseAge },
