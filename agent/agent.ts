@@ -36,13 +36,13 @@ import { Timeline } from './timeline.ts';
 import { ViewKeeper } from './view-keeper.ts';
 
 const TICK_MS = 100;
-/** After an action its effect is on its way to the view: asking again at once would only repeat it. */
+/** An action's effect takes a moment to reach the view. Deciding again at once would only repeat the action. */
 const SETTLE_MS = 10;
 const RPC_MS_MAX = 5_000;
 const STOP_ACTION_MS_MAX = 15_000;
 
 /**
- * Owns the node's mysqld.
+ * Starts the agent, which manages the node's mysqld.
  *
  *      views (subscription, reports) ─┐                                  ┌─► recovery, settle   (recovery.ts)
  *      probes (mysqld-watch) ─────────┼─► observe ─► decide ─► perform ──┼─► stand, fence, release, baseline (RPC)
@@ -80,7 +80,7 @@ class AgentRunner implements Agent {
   /** Until then a proxy may take this node for the master. */
   #trustedUntil: number;
   #stoodUpon = -1;
-  /** The last order to hand over: carried out, or why it was undone. */
+  /** The last switchover order, and the reason if it was undone. */
   #handedOver = { id: 0, undone: '' };
   #attachedAt: MonoMs;
   readonly #emptyLog: ConditionTimer;
@@ -88,7 +88,7 @@ class AgentRunner implements Agent {
   readonly #reported = new ReportedGtids();
   /** What SET PERSIST left behind in the datadir. */
   #ignored = '';
-  /** Nothing is reported about a mysqld that outlived the last agent before it is known what it is. */
+  /** While this is set, nothing is reported: the agent is still examining a mysqld that outlived the last agent. */
   #adopting = false;
   #stopping = false;
   #running: Promise<void> = Promise.resolve();
@@ -150,7 +150,7 @@ class AgentRunner implements Agent {
     this.#stopExits = server.processes.onExit((exit) => this.#onExit(exit));
   }
 
-  /** What runs already is watched; whether it may stay is decided like everything else. */
+  /** Starts watching a mysqld that is already running. decide() later says whether it may keep running. */
   async adopt(): Promise<void> {
     const { server, watch, log } = this.#context;
     try {
@@ -165,7 +165,7 @@ class AgentRunner implements Agent {
     const ours = await server.processes.isOurs(found.pid);
     const openedFor = ours ? await server.openedFor(found.pid) : 0;
     const unsynced = await server.binlog.isUnsynced();
-    if (server.processes.current()?.pid !== found.pid) return; // it ended while we looked
+    if (server.processes.current()?.pid !== found.pid) return; // It ended in the meantime.
     this.#ignored = await server.ignoredSettings();
     log.info('found a running mysqld', { mysqld: found.pid, ours, openedFor });
     watch.begin(found.pid, openedFor);
@@ -237,7 +237,7 @@ class AgentRunner implements Agent {
     this.#stopping = true;
     this.#action.abort();
     this.#rest.wake(true);
-    // An action that hangs on mysqld ends by its own deadlines; one that starts mysqld may take as long as that takes.
+    // An action that hangs on mysqld has its own deadlines, but one that starts mysqld has none.
     const timer = new AbortController();
     await Promise.race([this.#running, delay(this.#options.clock, STOP_ACTION_MS_MAX, timer.signal).catch(() => {})]);
     timer.abort();
@@ -344,7 +344,7 @@ class AgentRunner implements Agent {
         log.info('fencing', { epoch: action.epoch, reason: action.reason });
         return heed(log, 'fence', await client.fence(action.epoch, false, RPC_MS_MAX));
       case 'release':
-        this.#stoodUpon = -1; // whatever comes of it, there is no way back: binlogsvr states no lease of that epoch any more
+        this.#stoodUpon = -1; // Whatever the outcome, binlogsvr no longer claims a lease for that epoch.
         log.info('releasing', { epoch: action.epoch, reason: action.reason });
         return heed(log, 'release', await client.fence(action.epoch, true, RPC_MS_MAX));
       case 'stand':
@@ -366,7 +366,7 @@ class AgentRunner implements Agent {
         await demote(context, action.epoch, action.release, action.reason);
         return this.#leave();
       case 'handOver': {
-        this.#handedOver = { id: action.id, undone: '' }; // whatever comes of it, it is not done twice
+        this.#handedOver = { id: action.id, undone: '' }; // Whatever the outcome, the order is not run twice.
         this.#handedOver = { id: action.id, undone: await handOver(context, action) };
         if (this.#handedOver.undone === '') this.#leave();
         return await context.views.push();
@@ -385,7 +385,7 @@ class AgentRunner implements Agent {
     }
   }
 
-  /** A master wants to hand over to this node: like standing for election, for the mysqld that runs now. */
+  /** Answers a master that wants to hand over to this node. Agreeing counts as standing for election. */
   #lookAtTakeOver(observation: Observation): void {
     if (!this.#takeOver.look(observation)) return;
     if (this.#takeOver.epoch !== 0) this.#stoodUpon = this.#takeOver.epoch;
@@ -399,7 +399,7 @@ class AgentRunner implements Agent {
     if (!this.#stopping) this.#aside.look();
     if (!this.#stopping) this.#recloner?.watchReplay(this.#context);
     this.#rest.wake();
-    if (this.#takeOver.epoch !== 0) void this.#context.views.push(); // the master waits for how far mysqld is
+    if (this.#takeOver.epoch !== 0) void this.#context.views.push(); // The master is waiting for our progress.
   }
 
   async #stand(epoch: number): Promise<void> {
@@ -408,7 +408,7 @@ class AgentRunner implements Agent {
     const waitMs = standDelayMs(this.#options, this.#context.views.view);
     await delay(clock, waitMs, this.#action.signal).catch(() => {});
     const now = decide(this.#observe());
-    if (now.do !== 'stand' || now.epoch !== epoch || this.#stopping) return; // somebody was faster
+    if (now.do !== 'stand' || now.epoch !== epoch || this.#stopping) return; // Another node was faster.
     this.#stoodUpon = epoch;
     timeline.next.mark('caught up');
     log.info('stands for election', { basedOnEpoch: epoch, mysqld: watch.pid });
@@ -418,14 +418,14 @@ class AgentRunner implements Agent {
     await this.#context.views.push();
   }
 
-  /** The lease is this node's from now on. */
+  /** Starts holding the lease. */
   #enter(epoch: number): void {
     this.#masterEpoch = epoch;
     this.#disk.restart();
     this.#keeper.hold(epoch);
   }
 
-  /** It is not any more. */
+  /** Stops holding the lease. */
   #leave(): void {
     if (this.#masterEpoch > 0) this.#trustedUntil = this.#options.clock.now() + this.#options.lease.takeoverMs;
     this.#keeper.drop();
@@ -442,7 +442,7 @@ class AgentRunner implements Agent {
     else log.warn(`${action.do} failed`, { reason, ...(error instanceof PhxError ? { code: error.code } : {}) });
     if (error instanceof MysqldUnsafeError) {
       watch.condemn();
-      return; // killed in the next turn, without waiting
+      return; // The next turn of the loop kills it at once.
     }
     if (error instanceof GivenUp) {
       this.#leave();

@@ -27,7 +27,7 @@ export type AgentStore = Pick<
 export type AgentOptions = Readonly<{
   self: NodeAddress;
   nodes: readonly NodeAddress[];
-  /** The GTIDs a cluster founded by this node begins with: those of an adopted server. Default: none, a fresh server's. */
+  /** The GTIDs that a cluster founded by this node starts with. Only an adopted server has any. */
   bootstrapSet?: string;
   client: AgentStore;
   server: MysqldServer;
@@ -38,26 +38,26 @@ export type AgentOptions = Readonly<{
   clock: Clock;
   random: Random;
   log: Logger;
-  /** Where the changes that make this node master are counted. */
+  /** Collects the durations of the failovers and switchovers that make this node master. */
   durations?: Durations;
-  /** A session that keeps this node's applier waiting for so long is killed. Absent or 0: none is. */
+  /** A session that blocks the applier for this long is killed. Absent or 0: sessions are never killed. */
   killBlockersAfterMs?: number;
   /** The master syncs its binlog and its redo log at each commit. By default only the replicated log is synced. */
   syncMaster?: boolean;
   /** The node's mysqld asks the dump server for batches. Absent: no. */
   batchApply?: boolean;
-  /** Absent: a node whose data has to be replaced says so and waits. */
+  /** If absent, a node that needs new data reports that and waits. */
   reprovision?: RecloneOptions;
   /** What the node has made of its settings. It goes into every report. */
   settings?: () => Readonly<{ report: SettingsReport; warnings: readonly string[] }>;
 }>;
 
-/** What the outside may do with this node's mysqld; goes into every report. */
+/** How the other components may use this node's mysqld. Every report includes it. */
 export type Exposure = Readonly<{
   servingWrites: boolean;
-  /** Epoch sync must be attached for, 0 = none. */
+  /** The epoch for which sync must be attached; 0 if it must not be. */
   attachEpoch: number;
-  /** sync may be connected at all, with its spare connection too. */
+  /** Whether sync may be connected at all, even with its spare connection. */
   reachable: boolean;
 }>;
 
@@ -72,25 +72,25 @@ export type AgentContext = Readonly<{
   clock: Clock;
   log: Logger;
   role(): AgentRole;
-  /** The node is being stopped: nothing may be started any more. */
+  /** True while the node is being stopped. Nothing may be started then. */
   stopping(): boolean;
   become(role: AgentRole, reason: string): void;
-  /** The reason shown in status. */
+  /** Sets the reason that the status shows. */
   say(reason: string): void;
-  /** Takes effect with the report it starts; the promise is that report's end. */
+  /** Sends a report with the change, and resolves when that report is done. */
   expose(exposure: Partial<Exposure>): Promise<void>;
 }>;
 
-/** All that works on mysqld aside (task-runner.ts) needs. */
+/** What the background tasks (task-runner.ts) need. */
 export type TaskContext = Pick<
   AgentContext,
   'admin' | 'clock' | 'log' | 'options' | 'role' | 'server' | 'views' | 'watch'
 >;
 
-/** Its mysqld serves, or follows the log to do so. */
+/** True while the node is a master or a replica. */
 export const isServing = ({ role }: Pick<AgentContext, 'role'>): boolean => role() === 'master' || role() === 'replica';
 
-/** The epoch this node is master of, open for writes; 0: none. */
+/** Returns the epoch in which this node is master and accepts writes, or 0. */
 export function openEpoch({ role, views, options, watch }: TaskContext): number {
   const { view } = views;
   if (role() !== 'master' || view === null || !view.open || view.master !== options.self.id) return 0;
@@ -99,7 +99,7 @@ export function openEpoch({ role, views, options, watch }: TaskContext): number 
 
 const KILL_MS_MAX = 2_000;
 
-/** Ends sessions that must not be there; `why` and who they are is told. */
+/** Kills the sessions, and records in the journal whose they were and why. */
 export async function endSessions(
   { admin, log }: Pick<AgentContext, 'admin' | 'log'>,
   sessions: Iterable<Readonly<{ id?: unknown }>>,
@@ -112,11 +112,11 @@ export async function endSessions(
   }
 }
 
-/** What runs it has in hand. */
+/** The handle of a running agent. */
 export type Agent = Readonly<{
   /** The last report, for tests and logs. */
   report(): AgentReport;
-  /** SIGTERM: mysqld is brought down in order, the epoch given back. */
+  /** Handles SIGTERM: shuts mysqld down cleanly and releases the epoch. */
   shutdown(): Promise<void>;
   /** The agent alone ends; mysqld runs on and is adopted by the next one. */
   abandon(): Promise<void>;
