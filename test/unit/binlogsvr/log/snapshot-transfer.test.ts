@@ -12,14 +12,14 @@ import type { LogBase } from '../../../../binlogsvr/store/store-port.ts';
 const NODE1 = nodeId(1);
 const NODE2 = nodeId(2);
 
-/** Five pieces or so. */
+/** Returns a snapshot that takes about five pieces. */
 function bigBase(index: number, bytes = 1_000_000): LogBase {
   const state = { ...initialState(), appliedIndex: instanceId(index), baseline: { node: NODE1, gtidSet: '' } };
   const formatDescription = Buffer.from(new Prng(index).bytes(bytes)).toString('base64');
   return { appliedIndex: instanceId(index), json: stateToJson(state), formatDescription };
 }
 
-/** Two senders and a receiver; what is sent waits in `wire` until it is handed on. */
+/** Connects two senders and a receiver. Sent messages wait in `wire` until they are delivered. */
 class Link {
   now = 0;
   settled = 0;
@@ -43,14 +43,14 @@ class Link {
     ask: (to, ask) => this.asks.push({ to, ask }),
   });
 
-  /** Hands pieces and asks on until nothing moves; `tamper` may change a piece or drop it. */
+  /** Delivers pieces and requests until none is left. `tamper` may change or drop a piece. */
   run(tamper: (piece: SnapshotPiece) => SnapshotPiece | null = (piece) => piece): LogBase | null {
     for (;;) {
       const next = this.pieces.shift();
       if (next !== undefined) {
         const piece = tamper(next.piece);
         const whole = piece === null ? null : this.receiver.piece(next.from, piece, monoMs(this.now));
-        expect(this.asks.length).toBeLessThan(2); // one piece under way
+        expect(this.asks.length).toBeLessThan(2); // Only one piece is requested at a time.
         if (whole !== null) return whole.base;
         continue;
       }
@@ -115,12 +115,12 @@ describe('a snapshot transfer', () => {
       return { ...piece, data };
     };
     expect(link.run(flip)).toBeNull();
-    link.tick(600); // node 2 has none
+    link.tick(600); // Node 2 has no snapshot.
     expect(link.run()).toBeNull();
     link.tick(600);
     expect(link.run()).toEqual(base);
 
-    // A piece that was damaged before its sender looked at it has a right checksum of its own.
+    // A piece that was damaged before the sender computed its checksum passes the check for single pieces.
     const again = begun();
     const damage = (piece: SnapshotPiece): SnapshotPiece => {
       if (piece.offset === 0) return piece;

@@ -23,7 +23,7 @@ const own = (round: number, text: string): Remains => ({
   fits: (value) => Buffer.from(value).toString() === text,
 });
 
-/** Node 1 asks; `said`: by node. */
+/** Returns the facts as node 1 sees them. `said` has each peer's reply by node id. */
 function facts(said: Readonly<Record<number, Holding>>, more: Partial<ProofFacts> = {}): ProofFacts {
   const heard = Object.entries(said).map(([node, holding]): Heard => ({ ...member(Number(node)), holding }));
   return { self: member(1), voters: [1, 2, 3].map((n) => member(n)), own: null, heard, ...more };
@@ -98,7 +98,7 @@ describe('which value was chosen', () => {
   });
 });
 
-/** What is proven in many histories of an instance, asked by a node that applied its value. */
+/** Counts the right and wrong proofs over many random histories of an instance, as seen by a node that applied it. */
 function outcomes(): { right: number; other: number } {
   const prng = new Prng(20_261_121);
   const counts = { right: 0, other: 0 };
@@ -134,7 +134,7 @@ function shuffled(prng: Prng, nodes: readonly number[]): number[] {
   return nodes.map(() => left.splice(prng.below(left.length), 1)[0] as number);
 }
 
-/** One instance, ballot by ballot, as Paxos has it: what each acceptor is left with, and the value that was chosen. */
+/** Runs Paxos for one instance, ballot by ballot. Returns what each acceptor ends up with, and the chosen value. */
 function history(prng: Prng) {
   const voters = prng.pick([3, 4, 5]);
   const nodes = Array.from({ length: voters }, (_, i) => i + 1);
@@ -161,7 +161,7 @@ function history(prng: Prng) {
         if (record !== undefined && (highest === null || record.ballot > highest.ballot)) highest = record;
       }
       const text = highest === null ? `value ${round}` : textOf(highest);
-      // Phase 2 reaches some at once, others later or never.
+      // Phase 2 reaches some acceptors at once, and others later or never.
       const reach = prng.pick([1, 1, 5]);
       for (const node of nodes) {
         if (prng.chance(reach, 6)) accept({ node, round, text });

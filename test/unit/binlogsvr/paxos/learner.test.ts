@@ -12,7 +12,9 @@ const PIECE = 10;
 const TICK_MS = 50;
 const PEERS = [nodeId(2), nodeId(3)];
 
-/** A node far behind asks its peers, each of which sends what it is asked for over a link that takes `pieceMs` a piece. */
+/**
+ * A node that is far behind asks its peers for values. Each peer replies over a link that takes `pieceMs` per reply.
+ */
 function catchUp(pieceMs: number, ms: number): Readonly<{ known: number; sent: number }> {
   const window = new LogWindow(at(0), [], DEFAULT_BOUNDS);
   const learner = new Learner(window, DEFAULT_BOUNDS, { below: () => 0 } as never);
@@ -45,7 +47,7 @@ test('over a slow link a node that is behind asks for each piece once, but for t
   expect(sent - known / PIECE).toBeLessThanOrEqual(4);
 });
 
-/** Whom a step makes it ask. */
+/** Returns the peers that the learner asks during a step. */
 function asks(step: (effects: Effects) => void): readonly NodeId[] {
   const effects = noEffects();
   step(effects);
@@ -81,7 +83,7 @@ describe('a voter that has asked one of two peers does not wait out its patience
 describe('a node that is no voter', () => {
   const [LEADER, FOLLOWER] = [nodeId(1), nodeId(2)];
 
-  /** It has heard that the leader is at 10. */
+  /** Returns a learner that has heard that the leader is at instance 10. */
   function behind(): Learner {
     const learner = new Learner(new LogWindow(at(0), [], DEFAULT_BOUNDS), DEFAULT_BOUNDS, { below: () => 0 } as never);
     learner.setVoters(nodeId(4), [LEADER, FOLLOWER, nodeId(3)]);

@@ -8,7 +8,7 @@ import {
 import type { Input } from '../../../../binlogsvr/paxos/types.ts';
 import { at, ballot, bytes, core, entry, from, Script, said, textOf } from './paxos-script.ts';
 
-/** By the log up to `upTo`. */
+/** Builds the input that names the voters as of instance `upTo`. */
 const voters = (nodes: readonly number[], upTo: number, mayVote = true): Input => ({
   kind: 'voters',
   voters: nodes.map(nodeId),
@@ -17,7 +17,7 @@ const voters = (nodes: readonly number[], upTo: number, mayVote = true): Input =
 });
 const changesVoters = (value: Uint8Array): boolean => textOf(value).startsWith('voters');
 
-/** Schedules of docs/SCHEDULES.md that concern the core, with their numbers. */
+/** These tests cover the schedules of docs/SCHEDULES.md that concern the Paxos core, under the same numbers. */
 describe('3: an acknowledged append behind a hole', () => {
   test('while it fills, a new leader proposes nothing of its own', () => {
     const script = new Script([1, 2, 3], { tail: [entry(2, ballot(1, 2), 'T')] });
@@ -137,7 +137,8 @@ describe('5: a phase 1 holds only for the voters it was won with', () => {
   });
 
   test('what is said of the voters before a change does not answer for it', () => {
-    // Maintenance of a voter, twice, then the change, learned in one answer: each of them may be followed by the input `voters`.
+    // One reply brings two maintenance changes of a voter and then the membership change. The input `voters` may follow
+    // each of them.
     const script = new Script([1, 2, 3, 4, 5], { voters: [1, 2, 3].map(nodeId), changesVoters });
     const b = ballot(9, 3);
     const learned = [entry(1, b, 'on'), entry(2, b, 'off'), entry(3, b, 'voters 1-5')];
@@ -156,7 +157,7 @@ describe('5: a phase 1 holds only for the voters it was won with', () => {
   });
 
   test('a change that is chosen but not emitted yet ends what a ballot of the old voters may fill', () => {
-    // Known by its leader's word to be chosen at 2; 1 is open, so it cannot be emitted.
+    // The leader's commit says that instance 2 is chosen. Instance 1 is undecided, so 2 cannot be emitted.
     const b = ballot(1, 2);
     const tail = [entry(2, b, 'voters 1-5'), entry(3, b, 'c')];
     const script = new Script([1, 2, 3, 4, 5], { voters: [1, 2, 3].map(nodeId), changesVoters, tail });

@@ -7,7 +7,10 @@ import { at, ballot, bytes, core, entry, from, Script, said } from './paxos-scri
 const LOW = ballot(1, 2);
 const HIGH = ballot(2, 3);
 
-/** Sections 2.5 and 3 of Lamport, Paxos Made Simple (2001): what survives, and many instances as one log. */
+/**
+ * These tests follow sections 2.5 and 3 of Lamport, Paxos Made Simple (2001): what must survive a crash, and how many
+ * instances form one log.
+ */
 describe('2.5 implementation: what must survive', () => {
   test('a restarted acceptor keeps its promise and its accepted values', () => {
     const script = new Script([1, 2, 3]);

@@ -170,18 +170,20 @@ describe('2.2 choosing a value: the proposer', () => {
     script.propose(1, 'a'); // record r at the first ballot, not written yet
     const written = script.core(1).recordsHandedOut;
     script.drop();
-    script.step(1, { kind: 'voters', voters: [1, 2, 3].map((n) => n as never), mayVote: true, upTo: at(0) }); // a new ballot: 'a' anew
+    // This starts a new ballot, which proposes 'a' again.
+    script.step(1, { kind: 'voters', voters: [1, 2, 3].map((n) => n as never), mayVote: true, upTo: at(0) });
     script.deliver();
     script.fsync(2);
     script.drop(({ message }) => message.kind !== 'promise');
     script.deliver();
     script.core(1).step({ kind: 'persisted', upTo: written }); // covers 'a' at the first ballot only
     expect(script.core(1).proposerState).toBe('preparing');
-    expect(script.core(1).step({ kind: 'persisted', upTo: written + 1 }).sendNow).not.toEqual([]); // own new promise
+    // The node's new promise is on disk.
+    expect(script.core(1).step({ kind: 'persisted', upTo: written + 1 }).sendNow).not.toEqual([]);
     expect(script.core(1).proposerState).toBe('filling');
     const accepted = { kind: 'accepted', ballot: script.core(1).promised, instances: [at(1)] } as const;
     expect(script.core(1).step({ kind: 'persisted', upTo: written + 1 }).chosen).toEqual([]);
-    expect(script.core(1).step(from(2, accepted)).chosen).toEqual([]); // one vote, the own is not on disk
+    expect(script.core(1).step(from(2, accepted)).chosen).toEqual([]); // Its own vote is not on disk yet.
     const done = script.core(1).step({ kind: 'persisted', upTo: written + 2 });
     expect(done.chosen.map(({ value }) => Buffer.from(value).toString())).toEqual(['a']);
   });
@@ -220,7 +222,7 @@ describe('2.3 learning a chosen value', () => {
     node.step(accept(2, 3));
     expect(node.step(from(2, { kind: 'commit', ballot: B, chosenUpTo: at(3) })).chosen).toEqual([]);
     node.step({ kind: 'persisted', upTo: 2 });
-    expect(node.chosenUpTo).toBe(0); // 1 was accepted at another ballot: nobody said that it is chosen
+    expect(node.chosenUpTo).toBe(0); // Instance 1 was accepted at another ballot, so the commit does not cover it.
     const ask = [1000, 1050].flatMap((now) => said(node.step({ kind: 'tick', now }).sendNow, 'learn'));
     expect(ask).toEqual([{ kind: 'learn', to: 2, from: 1 }]);
     const learned = { kind: 'learned', entries: [entry(1, LOW, 'new')], chosenUpTo: at(3) } as const;
@@ -394,7 +396,7 @@ describe('2.4 progress: one distinguished proposer', () => {
     const node = core(1, [1, 2, 3]);
     node.step({ kind: 'campaign' });
     const before = node.promised;
-    // From a store that is not bound: no reason to give up, but a ballot to go above.
+    // A nack from a store that is not bound does not end the campaign, but the next ballot must be higher.
     node.step(from(2, { kind: 'nack', ballot: before, promised: ballot(6, 2), reason: 'ballot' }, { voter: false }));
     expect(node.campaigning).toBe(true);
     node.step({ kind: 'campaign' });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
 import { Quorum } from '../../../../binlogsvr/paxos/quorum.ts';
 
-/** Every vote pattern up to five voters, against a slow and obvious count. */
+/** Compares every vote pattern for up to five voters with a simple count. */
 test('quorums agree with counting, and any two of them share a node', () => {
   for (let size = 1; size <= 5; size += 1) {
     const voters = Array.from({ length: size }, (_, i) => nodeId(i + 1));

@@ -15,7 +15,7 @@ export const entry = (instance: number, b: Ballot, value: string): Entry => ({
   value: bytes(value),
 });
 
-/** A core on its own with a fresh memory; `overrides` for what a test is about. */
+/** Creates a single Paxos core with an empty log. `overrides` sets the options that a test needs. */
 export function core(node: number, voters: readonly number[], overrides: Partial<PaxosOptions> = {}): PaxosNode {
   return new PaxosNode({
     node: nodeId(node),
@@ -38,7 +38,7 @@ export function from(
   return { kind: 'message', from: nodeId(node), message, voter: true, leaseRuns: false, ...overrides };
 }
 
-/** Messages of that kind among the envelopes. */
+/** Returns the messages of one kind among the envelopes. */
 export function said<K extends Message['kind']>(
   envelopes: readonly Envelope[],
   kind: K,
@@ -49,8 +49,8 @@ export function said<K extends Message['kind']>(
 }
 
 /**
- * A few cores, a mail and disks moved by hand: what a test does not deliver stays in the mail, what it does not write is
- * lost in a crash.
+ * A few Paxos cores whose network and disks the test drives step by step. A message stays queued until the test
+ * delivers it, and a record that the test has not written is lost in a crash.
  */
 export class Script {
   readonly cores = new Map<number, PaxosNode>();
@@ -98,7 +98,7 @@ export class Script {
     if (records.length > 0) this.step(node, { kind: 'persisted', upTo });
   }
 
-  /** Delivers the mail for which `wanted` holds, once. */
+  /** Delivers the queued messages that `wanted` selects, but not their replies. */
   deliver(wanted: (flying: Flying) => boolean = () => true): void {
     const now = this.mail.filter(wanted);
     this.mail = this.mail.filter((flying) => !now.includes(flying));
@@ -109,7 +109,7 @@ export class Script {
     this.mail = this.mail.filter((flying) => !wanted(flying));
   }
 
-  /** Delivers and writes among `nodes` until nothing moves; mail to and from others is lost. */
+  /** Delivers and writes among `nodes` until nothing is left. Messages to and from other nodes are lost. */
   settle(nodes: readonly number[] = [...this.cores.keys()]): void {
     const inside = ({ from: a, to }: Flying): boolean => nodes.includes(a) && nodes.includes(to);
     for (let i = 0; i < 1000; i += 1) {
@@ -126,7 +126,7 @@ export class Script {
     return this.step(node, { kind: 'tick', now });
   }
 
-  /** Campaigns and takes the answers of `nodes` until quiet. */
+  /** Starts a campaign and delivers messages among `nodes` until nothing is left. */
   elect(node: number, nodes: readonly number[] = [...this.cores.keys()]): void {
     this.step(node, { kind: 'campaign' });
     this.settle(nodes);
@@ -136,7 +136,7 @@ export class Script {
     return this.step(node, { kind: 'propose', value: bytes(value), lane }).proposed;
   }
 
-  /** Kill -9 and start: the core remembers what was written. */
+  /** Simulates kill -9 and a restart. The core keeps only what was written. */
   restart(node: number, overrides: Partial<PaxosOptions> = {}): void {
     this.#writes.delete(node);
     this.#written.set(node, 0);

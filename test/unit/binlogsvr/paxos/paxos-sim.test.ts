@@ -6,9 +6,9 @@ const full = process.env.PHXSQL_TIER === 'full';
 /** PHXSQL_SEED=n replays one seed. */
 const onlySeed = process.env.PHXSQL_SEED;
 const SEEDS = full ? 5000 : 100;
-/** Of each world whose voters change. */
+/** The number of seeds for each world whose voters change. */
 const CHANGE_SEEDS = full ? 5000 : 50;
-/** Per node. */
+/** The number of steps per node. */
 const STEPS = 3500;
 
 describe('random schedules', () => {

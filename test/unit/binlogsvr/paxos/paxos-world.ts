@@ -16,14 +16,17 @@ import type { AcceptorRecord, Effects, Entry, Envelope, Input, Message } from '.
 
 export type WorldOptions = Readonly<{
   seed: number;
-  /** Voters at first. */
+  /** The initial number of voters. */
   nodes: number;
-  /** Further nodes that may become voters; 0: the set of voters stays, though values say that it may change. */
+  /**
+   * The number of extra nodes that may become voters. With 0 the voters never change, but values still announce
+   * possible changes.
+   */
   spare?: number;
   steps: number;
 }>;
 
-/** What may happen next, with its usual weight; each seed draws its own mixture around these. */
+/** The possible events and their usual weights. Each seed varies these weights. */
 const WEIGHTS = {
   deliver: 10000,
   write: 2500,
@@ -43,14 +46,16 @@ type Action = keyof typeof WEIGHTS;
 
 /** Most messages overtake at most this many others. */
 const REORDER = 8;
-/** What is sent while so many are under way is lost. */
+/** A message that is sent while this many are in flight is lost. */
 const NETWORK_MAX = 150;
 
 const NOOP = text('noop');
-/** Values that begin so make the proposer wait for the input `voters`. */
+/** A value with this prefix makes the proposer wait for the input `voters`. */
 const CHANGE = 'change';
 
-/** Small, so that windows fill, laggards fall out of them and learning comes in pieces. */
+/**
+ * These bounds are small, so that windows fill up, slow nodes fall out of them and catching up takes several replies.
+ */
 const TIGHT: PaxosBounds = {
   inFlightInstances: 4,
   inFlightBytes: 64,
@@ -62,26 +67,26 @@ const TIGHT: PaxosBounds = {
 };
 
 type Write = Readonly<{ records: readonly AcceptorRecord[]; after: readonly Envelope[]; upTo: number }>;
-/** A set of voters; `since` is the instance that made it. */
+/** A set of voters. `since` is the instance that established it. */
 type Config = Readonly<{ version: number; voters: readonly NodeId[]; since: InstanceId }>;
-/** What the input `voters` says. */
+/** The contents of one `voters` input. */
 type Told = Readonly<{ config: Config; upTo: InstanceId }>;
 type Flying = Readonly<{ from: NodeId; to: NodeId; message: Message }>;
 
-/** One node: the core, a disk that survives crashes, and what a replica does between the two. */
+/** One node: the Paxos core, a disk that survives crashes, and a stand-in for the replicated log between them. */
 class Host {
   readonly id: NodeId;
   core: PaxosNode | null = null;
   readonly disk = { promised: NO_BALLOT as Ballot, accepted: new Map<InstanceId, Entry>() };
-  /** The unsynced applied index a restart begins with; at most what was emitted. */
+  /** The unsynced applied index from which a restart begins. It is never above what was emitted. */
   saved: InstanceId = NO_INSTANCE;
   emitted: InstanceId = NO_INSTANCE;
   outbox: Effects = noEffects();
   writes: Write[] = [];
   flushed = 0;
-  /** Who votes, as far as this node has been told. */
+  /** The voters that this node's core was last told about. */
   config: Config;
-  /** What the input `voters` has still to say. */
+  /** The `voters` inputs that have not been delivered yet. */
   votersDue: Told[] = [];
   now = 0;
 
@@ -90,15 +95,16 @@ class Host {
     this.config = config;
   }
 
-  /** Who votes by what was emitted. */
+  /** The voters according to the values that this node has emitted. */
   get newest(): Config {
     return this.votersDue.at(-1)?.config ?? this.config;
   }
 }
 
 /**
- * A seeded world of 3 or 5 nodes: messages are lost, doubled and reordered, links are cut, writes complete late, nodes
- * crash and forget what was not written. Its checker keeps its own history and shares nothing with the core.
+ * A seeded simulation of 3 or 5 nodes. Messages are lost, duplicated and reordered, links are cut, writes complete
+ * late, and nodes crash and lose what they have not written. The checker keeps its own history and shares nothing with
+ * the core.
  */
 export class PaxosWorld {
   readonly #rng: Prng;
@@ -114,11 +120,11 @@ export class PaxosWorld {
   readonly #weightSum: number;
   #proposals = 0;
   readonly #proposed = new Set<string>(['noop']);
-  /** The checker's history: what was ever emitted for an instance, by anyone in any life. */
+  /** The checker's history: the value that any node, before or after any restart, emitted for each instance. */
   readonly #chosen = new Map<InstanceId, string>();
-  /** The newest change of voters before which everything was seen on a majority of the new ones. */
+  /** The newest change of voters whose preceding log was verified to be on a majority of the new voters. */
   #checkedSince: InstanceId = NO_INSTANCE;
-  /** Every set of voters there has been, by the values emitted. */
+  /** Every set of voters so far, according to the emitted values. */
   readonly #configs: Config[] = [];
   #calm = false;
 
@@ -140,12 +146,12 @@ export class PaxosWorld {
 
   /** Instances that were emitted before the world was healed. */
   emittedUnderFaults = 0;
-  /** Changes of the set of voters. */
+  /** The number of changes of the set of voters. */
   get changes(): number {
     return this.#configs.length - 1;
   }
 
-  /** Safety under faults, then liveness on a healed core; throws on the first contradiction. */
+  /** Checks safety under faults, then liveness once the faults have stopped. It throws on the first violation. */
   run(): void {
     try {
       for (let i = 0; i < this.#options.steps; i += 1) this.#chaos();
@@ -213,7 +219,7 @@ export class PaxosWorld {
     return effects?.proposed == null ? null : value;
   }
 
-  /** One voter more, less or another; at times one that comes too late, as it is of an earlier configuration. */
+  /** Adds, removes or replaces one voter. Some changes are stale, because they name an earlier configuration. */
   #drawChange({ version, voters }: Config): string {
     const others = this.#hosts.map(({ id }) => id).filter((id) => !voters.includes(id));
     const leaver = this.#rng.pick(voters);
@@ -225,7 +231,7 @@ export class PaxosWorld {
     return `@${Math.max(0, version - late)}=${this.#rng.pick(kinds).join(',')}; `;
   }
 
-  /** What the state machine does with a change. */
+  /** Applies a change as the state machine would. */
   #changed(host: Host, instance: InstanceId, name: string): void {
     const match = /@(\d+)=([\d,]+);/.exec(name);
     let config = host.newest;
@@ -254,7 +260,7 @@ export class PaxosWorld {
     return effects;
   }
 
-  /** The checker. */
+  /** Checks an emitted value against the history. */
   #emit(host: Host, instance: InstanceId, value: Uint8Array): void {
     check(instance === host.emitted + 1, `node ${host.id} emits ${instance} after ${host.emitted}`);
     host.emitted = instance;
@@ -270,13 +276,14 @@ export class PaxosWorld {
       `node ${host.id} emits ${instance}, not on disk`,
     );
     if (name.startsWith(CHANGE)) this.#changed(host, instance, name);
-    // Something else of the members changed: an answer that nobody waits for.
+    // Simulates another change of the members, which causes a `voters` input that the proposer is not waiting for.
     else if (this.#rng.chance(1, 20)) host.votersDue.push({ config: host.newest, upTo: instance });
   }
 
   /**
-   * When the first node learns that a value is chosen, a majority of those whose vote it was has it on disk, and a majority
-   * of the same has everything up to the value that made them voters: no loss of a minority of them can take anything.
+   * When the first node learns that a value is chosen, a majority of that instance's voters must have it on disk. A
+   * majority of them must also have the whole log up to the value that made them voters. Then the loss of a minority
+   * loses nothing.
    */
   #checkDurable(instance: InstanceId, name: string): void {
     const { voters, since } = this.#configs.findLast((each) => each.since < instance) as Config;
@@ -307,7 +314,7 @@ export class PaxosWorld {
     this.#network.push({ from: host.id, to, message: { kind: 'learned', entries, chosenUpTo } });
   }
 
-  /** What a replica does with merged effects: send, hand to the disk. */
+  /** Sends the merged messages and queues the records for the disk, as the replicated log does. */
   #flush(host: Host): void {
     const { sendNow, persist, sendAfterPersist } = host.outbox;
     host.outbox = noEffects();
@@ -321,7 +328,7 @@ export class PaxosWorld {
     if (persist.length > 0) host.writes.push({ records: persist, after: [], upTo: host.flushed });
   }
 
-  /** One write completes. */
+  /** Completes one write. */
   #write(host: Host): void {
     const write = host.writes.shift();
     if (write === undefined) return;
@@ -349,7 +356,7 @@ export class PaxosWorld {
     if (host.emitted > host.saved) host.saved = instanceId(host.saved + 1 + this.#rng.below(host.emitted - host.saved));
   }
 
-  /** Everything not written is gone; of the write under way a prefix may have arrived. */
+  /** Loses everything that is not written. A prefix of the write in progress may have reached the disk. */
   #crash(host: Host): void {
     if (host.core === null) return;
     const writing = host.writes[0]?.records ?? [];
@@ -398,7 +405,7 @@ export class PaxosWorld {
     for (const host of this.#hosts) this.#start(host);
   }
 
-  /** From here on nothing fails: new values must be chosen and all nodes emit the same. */
+  /** Runs without faults. New values must be chosen, and all nodes must emit the same values. */
   #mustProgress(): void {
     const wanted: string[] = [];
     for (let round = 0; round < 3000; round += 1) {
@@ -411,7 +418,8 @@ export class PaxosWorld {
       }
       const leader = this.#hosts.find((host) => host.core?.leading);
       if (leader === undefined) {
-        // Only one at a time, for longer than a campaign takes: dueling proposers are the replica's jitter to avoid.
+        // Only one node campaigns at a time, for longer than a campaign takes. In the product, jitter outside the core
+        // prevents dueling proposers.
         const candidate = this.#candidate(Math.floor(round / 60));
         if (round % 10 === 0 && candidate !== undefined) this.#step(candidate, { kind: 'campaign' });
       } else if (wanted.length < 12) {
@@ -426,13 +434,17 @@ export class PaxosWorld {
     throw new Error(`no progress after healing: ${wanted.length} proposed, ${states.join(', ')}`);
   }
 
-  /** Whoever takes itself for a voter: who knows the newest voters may be down to one that was one before. */
+  /**
+   * Picks any node that believes it is a voter, because the only node that knows the newest voters may be a former one.
+   */
   #candidate(turn: number): Host | undefined {
     const able = this.#hosts.filter((host) => host.core?.mayVote);
     return able[turn % able.length];
   }
 
-  /** A proposal of a leader deposed in its last moments may lose its place to a no-op; all others must be there. */
+  /**
+   * A no-op may replace a proposal whose leader was deposed just after making it. All other proposals must be chosen.
+   */
   #settled(wanted: readonly string[]): boolean {
     const top = Math.max(...this.#hosts.map((host) => host.emitted));
     if (this.#hosts.some((host) => host.emitted !== top || (host.core?.inFlight ?? 0) > 0)) return false;

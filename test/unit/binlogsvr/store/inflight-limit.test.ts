@@ -11,7 +11,7 @@ import {
 const MiB = 1024 * 1024;
 const MIDDLE: InflightLimit = { bytesMax: MiB, recent: [] };
 
-/** A leader under bulk: each batch holds half of what may be under way. */
+/** Simulates a leader under bulk load. Each batch holds half of the in-flight limit. */
 function underBulk(bound: InflightLimit, bytesPerMs: number, batches: number, syncMs = 0): InflightLimit {
   let now = bound;
   for (let i = 0; i < batches; i += 1) {

@@ -6,16 +6,16 @@ import { accepted, B1, B2, fill, plain, promised, readAll } from './log-store-va
 
 export type Opened = Readonly<{ store: LogStore; report: OpenReport }>;
 
-/** One disk; the suite opens, closes and damages the store on it. */
+/** One disk, on which the suite opens, closes and damages a store. */
 export type StoreHarness = Readonly<{
   open(as?: Readonly<{ cluster?: string; node?: number }>): Promise<Opened>;
-  /** With no store open: the newest record of this instance no longer reads well. */
+  /** Damages the newest record of this instance. The store must be closed. */
   damage(instance: InstanceId): Promise<void>;
   forget(reason: string): Promise<void>;
   dispose(): Promise<void>;
 }>;
 
-/** What every LogStore must do, whatever it stands on. */
+/** The tests that every implementation of LogStore must pass. */
 export function logStoreContract(name: string, makeHarness: () => Promise<StoreHarness>): void {
   describe(`${name}: LogStore contract`, () => {
     let harness: StoreHarness;
@@ -143,11 +143,11 @@ export function logStoreContract(name: string, makeHarness: () => Promise<StoreH
 
     it.each([5, 130])('a damaged value among %i applied ones is refused, then repaired', async (count) => {
       await fill(opened.store, 1, count);
-      await reopen(); // so that what can be sealed is sealed
+      await reopen(); // Reopening seals everything that can be sealed.
       await opened.store.close();
       await harness.damage(instanceId(3));
       opened = await harness.open();
-      // A value an acceptor still answers for may be amnesia instead; a settled one must not be.
+      // Damage to a value that the acceptor must still report may count as amnesia. Damage to a settled one must not.
       if (count > 100) expect(opened.report.amnesia).toBeNull();
       if (opened.report.amnesia === null) {
         expect((await opened.store.read(instanceId(1), 1000)).map((e) => e.instance)).toEqual([1, 2]);

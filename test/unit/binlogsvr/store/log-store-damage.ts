@@ -1,5 +1,5 @@
-// Child of log-store-flip.test.ts: opens damaged copies of a store, one at a time. A process of its own, because LevelDB
-// may end it: that is loud enough.
+// A child process of log-store-flip.test.ts that opens damaged copies of a store, one at a time. It is a separate
+// process because LevelDB may abort it. Such a crash counts as detecting the damage.
 import { createHash } from 'node:crypto';
 import { cp, open, rm, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -8,10 +8,10 @@ import { PhxError, reasonOf } from '../../../../base/errors.ts';
 import { SegmentLogStore } from '../../../../binlogsvr/store/log-store.ts';
 import { storeOptions } from './log-store-support.ts';
 
-/** A file of the acceptor's database, and what happens to it. */
+/** A file of the acceptor's database, and the damage to apply to it. */
 export type Damage = Readonly<{ file: string } & ({ at: number; xor: number } | { length: number })>;
 export type Task = Readonly<{ source: string; damage: Damage | null; suspect: boolean }>;
-/** `print` tells everything there is to read; `loud` why it could not be read. */
+/** `print` describes everything that could be read. `loud` is the reason why the store could not be read. */
 export type Outcome = Readonly<{ print: string } | { loud: string }>;
 
 const LOUD: ReadonlySet<string> = new Set(['AMNESIA', 'STORE_CORRUPT', 'STORE_FORMAT', 'DIR_FOREIGN']);

@@ -11,13 +11,16 @@ import type { Damage, Outcome, Task } from './log-store-damage.ts';
 import { storeOptions, TempDir } from './log-store-support.ts';
 import { accepted, B1, B2, fill, promised } from './log-store-values.ts';
 
-/** 1 = every byte of every file (test:full); each further byte flipped costs some 20 ms. */
+/** The distance between flipped bytes. With 1 (test:full) every byte of every file is flipped, at about 20 ms each. */
 const EVERY = Number(process.env.PHXSQL_FLIP_EVERY ?? 61);
-/** Of the zeros that follow the last record of a segment file, this many are damaged too. */
+/** This many of the zeros after the last record of a segment file are damaged too. */
 const ZEROS_EXAMINED = 128;
 const TIMEOUT_MS = EVERY === 1 ? 3_600_000 : 120_000;
 
-/** Promises, values, overwrites in and over writes, a hole, facts; instances above `from` + 1 stay undecided. */
+/**
+ * Writes promises, values, overwrites within and across writes, a hole and meta entries. Instances above `from` + 1
+ * stay undecided.
+ */
 async function live(store: SegmentLogStore, from: number): Promise<void> {
   await store.putMeta('fact', 'one');
   await store.write([promised(B1), accepted(from, B1, `first ${from}`), accepted(from + 1, B1, 'replaced')]);
@@ -61,7 +64,7 @@ const VARIANTS: readonly Variant[] = [
     make: async (dir) => {
       await session(dir, (store) => fill(store, 1, 70));
       await session(dir, (store) => live(store, 71));
-      // level's types leave out what only its LevelDB flavour has
+      // The types of `level` omit the methods that only LevelDB has.
       const db = (await openDatabase(acceptorPath(dir), false)) as Database & Compactable;
       await db.compactRange(Buffer.from([0]), Buffer.from([255]));
       await db.close();
@@ -69,7 +72,7 @@ const VARIANTS: readonly Variant[] = [
   },
 ];
 
-/** Runs tasks in a child, one after the other; a child that died is replaced. */
+/** Runs tasks one after the other in a child process, and replaces the child if it dies. */
 class Examiner {
   #child: ChildProcess | null = null;
 
@@ -119,7 +122,7 @@ describe('damage to the segment files or their index is never silent', () => {
         tally.loud += 1;
         if (!outcome.loud.startsWith('process ended')) return;
         tally.died += 1;
-        // Its supervisor says so to the next one, which must not die of it again.
+        // The supervisor tells the next process about the crash, and that process must not crash on the same damage.
         const next = await examiner.run({ source, damage, suspect: true });
         if (!('loud' in next) || !next.loud.startsWith('AMNESIA')) tally.fatal.push(JSON.stringify([damage, next]));
       } else if ('print' in sound && outcome.print === sound.print) tally.same += 1;

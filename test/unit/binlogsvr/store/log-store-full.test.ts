@@ -35,7 +35,7 @@ describe.skipIf(obstacle !== '')(`a full disk under the store ${obstacle}`, () =
     ).rejects.toMatchObject({ code: 'STORE_IO' });
     await store.close().catch(() => {});
 
-    // Opened again while it is full: refused as what it is, or opened whole.
+    // On a disk that is still full, opening must either fail with the right error or find all of the data.
     for (let i = 0; i < 2; i += 1) {
       const opened = await SegmentLogStore.open(options).catch((error: unknown) => error as Error);
       if (opened instanceof Error) expect(opened).toMatchObject({ code: 'STORE_IO' });

@@ -1,5 +1,5 @@
-// Child of log-store-power.test.ts: opens the store, tells its parent what it found, and waits to be killed. With a second argument
-// without the rule that this has to be on disk first.
+// A child process of log-store-power.test.ts. It opens the store, tells its parent what it found, and waits to be
+// killed. A second argument switches off the rule that what it found must be on disk first.
 import { switchOff } from '../../../../base/rules.ts';
 import { SegmentLogStore } from '../../../../binlogsvr/store/log-store.ts';
 import { storeOptions } from './log-store-support.ts';

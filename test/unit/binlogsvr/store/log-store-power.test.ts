@@ -27,8 +27,8 @@ if (powerCutUnavailable !== null) console.log(`power cuts are not tested: ${powe
 
 describe.skipIf(powerCutUnavailable !== null)('the store on a disk that loses its power', () => {
   /**
-   * A writer dies in place of its n-th sync, then (unless `next` is 'nobody') another process opens the store and says what it
-   * found, then the power goes. How many records anybody was told of, and how many are there.
+   * A writer dies just before its n-th sync. Unless `next` is 'nobody', another process then opens the store and
+   * reports what it found. Then the power is cut. Returns how many records were confirmed and how many survived.
    */
   const lose = async (
     dieAtSync: number,
@@ -77,7 +77,7 @@ describe.skipIf(powerCutUnavailable !== null)('the store on a disk that loses it
     for (const mercy of ['none', 'some'] as const) {
       const { told, kept } = await lose(n, 'nobody', mercy);
       expect(kept, mercy).toBeGreaterThanOrEqual(told);
-      // What it said last it may not have lived to send.
+      // The writer may have died before it could send its last confirmation.
       if (n > SYNCS_OF_A_NEW_STORE + 4) expect(told, 'records were confirmed').toBeGreaterThan(0);
     }
   });

@@ -11,7 +11,7 @@ export const baseAt = (index: number): LogBase => ({
   formatDescription: 'Zm9ybWF0',
 });
 
-/** Instances of the whole retained log, their values checked against what fill() wrote. */
+/** Returns the range of retained instances, after checking their values against what fill() wrote. */
 export async function retained(store: LogStore): Promise<readonly [number, number]> {
   const first = (store.base?.appliedIndex ?? 0) + 1;
   let next = first;
@@ -29,7 +29,7 @@ export async function reclaimAll(store: LogStore): Promise<number> {
   return slices;
 }
 
-/** Purging, and snapshots in the place of what was purged elsewhere: what every LogStore must do. */
+/** The tests of purging and snapshot installation that every implementation of LogStore must pass. */
 export function logStorePurgeContract(name: string, makeHarness: () => Promise<StoreHarness>): void {
   describe(`${name}: purge contract`, () => {
     let harness: StoreHarness;
@@ -67,7 +67,7 @@ export function logStorePurgeContract(name: string, makeHarness: () => Promise<S
 
     it('gives the space back slice by slice, wherever it is interrupted', async () => {
       await fill(opened.store, 1, 6000);
-      await reopen(); // so that all of it is in tables and counts
+      await reopen(); // After reopening, everything is on disk and is counted.
       const before = await opened.store.bytesFrom(instanceId(1));
       await opened.store.purge(baseAt(5500));
       for (let more = true; more; ) {
@@ -152,7 +152,7 @@ export function logStorePurgeContract(name: string, makeHarness: () => Promise<S
       await reclaimAll(opened.store);
       expect((await reopen()).amnesia).toBeNull();
       await check();
-      // A late record about what the snapshot settled: only its promise counts.
+      // A late record for an instance that the snapshot covers counts only as a promise.
       await opened.store.write([accepted(at, CHOSEN_BALLOT, 'late')]);
       await opened.store.write([accepted(at + 2, B2, `v${at + 2}`), accepted(at + 3, B2, `v${at + 3}`)]);
       await opened.store.saveState({ appliedIndex: instanceId(at + 3), json: '{}' }, []);

@@ -21,7 +21,7 @@ export class TempDir implements AsyncDisposable {
     this.path = path;
   }
 
-  /** `inMemory`: for thousands of opens where no fsync has to be real. */
+  /** `inMemory` is for tests that open a store thousands of times and need no real fsync. */
   static async make(inMemory = false): Promise<TempDir> {
     const parent = inMemory && existsSync('/dev/shm') ? '/dev/shm' : tmpdir();
     return new TempDir(await mkdtemp(join(parent, 'phxsql-store-')));
@@ -74,7 +74,7 @@ async function changeRecord(
   await writeFile(path, file);
 }
 
-/** Flips a bit in the newest record of an instance of a closed store: in byte `at`, which counts from the end if it is negative. */
+/** Flips a bit in byte `at` of an instance's newest record in a closed store. A negative `at` counts from the end. */
 export function damageEntry(dir: string, instance: InstanceId, at = -1): Promise<void> {
   return changeRecord(
     dir,

@@ -17,7 +17,7 @@ export function plain(entries: readonly Entry[]): string[] {
   );
 }
 
-/** Writes instances `first..last` and declares them applied, as a replica does. */
+/** Writes instances `first..last` and declares them applied, as the replicated log does. */
 export async function fill(store: LogStore, first: number, last: number): Promise<void> {
   for (let i = first; i <= last; ) {
     const end = Math.min(last, i + 99);

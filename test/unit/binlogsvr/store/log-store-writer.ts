@@ -1,5 +1,5 @@
-// Child of log-store.test.ts: writes until it is killed or the disk refuses, and tells its parent only what is confirmed.
-// With a second argument it purges all the while.
+// A child process of log-store.test.ts. It writes until it is killed or the disk fails, and tells its parent only what
+// the store has confirmed. With a second argument it also purges continuously.
 import { instanceId } from '../../../../base/brands.ts';
 import { PhxError } from '../../../../base/errors.ts';
 import type { AcceptorRecord } from '../../../../binlogsvr/paxos/types.ts';

@@ -23,7 +23,7 @@ type Stated = Readonly<{
   tail: readonly (readonly [number, number])[];
   valuesDigest: string;
   refused: readonly (readonly [number, string])[];
-  /** Since version 2: the last purged instance. Digest and refusals are of what lies above. */
+  /** The last purged instance, from format 2 on. The digest and the refusals cover the instances above it. */
   purged?: number;
   state: Readonly<Record<string, unknown> & { appliedIndex: number }>;
 }>;
@@ -38,7 +38,7 @@ beforeEach(async () => {
 });
 afterEach(() => temp[Symbol.asyncDispose]());
 
-/** Opens a copy: opening writes. */
+/** Opens a copy of the fixture, because opening a store writes to it. */
 async function openCopy(name: string): ReturnType<typeof SegmentLogStore.open> {
   const dir = await temp.copyOf(name, join(FIXTURES, name));
   return openAt(dir);
@@ -48,7 +48,7 @@ function openAt(dir: string): ReturnType<typeof SegmentLogStore.open> {
   return SegmentLogStore.open({ dir, cluster: 'fixture', node: nodeId(2), log: silentLogger, clockWall: () => 0 });
 }
 
-/** A state may have learned to say more since the fixture was made; what it said then it must still say. */
+/** A state may have gained fields since the fixture was made. The fields that it had then must be unchanged. */
 function saying(json: string, what: Stated['state']): unknown {
   const state = JSON.parse(json) as Record<string, unknown>;
   return Object.fromEntries(Object.keys(what).map((key) => [key, state[key]]));
@@ -134,6 +134,6 @@ test('a directory of a newer format is refused and says what to do', async () =>
     message: `open store ${acceptorPath(dir)}: format version ${STORE_FORMAT + 1}, this program knows ${STORE_FORMAT}`,
     hint: expect.stringContaining('run that version'),
   });
-  // Nothing was set aside or begun anew.
+  // Nothing was set aside or created again.
   expect((await readdir(dir)).sort()).toEqual(['acceptor', 'state', 'stated.json']);
 });

@@ -11,7 +11,7 @@ import { fill } from './log-store-values.ts';
 
 type Compactable = { compactRange(start: Uint8Array, end: Uint8Array): Promise<void> };
 
-/** A closed store with all of its records in tables. */
+/** Creates a closed store whose LevelDB records are all in table files. */
 async function inTables(dir: string): Promise<void> {
   const { store } = await SegmentLogStore.open(storeOptions(dir));
   await fill(store, 1, 300);

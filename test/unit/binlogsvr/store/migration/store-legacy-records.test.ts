@@ -42,7 +42,7 @@ const checkpoint: LegacyCheckpoint = {
 };
 const identity = { format: 1, cluster: 'alpha', node: nodeId(3), storeId: 'id', createdWallMs: 5 };
 
-/** Bytes as format version 1 wrote them: they must decode for ever. */
+/** Records exactly as format 1 wrote them. Every later release must decode them. */
 const FIXED: readonly [string, Buffer, Buffer, string][] = [
   [
     'entry',

@@ -26,7 +26,7 @@ const OPENER = join(import.meta.dirname, '../log-store-opener.ts');
 
 type Size = Readonly<{ sealed: number; valueBytes: number }>;
 const SMALL: Size = { sealed: 192, valueBytes: 0 };
-/** Its copy takes several writes, index batches and segments. */
+/** Copying a store of this size takes several writes, index batches and segments. */
 const LARGE: Size = { sealed: 2560, valueBytes: 4000 };
 
 const valueAt = (instance: number, { valueBytes }: Size): Buffer => Buffer.from(`v${instance}`.padEnd(valueBytes));
@@ -176,7 +176,7 @@ describe('migration of an older store', () => {
 });
 
 describe.skipIf(powerCutUnavailable !== null)('a migration that is interrupted', () => {
-  /** A process that migrates dies in place of its n-th sync. Returns false if the store was open before that. */
+  /** Lets a migrating process die just before its n-th sync. Returns false if the store was open before then. */
   async function dieAt(n: number, then: 'nothing' | 'none' | 'some', size: Size): Promise<boolean> {
     const root = join(temp.path, `${n}-${then}`);
     const store = join(root, 'node', 'store');
