@@ -1,71 +1,78 @@
 /**
- * The rules the cluster's promises rest on, by name. Each is written down at every line of production code that holds
- * it, as `ruleHolds('its-name')`, so that a reader finds the line from the rule and the rule from the line. All hold, always:
- * only a test may switch one off, to see that the checkers and scripts notice (test/script/README.md).
+ * The named rules on which the cluster's guarantees depend. Every line of production code that enforces a rule calls
+ * `ruleHolds('its-name')`, so a reader can find the code from the rule and the rule from the code. In production all
+ * rules always hold. Only a test may switch one off, to show that the checkers and scripts notice
+ * (test/script/README.md).
  */
 export const RULES = {
   // Paxos.
-  majority: 'a value is chosen, a ballot won, by more than half of the voters',
-  'nobody-waits-for-all': 'what more than half of the voters agreed to waits for none of the others',
-  'accept-needs-promise': 'an acceptor accepts nothing below the ballot it promised',
-  'highest-ballot-is-taken': 'of the values a new leader finds at an instance it proposes that of the highest ballot',
-  'ack-after-fsync': 'a promise or an accepted leaves only when the record it rests on is on disk',
+  majority: 'choosing a value or winning a ballot takes more than half of the voters',
+  'nobody-waits-for-all': 'once a majority of the voters has agreed, nothing waits for the others',
+  'accept-needs-promise': 'an acceptor accepts no proposal below the ballot that it promised',
+  'highest-ballot-is-taken': 'for each instance, a new leader proposes the value that it found with the highest ballot',
+  'ack-after-fsync': 'an acceptor sends a promise or a vote only after its record is on disk',
   'found-is-on-disk':
-    'what a store finds when it is opened is on disk before anybody hears of it: the process before may have died between write and fsync',
+    'a store syncs what it finds on opening before it reports it: the last process may have died before its fsync',
   'torn-write-is-erased':
     'a store erases what a torn write left before it appends, or those bytes could join later records',
   'apply-in-order': 'a value is applied, and so acknowledged, only when every lower instance is chosen',
-  'own-above-found': 'a new leader puts its own values only above the highest accepted one it found',
-  'change-travels-alone': 'a change of the voters is proposed with nothing under way before, beside or behind it',
+  'own-above-found': 'a new leader proposes new values only above the highest accepted instance that it found',
+  'change-travels-alone': 'a change of the voters is the only proposal in flight',
   'phase1-after-membership':
-    'a ballot holds only for the voters it was won with: after a change of them phase 1 runs again',
+    'phase 1 runs again after a change of the voters, because a ballot is valid only for the voters that elected it',
   'change-held-by-new-majority':
-    'nothing is proposed under new voters before a majority of them holds the change itself',
+    'nothing is proposed to a new set of voters before a majority of them holds the change',
   'change-known-to-majority':
-    'a change of the voters is answered only when a majority of the new ones has on disk that it was chosen',
-  'lease-forbids-strangers': 'while a lease runs an acceptor promises nothing to anyone but its holder',
+    'a change of the voters is confirmed only when a majority of the new voters has stored that it was chosen',
+  'lease-forbids-strangers': 'while a lease runs, an acceptor makes promises only to its holder',
   'announced-at-once':
-    'with nothing left under way the leader tells what is chosen without waiting for its next message',
-  'renewal-never-waits': 'lease values have a window of their own beside bulk',
-  'bulk-leaves-the-disk-free': 'bulk under way is no more than the disk syncs in a tenth of a second',
-  // Who is an acceptor.
-  'forgetful-store-does-not-vote': 'a store that is not the acceptor bound for its node learns but does not vote',
-  'hole-is-amnesia': 'a store whose records are not numbered without a gap has forgotten, and says so',
-  'store-that-went-back-is-refused': 'a store that has less on disk than it once confirmed is not talked to',
+    'when nothing is in flight, the leader announces chosen values without waiting for its next message',
+  'renewal-never-waits': 'lease values have their own window, so they never queue behind binlog data',
+  'bulk-leaves-the-disk-free': 'the binlog data in flight is limited to what the disk can sync in a tenth of a second',
+  // Which stores may vote.
+  'forgetful-store-does-not-vote':
+    'a store that is not the acceptor bound for its node learns values but does not vote',
+  'hole-is-amnesia': 'a store with a gap in its records reports that it has lost data',
+  'store-that-went-back-is-refused': 'peers refuse a store that has fewer records than it once confirmed',
   'records-have-their-life':
-    'of a store with as many records as it once confirmed, those have to be of the process that confirmed them',
+    'peers refuse a store in which a confirmed record was replaced by one from another incarnation',
   'change-counts-once-applied':
-    'a change of the voters counts on every node, for all that follows, once it is applied there',
-  'change-names-configuration': 'of two changes of one configuration of the members one is refused',
+    'once a node has applied a change of the voters, it uses the new voters for all later instances',
+  'change-names-configuration': 'if two membership changes are based on the same configuration, one of them is refused',
   'bad-value-needs-majority':
-    'a bad value is replaced by an accepted one only if a majority of its voters said what they accepted',
+    'an accepted value replaces a damaged one only if a majority of its voters reported what they accepted',
   'barrier-asks-present-voters':
-    'a barrier is passed once those it asked are still the voters by the log it waited for: newer ones may have chosen more',
-  // The apply rule.
-  'append-needs-epoch': 'an append counts only in the open epoch it was made under',
-  'elect-needs-closed-epoch': 'an election follows the current epoch, and only once that is closed',
-  'successor-executed-all': 'whoever becomes master names an index at or beyond the last completed transaction',
-  'newer-mysql-waits': 'no node is elected whose MySQL is of a newer series than that of a voter that is alive',
-  'chunks-do-not-count': 'an unfinished transaction makes nobody ineligible',
-  'fence-names-epoch': 'a fence closes the epoch it names and no other',
-  'closed-epoch-takes-nothing': 'a closed epoch takes no append, no chunk and no renewal',
-  // What is kept of the log.
+    'a read barrier is repeated if the voters changed while it waited, because the new voters may have chosen more',
+  // The state machine.
+  'append-needs-epoch': 'an append is accepted only while the epoch that it names is open',
+  'elect-needs-closed-epoch': 'an election is accepted only if it follows the current epoch and that epoch is closed',
+  'successor-executed-all': 'a new master must report that it has executed the last complete transaction of the log',
+  'newer-mysql-waits': 'a node cannot be elected while a live voter runs an older MySQL series',
+  'chunks-do-not-count': 'an unfinished transaction in the log makes no candidate ineligible',
+  'fence-names-epoch': 'a fence closes only the epoch that it names',
+  'closed-epoch-takes-nothing': 'a closed epoch accepts no append, chunk or renewal',
+  // Log retention.
   'purge-keeps-what-is-needed':
-    "nothing is purged that a member's MySQL does not hold durably, as long as the log is within its cap",
+    "while the log is within its cap, it keeps whatever a member's MySQL does not hold durably",
   'purge-leaves-a-majority-of-copies':
-    "nothing is purged, cap or no cap, that fewer than a majority of the voters' MySQLs hold durably",
-  'purge-keeps-unresolved-xa': 'nothing is purged from the oldest XA transaction on that is prepared and unresolved',
+    "even beyond its cap, the log keeps whatever a majority of the voters' MySQL servers do not yet hold durably",
+  'purge-keeps-unresolved-xa': 'the log is kept from the oldest prepared and unresolved XA transaction on',
   // The lease.
-  'lease-names-proposer': 'two processes that propose the same renewal propose two leases, each with its own clock',
-  'lease-by-both-clocks': 'the holder counts its lease by whichever of its two clocks says that more time has passed',
-  'lease-from-proposal': 'the holder counts its lease from before it proposed, and only what it proposed itself',
+  'lease-names-proposer':
+    'a lease names the process that proposed it, so equal renewals from two processes count as two leases',
+  'lease-by-both-clocks':
+    'the holder measures its lease by the monotonic clock or the wall clock, whichever shows more elapsed time',
+  'lease-from-proposal':
+    'the holder counts only a lease that it proposed itself, and counts it from before the proposal',
   'only-the-holder-states-its-lease':
-    'reads rest on what the holder says of its own lease, never on what others learned',
+    "reads rely only on the holder's own report of its lease, never on what other nodes learned",
   'quorum-read-is-asked-after':
-    'what was read is confirmed by a barrier that began after it was read, never by one that was under way',
-  'first-sighting-counts': 'a lease value seen again makes nobody wait anew',
-  'takeover-from-accepting': 'a takeover waits from the first accepting of a renewal, not only from learning it',
-  'lease-age-is-told': 'promises and catch-up say how old a renewal is, so that a newcomer does not wait for it again',
+    'a read is confirmed only by a barrier that began after the read, never by one that was already running',
+  'first-sighting-counts': 'seeing the same lease value again does not restart the wait for a takeover',
+  'takeover-from-accepting':
+    'the wait for a takeover starts when a node first accepts a renewal, not only when it learns it',
+  'lease-age-is-told':
+    'promises and catch-up replies carry the age of a renewal, so that a newcomer does not wait for it in full again',
   // Reads through the proxy.
   'log-position-is-asked-after': 'a read uses only a position of the log that was requested after the read arrived',
   'write-is-shared-before-its-ok': 'a proxy worker tells the other workers of a write before it tells the client',
@@ -91,58 +98,64 @@ export const RULES = {
   'batch-error-is-retried-unbatched':
     'an applier error counts against the data of a node only if it happened in a stream without batches',
   // Agent and MySQL.
-  'stand-needs-all-executed': 'a node stands only with all the log holds executed by its MySQL',
-  'promote-needs-all-executed': 'whoever was elected opens for writes only with exactly what the log holds executed',
+  'stand-needs-all-executed': 'a node campaigns only when its MySQL has executed the whole log',
+  'promote-needs-all-executed':
+    'an elected node opens for writes only when its MySQL has executed exactly what the log holds',
   'stand-logs-xa':
-    'while XA transactions are prepared only a mysqld stands, or takes over, that will log what becomes of them',
-  'promote-logs-xa': 'whoever was elected opens for writes only if it will log what becomes of XA transactions',
-  'xa-prepared-as-logged': 'a replica whose MySQL holds other XA transactions prepared than the log is out of service',
+    'while XA transactions are prepared, a node campaigns or takes over only if its mysqld will log their outcome',
+  'promote-logs-xa': 'an elected node opens for writes only if it will log the outcome of prepared XA transactions',
+  'xa-prepared-as-logged':
+    'a replica is taken out of service if its prepared XA transactions differ from those in the log',
   'holes-are-closed-before-attach':
     'before a mysqld is attached, every transaction before its last executed one is added to its gtid_executed',
   'only-resolved-xa-is-filled-in':
-    'no XA PREPARE is counted as executed for a MySQL that has not executed its commit or rollback',
-  'logged-is-flushed': 'a replica that logs what it replicates flushes its redo at each commit',
-  'only-who-stood-promotes': 'an election that this mysqld did not stand for, or that was chosen late, is given back',
+    'an XA PREPARE is marked as executed only on a MySQL that has executed its commit or rollback',
+  'logged-is-flushed':
+    'a replica that writes replicated transactions to its binlog flushes its redo log at each commit',
+  'only-who-stood-promotes':
+    'a node releases an epoch that its current mysqld did not campaign for, or whose election was chosen late',
   'founder-is-empty':
-    'the first value of a log is proposed only by a node whose MySQL holds nothing, or just what it was adopted with',
-  'extra-behind-barrier': 'what MySQL has executed is called extra only by a store that knows all that was chosen',
-  'never-the-last-copy': "a node's data is replaced only while somebody else is known to have all of it",
-  'one-copy-at-a-time': "a node's data is not replaced while another's is, unless two others have all of it",
+    'a node bootstraps the log only if its MySQL is empty or holds exactly the data that it was adopted with',
+  'extra-behind-barrier': 'a transaction in MySQL counts as missing from the log only after a read barrier',
+  'never-the-last-copy': "a node's data is replaced only while another node is known to have all of it",
+  'one-copy-at-a-time': 'two nodes are re-cloned at the same time only if two other nodes have all the data',
   'refused-setting-is-not-damage': 'a node whose mysqld refuses a setting keeps its data',
   'skip-needs-no-master': 'a transaction is skipped only while no epoch is open',
   'skipped-changes-are-removed': 'a node whose data has the changes of a skipped transaction is re-cloned',
   'delete-repair-ends-at-ddl': 'deletes are repaired only while the keys of their tables are known',
-  'former-master-stays-offline':
-    'a former master takes readers only once every bound of its lease has run out, at every proxy',
-  'release-after-closing': 'the epoch of a live mysqld is given back only with every session on it closed',
+  'former-master-stays-offline': 'a former master accepts readers only after its lease has expired at every proxy',
+  'release-after-closing': 'the epoch of a running mysqld is released only after all its sessions are closed',
   'transfer-after-closing':
-    'an epoch is handed over only with every session on its mysqld closed, none to be opened, and nothing under way',
+    'a master proposes a switchover only with all sessions closed, new ones refused and nothing in flight',
   'no-way-back-from-a-transfer':
-    'a master that may have handed over, whatever it heard of that, does not open its mysqld again',
-  'release-after-reap': 'a lease is given back only once mysqld is dead and reaped',
-  'cut-waits-for-the-lock': 'nothing is cut while any process holds the lock of the data directory',
-  'cut-behind-fence': 'a tail is cut only behind a barrier, with every epoch of its own closed',
+    'a master whose switchover may have succeeded does not reopen its mysqld, whatever reply it got',
+  'release-after-reap': 'a lease is released only after mysqld is dead and reaped',
+  'cut-waits-for-the-lock': 'no binlog is truncated while any process holds the lock of the data directory',
+  'cut-behind-fence':
+    "a binlog is truncated only after a read barrier, and only when all of this node's epochs are closed",
   'cut-by-the-settled-log':
-    'what a tail is cut by has applied at least what the barrier brought and what closed the epoch',
-  'numbers-are-never-reused': 'a server that lost transactions to a cut gets a new name, and so new GTIDs',
-  'number-is-not-content': 'a transaction is held by the log only if its checksum is that of the log as well',
-  'cut-is-rolled-back': 'a server that has executed what was cut from its binlog does not serve',
+    'a binlog is truncated only against a log that is applied up to the barrier and the closing of the epoch',
+  'numbers-are-never-reused':
+    'a server whose binlog lost transactions to a truncation gets a new server_uuid, so its GTIDs are not reused',
+  'number-is-not-content': 'a transaction counts as being in the log only if its checksum matches as well as its GTID',
+  'cut-is-rolled-back': 'a server that has executed a transaction which was truncated from its binlog does not serve',
   'unsynced-master-is-marked': 'a master stops syncing its commits only after a marker on its disk says so',
   'marker-outlasts-unsynced-writes':
-    'the marker of a mysqld that lives on is removed only after its binlog and its redo log are on disk',
+    'the marker of a running mysqld is removed only after its binlog and its redo log are on disk',
   'unsynced-binlog-is-discarded': 'mysqld never starts with a binlog that is marked as unsynced',
   'lost-numbers-are-not-reused': 'a server whose binlog is discarded gets a new server_uuid',
   'copied-uuid-is-replaced': 'a node that finds the auto.cnf of another node gets a new server_uuid',
   'master-saves-its-gtids':
     'the agent of an unsynced master notes the GTIDs of statements that change nothing in InnoDB before the log purges them',
   'crash-at-rotation-is-doubted':
-    'a former master that may have crashed while it rotated its binlog is cloned, and not sent the end of that file again',
-  'dead-master-reports-less': 'the log is not purged by the last commits of an unsynced master whose mysqld has died',
+    'a former master that may have crashed during a binlog rotation is re-cloned, not sent the end of that file again',
+  'dead-master-reports-less':
+    'the last commits of an unsynced master whose mysqld has died do not allow the log to be purged',
   'service-accounts-are-repaired': "the master repairs the cluster's accounts after a write to the grant tables",
   'bad-settings-roll-back':
     'a mysqld that does not start with new settings is started with its last good ones before its data is doubted',
-  'cut-no-less': 'the cut of a binlog leaves no transaction the log does not hold',
-  'cut-no-more': 'the cut of a binlog takes no transaction the log holds',
+  'cut-no-less': 'a binlog truncation removes every transaction that is not in the log',
+  'cut-no-more': 'a binlog truncation removes no transaction that is in the log',
   // Logins on the statement-aware port.
   'tls-is-required-of-the-client':
     "REQUIRE SSL and require_secure_transport apply to the client's connection, not to the port's connection to a server",
@@ -159,7 +172,7 @@ export function ruleHolds(rule: Rule): boolean {
   return allHold || !off.has(rule);
 }
 
-/** Tests only. Returns what switches exactly these on again; the whole process is concerned until then. */
+/** For tests only. Switches rules off in the whole process, and returns a function that switches them on again. */
 export function switchOff(...rules: readonly Rule[]): () => void {
   const fresh = rules.filter((rule) => !off.has(rule));
   for (const rule of fresh) off.add(rule);

@@ -381,7 +381,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     return {
       ...this.self,
       incarnation: this.floors.incarnation,
-      lives: this.floors.lives,
+      lives: this.floors.incarnations,
       durableSeq: this.#options.store.durableSeq,
       chosenUpTo: this.#core.chosenUpTo,
       empty: this.#options.report.empty && !this.#writer.used,

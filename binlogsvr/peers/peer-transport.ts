@@ -5,7 +5,7 @@ import type { Removal } from '../members/removal.ts';
 import type { Holding, Message } from '../paxos/types.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Member, PeerAddress } from '../state/values.ts';
-import type { Life, StorePosition } from '../store/incarnations.ts';
+import type { Incarnation, StorePosition } from '../store/incarnations.ts';
 
 /** How long ago the sender first accepted or learned the newest lease value it knows (docs/SCHEDULES.md 17). */
 export type LeaseAge = Readonly<{ epoch: number; renewal: number; incarnation?: number; ageMs: number }>;
@@ -107,7 +107,7 @@ export type PeerHello = Readonly<{
    */
   incarnation: number;
   /** Which process wrote which records of the store. Older builds omit it. */
-  lives?: readonly Life[];
+  lives?: readonly Incarnation[];
   /** The number of the highest acceptor record on disk. */
   durableSeq: number;
   chosenUpTo: number;

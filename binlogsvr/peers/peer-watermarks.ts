@@ -3,7 +3,7 @@
 import type { MonoMs, NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { beginLife, type Life, type StorePosition, stillHas, writerOf } from '../store/incarnations.ts';
+import { beginIncarnation, type Incarnation, type StorePosition, stillHas, writerOf } from '../store/incarnations.ts';
 import type { LogStore } from '../store/store-port.ts';
 import { DEFAULT_PACE, type UpkeepPace } from '../upkeep-pace.ts';
 import type { Floors, PeerHello } from './peer-transport.ts';
@@ -15,10 +15,10 @@ const STORES_PER_NODE_MAX = 4;
 type Watermark = {
   /** The newest record that the store confirmed as durable, and the process that wrote it (0 if unknown). */
   seq: number;
-  life: number;
+  writer: number;
   /** The process that sent the last hello. Its store cannot be rolled back while it runs. */
   incarnation: number;
-  /** The `life` of the records that it confirms from now on: `incarnation`, or 0 if its build does not report this. */
+  /** The `writer` of the records it confirms from now on: `incarnation`, or 0 if its build does not report this. */
   writes: number;
 };
 
@@ -31,7 +31,7 @@ export class PeerWatermarks implements Floors {
   /** The incarnation of this process. */
   readonly incarnation: number;
   /** The processes that have written to this node's store. This process is the last one. */
-  readonly lives: readonly Life[];
+  readonly incarnations: readonly Incarnation[];
   readonly #store: LogStore;
   readonly #watermarks: Map<NodeId, Map<string, Watermark>>;
   readonly #saveEveryMs: number;
@@ -44,13 +44,13 @@ export class PeerWatermarks implements Floors {
   private constructor(
     store: LogStore,
     incarnation: number,
-    lives: readonly Life[],
+    incarnations: readonly Incarnation[],
     watermarks: Map<NodeId, Map<string, Watermark>>,
     saveEveryMs: number,
   ) {
     this.#store = store;
     this.incarnation = incarnation;
-    this.lives = lives;
+    this.incarnations = incarnations;
     this.#watermarks = watermarks;
     this.#saveEveryMs = saveEveryMs;
   }
@@ -61,14 +61,14 @@ export class PeerWatermarks implements Floors {
     incarnation: number,
     { floorsMs }: UpkeepPace = DEFAULT_PACE,
   ): Promise<PeerWatermarks> {
-    const lives = await beginLife(store, incarnation);
+    const incarnations = await beginIncarnation(store, incarnation);
     const json = await store.getMeta(META);
     const saved = json === null ? [] : (JSON.parse(json) as [NodeId, [string, number, number?][]][]);
-    const watermarkOf = (seq: number, life = 0): Watermark => ({ seq, life, incarnation: 0, writes: 0 });
+    const watermarkOf = (seq: number, writer = 0): Watermark => ({ seq, writer, incarnation: 0, writes: 0 });
     const watermarks = saved.map(
-      ([node, stores]) => [node, new Map(stores.map(([id, seq, life]) => [id, watermarkOf(seq, life)]))] as const,
+      ([node, stores]) => [node, new Map(stores.map(([id, seq, writer]) => [id, watermarkOf(seq, writer)]))] as const,
     );
-    return new PeerWatermarks(store, incarnation, lives, new Map(watermarks), floorsMs);
+    return new PeerWatermarks(store, incarnation, incarnations, new Map(watermarks), floorsMs);
   }
 
   wentBack({ node, storeId, incarnation, durableSeq, lives }: PeerHello): StorePosition | null {
@@ -79,9 +79,9 @@ export class PeerWatermarks implements Floors {
       !ruleHolds('store-that-went-back-is-refused')
     )
       return null;
-    const { seq, life } = watermark;
+    const { seq, writer } = watermark;
     const known = ruleHolds('records-have-their-life') ? (lives ?? []) : [];
-    return stillHas(known, durableSeq, { seq, life }) ? null : { seq, life };
+    return stillHas(known, durableSeq, { seq, incarnation: writer }) ? null : { seq, incarnation: writer };
   }
 
   /**
@@ -91,7 +91,7 @@ export class PeerWatermarks implements Floors {
    */
   refused(by: NodeId, seen: StorePosition): void {
     const { durableSeq } = this.#store;
-    if (stillHas(this.lives, durableSeq, seen) || this.#forgotten !== null) return;
+    if (stillHas(this.incarnations, durableSeq, seen) || this.#forgotten !== null) return;
     const reason =
       durableSeq < seen.seq
         ? `this store went back in time: node ${by} has seen its record ${seen.seq}, the newest one is ${durableSeq}`
@@ -121,7 +121,7 @@ export class PeerWatermarks implements Floors {
     const watermark = this.#watermarks.get(node)?.get(storeId);
     if (watermark !== undefined && seq > watermark.seq) {
       watermark.seq = seq;
-      watermark.life = watermark.writes;
+      watermark.writer = watermark.writes;
       this.#dirty = true;
     }
   }
@@ -139,7 +139,10 @@ export class PeerWatermarks implements Floors {
     if (!this.#dirty) return Promise.resolve();
     this.#dirty = false;
     const json = JSON.stringify(
-      [...this.#watermarks].map(([node, stores]) => [node, [...stores].map(([id, { seq, life }]) => [id, seq, life])]),
+      [...this.#watermarks].map(([node, stores]) => [
+        node,
+        [...stores].map(([id, { seq, writer }]) => [id, seq, writer]),
+      ]),
     );
     this.#saving = this.#store.putMeta(META, json).finally(() => {
       this.#saving = null;
@@ -156,11 +159,11 @@ export class PeerWatermarks implements Floors {
     const before = stores.get(storeId);
     stores.delete(storeId);
     const writes = lives === undefined ? 0 : incarnation;
-    const { seq, life } =
+    const { seq, writer } =
       before !== undefined && before.seq >= durableSeq
         ? before
-        : { seq: durableSeq, life: writerOf(lives ?? [], durableSeq) };
-    stores.set(storeId, { seq, life, incarnation, writes });
+        : { seq: durableSeq, writer: writerOf(lives ?? [], durableSeq) };
+    stores.set(storeId, { seq, writer, incarnation, writes });
     if (stores.size > STORES_PER_NODE_MAX) stores.delete(stores.keys().next().value as string);
     this.#dirty = true;
   }

@@ -220,7 +220,7 @@ class Network {
       const reason = host.admit(hello);
       if (reason !== null) {
         if (host.removal.of(hello)) guest.removal.told();
-        guest.floors.refused(host.hello().node, host.floors.wentBack(hello) ?? { seq: 0, life: 0 });
+        guest.floors.refused(host.hello().node, host.floors.wentBack(hello) ?? { seq: 0, incarnation: 0 });
         this.refused.push(reason);
         this.#cut.add(`${a}-${b}`);
         return;
