@@ -95,7 +95,7 @@ describe('three replicas', () => {
     const world = await World.start();
     await world.elect(1);
     expect((await world.done(world.lease(1).renew(1, 1000))).accepted).toBe(true);
-    world.at(1).releaseLease(1); // Its store may not be able to vote at this moment either.
+    world.at(1).releaseLease(1); // No Fence is proposed, as when its store cannot vote at that moment.
     const refused = await world.done(world.lease(1).renew(1, 1000));
     expect(refused).toMatchObject({ accepted: false, code: 'WRONG_EPOCH' });
     await world.until('takeover due', () => world.at(2).takeoverInMs === 0);
