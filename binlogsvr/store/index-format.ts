@@ -4,7 +4,8 @@
  *
  *   "F"                      the identity (identity.ts)
  *   "I" | instance u64 | 0   a block: the slots of the 64 chosen instances that end with this one
- *                            | crc u32 | laterSegment u32 | 64 x (segment u32, offset u32, position u64, length u32, crc u32) |
+ *                            | crc u32 | laterSegment u32 | 64 slots |
+ *                            slot: | segment u32 | offset u32 | position u64 | length u32 | crc u32 |
  *   "I" | instance u64 | 1   the slot of a value that was fetched again from a peer, as JSON
  *   "K"                      the newest checkpoint, as JSON
  */

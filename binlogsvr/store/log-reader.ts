@@ -79,7 +79,7 @@ export class LogReader {
     return Math.min(oldestOpenSegment, block.laterSegment, ...retained.flatMap((slot) => slot?.segment ?? []));
   }
 
-  /** Returns the slots of consecutive instances within the byte limit. The list ends before an instance without a slot. */
+  /** Returns the slots of consecutive instances within the byte limit. It stops at an instance without a slot. */
   async #slotsFrom(from: InstanceId, maxBytes: number): Promise<Slot[]> {
     const slots: Slot[] = [];
     let block: Block | null = null;

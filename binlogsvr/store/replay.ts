@@ -116,9 +116,9 @@ export async function replay(
 }
 
 /**
- * Prepares the files for appending at `end`. It removes what a torn write left, so that those bytes can never join later
- * records. It also writes the newest group again and syncs it: the last process may have died, or its disk may have failed,
- * while that group was only in the page cache.
+ * Prepares the files for appending at `end`. It removes what a torn write left, so that those bytes can never join
+ * later records. It also writes the newest group again and syncs it: the last process may have died, or its disk may
+ * have failed, while that group was only in the page cache.
  */
 export async function settleEnd(folder: string, end: Place, lastGroupOffset: number): Promise<void> {
   const later = (await listSegments(folder)).filter((segment) => segment > end.segment);

@@ -1,6 +1,6 @@
 /**
- * The records of the segment files (store format 3). A segment is a run of records followed by zeros. The records of one
- * synced write form a group, and a group never spans two segments. All numbers are big-endian.
+ * The records of the segment files (store format 3). A segment is a run of records followed by zeros. The records of
+ * one synced write form a group, and a group never spans two segments. All numbers are big-endian.
  *
  *   head    0  marker     u32   a random number of this store; the parser searches for it to get past damage
  *           4  head crc   u32   over bytes 8 to 37, seeded with the record's place, so a misplaced record is invalid
@@ -71,7 +71,7 @@ export function groupBytes(records: readonly Content[]): number {
   return bytes;
 }
 
-/** Encodes one group, which will be written at `start`, into the beginning of `into`. Returns the slot of each record. */
+/** Encodes one group, which will be written at `start`, at the beginning of `into`. Returns each record's slot. */
 export function encodeGroup(into: Buffer, marker: number, start: Place, records: readonly Content[]): Slot[] {
   const slots: Slot[] = [];
   const { segment } = start;

@@ -1,6 +1,7 @@
 /**
  * The keys and records of store formats 1 and 2, which kept everything in the LevelDB database DIR/acceptor. Only
- * migration reads them. Format 1 has no `base`. Every value begins with a checksum (bytes.ts), and numbers are big-endian.
+ * migration reads them. Format 1 has no `base`. Every value begins with a checksum (bytes.ts), and numbers are
+ * big-endian.
  *
  *   key | "L" | position u64 | class u8 | seq u64 |
  *     class 1  entry        position = instance; seq 0 marks a value that was fetched again from a peer
@@ -13,8 +14,8 @@
  *     class 4  checkpoint   position = last sealed instance, seq = number of the newest record then
  *                           | crc u32 | JSON {promised, open: [seq ...], meta, applied, base} |
  *
- * Entries and journal records carry the dense sequence number. The records that follow the newest checkpoint in key order
- * must have exactly the checkpoint's open numbers and all newer ones. The records before it are chosen values.
+ * Entries and journal records carry the dense sequence number. The records that follow the newest checkpoint in key
+ * order must have exactly the checkpoint's open numbers and all newer ones. Earlier records are chosen values.
  */
 import { crc32 } from '@node-rs/crc32';
 import type { Ballot, InstanceId } from '../../../base/brands.ts';

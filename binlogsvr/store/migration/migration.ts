@@ -34,7 +34,8 @@ const SPARE_BYTES = SEGMENT_BYTES_MAX + 32 * MIB;
 /**
  * Replaces a store of format 1 or 2 by a copy in the current format, and closes the old database. The copy is built
  * beside the old store, which stays as it is until the copy is complete and on disk. So a crash leaves either the old
- * store, and the next start begins again, or the new one. A store with amnesia is not copied, because it will be set aside.
+ * store, and the next start begins again, or the new one. A store with amnesia is not copied, because it will be set
+ * aside.
  * @throws PhxError AMNESIA, DISK_TOO_SMALL, STORE_IO
  */
 export async function migrate(options: StoreOptions, old: Acceptor, state: StateDatabase): Promise<void> {

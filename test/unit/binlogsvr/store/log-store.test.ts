@@ -169,7 +169,7 @@ describe('SegmentLogStore', () => {
     await store.close();
   });
 
-  /** The first page of a write is lost and the rest is not. The next process writes a record of the same size in its place. */
+  /** Only the first page of a write is lost. The next process writes a record of the same size in its place. */
   async function tornThenOverwritten(): Promise<string[]> {
     await make(async (store) => {
       await store.write([accepted(1, B1, 'a')]);
