@@ -15,7 +15,7 @@ import { inheritedSlot } from '../process/proxy-workers.ts';
 import { STOP_MS } from '../process/stop-times.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 
-/** One proxy worker; the supervisor's feed tells it where the master is. */
+/** Runs one proxy worker. The supervisor tells it where the master and the replicas are. */
 export async function runProxy(): Promise<void> {
   dieWithSupervisor();
   let running: ProxyWorker | null = null;
@@ -47,7 +47,7 @@ export async function runProxy(): Promise<void> {
   });
   running = worker;
   onStop(STOP_MS.proxy, log, () => worker.close().finally(() => position.close()));
-  // Views that came meanwhile have waited for this listener.
+  // Views that arrived earlier were queued until this listener existed.
   process.on('message', (message: ToProxy) => {
     if (message.kind === 'view') worker.setView(message.view);
     else if (message.kind === 'confirmed') worker.confirmed(message.ticket, message);
@@ -55,7 +55,7 @@ export async function runProxy(): Promise<void> {
   });
 }
 
-/** A supervisor that is gone ends us by 'disconnect'. */
+/** A send error needs no handling. If the supervisor is gone, the 'disconnect' event ends this process. */
 function request(message: FromProxy): void {
   process.send?.(message, undefined, undefined, () => {});
 }
@@ -68,7 +68,7 @@ function fallbackOptions(config: NodeConfig, live: LiveConfig): NonNullable<Prox
   };
 }
 
-/** The statement-aware port. Its certificates are read again while it runs. */
+/** Returns the options of the statement-aware port. Its certificates are reloaded while it runs. */
 function splitOptions(
   { split, proxy, security }: NodeConfig,
   live: LiveConfig,
@@ -77,7 +77,7 @@ function splitOptions(
   const perWorker = (perS: number | null): number | null => (perS === null ? null : perS / proxy.workers);
   const { tls } = security;
   const shown = certificate === null ? null : certificateFiles({ ca: tls?.ca ?? certificate.cert, ...certificate });
-  // mysqld shows a certificate of the cluster's authority, or one of its own that nobody can check.
+  // mysqld presents a certificate from the cluster's authority, or a self-signed one that cannot be verified.
   const servers = tls === null ? null : mysqlCertificateFiles(tls);
   return {
     limits: live.part((now) => ({

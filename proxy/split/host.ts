@@ -13,22 +13,24 @@ import type { SavedLogins } from './login/saved-logins.ts';
 import type { RateLimits } from './rate-limit.ts';
 import type { KnownFunctions } from './sql/classify.ts';
 
-/** Bounds of the statement-aware port, `handshakeMs` from accept until a client has logged in. Times in milliseconds. */
+/** The limits of the statement-aware port, with times in milliseconds. `handshakeMs` runs from accept to login. */
 export type SplitLimits = AdmissionLimits &
   Readonly<{
     /** How long a statement, or a new client, waits for a master. */
     writeWaitMs: number;
-    /** One attempt to reach a mysqld. */
+    /** How long one attempt to reach a mysqld may take. */
     backendConnectMs: number;
-    /** How long a read waits for its slave to have executed what the session has seen; then the master gets it. */
+    /** How long a read waits for its replica to execute what it must see. Then the master runs it. */
     replicaWaitMs: number;
-    /** A slave that was too late, or not to be reached, is not waited for again this long. */
+    /** After a replica was too slow or unreachable, reads do not wait for it for this long. */
     replicaPauseMs: number;
-    /** How long the master has for what a slave has already shown. */
+    /** How long a statement waits for the master to commit what a replica may already have shown. */
     masterWaitMs: number;
-    /** A read-only connection stops running transactions on the master once a replica has been healthy for this long. */
+    /**
+     * A read-only connection stops running transactions on the master once a replica has been healthy for this long.
+     */
     replicaSettleMs: number;
-    /** A slave further behind is not read from. */
+    /** A replica that lags more than this gets no reads. */
     lagMsMax: number;
   }>;
 
@@ -46,7 +48,7 @@ export const DEFAULT_SPLIT_LIMITS: SplitLimits = {
   lagMsMax: 10_000,
 };
 
-/** What a session asks of its port (split-port.ts). */
+/** What a session needs from its port (split-port.ts). */
 export interface SplitHost {
   readonly clock: Clock;
   readonly log: Logger;
@@ -60,7 +62,7 @@ export interface SplitHost {
   readonly access: Access;
   readonly rates: RateLimits;
   readonly functions: KnownFunctions;
-  /** No login without TLS. */
+  /** Logins without TLS are refused. */
   readonly requireTls: boolean;
   /** Which writes of other connections a read must see. */
   readonly floor: ReadFloor;
@@ -71,9 +73,9 @@ export interface SplitHost {
   readonly view: ProxyView;
   routeMaster(): Route;
   routeReplica(): Route;
-  /** Until another view is there, `ms` at most. */
+  /** Waits for the next view, but for `ms` at most. */
   nextView(ms: number): Promise<void>;
-  /** It did not answer, or was too late: routeReplica leaves it out for a while. */
+  /** Makes `routeReplica` leave out a replica for a while, because it was unreachable or too slow. */
   pauseReplica(node: number): void;
   isPaused(node: number): boolean;
   readonly random: (bytes: number) => Buffer;

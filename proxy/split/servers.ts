@@ -17,11 +17,11 @@ import { type Statement, UNKNOWN_STATEMENT } from './sql/classify.ts';
 import { type ViewCache, viewCacheOf } from './views.ts';
 import { Watermark } from './watermark.ts';
 
-/** How a client's session is opened on a server. */
+/** What is needed to open a client's session on a server. */
 export type Identity = {
-  /** Where the client is. */
+  /** The client's address. */
   client: HeaderSource;
-  /** What the client calls its connection (kill.ts). */
+  /** The connection id that the client got in its greeting (kill.ts). */
   sessionId: number;
   credentials: Credentials;
   capabilities: number;
@@ -29,26 +29,27 @@ export type Identity = {
   attributes: Readonly<Record<string, string>>;
 };
 
-/** Why a client's session cannot go on; the client is told, and its connection ends. */
+/** Thrown when a client's session cannot go on. The client is told the reason, and its connection is closed. */
 export class SessionOver extends Error {}
 
 /**
- * A client's sessions on the servers: one on the master, opened at login and again after a failover; one on a slave, opened by the first
- * read. Says what a server has to have executed before it may answer this client:
+ * Manages one client's sessions on the servers. The one on the master is opened at login and again after a failover.
+ * The one on a replica is opened by the first read.
  *
- *   seen      the newest transactions the session has written, or may have read, on either server
- *   unclear   the master answered something without telling what it had executed by then: it is asked before a slave reads
+ * Before a server answers a read, it must have executed `#seen`, the newest transactions that this client has written
+ * or may have read, and the floor that `[split] consistency` sets. `#unclear` means that the master has answered
+ * without listing its GTIDs, so it must be asked for them before a replica reads.
  */
 export class Servers implements Killer {
   master: BackendSession | null = null;
   slave: BackendSession | null = null;
-  /** It has not answered the login yet. */
+  /** A server session whose login is still in progress. */
   #opening: BackendSession | null = null;
   readonly state: SessionState;
   readonly identity: Identity;
   readonly views: ViewCache;
   readonly #host: SplitHost;
-  /** A server's session is gone: what the session keeps for it too. */
+  /** Drops what the client's session keeps for a server session that is gone. */
   readonly #forget: (backend: BackendSession) => void;
   readonly #over: (reason: string, farewell: Buffer | null) => void;
   readonly #commits = new CommitWatch();
@@ -57,12 +58,14 @@ export class Servers implements Killer {
   #ranTransaction = false;
   #seen = Watermark.NONE;
   #unclear = false;
-  /** The master closed the session by itself in this epoch: being there again, it has ended it on purpose. */
+  /** The epoch in which the master closed the session. If it is still master in that epoch, it did so on purpose. */
   #closedIn = 0;
   /** The master has closed the session, and nobody has checked yet whether KILL was the reason. */
   #suspectsKill = false;
   #closed = false;
-  /** No slave took this session (its account or database may be late there): none is asked before. */
+  /**
+   * No replica is tried before this time, because one refused the session. It may lack the account or database so far.
+   */
   #refusedUntil = 0;
 
   constructor(
@@ -90,7 +93,7 @@ export class Servers implements Killer {
     if (commit !== 'none') this.#host.floor.acknowledging(commit === 'listed' ? backend.executed : null);
   }
 
-  /** After an answer of a server that told what it had executed (`told`), or did not. */
+  /** Called after each answer of a server. `told` says whether the answer listed the server's executed GTIDs. */
   answered(backend: BackendSession, told: boolean): void {
     if (told) {
       this.#seen = this.#seen.with(backend.executed);
@@ -127,7 +130,7 @@ export class Servers implements Killer {
     }
   }
 
-  /** The dialled server of the first route becomes a session; its ERR packet if it refuses the client. */
+  /** Logs in on the first server. Returns its ERR packet if it refuses the client. */
   async logIn(backend: BackendSession): Promise<Buffer | null> {
     const refused = await this.#open(backend, true);
     if (refused !== null) return refused;
@@ -139,7 +142,10 @@ export class Servers implements Killer {
 
   // --- the master
 
-  /** The session on the master, opened (again) if there is none; waits for a master. Rejects with NO_MASTER or SessionOver. */
+  /**
+   * Returns the session on the master, and waits for a master to open one if needed. Rejects with NO_MASTER or
+   * SessionOver.
+   */
   async readyMaster(): Promise<BackendSession> {
     const { clock, limits } = this.#host;
     const deadline = clock.now() + limits.writeWaitMs;
@@ -162,7 +168,7 @@ export class Servers implements Killer {
     return this.master as unknown as BackendSession;
   }
 
-  /** '' or why not. Rejects with SessionOver. */
+  /** Opens a session on the master. Returns '', or why it failed this time. Rejects with SessionOver. */
   async #tryMaster(target: Parameters<typeof BackendSession.dial>[0], epoch: number): Promise<string> {
     let backend: BackendSession | null = null;
     try {
@@ -192,14 +198,14 @@ export class Servers implements Killer {
     this.#closedIn = 0;
   }
 
-  /** While a command was with it, whose runner knows what to tell the client. */
+  /** Handles the loss of the master during a command. The runner decides what to tell the client. */
   lostInUse(backend: BackendSession): void {
     if (this.master !== backend) return;
     this.master = null;
     this.#forget(backend);
   }
 
-  /** While nothing was asked of it. */
+  /** Handles the loss of the master while the session is idle there. */
   masterLost(backend: BackendSession, reason: string, farewell: Buffer | null, byServer: boolean): void {
     if (this.master !== backend) return;
     this.master = null;
@@ -234,7 +240,10 @@ export class Servers implements Killer {
     this.#suspectsKill = false;
   }
 
-  /** Before the master answers with a snapshot: it has what a slave has shown already. Rejects with UNAVAILABLE. */
+  /**
+   * Waits until the master has committed what a replica has shown this session and, for a read with consistency
+   * `global`, the whole log. Rejects with UNAVAILABLE.
+   */
   async catchUpMaster(master: BackendSession, statement: Statement): Promise<void> {
     let required = this.#seen;
     if (this.#host.floor.bindsMaster && statement.cost === 'read' && !this.state.inTransaction) {
@@ -247,7 +256,7 @@ export class Servers implements Killer {
     if (await this.#waitFor(master, required, masterWaitMs)) return;
     throw new PhxError(
       'UNAVAILABLE',
-      `node ${master.target.node} has not committed within ${masterWaitMs} ms what a slave has shown this session`,
+      `node ${master.target.node} has not committed within ${masterWaitMs} ms what a replica has shown or may show`,
     );
   }
 
@@ -279,9 +288,9 @@ export class Servers implements Killer {
     if (fresh.length > 0) await master.query(`SET SESSION ${fresh.map((name) => `${name}=DEFAULT`).join(', ')}`);
   }
 
-  // --- the slave
+  // --- the replica
 
-  /** The session on a slave if `readyReplica` would return it without asking or telling a server anything. */
+  /** Returns the session on a replica if it can run the next read without any round trip first. */
   replicaIfReady(): BackendSession | null {
     const { slave } = this;
     if (this.#closed || slave === null || slave.lost !== null || this.#mustAskMaster || this.#suspectsKill) return null;
@@ -302,7 +311,7 @@ export class Servers implements Killer {
     try {
       if (this.#mustAskMaster && !(await this.#askMaster())) return null;
       if (this.state.readsAtMaster !== '' || !(await this.#catchUpReplica(slave))) return null;
-      // Behind the waiting: what it is told may name a database this session has just made.
+      // This comes after the wait, because the session may use a database that it has only just created.
       await this.#tellReplica(slave);
       return slave;
     } catch (error) {
@@ -333,7 +342,7 @@ export class Servers implements Killer {
     return false;
   }
 
-  /** Refused is this session, which is no reason to keep others from that slave. */
+  /** Records a failure to use a replica. If it only refused this session, other sessions may still use it. */
   #noReplica(node: number, error: unknown): void {
     if (error instanceof ServerRefused && !isPassing(error.err)) {
       this.#refusedUntil = this.#host.clock.now() + this.#host.limits.replicaPauseMs;
@@ -344,12 +353,15 @@ export class Servers implements Killer {
     return this.#unclear || this.#masterForgets || (this.master !== null && this.state.collation !== 'reported');
   }
 
-  /** mysqld ends who is silent for wait_timeout, which this client is not: it would lose its locks or variables while a slave answers. */
+  /**
+   * True if the master should hear from us before a read. It closes a session after wait_timeout of silence, and the
+   * client would lose its locks or variables there although it is busy reading from a replica.
+   */
   get #masterForgets(): boolean {
     return this.master !== null && this.state.lostWithMaster !== '' && this.now - this.master.usedAt >= SILENT_MS;
   }
 
-  /** Its next OK tells what it has executed by now. False: there is no master to ask. Rejects with SessionOver. */
+  /** Asks the master for its executed GTIDs. Returns false if there is no master. Rejects with SessionOver. */
   async #askMaster(): Promise<boolean> {
     const { master } = this;
     if (master === null) return false;
@@ -394,7 +406,7 @@ export class Servers implements Killer {
       this.#adoptReplica(backend);
       return backend;
     } catch (error) {
-      // A slave that does not take the session (its accounts may be late) is no reason for the client to hear of it.
+      // The client need not hear of this, because the master can answer. The replica may just lack the account so far.
       backend?.close();
       if (!this.#closed) this.#noReplica(route.target.node, error);
       return null;
@@ -452,7 +464,7 @@ export class Servers implements Killer {
 
   // --- both
 
-  /** Of a session's servers, those the view forbids end. */
+  /** Ends the server sessions that the new view forbids. */
   onView(view: ProxyView): void {
     const { master, slave } = this;
     if (master !== null && (master.epoch !== view.epoch || master.epoch <= view.closedEpoch)) {
@@ -461,7 +473,7 @@ export class Servers implements Killer {
     }
     if (slave === null) return;
     const lost = view.lostSlaves.find(({ node }) => node === slave.target.node);
-    // A read under way there is run elsewhere: it would wait for a machine that may never answer.
+    // A read in progress there is repeated elsewhere, because that machine may never answer.
     if (lost !== undefined) slave.fail(lost.reason);
     else if (!slave.busy && !mayRead(slave, view, this.#host.limits.lagMsMax)) this.dropReplica();
   }
@@ -470,7 +482,7 @@ export class Servers implements Killer {
     this.master?.fail(reason);
   }
 
-  /** As COM_RESET_CONNECTION: the master has done it. */
+  /** Called after the master has run COM_RESET_CONNECTION. */
   async wasReset(master: BackendSession): Promise<void> {
     this.state.reset();
     if (this.slave !== null) this.slave.needsReset = true;
@@ -536,7 +548,7 @@ export class Servers implements Killer {
     return !needsReset && toldVersion === this.state.version && autocommit === this.state.autocommit;
   }
 
-  /** The slave's session becomes like the master's. */
+  /** Gives the session on the replica the same state as the one on the master. */
   async #tellReplica(slave: BackendSession): Promise<void> {
     const { state } = this;
     if (slave.needsReset) {
@@ -555,8 +567,8 @@ export class Servers implements Killer {
 
   /**
    * Waits until `backend` has executed `required`, for `ms` at most. A replica that applies in batches lists a batch's
-   * earlier GTIDs only up to 200 ms after it has committed them. So the wait is cut into slices, and the later GTID that
-   * ends the batch, which comes with the OK of a slice, counts too.
+   * earlier GTIDs only up to 200 ms after it has committed them. So the wait is cut into slices, and the later GTID
+   * that ends the batch, which comes with the OK of a slice, counts too.
    */
   async #waitFor(backend: BackendSession, required: Watermark, ms: number): Promise<boolean> {
     const deadline = this.now + ms;
@@ -584,12 +596,12 @@ const WAIT_SLICE_MS = 25;
 const LAG_STEP_MS = 1000;
 const FINISH_LOGIN_MS = 1000;
 const LOOK_AGAIN_MS = 500;
-/** Of a master that keeps something for the session; wait_timeout is at least a second. */
+/** How long a master that holds session state may go without a statement. wait_timeout is at least a second. */
 const SILENT_MS = 1000;
-/** A query of ours that waits has its own bound, below this. */
+/** Our waits have their own, shorter timeouts. */
 const WAIT_MS_MAX = 3_600_000;
 
-/** What asking again does not change. */
+/** The errors that a retry cannot fix. */
 const LASTING: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['MYSQL_AUTH', 'MYSQL_PROTOCOL', 'TOO_LARGE']);
 
 function mayRead(slave: BackendSession, view: ProxyView, lagMsMax: number): boolean {
@@ -597,7 +609,10 @@ function mayRead(slave: BackendSession, view: ProxyView, lagMsMax: number): bool
   return node !== view.elected && view.slaves.some((each) => each.node === node && each.lagMs <= lagMsMax);
 }
 
-/** Refusals of a server that is about to go, or is not ready yet: 1053 shutdown, 3032 offline, 1040 and 1203 too many connections. */
+/**
+ * True for the refusals of a server that is stopping or not ready yet: 1053 (shutdown), 3032 (offline), and 1040 and
+ * 1203 (too many connections).
+ */
 function isPassing(err: Buffer): boolean {
   return [1040, 1053, 1203, 3032].includes(err.readUInt16LE(1));
 }

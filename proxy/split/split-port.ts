@@ -21,21 +21,21 @@ import { type DatabaseLimit, RateLimits } from './rate-limit.ts';
 import { SplitSession } from './session.ts';
 import type { KnownFunctions } from './sql/classify.ts';
 
-/** What an administrator decides about the statement-aware port. */
+/** The administrator's settings for the statement-aware port. */
 export type SplitSettings = Readonly<{
-  /** Its own certificate; null: one it makes for itself. */
+  /** The port's certificate. With null it makes a self-signed one. */
   certificate: PortCertificate | null;
   requireTls: boolean;
-  /** PEM: what the servers' certificates are checked against now; null: they are not. */
+  /** Returns the current PEM authorities for the servers' certificates. With null they are not verified. */
   serverCa: (() => Buffer) | null;
-  /** The names in them are checked, too. */
+  /** Whether the host names in the servers' certificates are verified too. */
   serverNames: boolean;
   /** The passwords to try for the port's own account, phxsql_proxy. */
   ownPasswords: () => readonly string[];
   access: readonly AccessRule[];
-  /** For this worker. */
+  /** This worker's share of the rate limits. */
   rates: readonly DatabaseLimit[];
-  /** Stored functions that only read: names in upper case, with or without schema. */
+  /** The stored functions that only read, in upper case, with or without their schema. */
   functions: KnownFunctions;
 }>;
 
@@ -53,21 +53,21 @@ export const DEFAULT_SPLIT_SETTINGS: SplitSettings = {
 export type SplitStats = Readonly<{
   /** Clients that have logged in. */
   sessions: number;
-  /** Sessions on servers, by node: on the master, and on slaves. */
+  /** The sessions on masters and on replicas, by node. */
   masterSessions: Readonly<Record<number, number>>;
   replicaSessions: Readonly<Record<number, number>>;
-  /** Those that wait for a server. */
+  /** Clients that wait for a server. */
   waiting: number;
-  /** Ended because of what became of their servers, by the node: the master where there was one. */
+  /** Sessions that ended because they lost a server, by its node. That is the master's node if they had one. */
   cut: Readonly<Record<number, number>>;
-  /** Of all clients since the start, on the wire. */
+  /** The totals of all clients since the start, as sent on the network. */
   bytes: Readonly<{ fromClients: number; toClients: number }>;
 }> &
   AdmissionStats;
 
 export type SplitPortOptions = Readonly<{
   guard: LeaseGuard;
-  /** Of all ports of the worker. */
+  /** Shared by all ports of the worker. */
   logins: Logins;
   confirmer: ReadConfirmer | null;
   readBuffer: Buffer;
@@ -77,9 +77,9 @@ export type SplitPortOptions = Readonly<{
   floor?: ReadFloor;
   /** The port does not listen. It serves clients of the read-only port, which are passed to `serve`. */
   readOnly?: boolean;
-  /** Load balancers that put a PROXY header before what their clients say. */
+  /** The networks whose connections begin with a PROXY header. */
   headersFrom: Networks;
-  /** Servers are told whom they speak with (PROXY protocol). */
+  /** Servers get the client's address in a PROXY header. */
   sendsHeader: boolean;
   clock: Clock;
   log: Logger;
@@ -104,16 +104,16 @@ export class SplitPort implements SplitHost {
   readonly readOnly: boolean;
   readonly random = randomBytes;
   readonly #admission: Admission;
-  /** With the client's connection, below TLS. */
+  /** Each session with its client's TCP socket, below any TLS. */
   readonly #sessions = new Map<SplitSession, Readonly<{ socket: Socket; channel: ClientChannel }>>();
-  /** Told of the next view. */
+  /** These are called at the next view. */
   #waiting = new Set<() => void>();
-  /** Slaves not to be tried before a time. */
+  /** The replicas that are paused, and until when. */
   readonly #paused = new Map<number, number>();
   #view: ProxyView = NO_VIEW;
   #replicaHealthySince: number | null = null;
   readonly #cut: Record<number, number> = {};
-  /** Of connections that are closed. */
+  /** The totals of closed connections. */
   #bytesRead = 0;
   #bytesWritten = 0;
 
@@ -153,7 +153,7 @@ export class SplitPort implements SplitHost {
     });
   }
 
-  /** Binds; the port number it got. Other workers of the node listen on the same one. Rejects with PORT_IN_USE. */
+  /** Starts listening and returns the port number, which all workers of the node share. Rejects with PORT_IN_USE. */
   listen(host: string, port: number): Promise<number> {
     return this.#admission.listen(host, port);
   }
@@ -172,7 +172,7 @@ export class SplitPort implements SplitHost {
     for (const wake of waiting) wake();
   }
 
-  /** The lease bound passed long ago and nobody said a word. */
+  /** Called when the lease bound has passed long ago without any news. */
   leaseLost(reason: string): void {
     for (const session of [...this.#sessions.keys()]) session.leaseLost(reason);
   }

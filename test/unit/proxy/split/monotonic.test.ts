@@ -52,7 +52,7 @@ const asked = async (server: FakeMysqld, sql: string): Promise<readonly string[]
 };
 
 describe('a session never sees less than it has seen', () => {
-  it('at the master, which has not committed yet what a slave has shown', async () => {
+  it('at the master, which has not committed yet what a replica has shown', async () => {
     await using at = await session([4, 5, 5]);
     const answer = at.who(MASTER_READ);
     expect(await asked(at.master, MASTER_READ)).toEqual([expect.stringMatching(/WAIT_FOR_EXECUTED_GTID_SET\('.*:5'/)]);
@@ -62,7 +62,7 @@ describe('a session never sees less than it has seen', () => {
 
   it('at the master that never commits it: an error, not older rows', async () => {
     await using at = await session([4, 5, 5], { masterWaitMs: 50 });
-    await expect(at.who(MASTER_READ)).rejects.toThrow(/has not committed within 50 ms what a slave has shown/);
+    await expect(at.who(MASTER_READ)).rejects.toThrow(/has not committed within 50 ms what a replica has shown/);
     expect(at.master.statements).not.toContain(MASTER_READ);
   });
 
