@@ -121,6 +121,8 @@ export class Servers implements Killer {
   async keepReadOnly(): Promise<void> {
     const { master } = this;
     try {
+      // The OK of our own SET would swallow what the master has yet to report about a failed statement.
+      if (master !== null && this.state.unreported) await this.settle(master);
       if (master !== null && (await this.#readOnly?.prepare(master)) === false) {
         throw new SessionOver('a connection to the read-only port began a transaction that could write');
       }

@@ -199,6 +199,17 @@ describe.runIf(FULL)('the read-only port without a healthy replica', () => {
     expect(await who(reader)).toBe('slave');
   });
 
+  it('cancels a statement with KILL QUERY, but refuses an id that a replica gave out', async () => {
+    const proxy = await start();
+    const [victim, killer] = [await dial(proxy), await dial(proxy)];
+    const sleeping = errnoOf(victim.query('SELECT SLEEP(60) FROM who'));
+    const running = "SELECT 1 FROM performance_schema.processlist WHERE INFO LIKE 'SELECT SLEEP%'";
+    await eventually('the statement runs', 10_000, async () => (await servers.master.query(running)).length > 0);
+    expect(await errnoOf(killer.query('KILL QUERY 12'))).toBe(1290);
+    await killer.query(`KILL QUERY ${victim.threadId}`);
+    expect(await sleeping).toBe(1317);
+  });
+
   it('passes nothing on from a master whose lease has run out, and goes on read-only with the next one', async () => {
     const proxy = await start();
     const [idle, inTransaction] = [await dial(proxy), await dial(proxy)];
