@@ -1,7 +1,7 @@
-/** Received bytes in the order they came, to be taken from the front; a taken piece is copied only if it spans chunks. */
+/** A first-in, first-out queue of received bytes. Taking bytes copies them only if they span several chunks. */
 export class ByteQueue {
   #chunks: Buffer[] = [];
-  /** Bytes of the first chunk that are taken already. */
+  /** The number of bytes that were already taken from the first chunk. */
   #offset = 0;
   #length = 0;
 
@@ -15,7 +15,7 @@ export class ByteQueue {
     this.#length += chunk.length;
   }
 
-  /** The byte `ahead` positions on, ahead < length. */
+  /** Returns the byte at index `ahead` without removing it. `ahead` must be less than `length`. */
   at(ahead: number): number {
     let position = this.#offset + ahead;
     for (const chunk of this.#chunks) {
@@ -25,7 +25,7 @@ export class ByteQueue {
     return 0;
   }
 
-  /** A copy of the first `count` <= length bytes, which stay. */
+  /** Returns a copy of the first `count` bytes without removing them. `count` must not exceed `length`. */
   peek(count: number): Buffer {
     const out = Buffer.allocUnsafe(count);
     let filled = 0;
@@ -38,7 +38,7 @@ export class ByteQueue {
     return out;
   }
 
-  /** `count` <= length bytes. */
+  /** Removes and returns the first `count` bytes. `count` must not exceed `length`. */
   take(count: number): Buffer {
     const first = this.#chunks[0];
     if (first === undefined || count === 0) return Buffer.alloc(0);
@@ -70,7 +70,7 @@ export class ByteQueue {
     return out;
   }
 
-  /** At most `most` bytes, as they lie: no copy. */
+  /** Removes and returns up to `most` bytes. They all come from the first chunk, so nothing is copied. */
   takeSome(most: number): Buffer {
     const first = this.#chunks[0];
     return first === undefined ? Buffer.alloc(0) : this.take(Math.min(most, first.length - this.#offset));

@@ -1,13 +1,16 @@
 import { type ErrorCode, PhxError } from '../base/errors.ts';
 
-/** A Buffer over the same memory. */
+// This file reads the fields of MySQL packets and binlog events, with bounds checks.
+
+/** Returns a Buffer that shares its memory with `bytes`. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 /**
- * Reads little-endian fields one after another. Reading past the end is an operating error (the peer or the file sent
- * too little), thrown with the `code` and `what` given here; strings and byte fields are views, not copies.
+ * Reads little-endian fields one after another. A read past the end means that the peer or the file supplied too few
+ * bytes, so it throws a PhxError with the `code` and `what` given to the constructor. Byte fields are returned as
+ * views, not copies.
  */
 export class ByteReader {
   readonly #bytes: Buffer;
@@ -29,7 +32,7 @@ export class ByteReader {
     return this.#bytes.length - this.#offset;
   }
 
-  /** The error to throw for bytes that make no sense at this point. */
+  /** Returns the error to throw when the bytes at the current offset are invalid. */
   bad(reason: string): PhxError {
     return new PhxError(
       this.#code,
@@ -53,7 +56,7 @@ export class ByteReader {
     return this.#bytes.readUInt32LE(this.#advance(4));
   }
 
-  /** 64 bits as a number; what does not fit one exactly is refused. */
+  /** Reads a 64-bit integer. Throws if a JavaScript number cannot hold it exactly. */
   u64(): number {
     const at = this.#advance(8);
     const value = this.#bytes.readUInt32LE(at) + this.#bytes.readUInt32LE(at + 4) * 2 ** 32;
@@ -64,7 +67,7 @@ export class ByteReader {
     return this.#bytes.readBigUInt64LE(this.#advance(8));
   }
 
-  /** `length` little-endian bytes, at most 8, as a bigint. */
+  /** Reads a little-endian integer of `length` bytes, at most 8. */
   uint(length: number): bigint {
     let value = 0n;
     const at = this.#advance(length);
@@ -93,7 +96,7 @@ export class ByteReader {
     return this.bytes(length).toString('utf8');
   }
 
-  /** Up to the next NUL, which is consumed. */
+  /** Reads a NUL-terminated string and consumes the NUL. */
   cstring(): string {
     const end = this.#bytes.indexOf(0, this.#offset);
     if (end < 0) throw this.bad('a string has no end');
@@ -102,7 +105,7 @@ export class ByteReader {
     return value;
   }
 
-  /** Length-encoded integer; `null` is the NULL marker (0xfb) of a text row. */
+  /** Reads a length-encoded integer. Returns null for 0xfb, which marks NULL in a text row. */
   lenencOrNull(): number | null {
     const first = this.u8();
     if (first < 0xfb) return first;
@@ -123,7 +126,10 @@ export class ByteReader {
     return this.bytes(this.lenenc());
   }
 
-  /** Variable-length integer of mysql::serialization: as many low one-bits as there are further bytes (0..8). */
+  /**
+   * Reads a variable-length integer of mysql::serialization. The number of low one-bits in the first byte (0 to 8) says
+   * how many more bytes follow.
+   */
   varlen(): bigint {
     const first = this.u8();
     let more = 0;

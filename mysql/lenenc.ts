@@ -1,6 +1,6 @@
-/** Length-encoded integers and strings of the MySQL protocol, writing side; reading is in byte-reader.ts. */
+/** This file writes the integers and strings of the MySQL protocol. byte-reader.ts reads them. */
 
-/** 1, 3, 4 or 9 bytes. */
+/** Encodes a length-encoded integer, which takes 1, 3, 4 or 9 bytes. */
 export function encodeLenenc(value: number): Buffer {
   if (value < 0xfb) return Buffer.from([value]);
   if (value < 0x1_0000) return Buffer.from([0xfc, value & 0xff, value >> 8]);

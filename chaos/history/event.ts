@@ -1,5 +1,6 @@
 /**
- * A history: what clients asked and heard, one JSON object a line, in the order in which it was written down.
+ * This file defines the format of a history, which records the requests of a chaos run's clients and the responses that
+ * they got. A history has one JSON object per line, in the order in which the events were recorded.
  *
  *     {"type":"history","version":1,"seed":7,"target":"machine","startedAt":"2026-11-30T…Z"}
  *     {"type":"invoke","process":3,"time":1200,"workload":"register","f":"write","value":[4,17],"port":"rw:2"}
@@ -7,10 +8,15 @@
  *     {"type":"fault","time":9000,"id":1,"kind":"kill-mysqld","phase":"begin","detail":"node 2"}
  *     {"type":"master","time":9500,"node":1,"epoch":6}
  *
- * `time` is nanoseconds of a monotonic clock since the run began, an integer. A process does one thing at a time: an invoke, then
- * ok (it happened), fail (it did not happen and never will) or info (nobody knows: it may take effect any time later, or never).
- * After info a process number is not used again. `value` is the workload's own, see chaos/workloads; `port` says through which port
- * of which node. What a reader does not know (other types, other members) it leaves alone.
+ * `time` is an integer: the nanoseconds since the run began, on a monotonic clock. A process runs one operation at a
+ * time. Each operation is an `invoke` event followed by one of these:
+ *
+ *     ok      The operation took effect.
+ *     fail    The operation did not take effect and never will.
+ *     info    The result is unknown. The operation may take effect at any later time, or never.
+ *
+ * After `info`, the process number is not used again. Each workload defines its own `value` (see chaos/workloads).
+ * `port` names the port and the node that the client used. Readers ignore types and fields that they do not know.
  */
 export const HISTORY_VERSION = 1;
 
@@ -19,15 +25,15 @@ export type HistoryHeader = Readonly<{
   version: number;
   seed: number;
   target: string;
-  /** Wall clock, ISO 8601; for people. */
+  /** The wall-clock time in ISO 8601 format. It is only for display. */
   startedAt: string;
-  /** Of the code that ran, for people. */
+  /** The commit of the code that ran. It is only for display. */
   commit?: string;
-  /** That were to run: one without operations was not tried. */
+  /** The workloads that were meant to run. If one of them has no operations, it was not tested. */
   workloads?: readonly string[];
-  /** By workload, the kinds of ports it was to ask. */
+  /** The kinds of ports that each workload was meant to use. */
   ports?: Readonly<Record<string, readonly string[]>>;
-  /** Of faults, that were asked for. */
+  /** The kinds of faults that were requested. */
   kinds?: readonly string[];
 }>;
 
@@ -36,43 +42,48 @@ export type Outcome = 'ok' | 'fail' | 'info';
 export type OperationEvent = Readonly<{
   type: 'invoke' | Outcome;
   process: number;
-  /** Monotonic nanoseconds since the run began. */
+  /** The nanoseconds since the run began, on a monotonic clock. */
   time: number;
   workload: string;
   f: string;
   value: unknown;
-  /** `rw:2`: through the read-write port of node 2; `ro:1`, `third:3`, `node:2` (its mysqld itself). */
+  /**
+   * The kind of port and the node. `rw:2` is the read-write port of node 2, `ro:1` a read-only port, `third:3` a
+   * statement-aware port, and `node:2` a direct connection to mysqld.
+   */
   port: string;
-  /** Why it failed, or is unknown. */
+  /** The reason why the operation failed or its result is unknown. */
   error?: string;
 }>;
 
 export type FaultEvent = Readonly<{
   type: 'fault';
   time: number;
-  /** Of this fault within the run. */
+  /** Identifies the fault within the run. */
   id: number;
   kind: string;
-  /** begin and end (healed) make a band in the report. */
+  /** The report draws a band from a fault's `begin` event to its `end` event, when the fault was healed. */
   phase: 'begin' | 'end';
   detail: string;
 }>;
 
 export type MasterEvent = Readonly<{ type: 'master'; time: number; node: number | null; epoch: number }>;
 
-/** A fault that was not made, and why; `id` 0: none of its kind is in the schedule. */
+/** Records a fault that was not injected, and the reason. `id` is 0 if the schedule has no fault of this kind. */
 export type MissedEvent = Readonly<{ type: 'missed'; time: number; id: number; kind: string; why: string }>;
 
-/** Held against the system or the run, beside what the checkers find. */
+/** Records a problem with the system or the run that did not come from a checker. It fails the run. */
 export type FoundEvent = Readonly<{ type: 'found'; time: number; text: string }>;
 
-/** The system did not help itself: an operator had to, or who played one. */
+/** Records that the system did not recover by itself, so an operator, or code acting as one, had to intervene. */
 export type HelpEvent = Readonly<{ type: 'help'; time: number; text: string }>;
 
-/** Clients begin nothing any more. `interrupted`: by a signal, before the time. */
+/**
+ * Marks the point after which clients start no new operations. `interrupted` means that a signal ended the run early.
+ */
 export type EndEvent = Readonly<{ type: 'end'; time: number; interrupted: boolean }>;
 
-/** For people. */
+/** A remark for the readers of the report. */
 export type NoteEvent = Readonly<{ type: 'note'; time: number; text: string }>;
 
 export type HistoryEvent =
@@ -86,7 +97,10 @@ export type HistoryEvent =
   | EndEvent
   | NoteEvent;
 
-/** A whole operation, put together of its two events. Times in ns; `completed` is Infinity where the result is unknown. */
+/**
+ * A whole operation, built from its two events. Times are in nanoseconds. `completed` is Infinity if the result is
+ * unknown.
+ */
 export type Operation = Readonly<{
   process: number;
   workload: string;
@@ -95,11 +109,11 @@ export type Operation = Readonly<{
   outcome: Outcome;
   invoked: number;
   completed: number;
-  /** When its answer, or the loss of it, was noticed; for the report. */
+  /** The time at which the client got the response or noticed its loss. The report uses it. */
   noticed: number;
-  /** As asked. */
+  /** The value in the request. */
   input: unknown;
-  /** As answered; as asked where nothing was. */
+  /** The value in the response if the operation succeeded, and the value in the request otherwise. */
   output: unknown;
   error?: string;
 }>;

@@ -2,15 +2,15 @@ import type { Operation, OperationEvent } from './event.ts';
 import { bad } from './parse.ts';
 
 /**
- * Puts each operation's two events together. Operations come out in the order in which they ended; those nobody heard of again
- * come out of `rest`, as unknown.
+ * Pairs the two events of each operation in a history. `add` returns operations in the order in which they ended.
+ * `rest` returns those that never ended, with an unknown result.
  */
 export class Pairing {
   readonly #open = new Map<number, OperationEvent>();
-  /** Processes that ended with an unknown result: their numbers are not used again. */
+  /** The processes that ended with an unknown result. Their numbers must not be used again. */
   readonly #crashed = new Set<number>();
 
-  /** The operation this event ends, or null. @throws PhxError CONFIG_INVALID */
+  /** Returns the operation that this event ends, or null for an invoke. @throws PhxError CONFIG_INVALID */
   add(event: OperationEvent, line: number): Operation | null {
     const { process } = event;
     const open = this.#open.get(process);
@@ -30,7 +30,7 @@ export class Pairing {
     return together(open, event);
   }
 
-  /** What was never answered. */
+  /** Yields the operations that never got a response. */
   *rest(): Generator<Operation> {
     for (const open of this.#open.values()) yield together(open, null);
     this.#open.clear();

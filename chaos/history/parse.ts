@@ -1,15 +1,17 @@
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { HISTORY_VERSION, type HistoryEvent, type OperationEvent } from './event.ts';
 
-/** Longer is no line of a history: a list that is read whole has its bound in the workload. */
+// This file parses and validates the lines of a history file.
+
+/** No valid line is longer than this, because the workloads limit the size of the lists that they read whole. */
 export const LINE_CHARS_MAX = 16 * 1024 * 1024;
 
 const OPERATION_TYPES: ReadonlySet<unknown> = new Set(['invoke', 'ok', 'fail', 'info']);
 const PHASES: ReadonlySet<unknown> = new Set(['begin', 'end']);
 
 /**
- * One line of a history; null for a type this version does not know.
- * @throws PhxError CONFIG_INVALID naming line and member
+ * Parses one line of a history. Returns null for an event type that this version does not know.
+ * @throws PhxError CONFIG_INVALID, which names the line and the field
  */
 export function parseLine(line: string, number: number): HistoryEvent | null {
   if (line.length > LINE_CHARS_MAX) throw bad(number, `longer than ${LINE_CHARS_MAX} characters`);

@@ -5,13 +5,18 @@ import type { HistoryEvent, Operation } from './event.ts';
 import { Pairing } from './pairing.ts';
 import { bad, parseLine } from './parse.ts';
 
-/** Hears a history, one pass, in the order it was written. */
+// This file reads a history as a stream, and passes its events and operations to a listener.
+
+/** Receives a history in one pass, in the order in which it was written. */
 export type HistoryListener = Readonly<{
   event?: (event: HistoryEvent) => void;
   operation?: (operation: Operation) => void;
 }>;
 
-/** Streams a history file (gzip if its name ends so). @throws PhxError CONFIG_INVALID; ENOENT as Node says it */
+/**
+ * Streams a history file to `listener`. A file whose name ends in .gz is decompressed.
+ * @throws PhxError CONFIG_INVALID, or Node's own ENOENT error if the file does not exist
+ */
 export async function readHistory(file: string, listener: HistoryListener): Promise<void> {
   const bytes = createReadStream(file);
   const plain = file.endsWith('.gz') ? bytes.pipe(createGunzip()) : bytes;
@@ -19,7 +24,7 @@ export async function readHistory(file: string, listener: HistoryListener): Prom
   await listenTo(createInterface({ input: plain, crlfDelay: Number.POSITIVE_INFINITY }), listener);
 }
 
-/** @throws PhxError CONFIG_INVALID */
+/** Parses the lines of a history and passes them to the listener. @throws PhxError CONFIG_INVALID */
 export async function listenTo(
   lines: AsyncIterable<string> | Iterable<string>,
   { event: onEvent, operation: onOperation }: HistoryListener,
@@ -35,7 +40,7 @@ export async function listenTo(
     try {
       event = parseLine(line, number);
     } catch (error) {
-      // A process that was killed leaves half a last line: what follows shows whether it was the last.
+      // A writer that was killed leaves an incomplete last line. So this is an error only if another line follows.
       if (isJson(line)) throw error;
       torn = error as Error;
       continue;

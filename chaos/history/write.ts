@@ -1,11 +1,13 @@
 import { createWriteStream, type WriteStream } from 'node:fs';
 import type { HistoryEvent, HistoryHeader } from './event.ts';
 
-/** Written together, so that a busy run does not pay for each line. */
+// This file writes the history of a chaos run to disk.
+
+/** Lines are written in chunks of about this size, so that a busy run does not pay for one write per line. */
 const CHUNK_CHARS = 64 * 1024;
 const FLUSH_MS = 500;
 
-/** Writes a history. Times are taken from one monotonic clock, which every client asks through `now`. */
+/** Writes a history. All clients take their times from `now`, so they share one monotonic clock. */
 export class HistoryWriter {
   readonly #stream: WriteStream;
   readonly #startedAt = process.hrtime.bigint();
@@ -14,7 +16,7 @@ export class HistoryWriter {
   #failure: Error | null = null;
   readonly #timer: NodeJS.Timeout;
 
-  /** `hear`: is told every event as it is written. */
+  /** `hear` is called with every event as it is written. */
   constructor(file: string, header: Omit<HistoryHeader, 'type' | 'version'>, hear: (event: HistoryEvent) => void) {
     this.#hear = hear;
     this.#stream = createWriteStream(file, { flags: 'wx', mode: 0o600 });
@@ -25,12 +27,12 @@ export class HistoryWriter {
     this.write({ type: 'history', version: 1, ...header });
   }
 
-  /** Nanoseconds since the run began. */
+  /** Returns the nanoseconds since the run began. */
   now(): number {
     return Number(process.hrtime.bigint() - this.#startedAt);
   }
 
-  /** @throws what the disk said about an earlier line */
+  /** Appends an event. @throws the I/O error of an earlier write, if one failed */
   write(event: HistoryEvent): void {
     if (this.#failure !== null) throw this.#failure;
     this.#hear(event);

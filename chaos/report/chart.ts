@@ -1,8 +1,8 @@
 import type { TimelineSummary } from './timeline.ts';
 
 /**
- * The time line, drawn by hand: operations and latency above, who was master as a band, faults in lanes below, time without an
- * acknowledged write behind all of it.
+ * This file draws the timeline of a run as SVG. From top to bottom, it shows the operation rate, the latency, a band
+ * that names the master, and the faults in lanes. Periods without an acknowledged write are shaded behind the graphs.
  */
 const LEFT = 56;
 const WIDTH = 1100;
@@ -13,7 +13,7 @@ const MASTER_TOP = LATENCY_TOP + LATENCY_HEIGHT + 24;
 const MASTER_HEIGHT = 18;
 const FAULT_TOP = MASTER_TOP + MASTER_HEIGHT + 18;
 const LANE = 15;
-/** Of a fault's name. */
+/** The width of one letter in a fault's label. */
 const LETTER = 5.2;
 const COLOURS = 6;
 
@@ -23,7 +23,7 @@ const safe = (text: string): string => text.replace(/[&<>"']/g, (c) => `&#${c.ch
 export function chart(timeline: TimelineSummary): string {
   const { durationMs, bucketMs, buckets, faults, masters, gaps } = timeline;
   const x = (ms: number): number => LEFT + (ms / durationMs) * WIDTH;
-  // Room for the name, too.
+  // A fault also needs room in its lane for its label.
   const named = (kind: string): number => ((kind.length * LETTER + 6) / WIDTH) * durationMs;
   const lanes = laneOf(
     faults.map(({ kind, beginMs, endMs }) => ({ beginMs, endMs: Math.max(endMs, beginMs + named(kind)) })),
@@ -32,7 +32,7 @@ export function chart(timeline: TimelineSummary): string {
   const most = Math.max(1, ...buckets.map(({ ok, fail, info }) => ok + fail + info));
   const slowest = Math.max(10, ...buckets.map(({ max }) => max ?? 0));
   const rateY = (n: number): number => 10 + RATE_HEIGHT * (1 - n / most);
-  // Logarithmic: a millisecond and ten seconds are both worth seeing.
+  // The scale is logarithmic, so that both one millisecond and ten seconds are visible.
   const latencyY = (ms: number): number =>
     LATENCY_TOP + LATENCY_HEIGHT * (1 - Math.log10(Math.max(1, ms)) / Math.log10(slowest));
   const middle = (i: number): number => x((i + 0.5) * bucketMs);
@@ -122,7 +122,7 @@ export function chart(timeline: TimelineSummary): string {
   return `<svg viewBox="0 0 ${LEFT + WIDTH + 20} ${height}" role="img" aria-label="operations, latency, masters and faults over time">${frame.join('')}${parts.join('\n')}</svg>`;
 }
 
-/** The lowest lane that is free when each begins. */
+/** Assigns to each span the lowest lane that is free when the span begins. */
 function laneOf(spans: readonly Readonly<{ beginMs: number; endMs: number }>[]): number[] {
   const free: number[] = [];
   return spans.map(({ beginMs, endMs }) => {

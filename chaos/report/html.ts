@@ -1,6 +1,8 @@
 import { inAWord, type Summary } from '../run/summary.ts';
 import { chart } from './chart.ts';
 
+// This file renders the summary of a chaos run as an HTML report.
+
 const safe = (text: string): string => text.replace(/[&<>"']/g, (c) => `&#${c.charCodeAt(0)};`);
 
 const STYLE = `
@@ -15,7 +17,7 @@ td.n, th.n { text-align: right; } .bad { color: var(--bad); font-weight: 600; } 
 svg { width: 100%; height: auto; font: 11px system-ui, sans-serif; } svg text { fill: var(--fg); } svg .dim { fill: var(--dim); }
 .scroll { overflow-x: auto; } pre { white-space: pre-wrap; overflow-wrap: anywhere; }`;
 
-/** One file that needs nothing else: style, figures and drawing are in it. */
+/** Returns a self-contained page, which includes its styles, figures and chart. */
 export function reportHtml(summary: Summary): string {
   const { header, ok, found, verdicts, timeline, injected, notMade, help, notes } = summary;
   const outcome = inAWord(summary);

@@ -1,6 +1,8 @@
 import { isWrite } from '../history/effect.ts';
 import type { HistoryEvent, Operation } from '../history/event.ts';
 
+// This file computes the timeline of a chaos run: throughput, latency, masters, faults and gaps between writes.
+
 export type FaultBand = Readonly<{ id: number; kind: string; detail: string; beginMs: number; endMs: number }>;
 export type MasterSpan = Readonly<{ node: number | null; epoch: number; fromMs: number; toMs: number }>;
 export type Gap = Readonly<{ fromMs: number; toMs: number }>;
@@ -8,29 +10,32 @@ export type Bucket = Readonly<{
   ok: number;
   fail: number;
   info: number;
-  /** Of what was answered, ms; null: nothing was. */
+  /** The median latency of the successful operations in milliseconds, or null if there were none. */
   p50: number | null;
   max: number | null;
 }>;
 
-/** Per kind of fault: the longest time without an acknowledged write that is booked to it, 0 if none is. */
+/**
+ * The write gaps of one kind of fault. A fault's gap is the longest time without an acknowledged write that is
+ * attributed to it, or 0 if there is none.
+ */
 export type KindGaps = Readonly<{
   kind: string;
   times: number;
   medianMs: number;
   worstMs: number;
-  /** Of each time, the shortest first: a median of several runs is made of these. */
+  /** The gap of each fault, shortest first. A median over several runs is computed from these. */
   gapsMs: readonly number[];
 }>;
 
-/** What a run looked like over time; milliseconds since it began. */
+/** Describes a run over time. All times are in milliseconds since the run began. */
 export type TimelineSummary = Readonly<{
   durationMs: number;
   bucketMs: number;
   buckets: readonly Bucket[];
   faults: readonly FaultBand[];
   masters: readonly MasterSpan[];
-  /** Without an acknowledged write for a second or more. */
+  /** The periods of a second or more without an acknowledged write. */
   gaps: readonly Gap[];
   gapsByKind: readonly KindGaps[];
   acknowledgedWrites: number;
@@ -39,21 +44,21 @@ export type TimelineSummary = Readonly<{
 
 const BUCKETS_MAX = 600;
 const GAP_MS_MIN = 1000;
-/** A fault is held answerable for what comes so long after its end, or until the next one begins. */
+/** A gap can be attributed to a fault until this long after the fault's end, or until the next fault begins. */
 const AFTERWARDS_MS = 20_000;
-/** One that begins so soon after the last acknowledged write may be why there is no other. */
+/** A fault that begins within this time after an acknowledged write may be the cause of the gap after that write. */
 const CAUSE_MS_MAX = 250;
 
 const ms = (ns: number): number => ns / 1e6;
 
-/** Hears a history, then tells what it was like. */
+/** Collects the events and operations of a history, and summarises them over time. */
 export class Timeline {
   readonly #operations: { at: number; outcome: Operation['outcome']; tookMs: number }[] = [];
   readonly #acks: number[] = [];
   readonly #bands = new Map<number, { id: number; kind: string; detail: string; beginMs: number; endMs: number }>();
   readonly #masters: { node: number | null; epoch: number; fromMs: number; toMs: number }[] = [];
   #unknownWrites = 0;
-  /** Of the load. */
+  /** The time at which the load ended. */
   #end = 0;
   #last = 0;
 
@@ -121,15 +126,17 @@ export class Timeline {
   }
 }
 
-/** Of two in the middle, what lies between them. */
+/** Returns the rounded median. For an even count, that is the mean of the two middle values. */
 export function median(sorted: readonly number[]): number {
   const middle = sorted.length / 2;
   return Math.round(((sorted[Math.ceil(middle) - 1] ?? 0) + (sorted[Math.floor(middle)] ?? 0)) / 2);
 }
 
 /**
- * Pure. `silences`: between one acknowledged write and the next, in order. Each is booked to one fault: the last one that began before it
- * and is answerable yet, or else the first that begins in it. Who begins while nobody can write has no part in that.
+ * Attributes write gaps to faults and groups them by kind. `silences` holds the periods between consecutive
+ * acknowledged writes, in order. Each period is attributed to one fault: the last one that began before it and is still
+ * active or recent enough, or else the first one that begins during it. Any other fault that begins while writes are
+ * already stalled is not blamed. This function is pure.
  */
 export function gapsByKind(faults: readonly FaultBand[], silences: readonly Gap[]): KindGaps[] {
   const worst = new Map(faults.map((fault) => [fault, 0]));

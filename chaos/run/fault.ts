@@ -1,17 +1,19 @@
 import type { Disk, Means, ProcessKind } from './target.ts';
 
-/** Whom a fault befalls; who that is turns out when it comes. */
+// This file lists the kinds of faults that a chaos run can inject.
+
+/** The role of the node that a fault targets. The node itself is chosen when the fault begins. */
 export type Who = 'master' | 'slave' | 'any';
 
 export type FaultKind = Readonly<{
   name: string;
-  /** Without these it cannot be made. */
+  /** The fault can be injected only if the target provides all of these. */
   needs: readonly (keyof Means)[];
-  /** What it befalls, where not every target has one. */
+  /** The process or disk that the fault affects. Not every target has all of them. */
   of?: ProcessKind | Disk;
-  /** How long it lasts, from a shortest to a longest; [0, 0]: a moment. */
+  /** The shortest and the longest duration of the fault. [0, 0] means that it is instantaneous. */
   holdMs: readonly [number, number];
-  /** As likely as so many others. */
+  /** The frequency of this kind relative to the others. */
   weight: number;
 }>;
 
@@ -32,11 +34,14 @@ const process = (verb: string, of: ProcessKind, holdMs = MOMENT, weight = 1): Fa
 });
 const fullDisk = (of: Disk): FaultKind => ({ ...kind(`disk-full-${of}`, ['fill', 'free']), of });
 
-/** `supervisor`: alone; the kernel ends all it started. `node`: every process of it at once. */
+/**
+ * A `supervisor` fault signals only the supervisor. When it dies, the kernel ends all processes that it started. A
+ * `node` fault signals every process of the node at once.
+ */
 export const FAULT_KINDS: readonly FaultKind[] = [
   ...PROCESSES.map((each) => process('kill', each, MOMENT, each === 'mysqld' || each === 'node' ? 2 : 1)),
   ...PROCESSES.map((each) => process('term', each)),
-  // A supervisor that stands still is noticed after 20 s only.
+  // A frozen supervisor is detected only after 20 seconds.
   ...PROCESSES.filter((each) => each !== 'node').map((each) =>
     process('stop', each, each === 'supervisor' ? [3_000, 30_000] : HOLD),
   ),
@@ -56,7 +61,7 @@ export const FAULT_KINDS: readonly FaultKind[] = [
   kind('members', ['addMember', 'removeMember'], [5_000, 10_000]),
 ];
 
-/** Shorthands for --faults. */
+/** The group names that --faults accepts as shorthands. */
 export const FAULT_GROUPS: Readonly<Record<string, (name: string) => boolean>> = {
   all: () => true,
   none: () => false,
@@ -66,7 +71,7 @@ export const FAULT_GROUPS: Readonly<Record<string, (name: string) => boolean>> =
   partition: (name) => name.startsWith('partition-'),
   clock: (name) => name.startsWith('clock-'),
   disk: (name) => name.startsWith('disk-'),
-  // What a cluster of mysqlds alone has, too: the same seed is the same schedule for both.
+  // These faults also apply to a cluster of plain mysqlds, so one seed gives the same schedule for both targets.
   common: (name) => name !== 'members' && !/-(binlogsvr|agent|proxy|monitor|supervisor|store)$/.test(name),
 };
 

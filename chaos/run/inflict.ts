@@ -5,22 +5,24 @@ import { type Begun, Injector } from './inject.ts';
 import type { Planned } from './schedule.ts';
 import { type ChaosTarget, NotNow } from './target.ts';
 
+// This file runs a fault schedule against a target and records each fault in the history.
+
 export type InflictOptions = Readonly<{
   target: ChaosTarget;
   schedule: readonly Planned[];
   writer: HistoryWriter;
   say: (line: string) => void;
-  /** Begins no more of them; what has begun is ended. */
+  /** When this is aborted, no more faults begin, and the active ones are ended. */
   signal?: AbortSignal;
 }>;
 
-/** So long after the end of the schedule a fault that is late may yet begin. */
+/** A delayed fault may still begin up to this long after the end of the schedule. */
 const LATE_MS_MAX = 30_000;
 
 /**
- * Each fault at its time; the next one does not wait for the end of the one before unless the schedule says so. One that took long to
- * make lasts as long as planned all the same. A fault that the target could not have just then is written down; one that should have been
- * possible is held against the run.
+ * Injects each fault at its scheduled time. A fault waits for the end of the previous one only if the schedule says so.
+ * A fault that was slow to inject still lasts as long as planned. If the target cannot take a fault at that moment
+ * (NotNow), the fault is recorded as missed. Any other failure to inject it also fails the run.
  */
 export async function inflict({ target, schedule, writer, say, signal }: InflictOptions): Promise<void> {
   const injector = new Injector(target);
@@ -41,7 +43,7 @@ export async function inflict({ target, schedule, writer, say, signal }: Inflict
       continue;
     }
     running.push(one(planned));
-    // A moment's fault is over before the next one is looked for: it changes who is there.
+    // An instantaneous fault changes which nodes are up, so it must finish before the next fault picks its node.
     if (planned.endMs === planned.beginMs) await running.at(-1);
   }
   await Promise.all(running);

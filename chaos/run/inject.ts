@@ -3,29 +3,31 @@ import { Prng } from '../../base/prng.ts';
 import type { Planned } from './schedule.ts';
 import { type ChaosTarget, type ClusterView, type Cut, NotNow, type ProcessKind, type Signal } from './target.ts';
 
-/** A fault that has begun: what was done, and how it ends. */
+// This file starts and ends single faults on a target: signals, partitions, delays, clock jumps and others.
+
+/** An active fault, with a description of what was done and a function that ends it. */
 export type Begun = Readonly<{ detail: string; end: () => Promise<void> }>;
 
 const nothing = async (): Promise<void> => {};
 const CLOCK_MS_MAX = 3_600_000;
 const SLOW_MS_MAX = 400;
-/** A flapping link is up or down so long, at most. */
+/** The upper limit of the random part of the time for which a flapping link stays up or down. */
 const FLAP_MS_MAX = 2_000;
 
-/** What several faults of a schedule do at once, to links or to a node: each ends its own only. */
+/** Injects faults. Several faults may affect the same links or node at once, and each undoes only its own part. */
 export class Injector {
   readonly #target: ChaosTarget;
   readonly #cuts = new Map<number, readonly Cut[]>();
-  /** What is done to whom, and by how many faults. */
+  /** Counts the active faults for each combination of action and node. */
   readonly #held = new Map<string, number>();
-  /** One change of the links after the other. */
+  /** This promise chain makes changes to the links run one at a time. */
   #links: Promise<void> = Promise.resolve();
 
   constructor(target: ChaosTarget) {
     this.#target = target;
   }
 
-  /** @throws NotNow where nobody is to have it now */
+  /** Starts a fault. @throws NotNow if no node can take the fault at the moment */
   async begin(planned: Planned): Promise<Begun> {
     const random = new Prng(planned.draw);
     const view = await this.#target.view();
@@ -99,7 +101,10 @@ export class Injector {
     }
   }
 
-  /** Undone by the last one that ends of those that do it; at once if it could not be done, which may have been half of it. */
+  /**
+   * Calls `make` and returns a function that ends the fault. `undo` runs when the last fault with the same `what` ends.
+   * If `make` fails, the fault ends at once, because it may have been partly applied.
+   */
   async #hold(what: string, make: () => Promise<void>, undo: () => Promise<unknown>): Promise<Begun['end']> {
     this.#held.set(what, (this.#held.get(what) ?? 0) + 1);
     const end = async (): Promise<void> => {
@@ -138,7 +143,7 @@ export class Injector {
         if (!over) await this.#set(planned.id, down ? [] : cuts);
       }
     })();
-    // If it fails, that is told when the fault ends.
+    // A failure is reported when the fault ends.
     flapping.catch(() => {});
     return {
       detail,
@@ -165,7 +170,7 @@ export class Injector {
   }
 }
 
-/** Pure: which links a partition cuts. `node` is whom it is about. */
+/** Returns the links that a partition around `node` cuts. This function is pure. */
 export function cutsOf(
   how: string,
   node: number,
@@ -186,13 +191,13 @@ export function cutsOf(
       return { cuts, detail: out ? `nobody hears node ${node}` : `node ${node} hears nobody` };
     }
     case 'bridge': {
-      // Two halves that meet only in `node`.
+      // The other nodes form two halves, and only `node` can reach both.
       const half = others.slice(0, Math.ceil(others.length / 2));
       const rest = others.slice(half.length);
       return { cuts: half.flatMap((a) => rest.flatMap((b) => both(a, b))), detail: `only node ${node} sees all` };
     }
     case 'ring': {
-      // Each hears the one before it only; of five or more, each hears its neighbours on both sides.
+      // Each node receives only from its predecessor. With five or more nodes, it receives from both neighbours.
       const ring = [node, ...others];
       const near = (a: number, b: number): boolean => {
         const distance = (ring.indexOf(b) - ring.indexOf(a) + ring.length) % ring.length;
@@ -206,7 +211,7 @@ export function cutsOf(
   }
 }
 
-/** Pure. Without a master "master" and "slave" are anybody. */
+/** Picks the node that a fault targets. If there is no master, any node can be picked. This function is pure. */
 export function victimOf({ who }: Pick<Planned, 'who'>, view: ClusterView, random: Prng): number | null {
   const ids = view.nodes.map(({ id }) => id);
   if (ids.length === 0) return null;

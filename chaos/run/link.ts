@@ -3,7 +3,9 @@ import { type Connection, createConnection } from 'mysql2/promise';
 import { reasonOf } from '../../base/errors.ts';
 import type { ChaosTarget, Endpoint, PortKind } from './target.ts';
 
-/** A step of an operation failed: it never happened, or nobody knows. */
+// This file holds the MySQL connection of a chaos client, and decides whether a failed statement may have taken effect.
+
+/** A step of an operation failed. With 'fail' it certainly had no effect, and with 'info' its effect is unknown. */
 export class StepFailed extends Error {
   override readonly name = 'StepFailed';
   readonly outcome: 'fail' | 'info';
@@ -15,8 +17,9 @@ export class StepFailed extends Error {
 }
 
 /**
- * Errors mysqld answers a COMMIT or an autocommitted statement with after which it did not happen, for certain (the server error
- * reference). Everything else, and every lost connection, leaves it unknown: also 1053 and 1317, which may come while it waits.
+ * If mysqld answers a COMMIT or an autocommit statement with one of these errors, the statement certainly had no effect
+ * (see the server error reference). Any other error, and any lost connection, leaves the result unknown. That includes
+ * 1053 and 1317, which can arrive while the commit is waiting.
  */
 const DID_NOT_HAPPEN: ReadonlySet<number> = new Set([
   1050, // table exists
@@ -27,21 +30,24 @@ const DID_NOT_HAPPEN: ReadonlySet<number> = new Set([
   1064, // syntax
   1091, // cannot drop: does not exist
   1146, // no such table
-  1205, // lock wait timeout: the statement was undone
-  1213, // deadlock: the transaction was undone
+  1205, // lock wait timeout: the statement was rolled back
+  1213, // deadlock: the transaction was rolled back
   1290, // --super-read-only: refused before anything is logged
   1792, // in a read-only transaction
   1836, // read-only mode
-  3100, // a hook of replication refused the commit: undone
-  3101, // Group Replication's certification: undone
+  3100, // a replication hook refused the commit: it was rolled back
+  3101, // Group Replication's certification failed: the transaction was rolled back
 ]);
-/** After these the connection is as good as before. */
+/** The connection stays usable after these errors. */
 const SOFT: ReadonlySet<number> = new Set([1050, 1051, 1054, 1060, 1062, 1091, 1146, 1205, 1213, 3101]);
 
-/** none: it cannot have had an effect by itself (a read, a statement of a transaction whose COMMIT was not sent). */
+/**
+ * 'none' marks a statement that cannot take effect by itself: a read, or a statement in a transaction whose COMMIT has
+ * not been sent.
+ */
 export type Effect = 'none' | 'commit';
 
-/** Pure: what an error says of what was asked. */
+/** Decides whether a statement that got `error` certainly failed or has an unknown result. This function is pure. */
 export function outcomeOf(error: unknown, effect: Effect): 'fail' | 'info' {
   if (effect === 'none') return 'fail';
   const errno = errnoOf(error);
@@ -51,7 +57,7 @@ export function outcomeOf(error: unknown, effect: Effect): 'fail' | 'info' {
 function errnoOf(error: unknown): number | null {
   const errno = (error as { errno?: unknown } | null)?.errno;
   const sqlState = (error as { sqlState?: unknown } | null)?.sqlState;
-  // Lost connections have an errno of the operating system, which is negative, and no SQL state.
+  // A lost connection has a negative errno from the operating system, and no SQL state.
   return typeof errno === 'number' && errno > 0 && typeof sqlState === 'string' ? errno : null;
 }
 
@@ -59,9 +65,10 @@ const ANSWER_MS_MAX = 20_000;
 const CONNECT_MS_MAX = 12_000;
 
 /**
- * A client's connection to one kind of port: its own node's, and the next one's where that does not let it in. Lost, it begins with its own
- * again: clients that moved on each time came together at one node, and where that froze nobody noticed that there was a master.
- * To a mysqld itself (`node`) it is to that one or none.
+ * A client's connection to one kind of port. The client tries its home node first, and moves to the next node if it
+ * cannot connect. After a lost connection it starts at its home node again. If clients moved on after every loss, they
+ * would gather on one node, and if that node froze, none of them would notice that a master is available.
+ * A direct link to a mysqld (kind `node`) never moves to another node.
  */
 export class Link {
   readonly #target: ChaosTarget;
@@ -73,7 +80,10 @@ export class Link {
   #connection: Connection | null = null;
   #port = '';
 
-  /** `home`: whose port comes first; of kind `node` the number of the one it is about. `begin`: statements each connection begins with. */
+  /**
+   * `home` selects the node whose port is tried first. For the kind `node`, it is the id of the node to connect to.
+   * `begin` holds the statements that each new connection runs first.
+   */
   constructor(target: ChaosTarget, kind: PortKind, home: number, begin: readonly string[], database?: string) {
     this.#target = target;
     this.#kind = kind;
@@ -87,15 +97,16 @@ export class Link {
     return this.#connection !== null;
   }
 
-  /** `rw:2` */
+  /** The port of the latest connection, such as `rw:2`. */
   get port(): string {
     return this.#port;
   }
 
   /**
-   * Where a port leads to one server only (a peer without proxies), that server may not be the right one any more: then the connection
-   * is given up, as a router does.
-   * @returns whether a new connection was made. @throws StepFailed 'fail'
+   * Connects if necessary. On a target without proxies, a port leads to one fixed server, which may no longer have the
+   * right role. The link then drops the connection, as a router would.
+   * @returns whether a new connection was made
+   * @throws StepFailed with the outcome 'fail'
    */
   async open(): Promise<boolean> {
     const endpoints = this.#target.endpoints(this.#kind);
@@ -114,7 +125,7 @@ export class Link {
         ...{ host, port, ...this.#target.credentials, connectTimeout: CONNECT_MS_MAX, supportBigNumbers: true },
         ...(this.#database === undefined ? {} : { database: this.#database }),
       });
-      connection.on('error', () => {}); // heard of by the next statement
+      connection.on('error', () => {}); // The next statement reports the error.
       for (const statement of this.#begin) await within(ANSWER_MS_MAX, connection.query(statement));
       this.#connection = connection;
       this.#port = `${this.#kind}:${node}`;

@@ -2,15 +2,20 @@ import { PhxError } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import { FAULT_GROUPS, FAULT_KINDS, type FaultKind, type Who } from './fault.ts';
 
-/** One fault of a schedule. Pure numbers: who is master then, and how many nodes there are, is found out when it comes. */
+// This file plans the faults of a chaos run from a seed, and parses the --faults option.
+
+/**
+ * One fault of a schedule. It names no node, because the master and the number of nodes are looked up when the fault
+ * begins.
+ */
 export type Planned = Readonly<{
   id: number;
   kind: string;
-  /** Since the load began, ms. */
+  /** The milliseconds since the load began. */
   beginMs: number;
   endMs: number;
   who: Who;
-  /** Whatever else has to be drawn, is drawn from this: the same fault again is the same. */
+  /** The seed for the fault's other random choices, so that a repeated fault makes the same ones. */
   draw: number;
 }>;
 
@@ -18,21 +23,21 @@ export type ScheduleOptions = Readonly<{
   seed: number;
   durationMs: number;
   kinds: readonly FaultKind[];
-  /** Between two faults, on average: time to recover. */
+  /** The average time between two faults, in which the cluster can recover. */
   restMs?: number;
 }>;
 
-/** Load alone, before the first fault and after the last one has ended. */
+/** The load runs without faults for this long at the start and at the end of a run. */
 export const QUIET_MS = 8_000;
 const REST_MS = 12_000;
-/** So often the next fault does not wait for the end of the one before. */
+/** The probability that the next fault begins before the previous one has ended. */
 const TOGETHER = [1, 4] as const;
-/** So often it comes at once after it, before anything has recovered. */
+/** The probability that the next fault follows at once, before anything has recovered. */
 const IN_A_ROW = [1, 5] as const;
 
 /**
- * Pure: the same seed, duration and kinds are the same schedule. Kinds are dealt like cards (each as often as its weight), so that a
- * long run has them all alike.
+ * Plans a schedule. The same seed, duration and kinds always give the same schedule. Kinds are drawn from a shuffled
+ * deck that holds each kind as often as its weight, so that a long run covers them all evenly.
  *
  *     |quiet| fault | rest | fault ───────┐ rest | fault | …  |quiet|
  *                            └─ fault ──┘  (together)
@@ -68,7 +73,8 @@ function shuffled<T>(list: readonly T[], random: Prng): T[] {
 }
 
 /**
- * Of `--faults a,b,c`: names of kinds and groups, `-name` takes away. @throws PhxError CONFIG_INVALID for a name that is none
+ * Parses `--faults a,b,c`. Each item names a kind or a group, and `-name` removes one.
+ * @throws PhxError CONFIG_INVALID for an unknown name
  */
 export function kindsOf(text: string): readonly FaultKind[] {
   const chosen = new Set<string>();

@@ -4,27 +4,29 @@ import type { HistoryHeader } from '../history/event.ts';
 import { readHistory } from '../history/read.ts';
 import { Timeline, type TimelineSummary } from '../report/timeline.ts';
 
-/** Everything there is to say about a recorded history. */
+// This file checks a recorded history and summarises the result of the run.
+
+/** The complete result of checking a recorded history. */
 export type Summary = Readonly<{
   header: HistoryHeader | null;
-  /** Every workload judged valid, and nothing else found; and it went on to its end. */
+  /** True if every workload is valid, no other problem was found, and the run was not interrupted. */
   ok: boolean;
-  /** Ended before its time: what was to come was not checked. */
+  /** True if the run ended early, so that the rest of it was not checked. */
   interrupted: boolean;
-  /** What is held against the system or the run beside what the checkers found. */
+  /** The problems with the system or the run that did not come from a checker. */
   found: readonly string[];
   verdicts: readonly Verdict[];
   timeline: TimelineSummary;
-  /** By kind, how many began. */
+  /** The number of faults of each kind that began. */
   injected: Readonly<Record<string, number>>;
-  /** Kinds that were asked for and never made, and why. */
+  /** The kinds of faults that were requested but never injected, each with the reason. */
   notMade: Readonly<Record<string, string>>;
-  /** What an operator had to do, and when. */
+  /** The actions that an operator had to take, with their times. */
   help: readonly string[];
   notes: readonly string[];
 }>;
 
-/** One pass over the file. @throws PhxError CONFIG_INVALID */
+/** Checks a history file in one pass. @throws PhxError CONFIG_INVALID */
 export async function summarize(file: string): Promise<Summary> {
   const judge = new Judge();
   const timeline = new Timeline();
@@ -79,7 +81,7 @@ export function inAWord({
   return interrupted ? 'interrupted' : 'not everything was checked';
 }
 
-/** For the terminal. */
+/** Formats a summary for the terminal. */
 export function summaryText(summary: Summary): string {
   const { found, verdicts, timeline, injected, notMade, help } = summary;
   const lines = verdicts.flatMap(({ workload, valid, unchecked, operations, counts, anomalies, checks }) => {

@@ -7,10 +7,10 @@ import { GtidSet } from '../gtid/gtid-set.ts';
 import { encodeLenenc, encodeLenencBytes, u32le, u64le } from '../lenenc.ts';
 
 /*
- * Binlog events, version 4:
+ * This file decodes and encodes binlog events of format version 4. An event has this layout:
  *   timestamp u32 | type u8 | server id u32 | size u32 | log pos u32 | flags u16 | post-header and body | [CRC-32 u32]
- * Decoders take a whole event with its checksum and throw BINLOG_CORRUPT on what they cannot read; an event stays a
- * view of the bytes it came in. `withCrc` (default true) says whether the last four bytes are the checksum.
+ * A decoder takes a whole event, including its checksum, and throws BINLOG_CORRUPT if it cannot read it. It does not
+ * copy the event's bytes. `withCrc` (default true) says whether the last four bytes are the checksum.
  */
 
 export const EVENT_TYPE = {
@@ -41,16 +41,19 @@ export const EVENT_TYPE = {
 
 export const EVENT_HEADER_BYTES = 19;
 export const EVENT_CRC_BYTES = 4;
-/** The server still writes this file (or died doing so). Only in format descriptions, and not covered by their CRC. */
+/**
+ * The server is still writing this file, or crashed while it did. Only a format description event has this flag, and
+ * its CRC does not cover it.
+ */
 export const EVENT_FLAG_IN_USE = 0x1;
-/** Made for the stream, not in any file. */
+/** The event was generated for the dump stream and is not in any binlog file. */
 export const EVENT_FLAG_ARTIFICIAL = 0x20;
 /** A replica that does not know the type may skip the event. */
 export const EVENT_FLAG_IGNORABLE = 0x80;
 export const CHECKSUM_NONE = 0;
 export const CHECKSUM_CRC32 = 1;
 
-/** The CRC-32 of any bytes followed by their own CRC-32, and of nothing else. */
+/** Any bytes that are followed by their own CRC-32 have this CRC-32, and no other bytes do. */
 const CRC32_RESIDUE = 0x2144df1c;
 const TYPE_AT = 4;
 const SERVER_ID_AT = 5;
@@ -65,14 +68,14 @@ export type EventHeader = Readonly<{
   timestamp: number;
   type: number;
   serverId: number;
-  /** Of the whole event, header and checksum included. */
+  /** The size of the whole event, including its header and checksum. */
   size: number;
-  /** Where the next event begins in its file; wraps at 4 GiB. 0 in artificial events. */
+  /** The offset of the next event in the binlog file. It wraps at 4 GiB, and it is 0 in artificial events. */
   logPos: number;
   flags: number;
 }>;
 
-/** The header at `offset`; throws if the size it claims could not be that of an event. */
+/** Reads the event header at `offset`. Throws if the header is incomplete or gives a size too small for an event. */
 export function parseEventHeader(bytes: Uint8Array, offset = 0): EventHeader {
   const left = bytes.length - offset;
   if (left < EVENT_HEADER_BYTES) throw corrupt(`an event header of ${EVENT_HEADER_BYTES} bytes, ${left} are there`);
@@ -111,7 +114,10 @@ export function checkEventCrc(event: Uint8Array): EventHeader {
   return header;
 }
 
-/** CRC-32 of an event, as its last four bytes should be: a format description counts as no longer in use. */
+/**
+ * Computes the CRC-32 that belongs in an event's last four bytes. The in-use flag of a format description event counts
+ * as cleared.
+ */
 export function eventCrc(event: Uint8Array): number {
   const end = event.length - EVENT_CRC_BYTES;
   if (event[TYPE_AT] !== EVENT_TYPE.FORMAT_DESCRIPTION) return crc32(event.subarray(0, end));
@@ -127,7 +133,7 @@ function corrupt(message: string, hint?: string): PhxError {
 
 const hex = (n: number): string => n.toString(16).padStart(8, '0');
 
-/** A reader over what is between header and checksum, after making sure of type and size. */
+/** Checks the event's type and size, and returns a reader for the bytes between its header and its checksum. */
 function bodyOf(event: Uint8Array, types: readonly number[], what: string, withCrc: boolean): ByteReader {
   const header = parseEventHeader(event);
   const end = event.length - (withCrc ? EVENT_CRC_BYTES : 0);
@@ -139,15 +145,18 @@ function bodyOf(event: Uint8Array, types: readonly number[], what: string, withC
 
 export type FormatDescription = Readonly<{
   serverVersion: string;
-  /** Unix time the server started, if this is the first file since; else 0. */
+  /** The Unix time at which the server started, if this is its first binlog file since then. Otherwise it is 0. */
   created: number;
-  /** By event type - 1. */
+  /** The index is the event type minus 1. */
   postHeaderLengths: Uint8Array;
   checksum: number;
   inUse: boolean;
 }>;
 
-/** Carries a checksum even if the events after it do not. u16 version = 4 | server version 50 | created u32 | 19 | post-header lengths | checksum algorithm u8 */
+/**
+ * Parses a format description event, which has a checksum even if the events after it do not. Its body is:
+ *   version u16 = 4 | server version 50 | created u32 | 19 | post-header lengths | checksum algorithm u8
+ */
 export function parseFormatDescription(event: Uint8Array): FormatDescription {
   const reader = bodyOf(event, [EVENT_TYPE.FORMAT_DESCRIPTION], 'format description event', true);
   if (event.length < FDE_BYTES_MIN) throw reader.bad('too short');
@@ -166,7 +175,7 @@ export function parseFormatDescription(event: Uint8Array): FormatDescription {
 
 export type Rotate = Readonly<{ file: string; position: number }>;
 
-/** position u64 | name of the next file */
+/** Parses a rotate event. Its body is: position u64 | name of the next file. */
 export function parseRotate(event: Uint8Array, withCrc = true): Rotate {
   const reader = bodyOf(event, [EVENT_TYPE.ROTATE], 'rotate event', withCrc);
   const position = reader.u64();
@@ -175,14 +184,20 @@ export function parseRotate(event: Uint8Array, withCrc = true): Rotate {
 }
 
 export type GtidEvent = Readonly<{
-  /** null for an anonymous transaction. */
+  /** This is null for an anonymous transaction. */
   gtid: Gtid | null;
-  /** Logical clock of the file: may run beside everything after this one. */
+  /**
+   * The logical clock within the file. The transaction may run in parallel with all whose sequence number is higher
+   * than this.
+   */
   lastCommitted: number;
   sequenceNumber: number;
-  /** Bytes of the whole transaction from this event's header to the last checksum; 0 if the server is older than 8.0.2. */
+  /**
+   * The size of the whole transaction in bytes, from this event's header to the last checksum. It is 0 if the server is
+   * older than 8.0.2.
+   */
   transactionLength: number;
-  /** Microseconds since the epoch; 0 if unknown. */
+  /** The commit times are in microseconds since the Unix epoch, or 0 if they are unknown. */
   originalCommitUs: number;
   immediateCommitUs: number;
 }>;
@@ -199,8 +214,8 @@ export function parseGtidEvent(event: Uint8Array, withCrc = true): GtidEvent {
   const reader = bodyOf(event, GTID_TYPES, 'gtid event', withCrc);
   const type = event[TYPE_AT];
   if (type === EVENT_TYPE.GTID_TAGGED) return parseTagged(reader);
-  // flags u8 | uuid 16 | gno u64 | 2 | last committed u64 | sequence number u64 |
-  // commit time u56 (top bit: the original's u56 follows) | transaction length lenenc | server versions ...
+  // The body is: flags u8 | uuid 16 | gno u64 | 2 | last committed u64 | sequence number u64 |
+  // commit time u56 (top bit: the original commit time follows) | transaction length lenenc | server versions ...
   reader.skip(1);
   const uuid = uuidFromBytes(reader.bytes(16));
   const gno = reader.u64();
@@ -227,7 +242,10 @@ export function parseGtidEvent(event: Uint8Array, withCrc = true): GtidEvent {
   };
 }
 
-/** Field numbers of the tagged event, each written before its value; some are left out when they equal another. */
+/**
+ * The field numbers of a tagged GTID event. Each number precedes its value. MySQL omits some fields when they equal
+ * another field.
+ */
 const TAGGED_FIELD = {
   flags: 0,
   uuid: 1,
@@ -244,9 +262,10 @@ const TAGGED_FIELD = {
 } as const;
 
 /*
- * MySQL's own message format (libs/mysql/serialization): format version | size of it all | last field that must be
- * understood, plus 1 | (field number | value)*; all numbers of variable length, signed ones zigzag. The uuid is 16 such
- * numbers, so a byte above 127 takes two. Fields unknown to us come last and, not being required, may be ignored.
+ * Parses a tagged GTID event, which uses MySQL's own message format (libs/mysql/serialization):
+ *   format version | total size | last field that a reader must understand, plus 1 | (field number | value)*
+ * All numbers have variable length, and signed ones are zigzag-encoded. The UUID is 16 such numbers, so a byte above
+ * 127 takes two bytes. Fields that we do not know come last, and we may ignore them because they are not required.
  */
 function parseTagged(reader: ByteReader): GtidEvent {
   const total = reader.remaining;
@@ -331,14 +350,17 @@ function unzigzag(reader: ByteReader): number {
   return Number(value);
 }
 
-/** What was executed before the file this event is in began. */
+/** Returns the GTIDs that the server had executed before it started the binlog file that holds this event. */
 export function parsePreviousGtids(event: Uint8Array, withCrc = true): GtidSet {
   return GtidSet.decode(bodyOf(event, [EVENT_TYPE.PREVIOUS_GTIDS], 'previous gtids event', withCrc).rest());
 }
 
 export type QueryEvent = Readonly<{ threadId: number; errorCode: number; database: string; sql: string }>;
 
-/** thread u32 | seconds u32 | database length u8 | error u16 | status length u16 | status | database\0 | statement */
+/**
+ * Parses a query event. Its body is:
+ *   thread u32 | seconds u32 | database length u8 | error u16 | status length u16 | status | database\0 | statement
+ */
 export function parseQuery(event: Uint8Array, withCrc = true): QueryEvent {
   const reader = bodyOf(event, [EVENT_TYPE.QUERY], 'query event', withCrc);
   const threadId = reader.u32();
@@ -351,12 +373,15 @@ export function parseQuery(event: Uint8Array, withCrc = true): QueryEvent {
   return { threadId, errorCode, database, sql: reader.text(reader.remaining) };
 }
 
-/** The storage engines' transaction number. */
+/** Returns the number by which the storage engines know the transaction. */
 export function parseXid(event: Uint8Array, withCrc = true): bigint {
   return bodyOf(event, [EVENT_TYPE.XID], 'xid event', withCrc).u64big();
 }
 
-/** Version 1 has the position in its header (below 4 GiB) and the file name as its body; version 2 has tagged fields. */
+/**
+ * Parses a heartbeat event. Version 1 has the position in its header, so it must be below 4 GiB, and the file name as
+ * its body. Version 2 has both in numbered fields.
+ */
 export function parseHeartbeat(event: Uint8Array, withCrc = true): Rotate {
   const reader = bodyOf(event, [EVENT_TYPE.HEARTBEAT, EVENT_TYPE.HEARTBEAT_V2], 'heartbeat event', withCrc);
   const header = parseEventHeader(event);
@@ -377,7 +402,10 @@ export type TransactionPayload = Readonly<{
   payload: Uint8Array;
 }>;
 
-/** (field number, length, value: all lenenc)* | 0 | compressed events. The events inside have no checksums. */
+/**
+ * Parses a transaction payload event. The events inside it have no checksums. Its body is:
+ *   (field number, length, value: all lenenc)* | 0 | compressed events
+ */
 export function parseTransactionPayload(event: Uint8Array, withCrc = true): TransactionPayload {
   const reader = bodyOf(event, [EVENT_TYPE.TRANSACTION_PAYLOAD], 'transaction payload event', withCrc);
   let payloadBytes = -1;
@@ -402,7 +430,10 @@ function forEachField(reader: ByteReader, take: (field: number, value: ByteReade
 
 export type XaPrepare = Readonly<{ onePhase: boolean; formatId: number; gtrid: Uint8Array; bqual: Uint8Array }>;
 
-/** one phase u8 | format id u32 | gtrid length u32 | bqual length u32 | gtrid | bqual */
+/**
+ * Parses an XA prepare event. Its body is:
+ *   one phase u8 | format id u32 | gtrid length u32 | bqual length u32 | gtrid | bqual
+ */
 export function parseXaPrepare(event: Uint8Array, withCrc = true): XaPrepare {
   const reader = bodyOf(event, [EVENT_TYPE.XA_PREPARE], 'xa prepare event', withCrc);
   const onePhase = reader.u8() !== 0;
@@ -413,7 +444,7 @@ export function parseXaPrepare(event: Uint8Array, withCrc = true): XaPrepare {
   return { onePhase, formatId, gtrid: reader.bytes(gtridLength), bqual: reader.bytes(bqualLength) };
 }
 
-/** One event from its parts; size and, unless `crc` is false, checksum are computed. */
+/** Builds an event from its parts. It computes the size and, unless `crc` is false, the checksum. */
 export function encodeEvent(
   event: Readonly<{
     type: number;
@@ -438,7 +469,7 @@ export function encodeEvent(
   return out;
 }
 
-/** The artificial event that tells a replica which file the following events are of. */
+/** Builds the artificial event that tells a replica which binlog file the following events belong to. */
 export function encodeRotate(
   rotate: Readonly<{ file: string; position: number; serverId: number; crc: boolean }>,
 ): Buffer {
@@ -448,8 +479,9 @@ export function encodeRotate(
 }
 
 /**
- * `logPos` from 4 on, and not behind what the replica has counted: else its I/O thread stops. Only version 2, which a client asks for
- * (BINLOG_DUMP_HEARTBEAT_V2), can say one beyond 4 GiB.
+ * Builds a heartbeat event. `logPos` must be at least 4 and not behind the replica's own position, or the replica's I/O
+ * thread stops. Only version 2, which a client requests with BINLOG_DUMP_HEARTBEAT_V2, can carry a position beyond 4
+ * GiB.
  */
 export function encodeHeartbeat(
   heartbeat: Readonly<{ file: string; logPos: number; serverId: number; crc?: boolean; version?: 1 | 2 }>,
@@ -462,8 +494,9 @@ export function encodeHeartbeat(
 }
 
 /**
- * Where an event ends. Its header has 32 bits for that, and a file that one huge transaction took beyond 4 GiB needs more. Events are
- * smaller than that, so `before`, where the one before it ended, tells which of the possible ends it is.
+ * Returns the file offset at which an event ends. The header has only 32 bits for it, but one huge transaction can grow
+ * a file beyond 4 GiB. A single event is smaller than 4 GiB, so `before`, the end of the previous event, determines the
+ * missing high bits.
  */
 export function endOfEvent(before: number, logPos: number): number {
   const range = 2 ** 32;
@@ -478,9 +511,10 @@ export function encodePreviousGtids(
 }
 
 /**
- * A copy of a format description as a source sends it: no longer in use. In the middle of a file (`midFile`) it has
- * neither position nor creation time, which would make the replica advance its position and drop temporary tables; at
- * the start of the first file of a dump by GTID to a replica that has some (`clearCreated`), only the latter is gone.
+ * Copies a format description event and clears its in-use flag, as a MySQL source does when it sends one.
+ * If the dump starts in the middle of a file (`midFile`), the copy has no position and no creation time, because they
+ * would make the replica advance its position and drop its temporary tables. If a dump by GTID starts at the beginning
+ * of its first file and the replica already has some GTIDs (`clearCreated`), only the creation time is cleared.
  */
 export function formatDescriptionForDump(
   event: Uint8Array,

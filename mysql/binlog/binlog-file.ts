@@ -19,12 +19,15 @@ import {
   parseRotate,
 } from './binlog-event.ts';
 
-/** The cluster's max_binlog_size: mysqld rotates after the group of commits that reaches it. */
+// This file scans a binlog file for its complete transactions, and finds an incomplete or damaged tail.
+
+/** The cluster's max_binlog_size. mysqld rotates the binlog after the group commit that reaches this size. */
 export const BINLOG_FILE_BYTES_MAX = 128 * 1024 * 1024;
 
 /**
- * A complete transaction in a binlog file: bytes [startOffset, endOffset), `crc` their CRC-32. `replicated`: another server
- * committed it first, so that these are not its bytes; absent: it was committed here.
+ * A complete transaction in a binlog file. It occupies the bytes [startOffset, endOffset), and `crc` is their CRC-32.
+ * `replicated` is set if another server committed it first, so these are not its original bytes. It is absent if the
+ * transaction originated on this server.
  */
 export type ScannedTransaction = Readonly<{
   gtid: string;
@@ -37,7 +40,10 @@ export type ScannedTransaction = Readonly<{
 export const BINLOG_MAGIC: Uint8Array = Uint8Array.of(0xfe, 0x62, 0x69, 0x6e);
 const ENCRYPTED_MAGIC: Uint8Array = Uint8Array.of(0xfd, 0x62, 0x69, 0x6e);
 const MAGIC_BYTES = 4;
-/** Events that are decoded are held whole; the largest is a previous-GTIDs event of a very fragmented set. */
+/**
+ * The scanner holds an event in memory to decode it. The largest such event is a previous-GTIDs event with a very
+ * fragmented set.
+ */
 export const DECODED_EVENT_BYTES_MAX = 256 * 1024 * 1024;
 
 const DECODED: ReadonlySet<number> = new Set([
@@ -58,26 +64,26 @@ type Open = {
 };
 
 /**
- * Scans the bytes of one local binlog file, handed over in chunks of any size, for its complete transactions.
+ * Finds the complete transactions in one local binlog file. The caller pushes its bytes in chunks of any size.
  *
  *   magic ──► header ──► decoded body ──┐
- *               ▲  └───► passing body ──┤   (only its checksum is rolled on: memory does not depend on sizes)
+ *               ▲  └───► passing body ──┤   (only a running checksum is kept, so large events need no memory)
  *               └───────────────────────┘
  *                    └─ a wrong checksum or length ──► corrupt: the rest is ignored
  *
- * What a crash leaves is no exception but a result: `end()` says where the usable part ends (`truncatedAt`) and, if an
- * event is damaged rather than cut off, which (`corrupt`). Thrown are BINLOG_ENCRYPTED and BINLOG_CORRUPT for a file
- * that is no readable binlog at all or holds anonymous transactions.
+ * The damage that a crash leaves is reported as a result and is not thrown. After `end()`, `truncatedAt` says where the
+ * usable part ends, and `corrupt` identifies an event that is damaged rather than cut off. The scanner throws
+ * BINLOG_ENCRYPTED or BINLOG_CORRUPT if the file is not a readable binlog at all or holds anonymous transactions.
  */
 export class BinlogFileScanner {
   #offset = 0;
-  /** The event under way: where it began and what of it is still to come. */
+  /** The offset at which the current event began, and the number of its bytes that are still to come. */
   #eventStart = MAGIC_BYTES;
   #eventLeft = 0;
   #header: EventHeader | null = null;
-  /** Bytes held: magic, an incomplete header, or a decoded event. */
+  /** The buffered bytes of the magic number, of an incomplete header, or of an event that will be decoded. */
   #held: Buffer[] = [];
-  /** How many of `#held` are copies of our own, not views of what was pushed. */
+  /** The number of buffers in `#held` that are our own copies rather than views of a pushed chunk. */
   #owned = 0;
   #heldBytes = 0;
   #heldWanted = MAGIC_BYTES;
@@ -92,22 +98,22 @@ export class BinlogFileScanner {
   #corrupt: Readonly<{ offset: number; reason: string }> | null = null;
   #truncatedAt: number | null = null;
 
-  /** null until the first event was read. */
+  /** This is null until the first event has been read. */
   get formatDescription(): FormatDescription | null {
     return this.#formatDescription;
   }
 
-  /** The server did not close this file: it is open now, or the server died. */
+  /** True if the server has not closed this file, because it is still writing it or because it crashed. */
   get inUse(): boolean {
     return this.#formatDescription?.inUse ?? false;
   }
 
-  /** What was executed before this file; null until read. */
+  /** The GTIDs that were executed before this file, or null until that event has been read. */
   get previousGtids(): GtidSet | null {
     return this.#previousGtids;
   }
 
-  /** How the file was closed: by a rotation (to `nextFile`), by a clean shutdown, or not. */
+  /** Says whether a rotation (to `nextFile`) or a clean shutdown closed the file. It is null if neither did. */
   get endsWith(): 'rotate' | 'stop' | null {
     return this.#endsWith;
   }
@@ -121,17 +127,17 @@ export class BinlogFileScanner {
     return this.#corrupt;
   }
 
-  /** After `end()`: where the tail begins that is no complete transaction or event, or null if there is none. */
+  /** After `end()`, this is the offset of the incomplete transaction or event at the tail, or null if there is none. */
   get truncatedAt(): number | null {
     return this.#truncatedAt;
   }
 
-  /** Bytes taken so far. */
+  /** The number of bytes that were pushed so far. */
   get offset(): number {
     return this.#offset;
   }
 
-  /** Takes the next bytes of the file; hands back the transactions they completed. */
+  /** Takes the next bytes of the file and returns the transactions that they complete. */
   push(chunk: Uint8Array): ScannedTransaction[] {
     const done: ScannedTransaction[] = [];
     const bytes = asBuffer(chunk);
@@ -149,7 +155,7 @@ export class BinlogFileScanner {
     return done;
   }
 
-  /** The file has no more bytes. */
+  /** Tells the scanner that the file has no more bytes. */
   end(): void {
     if (this.#truncatedAt !== null) return;
     if (this.#open !== null) this.#truncatedAt = this.#open.startOffset;
@@ -158,7 +164,10 @@ export class BinlogFileScanner {
     this.#stage = 'stopped';
   }
 
-  /** What is held until the next push must not keep the caller's buffer alive, nor change with it. */
+  /**
+   * Copies the bytes that stay buffered until the next push, so that they neither keep the caller's buffer alive nor
+   * change when the caller reuses it.
+   */
   #own(): void {
     for (; this.#owned < this.#held.length; this.#owned += 1) {
       this.#held[this.#owned] = Buffer.from(this.#held[this.#owned]!);
@@ -212,7 +221,7 @@ export class BinlogFileScanner {
     this.#pass(head, done);
   }
 
-  /** Why an event with this header cannot be here, or null. */
+  /** Returns the reason why an event with this header is invalid at this position, or null if it is valid. */
   #problemOf({ type, size }: EventHeader): string | null {
     if (this.#formatDescription === null) {
       return type === EVENT_TYPE.FORMAT_DESCRIPTION ? null : `the first event has type ${type}`;
@@ -232,7 +241,7 @@ export class BinlogFileScanner {
     return this.#formatDescription?.checksum === CHECKSUM_CRC32;
   }
 
-  /** Bytes of an event that is not looked into. Its last four are its checksum. */
+  /** Consumes bytes of an event that is not decoded, and verifies the checksum in its last four bytes. */
   #pass(piece: Buffer, done: ScannedTransaction[]): void {
     if (this.#open !== null) this.#open.crc = crc32(piece, this.#open.crc);
     const covered = Math.min(piece.length, Math.max(0, this.#eventLeft - EVENT_CRC_BYTES));

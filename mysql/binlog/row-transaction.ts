@@ -3,11 +3,12 @@ import { encodeLenenc } from '../lenenc.ts';
 import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, eventCrc } from './binlog-event.ts';
 
 /*
- * Reads and rewrites the few fields that batched apply needs, at fixed offsets, because it runs for every transaction. An untagged GTID
- * event of MySQL 8.0.2 and later is:
+ * This file reads and rewrites the few event fields that batched apply needs. It uses fixed offsets because it runs for
+ * every transaction. An untagged GTID event of MySQL 8.0.2 and later is:
  *
  *   header | flags u8 | uuid 16 | gno u64 | 2 | last_committed u64 | sequence_number u64 |
- *   commit time u56 (top bit: the original commit time follows) | transaction length lenenc | server versions … | CRC-32
+ *   commit time u56 (top bit: the original commit time follows) | transaction length lenenc |
+ *   server versions … | CRC-32
  */
 const TYPE_AT = 4;
 const SIZE_AT = 9;
@@ -17,14 +18,20 @@ const LAST_COMMITTED_AT = GNO_AT + 8 + 1;
 const SEQUENCE_AT = LAST_COMMITTED_AT + 8;
 const COMMIT_TIME_AT = SEQUENCE_AT + 8;
 const COMMIT_TIME_BYTES = 7;
-/** The bytes of a length that begins with 0xfc, 0xfd or 0xfe. */
+/** The size in bytes of a length-encoded integer that begins with 0xfc, 0xfd or 0xfe. */
 const LENENC_BYTES: Readonly<Record<number, number>> = { 252: 3, 253: 4, 254: 9 };
 
-/** A query event is: header | thread u32 | seconds u32 | database length u8 | error u16 | status length u16 | status | database 00 | SQL */
+/**
+ * A query event is:
+ *   header | thread u32 | seconds u32 | database length u8 | error u16 | status length u16 | status | database 00 | SQL
+ */
 const DATABASE_LENGTH_AT = EVENT_HEADER_BYTES + 8;
 const STATUS_LENGTH_AT = DATABASE_LENGTH_AT + 3;
 const STATUS_AT = STATUS_LENGTH_AT + 2;
-/** The status variables that MySQL writes first, in its order, with their sizes. 'counted' ones begin with their length. */
+/**
+ * The status variables that MySQL writes first, in MySQL's order, and their sizes. A 'counted' variable begins with its
+ * length.
+ */
 const STATUS = { flags: 0, sqlMode: 1, catalog: 6, autoIncrement: 3, charset: 4, timeZone: 5 } as const;
 const STATUS_BYTES: ReadonlyMap<number, number | 'counted'> = new Map<number, number | 'counted'>([
   [STATUS.flags, 4],
@@ -44,18 +51,21 @@ const ROW_EVENTS: ReadonlySet<number | undefined> = new Set([
   EVENT_TYPE.DELETE_ROWS,
 ]);
 
-/** The transaction may run beside others once all up to `lastCommitted` have committed. Both numbers begin anew in each binlog file. */
+/**
+ * A transaction may run in parallel with others once all transactions up to `lastCommitted` have committed. Both
+ * numbers restart in each binlog file.
+ */
 export type LogicalClock = Readonly<{ lastCommitted: number; sequence: number }>;
 
-/** What a BEGIN event sets that can change how row events are applied, for example in a functional index. */
+/** The settings in a BEGIN event that can change how row events are applied, for example in a functional index. */
 export type RowContext = Readonly<{
-  /** Session flags and sql_mode, as their bytes. */
+  /** The raw bytes of the session flags and sql_mode. */
   modes: string;
-  /** '' if the transaction used no time zone. */
+  /** This is '' if the transaction used no time zone. */
   timeZone: string;
 }>;
 
-/** A plain row transaction: GTID, BEGIN, nothing but table maps and row events, XID. */
+/** A plain row transaction consists of a GTID event, BEGIN, only table maps and row events, and an XID event. */
 export type RowTransaction = Readonly<{
   gno: number;
   clock: LogicalClock;
@@ -76,7 +86,10 @@ export function sameServer(a: RowTransaction, b: RowTransaction): boolean {
   return (a.events[0] as Buffer).compare(b.events[0] as Buffer, UUID_AT, GNO_AT, UUID_AT, GNO_AT) === 0;
 }
 
-/** Returns null for everything else: DDL, XA, savepoints, CREATE TABLE … SELECT, tagged GTIDs, compressed or partial transactions. */
+/**
+ * Returns null unless `events` is a plain row transaction. That rules out DDL, XA, savepoints, CREATE TABLE … SELECT,
+ * tagged GTIDs, and compressed or incomplete transactions.
+ */
 export function asRowTransaction(events: readonly Buffer[]): RowTransaction | null {
   const [head, begin] = events;
   if (head === undefined || begin === undefined || typeOfEvent(events.at(-1)) !== EVENT_TYPE.XID) return null;
@@ -117,11 +130,11 @@ export type GtidEdit = Readonly<{
   clock: LogicalClock;
   uuid?: string;
   gno?: number;
-  /** The bytes of the transaction behind the GTID event, if they have changed. */
+  /** The new size of the events that follow the GTID event, if it has changed. */
   bodyBytes?: number;
 }>;
 
-/** Returns a changed copy of an event that clockOf accepts, with the size and checksum that fit it. */
+/** Returns an edited copy of an event that clockOf accepts, with its size and checksum updated. */
 export function editGtidEvent(event: Buffer, { clock, uuid, gno, bodyBytes }: GtidEdit): Buffer {
   const out = bodyBytes === undefined ? Buffer.from(event) : withBodyBytes(event, bodyBytes);
   if (uuid !== undefined) out.set(uuidToBytes(uuid), UUID_AT);
@@ -133,7 +146,10 @@ export function editGtidEvent(event: Buffer, { clock, uuid, gno, bodyBytes }: Gt
   return out;
 }
 
-/** The transaction length counts the GTID event, whose size in turn depends on how many bytes that length takes. */
+/**
+ * Returns a copy of a GTID event with a new transaction length. That length includes the GTID event, whose size in turn
+ * depends on how many bytes the length takes.
+ */
 function withBodyBytes(event: Buffer, bodyBytes: number): Buffer {
   const { from, to } = lengthFieldOf(event) as Span;
   const others = event.length - (to - from) + bodyBytes;

@@ -13,12 +13,20 @@ import {
 } from './binlog-event.ts';
 import { type XaStep, xaStepOf } from './xa.ts';
 
+// This file groups the events of a binlog dump into transactions, and splits large transactions into chunks.
+
 export const DEFAULT_CHUNK_BYTES = 1024 * 1024;
 
 export type StreamItem =
-  /** The events that follow are of this file. `formatDescription` is its event, checksum included, as it was sent. */
+  /**
+   * The following items belong to this binlog file. `formatDescription` is the file's format description event as it
+   * was sent, including the checksum.
+   */
   | Readonly<{ kind: 'file'; name: string; formatDescription: Uint8Array; tellsXa: true }>
-  /** A transaction (first and last) or a chunk of it; `crc` is the CRC-32 of the whole transaction at `last`, else 0. */
+  /**
+   * A chunk of a transaction, or a whole one if both `first` and `last` are set. In the last chunk, `crc` is the CRC-32
+   * of the whole transaction. In the others it is 0.
+   */
   | Readonly<{
       kind: 'part';
       gtid: string;
@@ -26,25 +34,25 @@ export type StreamItem =
       last: boolean;
       crc: number;
       events: Uint8Array;
-      /** What the transaction does to an XA transaction; at `last`, and only if it does. */
+      /** The XA step that this transaction performs, if any. Only the last chunk has it. */
       xa?: XaStep;
     }>;
 
 type Open = {
   readonly gtid: string;
-  /** Bytes to come according to the GTID event. */
+  /** The number of bytes that are still to come, according to the GTID event. */
   bytesLeft: number;
-  /** Of the chunks that were handed back. */
+  /** The CRC-32 of the chunks that were returned so far. */
   crc: number;
   first: boolean;
-  /** The chunk that is being collected, in its final size, and how much of it is there. */
+  /** The chunk that is being filled. It is allocated at its final size, and `filled` counts the bytes in it. */
   chunk: Buffer;
   filled: number;
   xa: XaStep | null;
 };
 
 /**
- * Cuts a stream of binlog events into transactions.
+ * Splits a stream of binlog events into transactions.
  *
  *              rotate (name)      format description ► file
  *   start ───────────────► named ─────────────────────────► between ◄────────────┐
@@ -53,9 +61,9 @@ type Open = {
  *                                                               └──► inside ─────┘
  *                                                                      └ a chunk is full ► part
  *
- * The GTID event says how long its transaction is, so the end is known without looking at what the events mean; the
- * events must add up to that length exactly. Every event's checksum is verified before any of it is handed back.
- * Memory: one chunk and one event. After an error the stream must be dropped.
+ * The GTID event gives the length of its transaction, so the assembler finds the end without interpreting the events.
+ * The events must add up to exactly that length. Each event's checksum is verified before any of its bytes are
+ * returned. The assembler holds one chunk and one event in memory. After an error, the caller must drop the stream.
  */
 export class TransactionAssembler {
   readonly #chunkBytes: number;
@@ -73,19 +81,22 @@ export class TransactionAssembler {
     return this.#open !== null;
   }
 
-  /** When the server began to write the newest transaction to its binlog, microseconds since the epoch; 0 if unknown. */
+  /**
+   * The time at which the server began to write the newest transaction to its binlog, in microseconds since the Unix
+   * epoch. It is 0 if the time is unknown.
+   */
   get commitUs(): number {
     return this.#commitUs;
   }
 
-  /** The file the stream is in, or null before the first rotate event. */
+  /** The name of the current binlog file, or null before the first rotate event. */
   get file(): string | null {
     return this.#name;
   }
 
   /**
-   * Takes one whole event, with checksum. It may be a view of a socket's buffer: what is kept or handed back is a copy.
-   * Throws BINLOG_CORRUPT.
+   * Takes one whole event, including its checksum. The event may be a view of a socket's buffer, because the assembler
+   * copies whatever it keeps or returns. Throws BINLOG_CORRUPT.
    */
   push(event: Uint8Array): StreamItem[] {
     const { type, flags, logPos } = checkEventCrc(event);
@@ -173,7 +184,7 @@ export class TransactionAssembler {
   }
 }
 
-/** Hands back the chunk, which is full, and adds it to the transaction's checksum. */
+/** Returns the full chunk as a stream item and adds it to the transaction's checksum. */
 function partOf(open: Open, last: boolean): StreamItem {
   const { gtid, first, chunk: events, xa } = open;
   open.crc = crc32(events, open.crc);

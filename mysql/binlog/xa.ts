@@ -10,43 +10,47 @@ import {
   parseXaPrepare,
 } from './binlog-event.ts';
 
+// This file recognises the binlog events that prepare, commit or roll back an XA transaction.
+
 /**
- * What one binlog transaction does to an XA transaction. A commit in one phase prepares nothing that stays.
+ * The effect of one binlog transaction on an XA transaction. A one-phase commit leaves nothing prepared.
  *
  *   XA START … XA END, XA_PREPARE event ──► prepare ──┬─► XA COMMIT query   ──► commit
  *   (plain, or all inside a compressed payload)       └─► XA ROLLBACK query ──► rollback
  */
 export type XaStep = Readonly<{
-  /** 'unclear': it may have been prepared, but it is compressed and cannot be looked into. */
+  /** 'unclear' means that the transaction may be an XA PREPARE, but it is compressed and cannot be inspected. */
   kind: 'prepare' | 'commit' | 'rollback' | 'unclear';
   xid: string;
 }>;
 
-/** A compressed XA transaction that is larger is not decompressed to see how it ends. */
+/** A compressed XA transaction that is larger than this is not decompressed to see how it ends. */
 export const XA_PAYLOAD_BYTES_MAX = 256 * 1024 * 1024;
-/** Format id, and 64 bytes each of gtrid and bqual in hex, as formatXid writes them. */
+/** The longest text that formatXid writes: 64 bytes each of gtrid and bqual in hex, and the format id. */
 export const XID_CHARS_MAX = 2 * (64 * 2 + 3) + 2 + 10;
 
 const RESOLVED = /^XA (COMMIT|ROLLBACK) X'([0-9a-f]*)',X'([0-9a-f]*)',(\d+)$/i;
 const STARTED = /^XA START X'([0-9a-f]*)',X'([0-9a-f]*)',(\d+)$/i;
-/** thread u32, seconds u32, database length u8, error u16, status length u16. */
+/**
+ * The fixed part of a query event is: thread u32 | seconds u32 | database length u8 | error u16 | status length u16.
+ */
 const QUERY_FIXED_BYTES = 13;
 const XA = Buffer.from('XA ');
 const ZSTD = 0;
 const UNCOMPRESSED = 255;
 const UNCLEAR: XaStep = { kind: 'unclear', xid: '' };
 
-/** One name for an XA transaction, wherever it was read: as the binlog's own statements write it. */
+/** Formats an xid as the statements in the binlog do, so that it has the same text wherever it was read. */
 export function formatXid(gtrid: string, bqual: string, formatId: number): string {
   return `X'${gtrid.toLowerCase()}',X'${bqual.toLowerCase()}',${formatId}`;
 }
 
-/** A row of XA RECOVER CONVERT XID: `data` is 0x and the hex of gtrid and bqual, end to end. */
+/** Returns the xid in a row of XA RECOVER CONVERT XID. Its `data` column is 0x, then gtrid and bqual in hex. */
 export function xidOfRow(row: Readonly<Record<string, unknown>>): string {
   const data = String(row['data']).replace(/^0x/i, '');
   const gtridChars = Number(row['gtrid_length']) * 2;
   const bqualChars = Number(row['bqual_length']) * 2;
-  // 64 bits: not exact beyond 2^53, where none gets into the log.
+  // The format id has 64 bits. A number is not exact beyond 2^53, but such an id never gets into the log.
   const formatId = Number(row['formatID']);
   if (!/^[0-9a-f]*$/i.test(data) || data.length !== gtridChars + bqualChars || !Number.isInteger(formatId)) {
     throw new PhxError('MYSQL_PROTOCOL', `read XA RECOVER: ${JSON.stringify(row).slice(0, 200)} is no xid`);
@@ -54,7 +58,10 @@ export function xidOfRow(row: Readonly<Record<string, unknown>>): string {
   return formatXid(data.slice(0, gtridChars), data.slice(gtridChars), formatId);
 }
 
-/** What `event`, one of a transaction's after its GTID event, says of XA; null: nothing. Throws BINLOG_CORRUPT. */
+/**
+ * Returns the XA step that `event` performs, or null if it performs none. `event` is one of the events that follow a
+ * transaction's GTID event. Throws BINLOG_CORRUPT.
+ */
 export function xaStepOf(event: Uint8Array, withCrc = true): XaStep | null {
   switch (event[4]) {
     case EVENT_TYPE.XA_PREPARE: {
@@ -79,7 +86,7 @@ export function xaStepOf(event: Uint8Array, withCrc = true): XaStep | null {
   }
 }
 
-/** Without decoding it: most queries are BEGIN. */
+/** Checks whether a query begins with "XA " without decoding the event, because most queries are BEGIN. */
 function beginsWithXa(event: Uint8Array): boolean {
   const bytes = asBuffer(event);
   if (bytes.length < EVENT_HEADER_BYTES + QUERY_FIXED_BYTES) return false;
@@ -90,8 +97,9 @@ function beginsWithXa(event: Uint8Array): boolean {
 }
 
 /**
- * An XA transaction begins with XA START, so of all others only the first block is decompressed. What cannot be looked into is
- * unclear: it must not stop the stream, and nobody may rely on it.
+ * Finds the XA step in a compressed transaction. An XA transaction begins with XA START, so for all other transactions
+ * only the first block is decompressed. A payload that cannot be inspected is reported as 'unclear': it must not stop
+ * the stream, and callers must not assume anything about it.
  */
 function stepInPayload(event: Uint8Array, withCrc: boolean): XaStep | null {
   const { compression, uncompressedBytes, payload } = parseTransactionPayload(event, withCrc);
@@ -113,7 +121,7 @@ function stepInPayload(event: Uint8Array, withCrc: boolean): XaStep | null {
   return step;
 }
 
-/** The xid of the XA START that `events` begins with, or null. */
+/** Returns the xid if `events` begins with XA START, and null otherwise. */
 function startedIn(events: Uint8Array): string | null {
   const { type, size } = parseEventHeader(events);
   const first = events.subarray(0, size);
@@ -124,8 +132,9 @@ function startedIn(events: Uint8Array): string | null {
 }
 
 /**
- * The event of an XA PREPARE has 32 bits for the format id, mysqld takes 64: every replica would prepare another xid than the one that is
- * committed later, and stop (error 1397). Such a transaction must not get into the log; whoever wrote it loses it, unacknowledged.
+ * Throws if a format id is too large to replicate. mysqld accepts 64 bits, but the XA PREPARE event has only 32. Every
+ * replica would prepare a different xid from the one that is committed later, and would stop with error 1397. Such a
+ * transaction must not get into the log. It is lost, and its client never gets an acknowledgement.
  */
 function refuseUnreplicable(formatId: string | undefined): void {
   if (formatId === undefined || Number(formatId) <= FORMAT_ID_MAX) return;
@@ -140,8 +149,8 @@ const FIRST_BLOCK_BYTES_MAX = 128 * 1024;
 const RLE_BLOCK = 1;
 
 /**
- * Where the first block of a zstd frame ends (RFC 8878): magic u32 | descriptor u8 | [window u8] | [dictionary] | [size] |
- * block: last 1 bit, type 2 bits, size 21 bits.
+ * Returns the offset at which the first block of a zstd frame ends. A frame begins as follows (RFC 8878):
+ *   magic u32 | descriptor u8 | [window u8] | [dictionary] | [size] | block: last 1 bit, type 2 bits, size 21 bits
  */
 function firstBlockEnd(frame: Uint8Array): number {
   const descriptor = frame[4] ?? 0;
@@ -153,7 +162,10 @@ function firstBlockEnd(frame: Uint8Array): number {
   return at + 3 + (((block >> 1) & 3) === RLE_BLOCK ? 1 : block >> 3);
 }
 
-/** null: it cannot be decompressed, or not to so little. A payload that ends early gives what there is. */
+/**
+ * Decompresses a payload, or as much of a truncated one as there is. Returns null if the payload is invalid or the
+ * result would exceed `maxOutputLength`.
+ */
 function inflate(payload: Uint8Array, maxOutputLength: number): Uint8Array | null {
   try {
     return zstdDecompressSync(payload, { finishFlush: constants.ZSTD_e_flush, maxOutputLength });

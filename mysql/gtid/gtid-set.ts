@@ -17,38 +17,41 @@ import {
 import type { Intervals } from './intervals.ts';
 import * as intervals from './intervals.ts';
 
-/** First byte (and eighth) of the encoding that can carry tags, MySQL 8.3+. */
+// This file implements GTID sets: their text form, their binary encoding and the set operations.
+
+/** The first and the eighth byte of the encoding that can carry tags (MySQL 8.3 and later) have this value. */
 const FORMAT_TAGGED = 1;
 const UUID_BYTES = 16;
 const UUID_TEXT_BYTES = 36;
 const NONE: Intervals = [];
-/** Texts remembered with the sets they were read as. */
+/** The maximum number of parsed sets in the cache. */
 const PARSED_MAX = 64;
 
 /**
- * An immutable set of GTIDs, as `@@gtid_executed` is one. Sets share what they have in common, so keeping many
- * successive ones is cheap. By `uuid` or `uuid:tag`, in MySQL's order (by uuid, untagged first, then by tag).
+ * An immutable set of GTIDs, such as `@@gtid_executed`. Derived sets share their unchanged interval lists, so it is
+ * cheap to keep many successive ones. The intervals are grouped by prefix (`uuid` or `uuid:tag`) in MySQL's order: by
+ * UUID, with the untagged prefix first, and then by tag.
  */
 export class GtidSet {
   static readonly EMPTY: GtidSet = new GtidSet([], []);
 
-  /** Oldest first. */
+  /** The cache of recently parsed sets by their text, with the oldest entry first. */
   static readonly #parsed = new Map<string, GtidSet>();
 
   readonly #sids: readonly string[];
   readonly #lists: readonly Intervals[];
   #text: string | null = null;
 
-  /** `sids` is in order; `lists` are their intervals, none empty. */
+  /** `sids` must be sorted. `lists` holds the intervals of each prefix, and no list may be empty. */
   private constructor(sids: readonly string[], lists: readonly Intervals[]) {
     this.#sids = sids;
     this.#lists = lists;
   }
 
   /**
-   * `uuid:1-5:7,uuid:tag:1:othertag:2-3`, blanks and line ends anywhere between the fields, either case; '' is the
-   * empty set. Throws GTID_INVALID naming the part it could not read. What was read lately is not read again: of the many
-   * reports and views that tell a set most tell the same one.
+   * Parses a text such as `uuid:1-5:7,uuid:tag:1:othertag:2-3`. Case does not matter, whitespace is allowed between the
+   * fields, and '' is the empty set. Throws GTID_INVALID and names the part that it could not read. Recent results are
+   * cached, because most of the many reports and views that carry a set carry the same one.
    */
   static parse(text: string): GtidSet {
     const known = GtidSet.#parsed.get(text);
@@ -117,7 +120,10 @@ export class GtidSet {
     return GtidSet.#of(pairs);
   }
 
-  /** See decode; untagged unless a tag is present, as MySQL does, so that older servers can read it. */
+  /**
+   * Writes the encoding that `decode` reads. Like MySQL, it uses the untagged format unless the set has a tag, so that
+   * older servers can read it.
+   */
   encode(): Buffer {
     const tagged = this.#sids.some((sid) => sid.length > UUID_TEXT_BYTES);
     const count = BigInt(this.#sids.length);
@@ -140,7 +146,7 @@ export class GtidSet {
     return Buffer.concat(parts);
   }
 
-  /** As MySQL prints it, without the line end it puts after each comma. */
+  /** Formats the set as MySQL does, but without the line break after each comma. */
   toString(): string {
     this.#text ??= this.#print();
     return this.#text;
@@ -166,19 +172,19 @@ export class GtidSet {
     return this.#sids.length === 0;
   }
 
-  /** How many transactions. */
+  /** Returns the number of transactions in the set. */
   count(): number {
     let total = 0;
     for (const list of this.#lists) total += intervals.count(list);
     return total;
   }
 
-  /** The `uuid` and `uuid:tag` prefixes present, in order. */
+  /** Returns the set's `uuid` and `uuid:tag` prefixes in sorted order. */
   sids(): readonly string[] {
     return this.#sids;
   }
 
-  /** The intervals under one prefix, flat: [first, last, ...]. */
+  /** Returns the intervals of one prefix as a flat list: [first, last, ...]. */
   intervalsOf(sid: string): Intervals {
     return this.#listAt(this.#place(sid));
   }
@@ -188,12 +194,12 @@ export class GtidSet {
     return this.has(sidOf(value), value.gno);
   }
 
-  /** contains() for who already has the prefix. */
+  /** Works like `contains`, for callers that already have the prefix. */
   has(sid: string, gno: number): boolean {
     return intervals.has(this.intervalsOf(sid), gno);
   }
 
-  /** Costs the intervals of that prefix plus the number of prefixes. */
+  /** Returns the set with `gtid` added. The cost is linear in its prefix's intervals plus the number of prefixes. */
   add(gtid: Gtid | string): GtidSet {
     const value = typeof gtid === 'string' ? parseGtid(gtid) : gtid;
     return this.#with(sidOf(value), (list) =>
@@ -235,7 +241,7 @@ export class GtidSet {
     return this.#lists[place] ?? NONE;
   }
 
-  /** Where that prefix is; if it is not here, -1 minus where it belongs. */
+  /** Returns the index of a prefix. If it is absent, the result is -1 minus the index at which it would be inserted. */
   #place(sid: string): number {
     let low = 0;
     let high = this.#sids.length;
@@ -249,7 +255,7 @@ export class GtidSet {
     return -1 - low;
   }
 
-  /** The same with other intervals, not empty, under one prefix; the rest is shared. */
+  /** Returns a set in which one prefix has new intervals, which must not be empty. All other lists are shared. */
   #with(sid: string, change: (list: Intervals) => Intervals): GtidSet {
     const place = this.#place(sid);
     const before = this.#listAt(place);
@@ -279,7 +285,7 @@ export class GtidSet {
   }
 }
 
-/** One comma-separated item: `uuid(:tag|:n|:n-m)+`; a tag holds for the intervals after it. */
+/** Parses one comma-separated item, `uuid(:tag|:n|:n-m)+`. A tag applies to the intervals that follow it. */
 function parseItem(item: string, pairs: Map<string, number[]>): void {
   const bad = (why: string): PhxError =>
     new PhxError('GTID_INVALID', `parse gtid set: '${excerpt(item.trim())}': ${why}`);

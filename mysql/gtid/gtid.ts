@@ -1,23 +1,28 @@
 import { PhxError } from '../../base/errors.ts';
 
-/** Name of one transaction: `uuid:gno` or `uuid:tag:gno`. uuid and tag in lower case; tag is '' where there is none. */
+// This file parses and formats single GTIDs and their UUIDs.
+
+/**
+ * The identifier of one transaction: `uuid:gno` or `uuid:tag:gno`. The UUID and the tag are in lower case, and `tag` is
+ * '' if there is none.
+ */
 export type Gtid = Readonly<{ uuid: string; tag: string; gno: number }>;
 
 export const TAG_LENGTH_MAX = 32;
-/** MySQL counts to 2^63 - 2; above 2^53 - 1 a number is not exact here, and no server gets there. */
+/** MySQL allows up to 2^63 - 2, but a JavaScript number is exact only up to 2^53 - 1. No real server gets that far. */
 export const GNO_MAX = Number.MAX_SAFE_INTEGER;
 
 const UUID_CHARS = 36;
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/;
 const TAG = /^[a-z_][a-z0-9_]{0,31}$/;
 const DECIMAL = /^[1-9][0-9]{0,18}$/;
-/** No tag, and a number that is certainly exact. */
+/** Matches an untagged GTID whose number is short enough to be exact. */
 const USUAL = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}:[1-9][0-9]{0,14}$/;
 
 export const isUuid = (text: string): boolean => UUID.test(text);
 export const isTag = (text: string): boolean => TAG.test(text);
 
-/** A transaction number; throws GTID_INVALID. Leading zeros are refused: MySQL reads them as octal. */
+/** Parses a transaction number, or throws GTID_INVALID. It refuses leading zeros, which MySQL reads as octal. */
 export function parseGno(text: string): number {
   if (!DECIMAL.test(text))
     throw new PhxError('GTID_INVALID', `parse gtid: '${excerpt(text)}' is no transaction number`);
@@ -27,7 +32,7 @@ export function parseGno(text: string): number {
 }
 
 export function parseGtid(text: string): Gtid {
-  // The usual form, as it is in the log with each transaction.
+  // This is the fast path for the usual form, which the log stores with each transaction.
   if (USUAL.test(text)) return { uuid: text.slice(0, UUID_CHARS), tag: '', gno: Number(text.slice(UUID_CHARS + 1)) };
   const fields = text.trim().toLowerCase().split(':');
   const uuid = fields[0] ?? '';
@@ -43,15 +48,15 @@ export function formatGtid(gtid: Gtid): string {
   return `${sidOf(gtid)}:${gtid.gno}`;
 }
 
-/** `uuid` or `uuid:tag`: the part of a GTID that numbers are counted under. Sorts as MySQL sorts. */
+/** Returns the prefix `uuid` or `uuid:tag`, under which transactions are numbered. Prefixes sort in MySQL's order. */
 export function sidOf(gtid: Readonly<{ uuid: string; tag: string }>): string {
   return gtid.tag === '' ? gtid.uuid : `${gtid.uuid}:${gtid.tag}`;
 }
 
-/** The last answer of uuidFromBytes: one master's transactions all have the same UUID. */
+/** Caches the last result of uuidFromBytes, because all transactions of one master have the same UUID. */
 let lastUuid: Readonly<{ bytes: Buffer; text: string }> | null = null;
 
-/** 16 bytes as text. */
+/** Formats 16 bytes as a UUID. */
 export function uuidFromBytes(bytes: Uint8Array): string {
   if (lastUuid !== null && sameBytes(lastUuid.bytes, bytes)) return lastUuid.text;
   const copy = Buffer.from(bytes);
@@ -70,7 +75,7 @@ export function uuidToBytes(uuid: string): Buffer {
   return Buffer.from(uuid.replaceAll('-', ''), 'hex');
 }
 
-/** Enough of a wrong text to recognise it in an error message. */
+/** Shortens an invalid text so that an error message can quote it. */
 export function excerpt(text: string): string {
   return text.length > 80 ? `${text.slice(0, 77)}...` : text;
 }

@@ -1,10 +1,10 @@
 /**
- * A set of whole numbers as sorted, disjoint, non-adjacent closed intervals, flat: [first, last, first, last, ...].
- * All functions leave their operands unchanged and may return one of them.
+ * This file implements sets of integers as flat lists of closed intervals: [first, last, first, last, ...]. The
+ * intervals are sorted, and they neither overlap nor touch. No function changes its operands, but it may return one.
  */
 export type Intervals = readonly number[];
 
-/** Index (even) of the first interval whose last number is >= n, or the length. */
+/** Returns the (even) index of the first interval whose last number is at least `n`, or the length if there is none. */
 function seek(intervals: Intervals, n: number): number {
   let low = 0;
   let high = intervals.length / 2;
@@ -23,7 +23,7 @@ export function has(intervals: Intervals, n: number): boolean {
 
 export function add(intervals: Intervals, n: number): Intervals {
   const end = intervals.length;
-  // The usual case: the successor of the newest.
+  // Usually `n` directly follows the highest number in the set.
   if (end > 0 && intervals[end - 1] === n - 1) {
     const grown = intervals.slice();
     grown[end - 1] = n;
@@ -41,7 +41,7 @@ export function add(intervals: Intervals, n: number): Intervals {
   return grown;
 }
 
-/** Sorts and merges whatever was read: pairs in any order, overlapping or adjacent. */
+/** Sorts and merges intervals that may be in any order and may overlap or touch. */
 export function normalise(pairs: Intervals): Intervals {
   let sorted = true;
   for (let i = 2; i < pairs.length; i += 2) if (pairs[i]! <= pairs[i - 1]! + 1) sorted = false;
