@@ -64,7 +64,7 @@ describe('a running cluster', () => {
       for (const [, name] of metrics.matchAll(/^# TYPE (\w+) /gm)) seen.add(name ?? '');
     }
     // Nobody is connected, nothing happened.
-    const absent = ['phxsql_proxy_sessions', 'phxsql_proxy_cut_total', 'phxsql_events_total'];
+    const absent = ['phxsql_proxy_sessions', 'phxsql_proxy_cut_total', 'phxsql_events_total', 'phxsql_applier_error'];
     expect(METRIC_NAMES.filter((name) => !seen.has(name) && !absent.includes(name))).toEqual([]);
   });
 
