@@ -1,5 +1,6 @@
 /** Groups client connections by the subnet that they come from. */
 import { isIP } from 'node:net';
+import ipaddr from 'ipaddr.js';
 
 /**
  * Normalises a client's address. An IPv6 listener reports an IPv4 client as `::ffff:10.0.0.1`; this returns `10.0.0.1`.
@@ -13,13 +14,11 @@ export function plainAddress(address: string): string {
 export function networkOf(address: string): string {
   const plain = plainAddress(address);
   if (isIP(plain) !== 6) return plain;
-  // URL normalises the address, removing leading zeros and a dotted IPv4 suffix. The zone is removed first.
-  const { hostname } = new URL(`http://[${plain.replace(/%.*/, '')}]`);
-  const [head = '', tail] = hostname.slice(1, -1).split('::');
-  const groups = head === '' ? [] : head.split(':');
-  const rest = tail === undefined || tail === '' ? [] : tail.split(':');
-  const zeros = Array.from({ length: 8 - groups.length - rest.length }, () => '0');
-  return `${[...groups, ...zeros, ...rest].slice(0, 4).join(':')}::/64`;
+  const { parts } = ipaddr.IPv6.parse(plain.replace(/%.*/, ''));
+  return `${parts
+    .slice(0, 4)
+    .map((part) => part.toString(16))
+    .join(':')}::/64`;
 }
 
 /** Connections grouped by subnet. A full listener uses this to evict from the subnet with the most connections. */

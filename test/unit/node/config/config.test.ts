@@ -10,7 +10,7 @@ import { parseNodeConfig, readNodeConfig } from '../../../../node/config/config.
 import { configChecksum } from '../../../../node/config/config-checksum.ts';
 import { defaultWorkers } from '../../../../node/config/config-derived.ts';
 import { renderNodeConfig } from '../../../../node/config/config-render.ts';
-import { editDistance, nearest } from '../../../../node/config/nearest.ts';
+import { nearest } from '../../../../node/config/nearest.ts';
 import { parseSecret } from '../../../../node/config/secret-file.ts';
 
 const SECRET = 'a'.repeat(64);
@@ -296,8 +296,7 @@ it.each([
 });
 
 it('the nearest name is close or none', () => {
-  expect(editDistance('kitten', 'sitting')).toBe(3);
-  expect(editDistance('ab', 'ba')).toBe(1);
+  expect(nearest('ndoe', ['node', 'nodes'])).toBe('node');
   expect(nearest('wrokers', ['workers', 'rw_wait_ms'])).toBe('workers');
   expect(nearest('something_else', ['workers', 'rw_wait_ms'])).toBeNull();
 });
