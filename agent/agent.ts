@@ -68,7 +68,7 @@ class AgentRunner implements Agent {
   readonly #incarnation: number;
   readonly #index: number;
   readonly #recloner: Recloner | null;
-  readonly #aside: TaskRunner;
+  readonly #tasks: TaskRunner;
   readonly #applierStop: ApplierStop;
   readonly #cascadeRepair = new CascadeRepair();
   #role: AgentRole = 'stopped';
@@ -126,7 +126,7 @@ class AgentRunner implements Agent {
       say: (reason) => this.#say(reason),
       expose: (exposure) => this.#expose(exposure),
     };
-    this.#aside = new TaskRunner(this.#context);
+    this.#tasks = new TaskRunner(this.#context);
     this.#applierStop = new ApplierStop(log);
     this.#disk = new DiskProbe(
       () => server.probeDisk(),
@@ -198,15 +198,15 @@ class AgentRunner implements Agent {
       turns: this.#context.timeline.accounts,
       mysqlVersion: this.#recloner?.mysqlVersion ?? '',
       cloneBase: copyBase,
-      warnings: [...this.#aside.chores.warnings, ...(settings?.warnings ?? [])],
+      warnings: [...this.#tasks.housekeeping.warnings, ...(settings?.warnings ?? [])],
       settings: settings?.report ?? null,
-      applying: this.#aside.chores.applying,
-      ddl: this.#aside.chores.ddl,
+      applying: this.#tasks.housekeeping.applying,
+      ddl: this.#tasks.housekeeping.ddl,
       applierError: this.#applierStop.error,
       repairDeletes: this.#cascadeRepair.request,
       skipped: this.#context.server.skipped?.gtids ?? '',
-      dataBytes: this.#aside.chores.dataBytes,
-      readersWait: this.#aside.batchedApply.readersWait,
+      dataBytes: this.#tasks.housekeeping.dataBytes,
+      readersWait: this.#tasks.batchedApply.readersWait,
     });
   }
 
@@ -396,7 +396,7 @@ class AgentRunner implements Agent {
   #onProbe(): void {
     const { probe, channel } = this.#context.watch;
     if (probe !== null) this.#applierStop.look(probe, channel);
-    if (!this.#stopping) this.#aside.look();
+    if (!this.#stopping) this.#tasks.look();
     if (!this.#stopping) this.#recloner?.watchReplay(this.#context);
     this.#rest.wake();
     if (this.#takeOver.epoch !== 0) void this.#context.views.push(); // The master is waiting for our progress.

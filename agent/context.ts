@@ -108,7 +108,7 @@ export async function endSessions(
   for (const { id, ...who } of sessions) {
     const connection = Number(id);
     log.event('session', why, { connection, ...who });
-    await admin.aside([`KILL CONNECTION ${connection}`], KILL_MS_MAX);
+    await admin.runInBackground([`KILL CONNECTION ${connection}`], KILL_MS_MAX);
   }
 }
 

@@ -74,7 +74,7 @@ export type BinlogsvrOptions = Readonly<{
 }>;
 
 export type Binlogsvr = Readonly<{
-  replica: ReplicatedLog;
+  replicatedLog: ReplicatedLog;
   agentReport: () => AgentReport | null;
   setSyncStatus: (status: SyncStatus) => void;
   /** Takes a NodePids (base/ipc.ts) as JSON. */
@@ -134,7 +134,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
       certificates: () => certificateStatus(security.tls, clock.wall()),
     },
   );
-  const replicatedLog = services.replica;
+  const replicatedLog = services.replicatedLog;
   peers.register(server);
   registerRpc(server, services, security, self.id, options.tools ?? null);
   let closing: Promise<void> | null = null;
@@ -152,7 +152,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
   }
   log.info('binlogsvr listens', { node: self.id, rpc: self.rpc, appliedIndex: replicatedLog.state.appliedIndex });
   return {
-    replica: replicatedLog,
+    replicatedLog: replicatedLog,
     agentReport: () => services.agentReport,
     setSyncStatus: (status) => services.setSyncStatus(status),
     setPids: (json) => services.setPids(json),

@@ -62,7 +62,7 @@ export type ProcessFacts = Readonly<{
  * gRPC server (binlogsvr.ts) and the simulator each supply their own transport and store, and call into this class.
  */
 export class NodeServices {
-  readonly replica: ReplicatedLog;
+  readonly replicatedLog: ReplicatedLog;
   readonly lease: LeaseService;
   readonly feed: ViewFeed;
   /** The dump server counts here the rows that it sends to mysqld. */
@@ -94,7 +94,7 @@ export class NodeServices {
 
   private constructor(replicatedLog: ReplicatedLog, options: Metered, process: ProcessFacts, startedAt: number) {
     const { clock, self, transport, log, meters } = options;
-    this.replica = replicatedLog;
+    this.replicatedLog = replicatedLog;
     this.meters = meters;
     this.#node = self;
     this.#runs = options.runs;
@@ -143,7 +143,7 @@ export class NodeServices {
     replicatedLog.membership.handOver = this.#switchover.leave.bind(this.#switchover);
     replicatedLog.events.onSuccession((from, message) => this.#succession.heard(from, message));
     this.#preparedXa = new PreparedXaWatch(replicatedLog, clock, log);
-    this.#cloneHold = new CloneHold(replicatedLog.keeping.purger, log);
+    this.#cloneHold = new CloneHold(replicatedLog.retention.purger, log);
     this.#candidates = new Candidates({
       self,
       clock,
@@ -181,7 +181,7 @@ export class NodeServices {
   }
 
   view(): View {
-    const replicatedLog = this.replica;
+    const replicatedLog = this.replicatedLog;
     return buildView({
       node: this.#node,
       state: replicatedLog.state,
@@ -215,7 +215,7 @@ export class NodeServices {
 
   /** Returns the reason why these voters may not be declared permanently lost, or '' if they may. */
   forceRefusal(lost: readonly StoreName[], configVersion: number): string {
-    const replicatedLog = this.replica;
+    const replicatedLog = this.replicatedLog;
     const { node, storeId } = replicatedLog.hello();
     const connected = replicatedLog.peers().filter((peer) => peer.connected);
     const facts = { state: replicatedLog.state, quorum: replicatedLog.quorum, connected, configVersion };
@@ -224,7 +224,7 @@ export class NodeServices {
 
   /** @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown */
   finalizeUpgrade(timeoutMs: number): Promise<MemberOutcome> {
-    return this.replica.membership.finalizeUpgrade(this.#runs, timeoutMs);
+    return this.replicatedLog.membership.finalizeUpgrade(this.#runs, timeoutMs);
   }
 
   /** @throws PhxError TIMEOUT if the outcome is unknown. The status then shows what happened. */
@@ -246,7 +246,7 @@ export class NodeServices {
 
   /** @throws PhxError MEMBER_REFUSED for an unknown kind of change; TIMEOUT or UNAVAILABLE if the outcome is unknown */
   changeMember(change: MemberChange, timeoutMs: number): Promise<MemberOutcome> {
-    const { membership } = this.replica;
+    const { membership } = this.replicatedLog;
     const node = nodeId(change.node);
     switch (change.change) {
       case 'add':
@@ -273,17 +273,17 @@ export class NodeServices {
       view: this.view(),
       executedIndex: this.#isCloning ? 0 : this.#tracker.executedIndex,
       lagMs: this.#lagMs(),
-      members: this.replica.state.members.map(memberStatus),
-      configVersion: this.replica.state.configVersion,
-      settings: this.replica.state.settings,
+      members: this.replicatedLog.state.members.map(memberStatus),
+      configVersion: this.replicatedLog.state.configVersion,
+      settings: this.replicatedLog.state.settings,
       turns: this.#turns,
-      peers: this.replica.peers(),
+      peers: this.replicatedLog.peers(),
       pid: this.#process.pid,
       pidsJson: this.#pidsJson,
       version: this.#process.version,
       uptimeMs: this.#clock.now() - this.#startedAt,
-      purge: this.replica.keeping.purger.status(),
-      badValues: this.replica.keeping.repairs.status,
+      purge: this.replicatedLog.retention.purger.status(),
+      badValues: this.replicatedLog.retention.repairs.status,
       wallMs: this.#clock.wall(),
       configChecksum: this.#process.configChecksum ?? '',
       certificates: this.#process.certificates?.() ?? [],
@@ -300,16 +300,20 @@ export class NodeServices {
 
   /** Tells the dump server who waits for this node's mysqld. */
   get waiting(): Waiting {
-    if (!this.replica.state.open || this.#succession.takesOver !== 0) return 'election';
+    if (!this.replicatedLog.state.open || this.#succession.takesOver !== 0) return 'election';
     return this.#report?.report.readersWait === true && this.#lagMs() < READERS_LAG_MS_MAX ? 'readers' : 'nobody';
   }
 
   leaseReply(): LeaseReply {
-    return { node: this.#node, epoch: this.replica.state.epoch, remainingMs: this.replica.leaseRemainingMs };
+    return {
+      node: this.#node,
+      epoch: this.replicatedLog.state.epoch,
+      remainingMs: this.replicatedLog.leaseRemainingMs,
+    };
   }
 
   async barrier(timeoutMs: number): Promise<View> {
-    await this.replica.barrier(timeoutMs);
+    await this.replicatedLog.barrier(timeoutMs);
     return this.view();
   }
 
@@ -351,8 +355,8 @@ export class NodeServices {
     const lasting = this.#tracker.lastingIndex;
     // An unknown position is not reported. One that is too low would make this node seem to need purged entries, so
     // that it would have to be left behind.
-    if (lasting !== null) this.replica.keeping.purger.executed(lasting);
-    this.#cloneHold.report(cloneBase ?? '', this.#tracker.executedIndex, this.replica.state.appliedIndex);
+    if (lasting !== null) this.replicatedLog.retention.purger.executed(lasting);
+    this.#cloneHold.report(cloneBase ?? '', this.#tracker.executedIndex, this.replicatedLog.state.appliedIndex);
   }
 
   /** Estimates how long mysqld needs to execute the rest of the log. */
@@ -370,7 +374,7 @@ export class NodeServices {
     if (this.#placing) return;
     this.#placing = true;
     try {
-      this.#tracker.place((await this.replica.sampleFor(executed)).state);
+      this.#tracker.place((await this.replicatedLog.sampleFor(executed)).state);
     } catch (error) {
       if (!(error instanceof PhxError)) throw error;
       if (error.code === 'PURGED') this.#tracker.place(null);
@@ -406,11 +410,11 @@ export class NodeServices {
   async close(): Promise<void> {
     this.feed.close();
     this.#succession.close();
-    await this.replica.close();
+    await this.replicatedLog.close();
   }
 
   get #isMaster(): boolean {
-    const { open, master } = this.replica.state;
+    const { open, master } = this.replicatedLog.state;
     return open && master === this.#node;
   }
 

@@ -123,7 +123,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   readonly membership: Membership;
   readonly #core: PaxosNode;
   readonly #voting: Voting;
-  readonly floors: PeerWatermarks;
+  readonly watermarks: PeerWatermarks;
   readonly removal = new Removal(this);
   readonly #writer: StoreWriter;
   readonly #saver: StateSaver;
@@ -132,7 +132,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   readonly #conditions = new Conditions();
   readonly #campaigner: Campaigner;
   readonly #barriers: ReadBarriers;
-  readonly keeping: LogRetention;
+  readonly retention: LogRetention;
   readonly #leases: Leases;
   readonly #peers = new PeerRegistry();
   readonly #appends: AppendSender;
@@ -146,12 +146,17 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   #stopped = false;
   #cancelTick: () => void = () => {};
 
-  private constructor(options: ReplicatedLogOptions, voting: Voting, floors: PeerWatermarks, state: ReplicatedState) {
+  private constructor(
+    options: ReplicatedLogOptions,
+    voting: Voting,
+    watermarks: PeerWatermarks,
+    state: ReplicatedState,
+  ) {
     const { self, store, report, clock, log, random, lease, transport, meters } = options;
     this.#options = options;
     this.self = { node: self, storeId: report.identity.storeId };
     this.#voting = voting;
-    this.floors = floors;
+    this.watermarks = watermarks;
     this.#state = state;
     this.#leases = new Leases(self, lease, clock, state, report.tail);
     this.#appends = new AppendSender(
@@ -182,7 +187,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       meters,
     );
     this.#saver = new StateSaver(store, log, clock, state, options.pace);
-    this.#applied = new AppliedLog(store, state.appliedIndex, (instance) => this.keeping.repairs.repair(instance));
+    this.#applied = new AppliedLog(store, state.appliedIndex, (instance) => this.retention.repairs.repair(instance));
     this.#proposals = new Proposals({
       propose: (bytes, lane) => this.#proposeNow(bytes, lane),
       mayWait: () => !this.#stopped && (this.#core.leading || this.#core.campaigning),
@@ -218,10 +223,10 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       },
       random.below(2 ** 31) * 1024,
     );
-    this.keeping = new LogRetention({
+    this.retention = new LogRetention({
       ...shared,
       transport,
-      incarnation: floors.incarnation,
+      incarnation: watermarks.incarnation,
       upkeep: options,
       applied: () => this.#applied,
       savedIndex: () => this.#saver.savedIndex,
@@ -258,8 +263,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     const state = await newestState(store, report);
     const self = { node: options.self, storeId: report.identity.storeId };
     const voting = await Voting.load({ ...options, self }, state);
-    const floors = await PeerWatermarks.load(store, 1 + options.random.below(2 ** 31), options.pace);
-    const replicatedLog = new ReplicatedLog(options, voting, floors, state);
+    const watermarks = await PeerWatermarks.load(store, 1 + options.random.below(2 ** 31), options.pace);
+    const replicatedLog = new ReplicatedLog(options, voting, watermarks, state);
     options.transport.start(replicatedLog);
     options.transport.roster(state);
     replicatedLog.#start();
@@ -275,7 +280,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
    * process may rely on.
    */
   get incarnation(): number {
-    return this.floors.incarnation;
+    return this.watermarks.incarnation;
   }
 
   get chosenIndex(): InstanceId {
@@ -372,16 +377,16 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     if (this.#stopped) return;
     this.#stop();
     await this.#writer.stop();
-    await this.keeping.purger.close();
+    await this.retention.purger.close();
     await this.#saver.close(this.#options.clock.now());
-    await this.floors.save();
+    await this.watermarks.save();
   }
 
   hello(): PeerHello {
     return {
       ...this.self,
-      incarnation: this.floors.incarnation,
-      lives: this.floors.incarnations,
+      incarnation: this.watermarks.incarnation,
+      lives: this.watermarks.incarnations,
       durableSeq: this.#options.store.durableSeq,
       chosenUpTo: this.#core.chosenUpTo,
       empty: this.#options.report.empty && !this.#writer.used,
@@ -395,7 +400,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   }
 
   admit(hello: PeerHello, isStranger = false): string | null {
-    return this.#voting.objection(hello, this.#state, isStranger) ?? this.floors.check(hello);
+    return this.#voting.objection(hello, this.#state, isStranger) ?? this.watermarks.check(hello);
   }
 
   onPeerUp(hello: PeerHello): void {
@@ -403,7 +408,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#recordHello(hello);
     this.#step({ kind: 'peerUp', peer: hello.node });
     this.#barriers.peerUp();
-    this.keeping.repairs.peerUp();
+    this.retention.repairs.peerUp();
   }
 
   onPeerChanged(hello: PeerHello): void {
@@ -421,7 +426,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     const voter = this.#voting.isVoter(from, storeId);
     if ('chosenUpTo' in message && message.kind !== 'accept') this.#peers.heard(from, storeId, message.chosenUpTo);
     if ('leaseAge' in message) this.#leases.told(message.leaseAge);
-    if ('durableSeq' in message) this.floors.confirmed(from, storeId, message.durableSeq);
+    if ('durableSeq' in message) this.watermarks.confirmed(from, storeId, message.durableSeq);
     switch (message.kind) {
       case 'query': {
         const { highestAccepted, chosenUpTo } = this.#core;
@@ -437,7 +442,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       case 'snapshotAsk':
       case 'recall':
       case 'recalled':
-        this.keeping.message(from, storeId, message);
+        this.retention.message(from, storeId, message);
         return;
       case 'successorAsk':
       case 'successorSays':
@@ -454,7 +459,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
         if (voter) this.#appends.voted(from, message.instances);
         break;
       case 'learned':
-        this.keeping.repairs.learned(from, storeId, message.entries);
+        this.retention.repairs.learned(from, storeId, message.entries);
         break;
       case 'nack':
         this.#campaigner.refused(message.reason);
@@ -475,7 +480,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     const effects = this.#core.step(input);
     for (const envelope of effects.sendNow) this.#outbox.send(envelope);
     this.#writer.add(effects.persist, effects.sendAfterPersist, writeStartOf(input, effects));
-    for (const asked of effects.serveLearn) void this.keeping.server.serve(asked.to, asked.from);
+    for (const asked of effects.serveLearn) void this.retention.server.serve(asked.to, asked.from);
     this.#applying.add(effects.chosen);
     if (effects.leadership !== null) {
       const what = effects.leadership === 'won' ? 'became proposer' : 'does not lead';
@@ -561,8 +566,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#barriers.tick(now);
     this.#campaigner.tick(now);
     this.membership.tick(now);
-    this.keeping.tick(now);
-    this.floors.tick(now).catch((error: unknown) => this.#fatal(error));
+    this.retention.tick(now);
+    this.watermarks.tick(now).catch((error: unknown) => this.#fatal(error));
     if (this.#leases.takeoverDueChanged(this.#state)) this.events.changed();
     this.#conditions.poke(now);
   }

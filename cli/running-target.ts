@@ -99,7 +99,8 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
     this.#last = status;
     const { master, epoch, nodes } = status;
     return {
-      ...{ master, epoch },
+      master,
+      epoch,
       nodes: nodes.map(({ id, state, reason, lagMs, gtidExecuted }) => ({
         id,
         well: state === 'master' || (state === 'slave' && (lagMs ?? Number.POSITIVE_INFINITY) < LAG_MS_MAX),

@@ -33,7 +33,8 @@ export class AppendGate implements AppendStore {
     const { promise: opened, resolve } = Promise.withResolvers<void>();
     this.#lastId += 1;
     const closed: Closed = {
-      ...{ id: this.#lastId, opened },
+      id: this.#lastId,
+      opened,
       open: () => {
         if (this.#closed !== closed) return;
         this.#closed = null;

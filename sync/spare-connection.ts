@@ -41,7 +41,7 @@ export class SpareConnection {
   }
 
   /** Sets the mysqld to connect to. '' means none. */
-  aim(socketPath: string): void {
+  setTarget(socketPath: string): void {
     if (socketPath === this.#socketPath) return;
     this.#socketPath = socketPath;
     this.#stop.abort();
@@ -70,7 +70,7 @@ export class SpareConnection {
   }
 
   close(): void {
-    this.aim('');
+    this.setTarget('');
   }
 
   async #maintain(socketPath: string, stop: AbortSignal): Promise<void> {

@@ -85,8 +85,8 @@ export class Sync {
   }
 
   /** Sets the target. The same target again has no effect, and a different one ends the current stream. */
-  aim(target: SyncTarget): void {
-    this.#spare.aim(target.socketPath);
+  setTarget(target: SyncTarget): void {
+    this.#spare.setTarget(target.socketPath);
     if (target.epoch === this.#target.epoch && target.socketPath === this.#target.socketPath) return;
     this.#target = target;
     this.#stop?.abort();
@@ -97,7 +97,7 @@ export class Sync {
   }
 
   async close(): Promise<void> {
-    this.aim({ epoch: 0, socketPath: '' });
+    this.setTarget({ epoch: 0, socketPath: '' });
     this.#spare.close();
     await this.#running;
   }

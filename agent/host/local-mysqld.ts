@@ -220,7 +220,9 @@ export class LocalMysqld implements MysqldServer {
       const own = [`--datadir=${trial}`, '--socket=trial.sock', '--pid-file=trial.pid', `--log-error=${errorLog}`];
       const { file, args } = mysqldCommand(this.#options.mysqlInstall, myCnf, [...own, `--init-file=${initFile}`]);
       const { code, signal } = await runCommand(dyingWithUs([file, ...args]), {
-        ...{ env: mysqldEnv(process.env), cwd: trial, timeoutMs: TRIAL_MS_MAX },
+        env: mysqldEnv(process.env),
+        cwd: trial,
+        timeoutMs: TRIAL_MS_MAX,
       });
       if (code === 0) return;
       const how = signal === null ? `status ${code}` : `signal ${signal}`;

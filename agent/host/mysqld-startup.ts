@@ -80,7 +80,7 @@ export class LocalStartup implements MysqldStartup {
 
   async warnings(): Promise<readonly string[]> {
     const { admin, settings, version } = this.#options;
-    return setupWarnings(settings, version, await admin.aside(SERVER_OBJECTS_SQL, LOOK_MS_MAX));
+    return setupWarnings(settings, version, await admin.runInBackground(SERVER_OBJECTS_SQL, LOOK_MS_MAX));
   }
 
   /** The agent can log in, but sync or information_schema may still lack an account. */

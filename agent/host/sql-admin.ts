@@ -235,7 +235,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     }
   }
 
-  async aside(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
+  async runInBackground(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
     try {
       return await this.#run(this.#aside, statements, deadlineMs);
     } catch (error) {

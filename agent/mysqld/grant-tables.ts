@@ -117,7 +117,11 @@ function rewrite(account: ServiceAccount, clusterSecret: string): readonly strin
     insert('user', {
       ...key,
       ...Object.fromEntries(global.map((privilege) => [columnOf(privilege), 'Y'])),
-      ...{ ssl_cipher: '', x509_issuer: '', x509_subject: '', plugin: 'caching_sha2_password', password_lifetime: '0' },
+      ssl_cipher: '',
+      x509_issuer: '',
+      x509_subject: '',
+      plugin: 'caching_sha2_password',
+      password_lifetime: '0',
       authentication_string: login === null ? NO_PASSWORD : hashOf(clusterSecret, login),
       account_locked: login === null ? 'Y' : 'N',
     }),

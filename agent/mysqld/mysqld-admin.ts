@@ -83,7 +83,7 @@ export interface MysqldAdmin {
   /** Runs the statements of a role change in one round trip. A missed deadline drops the connection. */
   work(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]>;
   /** Runs background statements on their own connection. Rejects with BUSY while the previous ones are running. */
-  aside(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]>;
+  runInBackground(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]>;
   /** Whether somebody new can log in, within `deadlineMs`. */
   canLogIn(deadlineMs: number): Promise<boolean>;
   /** Lists the sessions whose commits wait, for the journal. */

@@ -87,8 +87,14 @@ async function scanFile(
   store: TailComparer,
 ): Promise<FileScan> {
   const scan: FileScan = {
-    ...{ count: 0, held: 0, lost: 0, firstLost: '', gtidsLost: GtidSet.EMPTY },
-    ...{ cutAt: null, unreadable: false, reason: '' },
+    count: 0,
+    held: 0,
+    lost: 0,
+    firstLost: '',
+    gtidsLost: GtidSet.EMPTY,
+    cutAt: null,
+    unreadable: false,
+    reason: '',
   };
   const scanner = new BinlogFileScanner();
   let batch: ScannedTransaction[] = [];

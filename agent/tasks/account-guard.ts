@@ -62,8 +62,8 @@ export class AccountGuard {
   due(): (() => Promise<void>) | null {
     const { clock, watch } = this.#context;
     if (clock.now() >= this.#modeDue || this.#modeOf !== watch.pid) return () => this.#lookAtMode();
-    const guards = this.#markedPid === watch.pid && openEpoch(this.#context) !== 0;
-    if (!guards || !ruleHolds('service-accounts-are-repaired')) return null;
+    const safetyChecks = this.#markedPid === watch.pid && openEpoch(this.#context) !== 0;
+    if (!safetyChecks || !ruleHolds('service-accounts-are-repaired')) return null;
     return clock.now() >= this.#accountsDue ? () => this.#lookAtAccounts() : null;
   }
 
@@ -78,7 +78,7 @@ export class AccountGuard {
     this.#stuck = marked && restricted ? STUCK_ON : '';
     if (enabled !== wanted) {
       // The flush drops the privileges that MySQL has cached under the other value.
-      await admin.aside([SET_PARTIAL_REVOKES, 'FLUSH LOCAL PRIVILEGES'], STATEMENT_MS_MAX);
+      await admin.runInBackground([SET_PARTIAL_REVOKES, 'FLUSH LOCAL PRIVILEGES'], STATEMENT_MS_MAX);
       log.info('changed partial_revokes', { to: wanted ? 'ON' : 'OFF' });
     }
     if (!wanted) this.#modeDue = clock.now() + SETTLED_MODE_EVERY_MS;
@@ -89,7 +89,7 @@ export class AccountGuard {
 
   async #readDefinitions(): Promise<void> {
     const shows = GRANT_TABLES.map((table) => `SHOW CREATE TABLE mysql.${table}`);
-    const shown = await this.#context.admin.aside(shows, STATEMENT_MS_MAX);
+    const shown = await this.#context.admin.runInBackground(shows, STATEMENT_MS_MAX);
     this.#definitions = shown.map(([row]) =>
       String(row?.['Create Table']).replace(/^CREATE TABLE /, 'CREATE TABLE IF NOT EXISTS mysql.'),
     );
@@ -120,7 +120,7 @@ export class AccountGuard {
   /** Null if a grant table is missing. */
   async #damaged(): Promise<readonly ServiceAccount[] | null> {
     try {
-      return this.#check.damaged(await this.#context.admin.aside(GRANT_ROWS_SQL, STATEMENT_MS_MAX));
+      return this.#check.damaged(await this.#context.admin.runInBackground(GRANT_ROWS_SQL, STATEMENT_MS_MAX));
     } catch (error) {
       if (sqlErrno(error) === ER_NO_SUCH_TABLE) return null;
       throw error;
@@ -139,7 +139,7 @@ export class AccountGuard {
       if (found === null) for (const definition of this.#definitions) await this.#query(definition);
       const damaged = found ?? (await this.#damaged()) ?? SERVICE_ACCOUNTS;
       const rows = repairStatements(damaged, options.security);
-      await admin.aside(['START TRANSACTION', ...rows, 'COMMIT'], STATEMENT_MS_MAX);
+      await admin.runInBackground(['START TRANSACTION', ...rows, 'COMMIT'], STATEMENT_MS_MAX);
       await this.#query('FLUSH PRIVILEGES');
       await this.#query(SET_PARTIAL_REVOKES);
       const curbs = await findCurbs((sql) => this.#query(sql));
@@ -151,11 +151,11 @@ export class AccountGuard {
       });
     } finally {
       const reset = 'SET SESSION lock_wait_timeout = DEFAULT, innodb_lock_wait_timeout = DEFAULT';
-      await admin.aside(['ROLLBACK', reset], STATEMENT_MS_MAX);
+      await admin.runInBackground(['ROLLBACK', reset], STATEMENT_MS_MAX);
     }
   }
 
   async #query(sql: string): Promise<readonly Row[]> {
-    return (await this.#context.admin.aside([sql], STATEMENT_MS_MAX))[0] ?? [];
+    return (await this.#context.admin.runInBackground([sql], STATEMENT_MS_MAX))[0] ?? [];
   }
 }

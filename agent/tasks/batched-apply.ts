@@ -70,9 +70,10 @@ export class BatchedApply {
   async #prepare(pid: number): Promise<void> {
     const { admin, log } = this.#context;
     try {
-      const [, [row] = []] = await admin.aside([COUNT_GTID_WAITS, LOG_SERVICES_SQL], STATEMENT_MS_MAX);
+      const [, [row] = []] = await admin.runInBackground([COUNT_GTID_WAITS, LOG_SERVICES_SQL], STATEMENT_MS_MAX);
       // If the filter is there already, its rules are the user's, or ours from before.
-      if (!String(row?.['services']).includes('dragnet')) await admin.aside(DROP_GTID_PURGED_LINES, STATEMENT_MS_MAX);
+      if (!String(row?.['services']).includes('dragnet'))
+        await admin.runInBackground(DROP_GTID_PURGED_LINES, STATEMENT_MS_MAX);
     } catch (error) {
       if (sqlErrno(error) === null) throw error;
       log.info("mysqld's error log will have a line for each change of gtid_purged", { reason: reasonOf(error) });
@@ -83,7 +84,7 @@ export class BatchedApply {
 
   async #closeHoles(probe: Probe): Promise<void> {
     const { admin, clock } = this.#context;
-    const results = await admin.aside([...closeBatchHoles(probe), GTID_WAITS_SQL], STATEMENT_MS_MAX);
+    const results = await admin.runInBackground([...closeBatchHoles(probe), GTID_WAITS_SQL], STATEMENT_MS_MAX);
     this.#readers.counted(Number(results.at(-1)?.[0]?.['waits'] ?? 0), clock.now());
   }
 
@@ -108,7 +109,7 @@ export class BatchedApply {
   async #resumeBatches(): Promise<void> {
     const { admin, log, options } = this.#context;
     this.#unbatched = null;
-    await admin.aside(askForBatches(options.security), STATEMENT_MS_MAX);
+    await admin.runInBackground(askForBatches(options.security), STATEMENT_MS_MAX);
     log.info('mysqld is sent batches again');
   }
 }

@@ -48,7 +48,7 @@ export class EventKeeper {
   async #restore(epoch: number): Promise<void> {
     const { admin, clock, log, views } = this.#context;
     this.#restoreDue = clock.now() + AGAIN_MS;
-    const [rows = []] = await admin.aside([EVENTS_SQL], STATEMENT_MS_MAX);
+    const [rows = []] = await admin.runInBackground([EVENTS_SQL], STATEMENT_MS_MAX);
     const events = statesToRestore(rows, views.view?.disabledEvents ?? []);
     await this.#alter(events, epoch);
     this.#restoredIn = epoch;
@@ -64,7 +64,7 @@ export class EventKeeper {
   async #compare(epoch: number): Promise<void> {
     const { admin, clock, views } = this.#context;
     this.#compareDue = clock.now() + COMPARE_EVERY_MS;
-    const [rows = []] = await admin.aside([EVENTS_SQL], STATEMENT_MS_MAX);
+    const [rows = []] = await admin.runInBackground([EVENTS_SQL], STATEMENT_MS_MAX);
     const disabled = views.view?.disabledEvents ?? [];
     // In a full list, each correction would push another event out.
     const events = disabled.length >= DISABLED_EVENTS_MAX ? [] : statesToLog(rows, disabled);
@@ -81,15 +81,15 @@ export class EventKeeper {
     for (const event of events) {
       if (openEpoch(this.#context) !== epoch) break;
       try {
-        const shown = (await admin.aside(showEvent(event), STATEMENT_MS_MAX)).at(-1)?.[0];
+        const shown = (await admin.runInBackground(showEvent(event), STATEMENT_MS_MAX)).at(-1)?.[0];
         const statements = eventStatements(event, shown);
-        if (statements.length > 0) await admin.aside(statements, STATEMENT_MS_MAX);
+        if (statements.length > 0) await admin.runInBackground(statements, STATEMENT_MS_MAX);
       } catch (error) {
         // A timeout or a lost connection is tried again. What MySQL refuses, for a missing definer say, is not.
         if (error instanceof PhxError) throw error;
         log.warn('cannot set the state of an event', { event: event.name, reason: reasonOf(error) });
       }
     }
-    if (events.length > 0) await admin.aside(RESET_SESSION, STATEMENT_MS_MAX);
+    if (events.length > 0) await admin.runInBackground(RESET_SESSION, STATEMENT_MS_MAX);
   }
 }

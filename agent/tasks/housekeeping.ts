@@ -161,7 +161,7 @@ export class Housekeeping {
   async #lookAtSessions(): Promise<void> {
     const { admin, clock, log, server } = this.#context;
     this.#sessionsAt = clock.now();
-    const [rows = [], connections = []] = await admin.aside([UNLOGGED_SQL, CONNECTIONS_SQL], SESSIONS_MS_MAX);
+    const [rows = [], connections = []] = await admin.runInBackground([UNLOGGED_SQL, CONNECTIONS_SQL], SESSIONS_MS_MAX);
     const refused = this.#connections.look(connections);
     if (refused !== '' && this.#refused === '') log.warn('clients are refused', { reason: refused });
     this.#refused = refused;
@@ -182,7 +182,8 @@ export class Housekeeping {
   async #setPasswords(epoch: number): Promise<void> {
     const { admin, clock, log, options } = this.#context;
     this.#passwordsDue = clock.now() + EVENTS_RETRY_MS;
-    for (const statement of passwordStatements(options.security)) await admin.aside([statement], EVENT_MS_MAX);
+    for (const statement of passwordStatements(options.security))
+      await admin.runInBackground([statement], EVENT_MS_MAX);
     this.#passwordsOf = epoch;
     log.info("the cluster's accounts have the passwords of the secret that comes", { epoch });
   }
@@ -195,7 +196,7 @@ export class Housekeeping {
     const read = `${server.processes.current()?.pid} ${stamp}`;
     if (stamp === '' || read === this.#certificateRead) return;
     // mysqld refuses a bad certificate and keeps using the old one.
-    await admin.aside(['ALTER INSTANCE RELOAD TLS'], CERTIFICATE_MS_MAX);
+    await admin.runInBackground(['ALTER INSTANCE RELOAD TLS'], CERTIFICATE_MS_MAX);
     if (this.#certificateRead !== '') log.info('mysqld has read its certificate again');
     this.#certificateRead = read;
   }
@@ -203,7 +204,7 @@ export class Housekeeping {
   async #lookAtApplier(): Promise<void> {
     const { admin, clock } = this.#context;
     const statements = [PROGRESS_SQL, RUNNING_DDL_SQL, ...BLOCKERS_SQL];
-    const [progress = [], ddl = [], ...blockers] = await admin.aside(statements, APPLIER_MS_MAX);
+    const [progress = [], ddl = [], ...blockers] = await admin.runInBackground(statements, APPLIER_MS_MAX);
     this.#ddl = runningDdlIn(ddl);
     this.#applying = applyingIn(progress);
     if (!this.#guarded) return;
@@ -214,21 +215,21 @@ export class Housekeeping {
   async #lookAtMasterDdl(): Promise<void> {
     const { admin, clock } = this.#context;
     this.#masterDdlDue = clock.now() + MASTER_DDL_EVERY_MS;
-    const [rows = []] = await admin.aside([RUNNING_DDL_SQL], APPLIER_MS_MAX);
+    const [rows = []] = await admin.runInBackground([RUNNING_DDL_SQL], APPLIER_MS_MAX);
     this.#ddl = runningDdlIn(rows);
   }
 
   async #showStages(): Promise<void> {
     const { admin, watch } = this.#context;
     this.#showsStages = watch.pid;
-    await admin.aside([SHOW_STAGES_SQL], APPLIER_MS_MAX);
+    await admin.runInBackground([SHOW_STAGES_SQL], APPLIER_MS_MAX);
   }
 
   async #lookAtTables(): Promise<void> {
     const { admin, clock } = this.#context;
     const began = clock.now();
     this.#tablesDue = began + TABLES_SELDOM_MS; // This stands if the check fails.
-    const [rows = [], size = []] = await admin.aside([SLOW_TABLES_SQL, DATA_BYTES_SQL], TABLES_MS_MAX);
+    const [rows = [], size = []] = await admin.runInBackground([SLOW_TABLES_SQL, DATA_BYTES_SQL], TABLES_MS_MAX);
     this.#dataBytes = Number(size[0]?.['bytes'] ?? 0);
     this.#slowTables = slowTablesIn(rows);
     const took = clock.now() - began;

@@ -52,7 +52,7 @@ export class SafetyChecks {
    */
   async #flushAgain(): Promise<void> {
     const { admin, log } = this.#context;
-    await admin.aside(FLUSH_EACH_COMMIT, FLUSH_MS_MAX);
+    await admin.runInBackground(FLUSH_EACH_COMMIT, FLUSH_MS_MAX);
     log.event('recovery', 'innodb_flush_log_at_trx_commit was changed on the master, and is 1 again', {});
   }
 
@@ -60,7 +60,7 @@ export class SafetyChecks {
   async #endReplicas(): Promise<void> {
     const { admin, clock } = this.#context;
     this.#replicasAt = clock.now();
-    const [replicas = []] = await admin.aside([DIRECT_REPLICAS_SQL], REPLICAS_MS_MAX);
+    const [replicas = []] = await admin.runInBackground([DIRECT_REPLICAS_SQL], REPLICAS_MS_MAX);
     await endSessions(this.#context, replicas, 'ends a replica at mysqld itself: the dump port is for them');
   }
 

@@ -10,9 +10,9 @@ import { SafetyChecks } from './safety-checks.ts';
  * role change. A task that fails runs again. Safety checks come first.
  */
 export class TaskRunner {
-  readonly chores: Housekeeping;
+  readonly housekeeping: Housekeeping;
   readonly batchedApply: BatchedApply;
-  readonly #guards: SafetyChecks;
+  readonly #safetyChecks: SafetyChecks;
   readonly #unsynced: UnsyncedUpkeep;
   readonly #log: TaskContext['log'];
   readonly #watch: TaskContext['watch'];
@@ -21,9 +21,9 @@ export class TaskRunner {
   #unguarded = '';
 
   constructor(context: TaskContext) {
-    this.#guards = new SafetyChecks(context);
+    this.#safetyChecks = new SafetyChecks(context);
     this.#unsynced = new UnsyncedUpkeep(context);
-    this.chores = new Housekeeping(context);
+    this.housekeeping = new Housekeeping(context);
     this.batchedApply = new BatchedApply(context);
     this.#log = context.log;
     this.#watch = context.watch;
@@ -49,8 +49,8 @@ export class TaskRunner {
   }
 
   #startNext(): void {
-    const guard = this.#guards.due();
-    const work = guard ?? this.chores.due() ?? this.#unsynced.due();
+    const guard = this.#safetyChecks.due();
+    const work = guard ?? this.housekeeping.due() ?? this.#unsynced.due();
     if (work === null) return;
     this.#busy = true;
     work()

@@ -121,7 +121,7 @@ export function registerRpc(
   self: number,
   tools: NodeTools | null,
 ): void {
-  const { replica: replicatedLog, lease } = services;
+  const { replicatedLog, lease } = services;
   const unary =
     <Request, Reply>(callers: Callers, answer: (request: Request, timeoutMs: number) => Promise<Reply> | Reply) =>
     (call: Unary<Request>, done: sendUnaryData<unknown>): void => {

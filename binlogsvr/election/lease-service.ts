@@ -16,15 +16,15 @@ import { seriesObjection } from './mysql-series.ts';
  * and throws when it is unknown (TIMEOUT, UNAVAILABLE).
  */
 export class LeaseService {
-  readonly #replica: ReplicatedLog;
+  readonly #replicatedLog: ReplicatedLog;
   readonly #self: NodeId;
   readonly #clock: Clock;
   readonly #wantedMs: () => number;
   #renewing: Readonly<{ epoch: number; outcome: Promise<Outcome> }> | null = null;
 
   /** `wantedMs`: for how long a new master has been wanted. */
-  constructor(replica: ReplicatedLog, self: NodeId, clock: Clock, wantedMs: () => number = () => 0) {
-    this.#replica = replica;
+  constructor(replicatedLog: ReplicatedLog, self: NodeId, clock: Clock, wantedMs: () => number = () => 0) {
+    this.#replicatedLog = replicatedLog;
     this.#self = self;
     this.#clock = clock;
     this.#wantedMs = wantedMs;
@@ -33,11 +33,13 @@ export class LeaseService {
   baseline(gtidSet: string, timeoutMs: number): Promise<Outcome> {
     return this.#decide(timeoutMs, async (left) => {
       const set = GtidSet.parse(gtidSet).toString();
-      const replica = this.#replica;
-      if (replica.state.baseline !== null) throw new PhxError('NOT_SUCCESSOR', 'the log has its baseline already');
-      await replica.lead(left());
-      if (replica.state.baseline !== null) throw new PhxError('NOT_SUCCESSOR', 'the log has its baseline already');
-      const { founders: members, membership } = replica;
+      const replicatedLog = this.#replicatedLog;
+      if (replicatedLog.state.baseline !== null)
+        throw new PhxError('NOT_SUCCESSOR', 'the log has its baseline already');
+      await replicatedLog.lead(left());
+      if (replicatedLog.state.baseline !== null)
+        throw new PhxError('NOT_SUCCESSOR', 'the log has its baseline already');
+      const { founders: members, membership } = replicatedLog;
       const all = logVersionObjection(LOG_VERSION, this.#self, members, membership.connected) === null;
       return { kind: 'baseline', node: this.#self, gtidSet: set, members, ...(all ? { logVersion: LOG_VERSION } : {}) };
     });
@@ -46,28 +48,28 @@ export class LeaseService {
   stand(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome> {
     return this.#decide(timeoutMs, async (left) => {
       const executed = GtidSet.parse(gtidExecuted);
-      const replica = this.#replica;
+      const replicatedLog = this.#replicatedLog;
       const check = (): void => {
-        const { baseline, epoch, open, master } = replica.state;
+        const { baseline, epoch, open, master } = replicatedLog.state;
         if (baseline === null) throw new PhxError('NOT_EXECUTED', 'the log has no baseline yet');
-        const seat = memberAt(replica.state, this.#self);
+        const seat = memberAt(replicatedLog.state, this.#self);
         if (seat !== undefined && !isElectable(seat)) {
           throw new PhxError('MEMBER_REFUSED', `this node is ${unelectable(seat)}`);
         }
-        const { connected } = replica.membership;
-        const newer = seriesObjection(replica.hello().runs, replica.state, connected, this.#wantedMs());
+        const { connected } = replicatedLog.membership;
+        const newer = seriesObjection(replicatedLog.hello().runs, replicatedLog.state, connected, this.#wantedMs());
         if (newer !== null) throw new PhxError('MEMBER_REFUSED', newer);
         if (epoch !== basedOnEpoch) throw new PhxError('WRONG_EPOCH', `epoch is ${epoch}, not ${basedOnEpoch}`);
         if (open) throw new PhxError('WRONG_EPOCH', `epoch ${epoch} of node ${master} is open: fence it first`);
       };
       check();
-      await replica.lead(left());
+      await replicatedLog.lead(left());
       check();
-      const { gtidSet, appliedIndex: executedUpTo } = replica.state;
+      const { gtidSet, appliedIndex: executedUpTo } = replicatedLog.state;
       if (!executed.equals(gtidSet) && ruleHolds('stand-needs-all-executed')) {
         throw new PhxError('NOT_EXECUTED', `executed ${executed}, the log holds ${gtidSet}`);
       }
-      const { incarnation } = replica;
+      const { incarnation } = replicatedLog;
       return { kind: 'elect', node: this.#self, basedOnEpoch: epochOf(basedOnEpoch), executedUpTo, incarnation };
     });
   }
@@ -76,14 +78,14 @@ export class LeaseService {
   renew(epoch: number, timeoutMs: number): Promise<Outcome> {
     if (this.#renewing?.epoch === epoch) return this.#renewing.outcome;
     const outcome: Promise<Outcome> = this.#decide(timeoutMs, async (left) => {
-      const { state, leading, incarnation } = this.#replica;
+      const { state, leading, incarnation } = this.#replicatedLog;
       this.#assertMaster(epoch);
       // A node that became master by a transfer is not the proposer yet, and holds no lease before its first renewal.
       if (!leading && state.renewal === 0) {
-        await this.#replica.lead(left());
+        await this.#replicatedLog.lead(left());
         this.#assertMaster(epoch);
       } else if (!leading) throw new PhxError('NOT_LEADER', 'this node is not the proposer at the moment');
-      return { kind: 'renew', epoch: state.epoch, renewal: this.#replica.state.renewal + 1, incarnation };
+      return { kind: 'renew', epoch: state.epoch, renewal: this.#replicatedLog.state.renewal + 1, incarnation };
     }).finally(() => {
       // A renewal of an earlier epoch may end late, while one of the next epoch is under way.
       if (this.#renewing?.outcome === outcome) this.#renewing = null;
@@ -94,24 +96,24 @@ export class LeaseService {
 
   fence(epoch: number, release: boolean, timeoutMs: number): Promise<Outcome> {
     return this.#decide(timeoutMs, async (left) => {
-      const replica = this.#replica;
+      const replicatedLog = this.#replicatedLog;
       const check = (): void => {
-        const { state } = replica;
+        const { state } = replicatedLog;
         if (state.epoch !== epoch) throw new PhxError('WRONG_EPOCH', `epoch is ${state.epoch}, not ${epoch}`);
         if (!state.open) return;
         if (release) this.#assertMaster(epoch);
-        else if (replica.takeoverInMs > 0) {
-          const left = Math.ceil(replica.takeoverInMs);
+        else if (replicatedLog.takeoverInMs > 0) {
+          const left = Math.ceil(replicatedLog.takeoverInMs);
           throw new PhxError('LEASE_RUNS', `the lease of node ${state.master} runs for up to ${left} ms`);
         }
       };
       check();
-      if (!replica.state.open) return null;
+      if (!replicatedLog.state.open) return null;
       // From here on this node states no lease, even if the Fence gets lost: the caller has closed its mysqld.
-      if (release) replica.releaseLease(epoch);
-      await replica.lead(left());
+      if (release) replicatedLog.releaseLease(epoch);
+      await replicatedLog.lead(left());
       check();
-      const { open, renewal } = replica.state;
+      const { open, renewal } = replicatedLog.state;
       if (!open) return null;
       return { kind: 'fence', epoch: epochOf(epoch), basedOnRenewal: renewal, by: this.#self, release };
     });
@@ -126,28 +128,28 @@ export class LeaseService {
    * and the epoch can only be released.
    */
   async transfer(epoch: number, to: number, executedUpTo: number, timeoutMs: number): Promise<Outcome> {
-    const replica = this.#replica;
+    const replicatedLog = this.#replicatedLog;
     let proposed = false;
     const outcome = await this.#decide(timeoutMs, async (left) => {
       const check = (): void => {
         this.#assertMaster(epoch);
-        const seat = memberAt(replica.state, to);
+        const seat = memberAt(replicatedLog.state, to);
         if (seat === undefined || !isElectable(seat) || to === this.#self) {
           throw new PhxError(
             'MEMBER_REFUSED',
             `node ${to} cannot take over: it is not another member that may be elected`,
           );
         }
-        const { lastTransactionIndex } = replica.state;
+        const { lastTransactionIndex } = replicatedLog.state;
         if (executedUpTo < lastTransactionIndex) {
           throw new PhxError('NOT_EXECUTED', `node ${to} has executed ${executedUpTo} of ${lastTransactionIndex}`);
         }
       };
       check();
-      await replica.lead(left());
+      await replicatedLog.lead(left());
       check();
       proposed = true;
-      replica.releaseLease(epoch);
+      replicatedLog.releaseLease(epoch);
       return { kind: 'transfer', epoch: epochOf(epoch), to: nodeId(to), executedUpTo: instanceId(executedUpTo) };
     });
     if (outcome.accepted || !proposed) return outcome;
@@ -159,18 +161,18 @@ export class LeaseService {
     const fenced = await this.fence(epoch, false, timeoutMs / 2);
     if (!fenced.accepted) return fenced;
     return this.#decide(timeoutMs / 2, async (left) => {
-      const replica = this.#replica;
+      const replicatedLog = this.#replicatedLog;
       // The lost master is not there to say which log version it knows, so the log must have reached this one before.
-      if (replica.state.logVersion < LOG_VERSION_OF.skip) {
+      if (replicatedLog.state.logVersion < LOG_VERSION_OF.skip) {
         throw new PhxError('MEMBER_REFUSED', 'some members may still run an older PhxSQL, which cannot skip');
       }
-      await replica.lead(left());
+      await replicatedLog.lead(left());
       return { kind: 'skip', epoch: epochOf(epoch), gtids: GtidSet.parse(gtids).toString() };
     });
   }
 
   #assertMaster(epoch: number): void {
-    const { state } = this.#replica;
+    const { state } = this.#replicatedLog;
     if (state.epoch !== epoch || state.master !== this.#self || !state.open) {
       const what = state.open ? `epoch ${state.epoch} of node ${state.master}` : `no epoch (${state.epoch} is closed)`;
       throw new PhxError('WRONG_EPOCH', `epoch ${epoch} is not this node's: open is ${what}`);
@@ -183,8 +185,8 @@ export class LeaseService {
     const left = (): number => Math.max(0, until - this.#clock.now());
     try {
       const value = await choose(left);
-      if (value === null) return this.#outcome(true, null, 'already so', this.#replica.state.appliedIndex);
-      return this.appliedOutcome(await this.#replica.propose(value, 'lease', left()));
+      if (value === null) return this.#outcome(true, null, 'already so', this.#replicatedLog.state.appliedIndex);
+      return this.appliedOutcome(await this.#replicatedLog.propose(value, 'lease', left()));
     } catch (error) {
       return this.refusal(error);
     }
@@ -201,7 +203,7 @@ export class LeaseService {
   }
 
   #outcome(accepted: boolean, code: ErrorCode | null, reason: string, instance: InstanceId): Outcome {
-    const { epoch, appendSeq } = this.#replica.state;
+    const { epoch, appendSeq } = this.#replicatedLog.state;
     return { accepted, code: accepted ? '' : (code ?? ''), reason, instance, epoch, appendSeq };
   }
 }

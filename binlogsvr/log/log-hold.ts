@@ -53,7 +53,10 @@ export class LogHold implements LogSource {
     ];
     this.#ids += 1;
     const hold: Hold = {
-      ...{ id: this.#ids, epoch: where.epoch, at: where.at, ended },
+      id: this.#ids,
+      epoch: where.epoch,
+      at: where.at,
+      ended,
       end: () => {
         if (this.#hold !== hold) return;
         this.#hold = null;

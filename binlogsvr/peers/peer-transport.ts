@@ -151,7 +151,7 @@ export interface PeerHandler {
   /** Knows which stores were removed. A refusal carries this information in both directions. */
   readonly removal: Pick<Removal, 'of' | 'told'>;
   /** Knows which stores were rolled back. A refusal carries this information in both directions. */
-  readonly floors: Floors;
+  readonly watermarks: Floors;
   /**
    * Called when a stream to the peer comes up, even if it is the second one. Unanswered messages may have been lost.
    */

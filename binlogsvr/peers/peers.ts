@@ -372,7 +372,7 @@ export class GrpcPeers implements PeerTransport {
     const handler = this.#handler as PeerHandler;
     if (wire.refused !== '') {
       if (wire.confirmed > 0) {
-        handler.floors.refused(peer.id, { seq: wire.confirmed, incarnation: wire.confirmedLife ?? 0 });
+        handler.watermarks.refused(peer.id, { seq: wire.confirmed, incarnation: wire.confirmedLife ?? 0 });
       }
       if (wire.removed === true && wire.cluster === this.#options.cluster) handler.removal.told();
       this.#refused(peer, `node ${peer.id} refuses this node: ${wire.refused}`);
@@ -458,7 +458,10 @@ export class GrpcPeers implements PeerTransport {
   /** Builds the final hello for a node that is being refused. */
   #refusalHello(refused: string, to: PeerHello): WireHello {
     const handler = this.#handler as PeerHandler;
-    const { seq: confirmed, incarnation: confirmedLife } = handler.floors.wentBack(to) ?? { seq: 0, incarnation: 0 };
+    const { seq: confirmed, incarnation: confirmedLife } = handler.watermarks.wentBack(to) ?? {
+      seq: 0,
+      incarnation: 0,
+    };
     return { ...this.#hello(), refused, confirmed, confirmedLife, removed: handler.removal.of(to) };
   }
 

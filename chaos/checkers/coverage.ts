@@ -46,6 +46,12 @@ export class Coverage {
 
 /** Returns the verdict for a workload that no checker judged. */
 export const notJudged = (workload: string, operations: number, why: string): Verdict => ({
-  ...{ workload, checks: 'nothing', valid: null, unchecked: [why] },
-  ...{ operations: { ok: 0, fail: 0, info: 0 }, counts: {}, anomalies: [], notes: { operations } },
+  workload,
+  checks: 'nothing',
+  valid: null,
+  unchecked: [why],
+  operations: { ok: 0, fail: 0, info: 0 },
+  counts: {},
+  anomalies: [],
+  notes: { operations },
 });

@@ -48,7 +48,9 @@ export class Findings {
     unchecked: readonly string[] = [],
   ): Verdict {
     return {
-      ...{ workload: of.workload, checks: of.checks, operations: of.operations },
+      workload: of.workload,
+      checks: of.checks,
+      operations: of.operations,
       valid: this.#violations > 0 ? false : unchecked.length > 0 ? null : true,
       unchecked,
       counts: Object.fromEntries(this.#counts),

@@ -100,7 +100,10 @@ export class Timeline {
     const lastAck = acks.at(-1) ?? 0;
     if (lastAck < this.#end) silences.push({ fromMs: lastAck, toMs: this.#end });
     return {
-      ...{ durationMs, bucketMs, buckets: this.#buckets(durationMs, bucketMs), faults },
+      durationMs,
+      bucketMs,
+      buckets: this.#buckets(durationMs, bucketMs),
+      faults,
       masters: this.#masters.map((span) => ({ ...span, toMs: Math.min(span.toMs, durationMs) })),
       gaps: silences.filter(({ fromMs, toMs }) => toMs - fromMs >= GAP_MS_MIN),
       gapsByKind: gapsByKind(faults, silences),
@@ -111,7 +114,9 @@ export class Timeline {
 
   #buckets(durationMs: number, bucketMs: number): Bucket[] {
     const raw = Array.from({ length: Math.ceil(durationMs / bucketMs) }, () => ({
-      ...{ ok: 0, fail: 0, info: 0 },
+      ok: 0,
+      fail: 0,
+      info: 0,
       took: [] as number[],
     }));
     for (const { at, outcome, tookMs } of this.#operations) {

@@ -122,7 +122,11 @@ export class Link {
     let connection: Connection | null = null;
     try {
       connection = await createConnection({
-        ...{ host, port, ...this.#target.credentials, connectTimeout: CONNECT_MS_MAX, supportBigNumbers: true },
+        host,
+        port,
+        ...this.#target.credentials,
+        connectTimeout: CONNECT_MS_MAX,
+        supportBigNumbers: true,
         ...(this.#database === undefined ? {} : { database: this.#database }),
       });
       connection.on('error', () => {}); // The next statement reports the error.

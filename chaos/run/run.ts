@@ -82,8 +82,12 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
   const visibility = consistency !== undefined && has(target, 'third') ? [new VisibilityWorkload(consistency)] : [];
   const all: readonly Workload[] = [...workloads(), ...visibility];
   const header = {
-    ...{ seed, target: target.name, startedAt: new Date().toISOString(), commit: options.commit },
-    ...{ workloads: all.map(({ name }) => name), kinds: options.kinds.map(({ name }) => name) },
+    seed,
+    target: target.name,
+    startedAt: new Date().toISOString(),
+    commit: options.commit,
+    workloads: all.map(({ name }) => name),
+    kinds: options.kinds.map(({ name }) => name),
     ports: Object.fromEntries(all.map(({ name, ports }) => [name, ports.filter((kind) => has(target, kind))])),
   };
   const writer = new HistoryWriter(history, header, ({ type }) => {
@@ -95,7 +99,11 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
   let stopped = false;
   let process = 0;
   const stage: Stage = {
-    ...{ target, writer, seed, paceMs: options.paceMs ?? PACE_MS, lastReadMs: LAST_READ_MS_MAX },
+    target,
+    writer,
+    seed,
+    paceMs: options.paceMs ?? PACE_MS,
+    lastReadMs: LAST_READ_MS_MAX,
     nextProcess: () => process++,
     stopped: () => stopped,
   };

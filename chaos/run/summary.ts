@@ -60,7 +60,12 @@ export async function summarize(file: string): Promise<Summary> {
   const asked = new Set([...((header as HistoryHeader | null)?.kinds ?? []), ...missed.keys()]);
   const notMade = [...asked].filter((kind) => !injected.has(kind));
   return {
-    ...{ header, interrupted, found, verdicts, help, notes },
+    header,
+    interrupted,
+    found,
+    verdicts,
+    help,
+    notes,
     ok: !interrupted && found.length === 0 && verdicts.every(({ valid }) => valid === true),
     timeline: timeline.summary(),
     injected: Object.fromEntries(injected),

@@ -72,7 +72,17 @@ function entryOf(seen: Seen, member: MemberStatus): MemberEntry {
   const view = statusIn(seen, node)?.view;
   const behind = behindOf(seen, node);
   return {
-    ...{ node, kind, election, maintenance, storeId, host, rpc, rw, ro, dump, mysql },
+    node,
+    kind,
+    election,
+    maintenance,
+    storeId,
+    host,
+    rpc,
+    rw,
+    ro,
+    dump,
+    mysql,
     reachable: view !== undefined,
     voting: view?.voting ?? null,
     logBehind: behind?.log ?? null,

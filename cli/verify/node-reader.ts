@@ -54,9 +54,14 @@ export class NodeReader {
     const { clusterSecret, tls } = security;
     try {
       const connection = await createConnection({
-        ...{ host, port: mysql, connectTimeout: CONNECT_MS_MAX },
-        ...{ user: INTERNAL_ACCOUNTS.verify, password: internalPassword(clusterSecret, 'verify') },
-        ...{ dateStrings: true, supportBigNumbers: true, bigNumberStrings: true },
+        host,
+        port: mysql,
+        connectTimeout: CONNECT_MS_MAX,
+        user: INTERNAL_ACCOUNTS.verify,
+        password: internalPassword(clusterSecret, 'verify'),
+        dateStrings: true,
+        supportBigNumbers: true,
+        bigNumberStrings: true,
         ...(tls?.mysql == null ? {} : mysqlTls(tls, host, mysql)),
       });
       const reader = new NodeReader(id, connection);

@@ -276,7 +276,10 @@ export class Verification {
       }
       const { from, to, changed, missing, extra } = rowDifference(rows, await readerOf(node).rows(table, range));
       await this.#found({
-        ...{ node, table: full, right: [...right], master: master.node },
+        node,
+        table: full,
+        right: [...right],
+        master: master.node,
         what: `${changed} rows changed, ${missing} missing, ${extra} extra`,
         from: from === null ? null : keyText(table, from),
         to: to === null ? null : keyText(table, to),
@@ -333,8 +336,14 @@ export class Verification {
   #result(): VerifyResult {
     const { done, rows, chunks, differences } = this.#progress;
     return {
-      ...{ tables: done.length, rows, chunks, differences, snapshots: this.#snapshots },
-      ...{ nodes: [...this.#nodes].sort((a, b) => a - b), leftOut: this.#leftOut, heldMsMax: this.#heldMsMax },
+      tables: done.length,
+      rows,
+      chunks,
+      differences,
+      snapshots: this.#snapshots,
+      nodes: [...this.#nodes].sort((a, b) => a - b),
+      leftOut: this.#leftOut,
+      heldMsMax: this.#heldMsMax,
     };
   }
 }

@@ -27,9 +27,21 @@ export type KeyValue = readonly string[];
 export type KeyRange = Readonly<{ after: KeyValue | null; upTo: KeyValue | null }>;
 
 const KEY_KINDS: Readonly<Record<string, KeyKind>> = {
-  ...{ tinyint: 'number', smallint: 'number', mediumint: 'number', int: 'number', bigint: 'number', decimal: 'number' },
-  ...{ year: 'number', char: 'text', varchar: 'text', binary: 'bytes', varbinary: 'bytes' },
-  ...{ date: 'time', datetime: 'time', timestamp: 'time', time: 'time' },
+  tinyint: 'number',
+  smallint: 'number',
+  mediumint: 'number',
+  int: 'number',
+  bigint: 'number',
+  decimal: 'number',
+  year: 'number',
+  char: 'text',
+  varchar: 'text',
+  binary: 'bytes',
+  varbinary: 'bytes',
+  date: 'time',
+  datetime: 'time',
+  timestamp: 'time',
+  time: 'time',
 };
 const LONG: ReadonlySet<string> = new Set([
   ...['tinytext', 'text', 'mediumtext', 'longtext', 'tinyblob', 'blob', 'mediumblob', 'longblob', 'json'],

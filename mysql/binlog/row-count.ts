@@ -118,7 +118,18 @@ function stepOver(body: Uint8Array, from: number, image: readonly Size[]): numbe
 }
 
 const FIXED: Readonly<Record<number, number>> = {
-  ...{ 1: 1, 2: 2, 3: 4, 6: 0, 7: 4, 8: 8, 9: 3, 10: 3, 11: 3, 12: 8, 13: 1, 14: 3 },
+  1: 1,
+  2: 2,
+  3: 4,
+  6: 0,
+  7: 4,
+  8: 8,
+  9: 3,
+  10: 3,
+  11: 3,
+  12: 8,
+  13: 1,
+  14: 3,
 };
 const fixed = (bytes: number): Size => ({ fixed: bytes });
 const fraction = (digits: number): number => (digits + 1) >> 1;

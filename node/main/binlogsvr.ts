@@ -116,15 +116,15 @@ export async function runBinlogsvr(): Promise<void> {
       process.exit(1);
     },
   });
-  binlogsvr.replica.events.onChange(() => founder.look(binlogsvr.replica.state.baseline !== null));
+  binlogsvr.replicatedLog.events.onChange(() => founder.look(binlogsvr.replicatedLog.state.baseline !== null));
   process.on('message', (message: ToBinlogsvr) => {
     if (message.kind === 'pids') binlogsvr.setPids(JSON.stringify(message.pids));
   });
 
-  sendSettingsToSupervisor(binlogsvr.replica);
+  sendSettingsToSupervisor(binlogsvr.replicatedLog);
   watchCertificates(() => certificateStatus(security.tls, clock.wall()), clock, log);
 
-  const replicatedLog = binlogsvr.replica;
+  const replicatedLog = binlogsvr.replicatedLog;
   const held = new LogHold({
     source: replicatedLog,
     clock,
@@ -160,7 +160,7 @@ export async function runBinlogsvr(): Promise<void> {
     onStatus: binlogsvr.setSyncStatus,
   });
   binlogsvr.setSyncStatus(sync.status);
-  binlogsvr.onReport(({ attachEpoch, mysqlSocket }) => sync.aim({ epoch: attachEpoch, socketPath: mysqlSocket }));
+  binlogsvr.onReport(({ attachEpoch, mysqlSocket }) => sync.setTarget({ epoch: attachEpoch, socketPath: mysqlSocket }));
 
   samples = () => [
     ...binlogsvrSamples(binlogsvr, witness ? null : sync, clock.now(), lease.takeoverMs),

@@ -6,7 +6,7 @@ import { flag, type Sample } from './measures.ts';
 
 /** The metrics of the process that runs binlogsvr and sync, including this node's position in the log. */
 export function binlogsvrSamples(
-  { meters, status, replica }: Pick<Binlogsvr, 'meters' | 'status' | 'replica'>,
+  { meters, status, replicatedLog }: Pick<Binlogsvr, 'meters' | 'status' | 'replicatedLog'>,
   sync: Pick<Sync, 'meters' | 'status'> | null,
   now: number,
   takeoverMs: number,
@@ -38,7 +38,7 @@ export function binlogsvrSamples(
     { name: 'phxsql_lease_remaining_seconds', value: view.leaseRemainingMs / 1000 },
     {
       name: 'phxsql_lease_age_seconds',
-      value: view.open ? Math.max(0, takeoverMs - replica.takeoverInMs) / 1000 : 0,
+      value: view.open ? Math.max(0, takeoverMs - replicatedLog.takeoverInMs) / 1000 : 0,
     },
     { name: 'phxsql_lease_renewals_total', value: meters.renewals },
     { name: 'phxsql_store_write_duration_seconds', histogram: meters.written.counted },

@@ -39,7 +39,10 @@ export class History {
       status.nodes.flatMap(({ id, lagMs }) => (lagMs === null ? [] : [[String(id), lagMs] as const])),
     );
     this.#points.push({
-      ...{ at, epoch: status.epoch, master: status.master, lag },
+      at,
+      epoch: status.epoch,
+      master: status.master,
+      lag,
       tps: before === null ? null : rate(before, counters),
       ackMs: before === null ? null : meanAck(before.acks, counters.acks),
     });

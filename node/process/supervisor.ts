@@ -101,7 +101,12 @@ export class Supervisor {
       patience = COMPONENT_PATIENCE,
     ): Child => {
       const child: Child = new Child({
-        ...{ ...common, ...asked, name, command, patience, logFile: logFile(name) },
+        ...common,
+        ...asked,
+        name,
+        command,
+        patience,
+        logFile: logFile(name),
         events: {
           up: () => {
             child.send({ kind: 'config', config: this.#config } satisfies ConfigMessage);

@@ -43,7 +43,11 @@ import { connectionIdOf } from './sql/kill-statement.ts';
 /** How a command without SQL text is routed. The server reports what it changes. */
 const COMMAND_MEANING: Statement = {
   ...UNKNOWN_STATEMENT,
-  ...{ cost: 'none', pins: '', fragile: '', locksRows: true, selfContained: [true] },
+  cost: 'none',
+  pins: '',
+  fragile: '',
+  locksRows: true,
+  selfContained: [true],
 };
 
 /** The shortest payload that MySQL accepts for each command of prepared statements. */

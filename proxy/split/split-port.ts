@@ -251,7 +251,11 @@ export class SplitPort implements SplitHost {
     const clients = [...this.#sessions.values()];
     return {
       ...this.#admission.stats,
-      ...{ sessions, masterSessions, replicaSessions, waiting: this.#waiting.size, cut: { ...this.#cut } },
+      sessions,
+      masterSessions,
+      replicaSessions,
+      waiting: this.#waiting.size,
+      cut: { ...this.#cut },
       bytes: {
         fromClients: clients.reduce((sum, { socket }) => sum + socket.bytesRead, this.#bytesRead),
         toClients: clients.reduce(

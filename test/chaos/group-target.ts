@@ -79,7 +79,7 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
   #epoch = 1;
   #primary: number | null = 1;
   #over = false;
-  readonly #keeping: Promise<unknown>;
+  readonly #retention: Promise<unknown>;
   /** Since when there has been no primary though all were there. */
   #stuckSince: number | null = null;
   /** `2 mysqld`: two faults may have stopped the one process of a node. */
@@ -104,7 +104,7 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
       ...group.means,
     };
     // None waits for another: a member that cannot join takes half a minute to say so.
-    this.#keeping = Promise.all([
+    this.#retention = Promise.all([
       ...group.servers.map((server) => this.#repeat(`mysqld ${server.serverId}`, () => server.keep())),
       ...group.servers.map((server, i) => this.#repeat(`member ${server.serverId}`, () => this.#rejoin(server, i))),
       this.#repeat('operator', () => this.#operate()),
@@ -117,7 +117,9 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
     const members = servers.map((server): Member => {
       const { serverId, host, port } = server;
       return {
-        ...{ serverId, host, port },
+        serverId,
+        host,
+        port,
         query: (...statements) => server.query(...statements),
         signal: async (signal) => {
           if (server.pid === 0) return false;
@@ -167,7 +169,8 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
     if (primary !== null && primary !== this.#primary) this.#epoch += 1;
     this.#primary = primary;
     return {
-      ...{ master: primary, epoch: this.#epoch },
+      master: primary,
+      epoch: this.#epoch,
       nodes: servers.map(({ serverId: id }, i) => {
         const seen = this.#seen[i] ?? UNSEEN;
         const { state, executed } = seen;
@@ -197,7 +200,7 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     this.#over = true;
     // What cannot be healed goes all the same.
-    await Promise.allSettled([this.heal(), this.#keeping]);
+    await Promise.allSettled([this.heal(), this.#retention]);
     await this.#group[Symbol.asyncDispose]();
   }
 

@@ -26,7 +26,11 @@ async function inflicted(
     return { id: i + 1, kind, beginMs, endMs, who: 'any', draw: i };
   });
   const target = {
-    ...{ name: 'fake', credentials: { user: '', password: '' }, means, endpoints: () => [], heal: async () => {} },
+    name: 'fake',
+    credentials: { user: '', password: '' },
+    means,
+    endpoints: () => [],
+    heal: async () => {},
     view: async () => ({ master: 1, epoch: 1, nodes: [{ id: 1, well: true, state: 'master', executed: '' }] }),
   };
   await inflict({ target, schedule, writer, say: () => {} });

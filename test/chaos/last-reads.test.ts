@@ -34,11 +34,15 @@ afterAll(async () => {
 /** Three nodes with one row each. `portOf`: where node 2 is said to be, each time somebody asks. */
 function threeNodes(portOf: () => number): ChaosTarget {
   return {
-    ...{ name: 'fake', credentials: { user: 'u', password: 'p' }, means: {}, heal: async () => {} },
+    name: 'fake',
+    credentials: { user: 'u', password: 'p' },
+    means: {},
+    heal: async () => {},
     endpoints: (kind) =>
       servers.map(({ host, port }, i) => ({ node: i + 1, kind, host, port: i === 1 ? portOf() : port })),
     view: async () => ({
-      ...{ master: 1, epoch: 1 },
+      master: 1,
+      epoch: 1,
       nodes: [1, 2, 3].map((id) => ({ id, well: true, state: 'slave', executed: '' })),
     }),
   };
@@ -54,7 +58,12 @@ async function lastReads(
   const writer = new HistoryWriter(file, { seed: 1, target: 'fake', startedAt: '' }, () => {});
   let next = 1;
   const stage: Stage = {
-    ...{ target, writer, seed: 1, stopped: () => true, paceMs: 1, lastReadMs },
+    target,
+    writer,
+    seed: 1,
+    stopped: () => true,
+    paceMs: 1,
+    lastReadMs,
     nextProcess: () => next++,
   };
   const insert = { process: 0, workload: 'inserts', f: 'insert', value: [0, 1], port: 'rw:1' };

@@ -9,7 +9,10 @@ it('a client is at another node only while its own does not let it in', async ()
   await using server = await FakeMysql.listen(() => []);
   const ports = [server.port, server.port, server.port];
   const target: ChaosTarget = {
-    ...{ name: 'fake', credentials: { user: 'u', password: 'p' }, means: {}, heal: async () => {} },
+    name: 'fake',
+    credentials: { user: 'u', password: 'p' },
+    means: {},
+    heal: async () => {},
     endpoints: (kind) => ports.map((port, i) => ({ node: i + 1, kind, host: server.host, port })),
     view: async () => ({ master: 1, epoch: 1, nodes: [] }),
   };

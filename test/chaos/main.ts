@@ -119,7 +119,12 @@ async function main(): Promise<number> {
   );
   const summary = await runChaos({
     target: cluster,
-    ...{ kinds, seed: seed!, durationMs: minutes! * 60_000, out, commit: commitNow(), paceMs: pace! },
+    kinds,
+    seed: seed!,
+    durationMs: minutes! * 60_000,
+    out,
+    commit: commitNow(),
+    paceMs: pace!,
     consistency: values.consistency === 'global' ? 'global' : 'node',
     say: (line) => console.log(line),
     signal: interrupted.signal,

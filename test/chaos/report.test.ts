@@ -13,12 +13,17 @@ const operation = (
   outcome: Operation['outcome'] = 'ok',
   input: unknown = null,
 ): Operation => ({
-  ...{ process: 1, workload: 'x', f, port: 'rw:1', outcome, input, output: input },
-  ...{
-    invoked: invoked * S,
-    noticed: noticed * S,
-    completed: outcome === 'info' ? Number.POSITIVE_INFINITY : noticed * S,
-  },
+  process: 1,
+  workload: 'x',
+  f,
+  port: 'rw:1',
+  outcome,
+  input,
+  output: input,
+
+  invoked: invoked * S,
+  noticed: noticed * S,
+  completed: outcome === 'info' ? Number.POSITIVE_INFINITY : noticed * S,
 });
 
 function someTimeline(): Timeline {
@@ -128,13 +133,11 @@ describe('the time line', () => {
 
 describe('the report', () => {
   const verdict = {
-    ...{
-      workload: 'register',
-      checks: 'linearizable',
-      valid: false,
-      unchecked: [],
-      operations: { ok: 1, fail: 0, info: 0 },
-    },
+    workload: 'register',
+    checks: 'linearizable',
+    valid: false,
+    unchecked: [],
+    operations: { ok: 1, fail: 0, info: 0 },
     counts: { 'not-linearizable': 1 },
     anomalies: [{ kind: 'not-linearizable', violation: true, message: 'no <place>' }],
     notes: {},
@@ -144,7 +147,8 @@ describe('the report', () => {
     verdicts: [verdict],
     timeline: someTimeline().summary(),
     injected: { x: 1 },
-    ...{ ok: false, interrupted: false },
+    ok: false,
+    interrupted: false,
     found: ['not <well>'],
     notMade: { 'clock-back': 'not possible <here>', 'clock-forward': 'not possible <here>' },
     help: ['node 1 was <helped>'],
@@ -163,8 +167,16 @@ describe('the report', () => {
 
   it('of a run in which nothing happened is still one', () => {
     const empty = {
-      ...{ header: null, ok: false, interrupted: false, found: [], verdicts: [], timeline: new Timeline().summary() },
-      ...{ injected: {}, notMade: {}, help: [], notes: [] },
+      header: null,
+      ok: false,
+      interrupted: false,
+      found: [],
+      verdicts: [],
+      timeline: new Timeline().summary(),
+      injected: {},
+      notMade: {},
+      help: [],
+      notes: [],
     };
     expect(reportHtml(empty)).not.toMatch(/NaN|Infinity|undefined/);
   });

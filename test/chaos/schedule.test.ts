@@ -113,13 +113,20 @@ const VIEW: ClusterView = {
   nodes: [1, 2, 3].map((id) => ({ id, well: true, state: 'slave', executed: '' })),
 };
 const planned = (kind: string, more: Partial<Planned> = {}): Planned => ({
-  ...{ id: 1, kind, beginMs: 0, endMs: 1, who: 'master', draw: 7 },
+  id: 1,
+  kind,
+  beginMs: 0,
+  endMs: 1,
+  who: 'master',
+  draw: 7,
   ...more,
 });
 
 function targetWith(means: Means): ChaosTarget {
   return {
-    ...{ name: 'fake', credentials: { user: '', password: '' }, means },
+    name: 'fake',
+    credentials: { user: '', password: '' },
+    means,
     endpoints: () => [],
     view: async () => VIEW,
     heal: async () => {},

@@ -27,8 +27,13 @@ async function summaryOf(
   const header = 'type' in given ? given : { ...HEADER, workloads: given };
   const lines = operations.flatMap(([workload, f, value, outcome], i) =>
     ['invoke', outcome].map((type, end) => ({
-      ...{ type, process: i, time: 10 * i + end },
-      ...{ workload, f, value, port: 'rw:1' },
+      type,
+      process: i,
+      time: 10 * i + end,
+      workload,
+      f,
+      value,
+      port: 'rw:1',
     })),
   );
   const file = newFile();
@@ -99,9 +104,14 @@ describe('a run is green only if everything was checked', () => {
 
 function targetWith(means: Means): ChaosTarget {
   return {
-    ...{ name: 'fake', credentials: { user: '', password: '' }, means, endpoints: () => [], heal: async () => {} },
+    name: 'fake',
+    credentials: { user: '', password: '' },
+    means,
+    endpoints: () => [],
+    heal: async () => {},
     view: async () => ({
-      ...{ master: 1, epoch: 1 },
+      master: 1,
+      epoch: 1,
       nodes: [1, 2, 3].map((id) => ({ id, well: true, state: 'slave', executed: '' })),
     }),
   };
@@ -131,7 +141,8 @@ const fails = (error: Error) => async (): Promise<never> => {
 describe('faults that were asked for', () => {
   it('and could not be had just then are named, and why', async () => {
     const means: Means = {
-      ...{ signal: async (_, kind) => kind !== 'monitor', switchover: fails(new NotNow('there is no master')) },
+      signal: async (_, kind) => kind !== 'monitor',
+      switchover: fails(new NotNow('there is no master')),
     };
     const summary = await faults(['kill-agent', 'kill-monitor', 'switchover'], means);
     expect(summary).toMatchObject({ ok: true, found: [], injected: { 'kill-agent': 1 } });

@@ -37,12 +37,17 @@ export function accountOf(summary: Summary): ChaosAccount {
   );
   const unchecked = verdicts.flatMap((each) => each.unchecked.map((what) => `${each.workload}: not checked: ${what}`));
   return {
-    ...{ target: header?.target ?? '?', ok, minutes: Math.round(durationMs / 6_000) / 10 },
+    target: header?.target ?? '?',
+    ok,
+    minutes: Math.round(durationMs / 6_000) / 10,
     operations: Object.fromEntries(verdicts.map((each) => [each.workload, each.operations])),
     anomalies: Object.fromEntries(verdicts.map((each) => [each.workload, each.counts])),
     violations: Object.fromEntries(violations),
     found: [...unchecked, ...found],
-    ...{ acknowledgedWrites, unknownWrites, helped: help.length, injected },
+    acknowledgedWrites,
+    unknownWrites,
+    helped: help.length,
+    injected,
     gapsMs: Object.fromEntries(gapsByKind.map(({ kind, gapsMs }) => [kind, gapsMs])),
   };
 }

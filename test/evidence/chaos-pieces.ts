@@ -41,8 +41,12 @@ async function chaos(seed: number, target: string, faults: string, minutes: numb
 }
 
 const piece = (name: string, what: string, target: number, unitsPerRun: number, run: Piece['run']): Piece => ({
-  ...{ name, what, target, run },
-  ...{ unit: 'minutes of load', unitsPerRun },
+  name,
+  what,
+  target,
+  run,
+  unit: 'minutes of load',
+  unitsPerRun,
 });
 
 /** The last two are one comparison: the same seeds and kinds of faults for both. */

@@ -51,9 +51,9 @@ const damage = (world: World, at: InstanceId, ballotToo: boolean): void => {
 /** The transaction each node that runs reads at `at`; what keeps it from that. */
 async function readAt(world: World, at: InstanceId): Promise<Readonly<Record<number, string>>> {
   const found: Record<number, string> = {};
-  for (const [node, replica] of world.replicas) {
+  for (const [node, replicatedLog] of world.replicas) {
     try {
-      const [entry] = await world.done(replica.readLog(at, 1));
+      const [entry] = await world.done(replicatedLog.readLog(at, 1));
       const item = entry?.value.kind === 'append' ? entry.value.items[0] : undefined;
       found[node] = item?.kind === 'part' ? item.gtid.replace(UUID, '') : (entry?.value.kind ?? 'nothing yet');
     } catch (error) {
@@ -70,10 +70,10 @@ async function schedule(ballotToo = true) {
   await world.boot(2);
   await world.run(2000);
   const withTwo = await readAt(world, at);
-  const why = world.at(1).keeping.repairs.status;
+  const why = world.at(1).retention.repairs.status;
   await world.boot(3);
   await world.run(2000);
-  return { withTwo, why, withThree: await readAt(world, at), left: world.at(1).keeping.repairs.status };
+  return { withTwo, why, withThree: await readAt(world, at), left: world.at(1).retention.repairs.status };
 }
 
 test('a minority is not believed; with the third node the value comes back', async () => {

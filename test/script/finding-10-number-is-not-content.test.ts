@@ -151,15 +151,21 @@ async function oneAutoCnf() {
 
 test('10c: of two servers with one auto.cnf the one that comes back loses what the other numbered alike', async () => {
   expect(await oneAutoCnf()).toEqual({
-    ...{ shared: true, accepted: true, settled: 'serves' },
-    ...{ keepsX: false, stillShared: false },
+    shared: true,
+    accepted: true,
+    settled: 'serves',
+    keepsX: false,
+    stillShared: false,
   });
 });
 
 test('10c: without number-is-not-content it serves X where the log and the other server have Y', async () => {
   without('number-is-not-content');
   expect(await oneAutoCnf()).toEqual({
-    ...{ shared: true, accepted: true, settled: 'serves' },
-    ...{ keepsX: true, stillShared: true },
+    shared: true,
+    accepted: true,
+    settled: 'serves',
+    keepsX: true,
+    stillShared: true,
   });
 });

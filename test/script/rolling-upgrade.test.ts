@@ -6,9 +6,9 @@ import { fate, mastered, without } from './steps.ts';
 /** Which MySQL each node runs from now on: its peers hear it as after a restart. */
 function runs(world: World, versions: Readonly<Record<number, string>>): void {
   for (const [node, mysql] of Object.entries(versions)) {
-    const replica = world.at(Number(node));
-    const plain = replica.hello.bind(replica);
-    replica.hello = () => ({ ...plain(), runs: { build: '0.2.0', mysql } });
+    const replicatedLog = world.at(Number(node));
+    const plain = replicatedLog.hello.bind(replicatedLog);
+    replicatedLog.hello = () => ({ ...plain(), runs: { build: '0.2.0', mysql } });
   }
   for (const node of world.nodes) {
     for (const other of world.nodes) if (other !== node) world.at(node).onPeerChanged(world.at(other).hello());
@@ -77,13 +77,13 @@ test('finalizing needs all members on one series; then the log keeps older ones 
 
 /** From now on node `n` is of a build that tells of no version of the log, as its peers hear. */
 function older(world: World, n: number): void {
-  const replica = world.at(n);
-  const plain = replica.hello.bind(replica);
-  replica.hello = () => {
+  const replicatedLog = world.at(n);
+  const plain = replicatedLog.hello.bind(replicatedLog);
+  replicatedLog.hello = () => {
     const { logVersion: _, ...told } = plain();
     return told;
   };
-  for (const node of world.nodes) if (node !== n) world.at(node).onPeerChanged(replica.hello());
+  for (const node of world.nodes) if (node !== n) world.at(node).onPeerChanged(replicatedLog.hello());
 }
 
 /*
@@ -102,7 +102,8 @@ test('a value that an older build does not know waits until all members know it;
   const maintenance = (on: boolean) => world.done(world.at(1).membership.setMaintenance(nodeId(2), on, 2000));
   const { appliedIndex } = world.at(1).state;
   expect(await maintenance(true)).toMatchObject({
-    ...{ accepted: false, code: 'MEMBER_REFUSED' },
+    accepted: false,
+    code: 'MEMBER_REFUSED',
     reason: expect.stringContaining('node 3 runs an older build'),
   });
   expect(world.at(1).state.appliedIndex).toBe(appliedIndex);

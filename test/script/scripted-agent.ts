@@ -28,21 +28,21 @@ export function agentOf(world: World, node: number): ScriptedAgent {
   const clock = world.clocks.get(nodeId(node)) as Clock;
   const mysqld = new ScriptedMysqld(clock);
   const view = (): View => {
-    const replica = world.at(node);
+    const replicatedLog = world.at(node);
     return buildView({
       node,
-      state: replica.state,
-      chosenIndex: replica.chosenIndex,
-      leading: replica.leading,
-      quorum: replica.quorum,
-      mayVote: replica.mayVote,
-      votingReason: replica.votingReason,
-      takeoverInMs: replica.takeoverInMs,
-      leaseRemainingMs: replica.leaseRemainingMs,
+      state: replicatedLog.state,
+      chosenIndex: replicatedLog.chosenIndex,
+      leading: replicatedLog.leading,
+      quorum: replicatedLog.quorum,
+      mayVote: replicatedLog.mayVote,
+      votingReason: replicatedLog.votingReason,
+      takeoverInMs: replicatedLog.takeoverInMs,
+      leaseRemainingMs: replicatedLog.leaseRemainingMs,
       report: null,
       sync: {
         state: 'attached',
-        epoch: replica.state.epoch,
+        epoch: replicatedLog.state.epoch,
         reason: '',
         ackedTransactions: 0,
         appends: 0,
@@ -52,7 +52,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
       },
       lagMs: 0,
       needsClone: '',
-      purged: replica.purged,
+      purged: replicatedLog.purged,
       nowMs: clock.now(),
     });
   };

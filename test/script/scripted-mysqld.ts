@@ -149,7 +149,7 @@ export class ScriptedMysqld implements MysqldServer {
         return [['root', 'phxsql_clone', 'phxsql_verify', 'phxsql_proxy'].map((user) => ({ user, locked: 'N' })), []];
       return [];
     },
-    aside: async (statements) => statements.map(() => []),
+    runInBackground: async (statements) => statements.map(() => []),
     ping: async () => {},
     canLogIn: async () => true,
     waiters: async () => [],

@@ -23,7 +23,7 @@ export async function mastered(size = 3): Promise<World> {
 /** Who says that it holds the lease at this moment. */
 export function holders(world: World): readonly number[] {
   return [...world.replicas]
-    .filter(([, replica]) => replica.leaseRemainingMs > 0)
+    .filter(([, replicatedLog]) => replicatedLog.leaseRemainingMs > 0)
     .map(([node]) => Number(node))
     .sort();
 }

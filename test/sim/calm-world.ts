@@ -91,13 +91,13 @@ export class CalmWorld {
 
   /** Clients commit, each when its last commit is acknowledged; counted until every node has all of it. */
   async measure(load: Load): Promise<Costs> {
-    const { replica } = this.#master.services;
-    const before = replica.state.appendSeq;
+    const { replicatedLog } = this.#master.services;
+    const before = replicatedLog.state.appendSeq;
     this.#work = this.nodes.map(noWork);
     const { commits, logBytes, waitedMs } = await this.#done('the load ends', this.#sync(load));
     await this.#allHaveTheLog();
     const work = this.#work.map((each) => ({ ...each }));
-    return { commits, appends: replica.state.appendSeq - before, logBytes, commitMs: waitedMs / commits, work };
+    return { commits, appends: replicatedLog.state.appendSeq - before, logBytes, commitMs: waitedMs / commits, work };
   }
 
   get #master(): Server {
@@ -110,7 +110,9 @@ export class CalmWorld {
     const { voters } = this.#shape;
     const founders = this.nodes.slice(0, voters);
     for (const node of founders) node.power();
-    await this.#until('all vote', () => founders.every(({ server }) => server?.services.replica.mayVote === true));
+    await this.#until('all vote', () =>
+      founders.every(({ server }) => server?.services.replicatedLog.mayVote === true),
+    );
     const { process, services } = this.#master;
     await this.#done('a baseline', services.lease.baseline('', CALL_MS));
     const { epoch } = await this.#done('an election', services.lease.stand('', 0, CALL_MS));
@@ -123,7 +125,7 @@ export class CalmWorld {
     void renew();
     for (const node of this.nodes.slice(voters)) {
       node.startEmpty();
-      await this.#until(`node ${node.id} is a member`, () => services.replica.state.members.length === node.id);
+      await this.#until(`node ${node.id} is a member`, () => services.replicatedLog.state.members.length === node.id);
     }
     await this.#allHaveTheLog();
   }
@@ -137,7 +139,7 @@ export class CalmWorld {
   }: Load): Promise<Record<'commits' | 'logBytes' | 'waitedMs', number>> {
     const kernel = this.#kernel;
     const { process, services } = this.#master;
-    const { replica } = services;
+    const { replicatedLog } = services;
     const events = Buffer.alloc(transactionBytes);
     const part = { kind: 'part', first: true, last: true, crc: crc32(events), events } as const;
     const end = kernel.now + ms;
@@ -149,9 +151,9 @@ export class CalmWorld {
       if (first > kernel.now) await delay(process.clock, first - kernel.now);
       const arrived = due.splice(0, Math.max(1, due.findLastIndex((at) => at <= kernel.now) + 1));
       const items = arrived.map(() => ({ ...part, gtid: `${SERVER_UUID}:${++this.#gno}` }));
-      const { epoch, appendSeq: follows } = replica.state;
+      const { epoch, appendSeq: follows } = replicatedLog.state;
       const value: AppendValue = { kind: 'append', epoch, follows, items };
-      const { accepted, reason } = await replica.propose(value, 'data', CALL_MS);
+      const { accepted, reason } = await replicatedLog.propose(value, 'data', CALL_MS);
       invariant(accepted, `an append was refused: ${reason}`);
       sums.logBytes += encodeValue(value).length;
       for (const at of arrived) {
@@ -178,7 +180,7 @@ export class CalmWorld {
         work().valueBytes += valueBytesOf(message);
         send(to, message);
       };
-      services.replica.onApplied(({ instance }) => {
+      services.replicatedLog.onApplied(({ instance }) => {
         const { now } = this.#kernel;
         const chosenAt = this.#chosenAt.get(instance) ?? now;
         this.#chosenAt.set(instance, chosenAt);
@@ -188,9 +190,9 @@ export class CalmWorld {
   }
 
   #allHaveTheLog(): Promise<void> {
-    const { appliedIndex } = this.#master.services.replica.state;
+    const { appliedIndex } = this.#master.services.replicatedLog.state;
     return this.#until('all have the log', () =>
-      this.nodes.every(({ server }) => (server?.services.replica.state.appliedIndex ?? 0) >= appliedIndex),
+      this.nodes.every(({ server }) => (server?.services.replicatedLog.state.appliedIndex ?? 0) >= appliedIndex),
     );
   }
 

@@ -328,7 +328,7 @@ export class Faults {
   /** Whose disks lack something they should hold. */
   get hurt(): readonly SimNode[] {
     for (const { disk, server } of this.#nodes) {
-      if (disk.forgot && server?.services.replica.mayVote === true) disk.boundAgain();
+      if (disk.forgot && server?.services.replicatedLog.mayVote === true) disk.boundAgain();
     }
     return this.#nodes.filter(({ disk }) => disk.damaged || disk.forgot);
   }

@@ -331,7 +331,7 @@ export class ScriptedMaster {
   /** What is left of an earlier tenure still appends, where the log is: only its epoch is old, and the log has to refuse it. */
   async #zombie(epoch: number): Promise<void> {
     const { client, server, unique } = this.#o;
-    const state = server()?.services.replica.state;
+    const state = server()?.services.replicatedLog.state;
     if (state === undefined || epoch < 2) return;
     const events = Buffer.from(`kz=nobody's ${unique()}`);
     const gtid = `00000000-0000-0000-0000-${unique().toString(16).padStart(12, '0')}:1`;
@@ -347,7 +347,7 @@ export class ScriptedMaster {
   async #settled(epoch: number): Promise<ReplicatedState | null> {
     const { client, server } = this.#o;
     await client.barrier(CALL_MS);
-    const state = server()?.services.replica.state;
+    const state = server()?.services.replicatedLog.state;
     return state?.epoch === epoch && state.open ? state : null;
   }
 
@@ -364,15 +364,15 @@ export class ScriptedMaster {
     const { process, server, data, pace, random, kernel } = this.#o;
     for (;;) {
       await delay(process.clock, random.below(2 * pace.executeMs));
-      const replica = server()?.services.replica;
-      if (replica === undefined) continue;
+      const replicatedLog = server()?.services.replicatedLog;
+      if (replicatedLog === undefined) continue;
       const from = (data.walk.appliedIndex + 1) as InstanceId;
-      let entries: Awaited<ReturnType<typeof replica.readLog>>;
+      let entries: Awaited<ReturnType<typeof replicatedLog.readLog>>;
       try {
-        entries = await this.#within(() => replica.readLog(from, READ_BYTES));
+        entries = await this.#within(() => replicatedLog.readLog(from, READ_BYTES));
       } catch (error) {
         if (!(error instanceof PhxError)) throw error;
-        if (error.code === 'PURGED') await this.#reposition(replica);
+        if (error.code === 'PURGED') await this.#reposition(replicatedLog);
         continue;
       }
       for (const { instance, value } of entries) {
@@ -408,10 +408,10 @@ export class ScriptedMaster {
   }
 
   /** The log begins behind where it read last: goes on from what it has executed, or is cloned from another. */
-  async #reposition(replica: ReplicatedLog): Promise<void> {
+  async #reposition(replicatedLog: ReplicatedLog): Promise<void> {
     const { data, process, random, others, mayLack, node, tally } = this.#o;
     try {
-      const { state } = await this.#within(() => replica.sampleFor(data.set));
+      const { state } = await this.#within(() => replicatedLog.sampleFor(data.set));
       data.walk = state;
       return;
     } catch (error) {

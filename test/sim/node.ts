@@ -241,8 +241,8 @@ export class SimNode {
       process.kill('its store failed');
       return;
     }
-    log.starts(life, services.replica.state.appliedIndex);
-    services.replica.onApplied((applied, state) => {
+    log.starts(life, services.replicatedLog.state.appliedIndex);
+    services.replicatedLog.onApplied((applied, state) => {
       if (!process.alive) return;
       if (kernel.tracing) kernel.trace(process.name, () => describeApplied(applied));
       // An error in here must end the run, not the replica.
@@ -253,7 +253,7 @@ export class SimNode {
         kernel.fail(error);
       }
     });
-    services.replica.events.onInstalled((state) => {
+    services.replicatedLog.events.onInstalled((state) => {
       if (!process.alive) return;
       tally.add('snapshot installed');
       try {
@@ -262,7 +262,7 @@ export class SimNode {
         kernel.fail(error);
       }
     });
-    watchBarriers(services.replica, log, life, (error) => kernel.fail(error));
+    watchBarriers(services.replicatedLog, log, life, (error) => kernel.fail(error));
     this.#server = { process, services };
     this.onServer?.(this.#server);
   }
@@ -288,18 +288,23 @@ function watchProposals(peers: SimPeers, log: LogChecker, life: string, failed: 
 }
 
 /** Whoever relies on a barrier relies on this. */
-function watchBarriers(replica: ReplicatedLog, log: LogChecker, life: string, failed: (error: unknown) => void): void {
-  const pass = replica.barrier.bind(replica);
+function watchBarriers(
+  replicatedLog: ReplicatedLog,
+  log: LogChecker,
+  life: string,
+  failed: (error: unknown) => void,
+): void {
+  const pass = replicatedLog.barrier.bind(replicatedLog);
   const watched: ReplicatedLog['barrier'] = async (timeoutMs) => {
     const known = log.highest;
     await pass(timeoutMs);
     try {
-      log.passedBarrier(life, known, replica.state.appliedIndex);
+      log.passedBarrier(life, known, replicatedLog.state.appliedIndex);
     } catch (error) {
       failed(error);
     }
   };
-  replica.barrier = watched;
+  replicatedLog.barrier = watched;
 }
 
 function describeApplied({ instance, value, accepted, code, reason, transactions }: Applied): string {
@@ -330,7 +335,10 @@ export function simLogger(kernel: Kernel, who: string): Logger {
   const write = (level: string) => (message: string, fields?: Readonly<Record<string, unknown>>) =>
     kernel.trace(who, () => `${level}: ${message} ${fields === undefined ? '' : JSON.stringify(fields)}`);
   return {
-    ...{ debug: write('debug'), info: write('info'), warn: write('warn'), error: write('error') },
+    debug: write('debug'),
+    info: write('info'),
+    warn: write('warn'),
+    error: write('error'),
     event: (kind, message, fields) => write(levelOf(kind))(message, fields),
   };
 }

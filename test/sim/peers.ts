@@ -303,7 +303,7 @@ export class SimPeers implements PeerTransport {
   #tellRefusal(other: End, reason: string, hello: PeerHello | null): void {
     const handler = this.#handler as PeerHandler;
     const to = other.owner.node;
-    const seen = hello === null ? null : handler.floors.wentBack(hello);
+    const seen = hello === null ? null : handler.watermarks.wentBack(hello);
     const removed = hello !== null && handler.removal.of(hello);
     const tell = (heard: () => void) => () => other.owner.#process.deliver(() => other.open && heard());
     const refused = tell(() => other.owner.#heardRefusal(other, reason, seen, removed));
@@ -314,7 +314,7 @@ export class SimPeers implements PeerTransport {
   }
 
   #heardRefusal(end: End, reason: string, seen: StorePosition | null, removed: boolean): void {
-    if (seen !== null) this.#handler?.floors.refused(end.peer, seen);
+    if (seen !== null) this.#handler?.watermarks.refused(end.peer, seen);
     if (removed) this.#handler?.removal.told();
     const peer = this.#peers.get(end.peer);
     if (peer !== undefined) peer.redialMs = REDIAL_MS_MAX;

@@ -113,9 +113,9 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
 
   /** Not of the interface: a scripted master's append. */
   propose(value: LogValue, timeoutMs: number): Promise<Outcome> {
-    return this.#call('append', timeoutMs, async ({ replica, lease }, ms) => {
+    return this.#call('append', timeoutMs, async ({ replicatedLog, lease }, ms) => {
       try {
-        return lease.appliedOutcome(await replica.propose(value, 'data', ms));
+        return lease.appliedOutcome(await replicatedLog.propose(value, 'data', ms));
       } catch (error) {
         return lease.refusal(error);
       }
@@ -123,16 +123,16 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
   }
 
   compareTail(transactions: Iterable<TailTransaction>, timeoutMs: number): Promise<TailReply> {
-    return this.#call('compareTail', timeoutMs, async ({ replica }) => {
-      const comparison = new TailComparison(replica);
+    return this.#call('compareTail', timeoutMs, async ({ replicatedLog }) => {
+      const comparison = new TailComparison(replicatedLog);
       for (const transaction of transactions) if (!(await comparison.next(transaction))) break;
       return comparison.result;
     });
   }
 
   prefixHoles(gtidExecuted: string, timeoutMs: number): Promise<string> {
-    return this.#call('prefixHoles', timeoutMs, async ({ replica }) =>
-      (await prefixHoles(replica, GtidSet.parse(gtidExecuted))).toString(),
+    return this.#call('prefixHoles', timeoutMs, async ({ replicatedLog }) =>
+      (await prefixHoles(replicatedLog, GtidSet.parse(gtidExecuted))).toString(),
     );
   }
 

@@ -66,6 +66,6 @@ export class StoreFaults {
 function remembers({ disk }: SimNode, { id }: SimNode, { storeId, durableSeq }: DiskImage): boolean {
   const json = disk.memory.meta.get('peer-floors');
   if (json === undefined) return false;
-  const floors = new Map(JSON.parse(json) as [number, [string, number, number][]][]).get(id) ?? [];
-  return floors.some(([store, seq]) => store === storeId && seq > durableSeq);
+  const watermarks = new Map(JSON.parse(json) as [number, [string, number, number][]][]).get(id) ?? [];
+  return watermarks.some(([store, seq]) => store === storeId && seq > durableSeq);
 }

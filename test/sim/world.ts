@@ -149,18 +149,18 @@ export abstract class SimWorld {
       if (!node.inUse) continue;
       const { id, server } = node;
       if (server === null) return `node ${id} is down`;
-      const { replica } = server.services;
-      if (replica.leaseRemainingMs > 0) holders += 1;
+      const { replicatedLog } = server.services;
+      if (replicatedLog.leaseRemainingMs > 0) holders += 1;
       const seat = newest === null ? undefined : memberAt(newest, id);
       if (newest !== null && seat === undefined) {
         const illness = illnessOfStranger(node, newest);
         if (illness !== '') return illness;
         continue;
       }
-      if (replica.mayVote !== (seat === undefined || votes(seat))) {
-        return `node ${id} ${replica.mayVote ? 'votes' : 'does not vote'}: ${replica.votingReason}`;
+      if (replicatedLog.mayVote !== (seat === undefined || votes(seat))) {
+        return `node ${id} ${replicatedLog.mayVote ? 'votes' : 'does not vote'}: ${replicatedLog.votingReason}`;
       }
-      indexes.push(replica.state.appliedIndex);
+      indexes.push(replicatedLog.state.appliedIndex);
     }
     if (holders !== 1) return 'no lease holder';
     if (this.history.acked < ackedBefore + 3) return 'no write was acknowledged';
@@ -173,7 +173,7 @@ export abstract class SimWorld {
   protected newest(): ReplicatedState | null {
     let newest: ReplicatedState | null = null;
     for (const { server } of this.nodes) {
-      const state = server?.services.replica.state;
+      const state = server?.services.replicatedLog.state;
       if (state === undefined || state.baseline === null) continue;
       if (newest === null || state.appliedIndex > newest.appliedIndex) newest = state;
     }
@@ -339,14 +339,14 @@ export abstract class SimWorld {
 
   async #readAll(
     id: NodeId,
-    { process, services: { replica } }: Server,
+    { process, services: { replicatedLog } }: Server,
     begin: number,
     unread: Map<NodeId, string>,
   ): Promise<void> {
-    const upTo = replica.state.appliedIndex;
+    const upTo = replicatedLog.state.appliedIndex;
     for (let from = begin; from <= upTo; ) {
       try {
-        const entries = await replica.readLog(instanceId(from), READ_BYTES);
+        const entries = await replicatedLog.readLog(instanceId(from), READ_BYTES);
         check(entries.length > 0, () => `node ${id} has applied ${upTo} and reads nothing at ${from}`);
         from += entries.length;
       } catch (error) {
@@ -354,7 +354,7 @@ export abstract class SimWorld {
         // It stopped under the reader, having heard only now that its store went back: the next process begins again.
         if (!process.alive) return;
         if (error.code === 'PURGED') {
-          from = replica.keeping.purger.status().firstRetained;
+          from = replicatedLog.retention.purger.status().firstRetained;
           continue;
         }
         if (error.code !== 'STORE_CORRUPT') throw error;
@@ -367,7 +367,7 @@ export abstract class SimWorld {
 
   #holdsAcknowledged(): void {
     for (const { id, server } of this.nodes) {
-      const state = server?.services.replica.state;
+      const state = server?.services.replicatedLog.state;
       if (state !== undefined) this.history.heldBy(`node ${id}`, state.appliedIndex, state.gtidSet);
     }
   }
@@ -376,7 +376,7 @@ export abstract class SimWorld {
   #compareDisks(): void {
     const bytes = new Map<number, Readonly<{ value: Uint8Array; node: number }>>();
     for (const { id, disk, server } of this.nodes) {
-      const upTo = server?.services.replica.state.appliedIndex ?? 0;
+      const upTo = server?.services.replicatedLog.state.appliedIndex ?? 0;
       const { records, repaired, base } = disk.memory;
       const again = [...repaired].map(([instance, { value }]) => [instance, value] as const);
       // What lies before a snapshot it may only have accepted.
@@ -404,9 +404,9 @@ function lastValues(records: readonly AcceptorRecord[]): Map<number, Uint8Array>
 
 /** One that is no member, though it is in use: it was removed, or it is being taken in. */
 function illnessOfStranger({ id, joins, server }: SimNode, newest: ReplicatedState): string {
-  const replica = server?.services.replica;
-  if (replica === undefined) return '';
-  if (replica.leaseRemainingMs > 0) return `node ${id} holds the lease and is no member`;
-  const isOut = wasRemoved(newest, id, replica.hello().storeId);
+  const replicatedLog = server?.services.replicatedLog;
+  if (replicatedLog === undefined) return '';
+  if (replicatedLog.leaseRemainingMs > 0) return `node ${id} holds the lease and is no member`;
+  const isOut = wasRemoved(newest, id, replicatedLog.hello().storeId);
   return joins && !isOut ? `node ${id} was not taken in` : '';
 }

@@ -9,7 +9,11 @@ type ServerSide = Connection & {
 };
 
 const HANDSHAKE = {
-  ...{ protocolVersion: 10, serverVersion: '9.7.0', connectionId: 1, statusFlags: 2, characterSet: 8 },
+  protocolVersion: 10,
+  serverVersion: '9.7.0',
+  connectionId: 1,
+  statusFlags: 2,
+  characterSet: 8,
   capabilityFlags: 0xff_f7ff, // no TLS
 };
 const TEXT = { columnType: 253, characterSet: 33, columnLength: 1000, flags: 0, decimals: 0, catalog: 'def' };

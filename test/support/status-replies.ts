@@ -63,10 +63,17 @@ export function up(
 }
 
 /** What it keeps of the log. */
-export const keeping = (more: Partial<PurgeStatus>): Partial<NodeStatus> => ({
+export const retention = (more: Partial<PurgeStatus>): Partial<NodeStatus> => ({
   purge: {
-    ...{ firstRetained: 1, bytes: 5 * 1024 ** 3, keepMs: 1, keepBytes: 4 * 1024 ** 3, capBytes: 16 * 1024 ** 3 },
-    ...{ needs: [], heldBy: '', leftBehind: [], ...more },
+    firstRetained: 1,
+    bytes: 5 * 1024 ** 3,
+    keepMs: 1,
+    keepBytes: 4 * 1024 ** 3,
+    capBytes: 16 * 1024 ** 3,
+    needs: [],
+    heldBy: '',
+    leftBehind: [],
+    ...more,
   },
 });
 

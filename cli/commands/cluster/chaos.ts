@@ -46,7 +46,12 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
   await using target = new RunningTarget('running cluster', sourceOf(flags), { user: 'root', password }, dir);
   await target.view();
   const summary = await runChaos({
-    ...{ target, kinds, seed: flags.seed, durationMs: flags.minutes * 60_000, out, commit: version() },
+    target,
+    kinds,
+    seed: flags.seed,
+    durationMs: flags.minutes * 60_000,
+    out,
+    commit: version(),
     say,
     signal: stop.signal,
   });

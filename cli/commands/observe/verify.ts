@@ -54,7 +54,12 @@ export async function verify(flags: VerifyFlags): Promise<void> {
   await using readers = new Readers(source, collector, systemClock);
   await using access = new RemoteMembers(source, systemClock);
   const verification = new Verification({
-    ...{ only, load: flags.load, clock: systemClock, readers, file, say },
+    only,
+    load: flags.load,
+    clock: systemClock,
+    readers,
+    file,
+    say,
     progress: before ?? anew(source.cluster, only),
     isolate: async (node) => {
       if (flags.reportOnly) return;
@@ -80,8 +85,15 @@ export async function verify(flags: VerifyFlags): Promise<void> {
 }
 
 const anew = (cluster: string, only: string): Progress => ({
-  ...{ version: 1, cluster, only, began: new Date().toISOString() },
-  ...{ done: [], current: null, rows: 0, chunks: 0, differences: [] },
+  version: 1,
+  cluster,
+  only,
+  began: new Date().toISOString(),
+  done: [],
+  current: null,
+  rows: 0,
+  chunks: 0,
+  differences: [],
 });
 
 export function resultText(result: VerifyResult, tookMs: number): string {

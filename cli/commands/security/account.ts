@@ -47,7 +47,11 @@ export async function setAdmin(flags: AdminSetOptions): Promise<void> {
     let connection: Connection;
     try {
       connection = await createConnection({
-        ...{ host, port: rw, user: 'root', password: old, connectTimeout: CONNECT_MS_MAX },
+        host,
+        port: rw,
+        user: 'root',
+        password: old,
+        connectTimeout: CONNECT_MS_MAX,
         ...(tls === null ? {} : mysqlTls(tls, host, rw)),
       });
     } catch (error) {

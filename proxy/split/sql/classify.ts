@@ -157,7 +157,9 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
     const { follows, asksWarnings } = judged[0] ?? NONE;
     const all: Statement = {
       ...judged.reduce(join, { ...NONE, cost: 'write' }),
-      ...{ follows, asksWarnings, stepwise: true },
+      follows,
+      asksWarnings,
+      stepwise: true,
       selfContained: judged.flatMap((each) => each.selfContained),
       collation: judged.length === 1 ? judged[0]!.collation : null,
     };

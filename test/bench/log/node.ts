@@ -17,7 +17,7 @@ export type Setup = Pick<BinlogsvrOptions, 'self' | 'nodes' | 'listen' | 'dataDi
 export type Task = Readonly<{ bytes: number; inFlight: number; seconds?: number; count?: number }>;
 export type Proposed = Readonly<{ proposals: number; seconds: number; p50Ms: number; p99Ms: number }>;
 
-const { replica } = await startBinlogsvr({
+const { replicatedLog } = await startBinlogsvr({
   ...(JSON.parse(process.argv[2] ?? '') as Setup),
   cluster: 'bench',
   lease: DEFAULT_LEASE,
@@ -31,7 +31,7 @@ const { replica } = await startBinlogsvr({
 async function propose({ bytes, inFlight, seconds = Infinity, count = Infinity }: Task): Promise<Proposed> {
   const events = randomBytes(bytes);
   const crc = crc32(events);
-  const { epoch, appendSeq: first } = replica.state;
+  const { epoch, appendSeq: first } = replicatedLog.state;
   const appendOf = (follows: number): AppendValue => {
     const gtid = `3e11fa47-71ca-11e1-9e33-c80aa9429562:${follows + 1}`;
     return { kind: 'append', epoch, follows, items: [{ kind: 'part', gtid, first: true, last: true, crc, events }] };
@@ -42,7 +42,7 @@ async function propose({ bytes, inFlight, seconds = Infinity, count = Infinity }
   const client = async (): Promise<void> => {
     while (next - first < count && performance.now() - began < seconds * 1000) {
       const at = performance.now();
-      const { accepted } = await replica.propose(appendOf(next++), 'data', PROPOSE_MS_MAX);
+      const { accepted } = await replicatedLog.propose(appendOf(next++), 'data', PROPOSE_MS_MAX);
       if (!accepted) throw new Error('an append was refused');
       times.push(performance.now() - at);
     }

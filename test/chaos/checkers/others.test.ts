@@ -157,7 +157,10 @@ describe('sessions', () => {
 
 describe('tables', () => {
   const final = (node: number, tables: object, executed = 'x:1-9'): Given => ({
-    ...{ f: 'final', value: null, output: { executed, tables }, port: `node:${node}` },
+    f: 'final',
+    value: null,
+    output: { executed, tables },
+    port: `node:${node}`,
   });
   const bank = { bank: 17, registers: 4 };
   it.each<readonly [...Case, valid: boolean | null]>([

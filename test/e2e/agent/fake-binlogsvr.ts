@@ -185,7 +185,7 @@ export class FakeBinlogsvr implements BinlogsvrClient {
   async report(report: AgentReport): Promise<View> {
     this.lastReport = report;
     this.reports.push(report);
-    this.#sync.aim({ epoch: report.attachEpoch, socketPath: report.mysqlSocket });
+    this.#sync.setTarget({ epoch: report.attachEpoch, socketPath: report.mysqlSocket });
     return this.view();
   }
 

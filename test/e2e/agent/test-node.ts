@@ -90,7 +90,10 @@ export class TestNode implements AsyncDisposable {
           console.log(Math.round(performance.now()), level, message, JSON.stringify(fields));
       };
     const log: Logger = {
-      ...{ debug: record('debug'), info: record('info'), warn: record('warn'), error: record('error') },
+      debug: record('debug'),
+      info: record('info'),
+      warn: record('warn'),
+      error: record('error'),
       event: (kind, message, fields) => record(levelOf(kind))(message, fields),
     };
     const security = { clusterSecret: SECRET, tls: null };

@@ -94,7 +94,8 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
         host,
         // Whatever name it dials, it gets to the same port.
         stream: () => connect(node!.rw.port, '127.0.0.1'),
-        ...{ user: 'root', password: rootPassword() },
+        user: 'root',
+        password: rootPassword(),
         ssl: { ca: authority, verifyIdentity: true, rejectUnauthorized: true },
       });
     const own = readFileSync(ca(), 'utf8');

@@ -38,8 +38,12 @@ beforeAll(async () => {
   await makeAccounts(made, await missingAccounts(made), SECURITY, silentLogger);
   await run(passwordStatements(SECURITY));
   guard = new AccountGuard({
-    ...{ clock, role: () => 'master', admin: { aside: run }, options: { self: { id: 1 }, security: SECURITY } },
-    ...{ views: { view: { open: true, master: 1, epoch: 1 } }, watch: { pid: 1, probe: { superReadOnly: false } } },
+    clock,
+    role: () => 'master',
+    admin: { runInBackground: run },
+    options: { self: { id: 1 }, security: SECURITY },
+    views: { view: { open: true, master: 1, epoch: 1 } },
+    watch: { pid: 1, probe: { superReadOnly: false } },
     log: { ...silentLogger, event: () => (repairs += 1) },
   } as unknown as TaskContext);
   await guardFor(3);

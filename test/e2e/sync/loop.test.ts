@@ -32,7 +32,7 @@ describe('binlog from a real master through the log to a real replica', () => {
       onStatus() {},
     });
   const attach = async (): Promise<void> => {
-    sync.aim({ epoch: 1, socketPath: master.socket });
+    sync.setTarget({ epoch: 1, socketPath: master.socket });
     await eventually('sync attached', 10_000, () => {
       if (sync.status.state === 'attached' && sync.status.spareReady) return true;
       throw new Error(JSON.stringify(sync.status));

@@ -38,7 +38,7 @@ afterEach(async () => {
 
 const storeOf = (node: number): string => join(dir, String(node), 'store');
 const at = (node: number): Binlogsvr => running.get(node) as Binlogsvr;
-const applied = (node: number): number => at(node).replica.state.appliedIndex;
+const applied = (node: number): number => at(node).replicatedLog.state.appliedIndex;
 
 async function start(node: number): Promise<void> {
   const svr = await startBinlogsvr({
@@ -72,17 +72,17 @@ async function stop(node: number): Promise<void> {
 /** More instances than are sealed together, applied by all. */
 async function filled(): Promise<number> {
   for (const node of [1, 2, 3]) await start(node);
-  await expect.poll(() => at(1).replica.mayVote && at(1).replica.quorum, { timeout: 20_000 }).toBe(true);
-  const lease = new LeaseService(at(1).replica, nodeId(1), systemClock);
+  await expect.poll(() => at(1).replicatedLog.mayVote && at(1).replicatedLog.quorum, { timeout: 20_000 }).toBe(true);
+  const lease = new LeaseService(at(1).replicatedLog, nodeId(1), systemClock);
   expect(await lease.baseline('', 10_000)).toMatchObject({ accepted: true });
   expect(await lease.stand('', 0, 10_000)).toMatchObject({ accepted: true });
-  const { epoch, appendSeq } = at(1).replica.state;
+  const { epoch, appendSeq } = at(1).replicatedLog.state;
   const appends = Array.from({ length: 100 }, (_, i) => {
     const events = Buffer.alloc(1000, i);
     const gtid = `${UUID}:${i + 1}`;
     const part = { kind: 'part', gtid, first: true, last: true, crc: crc32(events), events } as const;
     const value: AppendValue = { kind: 'append', epoch: epochOf(epoch), follows: appendSeq + i, items: [part] };
-    return at(1).replica.propose(value, 'data', 30_000);
+    return at(1).replicatedLog.propose(value, 'data', 30_000);
   });
   await Promise.all(appends);
   await expect.poll(() => [2, 3].every((node) => applied(node) === applied(1)), { timeout: 20_000 }).toBe(true);
@@ -94,7 +94,7 @@ test.each([
   ['its ballot', BALLOT_BYTE, 'majority'],
 ] as const)('a value comes back from those who accepted it: %s went bad', async (_, byte, by) => {
   const upTo = await filled();
-  const before = await at(2).replica.readLog(instanceId(BAD), 1);
+  const before = await at(2).replicatedLog.readLog(instanceId(BAD), 1);
   for (const node of [1, 2, 3]) await stop(node);
   await start(2); // which seals the log
   await stop(2);
@@ -102,11 +102,11 @@ test.each([
   // What a power cut takes of nodes that have not written a checkpoint.
   for (const node of [1, 3]) await rm(statePath(storeOf(node)), { recursive: true });
   await start(2);
-  await expect(at(2).replica.readLog(instanceId(BAD), 1)).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
+  await expect(at(2).replicatedLog.readLog(instanceId(BAD), 1)).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
   expect(at(2).status().badValues).toContain(`instance ${BAD} is bad`);
   for (const node of [1, 3]) await start(node);
   await expect.poll(() => [1, 3].every((node) => applied(node) >= upTo), { timeout: 20_000 }).toBe(true);
   expect(repairs).toEqual([{ node: 2, by }]);
   expect(at(2).status().badValues).toBe('');
-  for (const node of [1, 2, 3]) expect(await at(node).replica.readLog(instanceId(BAD), 1)).toEqual(before);
+  for (const node of [1, 2, 3]) expect(await at(node).replicatedLog.readLog(instanceId(BAD), 1)).toEqual(before);
 });

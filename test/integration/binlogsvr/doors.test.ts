@@ -56,8 +56,12 @@ async function pem(request: Request, authority = ours, issuedMs = Date.now()): P
   return file;
 }
 const tlsOf = (cert: string, ca = caFile): TlsFiles => ({
-  ...{ cluster: CLUSTER, ca, cert, key: cert },
-  ...{ mysql: null, mysqlCa: ca },
+  cluster: CLUSTER,
+  ca,
+  cert,
+  key: cert,
+  mysql: null,
+  mysqlCa: ca,
 });
 const by = async (request: Request, authority = ours, issuedMs = Date.now()): Promise<Security> => ({
   clusterSecret: SECRET,
@@ -78,8 +82,15 @@ async function start(node: number, security: Security, known = nodes): Promise<B
   const dataDir = join(dir, `node-${node}`);
   await mkdir(dataDir, { recursive: true });
   const svr = await startBinlogsvr({
-    ...{ cluster: CLUSTER, self: nodes[node - 1]!, nodes: known, dataDir, security },
-    ...{ lease: { leaseMs: 1000, renewMs: 200, takeoverMs: 1200 }, clock: systemClock, random: systemRandom, log },
+    cluster: CLUSTER,
+    self: nodes[node - 1]!,
+    nodes: known,
+    dataDir,
+    security,
+    lease: { leaseMs: 1000, renewMs: 200, takeoverMs: 1200 },
+    clock: systemClock,
+    random: systemRandom,
+    log,
     configChecksum: createHash('sha256').update('config').digest(),
     onFatal: (error) => {
       throw error;

@@ -78,11 +78,11 @@ async function stop(node: number): Promise<void> {
 }
 
 const at = (node: number): Binlogsvr => running.get(node) as Binlogsvr;
-const applied = (node: number): number => at(node).replica.state.appliedIndex;
+const applied = (node: number): number => at(node).replicatedLog.state.appliedIndex;
 
 async function elect(): Promise<void> {
-  await expect.poll(() => at(1).replica.mayVote && at(1).replica.quorum, { timeout: 20_000 }).toBe(true);
-  const lease = new LeaseService(at(1).replica, nodeId(1), systemClock);
+  await expect.poll(() => at(1).replicatedLog.mayVote && at(1).replicatedLog.quorum, { timeout: 20_000 }).toBe(true);
+  const lease = new LeaseService(at(1).replicatedLog, nodeId(1), systemClock);
   expect(await lease.baseline('', 10_000)).toMatchObject({ accepted: true });
   expect(await lease.stand('', 0, 10_000)).toMatchObject({ accepted: true });
 }
@@ -90,7 +90,7 @@ async function elect(): Promise<void> {
 /** `count` transactions of 64 KiB. */
 async function append(count: number): Promise<void> {
   for (let done = 0; done < count; done += 64) {
-    const { epoch, appendSeq } = at(1).replica.state;
+    const { epoch, appendSeq } = at(1).replicatedLog.state;
     const some = Array.from({ length: Math.min(64, count - done) }, (_, i) => {
       const follows = appendSeq + i;
       const events = Buffer.alloc(BYTES, follows % 251);
@@ -103,7 +103,7 @@ async function append(count: number): Promise<void> {
         events,
       } as const;
       const value: AppendValue = { kind: 'append', epoch: epochOf(epoch), follows, items: [part] };
-      return at(1).replica.propose(value, 'data', 30_000);
+      return at(1).replicatedLog.propose(value, 'data', 30_000);
     });
     await Promise.all(some);
   }
@@ -112,7 +112,7 @@ async function append(count: number): Promise<void> {
 /** Reports, as an agent does, that the node's MySQL has executed everything; `nothing`: that it is empty. */
 async function report(node: number, nothing = false): Promise<void> {
   const client = createBinlogsvrClient(`127.0.0.1:${nodes[node - 1]?.rpc}`, SECURITY);
-  const gtidExecuted = nothing ? '' : at(node).replica.state.gtidSet.toString();
+  const gtidExecuted = nothing ? '' : at(node).replicatedLog.state.gtidSet.toString();
   await client.report({ ...REPORT, gtidExecuted }, 5000);
   await client[Symbol.asyncDispose]();
 }
@@ -142,7 +142,7 @@ test('a node that asks for what is purged gets a snapshot and the log behind it'
   await start(3, small);
   await expect.poll(() => applied(3), { timeout: 30_000 }).toBeGreaterThanOrEqual(512);
   await expect.poll(() => applied(3) === applied(1), { timeout: 30_000 }).toBe(true);
-  expect(at(3).replica.state.gtidSet.toString()).toBe(`${UUID}:1-522`);
+  expect(at(3).replicatedLog.state.gtidSet.toString()).toBe(`${UUID}:1-522`);
   expect(at(3).status().purge?.firstRetained).toBeGreaterThan(before + 1);
   await report(3, true);
   expect(at(3).view().needsClone).toContain('lacks transactions the log no longer holds');
@@ -152,7 +152,7 @@ test('a node that asks for what is purged gets a snapshot and the log behind it'
   await stop(3);
   await start(3, small);
   expect(at(3).status().purge?.firstRetained).toBe(first);
-  await expect.poll(() => at(3).replica.mayVote, { timeout: 10_000 }).toBe(true);
+  await expect.poll(() => at(3).replicatedLog.mayVote, { timeout: 10_000 }).toBe(true);
 });
 
 test('a node far behind catches up from the retained log while the leader goes on', async () => {
@@ -181,5 +181,5 @@ test('a node far behind catches up from the retained log while the leader goes o
   // By the log itself, not by a snapshot.
   expect(at(3).status().purge?.firstRetained).toBe(1);
   await expect.poll(() => applied(3) === applied(1), { timeout: 30_000 }).toBe(true);
-  expect(at(3).replica.state.gtidSet.equals(at(1).replica.state.gtidSet)).toBe(true);
+  expect(at(3).replicatedLog.state.gtidSet.equals(at(1).replicatedLog.state.gtidSet)).toBe(true);
 });

@@ -91,7 +91,7 @@ function append(node: number, epoch: number, follows: number): Promise<Applied> 
   const items = [
     { kind: 'part', gtid: `${UUID}:${follows + 1}`, first: true, last: true, crc: crc32(events), events } as const,
   ];
-  return at(node).replica.propose({ kind: 'append', epoch: epochOf(epoch), follows, items }, 'data', 5000);
+  return at(node).replicatedLog.propose({ kind: 'append', epoch: epochOf(epoch), follows, items }, 'data', 5000);
 }
 
 test('3 -> 5 -> 3 while appends go on: dialled by the address in the log, nothing lost, no stall of a lease', async () => {
@@ -182,8 +182,18 @@ test('phxsql member: a node that joins is added, its address is in every view, o
   await expect
     .poll(async () => (await status(2)).view.members?.at(-1), WAIT)
     .toEqual({
-      ...{ node: 4, storeId: expect.stringMatching(/./), kind: 'voter', election: 'never', host: '127.0.0.1' },
-      ...{ rpc: nodes[3]?.rpc, rw: 14, ro: 24, dump: 34, mysql: 44, http: 54, maintenance: false },
+      node: 4,
+      storeId: expect.stringMatching(/./),
+      kind: 'voter',
+      election: 'never',
+      host: '127.0.0.1',
+      rpc: nodes[3]?.rpc,
+      rw: 14,
+      ro: 24,
+      dump: 34,
+      mysql: 44,
+      http: 54,
+      maintenance: false,
     });
   await expect(reach(added(4, 'witness', 'neutral', ''), options)).rejects.toMatchObject({ code: 'MEMBER_REFUSED' });
   await reach(elected(4, 'neutral', ''), options);

@@ -32,9 +32,16 @@ afterEach(async () => {
 
 async function start(node: number): Promise<void> {
   const svr = await startBinlogsvr({
-    ...{ cluster: 'named', self: nodes[node - 1] as NodeAddress, nodes, dataDir: join(dir, String(node)) },
-    ...{ listen: '127.0.0.1', security: SECURITY, lease: { leaseMs: 1000, renewMs: 200, takeoverMs: 1200 } },
-    ...{ clock: systemClock, random: systemRandom, log: silentLogger },
+    cluster: 'named',
+    self: nodes[node - 1] as NodeAddress,
+    nodes,
+    dataDir: join(dir, String(node)),
+    listen: '127.0.0.1',
+    security: SECURITY,
+    lease: { leaseMs: 1000, renewMs: 200, takeoverMs: 1200 },
+    clock: systemClock,
+    random: systemRandom,
+    log: silentLogger,
     configChecksum: createHash('sha256').update('config').digest(),
     onFatal: (error) => {
       throw error;

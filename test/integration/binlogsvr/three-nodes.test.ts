@@ -94,8 +94,8 @@ function append(node: number, epoch: number, follows: number, bytes = 1024): Pro
   const events = Buffer.alloc(bytes, follows % 251);
   const gtid = `${UUID}:${follows + 1}`;
   const items = [{ kind: 'part', gtid, first: true, last: true, crc: crc32(events), events } as const];
-  const { replica } = running.get(node) as Binlogsvr;
-  return replica.propose({ kind: 'append', epoch: epochOf(epoch), follows, items }, 'data', 5000);
+  const { replicatedLog } = running.get(node) as Binlogsvr;
+  return replicatedLog.propose({ kind: 'append', epoch: epochOf(epoch), follows, items }, 'data', 5000);
 }
 
 async function elect(node: number): Promise<number> {

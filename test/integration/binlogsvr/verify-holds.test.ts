@@ -57,12 +57,22 @@ async function start(self: NodeAddress): Promise<void> {
     throw new PhxError('UNAVAILABLE', 'not here');
   };
   const svr = await startBinlogsvr({
-    ...{ cluster: 'holds', self, nodes: addresses, dataDir: join(dir, String(self.id)), security: SECURITY },
-    ...{ lease: { leaseMs: 60_000, renewMs: 10_000, takeoverMs: 66_100 }, clock: systemClock, random: systemRandom },
+    cluster: 'holds',
+    self,
+    nodes: addresses,
+    dataDir: join(dir, String(self.id)),
+    security: SECURITY,
+    lease: { leaseMs: 60_000, renewMs: 10_000, takeoverMs: 66_100 },
+    clock: systemClock,
+    random: systemRandom,
     log: silentLogger,
     configChecksum: createHash('sha256').update('config').digest(),
     tools: {
-      ...{ events: unused, logs: unused, logLevel: unused, forceQuorum: unused, noteVerify: unused },
+      events: unused,
+      logs: unused,
+      logLevel: unused,
+      forceQuorum: unused,
+      noteVerify: unused,
       hold: (request) => (holds as VerifyHolds).hold(request),
       endHold: (id) => (holds as VerifyHolds).end(id),
     },
@@ -70,17 +80,21 @@ async function start(self: NodeAddress): Promise<void> {
       throw error;
     },
   });
-  const { replica } = svr;
-  const log = new LogHold({ source: replica, clock: systemClock, onChange: (heard) => replica.events.onChange(heard) });
-  const gate = new AppendGate(appendStoreOf(replica), systemClock);
+  const { replicatedLog } = svr;
+  const log = new LogHold({
+    source: replicatedLog,
+    clock: systemClock,
+    onChange: (heard) => replicatedLog.events.onChange(heard),
+  });
+  const gate = new AppendGate(appendStoreOf(replicatedLog), systemClock);
   holds = new VerifyHolds(log, gate);
   nodes.push({ svr, gate, log, mysql: { executed: 0, seen: [] } });
 }
 
 async function elect(): Promise<void> {
-  const { replica } = (nodes[0] as Node).svr;
-  await expect.poll(() => replica.mayVote && replica.quorum, { timeout: 30_000 }).toBe(true);
-  const lease = new LeaseService(replica, nodeId(1), systemClock);
+  const { replicatedLog } = (nodes[0] as Node).svr;
+  await expect.poll(() => replicatedLog.mayVote && replicatedLog.quorum, { timeout: 30_000 }).toBe(true);
+  const lease = new LeaseService(replicatedLog, nodeId(1), systemClock);
   expect(await lease.baseline('', 10_000)).toMatchObject({ accepted: true });
   expect(await lease.stand('', 0, 10_000)).toMatchObject({ accepted: true });
 }
@@ -88,7 +102,7 @@ async function elect(): Promise<void> {
 /** As sync and mysqld of a master under load. */
 async function write({ svr, gate, mysql }: Node): Promise<void> {
   for (let n = 1; !stop.signal.aborted; n += 1) {
-    const { epoch, appendSeq } = svr.replica.state;
+    const { epoch, appendSeq } = svr.replicatedLog.state;
     const events = Buffer.alloc(64, n % 251);
     const part = { kind: 'part', gtid: `${UUID}:${n}`, first: true, last: true, crc: crc32(events), events } as const;
     const { accepted } = await gate.append(epoch, appendSeq, [part]);
@@ -160,11 +174,11 @@ test('the end of an epoch ends the hold of a slave at once: it may have to be el
   for (const address of addresses) await start(address);
   await elect();
   const slave = held(1);
-  const { replica } = (nodes[0] as Node).svr;
+  const { replicatedLog } = (nodes[0] as Node).svr;
   await expect.poll(() => (nodes[1] as Node).log.state.epoch, { timeout: 10_000 }).toBe(1);
-  const { epoch, appliedIndex, appendSeq } = replica.state;
+  const { epoch, appliedIndex, appendSeq } = replicatedLog.state;
   const { id } = await slave.client.hold({ what: 'dump', epoch, index: appliedIndex, appendSeq, ms: 15_000 }, 10_000);
-  await new LeaseService(replica, nodeId(1), systemClock).fence(1, true, 10_000);
+  await new LeaseService(replicatedLog, nodeId(1), systemClock).fence(1, true, 10_000);
   await expect.poll(() => (nodes[1] as Node).log.state.open, { timeout: 10_000 }).toBe(false);
   const behind = await (nodes[1] as Node).log.readLog(instanceId(appliedIndex + 1), 1000);
   expect(behind.map(({ value }) => value.kind)).toContain('fence');

@@ -85,9 +85,9 @@ const PLANTED: readonly Readonly<{ what: string; by: Checker; saying: RegExp; da
     saying: /acknowledged write .* is lost/,
     damage: ({ server }) => {
       if (server === null) return;
-      const { replica } = server.services;
+      const { replicatedLog } = server.services;
       server.process.freeze(60_000);
-      Object.defineProperty(replica, 'state', { value: { ...replica.state, gtidSet: GtidSet.EMPTY } });
+      Object.defineProperty(replicatedLog, 'state', { value: { ...replicatedLog.state, gtidSet: GtidSet.EMPTY } });
     },
   },
 ];

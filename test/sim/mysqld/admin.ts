@@ -75,7 +75,7 @@ export class SimAdmin implements MysqldAdmin {
   }
 
   /** The scripted mysqld has no blockers, tables or events: only what batched apply says here reaches it. */
-  async aside(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
+  async runInBackground(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
     const modelled = statements.filter((sql) => /^(SET GLOBAL gtid_purged|(STOP|START) REPLICA IO_THREAD)/.test(sql));
     if (modelled.length > 0) await runOn(this.#aside, modelled, deadlineMs);
     return statements.map(() => []);

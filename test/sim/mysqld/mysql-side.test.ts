@@ -131,7 +131,9 @@ describe('production agent and sync over a scripted mysqld', () => {
     const cluster = new Cluster(1, 1);
     for (let n = 0; n < 10; n += 1) await cluster.write();
     const { node, side } = await cluster.masterServes();
-    expect(node.server?.services.replica.state.gtidSet.toString()).toBe(side.mysqld.listening?.executed.toString());
+    expect(node.server?.services.replicatedLog.state.gtidSet.toString()).toBe(
+      side.mysqld.listening?.executed.toString(),
+    );
     expect(side.mysqld.disk.engine.rows.get('mysql.user root@%')).toBe('N');
   });
 
@@ -270,7 +272,7 @@ describe('a master that syncs only the replicated log', () => {
     loseRedo(master, cluster.kernel.now);
     await cluster.write();
     await cluster.until('it has caught up', () => {
-      const inLog = cluster.master?.node.server?.services.replica.state.gtidSet;
+      const inLog = cluster.master?.node.server?.services.replicatedLog.state.gtidSet;
       return inLog !== undefined && side.mysqld.listening?.executed.equals(inLog) === true;
     });
     return [...cluster.acked.keys()].filter((key) => !side.mysqld.disk.engine.rows.has(key));

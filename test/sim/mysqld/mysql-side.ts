@@ -76,7 +76,7 @@ export class MysqlSide {
       replicaUuid: `00000000-0000-0000-0000-00000000000${node.id}`,
       connect: this.mysqld.sourceFor(process),
       pid: node.id,
-      store: appendStoreOf(services.replica),
+      store: appendStoreOf(services.replicatedLog),
       flow: { policy: DEFAULT_FLOW, candidateLagMs: () => services.candidateLagMs },
       groupCommitMs: DEFAULT_GROUP_COMMIT_MS,
       clock: process.clock,
@@ -84,7 +84,9 @@ export class MysqlSide {
       onStatus: (status) => services.setSyncStatus(status),
     });
     services.setSyncStatus(sync.status);
-    services.onReport(({ attachEpoch, mysqlSocket }) => sync.aim({ epoch: attachEpoch, socketPath: mysqlSocket }));
+    services.onReport(({ attachEpoch, mysqlSocket }) =>
+      sync.setTarget({ epoch: attachEpoch, socketPath: mysqlSocket }),
+    );
   }
 
   async #runAgent(process: SimProcess): Promise<void> {
@@ -113,7 +115,7 @@ class ServedLog implements LogSource {
 
   constructor({ process, services }: Server) {
     this.#process = process;
-    this.#log = services.replica;
+    this.#log = services.replicatedLog;
     this.#services = services;
   }
 

@@ -86,7 +86,7 @@ describe('a flipped byte in the store is repaired from a peer, never served', ()
     world.kill(3);
     const read = (): Promise<readonly unknown[]> => world.done(world.at(2).readLog(instanceId(at), 100));
     await expect(read()).rejects.toMatchObject({ code: 'STORE_CORRUPT', hint: expect.stringContaining('by itself') });
-    const { repairs } = world.at(2).keeping;
+    const { repairs } = world.at(2).retention;
     expect(repairs.status).toContain(`instance ${at} is bad and waits for 2 of the 3 acceptors`);
     await world.boot(3);
     await world.until('asked again', () => repaired(world, at));
@@ -106,7 +106,7 @@ describe('a flipped byte in the store is repaired from a peer, never served', ()
     const { world } = await damaged();
     world.kill(1);
     world.kill(3);
-    const { repairs } = world.at(2).keeping;
+    const { repairs } = world.at(2).retention;
     const asked = Array.from({ length: REPAIRS_MAX + 1 }, (_, i) => repairs.repair(instanceId(i + 1)));
     const outcomes = await world.done(Promise.allSettled(asked));
     expect(outcomes.map(({ status }) => status)).not.toContain('fulfilled');

@@ -43,21 +43,21 @@ async function append(world: World, count: number, bytes = 300): Promise<void> {
  */
 async function execute(world: World, behind: Readonly<Record<number, number>> = {}, ms = 25_000): Promise<void> {
   for (let passed = 0; passed < ms; passed += 1000) {
-    for (const [node, replica] of world.replicas) {
-      const { appliedIndex } = replica.state;
-      replica.keeping.purger.executed(instanceId(Math.min(appliedIndex, behind[node] ?? appliedIndex)));
+    for (const [node, replicatedLog] of world.replicas) {
+      const { appliedIndex } = replicatedLog.state;
+      replicatedLog.retention.purger.executed(instanceId(Math.min(appliedIndex, behind[node] ?? appliedIndex)));
     }
     await world.run(1000, 50);
   }
 }
 
-const begins = (world: World, node: number): number => world.at(node).keeping.purger.status().firstRetained;
+const begins = (world: World, node: number): number => world.at(node).retention.purger.status().firstRetained;
 
 async function readAll(world: World, node: number): Promise<readonly { instance: InstanceId }[]> {
-  const replica = world.at(node);
+  const replicatedLog = world.at(node);
   const out: { instance: InstanceId }[] = [];
-  for (let from = begins(world, node); from <= replica.state.appliedIndex; ) {
-    const entries = await replica.readLog(instanceId(from), 1e5);
+  for (let from = begins(world, node); from <= replicatedLog.state.appliedIndex; ) {
+    const entries = await replicatedLog.readLog(instanceId(from), 1e5);
     out.push(...entries);
     from += entries.length;
   }
@@ -71,7 +71,7 @@ describe('purge', () => {
     await execute(world);
     for (const node of [1, 2, 3]) {
       expect(begins(world, node)).toBeGreaterThan(1000);
-      const { bytes, heldBy, leftBehind, needs } = world.at(node).keeping.purger.status();
+      const { bytes, heldBy, leftBehind, needs } = world.at(node).retention.purger.status();
       expect({ heldBy, leftBehind }).toEqual({ heldBy: '', leftBehind: [] });
       expect(bytes).toBeLessThan(400_000);
       expect(needs.map((need) => need.node)).toEqual([1, 2, 3]);
@@ -123,7 +123,7 @@ describe('purge', () => {
     for (const node of [1, 2, 3]) {
       expect(begins(world, node)).toBeLessThanOrEqual(701);
       expect(begins(world, node)).toBeGreaterThan(400);
-      expect(world.at(node).keeping.purger.status().heldBy).toBe('node 3 at 700');
+      expect(world.at(node).retention.purger.status().heldBy).toBe('node 3 at 700');
     }
     await execute(world);
     expect(begins(world, 1)).toBeGreaterThan(1000);
@@ -131,7 +131,7 @@ describe('purge', () => {
 
   test('what a node has said counts until it says something newer, or its next process says anything', async () => {
     const world = await start();
-    const { purger } = world.at(1).keeping;
+    const { purger } = world.at(1).retention;
     const hears = (executed: number, incarnation: number, serial: number): number | undefined => {
       purger.heard(nodeId(2), { kind: 'needs', executed: instanceId(executed), incarnation, serial });
       return purger.status().needs.find(({ node }) => node === 2)?.executed;
@@ -147,13 +147,13 @@ describe('purge', () => {
     const world = await start();
     await append(world, 2000);
     await execute(world, { 3: 700 });
-    world.at(3).keeping.purger.executed(instanceId(1900));
+    world.at(3).retention.purger.executed(instanceId(1900));
     await world.run(5000);
-    expect(world.at(1).keeping.purger.status().needs[2]).toEqual({ node: 3, executed: 700 });
+    expect(world.at(1).retention.purger.status().needs[2]).toEqual({ node: 3, executed: 700 });
     // A machine crash can move its MySQL's position back.
-    world.at(3).keeping.purger.executed(instanceId(500));
+    world.at(3).retention.purger.executed(instanceId(500));
     await world.run(2000);
-    expect(world.at(1).keeping.purger.status().needs[2]).toEqual({ node: 3, executed: 500 });
+    expect(world.at(1).retention.purger.status().needs[2]).toEqual({ node: 3, executed: 500 });
   });
 
   test('what a clone began with is kept on its own node, beyond the cap, until it reports none any more', async () => {
@@ -161,13 +161,13 @@ describe('purge', () => {
     await append(world, 500);
     await execute(world);
     const { appliedIndex: base } = world.at(3).state;
-    const hold = new CloneHold(world.at(3).keeping.purger, silentLogger);
+    const hold = new CloneHold(world.at(3).retention.purger, silentLogger);
     const end = (): InstanceId => world.at(3).state.appliedIndex;
     hold.report('the GTIDs of its donor', base, end());
     await append(world, 2000);
     await execute(world, { 3: base });
     expect(begins(world, 3)).toBeLessThanOrEqual(base + 1);
-    expect(world.at(3).keeping.purger.status().heldBy).toContain('the clone of this node');
+    expect(world.at(3).retention.purger.status().heldBy).toContain('the clone of this node');
     expect(begins(world, 1)).toBeGreaterThan(base);
     // Another donor had less than the start of this log, so the log is kept from where it starts.
     hold.report('fewer GTIDs', instanceId(1), end());
@@ -191,12 +191,12 @@ describe('purge', () => {
     await append(world, 2500);
     await execute(world);
     expect(begins(world, 1)).toBeLessThanOrEqual(held + 1);
-    const { bytes } = world.at(1).keeping.purger.status();
+    const { bytes } = world.at(1).retention.purger.status();
     world.freeBytes = 0;
     await execute(world);
     expect(begins(world, 1)).toBeGreaterThan(held);
-    expect(world.at(1).keeping.purger.status()).toMatchObject({ leftBehind: [3] });
-    expect(world.at(1).keeping.purger.status().capBytes).toBeLessThan(bytes);
+    expect(world.at(1).retention.purger.status()).toMatchObject({ leftBehind: [3] });
+    expect(world.at(1).retention.purger.status().capBytes).toBeLessThan(bytes);
   });
 
   test('a dead member holds the log up to the cap, then it is left behind', async () => {
@@ -208,28 +208,28 @@ describe('purge', () => {
     await append(world, 500);
     await execute(world);
     expect(begins(world, 1)).toBeLessThanOrEqual(held + 1);
-    expect(world.at(1).keeping.purger.status()).toMatchObject({ heldBy: `node 3 at ${held}`, leftBehind: [] });
+    expect(world.at(1).retention.purger.status()).toMatchObject({ heldBy: `node 3 at ${held}`, leftBehind: [] });
     await append(world, 1500);
     await execute(world);
     expect(begins(world, 1)).toBeGreaterThan(held);
-    expect(world.at(1).keeping.purger.status().leftBehind).toEqual([3]);
+    expect(world.at(1).retention.purger.status().leftBehind).toEqual([3]);
     // The node will be re-cloned, so it no longer holds back the purge.
-    expect(world.at(1).keeping.purger.status().bytes).toBeLessThan(100_000);
+    expect(world.at(1).retention.purger.status().bytes).toBeLessThan(100_000);
   });
 
   test('a hold keeps it, until it is released or runs out', async () => {
     const world = await start();
     await append(world, 800);
-    const hold = world.at(1).keeping.purger.hold('clone of node 3', instanceId(300));
+    const hold = world.at(1).retention.purger.hold('clone of node 3', instanceId(300));
     await append(world, 1200);
     await execute(world);
     expect(begins(world, 1)).toBeLessThanOrEqual(300);
-    expect(world.at(1).keeping.purger.status().heldBy).toBe('clone of node 3');
+    expect(world.at(1).retention.purger.status().heldBy).toBe('clone of node 3');
     expect(begins(world, 2)).toBeGreaterThan(1000);
     hold.release();
     await execute(world);
     expect(begins(world, 1)).toBeGreaterThan(1000);
-    expect(() => world.at(1).keeping.purger.hold('late', instanceId(300))).toThrow('begins at');
+    expect(() => world.at(1).retention.purger.hold('late', instanceId(300))).toThrow('begins at');
   });
 
   /** Prepares an XA transaction at the start, appends far more than the cap, and lets every node execute it all. */
@@ -265,7 +265,9 @@ describe('purge', () => {
     for (const node of [1, 2, 3]) {
       expect(begins(world, node)).toBeLessThanOrEqual(from);
       expect(begins(world, node)).toBeGreaterThan(100);
-      expect(world.at(node).keeping.purger.status().heldBy).toBe("XA transaction X'61',X'',1, prepared and unresolved");
+      expect(world.at(node).retention.purger.status().heldBy).toBe(
+        "XA transaction X'61',X'',1, prepared and unresolved",
+      );
     }
     await step({ kind: 'rollback', xid: "X'61',X'',1" });
     await append(world, 10);
@@ -355,10 +357,10 @@ describe('a node that asks for what is purged', () => {
     const index = base?.appliedIndex ?? 0;
     expect(index).toBeGreaterThan(410);
     for (const node of [1, 2]) world.network.cut(node, 3);
-    const replica = await world.boot(3);
+    const replicatedLog = await world.boot(3);
     const heard: number[] = [];
-    replica.events.onInstalled((state) => heard.push(-state.appliedIndex));
-    replica.onApplied(({ instance }) => heard.push(instance));
+    replicatedLog.events.onInstalled((state) => heard.push(-state.appliedIndex));
+    replicatedLog.onApplied(({ instance }) => heard.push(instance));
     const entries = records.flatMap((each) =>
       each.kind === 'accepted' && each.entry.instance > index ? each.entry : [],
     );
@@ -367,14 +369,14 @@ describe('a node that asks for what is purged', () => {
     const { storeId } = world.at(1).hello();
     const chosenUpTo = instanceId(index + 2);
     const said = { leaseAge: null, firstRetained: index + 1 };
-    replica.onMessage(nodeId(1), storeId, { kind: 'learned', entries: behind, chosenUpTo, ...said });
+    replicatedLog.onMessage(nodeId(1), storeId, { kind: 'learned', entries: behind, chosenUpTo, ...said });
     await world.run(50); // The write reaches the disk.
     const sender = new SnapshotSender(
       () => base,
-      (_, piece) => replica.onMessage(nodeId(1), storeId, piece),
+      (_, piece) => replicatedLog.onMessage(nodeId(1), storeId, piece),
     );
     sender.begin(nodeId(3));
-    await world.until('all of it', () => replica.state.appliedIndex === index + 2);
+    await world.until('all of it', () => replicatedLog.state.appliedIndex === index + 2);
     expect(heard).toEqual([-index, index + 1, index + 2]);
   });
 

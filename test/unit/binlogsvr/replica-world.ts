@@ -220,7 +220,7 @@ class Network {
       const reason = host.admit(hello);
       if (reason !== null) {
         if (host.removal.of(hello)) guest.removal.told();
-        guest.floors.refused(host.hello().node, host.floors.wentBack(hello) ?? { seq: 0, incarnation: 0 });
+        guest.watermarks.refused(host.hello().node, host.watermarks.wentBack(hello) ?? { seq: 0, incarnation: 0 });
         this.refused.push(reason);
         this.#cut.add(`${a}-${b}`);
         return;
@@ -319,9 +319,9 @@ export class World {
   }
 
   at(node: number): ReplicatedLog {
-    const replica = this.replicas.get(nodeId(node));
-    if (replica === undefined) throw new Error(`node ${node} is down`);
-    return replica;
+    const replicatedLog = this.replicas.get(nodeId(node));
+    if (replicatedLog === undefined) throw new Error(`node ${node} is down`);
+    return replicatedLog;
   }
 
   lease(node: number): LeaseService {
@@ -344,7 +344,7 @@ export class World {
       sync: (bytes) => this.#sync(node, bytes),
     });
     this.#stores.set(node, store);
-    const replica = await ReplicatedLog.open({
+    const replicatedLog = await ReplicatedLog.open({
       self: node,
       nodes: this.nodes.includes(node) ? this.nodes : [...this.nodes, node],
       store,
@@ -353,12 +353,14 @@ export class World {
       clock,
       random: this.#prng,
       log: silentLogger,
-      ...{ lease: DEFAULT_LEASE, purge: this.purge, freeBytes: async () => this.freeBytes },
+      lease: DEFAULT_LEASE,
+      purge: this.purge,
+      freeBytes: async () => this.freeBytes,
       ...(this.nodes.includes(node) ? {} : { join: { host: '127.0.0.1', rpc } }),
       onFatal: (error) => this.fatal.push(error),
     });
-    this.replicas.set(node, replica);
-    return replica;
+    this.replicas.set(node, replicatedLog);
+    return replicatedLog;
   }
 
   /** Starts a node that is not a founder and asks to join. */
@@ -370,12 +372,12 @@ export class World {
   /** Acts like kill -9: nothing is saved, and the node's later messages are not delivered. */
   kill(n: number): void {
     const node = nodeId(n);
-    const replica = this.at(node);
+    const replicatedLog = this.at(node);
     this.network.leave(node);
     this.disks.get(node)?.holder?.crash();
     this.resumeDisk(n);
     this.replicas.delete(node);
-    void replica.close().catch(() => {});
+    void replicatedLog.close().catch(() => {});
   }
 
   /** Keeps the node's writes from becoming durable. A kill before resumeDisk() is a crash before the fsync. */
@@ -402,8 +404,8 @@ export class World {
 
   async shutDown(n: number): Promise<void> {
     const node = nodeId(n);
-    const replica = this.at(node);
-    await replica.close();
+    const replicatedLog = this.at(node);
+    await replicatedLog.close();
     this.network.leave(node);
     await this.#stores.get(node)?.close();
     this.replicas.delete(node);
@@ -469,7 +471,7 @@ export class World {
   }
 
   allApplied(index: InstanceId | number): boolean {
-    return [...this.replicas.values()].every((replica) => replica.state.appliedIndex >= index);
+    return [...this.replicas.values()].every((replicatedLog) => replicatedLog.state.appliedIndex >= index);
   }
 
   #sync(node: NodeId, bytes: number): Promise<void> {

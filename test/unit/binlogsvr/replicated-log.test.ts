@@ -290,10 +290,10 @@ describe('reading the log', () => {
 });
 
 async function readAll(world: World, node: number) {
-  const replica = world.at(node);
+  const replicatedLog = world.at(node);
   const out: unknown[] = [];
-  for (let from = 1; from <= replica.state.appliedIndex; ) {
-    const entries = await replica.readLog(instanceId(from), 1e6);
+  for (let from = 1; from <= replicatedLog.state.appliedIndex; ) {
+    const entries = await replicatedLog.readLog(instanceId(from), 1e6);
     out.push(...entries);
     from += entries.length;
   }

@@ -7,15 +7,22 @@ import { accountOf, chaosTable, paired } from '../../evidence/chaos-account.ts';
 /** A run of ten minutes in which mysqld was killed as often as there are gaps (seconds). */
 function run(target: string, gaps: readonly number[], more: Partial<Summary> = {}): Summary {
   const faults = gaps.map((_, i) => ({
-    ...{ id: i, kind: 'kill-mysqld', detail: '' },
-    ...{ beginMs: 100_000 * i, endMs: 100_000 * i },
+    id: i,
+    kind: 'kill-mysqld',
+    detail: '',
+    beginMs: 100_000 * i,
+    endMs: 100_000 * i,
   }));
   const silences = gaps.map((gap, i) => ({ fromMs: 100_000 * i, toMs: 100_000 * i + gap * 1000 }));
   return {
     header: { type: 'history', version: 1, seed: 1, target, startedAt: '' },
     verdicts: [
       {
-        ...{ workload: 'append', checks: '', valid: true, unchecked: [], operations: { ok: 1000, fail: 20, info: 3 } },
+        workload: 'append',
+        checks: '',
+        valid: true,
+        unchecked: [],
+        operations: { ok: 1000, fail: 20, info: 3 },
         counts: { G1a: 2, 'lost-update': 7 },
         anomalies: [
           { kind: 'lost-update', violation: false, message: '' },
@@ -26,24 +33,31 @@ function run(target: string, gaps: readonly number[], more: Partial<Summary> = {
     ],
     timeline: {
       ...new Timeline().summary(),
-      ...{ durationMs: 600_000, acknowledgedWrites: 500, unknownWrites: 3, gapsByKind: gapsByKind(faults, silences) },
+      durationMs: 600_000,
+      acknowledgedWrites: 500,
+      unknownWrites: 3,
+      gapsByKind: gapsByKind(faults, silences),
     },
-    ...{
-      ok: true,
-      interrupted: false,
-      found: [],
-      injected: { 'kill-mysqld': gaps.length },
-      notMade: {},
-      help: [],
-      notes: [],
-    },
+
+    ok: true,
+    interrupted: false,
+    found: [],
+    injected: { 'kill-mysqld': gaps.length },
+    notMade: {},
+    help: [],
+    notes: [],
     ...more,
   };
 }
 
 it('a run is recorded with all that is asked of it later', () => {
   expect(accountOf(run('docker', [3, 1, 2], { ok: false, found: ['not well'] }))).toEqual({
-    ...{ target: 'docker', ok: false, minutes: 10, acknowledgedWrites: 500, unknownWrites: 3, helped: 0 },
+    target: 'docker',
+    ok: false,
+    minutes: 10,
+    acknowledgedWrites: 500,
+    unknownWrites: 3,
+    helped: 0,
     operations: { append: { ok: 1000, fail: 20, info: 3 } },
     anomalies: { append: { G1a: 2, 'lost-update': 7 } },
     violations: { 'append: G1a': 2 },

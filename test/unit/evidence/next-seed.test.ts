@@ -2,7 +2,14 @@ import { expect, it } from 'vitest';
 import { isHopeless, type Line, nextSeed, unitsDone } from '../../evidence/next-seed.ts';
 
 const run = (seed: number, commit: string, ok: boolean): Line => ({
-  ...{ piece: 'sim', commit, seed, units: 5000, startedAt: '', durationMs: 1, ok, detail: '' },
+  piece: 'sim',
+  commit,
+  seed,
+  units: 5000,
+  startedAt: '',
+  durationMs: 1,
+  ok,
+  detail: '',
 });
 
 it('goes on behind what failed, and does that again once there is another commit', () => {

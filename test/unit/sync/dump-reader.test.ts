@@ -11,7 +11,11 @@ const transactionOf = (gno: number): Buffer =>
   encodeTransaction({
     uuid: '3e11fa47-71ca-11e1-9e33-c80aa9429562',
     writes: { k: 'v' },
-    ...{ gno, sequence: gno, serverId: 1, timestamp: 0, start: 0 },
+    gno,
+    sequence: gno,
+    serverId: 1,
+    timestamp: 0,
+    start: 0,
   });
 
 test('a heartbeat of a drained stream is acked once per position (docs/SCHEDULES.md 18)', () => {

@@ -64,7 +64,7 @@ describe('the upkeep of an idle master', () => {
         processes: { current: () => null },
       },
       admin: {
-        aside: async (statements: readonly string[]) => {
+        runInBackground: async (statements: readonly string[]) => {
           done.push(...statements.filter((sql) => sql.startsWith('FLUSH')));
           return [];
         },

@@ -60,7 +60,9 @@ describe('an applier error', () => {
     const said: string[] = [];
     const watch = { pid: 1, probe: probe({ gtidExecuted: `${A}:1-5` }), channel: channel({ batched: false }) };
     const views = { view: view({ gtidSet: `${A}:1-9` }) };
-    const admin = { aside: async (statements: string[]) => statements.map((sql) => (said.push(sql) ? [] : [])) };
+    const admin = {
+      runInBackground: async (statements: string[]) => statements.map((sql) => (said.push(sql) ? [] : [])),
+    };
     const options = { batchApply: true, security, self: { id: 1 } };
     const context = { watch, views, admin, options, role: () => 'replica', clock: new HandClock(), log: silentLogger };
     const batchedApply = new BatchedApply(context as unknown as TaskContext);

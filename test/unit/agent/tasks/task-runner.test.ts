@@ -33,7 +33,7 @@ beforeEach(() => {
     watch: { probe, pid: 5, condemn: () => told.push('condemned') },
     server: { binlog: { index: async () => ({ lines: [newest] }) }, processes: { current: () => null } },
     admin: {
-      aside: async (statements: readonly string[]) => {
+      runInBackground: async (statements: readonly string[]) => {
         said.push(...statements);
         if (failure !== '') throw new Error(failure);
         return statements.map((each) => (each.includes('Binlog Dump') ? strangers : []));

@@ -33,8 +33,16 @@ describe('the dump port', () => {
     const file = { kind: 'file', name: 'binlog.000001', formatDescription } as const;
     log.apply({ kind: 'append', epoch: epochOf(1), follows: 0, items: [file] });
     server = await startDumpServer({
-      ...{ host: '127.0.0.1', port: 0, serverId: 9, serverUuid: 'u', serverVersion: '9.7.0', ownServerId: OWN },
-      ...{ account, source: log, clock: systemClock, log: silentLogger },
+      host: '127.0.0.1',
+      port: 0,
+      serverId: 9,
+      serverUuid: 'u',
+      serverVersion: '9.7.0',
+      ownServerId: OWN,
+      account,
+      source: log,
+      clock: systemClock,
+      log: silentLogger,
     });
   });
   afterEach(async () => {

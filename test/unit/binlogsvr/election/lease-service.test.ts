@@ -10,14 +10,16 @@ it('a renewal that ends late does not make the next epoch renew twice at a time'
   const proposed: LogValue[] = [];
   const ends: ((applied: Applied) => void)[] = [];
   const state = { epoch: 1, master: 1, open: true, renewal: 3, appendSeq: 0 };
-  const replica = {
-    ...{ state, leading: true, incarnation: 7 },
+  const replicatedLog = {
+    state,
+    leading: true,
+    incarnation: 7,
     propose: (value: LogValue) => {
       proposed.push(value);
       return new Promise<Applied>((resolve) => ends.push(resolve));
     },
   } as unknown as ReplicatedLog;
-  const service = new LeaseService(replica, nodeId(1), new VirtualClock());
+  const service = new LeaseService(replicatedLog, nodeId(1), new VirtualClock());
   const first = service.renew(1, 1000);
   await expect.poll(() => proposed.length).toBe(1);
   state.epoch = 2;

@@ -79,7 +79,9 @@ test.each(table)(
 );
 
 const need = (node: number, executed: number, votes = true): Need => ({
-  ...{ node: nodeId(node), executed: instanceId(executed), votes },
+  node: nodeId(node),
+  executed: instanceId(executed),
+  votes,
 });
 const none = instanceId(0);
 

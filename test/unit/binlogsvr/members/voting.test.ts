@@ -105,8 +105,14 @@ it('a stranger is talked to if it wants to join, or if it has a log and this sto
   const options = { store, log: silentLogger, self, nodes, join: undefined, addresses: undefined };
   const voting = await Voting.load(options, empty);
   const hello: PeerHello = {
-    ...{ node: nodeId(4), storeId: 'store-4', incarnation: 1, durableSeq: 9, chosenUpTo: instanceId(9), empty: false },
-    ...{ founders: [], leaseAge: null },
+    node: nodeId(4),
+    storeId: 'store-4',
+    incarnation: 1,
+    durableSeq: 9,
+    chosenUpTo: instanceId(9),
+    empty: false,
+    founders: [],
+    leaseAge: null,
   };
   const unknown = 'node 4 is not known to node 3: it is neither in its configuration nor a member in its log';
   const joins = { host: '127.0.0.1', rpc: 17004 };
@@ -124,14 +130,24 @@ it('a stranger that is further in the same log is talked to: it became a member 
   const [first, second, self] = FOUNDERS as [Member, Member, Member];
   const stranger = { node: nodeId(4), storeId: 'store-4' };
   const { store } = await MemoryLogStore.open({
-    ...{ disk: new MemoryDisk(), cluster: 'test', node: self.node, storeId: self.storeId, clockWall: () => 0 },
+    disk: new MemoryDisk(),
+    cluster: 'test',
+    node: self.node,
+    storeId: self.storeId,
+    clockWall: () => 0,
   });
   const state = { ...stateOf(FOUNDERS, []), appliedIndex: instanceId(8) };
   const options = { store, log: silentLogger, self, nodes: FOUNDERS.map(({ node }) => node) };
   const voting = await Voting.load(options, state);
   const hello: PeerHello = {
-    ...{ ...stranger, incarnation: 1, durableSeq: 9, chosenUpTo: instanceId(9), empty: false },
-    ...{ founders: [], leaseAge: null, members: [stranger, self] },
+    ...stranger,
+    incarnation: 1,
+    durableSeq: 9,
+    chosenUpTo: instanceId(9),
+    empty: false,
+    founders: [],
+    leaseAge: null,
+    members: [stranger, self],
   };
   const talks = (said: Partial<PeerHello>, at = state, by = voting): boolean =>
     by.objection({ ...hello, ...said }, at, true) === null;
@@ -150,7 +166,11 @@ it('what waits for the changes of the voters to be on disk does so, and does not
   const disk: { go: () => void; fail: (error: Error) => void } = { go: () => {}, fail: () => {} };
   let slow = false;
   const { store } = await MemoryLogStore.open({
-    ...{ disk: new MemoryDisk(), cluster: 'test', node: self.node, storeId: self.storeId, clockWall: () => 0 },
+    disk: new MemoryDisk(),
+    cluster: 'test',
+    node: self.node,
+    storeId: self.storeId,
+    clockWall: () => 0,
   });
   const put = store.putMeta.bind(store);
   store.putMeta = async (key, json) => {

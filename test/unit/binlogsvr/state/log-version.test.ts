@@ -5,7 +5,8 @@ import { apply, initialState, stateFromJson, stateToJson } from '../../../../bin
 
 const members = [1, 2, 3].map((node) => ({ node: nodeId(node), storeId: `s${node}` }));
 const hello = (node: number, logVersion?: number, storeId = `s${node}`) => ({
-  ...{ node: nodeId(node), storeId },
+  node: nodeId(node),
+  storeId,
   ...(logVersion === undefined ? {} : { logVersion }),
 });
 
@@ -23,7 +24,10 @@ test.each([
 
 test('the state remembers the newest version of any value, accepted or not, and keeps builds away that know less', () => {
   const { state, applied } = apply(initialState(), instanceId(1), {
-    ...{ kind: 'setMaintenance', node: nodeId(1), on: true, configVersion: 9 },
+    kind: 'setMaintenance',
+    node: nodeId(1),
+    on: true,
+    configVersion: 9,
   });
   expect([applied.accepted, state.logVersion]).toEqual([false, 1]);
   expect(stateFromJson(stateToJson(state))).toEqual(state);

@@ -107,18 +107,25 @@ test('a peer refuses a store that went back and has gone on, also after a restar
       .store;
   const disk = new MemoryDisk();
   const store = await open(disk, 1);
-  const floors = await PeerWatermarks.load(store, 100);
+  const watermarks = await PeerWatermarks.load(store, 100);
   const hello = (incarnation: number, durableSeq: number, incarnations: PeerHello['lives']): PeerHello => ({
-    ...{ node: nodeId(2), storeId: 's2', incarnation, durableSeq, chosenUpTo: instanceId(0), empty: false },
-    ...{ founders: [], leaseAge: null, ...(incarnations === undefined ? {} : { lives: incarnations }) },
+    node: nodeId(2),
+    storeId: 's2',
+    incarnation,
+    durableSeq,
+    chosenUpTo: instanceId(0),
+    empty: false,
+    founders: [],
+    leaseAge: null,
+    ...(incarnations === undefined ? {} : { lives: incarnations }),
   });
   const first = { incarnation: 7, firstSeq: 1 };
-  expect(floors.check(hello(7, 8, [first]))).toBeNull();
-  floors.confirmed(nodeId(2), 's2', 10);
-  await floors.save();
+  expect(watermarks.check(hello(7, 8, [first]))).toBeNull();
+  watermarks.confirmed(nodeId(2), 's2', 10);
+  await watermarks.save();
   await store.close();
   const again = await PeerWatermarks.load(await open(disk, 1), 101);
-  for (const each of [floors, again]) {
+  for (const each of [watermarks, again]) {
     const back = hello(8, 11, [first, { incarnation: 8, firstSeq: 9 }]);
     expect(each.wentBack(back)).toEqual({ seq: 10, incarnation: 7 });
     expect(each.check(back)).toContain('confirmed record 10 and now has another one');

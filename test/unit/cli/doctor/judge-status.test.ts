@@ -8,7 +8,7 @@ import { fatalError, mysqldError } from '../../../../cli/doctor/log-causes.ts';
 import { plain } from '../../../../cli/output.ts';
 import { statusText } from '../../../../cli/status-text.ts';
 import type { Reply } from '../../../../node/status/reply.ts';
-import { DOWN, keeping, MASTER, master, merge, up } from '../../../support/status-replies.ts';
+import { DOWN, MASTER, master, merge, retention, up } from '../../../support/status-replies.ts';
 
 const judge = (...replies: Reply[]) =>
   judgeStatus(merge(...replies), new Map(replies.map((reply, i) => [nodeId(i + 1), reply])), '');
@@ -26,7 +26,7 @@ describe('doctor reports what status shows', () => {
     ['maintenance', up(2, { membership: { ...membership, maintenance: true } }), ['warning maintenance 2']],
     ['a voter without a vote', up(2, { voting: false, votingReason: 'new store' }), ['warning vote 2']],
     ['lag', up(2, {}, {}, { lagMs: 77_864 }), ['warning lag 2']],
-    ['a log that is held', up(2, {}, {}, keeping({ heldBy: 'node 3' })), ['warning log 2']],
+    ['a log that is held', up(2, {}, {}, retention({ heldBy: 'node 3' })), ['warning log 2']],
     ["the agent's warning", up(2, {}, { warnings: ['t has no key'] }), ['warning mysql 2']],
   ])('%s', (_, reply, expected) => {
     const bad = judge(master(), reply, up(3)).filter(({ level }) => level !== 'ok');

@@ -77,22 +77,30 @@ describe('a restart', () => {
 
 describe('a restarted node is back', () => {
   const seat = (kind: Seat['kind'], maintenance = false): Seat => ({
-    ...{ kind, election: 'neutral', standRefusal: '', standInMs: 0, handOverTo: 0, maintenance },
+    kind,
+    election: 'neutral',
+    standRefusal: '',
+    standInMs: 0,
+    handOverTo: 0,
+    maintenance,
   });
   const of = (view: Partial<View>, agent: Partial<AgentReport> | null = {}, lagMs = 3): string | null => {
     const full = {
-      ...{
-        node: 2,
-        epoch: 4,
-        master: 1,
-        open: true,
-        appliedIndex: 9,
-        chosenIndex: 9,
-        gtidSet: '',
-        leaseRemainingMs: 0,
-      },
-      ...{ quorum: true, voting: true, votingReason: '', membership: seat('voter'), agentAlive: agent !== null },
-      ...{ agent: agent === null ? null : replicaReport(agent), ...view },
+      node: 2,
+      epoch: 4,
+      master: 1,
+      open: true,
+      appliedIndex: 9,
+      chosenIndex: 9,
+      gtidSet: '',
+      leaseRemainingMs: 0,
+      quorum: true,
+      voting: true,
+      votingReason: '',
+      membership: seat('voter'),
+      agentAlive: agent !== null,
+      agent: agent === null ? null : replicaReport(agent),
+      ...view,
     };
     const status = { view: full, executedIndex: 9, lagMs, pidsJson: '', purge: null } as unknown as NodeStatus;
     const replies = new Map<NodeId, Reply>([[nodeId(2), { status }]]);

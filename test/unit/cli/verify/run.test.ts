@@ -46,11 +46,23 @@ async function msAt(load: number): Promise<number> {
     close: () => {},
   } as unknown as Readers;
   const verification = new Verification({
-    ...{ only: '', load, clock, readers, say: () => {}, isolate: async () => {} },
+    only: '',
+    load,
+    clock,
+    readers,
+    say: () => {},
+    isolate: async () => {},
     file: { write: () => {} } as unknown as ProgressFile,
     progress: {
-      ...{ version: 1, cluster: 'c', only: '', began: '', done: [] },
-      ...{ current: null, rows: 0, chunks: 0, differences: [] },
+      version: 1,
+      cluster: 'c',
+      only: '',
+      began: '',
+      done: [],
+      current: null,
+      rows: 0,
+      chunks: 0,
+      differences: [],
     },
   });
   const began = clock.now();
@@ -91,7 +103,10 @@ async function verified(...contents: readonly string[]): Promise<Readonly<{ isol
   });
   const isolated: number[] = [];
   const verification = new Verification({
-    ...{ only: '', load: 100, clock, say: () => {} },
+    only: '',
+    load: 100,
+    clock,
+    say: () => {},
     readers: {
       open: async () => ({ master, replicas, leftOut: new Map() }),
       close: () => {},
@@ -100,8 +115,15 @@ async function verified(...contents: readonly string[]): Promise<Readonly<{ isol
     isolate: async (node) => void isolated.push(node),
     file: { write: () => {} } as unknown as ProgressFile,
     progress: {
-      ...{ version: 1, cluster: 'c', only: '', began: '', done: [] },
-      ...{ current: null, rows: 0, chunks: 0, differences: [] },
+      version: 1,
+      cluster: 'c',
+      only: '',
+      began: '',
+      done: [],
+      current: null,
+      rows: 0,
+      chunks: 0,
+      differences: [],
     },
   });
   let told: string | null = null;

@@ -102,8 +102,13 @@ describe('handshake response', () => {
 
 it('a TLS request is recognised, a response is not one', () => {
   const response = encodeHandshakeResponse({
-    ...{ capabilities: CLIENT_CAPABILITIES | CAPABILITY.SSL, charset: 255, maxPacket: 1 << 24 },
-    ...{ user: 'u', authResponse: Buffer.from('proof'), plugin: 'p', database: 'd' },
+    capabilities: CLIENT_CAPABILITIES | CAPABILITY.SSL,
+    charset: 255,
+    maxPacket: 1 << 24,
+    user: 'u',
+    authResponse: Buffer.from('proof'),
+    plugin: 'p',
+    database: 'd',
   });
   const request = sslRequestOf(response);
   expect(isSslRequest(request)).toBe(true);

@@ -19,7 +19,13 @@ afterEach(() => {
 });
 
 const entry = (at: number, node: number, what: string, facts: object = {}, kind: EventKind = 'role'): JournalEntry => ({
-  ...{ at, node, process: 'agent', pid: 7, seq: at, kind, what },
+  at,
+  node,
+  process: 'agent',
+  pid: 7,
+  seq: at,
+  kind,
+  what,
   facts: facts as JournalEntry['facts'],
 });
 

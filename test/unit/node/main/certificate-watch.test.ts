@@ -8,7 +8,11 @@ import { HandClock } from '../../../support/hand-clock.ts';
 
 const DAY_MS = 86_400_000;
 const certificate = (days: number, problem = ''): CertificateStatus => ({
-  ...{ use: 'node', serial: '1', endsInMs: days * DAY_MS, trusts: ['2'], problem },
+  use: 'node',
+  serial: '1',
+  endsInMs: days * DAY_MS,
+  trusts: ['2'],
+  problem,
 });
 
 test('the log says daily what ends within a month, or is not used', async () => {
@@ -29,7 +33,7 @@ test('and so does status', () => {
   const id = nodeId(1);
   const warningsOf = (...certificates: CertificateStatus[]): readonly string[] => {
     const status = { view: { node: 1, agent: null }, peers: [], pidsJson: '', certificates } as unknown as NodeStatus;
-    const nodes = [{ ...{ id, host: 'h', rw: 1, ro: 2, dump: 3, rpc: 4, mysql: 5, http: 6 } }];
+    const nodes = [{ id, host: 'h', rw: 1, ro: 2, dump: 3, rpc: 4, mysql: 5, http: 6 }];
     return mergeStatus({ cluster: 'c', nodes }, new Map([[id, { status }]]), new Map()).warnings;
   };
   expect(warningsOf(certificate(31))).toEqual([]);

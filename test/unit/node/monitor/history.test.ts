@@ -7,7 +7,9 @@ import type { ClusterStatus } from '../../../../node/status/status.ts';
 const UUID = 'd2fe2c88-ed1c-11f1-a67e-02fc00000001';
 const status = (transactions: number, master = 1): ClusterStatus =>
   ({
-    ...{ epoch: 1, master, gtid: transactions === 0 ? '' : `${UUID}:1-${transactions}` },
+    epoch: 1,
+    master,
+    gtid: transactions === 0 ? '' : `${UUID}:1-${transactions}`,
     nodes: [
       { id: 1, lagMs: 0 },
       { id: 2, lagMs: null },

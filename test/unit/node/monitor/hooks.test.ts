@@ -16,7 +16,9 @@ import { Hosts } from '../../../support/hosts.ts';
 import { until } from '../process/fake/events.ts';
 
 const master = (node: number, epoch: number) => ({
-  ...{ epoch, elected: node, reason: '' },
+  epoch,
+  elected: node,
+  reason: '',
   master: { node, host: 'h', port: 1 },
 });
 const elected = (node: number, epoch: number) => ({ epoch, elected: node, master: null, reason: 'not open yet' });
@@ -98,7 +100,10 @@ describe('hooks', () => {
       event: (_: string, what: string, facts?: object) => void told.push({ what, ...facts }),
     };
     const commands: Record<HookName, string | null> = {
-      ...{ on_promote: file, on_demote: file, on_failover: null, on_node_down: file },
+      on_promote: file,
+      on_demote: file,
+      on_failover: null,
+      on_node_down: file,
     };
     return {
       told,

@@ -8,7 +8,13 @@ import { answer, routesOf } from '../../../../node/monitor/routes.ts';
 import { NO_VIEW } from '../../../../proxy/routing/view.ts';
 
 const facts = {
-  ...{ self: 1, witness: false, now: 1, wall: 1, silentMs: 0, news: null, view: NO_VIEW },
+  self: 1,
+  witness: false,
+  now: 1,
+  wall: 1,
+  silentMs: 0,
+  news: null,
+  view: NO_VIEW,
   status: 'no answer' as const,
 };
 const monitor = {

@@ -24,7 +24,7 @@ it.each(['localhost', '127.0.0.1'])(
     const logIn = async (name: string, ca: string): Promise<number> => {
       const pem = await issue(authority, { ...mysqlRequest(1, [], []), names: [name] }, Date.now());
       context = createSecureContext({ cert: pem, key: pem });
-      const tls = { ...{ cluster: 'c', ca, cert: '', key: '' }, mysql: null, mysqlCa };
+      const tls = { cluster: 'c', ca, cert: '', key: '', mysql: null, mysqlCa };
       const at = { host, port: server.port, user: 'u', password: 'p' };
       (await createConnection({ ...at, ...mysqlTls(tls, host, server.port) })).destroy();
       return server.logins.length;

@@ -11,7 +11,7 @@ import type { Reply } from '../../../../node/status/reply.ts';
 import { mergeStatus } from '../../../../node/status/status.ts';
 import type { MemberKind, MemberStatus, View } from '../../../../proto/binlogsvr-types.ts';
 import { nodesOf } from '../../../../proto/member-nodes.ts';
-import { DOWN, keeping, MASTER, master, merge, nodes, up } from '../../../support/status-replies.ts';
+import { DOWN, MASTER, master, merge, nodes, retention, up } from '../../../support/status-replies.ts';
 
 const summary = (...replies: readonly Reply[]) => {
   const status = merge(...replies);
@@ -164,8 +164,17 @@ describe('status', () => {
     membership: { kind, election: 'neutral', standRefusal: '', standInMs: 0, handOverTo: 0 },
   });
   const member = (node: number, kind: MemberKind = 'voter', port = 0): MemberStatus => ({
-    ...{ node, storeId: `s${node}`, kind, election: 'neutral', host: '127.0.0.1', rpc: 17000 + 10 * (node - 1) },
-    ...{ rw: port, ro: port, dump: port, mysql: port, http: port },
+    node,
+    storeId: `s${node}`,
+    kind,
+    election: 'neutral',
+    host: '127.0.0.1',
+    rpc: 17000 + 10 * (node - 1),
+    rw: port,
+    ro: port,
+    dump: port,
+    mysql: port,
+    http: port,
   });
 
   it('counts the voters of the newest configuration, not learners', () => {
@@ -249,8 +258,8 @@ describe('status for people', () => {
   });
 
   it('says for whom the log is kept, and who is not waited for', () => {
-    const log = keeping({ heldBy: 'node 3 at 12', leftBehind: [2] });
-    const status = merge(master(), up(2, {}, {}, log), up(3, {}, {}, keeping({})));
+    const log = retention({ heldBy: 'node 3 at 12', leftBehind: [2] });
+    const status = merge(master(), up(2, {}, {}, log), up(3, {}, {}, retention({})));
     expect(statusText(status)).toContain(
       'Node 2 keeps old log for node 3 at 12 (5 GiB on disk, target 4 GiB, limit 16',
     );

@@ -34,7 +34,11 @@ async function session([master, slave, other]: readonly [number, number, number]
   };
   expect(await who(READ)).toBe('slave');
   return {
-    ...{ master: first, slave: second, other: third, proxy, who },
+    master: first,
+    slave: second,
+    other: third,
+    proxy,
+    who,
     async [Symbol.asyncDispose]() {
       connection.destroy();
       await proxy[Symbol.asyncDispose]();

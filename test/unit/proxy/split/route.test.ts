@@ -29,7 +29,10 @@ async function session(master?: Script, slave?: Script, more: Partial<ProxyWorke
     return String(rows[0]?.['name']);
   };
   return {
-    ...{ ...servers, proxy, connection, who },
+    ...servers,
+    proxy,
+    connection,
+    who,
     async [Symbol.asyncDispose]() {
       connection.destroy();
       await proxy[Symbol.asyncDispose]();

@@ -21,11 +21,23 @@ beforeEach(() => {
   options = {
     // No server is started before all of these have passed.
     install: {
-      ...{ source: 'path', version: '9.7.4', command: [join(home, 'no-mysqld')], baseArgs: [], pluginDir: '' },
-      ...{ client: null, mysqlbinlog: null, root: null },
+      source: 'path',
+      version: '9.7.4',
+      command: [join(home, 'no-mysqld')],
+      baseArgs: [],
+      pluginDir: '',
+      client: null,
+      mysqlbinlog: null,
+      root: null,
     },
-    ...{ datadir, nodeDir: join(home, 'node-1'), binlogIndex: null, settings: {}, clock: systemClock, say: () => {} },
-    ...{ agentAccount: account, syncAccount: account },
+    datadir,
+    nodeDir: join(home, 'node-1'),
+    binlogIndex: null,
+    settings: {},
+    clock: systemClock,
+    say: () => {},
+    agentAccount: account,
+    syncAccount: account,
   };
 });
 afterEach(() => rmSync(home, { recursive: true, force: true }));

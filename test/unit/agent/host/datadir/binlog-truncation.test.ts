@@ -68,8 +68,10 @@ describe('cutting the tail of a real binlog', () => {
     writeFileSync(join(datadir, 'binlog.index'), FILES.map((name) => `./${name}\n`).join(''));
     writeFileSync(join(datadir, 'auto.cnf'), '[auto]\nserver-uuid=11111111-1111-1111-1111-111111111111\n');
     paths = {
-      ...{ plan: join(dir, 'run', 'cut-plan.json'), cutDir: join(dir, 'cut') },
-      ...{ autoCnf: join(datadir, 'auto.cnf'), removed: join(datadir, 'removed') },
+      plan: join(dir, 'run', 'cut-plan.json'),
+      cutDir: join(dir, 'cut'),
+      autoCnf: join(datadir, 'auto.cnf'),
+      removed: join(datadir, 'removed'),
     };
     all = FILES.flatMap((file) => transactionsOf(join(datadir, file)).map((transaction) => ({ file, transaction })));
   });

@@ -66,15 +66,14 @@ test('each host gets all it needs, for its owner only, and nothing of the author
       dataDir,
       mysqlInstallFile,
     }).toEqual({
-      ...{
-        self: `db${node}`,
-        split: 54323,
-        nodes: ['db1', 'db2', 'db3'],
-        joins: null,
-        listen: '0.0.0.0',
-        local: '127.0.0.1',
-      },
-      ...{ dataDir: '/var/lib/phxsql', mysqlInstallFile: null },
+      self: `db${node}`,
+      split: 54323,
+      nodes: ['db1', 'db2', 'db3'],
+      joins: null,
+      listen: '0.0.0.0',
+      local: '127.0.0.1',
+      dataDir: '/var/lib/phxsql',
+      mysqlInstallFile: null,
     });
     expect(security.clusterSecret).toBe(config(1).security.clusterSecret);
     expect(security.tls?.cluster).toBe('prod');

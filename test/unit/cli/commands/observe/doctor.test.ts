@@ -17,7 +17,10 @@ function up(node: number, more: object = {}, view: object = {}): Answer {
   const agent = { servingWrites: node === 1, warnings: [], pinned: '', mysqlVersion: '9.7.4' };
   const status = {
     view: { node, epoch: 4, open: true, master: 1, voting: true, votingReason: '', needsClone: '', agent, ...view },
-    ...{ peers: [], version: '1.0.0', wallMs: 1000, ...more },
+    peers: [],
+    version: '1.0.0',
+    wallMs: 1000,
+    ...more,
   } as unknown as NodeStatus;
   return { node, reply: { status }, askedAt: 990, answeredAt: 1010 };
 }
