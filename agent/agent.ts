@@ -1,3 +1,5 @@
+import { type Clock } from '../base/ports.ts';
+import { type Logger } from '../base/ports.ts';
 import { delay } from '../base/async.ts';
 import type { MonoMs } from '../base/brands.ts';
 import { adviceOf, PhxError, reasonOf } from '../base/errors.ts';
@@ -6,7 +8,7 @@ import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
 import { ApplierStop } from './applier/applier-stop.ts';
 import { CascadeRepair } from './applier/cascade-repair.ts';
 import { hasNewSkips } from './applier/skips.ts';
-import { ConditionTimer } from './condition-timer.ts';
+
 import type { Agent, AgentContext, AgentOptions, Exposure } from './context.ts';
 import { type Action, decide, type Observation } from './decide.ts';
 import { DiskProbe } from './disk-probe.ts';
@@ -16,7 +18,7 @@ import { LoopTimer, retryMs } from './loop-timer.ts';
 import { describeExit, type MysqldExit } from './mysqld/mysqld-host.ts';
 import { MysqldWatch } from './mysqld/mysqld-watch.ts';
 import { watchMode } from './mysqld/watch-mode.ts';
-import { heed } from './outcome.ts';
+
 import { Recloner } from './recovery/reclone.ts';
 import { EndedAtStart, openForReads, recover, settle, takeOffline } from './recovery/recovery.ts';
 import { ReportedGtids } from './recovery/reported-gtids.ts';
@@ -34,6 +36,37 @@ import { SuspendDetector } from './suspend-detector.ts';
 import { TaskRunner } from './tasks/task-runner.ts';
 import { Timeline } from './timeline.ts';
 import { ViewKeeper } from './view-keeper.ts';
+
+/** Measures how long a condition has been true. The caller checks it periodically. */
+class ConditionTimer {
+  readonly #clock: Clock;
+  #since: number | null = null;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Returns milliseconds, or 0 if the condition is false. */
+  look(isSo: boolean): number {
+    const now = this.#clock.now();
+    this.#since = isSo ? (this.#since ?? now) : null;
+    return this.#since === null ? 0 : now - this.#since;
+  }
+}
+
+
+/** Logs a refusal by the log, which is an answer and not a failure. @throws RetryLaterError if a retry may succeed */
+export function heed(
+  log: Logger,
+  what: string,
+  outcome: Readonly<{ accepted: boolean; code: string; reason: string }>,
+): void {
+  if (outcome.accepted) return;
+  log.info(`${what} refused`, { code: outcome.code, reason: outcome.reason });
+  if (outcome.code !== 'WRONG_EPOCH' && outcome.code !== 'NOT_EXECUTED')
+    throw new RetryLaterError(`${what}: ${outcome.reason}`);
+}
+
 
 const TICK_MS = 100;
 /** An action's effect takes a moment to reach the view. Deciding again at once would only repeat the action. */

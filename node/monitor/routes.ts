@@ -3,7 +3,7 @@ import { InvariantError } from '../../base/invariant.ts';
 import { type ReadTokens, refuseRead } from './access.ts';
 import { type HttpRequest, type HttpResponse, json } from './answer.ts';
 import { patroniCluster } from './cluster-json.ts';
-import { parseDurationMs } from './duration.ts';
+
 import {
   type CheckResult,
   type HealthFacts,
@@ -18,6 +18,16 @@ import type { Monitor } from './monitor.ts';
 import { pageDataOf, withEventText } from './page-data.ts';
 import { pageFiles } from './page-files.ts';
 import { type SwitchoverAction, switchoverAnswer } from './switchover-action.ts';
+
+const UNITS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000 };
+
+/** Parses '500ms', '1.5s', '2m' or a plain number of milliseconds. Returns null for anything else. */
+export function parseDurationMs(text: string): number | null {
+  const match = /^(\d+(?:\.\d+)?)(ms|s|m)?$/.exec(text);
+  if (match === null) return null;
+  return Number(match[1]) * (UNITS[match[2] ?? 'ms'] as number);
+}
+
 
 const SWITCHOVER = '/switchover';
 const HIDDEN_REASON = 'Send the read token over https to see the reason, or run `phxsql status`.';

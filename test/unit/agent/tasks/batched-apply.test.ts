@@ -5,7 +5,7 @@ import type { MysqldAdmin } from '../../../../agent/mysqld/mysqld-admin.ts';
 import { MysqldWatch } from '../../../../agent/mysqld/mysqld-watch.ts';
 import { attachStatements } from '../../../../agent/mysqld/replica-channel.ts';
 import { BatchedApply } from '../../../../agent/tasks/batched-apply.ts';
-import { WaitingReaders } from '../../../../agent/tasks/waiting-readers.ts';
+import { WaitingReaders } from '../../../../agent/tasks/batched-apply.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { without } from '../../../script/steps.ts';
 import { HandClock } from '../../../support/hand-clock.ts';

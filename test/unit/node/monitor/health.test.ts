@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
 import { monoMs } from '../../../../base/brands.ts';
-import { parseDurationMs } from '../../../../node/monitor/duration.ts';
+import { parseDurationMs } from '../../../../node/monitor/routes.ts';
 import {
   type HealthFacts,
   health,
