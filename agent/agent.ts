@@ -1,9 +1,8 @@
-import { type Clock } from '../base/ports.ts';
-import { type Logger } from '../base/ports.ts';
 import { delay } from '../base/async.ts';
 import type { MonoMs } from '../base/brands.ts';
 import { adviceOf, PhxError, reasonOf } from '../base/errors.ts';
 import { InvariantError, unreachable } from '../base/invariant.ts';
+import type { Clock, Logger } from '../base/ports.ts';
 import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
 import { ApplierStop } from './applier/applier-stop.ts';
 import { CascadeRepair } from './applier/cascade-repair.ts';
@@ -54,7 +53,6 @@ class ConditionTimer {
   }
 }
 
-
 /** Logs a refusal by the log, which is an answer and not a failure. @throws RetryLaterError if a retry may succeed */
 export function heed(
   log: Logger,
@@ -66,7 +64,6 @@ export function heed(
   if (outcome.code !== 'WRONG_EPOCH' && outcome.code !== 'NOT_EXECUTED')
     throw new RetryLaterError(`${what}: ${outcome.reason}`);
 }
-
 
 const TICK_MS = 100;
 /** An action's effect takes a moment to reach the view. Deciding again at once would only repeat the action. */

@@ -5,7 +5,6 @@ import { type Probe, sqlErrno } from '../mysqld/mysqld-admin.ts';
 import { askForBatches } from '../mysqld/replica-channel.ts';
 import { addToExecuted } from '../recovery/prefix-holes.ts';
 
-
 /**
  * Batches pause for this long after the last wait. The pause doubles each time that readers come back soon after one.
  */
@@ -44,7 +43,6 @@ export class WaitingReaders {
     this.#until = now + this.#pauseMs;
   }
 }
-
 
 const STATEMENT_MS_MAX = 5_000;
 /**

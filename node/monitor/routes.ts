@@ -28,7 +28,6 @@ export function parseDurationMs(text: string): number | null {
   return Number(match[1]) * (UNITS[match[2] ?? 'ms'] as number);
 }
 
-
 const SWITCHOVER = '/switchover';
 const HIDDEN_REASON = 'Send the read token over https to see the reason, or run `phxsql status`.';
 

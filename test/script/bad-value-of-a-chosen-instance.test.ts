@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { type InstanceId, instanceId, nodeId } from '../../base/brands.ts';
-import type { World } from '../unit/binlogsvr/replica-world.ts';
-import { UUID } from '../unit/binlogsvr/replica-world.ts';
+import type { World } from '../unit/binlogsvr/log-world.ts';
+import { UUID } from '../unit/binlogsvr/log-world.ts';
 import { mastered, propose, without } from './steps.ts';
 
 /*

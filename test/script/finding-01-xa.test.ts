@@ -5,7 +5,7 @@ import { recover, settle } from '../../agent/recovery/recovery.ts';
 import { promote } from '../../agent/roles/promotion.ts';
 import { XA_DOUBT_MS } from '../../agent/roles/xa.ts';
 import type { AppendItem } from '../../binlogsvr/state/values.ts';
-import type { World } from '../unit/binlogsvr/replica-world.ts';
+import type { World } from '../unit/binlogsvr/log-world.ts';
 import { agentOf, type ScriptedAgent } from './scripted-agent.ts';
 import { logged, T } from './scripted-mysqld.ts';
 import { mastered, without } from './steps.ts';

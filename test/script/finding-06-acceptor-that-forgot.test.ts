@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { makeBallot, nodeId } from '../../base/brands.ts';
 import { SegmentLogStore } from '../../binlogsvr/store/log-store.ts';
-import { UUID, type World } from '../unit/binlogsvr/replica-world.ts';
+import { UUID, type World } from '../unit/binlogsvr/log-world.ts';
 import { loseRecord, storeOptions, TempDir } from '../unit/binlogsvr/store/log-store-support.ts';
 import { accepted, B1, promised } from '../unit/binlogsvr/store/log-store-values.ts';
 import { fate, mastered, takeOver, without } from './steps.ts';

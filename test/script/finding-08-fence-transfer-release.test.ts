@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { epochOf, nodeId } from '../../base/brands.ts';
-import { UUID } from '../unit/binlogsvr/replica-world.ts';
+import { UUID } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, masters, propose, without } from './steps.ts';
 
 /*

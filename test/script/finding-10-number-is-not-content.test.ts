@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { recover, settle } from '../../agent/recovery/recovery.ts';
-import { crcOf } from '../unit/binlogsvr/replica-world.ts';
+import { crcOf } from '../unit/binlogsvr/log-world.ts';
 import { agentOf } from './scripted-agent.ts';
 import { FIRST_UUID, logged, T } from './scripted-mysqld.ts';
 import { mastered, takeOver, without } from './steps.ts';

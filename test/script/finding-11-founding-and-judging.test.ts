@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { decide } from '../../agent/decide.ts';
 import { settle } from '../../agent/recovery/recovery.ts';
-import { World } from '../unit/binlogsvr/replica-world.ts';
+import { World } from '../unit/binlogsvr/log-world.ts';
 import { agentOf, type ScriptedAgent } from './scripted-agent.ts';
 import { logged, T } from './scripted-mysqld.ts';
 import { fate, mastered, without } from './steps.ts';

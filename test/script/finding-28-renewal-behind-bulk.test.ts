@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { carries } from '../unit/binlogsvr/replica-world.ts';
+import { carries } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, without } from './steps.ts';
 
 /*

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { UUID } from '../unit/binlogsvr/replica-world.ts';
+import { UUID } from '../unit/binlogsvr/log-world.ts';
 import { fate, holders, mastered, takeOver, without } from './steps.ts';
 
 /*

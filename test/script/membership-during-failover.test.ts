@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../base/brands.ts';
 import { votersOf } from '../../binlogsvr/state/membership.ts';
-import { UUID } from '../unit/binlogsvr/replica-world.ts';
+import { UUID } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, propose, takeOver, without } from './steps.ts';
 
 /*

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { crcOf } from '../unit/binlogsvr/replica-world.ts';
+import { crcOf } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, propose, takeOver, without } from './steps.ts';
 
 /*

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Recloner } from '../../agent/recovery/reclone.ts';
 import { DEFAULT_RECLONE_POLICY } from '../../agent/recovery/reclone-plan.ts';
-import type { World } from '../unit/binlogsvr/replica-world.ts';
+import type { World } from '../unit/binlogsvr/log-world.ts';
 import { agentOf, type ScriptedAgent } from './scripted-agent.ts';
 import { ScriptedCloneHost } from './scripted-clone.ts';
 import { logged, T } from './scripted-mysqld.ts';

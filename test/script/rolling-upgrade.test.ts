@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../base/brands.ts';
-import { World } from '../unit/binlogsvr/replica-world.ts';
+import { World } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, without } from './steps.ts';
 
 /** Which MySQL each node runs from now on: its peers hear it as after a restart. */

@@ -13,7 +13,7 @@ import { TailComparison } from '../../binlogsvr/api/tail-compare.ts';
 import { buildView } from '../../binlogsvr/api/view.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AgentReport, AgentRole, View } from '../../proto/binlogsvr-types.ts';
-import type { World } from '../unit/binlogsvr/replica-world.ts';
+import type { World } from '../unit/binlogsvr/log-world.ts';
 import { ScriptedMysqld } from './scripted-mysqld.ts';
 
 /** What the agent's parts share, over a scripted mysqld and the replica of `node` in the world. */

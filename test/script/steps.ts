@@ -3,7 +3,7 @@ import type { Epoch } from '../../base/brands.ts';
 import { type Rule, switchOff } from '../../base/rules.ts';
 import type { Applied } from '../../binlogsvr/state/state-types.ts';
 import type { LogValue } from '../../binlogsvr/state/values.ts';
-import { World } from '../unit/binlogsvr/replica-world.ts';
+import { World } from '../unit/binlogsvr/log-world.ts';
 
 /** What scripts have in common. A schedule is a function that answers with what can be seen at its end. */
 

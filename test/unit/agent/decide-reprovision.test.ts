@@ -7,7 +7,7 @@ import { DEFAULT_LEASE } from '../../../base/topology.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
 import { agentOf } from '../../script/scripted-agent.ts';
 import { T } from '../../script/scripted-mysqld.ts';
-import { World } from '../binlogsvr/replica-world.ts';
+import { World } from '../binlogsvr/log-world.ts';
 
 const REPLACES = { mode: 'auto', underWay: false, retryInMs: 0, said: '' } as const;
 

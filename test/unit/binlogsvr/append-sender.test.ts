@@ -5,7 +5,7 @@ import { STEADY_APPENDS } from '../../../binlogsvr/append-rhythm.ts';
 import { AppendSender, BUNDLE_BYTES_MAX, BUNDLE_PAUSES } from '../../../binlogsvr/append-sender.ts';
 import type { Message } from '../../../binlogsvr/paxos/types.ts';
 import { encodeValue } from '../../../binlogsvr/state/value-codec.ts';
-import { appendOf, VirtualClock } from './replica-world.ts';
+import { appendOf, VirtualClock } from './log-world.ts';
 
 const PAUSE_MS = 5;
 const BUNDLE_MS = BUNDLE_PAUSES * PAUSE_MS;

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { instanceId, nodeId } from '../../../base/brands.ts';
 import { TailComparison } from '../../../binlogsvr/api/tail-compare.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { crcOf, UUID, World } from './replica-world.ts';
+import { crcOf, UUID, World } from './log-world.ts';
 
 describe('three replicas', () => {
   test('elect, append, apply everywhere in one order', async () => {

@@ -7,7 +7,7 @@ import { agentOf, type ScriptedAgent } from '../../../script/scripted-agent.ts';
 import { ScriptedCloneHost } from '../../../script/scripted-clone.ts';
 import { logged, T } from '../../../script/scripted-mysqld.ts';
 import { mastered } from '../../../script/steps.ts';
-import type { World } from '../../binlogsvr/replica-world.ts';
+import type { World } from '../../binlogsvr/log-world.ts';
 
 const LOGGED = [1, 2].map(T);
 

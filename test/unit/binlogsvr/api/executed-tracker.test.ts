@@ -4,7 +4,7 @@ import { ExecutedTracker, TRACKED_MAX } from '../../../../binlogsvr/api/executed
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
-import { UUID } from '../replica-world.ts';
+import { UUID } from '../log-world.ts';
 
 const set = (last: number): GtidSet => (last === 0 ? GtidSet.EMPTY : GtidSet.parse(`${UUID}:1-${last}`));
 

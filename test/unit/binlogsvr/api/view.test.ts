@@ -7,7 +7,7 @@ import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { MembershipView, SyncStatus, View } from '../../../../proto/binlogsvr-types.ts';
 import { replicaReport } from '../../../support/agent-report.ts';
-import { UUID } from '../replica-world.ts';
+import { UUID } from '../log-world.ts';
 
 const REPORT = replicaReport();
 

@@ -7,7 +7,7 @@ import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts
 import { decodeValue } from '../../../../binlogsvr/state/value-codec.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { MemoryLog } from '../../../support/memory-log.ts';
-import { crcOf, UUID } from '../replica-world.ts';
+import { crcOf, UUID } from '../log-world.ts';
 
 const EVENT_BYTES = 100;
 const GONE = { code: 'PURGED', message: 'Could not find first log file name in binary log index file' };

@@ -4,7 +4,7 @@ import { LeaseService } from '../../../../binlogsvr/election/lease-service.ts';
 import type { ReplicatedLog } from '../../../../binlogsvr/replicated-log.ts';
 import type { Applied } from '../../../../binlogsvr/state/state-types.ts';
 import type { LogValue } from '../../../../binlogsvr/state/values.ts';
-import { VirtualClock } from '../replica-world.ts';
+import { VirtualClock } from '../log-world.ts';
 
 it('a renewal that ends late does not make the next epoch renew twice at a time', async () => {
   const proposed: LogValue[] = [];

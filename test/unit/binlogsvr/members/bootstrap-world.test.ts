@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
 import type { MemoryDisk } from '../../../support/memory-store.ts';
-import { World } from '../replica-world.ts';
+import { World } from '../log-world.ts';
 
 /**
  * Node 1 is only bound, while nodes 2 and 3 are confirmed and choose values. All three lose power, so no node knows

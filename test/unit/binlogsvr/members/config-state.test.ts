@@ -3,7 +3,7 @@ import { instanceId, nodeId } from '../../../../base/brands.ts';
 import { newestState } from '../../../../binlogsvr/members/config-state.ts';
 import { initialState, stateToJson } from '../../../../binlogsvr/state/state-machine.ts';
 import { MemoryDisk, MemoryLogStore } from '../../../support/memory-store.ts';
-import { World } from '../replica-world.ts';
+import { World } from '../log-world.ts';
 
 /**
  * Node 2 loses its store, and the log registers its new one. All nodes then lose power before their applied state is

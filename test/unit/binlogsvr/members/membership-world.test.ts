@@ -4,7 +4,7 @@ import { switchOff } from '../../../../base/rules.ts';
 import { DEFAULT_LEASE } from '../../../../base/topology.ts';
 import { votersOf } from '../../../../binlogsvr/state/membership.ts';
 import type { MemberOutcome } from '../../../../proto/binlogsvr-types.ts';
-import { World } from '../replica-world.ts';
+import { World } from '../log-world.ts';
 
 /** Appends continuously at the master, and measures the longest pause between two accepted appends. */
 class Load {

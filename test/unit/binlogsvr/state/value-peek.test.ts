@@ -3,7 +3,7 @@ import { epochOf, instanceId, nodeId } from '../../../../base/brands.ts';
 import { encodeValue } from '../../../../binlogsvr/state/value-codec.ts';
 import { peekLeaseKey } from '../../../../binlogsvr/state/value-peek.ts';
 import type { LogValue } from '../../../../binlogsvr/state/values.ts';
-import { appendOf } from '../replica-world.ts';
+import { appendOf } from '../log-world.ts';
 
 test('lease values are recognised, bulk and others are not', () => {
   const values: [LogValue, unknown][] = [

@@ -1,6 +1,5 @@
 import { describe, expect, it } from 'vitest';
 import { monoMs } from '../../../../base/brands.ts';
-import { parseDurationMs } from '../../../../node/monitor/routes.ts';
 import {
   type HealthFacts,
   health,
@@ -10,6 +9,7 @@ import {
   replica,
   SILENT_MS_MAX,
 } from '../../../../node/monitor/health.ts';
+import { parseDurationMs } from '../../../../node/monitor/routes.ts';
 import type { NodeStatus } from '../../../../proto/binlogsvr-types.ts';
 import { NO_VIEW } from '../../../../proxy/routing/view.ts';
 

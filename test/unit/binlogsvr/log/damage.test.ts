@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest';
-import { instanceId, nodeId } from '../../../base/brands.ts';
-import { TailComparison } from '../../../binlogsvr/api/tail-compare.ts';
-import { DumpStream } from '../../../binlogsvr/dump/dump-stream.ts';
-import { REPAIRS_MAX } from '../../../binlogsvr/log/value-repair.ts';
-import { fromWire, toWire, type WireMessage } from '../../../binlogsvr/peers/peer-codec.ts';
-import type { PeerMessage } from '../../../binlogsvr/peers/peer-transport.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { crcOf, UUID, World } from './replica-world.ts';
-import { accepted, B1 } from './store/log-store-values.ts';
+import { instanceId, nodeId } from '../../../../base/brands.ts';
+import { TailComparison } from '../../../../binlogsvr/api/tail-compare.ts';
+import { DumpStream } from '../../../../binlogsvr/dump/dump-stream.ts';
+import { REPAIRS_MAX } from '../../../../binlogsvr/log/value-repair.ts';
+import { fromWire, toWire, type WireMessage } from '../../../../binlogsvr/peers/peer-codec.ts';
+import type { PeerMessage } from '../../../../binlogsvr/peers/peer-transport.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import { crcOf, UUID, World } from '../log-world.ts';
+import { accepted, B1 } from '../store/log-store-values.ts';
 
 /** Applies ten appends on all nodes. Node 2 then restarts with an empty cache and a flipped byte in the seventh. */
 async function damaged(): Promise<{ world: World; at: number }> {

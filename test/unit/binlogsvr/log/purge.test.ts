@@ -1,19 +1,19 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { type InstanceId, instanceId, nodeId } from '../../../base/brands.ts';
-import { silentLogger } from '../../../base/ports.ts';
-import { switchOff } from '../../../base/rules.ts';
-import { TailComparison } from '../../../binlogsvr/api/tail-compare.ts';
-import { DumpStream } from '../../../binlogsvr/dump/dump-stream.ts';
-import { CloneHold } from '../../../binlogsvr/log/clone-hold.ts';
-import type { PurgePolicy } from '../../../binlogsvr/log/purge-policy.ts';
-import { SnapshotSender } from '../../../binlogsvr/log/snapshot-sender.ts';
-import type { PeerMessage } from '../../../binlogsvr/peers/peer-transport.ts';
-import { stateToJson } from '../../../binlogsvr/state/state-machine.ts';
-import type { AppendItem } from '../../../binlogsvr/state/values.ts';
-import type { XaStep } from '../../../mysql/binlog/xa.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { MemoryDisk } from '../../support/memory-store.ts';
-import { crcOf, UUID, World } from './replica-world.ts';
+import { type InstanceId, instanceId, nodeId } from '../../../../base/brands.ts';
+import { silentLogger } from '../../../../base/ports.ts';
+import { switchOff } from '../../../../base/rules.ts';
+import { TailComparison } from '../../../../binlogsvr/api/tail-compare.ts';
+import { DumpStream } from '../../../../binlogsvr/dump/dump-stream.ts';
+import { CloneHold } from '../../../../binlogsvr/log/clone-hold.ts';
+import type { PurgePolicy } from '../../../../binlogsvr/log/purge-policy.ts';
+import { SnapshotSender } from '../../../../binlogsvr/log/snapshot-sender.ts';
+import type { PeerMessage } from '../../../../binlogsvr/peers/peer-transport.ts';
+import { stateToJson } from '../../../../binlogsvr/state/state-machine.ts';
+import type { AppendItem } from '../../../../binlogsvr/state/values.ts';
+import type { XaStep } from '../../../../mysql/binlog/xa.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import { MemoryDisk } from '../../../support/memory-store.ts';
+import { crcOf, UUID, World } from '../log-world.ts';
 
 /** These limits are small enough for a few hundred appends to fill the log. */
 const SMALL: PurgePolicy = { keepMs: 3_600_000, keepBytes: 60_000, capBytes: 1_000_000 };
