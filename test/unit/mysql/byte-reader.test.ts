@@ -29,7 +29,7 @@ describe('length-encoded integers', () => {
 });
 
 describe('variable-length integers of mysql::serialization', () => {
-  /** The format's definition, bit by bit: as many low one-bits as further bytes, a zero bit, then the number. */
+  /** Follows the format's definition: a low one-bit for each further byte, a zero bit, and then the number. */
   function encode(value: bigint): Buffer {
     for (let bytes = 1; bytes <= 8; bytes += 1) {
       if (value >= 1n << BigInt(7 * bytes)) continue;

@@ -6,14 +6,14 @@ import { PacketReader } from '../../../mysql/protocol/packet.ts';
 import { isEof } from '../../../mysql/protocol/result.ts';
 import { parseDumpPacket } from '../../../mysql/protocol/semi-sync.ts';
 
-/** Recorded from a real mysqld by test/support/record-fixtures.ts. */
+/** The folder of the fixtures, which test/support/record-fixtures.ts recorded from a real mysqld. */
 const DIR = join(import.meta.dirname, '../../../mysql/testdata');
 
 export type Expected = Readonly<{
   version: string;
   serverUuid: string;
   gtidExecuted: string;
-  /** What dump-middle had already. */
+  /** The GTIDs that the client of dump-middle already had. */
   half: string;
   user: string;
   password: string;
@@ -66,7 +66,7 @@ export function eventsOfFile(name: (typeof BINLOGS)[number]): { offset: number; 
   return out;
 }
 
-/** A stream parser must not care where its input is cut: every two-piece feeding gives what one piece gives, as text. */
+/** Checks that a stream parser gives the same result, compared as text, wherever its input is cut in two. */
 export function cutInTwo(bytes: Uint8Array, parse: (pieces: readonly Uint8Array[]) => string): void {
   const whole = parse([bytes]);
   for (let at = 0; at <= bytes.length; at += 1) {
@@ -75,7 +75,7 @@ export function cutInTwo(bytes: Uint8Array, parse: (pieces: readonly Uint8Array[
   }
 }
 
-/** A parser of whole messages must answer every shortened message with a value or a PhxError. */
+/** Checks that a parser of whole messages answers every truncated message with a value or a PhxError. */
 export function truncate(message: Uint8Array, parse: (bytes: Uint8Array) => unknown): void {
   parse(message);
   for (let length = 0; length < message.length; length += 1) {
@@ -91,7 +91,7 @@ export function onlyPhxError(run: () => unknown, what: string): void {
   }
 }
 
-/** The PhxError that `run` must throw. */
+/** Returns the PhxError that `run` must throw. */
 export function phxError(run: () => unknown): PhxError {
   try {
     run();

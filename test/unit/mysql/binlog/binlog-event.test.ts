@@ -77,7 +77,7 @@ describe('every recorded event', () => {
       for (const type of types) {
         for (const event of ofType(type)) {
           truncate(event, decode);
-          // The same with a size that fits, so that the body itself is too short.
+          // Repeat it with a matching size in the header, so that the body itself is too short.
           const body = event.subarray(19, -4);
           truncate(body, (short) => decode(encodeEvent({ type, serverId: 1, body: short })));
         }

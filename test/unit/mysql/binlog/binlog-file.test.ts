@@ -26,7 +26,7 @@ const asText = ({ scanner, transactions }: Scan): string =>
     scanner.offset,
   ]);
 
-/** Where transactions begin and end according to the server. */
+/** Returns the offsets at which the server says that its transactions begin and end. */
 function boundaries(index: number): { start: number; end: number }[] {
   const shown = Object.values(expected.files)[index]!;
   const starts = shown.filter(({ type }) => type.startsWith('Gtid')).map(({ pos }) => pos);
@@ -148,7 +148,7 @@ describe('damage', () => {
       expect(transactions.length, shown).toBe(before.length);
       expect(scanner.truncatedAt, shown).not.toBeNull();
       expect(scanner.truncatedAt!, shown).toBeLessThanOrEqual(at);
-      // A flipped size may make the event reach beyond the file: then it looks torn instead.
+      // A flipped bit in a size may make the event reach beyond the file. It then looks truncated, not corrupt.
       if (scanner.corrupt !== null) expect(scanner.corrupt.offset, shown).toBe(hit.offset);
       else expect(at - hit.offset, shown).toBeLessThan(13);
       if (at >= previousGtidsEnd && isGtidEvent(hit.event[4]!)) expect(scanner.truncatedAt, shown).toBe(hit.offset);

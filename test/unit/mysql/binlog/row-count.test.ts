@@ -3,7 +3,7 @@ import { EVENT_TYPE, parseEventHeader } from '../../../../mysql/binlog/binlog-ev
 import { RowCounter } from '../../../../mysql/binlog/row-count.ts';
 import { BINLOGS, fixture } from '../fixtures.ts';
 
-/** Rows of each recorded transaction of rows, in order; null where they cannot be counted. */
+/** Returns the row count of each recorded row transaction, in order, or null if its rows cannot be counted. */
 function counts(): (number | null)[] {
   const found: (number | null)[] = [];
   for (const name of BINLOGS) {
@@ -25,7 +25,7 @@ function counts(): (number | null)[] {
 describe('rows of a transaction', () => {
   test('are counted in what a real mysqld wrote; compressed ones cannot be', () => {
     const all = counts();
-    // INSERT of three, UPDATE and DELETE of one each, then an INSERT of one: test/support/record-fixtures.ts.
+    // test/support/record-fixtures.ts inserts three rows, updates one, deletes one and then inserts one.
     expect(all[0]).toBe(3);
     expect(all).toContain(null);
     expect(all.filter((rows) => rows !== null && (rows < 1 || rows > 3))).toEqual([]);

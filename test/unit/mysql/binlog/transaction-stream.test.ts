@@ -20,7 +20,7 @@ const assemble = (events: readonly Uint8Array[], chunkBytes?: number): StreamIte
 
 type Whole = { gtid: string; bytes: Buffer; crc: number };
 
-/** Joins parts, checking the flags on the way. */
+/** Joins chunks into whole transactions, and checks their flags. */
 function join(items: readonly StreamItem[]): Whole[] {
   const out: Whole[] = [];
   let pieces: Uint8Array[] | null = null;

@@ -12,7 +12,7 @@ const C = "X'63',X'',1";
 const GTRID = "X'6774726964',X'627175616c',7";
 const R = "X'72',X'',1";
 
-/** As mysqld writes it: fields, then compressed events without checksums. */
+/** Builds a payload event as mysqld does: the fields, and then the compressed events without checksums. */
 function payloadEvent(payload: Uint8Array, uncompressedBytes: number, compression = 0): Buffer {
   const field = (number: number, value: number): Uint8Array => {
     const bytes = encodeLenenc(value);

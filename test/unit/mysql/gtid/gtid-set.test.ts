@@ -95,7 +95,7 @@ describe('binary form', () => {
   });
 });
 
-/** The obvious twin: every GTID by itself, as text. */
+/** A naive reference model, which stores every single GTID as text. */
 type Naive = ReadonlySet<string>;
 const SIDS = [A, `${A}:blue`, `${A}:red`, B] as const;
 const gtids = fc.array(fc.tuple(fc.constantFrom(...SIDS), fc.integer({ min: 1, max: 30 })), { maxLength: 60 });
