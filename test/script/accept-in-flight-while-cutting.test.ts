@@ -5,14 +5,14 @@ import { logged, T } from './scripted-mysqld.ts';
 import { fate, mastered, without } from './steps.ts';
 
 /*
- * An accept of the master's own epoch is still in flight while its tail is being cut.
+ * An accept message of the master's own epoch is still in flight while its binlog is being truncated.
  *
  *      node 1 (master)                               nodes 2 and 3
  *      T1 ─────────────────────────────────────────► chosen
  *      T2: written, Append in flight ── (slow) ──
  *      mysqld ends; recover: T2 is not in the store
  *      barrier, Fence{1} ──────────────────────────► chosen behind T2, or T2 is refused
- *      asks the store again, cuts only what it
+ *      asks again, removes only what the store
  *      will never hold
  *                                                    ◄ T2 arrives
  */

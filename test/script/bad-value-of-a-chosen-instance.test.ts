@@ -5,7 +5,8 @@ import { UUID } from '../unit/binlogsvr/log-world.ts';
 import { mastered, propose, without } from './steps.ts';
 
 /*
- * The only node that knows a value to be chosen can no longer read it; one of the others accepted another one there.
+ * The only node that knows that a value is chosen can no longer read it. Another node has accepted a different value at
+ * that instance.
  *
  *        node 1                           node 2                             node 3
  *                                         leads; W at i, heard by nobody
@@ -23,7 +24,7 @@ async function rival(): Promise<{ world: World; at: InstanceId }> {
   await world.until('the lease is over', () => world.at(2).takeoverInMs === 0);
   await world.done(world.at(2).lead(5000));
   const unheard = world.network.hold({ from: 2, kind: 'accept' });
-  propose(world, 2, world.appendValue(2)).catch(() => {}); // W is UUID:1, and never ends
+  propose(world, 2, world.appendValue(2)).catch(() => {}); // W is UUID:1. Its proposal never completes.
   await world.until('node 2 accepted W', () => unheard.packets.length > 0);
   world.network.cut(2, 1);
   world.network.cut(2, 3);
@@ -32,7 +33,7 @@ async function rival(): Promise<{ world: World; at: InstanceId }> {
   const { instance } = await world.append(1); // V is UUID:2
   expect(instance).toBe(at);
   await world.until('node 3 knows too', () => world.at(3).state.appliedIndex >= at);
-  await world.run(300); // node 1 saves its state, with i in it
+  await world.run(300); // Node 1 saves its state, which includes instance i.
   await world.shutDown(1);
   for (const n of [2, 3]) {
     world.kill(n);
@@ -48,7 +49,7 @@ const damage = (world: World, at: InstanceId, ballotToo: boolean): void => {
   if (ballotToo) disk?.unreadable.add(at);
 };
 
-/** The transaction each node that runs reads at `at`; what keeps it from that. */
+/** Returns, for each running node, the transaction that it reads at `at` or the reason why it cannot. */
 async function readAt(world: World, at: InstanceId): Promise<Readonly<Record<number, string>>> {
   const found: Record<number, string> = {};
   for (const [node, replicatedLog] of world.replicas) {

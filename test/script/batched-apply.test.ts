@@ -9,6 +9,8 @@ import { mastered, without } from './steps.ts';
 const UUID = 'aaaaaaaa-0000-0000-0000-000000000001';
 
 /*
+ * A replica is elected while a batch has left a hole in its GTID set.
+ *
  *      node 2 (replica)                                                      log
  *      has 1-17 and is attached                                              1-34
  *      commits 18-34 as one batch, under the GTID 34

@@ -2,14 +2,14 @@ import { expect, test } from 'vitest';
 import { fate, mastered, masters, without } from './steps.ts';
 
 /*
- * An acceptor crashes between its promise and what it accepts: the promise was on disk, or it was never given.
+ * An acceptor crashes after a prepare and before the next accept. Either its promise is on disk, or it was never sent.
  *
  *          node 1 (leads)                    node 2                            node 3
  *          Elect{1} at n ── (slow)           promise 2.3: fsync ...  ◄──────── prepare 2.3
- *                                            crash: not on disk, so not said
+ *                                            crash: not on disk, so not sent
  *                                            starts again, knows no 2.3
  *          Elect{1} ───────────────────────► accepted: chosen
- *                                            promises, tells of Elect{1} ◄──── prepare again: finds Elect{1}
+ *                                            promises, reports Elect{1} ◄───── prepare again: finds Elect{1}
  */
 async function schedule(crashAt: 'before the fsync' | 'after the fsync') {
   const world = await mastered();

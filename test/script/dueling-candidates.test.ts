@@ -4,13 +4,14 @@ import { Script } from '../unit/binlogsvr/paxos/paxos-script.ts';
 import { fate, holders, mastered, masters, takeOver, without } from './steps.ts';
 
 /*
- * Two nodes stand for the same epoch; both believe that it is closed and that they have executed everything.
+ * Two nodes campaign for the same epoch. Both believe that the old one is closed and that they have executed
+ * everything.
  *
  *          node 1                 node 2                              node 3
  *          dies                   fences epoch 1 ──────────────────►  knows it
  *                                 leads; Elect{2, based on 1} ─────►
  *                                 Elect{3, based on 1} (proposed for node 3 by whoever leads, after a lost answer)
- *                                 the first is chosen first: node 2; the other is refused by every replica alike
+ *                                 the first is chosen first: node 2; the other is refused by every node
  */
 async function twoElections() {
   const world = await mastered();
@@ -36,7 +37,7 @@ test('without elect-needs-closed-epoch the second deposes the first at once', as
 });
 
 /*
- * Both campaign at the same time, again and again, and step on each other's ballots: one gets through.
+ * Two nodes keep campaigning at the same time and preempt each other's ballots, until one succeeds.
  *
  *          node 2                                        node 3
  *          prepare 1.2 ────────────────────────────────► promised
@@ -73,7 +74,7 @@ test.each([1, 2, 3, 4, 5])('dueling candidates: exactly one is elected (pause %i
 });
 
 /*
- * The old proposer's value and the new one's meet at one instance.
+ * The old proposer and the new one propose different values for the same instance.
  *
  *          node 1 (leads at 1.1)             node 2                            node 3
  *          Elect{1} at n ── (slow)           promised 2.3 ◄─────────────────── prepare 2.3
@@ -124,7 +125,7 @@ test('without majority one node elects itself', async () => {
 });
 
 /*
- * A third leader finds what both left at one instance, and hears of the older value first.
+ * A third leader finds the values of two earlier leaders at one instance, and hears of the older value first.
  *
  *          node 1                     node 2                     node 3
  *          leads at 1.1, accepts A    leads at 2.2, accepts B ─► accepts B: chosen, which only node 2 knows

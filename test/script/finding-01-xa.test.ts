@@ -13,7 +13,7 @@ import { mastered, without } from './steps.ts';
 const X = "X'78',X'',1";
 const BEGIN: AppendItem = { kind: 'file', name: 'binlog.000001', formatDescription: new Uint8Array(1), tellsXa: true };
 
-/** The log holds T1, and T2: XA PREPARE of X. Node 2's MySQL, a replica, has executed both. */
+/** The log holds T1 and T2, where T2 is the XA PREPARE of X. Node 2 is a replica and has executed both. */
 async function prepared(): Promise<Readonly<{ world: World; agent: ScriptedAgent }>> {
   const world = await mastered();
   const { epoch } = world.at(1).state;
@@ -38,7 +38,10 @@ async function look(world: World, { context }: ScriptedAgent): Promise<void> {
   await world.done(context.views.refresh());
 }
 
-/** What the agent of node 2 does until it is master or does not know how; its MySQL executes what the log sends it meanwhile. */
+/**
+ * Runs the agent of node 2 until it is master or cannot go on, and returns its actions. Meanwhile its MySQL executes
+ * what the log sends.
+ */
 async function takesOver(world: World, agent: ScriptedAgent): Promise<readonly string[]> {
   const { context, mysqld, observe } = agent;
   const did: string[] = [];
@@ -50,7 +53,7 @@ async function takesOver(world: World, agent: ScriptedAgent): Promise<readonly s
       await world.done(recover(context, action.reason, action.suspects, action.logsReplicated));
     } else if (action.do === 'settle') {
       await world.done(settle(context, action.reason));
-      if (!mysqld.committed.has(T(2).gtid)) mysqld.prepare(X, T(2)); // the log sends it again
+      if (!mysqld.committed.has(T(2).gtid)) mysqld.prepare(X, T(2)); // The log sends T2 again.
     } else if (action.do === 'stand') {
       stoodUpon = action.epoch;
       await world.done(world.lease(2).stand(action.gtidExecuted, action.epoch, 3000));
@@ -73,13 +76,13 @@ async function takesOver(world: World, agent: ScriptedAgent): Promise<readonly s
 }
 
 /*
- * 1a: XA PREPARE, failover, XA COMMIT.
+ * 1a: a failover happens between XA PREPARE and XA COMMIT.
  *
  *      node 1 (master)             node 2 (replica: does not log what it replicates)      log
  *      T1, T2 = XA PREPARE X       executes both                                          T1 T2, X prepared
  *      Release{1}
  *                                  restarts, logging: X and T2 are forgotten, come again
- *                                  stands, is elected, opens
+ *                                  campaigns, is elected, opens
  *      client: XA COMMIT X ──────► logged: appended, acknowledged
  */
 async function failover(): Promise<readonly string[]> {
@@ -112,12 +115,12 @@ test('1a: without stand-logs-xa and promote-logs-xa an acknowledged XA COMMIT is
 });
 
 /*
- * 1b: a client resolves it on a replica's read-only port; no GTID shows that.
+ * 1b: a client commits the prepared transaction through a replica's read-only port. No GTID records that.
  *
  *      node 1 (master)             node 2 (replica)                                       log
  *      T1, T2 = XA PREPARE X       executes both                                          T1 T2, X prepared
  *                                  client: XA COMMIT X ─► OK: rows nobody else has
- *                                  XA RECOVER is not what the log holds: out of service, new data
+ *                                  XA RECOVER differs from the log: out of service, re-cloned
  */
 async function resolvedOnReplica() {
   const { world, agent } = await prepared();
@@ -140,8 +143,8 @@ test('1b: without xa-prepared-as-logged it goes on serving rows nobody else has'
 });
 
 /*
- * 1c: the machine of a replica that logs what it replicates loses power. Its binlog, synced, says that it has executed T1; the
- * change itself must not be younger on disk than that.
+ * 1c: a replica that logs what it replicates loses power. Its synced binlog says that it has executed T1, so the change
+ * itself must reach the disk no later than the binlog does.
  */
 async function flushOfLogging(): Promise<string> {
   const { agent } = await prepared();
@@ -162,14 +165,14 @@ test('1c: without logged-is-flushed its binlog holds what its tables may lose', 
 });
 
 /*
- * 1d: a replica that does not log what it replicates forgets the GTIDs of XA PREPAREs when it is killed. What was resolved by then is
- * in its tables; what was not is rolled back.
+ * 1d: a replica that does not log what it replicates forgets the GTIDs of XA PREPAREs when it is killed. Transactions
+ * that were resolved by then are in its tables. The others are rolled back.
  *
  *      node 2 (replica)                                                                   log
  *      executes T1, T2 = XA PREPARE X, T3, and T4 = XA COMMIT X or not                    T1 T2 T3 T4
  *      killed, starts: T1, T3 and T4, or T1 and T3, executed
- *      resolved: T2 counts as executed, or the log would send it: its rows are there
- *      not resolved: the log has to send T2, or its rows would be missing, and T4 find nothing to commit
+ *      resolved: T2 must count as executed, or the log would resend rows that are already there
+ *      not resolved: the log must resend T2, or its rows would be missing and T4 would have nothing to commit
  */
 async function killedReplica(resolved: boolean) {
   const { world, agent } = await prepared();

@@ -3,15 +3,16 @@ import { Script } from '../unit/binlogsvr/paxos/paxos-script.ts';
 import { without } from './steps.ts';
 
 /*
- * 3: a value chosen behind a hole.
+ * 3: a value is chosen while an earlier instance is still open.
  *
  *  instance     1          2                          1          2          3          4
  *  node 1       "lost"     T          leads
  *  node 2                  T          chosen ───────► noop       T          Elect{3}   Renew
  *  node 3                                             noop       T          Elect{3}   Renew      leads with node 2
  *
- * T is chosen by {1,2}, but instance 1 is open: node 1 must not act on it. The new leader fills the hole with a no-op and
- * puts its own values above T. Otherwise its Elect would stand before T, and T, acknowledged, would be of a closed epoch.
+ * T is chosen by {1,2}, but instance 1 is open, so node 1 must not act on T. The new leader fills the hole with a no-op
+ * and puts its own values after T. Otherwise its Elect would precede T, and the acknowledged T would belong to a closed
+ * epoch.
  */
 function behindAHole(): Script {
   const script = new Script([1, 2, 3]);

@@ -5,7 +5,8 @@ import { at, ballot, entry, from, Script, textOf } from '../unit/binlogsvr/paxos
 import { without } from './steps.ts';
 
 /*
- * 5: a phase 1 holds only for the voters it was won with. A = 1, B = 2, C = 3; D = 4 and E = 5 are added.
+ * 5: phase 1 is valid only for the set of voters that it ran with. A, B and C are nodes 1 to 3. D and E, nodes 4 and 5,
+ * are added.
  *
  *       A (ballot 9.1, won with {A,B})      B         C                     D                     E
  *       "voters A-E" at 1: chosen by {A,B}
@@ -14,7 +15,7 @@ import { without } from './steps.ts';
  *                                                     v at 2 ─────────────► accepted: chosen by {C,D,E}
  *       w at 2, still at 9.1 ─────────────► accepted ─────────────────────► accepted: chosen by {A,B,D}
  *
- * With phase 1 won again under {A..E}, A meets D or E or C, and proposes v.
+ * If A repeats phase 1 with the voters A to E, its majority includes C, D or E, so it proposes v.
  */
 function schedule() {
   const everybody: Input = { kind: 'voters', voters: [1, 2, 3, 4, 5].map(nodeId), mayVote: true, upTo: at(1) };
@@ -41,7 +42,7 @@ function schedule() {
   script.deliver(({ to }) => to === 4 || to === 5);
   for (const node of [3, 4, 5]) script.fsync(node);
   script.deliver(({ to }) => to === 3);
-  script.drop(); // D and E have accepted v, and do not hear that it is chosen
+  script.drop(); // D and E have accepted v, but do not learn that it is chosen.
   script.step(1, everybody);
   script.step(2, everybody);
   script.settle([1, 2, 4]);
@@ -60,7 +61,7 @@ test('5: without phase1-after-membership one instance gets two values', () => {
 });
 
 /*
- * 5b: a value is proposed behind a change of the voters.
+ * 5b: a value is proposed while a change of the voters is still in flight.
  *
  *       A (won with {A,B})         B                  C               D               E
  *       "voters A-E" at 1 ───────► accepted

@@ -7,7 +7,7 @@ import { accepted, B1, promised } from '../unit/binlogsvr/store/log-store-values
 import { fate, mastered, takeOver, without } from './steps.ts';
 
 /*
- * 6a: a transaction is chosen by two of three, one of them loses its disk, the other dies.
+ * 6a: two of three nodes choose a transaction. Then one of them loses its disk and the other dies.
  *
  *          node 1 (master)                   node 2                            node 3
  *          T ──────────────────────────────► accepted: chosen, acknowledged    (hears nothing)
@@ -28,7 +28,7 @@ async function wipedDisk() {
   return { acknowledged, ...(await afterwards(world, 3)) };
 }
 
-/** Node 1 is away: tries to go on with node 2 and `node`; tells what became of T. */
+/** Tries to continue with node 2 and `node` while node 1 is down, and reports whether T was lost. */
 async function afterwards(world: World, node: number) {
   const fenced = await fate(world, world.lease(node).fence(1, false, 2000));
   if (fenced !== 'accepted') return { goesOn: false, lost: false };
@@ -46,7 +46,7 @@ test('6a: without forgetful-store-does-not-vote the acknowledged transaction is 
 });
 
 /*
- * 6b: a store opens without error, but its newest records are gone (a flipped bit, a restored snapshot).
+ * 6b: a store opens without an error, but its newest records are gone because of a flipped bit or a restored snapshot.
  *
  *          node 1 (master)                   node 2                            node 3
  *          T ──────────────────────────────► record 12: accepted, chosen       (hears no accept)
@@ -93,11 +93,12 @@ test('6b: without store-that-went-back-is-refused the acknowledged transaction i
 });
 
 /*
- * 6d: as 6b, but before it is heard again the store goes on by itself, and has more records than were ever confirmed.
+ * 6d: this starts like 6b, but the store writes new records before it reconnects. It then has more records than it ever
+ * confirmed.
  *
  *          crashes; opens with 10 records; promises in campaigns of its own (cut off): 11 … 30
- *                                            "I have 30, the newest from 11 on   refused: 12 was of another life
- *                                            are of another life" ────────────►
+ *                                            "I have 30, the newest from 11 on   refused: 12 was of the old incarnation
+ *                                            are of a new incarnation" ───────►
  */
 test('6d: a store that went back and has gone on since is refused', async () => {
   expect(await lostRecords(true)).toEqual({ acknowledged: true, refused: true, goesOn: false, lost: false });
@@ -114,7 +115,7 @@ test('6d: without records-have-their-life the acknowledged transaction is lost',
  *          acceptor                               on disk
  *          accepts T at 1 (record 2)              1: promise   2: T   3: U
  *          a sector reads as zeros                1: promise          3: U
- *          opens                                  the numbers have a hole: it forgot, so it does not vote
+ *          opens                                  a record number is missing, so it does not vote
  */
 async function droppedRecord() {
   await using temp = await TempDir.make(true);

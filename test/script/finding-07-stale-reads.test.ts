@@ -7,13 +7,13 @@ import { agentOf } from './scripted-agent.ts';
 import { fate, holders, mastered, propose, takeOver, without } from './steps.ts';
 
 /*
- * 7a: a switchover with a live mysqld; a proxy elsewhere holds a bound for three more seconds.
+ * 7a: a switchover happens while mysqld stays up. A proxy on another node trusts the old lease for three more seconds.
  *
  *    ms    proxy C               node 1 (master)                              node 2
- *     0    bound until 3000
- *   200                          closes every session, lets none in
+ *     0    trusts until 3000
+ *   200                          closes every session, refuses new ones
  *                                Release ───────────────────────────────────► elected, acknowledges a write
- *   600    asks old session ──►  gone: C hears a lost connection, no stale row
+ *   600    asks old session ──►  closed: C gets a lost connection, not a stale row
  */
 async function switchover() {
   const world = await mastered();
@@ -41,14 +41,14 @@ test('7a: without release-after-closing an old session still answers', async () 
 });
 
 /*
- * 7a, afterwards: the former master follows and could be read again, at the port where a proxy that is cut off still looks for the
- * master (found by the simulator).
+ * 7a, continued: the former master is now a replica and could serve reads. A proxy that is cut off still expects the
+ * master at that port.
  *
  *    ms    proxy C                        node 1                              node 2
- *     0    bound until 3000               master
- *   200                                   Release; follows, offline           elected, acknowledges a write
+ *     0    trusts until 3000              master
+ *   200                                   Release; offline replica            elected, acknowledges a write
  *   600    opens a new session ──► refused: offline until one takeover has passed since it left the role
- *  3600                                   takes readers
+ *  3600                                   serves reads
  */
 async function formerMaster(trustedMs: number) {
   const world = await mastered();
@@ -75,12 +75,12 @@ test('7a: without former-master-stays-offline it is read as if it were the maste
 });
 
 /*
- * 7b: the transferee did not propose, so it counts nothing.
+ * 7b: the target of a transfer did not propose it, so the transfer gives it no lease time.
  *
  *    ms    node 1 (master)                    node 2                        node 3
  *     0    Transfer{to 2} ──────────────────► (paused)                      first seen
- *  3450                                       goes on, applies it           fences, stands: holds the lease
- *                                             states no lease: it has not renewed
+ *  3450                                       goes on, applies it           fences, is elected: holds the lease
+ *                                             claims no lease: it has not renewed
  */
 async function pausedTransferee() {
   const world = await mastered();
@@ -107,7 +107,7 @@ test('7b: without lease-from-proposal it counts from when it learned', async () 
 });
 
 /*
- * 7c: a binlogsvr that catches up learns an old renewal now; its proxy must not read by that.
+ * 7c: a binlogsvr that is catching up learns of an old lease. Its proxy must not serve reads on the strength of that.
  *
  *    ms    node 1 (master)             node 2                      node 3 and its proxy
  *     0    elected                     knows                       down

@@ -4,7 +4,7 @@ import { UUID } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, masters, propose, without } from './steps.ts';
 
 /*
- * 8a: an append slips in before a transfer.
+ * 8a: an append is chosen just before a transfer.
  *
  *      node 1 (master)                                  node 2
  *      "node 2 has executed up to 3"
@@ -29,7 +29,7 @@ test('8a: without successor-executed-all it does', async () => {
 });
 
 /*
- * 8b: a fence is said twice, the second copy is chosen late.
+ * 8b: a fence is proposed twice, and the second copy is chosen late.
  *
  *      node 1                       node 2
  *      Fence{1} ──────────────────► epoch 1 is closed
@@ -56,7 +56,7 @@ test('8b: without fence-names-epoch it does', async () => {
 });
 
 /*
- * 8c: an append and a renewal are under way behind a release.
+ * 8c: an append and a renewal are in flight after a release.
  *
  *      node 1 (master)                              node 2
  *      Release{1} at 4 ───────────────────────────► epoch 1 is closed: it has executed all up to 4

@@ -5,10 +5,10 @@ import { agentOf } from './scripted-agent.ts';
 import { FIRST_UUID, logged, T } from './scripted-mysqld.ts';
 import { mastered, takeOver, without } from './steps.ts';
 
-/** Under the number of T3. */
+/** Y is a different transaction with the GTID of T3. */
 const Y = { ...T(3), bytes: new Uint8Array(T(3).bytes.length), crc: crcOf(new Uint8Array(T(3).bytes.length)) };
 
-/** The log has T1 T2 and, as T3, Y; the binlog of node 1 ends in T3 = X. */
+/** The log holds T1, T2 and Y. The binlog of node 1 ends with another transaction, X, under the same GTID as Y. */
 async function sameNumberOtherContent() {
   const world = await mastered();
   const { epoch } = world.at(1).state;
@@ -20,13 +20,13 @@ async function sameNumberOtherContent() {
 }
 
 /*
- * 10a: a snapshot of the machine comes back.
+ * 10a: a snapshot of the machine is restored.
  *
  *      node 1 (master)                                       log
  *      T1 T2 acked; T3 = X written, not acked                T1 T2
  *      snapshot taken
  *      dies, recovers: X is cut; the same number again: Y    T1 T2 T3 = Y
- *      snapshot restored: the binlog ends in T3 = X          T3 is in the log, X is not: cut
+ *      snapshot restored: the binlog ends in T3 = X          T3 is in the log, X is not: X is removed
  */
 async function restoredSnapshot() {
   const { world, context, mysqld } = await sameNumberOtherContent();
@@ -57,9 +57,9 @@ test('10a: what a replica logged of what the log sent it is held by its number: 
 });
 
 /*
- * 10a, committed: as above, and mysqld had committed X before (a clean SHUTDOWN commits what waits).
+ * 10a, committed: as above, but mysqld has already committed X, because a clean SHUTDOWN commits waiting transactions.
  *
- *      the cut takes X from the binlog; MySQL has executed T3, and so, by number, has the log
+ * The truncation removes X from the binlog, but MySQL has executed the GTID T3, which is also in the log.
  */
 async function committedUnderAnotherContent() {
   const { world, context, mysqld } = await sameNumberOtherContent();
@@ -85,7 +85,7 @@ test('10a: without cut-is-rolled-back it serves, unlike all others with equal GT
 });
 
 /*
- * 10b: who lost transactions to a cut never uses their numbers again.
+ * 10b: a server never reuses the GTIDs that a binlog truncation removed.
  *
  *      node 1                                                log
  *      T1 T2, T3 not acked: dies, T3 is cut                  T1 T2
@@ -112,13 +112,13 @@ test('10b: without numbers-are-never-reused the next transaction takes the numbe
 });
 
 /*
- * 10c: two servers share one auto.cnf: a data directory was copied with it, and both number their transactions alike.
+ * 10c: a data directory was copied with its auto.cnf, so two servers generate the same GTIDs.
  *
  *      node 1 (master)                    node 2, the same server_uuid          log
  *      T1 T2 acked                        executes T1 T2                        T1 T2
  *      T3 = X written, not acked: dies
  *                                         elected; its next number is T3: Y     T1 T2 T3 = Y
- *      comes back: T3 is in the log, X is not: cut, and a name of its own
+ *      comes back: T3 is in the log, X is not: it removes X and takes a new server_uuid
  */
 async function oneAutoCnf() {
   const world = await mastered();

@@ -6,7 +6,7 @@ import { agentOf, type ScriptedAgent } from './scripted-agent.ts';
 import { logged, T } from './scripted-mysqld.ts';
 import { fate, mastered, without } from './steps.ts';
 
-/** mysqld runs and has answered. */
+/** Starts mysqld and waits until it has answered a probe. */
 async function running(world: World, agent: ScriptedAgent): Promise<void> {
   const { pid } = await agent.mysqld.start();
   agent.mysqld.sessions = true;
@@ -15,13 +15,14 @@ async function running(world: World, agent: ScriptedAgent): Promise<void> {
 }
 
 /*
- * 11a: an empty log, a server with data, an empty one.
+ * 11a: the log is empty. One server has data, and another has none.
  *
  *      node 1: its MySQL holds T1               node 2: its MySQL is empty
- *      does not found the cluster               founds it, is elected
+ *      does not bootstrap the cluster           bootstraps it, is elected
  *      is set aside, its data untouched
  *
- *      (were it to found the cluster, the log would name T1, which no store can serve: nobody else is ever complete)
+ * If node 1 bootstrapped the cluster, the log would list T1, which no store can serve. No other node could ever catch
+ * up.
  */
 async function serverWithData() {
   const world = await World.start();
@@ -31,7 +32,7 @@ async function serverWithData() {
     await running(world, agent);
     agent.context.become('replica', 'runs');
   }
-  // Its newest view is older than its probe: nothing is called extra by it yet.
+  // The agent's newest view is older than its probe, so it does not yet treat any transaction as errant.
   const early = agents[0].context.watch.facts('', 0);
   const first = decide(agents[0].observe({ index: 0, mysqld: early }));
   const second = decide(agents[1].observe({ index: 1 }));
@@ -59,9 +60,10 @@ test('11a: without founder-is-empty no other node can ever be complete', async (
 });
 
 /*
- * 11a, adopted: the server that founds the cluster has data no log ever held; the marker it wrote last is in the baseline.
+ * 11a, adopted: the server that bootstraps the cluster has data that was never in a log. The baseline includes the
+ * marker transaction that it wrote last.
  *
- *      node 1: data, baseline names the marker      node 2: empty, and so without the marker: never complete before it was cloned
+ *      node 1: data, baseline names the marker      node 2: lacks the marker, so it is not eligible until it is cloned
  */
 async function adopted(): Promise<string> {
   const world = await World.start();
@@ -80,7 +82,7 @@ test('11a: without stand-needs-all-executed an empty node takes the place of an 
 });
 
 /*
- * 11b: a store that is behind must not call its MySQL's data extra.
+ * 11b: a store that is behind must not treat its MySQL's transactions as errant.
  *
  *      node 1 (master)               node 3: store                   node 3: MySQL (a fresh CLONE of node 2)
  *      T1 ─────────────────────────► T1                              T1

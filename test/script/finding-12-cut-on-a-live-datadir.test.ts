@@ -5,13 +5,13 @@ import { logged, T } from './scripted-mysqld.ts';
 import { fate, mastered, without } from './steps.ts';
 
 /*
- * 12: the agent was killed, its mysqld hangs on a stalled disk: killed, but it may still write.
+ * 12: the agent was killed, and its mysqld hangs on a stalled disk. Even after SIGKILL, that mysqld may still write.
  *
  *      agent (a new one)                    mysqld (orphan, pid 77)
- *      recover: SIGKILL ──────────────────► waits for the disk; not found among the running, holds the lock on ibdata1
+ *      recover: SIGKILL ──────────────────► waits for the disk; not listed as running, but holds the lock on ibdata1
  *      waits for the lock
- *      gives up for now: no cut             the disk comes back: writes T3, dies
- *      recover again: cuts T3
+ *      gives up for now: no truncation      the disk comes back: writes T3, dies
+ *      recover again: removes T3
  */
 async function orphanOnStalledDisk() {
   const world = await mastered();
@@ -43,7 +43,7 @@ test('12: without cut-waits-for-the-lock a binlog in use is cut', async () => {
 });
 
 /*
- * 7d: the same orphan still answers clients when the epoch is given back.
+ * 7d: the same orphaned mysqld still answers clients when the epoch is released.
  *
  *      agent                        mysqld (orphan)                       node 2
  *      Release before the kill ────────────────────────────────────────► elected at once, acknowledges a write

@@ -45,11 +45,11 @@ test('16a: without chunks-do-not-count no node is ever eligible', async () => {
 });
 
 /*
- * 16b: the master cannot renew, but its binlog goes on being appended.
+ * 16b: the master cannot renew its lease, but its transactions are still being appended.
  *
  *      node 1 (zombie)                node 2
  *      T1 ──────────────────────────► executes T1
- *                                     stands with T1 executed   ─┐ without Fence
+ *                                     campaigns, T1 executed    ─┐ without Fence
  *      T2 ──────────────────────────► refused: T2 is beyond it  ─┘ again and again
  *
  *                                     Fence{1}: nothing is appended any more

@@ -3,7 +3,7 @@ import { DEFAULT_LEASE } from '../../base/topology.ts';
 import { fate, mastered, takeOver, without } from './steps.ts';
 
 /*
- * 17a: the last renewal is accepted by both others, its "chosen" is never heard.
+ * 17a: both followers accept the last renewal, but never learn that it is chosen.
  *
  *    ms    node 1 (master)                nodes 2 and 3
  *     0    elected
@@ -35,7 +35,7 @@ test('17a: without takeover-from-accepting it costs nearly two', async () => {
 });
 
 /*
- * 17b: a node that was away hears of the lease when it is nearly over.
+ * 17b: a node that was down learns of the lease when it has nearly expired.
  *
  *    ms    node 1 (master)     node 2                  node 3
  *     0    elected             knows                   knows
@@ -63,7 +63,7 @@ test('17b: without lease-age-is-told it is', async () => {
 });
 
 /*
- * 17c: the last value of an idle pipeline is told at once.
+ * 17c: when the pipeline goes idle, the leader announces the last chosen value at once.
  *
  *    ms    node 1                         node 2
  *     0    Release: chosen by {1,3} ────► hears that it is chosen in this very round, not with the next message

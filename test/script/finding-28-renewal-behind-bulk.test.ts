@@ -3,19 +3,19 @@ import { carries } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, without } from './steps.ts';
 
 /*
- * 28: bulk fills the leader's window while the others are slow; a renewal must not wait behind it.
+ * 28: appends fill the leader's window while the followers are slow. A renewal must not queue behind them.
  *
  *      node 1 (master)                            nodes 2 and 3
  *      64 appends under way ──── (slow disks) ──► nothing is accepted yet
  *      the 65th append waits for a slot
- *      renew 1 ─────────────────────────────────► is under way at once, in its own window
+ *      renew 1 ─────────────────────────────────► is sent at once, in its own window
  */
 async function underWay() {
   const world = await mastered();
   const slow = [2, 3].map((to) => world.network.hold({ from: 1, to, kind: 'accept' }));
   const { epoch } = world.at(1).state;
   const appends = Array.from({ length: 100 }, (_, i) => world.at(1).propose(world.appendOf(epoch, i), 'data', 10_000));
-  for (const append of appends) append.catch(() => {}); // the test may end before
+  for (const append of appends) append.catch(() => {}); // The test may end before they do.
   const renewed = world.lease(1).renew(1, 5000);
   await world.run(10);
   const carrying = (kind: 'renew' | 'append'): number =>
@@ -35,10 +35,11 @@ test('28: without renewal-never-waits it waits for a slot behind the bulk', asyn
 });
 
 /*
- * 28, on disks that sync 4 MB a second: the renewal has a window, but the disk works through what was written before it.
+ * 28, on disks that sync 4 MB per second: the renewal has its own window, but the disk must first sync the earlier
+ * writes.
  *
  *      node 1 (master)                            nodes 2 and 3
- *      as many appends of 64 KiB as may be under way, always ──► their disks, the same
+ *      keeps as many 64 KiB appends in flight as it may ──► their disks, the same
  *      renew 1 ───── behind what the disks have not synced ────► accepted: how much later?
  */
 async function behindSlowDisks() {

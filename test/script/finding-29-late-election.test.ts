@@ -6,7 +6,8 @@ import { logged, T } from './scripted-mysqld.ts';
 import { fate, holders, mastered, takeOver, without } from './steps.ts';
 
 /*
- * 29a: an election is chosen late, its winner's MySQL has crashed since (and went back: flush=2).
+ * 29a: an election is chosen late. Meanwhile the winner's MySQL has crashed and lost commits, because it ran with
+ * flush=2.
  *
  *      node 1                    node 2                             node 3
  *      Release{1}
@@ -14,8 +15,8 @@ import { fate, holders, mastered, takeOver, without } from './steps.ts';
  *                                  ── (slow) ──────────────────────►
  *                                mysqld crashes: T1 executed
  *                                Elect{2} is chosen: epoch 2
- *                                did not stand with this mysqld: gives it back
- *                                                                   stands, wins
+ *                                did not campaign with this mysqld: releases the epoch
+ *                                                                   campaigns, wins
  */
 async function lateElection() {
   const world = await mastered();
@@ -62,7 +63,7 @@ test('29a: without only-who-stood-promotes and promote-needs-all-executed a mast
 });
 
 /*
- * 29b: the lease of a late election is over before its winner hears of it.
+ * 29b: the lease of a late election expires before the winner learns that it has won.
  *
  *    ms    node 1 (released)          node 2                                node 3
  *     0                               Elect{2} ───────────────────────────► accepted, first seen
@@ -70,7 +71,7 @@ test('29a: without only-who-stood-promotes and promote-needs-all-executed a mast
  *          (the answers are slow)
  *  3500                               hears that it is chosen: its lease ran until 3000
  *                                     cut off
- *  3600                                                                     fences, stands: holds the lease
+ *  3600                                                                     fences, is elected: holds the lease
  */
 async function heardLate() {
   const world = await mastered();
@@ -98,10 +99,10 @@ test('29b: without lease-from-proposal there are two holders', async () => {
 });
 
 /*
- * 29c: a node stands with less executed than the log holds.
+ * 29c: a node campaigns although it has not executed the whole log.
  *
  *      node 1 (master)              node 2: store T1 T2, MySQL has executed T1
- *      T1 T2; Release{1}            stands: refused
+ *      T1 T2; Release{1}            campaigns: refused
  */
 async function standsBehind() {
   const world = await mastered();

@@ -2,14 +2,14 @@ import { expect, test } from 'vitest';
 import { holders, mastered, takeOver, without } from './steps.ts';
 
 /*
- * A third cannot hear the master, everybody hears the third.
+ * Node 3 cannot hear the master, but every node hears node 3.
  *
  *  ms      node 1 (master)        node 2                         node 3
  *          elected: epoch 1       (hears 1)                      (hears neither 1 nor what 2 has learned)
  *   1000   renew 1 ─────────────► accepted, applied       x
  *   2500   renew 2 ─────────────► accepted, applied       x
  *   3500                          prepare ◄───────────────────── "the lease is over"
- *                                 refused: by 2's clock it runs
+ *                                 refused: by node 2's clock it is still valid
  *   3700   append ──────────────► accepted: nobody noticed anything
  */
 async function deafThird() {
@@ -47,15 +47,15 @@ test('without lease-forbids-strangers it does', async () => {
 });
 
 /*
- * The master reaches its followers, they do not reach it.
+ * The master's messages reach its followers, but their messages do not reach it.
  *
  *  ms      node 1 (master)                       nodes 2 and 3
  *          elected: epoch 1
  *    500   renew 1 ────────────────────────────► accepted, first seen ── accepted ──x
- *   1700   again (no answer) ──────────────────► seen again: nobody waits anew
+ *   1700   again (no answer) ──────────────────► seen again: the wait does not restart
  *   ...    again and again
- *   3000   states no lease any more
- *   4000                                         the takeover is due, 3400 after the first sighting: one of them is elected
+ *   3000   no longer claims the lease
+ *   4000                                         takeover due, 3400 after it was first seen: one of them is elected
  */
 async function muteFollowers() {
   const world = await mastered();

@@ -22,7 +22,7 @@ async function schedule() {
   await world.until('1 states no lease', () => world.at(1).leaseRemainingMs === 0);
   await takeOver(world, 2, 1);
   await world.elect(2);
-  const opened = world.at(2).state.gtidSet; // what the MySQL of node 2 has executed when it opens
+  const opened = world.at(2).state.gtidSet; // The MySQL of node 2 has executed these when it opens.
   world.network.heal();
   await world.until('1 knows', () => world.at(1).state.epoch === 2);
   const again = await fate(world, world.at(2).propose(waiting, 'data', 2000));

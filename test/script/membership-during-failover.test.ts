@@ -5,7 +5,7 @@ import { UUID } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, propose, takeOver, without } from './steps.ts';
 
 /*
- * The members change while the master fails.
+ * The master fails during a membership change.
  *
  *      node 1 (master, of 5)                node 2                          nodes 3, 4, 5
  *      T ─────────────────────────────────► chosen ───────────────────────► chosen

@@ -3,7 +3,7 @@ import { crcOf } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, propose, takeOver, without } from './steps.ts';
 
 /*
- * Two of five never come back, the master among them.
+ * Two of five nodes, including the master, never come back.
  *
  *      nodes 1 (master) and 5        nodes 2, 3 and 4
  *      power off, for good

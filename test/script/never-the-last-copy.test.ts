@@ -8,14 +8,14 @@ import { logged, T } from './scripted-mysqld.ts';
 import { mastered, without } from './steps.ts';
 
 /*
- * 11c: the last copy.
+ * 11c: the node that is to be re-cloned has the last copy of the data.
  *
  *      node 1: log T1, data lost      node 2: log T1, data lost      node 3: log T1, its MySQL holds T1 and T9
  *      (its mysqld does not run)      (MySQL of another series)      T9 is in no log: it is to be replaced
- *                                                                    nobody to copy from: stays as it is, asked again
- *      (were it replaced, what it holds would be erased, and nothing came in its place)
+ *                                                                    no donor: keeps its data, retries later
+ *      (a re-clone would erase its data with nothing to replace it)
  *
- * `donor`: node 2 holds T1 as well, and is healthy.
+ * If `donor` is true, node 2 is healthy and holds T1 too.
  */
 async function replace(world: World, agent: ScriptedAgent, donor: boolean) {
   const { mysqld, context } = agent;

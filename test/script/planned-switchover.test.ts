@@ -13,7 +13,7 @@ import { fate, holders, mastered, masters, propose, takeOver, without } from './
 
 const ORDER = { id: 1, epoch: 1, to: 2 };
 
-/** Node 1 is master, open for clients; what `transfer` does to the call of its agent. */
+/** Makes node 1 a master that is open for clients. `transfer` wraps its agent's transfer call. */
 async function openMaster(transfer: (call: () => Promise<Outcome>) => Promise<Outcome> = (call) => call()) {
   const world = await mastered();
   const { context: plain, mysqld, observe } = agentOf(world, 1);
@@ -33,13 +33,13 @@ async function openMaster(transfer: (call: () => Promise<Outcome>) => Promise<Ou
 }
 
 /*
- * The planned switchover, and what its order is for (docs/SCHEDULES.md 7).
+ * This planned switchover shows why the sessions are closed before the transfer (docs/SCHEDULES.md 7).
  *
  *    ms    proxy C               node 1 (master)                              node 2
- *     0    bound until 3000
- *   200                          closes every session, lets none in
+ *     0    trusts until 3000
+ *   200                          closes every session, refuses new ones
  *                                Transfer ──────────────────────────────────► master of epoch 2, acknowledges a write
- *   600    asks old session ──►  gone: C hears a lost connection, no stale row
+ *   600    asks old session ──►  closed: C gets a lost connection, not a stale row
  */
 async function planned() {
   const { world, context, mysqld } = await openMaster();
@@ -68,13 +68,13 @@ test('without transfer-after-closing an old session still answers when there is 
 });
 
 /*
- * The answer to the transfer is lost, and with it whether there was one.
+ * The response to the transfer is lost, so the master cannot tell whether the transfer happened.
  *
  *    ms    proxy C (cut off)     node 1 (master)                              node 2
- *     0    bound until 3000
+ *     0    trusts until 3000
  *   200                          closed; Transfer ──────────────────────────► master of epoch 2
  *                                (no answer)
- *                                stays closed, releases epoch 1: refused, it is over; follows
+ *                                stays closed, releases epoch 1: refused, it is over; becomes a replica
  *   600    opens a session ────► refused
  */
 async function lostAnswer() {
@@ -92,7 +92,7 @@ test('a master that cannot tell whether it handed over does not open again', asy
 
 test('without no-way-back-from-a-transfer two mysqlds are open', async () => {
   without('no-way-back-from-a-transfer');
-  // Its view was asked for before the transfer, as that of an agent whose binlogsvr does not answer is.
+  // The agent's view dates from before the transfer, as it does when binlogsvr stops answering.
   expect(await lostAnswer()).toMatchObject({ open: true });
 });
 
@@ -115,7 +115,7 @@ test('refused before anything was proposed, it is undone, and the lease was neve
 
 test('what still waits for its ack undoes it', async () => {
   const { world, context, mysqld } = await openMaster();
-  // Executed, and in no log: sync is away.
+  // T1 is executed but not in the log, as if sync were down.
   mysqld.commit(T(1));
   expect(await world.done(handOver(context, ORDER))).toMatch(/the log holds/);
   expect({ role: context.role(), open: mysqld.sessions && mysqld.writable }).toEqual({ role: 'master', open: true });
@@ -123,13 +123,13 @@ test('what still waits for its ack undoes it', async () => {
 });
 
 /*
- * The epoch ends in another way while a commit keeps mysqld from being closed (simulator, seed 813324).
+ * The epoch ends for another reason while a waiting commit keeps the switchover from closing mysqld.
  *
  *    ms    node 1 (master)
- *     0    T1 waits for its ack; asked to hand over
+ *     0    T1 waits for its ack; a switchover is requested
  *   100    closes its sessions, waits for T1
  *   300    the epoch is closed: no log will take T1
- *  1600    gives up waiting. A replica begins with a new binlog file, which would stand behind T1 for ever: kill
+ *  1600    gives up waiting. Kills mysqld, because a replica's binlog rotation would wait for T1 for ever
  */
 async function epochEndsMeanwhile(commitWaits: boolean) {
   const { world, context, mysqld } = await openMaster();
@@ -138,7 +138,7 @@ async function epochEndsMeanwhile(commitWaits: boolean) {
   await world.run(300);
   await world.done(world.lease(1).fence(1, true, 1000));
   await world.done(context.views.refresh());
-  if (!commitWaits) mysqld.written = []; // rolled back
+  if (!commitWaits) mysqld.written = []; // T1 was rolled back.
   return { end: await world.done(handing), role: context.role(), open: mysqld.sessions || mysqld.writable };
 }
 
@@ -155,7 +155,7 @@ test('with nothing waiting any more it does, without a restart', async () => {
 });
 
 /*
- * An append is under way behind a transfer.
+ * An append is in flight after a transfer.
  *
  *      node 1 (master)                              node 2
  *      Transfer{1, to 2} at 4 ────────────────────► master of epoch 2
@@ -179,13 +179,13 @@ test('without append-needs-epoch the new master lacks it', async () => {
 });
 
 /*
- * The old master is cut off, or dies, when its transfer is accepted and nobody else knows that it is chosen.
+ * The old master is cut off or dies after its transfer is accepted, before any other node knows that it is chosen.
  *
  *    ms    node 1 (master)              node 2                                   node 3
  *     0    Transfer{to 2} ────────────► accepted, first seen ──────────────────► accepted, first seen
  *          (cut off, or dead)
  *  3400                                                                          phase 1: finds it, epoch 2 of node 2
- *                                                                                its time is over, too: fences, stands
+ *                                                                                that expired too: fences, campaigns
  */
 async function cutBehindTransfer(how: 'cut off' | 'dead') {
   const world = await mastered();
@@ -219,11 +219,11 @@ test('without takeover-from-accepting the transfer is waited for once more', asy
 });
 
 /*
- * The successor dies with the epoch in its hands.
+ * The successor dies just after it has been given the epoch.
  *
- *    ms    node 1 (follows)             node 2                                   node 3
+ *    ms    node 1 (replica)             node 2                                   node 3
  *     0    Transfer{to 2} ────────────► master of epoch 2, dead                  first seen
- *  3400    may stand again                                                       fences, stands
+ *  3400    may campaign again                                                    fences, campaigns
  */
 test('a successor that dies costs one takeover', async () => {
   const world = await mastered();
@@ -237,7 +237,8 @@ test('a successor that dies costs one takeover', async () => {
 });
 
 /*
- * The successor's mysqld, or its agent, was restarted between its word and the transfer: the one that runs has agreed to nothing.
+ * The successor's mysqld or agent restarts after it agreed to take over and before the transfer. The process that runs
+ * now has not agreed to anything.
  */
 test('an epoch that was handed to another mysqld than the one that agreed is given back', async () => {
   const world = await mastered();

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { holders, mastered, without } from './steps.ts';
 
 /*
- * The same renewal proposed by two processes of one node is two leases.
+ * If two processes of one node propose the same renewal, it counts as two leases.
  *
  *  ms      node 1 (master)                     node 2                      node 3
  *     0    elected: epoch 1
@@ -24,7 +24,7 @@ async function schedule() {
   world
     .lease(1)
     .renew(1, 1000)
-    .catch(() => {}); // its process dies
+    .catch(() => {}); // The process dies before this returns.
   await world.run(10);
   world.kill(1);
   await world.boot(1);

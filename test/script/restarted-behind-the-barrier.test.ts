@@ -5,7 +5,7 @@ import { logged, T } from './scripted-mysqld.ts';
 import { mastered, takeOver, without } from './steps.ts';
 
 /*
- * binlogsvr dies between the barrier and the comparison that rests on it (found by the simulator: seed 151672 at 436898b).
+ * binlogsvr dies between the read barrier and the comparison that relies on it.
  *
  *      node 1 (master)                              log
  *      T1 T2 acked                                  T1 T2
@@ -14,8 +14,8 @@ import { mastered, takeOver, without } from './steps.ts';
  *      T1 is not in the store yet
  *      barrier: T1 T2 are applied
  *      binlogsvr is started again: T1 T2 are on disk,
- *      chosen once a peer has told so
- *      what the store holds now is nothing to cut by
+ *      but not applied until a peer says they are chosen
+ *      the binlog must not be truncated by this state of the store
  */
 async function schedule() {
   const world = await mastered();

@@ -5,14 +5,14 @@ import { logged, T } from './scripted-mysqld.ts';
 import { mastered, takeOver, without } from './steps.ts';
 
 /*
- * The old master comes back with commits nobody acknowledged.
+ * The old master comes back with commits that were never acknowledged.
  *
  *      node 1 (master)                    node 2                             log
  *      T1 T2 acked                                                           T1 T2
  *      T3 T4 written, waiting
  *      power off                          fenced, elected: epoch 2           T1 T2
  *      comes back, recovers:
- *      T3 T4 are cut, T1 T2 stay
+ *      T3 T4 are removed, T1 T2 stay
  *      starts, compares: equal ─► replica
  */
 async function comesBack() {

@@ -3,7 +3,7 @@ import { nodeId } from '../../base/brands.ts';
 import { World } from '../unit/binlogsvr/log-world.ts';
 import { fate, mastered, without } from './steps.ts';
 
-/** Which MySQL each node runs from now on: its peers hear it as after a restart. */
+/** Sets the MySQL version of each node and tells its peers, as a restart would. */
 function runs(world: World, versions: Readonly<Record<number, string>>): void {
   for (const [node, mysql] of Object.entries(versions)) {
     const replicatedLog = world.at(Number(node));
@@ -16,11 +16,11 @@ function runs(world: World, versions: Readonly<Record<number, string>>): void {
 }
 
 /*
- * Nodes are upgraded one after the other; the master dies in the middle of it.
+ * The nodes are upgraded one at a time, and the master's epoch ends halfway through.
  *
  *      node 1 (master, 8.4)        node 2 (9.7)                                    node 3 (8.4)
- *      Release{1}                  stands: refused, node 3 could not follow it
- *                                                                                  stands: elected
+ *      Release{1}                  campaigns: refused, too new for node 3
+ *                                                                                  campaigns: elected
  */
 async function halfUpgraded() {
   const world = await mastered();
@@ -66,7 +66,7 @@ test('finalizing needs all members on one series; then the log keeps older ones 
   expect(await finalize()).toMatchObject({ accepted: true, reason: 'MySQL 9.7' });
   await world.until('all know', () => world.allApplied(world.at(1).state.appliedIndex));
   expect(world.nodes.map((node) => world.at(node).state.mysqlSeries)).toEqual(['9.7', '9.7', '9.7']);
-  runs(world, { 3: '8.4.6' }); // somebody goes back
+  runs(world, { 3: '8.4.6' }); // Node 3 is downgraded.
   await world.done(world.lease(1).fence(1, true, 1000));
   await world.until('all know', () => world.allApplied(world.at(1).state.appliedIndex));
   const executed = world.at(1).state.gtidSet.toString();
@@ -75,7 +75,7 @@ test('finalizing needs all members on one series; then the log keeps older ones 
   expect(world.at(2).state.master).toBe(nodeId(2));
 });
 
-/** From now on node `n` is of a build that tells of no version of the log, as its peers hear. */
+/** Makes node `n` look to its peers like an older build, which reports no log version. */
 function older(world: World, n: number): void {
   const replicatedLog = world.at(n);
   const plain = replicatedLog.hello.bind(replicatedLog);
@@ -87,13 +87,13 @@ function older(world: World, n: number): void {
 }
 
 /*
- * A kind of value that came with a later build: an older one would end at it, again at each start.
+ * A later build adds a kind of value. An older build would exit on reading it, and again after each restart.
  *
  *      node 1 (master)                node 2      node 3 (older build)
- *      setMaintenance{2}: refused                 lives
+ *      setMaintenance{2}: refused                 is running
  *                                                 is upgraded
  *      setMaintenance{2}: accepted
- *                                                 is taken back: refused by all
+ *                                                 is downgraded: refused by all
  */
 test('a value that an older build does not know waits until all members know it; then older builds are refused', async () => {
   const world = await World.start();
@@ -114,7 +114,7 @@ test('a value that an older build does not know waits until all members know it;
   expect(await maintenance(true)).toMatchObject({ accepted: true });
   const { logVersion: _, ...told } = world.at(3).hello();
   expect(world.at(1).admit(told)).toContain('too old for what the log holds');
-  world.kill(3); // who is away now does not matter any more
+  world.kill(3); // From now on it does not matter that a node is down.
   expect(await maintenance(false)).toMatchObject({ accepted: true });
 });
 

@@ -1,3 +1,5 @@
+// Lets a script call the agent's functions directly.
+
 import { onTestFinished } from 'vitest';
 import type { AgentContext, AgentStore, Exposure } from '../../agent/context.ts';
 import type { Observation } from '../../agent/decide.ts';
@@ -16,7 +18,7 @@ import type { AgentReport, AgentRole, View } from '../../proto/binlogsvr-types.t
 import type { World } from '../unit/binlogsvr/log-world.ts';
 import { ScriptedMysqld } from './scripted-mysqld.ts';
 
-/** What the agent's parts share, over a scripted mysqld and the replica of `node` in the world. */
+/** An agent context that uses a scripted mysqld and the replicated log of one node in the world. */
 export type ScriptedAgent = Readonly<{
   context: AgentContext;
   mysqld: ScriptedMysqld;

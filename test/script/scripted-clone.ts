@@ -1,3 +1,5 @@
+// A scripted host for tests of re-cloning.
+
 import { parseJournal } from '../../agent/host/datadir/reclone-journal.ts';
 import type { NodeLook } from '../../agent/recovery/clone-donor.ts';
 import type { CloneHost, CloneSource } from '../../agent/recovery/clone-host.ts';
@@ -12,21 +14,21 @@ import type { ScriptedMysqld, Transaction } from './scripted-mysqld.ts';
 const MiB = 1024 ** 2;
 export const VERSION = '9.7.4';
 
-/** The agent dies: nothing after this is done. */
+/** Thrown to simulate the agent's death. No later step runs. */
 class AgentDied extends Error {}
 
-/** What re-provisioning touches, over a scripted mysqld: its whole content can be set aside, thrown away, copied. */
+/** Implements CloneHost on a scripted mysqld, whose data can be set aside, erased or replaced by a copy. */
 export class ScriptedCloneHost implements CloneHost {
   readonly mysqlVersion = VERSION;
-  /** As it lies on disk. */
+  /** The journal file's contents. */
   journal: string | null = null;
-  /** GTIDs of what was set aside, by folder. */
+  /** The GTIDs of the data that was set aside, by folder. */
   readonly aside = new Map<string, readonly string[]>();
   looks: NodeLook[] = [];
   facts: DataFacts = { bytes: 100 * MiB, freeBytes: 10_000 * MiB, asideBytes: null };
-  /** What a copy from a node (by its port) does. */
+  /** The function that performs a clone from each donor, by the donor's port. */
   readonly copies = new Map<number, () => Promise<readonly Transaction[]>>();
-  /** The agent dies behind the n-th thing done, from 1; 0: it lives. */
+  /** The agent dies after this step, counting from 1. With 0 it does not die. */
   dieBehind = 0;
   readonly done: string[] = [];
   shown: CloneProgress | null = null;
@@ -95,7 +97,7 @@ export class ScriptedCloneHost implements CloneHost {
     return this.dieBehind > 0 && this.done.length >= this.dieBehind;
   }
 
-  /** A healthy node that holds `transactions`, and copies them in a second. */
+  /** Adds a healthy donor that holds `transactions` and takes one second to clone. */
   offer(node: number, transactions: readonly Transaction[], more: Partial<AgentReport> = {}): void {
     const port = 100 + node;
     const gtidExecuted = transactions.reduce((set, { gtid }) => set.add(gtid), GtidSet.EMPTY).toString();
@@ -115,7 +117,7 @@ export class ScriptedCloneHost implements CloneHost {
     });
   }
 
-  /** Its whole machine is gone. */
+  /** Makes a donor unreachable, as if its machine were gone. */
   lose(node: number): void {
     const lost = { node, host: 'h', port: 0, answer: null, error: 'connection refused' };
     this.looks = [...this.looks.filter((look) => look.node !== node), lost];

@@ -5,14 +5,14 @@ import type { Applied } from '../../binlogsvr/state/state-types.ts';
 import type { LogValue } from '../../binlogsvr/state/values.ts';
 import { World } from '../unit/binlogsvr/log-world.ts';
 
-/** What scripts have in common. A schedule is a function that answers with what can be seen at its end. */
+/** Helpers that the scripts share. A schedule is a function that returns what can be observed at its end. */
 
-/** For the rest of this test. */
+/** Switches the rules off for the rest of this test. */
 export function without(...rules: readonly Rule[]): void {
   onTestFinished(switchOff(...rules));
 }
 
-/** Three nodes, node 1 master of epoch 1. */
+/** Starts a cluster in which node 1 is master of epoch 1. */
 export async function mastered(size = 3): Promise<World> {
   const world = await World.start(size);
   await world.elect(1);
@@ -20,7 +20,7 @@ export async function mastered(size = 3): Promise<World> {
   return world;
 }
 
-/** Who says that it holds the lease at this moment. */
+/** Returns the nodes that currently claim to hold the lease. */
 export function holders(world: World): readonly number[] {
   return [...world.replicas]
     .filter(([, replicatedLog]) => replicatedLog.leaseRemainingMs > 0)
@@ -28,14 +28,14 @@ export function holders(world: World): readonly number[] {
     .sort();
 }
 
-/** `epoch: master` as each node that runs sees it. */
+/** Returns `epoch: master` as each running node sees it. */
 export function masters(world: World): Readonly<Record<number, string>> {
   return Object.fromEntries(
     [...world.replicas].map(([node, { state }]) => [node, `${state.epoch}: node ${state.master}`]),
   );
 }
 
-/** Proposes on that node and tells how it ended: 'accepted', the code of the refusal, or of the error. */
+/** Waits for a proposal and returns 'accepted', or the code of the refusal or error. */
 export async function fate(world: World, work: Promise<object>): Promise<string> {
   try {
     const outcome = (await world.done(work)) as Partial<Applied>;
@@ -49,7 +49,7 @@ export function propose(world: World, node: number, value: LogValue, ms = 3000):
   return world.at(node).propose(value, value.kind === 'append' ? 'data' : 'lease', ms);
 }
 
-/** Waits until that node's clock allows the takeover, then fences the epoch: in ms since the call. */
+/** Waits until the node's clock allows a takeover, then fences the epoch. Returns the elapsed time in ms. */
 export async function takeOver(world: World, node: number, epoch: Epoch | number, ms = 15_000): Promise<number> {
   const began = world.clock.now();
   for (;;) {
