@@ -1,11 +1,13 @@
+// Decides which nodes stay down after the faults have ended.
+
 import { Prng } from '../../base/prng.ts';
 import { drawMembers } from './members-plan.ts';
 import { drawUpkeep, hasCap } from './upkeep-plan.ts';
 
 /**
- * Whether some nodes never come back once the world is healed; the rest has to do without them. Not where somebody changes the
- * members, who may take nodes out himself, nor where the log may leave behind whom only those nodes could give a copy of their data.
- * A stream of chance of its own.
+ * Tells whether some nodes stay down after the world is healed, so that the others must go on without them. That never
+ * happens in a world with an operator, who may remove nodes too. Nor does it happen when the log has a size cap,
+ * because a node that falls behind might have no other donor to clone from. The choice uses its own random stream.
  */
 export function someStayAway(seed: number, purges: boolean): boolean {
   const { purge } = drawUpkeep(seed, purges);
@@ -13,7 +15,7 @@ export function someStayAway(seed: number, purges: boolean): boolean {
   return new Prng(seed ^ 0x61_77_61_79).chance(1, 2);
 }
 
-/** Up to as many of `nodes` as a minority is; `hurt`, whose disks may lack what they should hold, count as away. */
+/** Picks at most a minority of `nodes`. The nodes in `hurt` may have lost data, so they count towards that minority. */
 export function drawAway<T>(seed: number, nodes: readonly T[], hurt: readonly T[]): readonly T[] {
   const random = new Prng(seed ^ 0x67_6f_6e_65);
   const minority = Math.floor((nodes.length - 1) / 2);

@@ -1,4 +1,7 @@
-/** The cost model of docs/PERFORMANCE.md, counted. Beside the appends there are renewals and hints: hence "close to". */
+/**
+ * These tests check the cost model of docs/PERFORMANCE.md by counting. The counts are approximate, because lease
+ * renewals and hints are sent besides the appends.
+ */
 import { expect, test } from 'vitest';
 import { nodeId } from '../../base/brands.ts';
 import { CalmWorld, type Costs, type Work } from './calm-world.ts';
@@ -33,7 +36,7 @@ test.each([3, 5])(
     const { appends, work } = costs;
     const messages = work.map((each, i) => (i === 0 ? each.messages / (voters - 1) : each.messages));
     for (const count of [...work.map(({ fsyncs }) => fsyncs), ...messages]) {
-      // Renewals and hints come by the second, not by the append.
+      // The number of renewals and hints depends on the elapsed time, not on the number of appends.
       expect(count - appends).toBeGreaterThanOrEqual(0);
       expect(count - appends).toBeLessThan(20);
     }

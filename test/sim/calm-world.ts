@@ -1,3 +1,5 @@
+// A simulated cluster without faults, which counts what a commit costs.
+
 import { crc32 } from 'node:zlib';
 import { delay } from '../../base/async.ts';
 import { type NodeId, nodeId } from '../../base/brands.ts';
@@ -21,28 +23,32 @@ const LOOK_MS = 10;
 
 export type Shape = Readonly<{ voters: number; learners: number; roundTripMs: number; fsyncMs: number }>;
 
-/** `clientMs`: from a client's ack until its next transaction is at sync; all that client, proxy and mysqld take. */
+/**
+ * `clientMs` is the time from a client's ack until its next transaction reaches sync. It covers the client, the proxy
+ * and mysqld.
+ */
 export type Load = Readonly<{ clients: number; transactionBytes: number; clientMs: number; ms: number }>;
 
-/** What one node did under a load; `valueBytes` are those of the log in its messages. */
+/** The work that one node did under a load. `valueBytes` counts the bytes of log values in the messages it sent. */
 export type Work = { fsyncs: number; messages: number; valueBytes: number; lagMsMax: number };
 
 export type Costs = Readonly<{
   commits: number;
   appends: number;
-  /** Of those appends, as the log has them. */
+  /** The size of those appends in the log. */
   logBytes: number;
-  /** From when sync has a transaction until its ack, the mean. */
+  /** The mean time from the arrival of a transaction at sync until its ack. */
   commitMs: number;
-  /** By node: the master, the other voters, the learners. */
+  /** One entry per node: first the master, then the other voters, then the learners. */
   work: readonly Work[];
 }>;
 
 const noWork = (): Work => ({ fsyncs: 0, messages: 0, valueBytes: 0, lagMsMax: 0 });
 
 /**
- * Production binlogsvrs with production's times on links and disks that are all alike, without faults: for counting what a commit costs
- * in clusters larger than a machine could run. Processor time is nothing here, and links have no bandwidth. Node 1 is master.
+ * Runs production binlogsvrs with production timeouts on identical links and disks, without faults. It counts what a
+ * commit costs in clusters that are too large for one machine. Computation takes no time here, and bandwidth is
+ * unlimited. Node 1 is the master.
  */
 export class CalmWorld {
   readonly #kernel = new Kernel(1);
@@ -89,7 +95,9 @@ export class CalmWorld {
     return world;
   }
 
-  /** Clients commit, each when its last commit is acknowledged; counted until every node has all of it. */
+  /**
+   * Each client commits again once its last commit is acknowledged. Counting ends when all nodes have the whole log.
+   */
   async measure(load: Load): Promise<Costs> {
     const { replicatedLog } = this.#master.services;
     const before = replicatedLog.state.appendSeq;
@@ -130,7 +138,7 @@ export class CalmWorld {
     await this.#allHaveTheLog();
   }
 
-  /** As sync does it: one append under way, with all the transactions that have come meanwhile. */
+  /** Works like sync: one append is in flight at a time, and it carries all transactions that have arrived. */
   async #sync({
     clients,
     transactionBytes,
@@ -144,7 +152,7 @@ export class CalmWorld {
     const part = { kind: 'part', first: true, last: true, crc: crc32(events), events } as const;
     const end = kernel.now + ms;
     const sums = { commits: 0, logBytes: 0, waitedMs: 0 };
-    /** When the next transaction of each client is there, the earliest first. */
+    /** The arrival time of each client's next transaction, earliest first. */
     const due = Array.from({ length: clients }, (_, i) => kernel.now + (clientMs * i) / clients);
     while (kernel.now < end) {
       const [first = 0] = due;
@@ -205,7 +213,7 @@ export class CalmWorld {
     }
   }
 
-  /** The outcome of `work`, while time goes on. */
+  /** Advances simulated time until `work` settles, and returns its result. */
   async #done<T>(what: string, work: Promise<T>): Promise<T> {
     let settled = false;
     const settle = (): void => {

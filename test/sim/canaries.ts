@@ -1,3 +1,5 @@
+// Canaries test the simulator itself: each switches a safety rule off and expects a checker to notice.
+
 import type { Rule } from '../../base/rules.ts';
 import { someStayAway } from './away-plan.ts';
 import type { Checker } from './checkers/check.ts';
@@ -9,19 +11,19 @@ import { runSeed, type SeedJob, type SeedOutcome, type WorldName } from './seed.
 import { drawUpkeep } from './upkeep-plan.ts';
 
 /**
- * A rule of base/rules.ts and how many seeds, from 1 on, the simulator may need to notice that it is switched off. Caught means:
- * a seed fails that passes with all rules held, and the one who noticed it is who is there for it.
+ * Names a rule of base/rules.ts and the number of seeds, starting at 1, within which the simulator must notice that the
+ * rule is off. A canary is caught if the expected checker fails a seed that passes with all rules on.
  */
 export type Canary = Readonly<{
   rule: Rule;
   world: WorldName;
   by: Checker | 'code';
-  /** With `by: 'code'`, which any exception is: how the right one ends. */
+  /** `by: 'code'` matches any exception, so this pattern identifies the expected one. */
   saying?: RegExp;
   seeds: number;
-  /** Seeds without what it takes are passed over, and not counted. */
+  /** Seeds for which this returns false are skipped and not counted. */
   among?: (seed: number) => boolean;
-  /** This checker notices the missing rule too, and may come first. The seeds in which it does are counted, and passed over. */
+  /** Another checker that may notice the missing rule first. Such seeds are skipped, but they are counted. */
   besides?: Checker;
 }>;
 
@@ -30,7 +32,7 @@ const goesBack = (seed: number): boolean => drawUpkeep(seed, true).everyMs.has('
 const loses = (seed: number): boolean => someStayAway(seed, true);
 const changes = (seed: number): boolean => drawMembers(seed).operator !== null;
 
-/** All nodes of the log world lose power often, and their disks are slow enough for a cut to find writes under way. */
+/** Selects seeds in which all nodes often lose power, on disks slow enough that writes are then in flight. */
 function losesWrites(seed: number): boolean {
   const { everyMs, disk } = drawWorld(new Kernel(seed).fork(), []).plan;
   return (everyMs.get('power cut of all') ?? Number.POSITIVE_INFINITY) <= 1500 && disk.syncMs[1] >= 5;
@@ -47,7 +49,7 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'append-needs-epoch', by: 'history', world: 'log', seeds: 100 },
   { rule: 'stand-needs-all-executed', by: 'election', world: 'log', seeds: 200 },
   { rule: 'lease-from-proposal', by: 'lease', world: 'log', seeds: 1500 },
-  // Without this rule a cluster can also be founded with no members, and then it never gets a master.
+  // Without this rule a cluster can also be bootstrapped with no members, and then it never gets a master.
   { rule: 'forgetful-store-does-not-vote', by: 'log', world: 'log', seeds: 100, besides: 'liveness' },
   { rule: 'change-counts-once-applied', by: 'liveness', world: 'log', seeds: 50, among: changes },
   { rule: 'purge-keeps-what-is-needed', by: 'kept', world: 'log', seeds: 300, among: purges },
@@ -58,12 +60,12 @@ export const CANARIES: readonly Canary[] = [
 
 export type Caught = Readonly<{ seed: number; failure: string; noticedBy: Checker | 'code' | null }>;
 
-/** Whether that was who is there for it. */
+/** Tells whether the expected checker reported the failure. */
 export function isCaught({ by, saying }: Canary, found: Caught | null): boolean {
   return found?.noticedBy === by && (saying?.test(found.failure) ?? true);
 }
 
-/** The first seed that fails with the rule off and passes with it on; null: not within the canary's seeds. */
+/** Returns the first seed that fails with the rule off and passes with it on, or null if there is none in range. */
 export async function hunt(
   { world, rule, seeds, among = () => true, besides }: Canary,
   processes: number,
@@ -71,7 +73,7 @@ export async function hunt(
 ): Promise<Caught | null> {
   const make = (seed: number): SeedJob => ({ seed, world, rulesOff: [rule] });
   let done = 0;
-  // Outcomes come in any order: who is first must not depend on that.
+  // Outcomes arrive in any order. They are judged in seed order, so that the result is deterministic.
   const waiting = new Map<number, SeedOutcome | null>();
   const jobs = function* (): Generator<SeedJob> {
     let made = 0;

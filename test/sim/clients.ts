@@ -1,3 +1,5 @@
+// Simulated clients, and the read-write port that they connect to.
+
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -16,7 +18,7 @@ import type { SimProcess } from './process.ts';
 import type { Tally } from './tally.ts';
 
 const KEYS = 4;
-/** A client gives a statement up after this; what becomes of it, it does not know. */
+/** A client gives up on a statement after this long. The outcome of the statement is then unknown. */
 const PATIENCE_MS = 4000;
 
 type Session = Readonly<{ epoch: number; node: number; session: ClientSession }>;
@@ -33,15 +35,17 @@ export type ProxyOptions = Readonly<{
   tally: Tally;
   unique: () => number;
   pace: Readonly<{ writeMs: number; readMs: number; clients: number }>;
-  /** `fresh_reads = "quorum"`. */
+  /** True stands for `fresh_reads = "quorum"`. */
   quorumReads: boolean;
 }>;
 
 /**
- * The RW port of one node with the clients connected to it. Which node is master, since when and for how long is decided by the
- * production proxy's watch, view and lease guard; only the splicing of sockets is the simulator's: an answer is passed on if
- * the guard says so after it was read (I5), else the session is cut. With quorum reads a majority says so, by the production's
- * confirmer, and the guard is not asked: production asks both, but the former has to do for those whose clocks are worth nothing.
+ * Simulates the read-write port of one node and the clients connected to it. The production proxy's watch, view and
+ * lease guard decide which node is master and for how long. Only the relaying between sockets is simulated: after a
+ * response has been read, it is forwarded if the guard allows that (I5), and otherwise the session is closed.
+ *
+ * With quorum reads, the production confirmer asks a majority and the guard is skipped. Production asks both, but the
+ * majority alone must be enough for users who cannot trust their clocks.
  */
 export class SimRwPort {
   readonly #o: ProxyOptions;
@@ -63,7 +67,7 @@ export class SimRwPort {
     });
   }
 
-  /** Never ends but with its process. */
+  /** Starts the clients, which run until their process dies. */
   run(): void {
     for (let i = 0; i < this.#o.pace.clients; i += 1) void this.#client(`client ${this.#o.node.id}.${i}`);
   }
@@ -130,7 +134,7 @@ export class SimRwPort {
     tally.add('read answered');
   }
 
-  /** Bytes have just been read from the master's socket: may they go on? */
+  /** Throws unless the response that was just read from the master may be forwarded to the client. */
   async #pass({ epoch, node }: Session): Promise<void> {
     if (!this.#reaches(node)) throw new LostConnection('no route from the master');
     if (this.#o.quorumReads) return this.#confirm(epoch);

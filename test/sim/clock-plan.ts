@@ -1,19 +1,21 @@
+// Draws the clock drift and the wall clock jumps of a world.
+
 import { Prng } from '../../base/prng.ts';
 
-/** Of crystals in one room. */
+/** The drift of ordinary quartz clocks in one room. */
 const USUAL_PPM = 500;
 /**
- * What the lease's margin is for: others wait for 1.1 times the lease. A clock that is too slow by this much beside one that is too
- * fast by as much: 1.047 / 0.953 < 1.1.
+ * The drift that the lease's safety margin covers. Other nodes wait for 1.1 times the lease, which is enough if one
+ * clock is this much too slow and another this much too fast: 1.047 / 0.953 < 1.1.
  */
 const MARGIN_PPM = 47_000;
 
-/** How wrong clocks of a world are at most, in parts per million either way. A stream of chance of its own. */
+/** Draws the largest clock drift of a world, in parts per million either way. It uses its own random stream. */
 export function drawDrift(seed: number): number {
   return new Prng(seed ^ 0x64_72_69_66).chance(1, 3) ? MARGIN_PPM : USUAL_PPM;
 }
 
-/** By how much somebody sets a wall clock, in ms: a bit, by seconds, or to another time zone. */
+/** Draws a wall clock jump in ms, of up to half a second, ten seconds or an hour. */
 export function drawJump(random: Prng): number {
   const most = random.pick([500, 10_000, 3_600_000]);
   return random.below(2 * most + 1) - most;

@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
-/** A seed names a run only together with this. */
+/** Returns the current git commit. A seed reproduces a run only at the same commit. */
 export function commitNow(): string {
   try {
     const cwd = fileURLToPath(new URL('../..', import.meta.url));

@@ -15,7 +15,10 @@ const accepted = (n: number): AcceptorRecord => ({
   entry: { instance: instanceId(n), ballot, value: Buffer.from(`value ${n}`) },
 });
 
-/** A process syncs one record and dies while it writes three more; `found`: by the next one, if there is any before the power cut. */
+/**
+ * A process syncs one record and dies while it writes three more. Then the power fails. If another process opens the
+ * store before the power cut, `found` is the number of records that it finds.
+ */
 async function cutAfterCrash(seed: number, opensBetween: boolean) {
   const kernel = new Kernel(seed);
   const disk = new SimDisk(

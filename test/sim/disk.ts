@@ -1,3 +1,5 @@
+// The simulated disk under a binlogsvr's store.
+
 import type { NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -8,27 +10,27 @@ import type { Kernel } from './kernel.ts';
 import type { SimProcess } from './process.ts';
 import type { Tally } from './tally.ts';
 
-/** How a seed's disks are. Chances are per operation, in 1/1,000,000. */
+/** How the disks of a seed behave. Chances are per million operations. */
 export type DiskProfile = Readonly<{
-  /** Of a synced write, from..to. */
+  /** The shortest and the longest duration of a synced write. */
   syncMs: readonly [number, number];
   slowChance: number;
   slowMsMax: number;
   failChance: number;
 }>;
 
-/** What lay on a disk at some time. */
+/** The contents of a disk at some moment. */
 export type DiskImage = Readonly<{ memory: MemoryDisk; storeId: string; durableSeq: number }>;
 
 type Pending = Readonly<{ parts: number; land: (parts: number) => void }>;
 
 /**
- * The disk of one node's binlogsvr: slow, failing, torn at a crash, and with damage that is noticed when it is read. It
- * outlives the processes that use it.
+ * The disk of one node's binlogsvr. It can be slow, fail, tear a write in a crash, and suffer damage that is noticed
+ * only on reading. It outlives the processes that use it.
  *
- *   write ──latency──► synced
- *     └──process dies meanwhile, or STORE_IO──► a beginning is written, not synced ──next open syncs what it finds──► synced
- *                                                       └──power cut──► a beginning of that is left, or nothing
+ * A write is synced after some latency. If the process dies before that, or the write fails with STORE_IO, a prefix is
+ * written but not synced. The next open syncs what it finds. If a power cut comes first, only a prefix of the unsynced
+ * records survives, which may be empty.
  */
 export class SimDisk {
   memory = new MemoryDisk();
@@ -37,16 +39,16 @@ export class SimDisk {
   readonly #random: Prng;
   readonly #tally: Tally;
   readonly #pending = new Set<Pending>();
-  /** What the last fsync left, if something was written since. */
+  /** The contents at the last fsync, or null if nothing has been written since. */
   #synced: MemoryDisk | null = null;
   #profile: DiskProfile;
   readonly #purgeMargin: number;
   #stores = 0;
-  /** This store writes a checkpoint whenever it is opened. */
+  /** If true, the store writes a checkpoint whenever it is opened. */
   readonly #checkpoints: boolean;
-  /** The store forgot, and nobody has said yet that the new one is bound. */
+  /** True from the loss of the store's records until its replacement is known to vote. */
   forgot = false;
-  /** The store that has to be another one first. */
+  /** The id of the lost store. `forgot` stays true for as long as the disk holds a store with this id. */
   #lost: string | null = null;
 
   constructor(kernel: Kernel, node: NodeId, profile: DiskProfile, tally: Tally, purgeMargin = PURGE_MARGIN) {
@@ -59,25 +61,25 @@ export class SimDisk {
     this.#checkpoints = this.#random.chance(1, 2);
   }
 
-  /** All of this store goes, or goes back: it counts as one that forgot until another one is bound. */
+  /** Records that the store is about to be wiped or rolled back. It counts as lost until another store is bound. */
   loses(): void {
     this.forgot = true;
     this.#lost = this.memory.identity?.storeId ?? null;
   }
 
-  /** The store that is open votes. */
+  /** Records that the open store votes. */
   boundAgain(): void {
     if (this.memory.identity?.storeId === this.#lost) return;
     this.forgot = false;
     this.#lost = null;
   }
 
-  /** From now on it neither fails nor stalls. */
+  /** From now on the disk neither fails nor stalls. */
   heal(): void {
     this.#profile = { ...this.#profile, slowChance: 0, failChance: 0 };
   }
 
-  /** What production does at start: opens the store; one that forgot is set aside and a new one begun. */
+  /** Opens the store as production does at startup. A store that has lost records is replaced by a new one. */
   async open(process: SimProcess): Promise<{ store: MemoryLogStore; report: OpenReport }> {
     process.onDeath(() => this.#interrupt());
     await process.io('open the store', 1 + this.#random.below(5), () => {});
@@ -102,7 +104,7 @@ export class SimDisk {
     return this.#openMemory(process);
   }
 
-  /** What was not synced is gone. The processes are dead already. */
+  /** Loses a random suffix of the unsynced records. The processes must be dead already. */
   powerCut(): void {
     const synced = this.#synced;
     if (synced !== null) {
@@ -116,26 +118,26 @@ export class SimDisk {
     this.memory.powerCut();
   }
 
-  /** With no process using it: an empty disk in its place. */
+  /** Replaces the disk with an empty one. No process may be using it. */
   wipe(): void {
     this.#synced = null;
     this.memory = new MemoryDisk();
   }
 
-  /** As a snapshot of the volume has it; null: there is no store yet. */
+  /** Takes a snapshot of the volume. Returns null if there is no intact store. */
   image(): DiskImage | null {
     const { identity, records, amnesia } = this.memory;
     if (identity === null || amnesia !== null) return null;
     return { memory: copyOf(this.memory), storeId: identity.storeId, durableSeq: records.length };
   }
 
-  /** With no process using it: the volume is what it was. */
+  /** Restores a snapshot of the volume. No process may be using the disk. */
   restore({ memory }: DiskImage): void {
     this.#synced = null;
     this.memory = copyOf(memory);
   }
 
-  /** Damage to an acceptor record the acceptor still needs: at its next open the store knows that it forgot. */
+  /** Damages a record that the acceptor still needs. The store notices the loss when it is next opened. */
   damageAcceptor(): boolean {
     const { memory } = this;
     if (memory.records.length === 0 || memory.amnesia !== null) return false;
@@ -146,8 +148,9 @@ export class SimDisk {
   }
 
   /**
-   * The record of any instance no longer reads well, perhaps not even its ballot. It is noticed when the value is read; or when
-   * the store is opened, if the acceptor still answers for it: then the store forgot.
+   * Damages the record of a random instance, sometimes including its ballot. The damage is noticed when the value is
+   * read. If the acceptor still answers for that instance, it is also noticed when the store is opened, and the store
+   * then counts as having lost records.
    */
   damageValue(): boolean {
     const { records, repaired, damaged, unreadable } = this.memory;
@@ -162,7 +165,10 @@ export class SimDisk {
     return true;
   }
 
-  /** A record is bad here, whether that was noticed or not, or would still be one too many for the acceptor at its next open. */
+  /**
+   * True if a record is damaged, noticed or not, or if a repaired one would still make the acceptor lose its vote at
+   * the next open.
+   */
   get damaged(): boolean {
     const { damaged, repaired, checkpoint, base } = this.memory;
     if (damaged.size === 0) return false;
@@ -223,7 +229,7 @@ export class SimDisk {
     return perMillion > 0 && this.#random.below(1_000_000) < perMillion;
   }
 
-  /** The process died: of the write under way a beginning may have arrived, or all of it. */
+  /** Handles the death of the process. Any prefix of a write in flight may have reached the disk, or all of it. */
   #interrupt(): void {
     for (const pending of this.#pending) {
       this.#tally.add('write torn by a crash');

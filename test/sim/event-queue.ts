@@ -1,6 +1,6 @@
 export type Event = { readonly at: number; readonly order: number; fire: () => void; cancelled: boolean };
 
-/** Events by time, equal times in the order of insertion: a binary heap. */
+/** A binary heap of events ordered by time. Events with equal times keep their insertion order. */
 export class EventQueue {
   readonly #heap: Event[] = [];
   #order = 0;
@@ -13,7 +13,7 @@ export class EventQueue {
     return event;
   }
 
-  /** The earliest event at or before `until`, or null. */
+  /** Removes and returns the earliest event at or before `until`. Returns null if there is none. */
   take(until: number): Event | null {
     for (;;) {
       const first = this.#heap[0];
@@ -62,7 +62,7 @@ function before(a: Event, b: Event): boolean {
   return a.at < b.at || (a.at === b.at && a.order < b.order);
 }
 
-/** It stays in the queue until its time comes, and does nothing. */
+/** A cancelled event stays in the queue until it is due, and is then skipped. */
 export function cancel(event: Event): void {
   event.cancelled = true;
   event.fire = nothing;

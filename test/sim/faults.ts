@@ -1,3 +1,5 @@
+// Plans and injects the faults of processes, machines, disks and the network.
+
 import type { NodeId } from '../../base/brands.ts';
 import { Prng } from '../../base/prng.ts';
 import { drawJump } from './clock-plan.ts';
@@ -9,7 +11,7 @@ import { type IoFate, NO_FATE, type Port } from './process.ts';
 import type { RpcProfile } from './rpc.ts';
 import type { Tally } from './tally.ts';
 
-/** What may be done to a world, each with how it is done once. */
+/** The kinds of faults that every world has. */
 const KINDS = [
   'kill a process',
   'power cut of a node',
@@ -28,25 +30,25 @@ const KINDS = [
 ] as const;
 type BuiltIn = (typeof KINDS)[number];
 
-/** Something that may have been done to a world, and when (true time, ms). */
+/** A scheduled fault and its true time in ms. The fault may have been skipped. */
 export type FaultEvent = Readonly<{ at: number; kind: string }>;
 
-/** One more kind, of what only some worlds have: does it once to the node, false if that cannot be done now. */
+/** Injects a fault that only some worlds have. It returns false if the fault cannot be injected now. */
 export type ExtraFault = (node: SimNode) => boolean;
 
-/** Swarm testing: what each seed draws for itself; most kinds are off, so that what is on gets far. */
+/** The faults that a seed draws. Most kinds are off, so that the others get far (swarm testing). */
 export type FaultPlan = Readonly<{
-  /** Mean ms between two faults of a kind; absent = off. */
+  /** The mean time in ms between two faults of each kind. A kind that is absent is off. */
   everyMs: ReadonlyMap<string, number>;
   network: NetworkProfile;
   disk: DiskProfile;
   rpc: RpcProfile;
-  /** What a freeze, a cut or an outage lasts at most. */
+  /** The longest duration of a freeze, a partition or an outage. */
   longMs: number;
 }>;
 
 const EVERY_MS = [500, 1500, 4000, 9000] as const;
-/** Where a process is to crash is drawn first: there are many more messages than writes. */
+/** The type of operation at which a process crashes is drawn first, because messages far outnumber writes. */
 const CRASH_PORTS: readonly Port[] = ['io', 'io', 'call', 'message'];
 const CRASH_AT: Readonly<Record<Port, string>> = {
   io: 'crash at an await',
@@ -55,7 +57,7 @@ const CRASH_AT: Readonly<Record<Port, string>> = {
 };
 const QUIET_RPC: RpcProfile = { delayMs: [0.05, 0.5], requestLost: 0, replyLost: 0 };
 
-/** The first things that a world draws from its stream of chance. `large`: it may have five nodes. */
+/** Makes a world's first draws from its random stream. If `large` is true, the world may have five nodes. */
 export function drawWorld(random: Prng, extraKinds: readonly string[]): Readonly<{ large: boolean; plan: FaultPlan }> {
   return { large: random.chance(1, 3), plan: drawPlan(random, extraKinds) };
 }
@@ -100,23 +102,23 @@ function drawPlan(random: Prng, extraKinds: readonly string[]): FaultPlan {
   };
 }
 
-/** Does to a world what its plan says, until it is healed. */
+/** Injects the faults of a plan until the world is healed. */
 export class Faults {
   readonly #kernel: Kernel;
-  /** Of when something happens. */
+  /** The random stream that decides when faults happen. */
   readonly #schedule: Prng;
-  /** Of what happens: a stream for each event, so that one that is left out does not change the others. */
+  /** The random stream for the details of a fault. Each event gets its own, so skipping one changes no other. */
   #random: Prng;
   readonly #network: SimNetwork;
   readonly #nodes: readonly SimNode[];
   readonly #tally: Tally;
   readonly #plan: FaultPlan;
-  /** By their number: these are left out. */
+  /** The numbers of the events to skip. */
   readonly #skip: ReadonlySet<number>;
   readonly #events: FaultEvent[] = [];
   readonly #extra = new Map<string, ExtraFault>();
   #healed = false;
-  /** Every node has applied something: from now on a store that forgot is replaced by the log. */
+  /** True once every initial node has applied something. From then on the log can replace a store that lost records. */
   #founded = false;
 
   constructor(
@@ -137,12 +139,12 @@ export class Faults {
     this.#tally = tally;
   }
 
-  /** Before start(): how a kind the plan may name is done. */
+  /** Registers another kind of fault that the plan may name. Call this before start(). */
   define(kind: string, inject: ExtraFault): void {
     this.#extra.set(kind, inject);
   }
 
-  /** All that came up so far, also what was left out or could not be done. */
+  /** All events so far, including those that were skipped or could not be injected. */
   get events(): readonly FaultEvent[] {
     return this.#events;
   }
@@ -151,7 +153,7 @@ export class Faults {
     return this.#healed;
   }
 
-  /** How long something lasts. */
+  /** Draws the duration of a fault. */
   long(): number {
     return 20 + this.#random.below(this.#plan.longMs);
   }
@@ -167,7 +169,7 @@ export class Faults {
     }
   }
 
-  /** From now on everything works, what is down comes back, nothing breaks any more. */
+  /** Ends all faults and brings back whatever is down. */
   heal(): void {
     this.#kernel.trace('world', () => 'HEALED');
     this.#healed = true;
@@ -190,14 +192,14 @@ export class Faults {
     });
   }
 
-  /** The next event: false if it is left out. */
+  /** Records the next event. Returns false if it is to be skipped. */
   #begins(kind: string): boolean {
     this.#random = new Prng(this.#schedule.next32());
     this.#events.push({ at: this.#kernel.now, kind });
     return !this.#skip.has(this.#events.length - 1);
   }
 
-  /** About one operation of a port in `everyMs` kills its process, before or after its effect. */
+  /** About once per `everyMs`, kills a process just before or just after one of its operations takes effect. */
   #crashAtAwaits(everyMs: number): void {
     let armed: Port | null = null;
     const arm = (): void => {
@@ -228,7 +230,7 @@ export class Faults {
     const random = this.#random;
     switch (kind) {
       case 'crash at an await':
-        return false; // not by the clock: see #crashAtAwaits
+        return false; // No timer triggers this kind. See #crashAtAwaits.
       case 'kill a process': {
         const process = this.#processOf(node);
         process?.kill();
@@ -284,12 +286,12 @@ export class Faults {
     return true;
   }
 
-  /** For `ms` nothing leaves the node nor reaches it. */
+  /** Blocks all traffic to and from the node for `ms`. */
   cutOff(node: SimNode, ms: number): boolean {
     return this.#isolate(node, true, true, ms);
   }
 
-  /** Neither `out` of nor `into` the node goes anything. */
+  /** Blocks the traffic `out` of the node, `into` it, or both. */
   #isolate(node: SimNode, out: boolean, into: boolean, ms = this.long()): boolean {
     const ways: (readonly [NodeId, NodeId])[] = [];
     for (const { id } of this.#nodes) {
@@ -312,9 +314,9 @@ export class Faults {
   }
 
   /**
-   * What the cluster promises to survive: any damage to the disk of one node, until all of it is repaired and, if the store
-   * forgot, the new one is bound. No other node's disk may be hurt meanwhile: a majority of those that decided a value has to
-   * have what it wrote.
+   * Keeps disk damage within what the cluster promises to survive, which is any damage to one node's disk. No other
+   * disk may be damaged until all of it is repaired and, if the store lost records, its replacement is bound. A
+   * majority of the nodes that decided a value must still have what they wrote.
    */
   #mayHurt(node: SimNode): boolean {
     return this.founded && this.hurt.every((each) => each === node);
@@ -325,7 +327,7 @@ export class Faults {
     return this.#founded;
   }
 
-  /** Whose disks lack something they should hold. */
+  /** The nodes whose disks lack data that they should hold. */
   get hurt(): readonly SimNode[] {
     for (const { disk, server } of this.#nodes) {
       if (disk.forgot && server?.services.replicatedLog.mayVote === true) disk.boundAgain();
@@ -333,21 +335,24 @@ export class Faults {
     return this.#nodes.filter(({ disk }) => disk.damaged || disk.forgot);
   }
 
-  /** Now and then the others lose power over it, and with it what they know to be chosen. */
+  /** Damages a value. Sometimes the other nodes also lose power, and so forget which values are chosen. */
   #damageValue(node: SimNode): boolean {
     if (!this.#mayHurt(node) || !node.disk.damageValue()) return false;
     if (this.#random.chance(1, 3)) for (const other of this.#nodes) if (other !== node) this.#cutPower(other, true);
     return true;
   }
 
-  /** The process has to die for it: a store looks at its records when it is opened. */
+  /** Damages an acceptor record and kills binlogsvr, because a store checks its records only when it is opened. */
   #forget(node: SimNode): boolean {
     if (!this.#mayHurt(node) || !node.disk.damageAcceptor()) return false;
     node.processes.get('binlogsvr')?.kill('its disk is damaged');
     return true;
   }
 
-  /** A kind of its own makes the node's store forget: false if that would be more than is promised to be survived. */
+  /**
+   * Extra faults call this before they wipe or roll back a store. Returns false if that would be more damage than the
+   * cluster promises to survive.
+   */
   forgets(node: SimNode): boolean {
     if (!this.#mayHurt(node) || node.disk.forgot) return false;
     node.disk.loses();

@@ -1,3 +1,5 @@
+// The simulated world with whole nodes, including agent, sync and mysqld.
+
 import { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
 import { isElectable } from '../../binlogsvr/state/membership.ts';
@@ -16,19 +18,22 @@ import { ELECTABLE_MIN } from './operator.ts';
 import { SimBinlogsvrClient } from './rpc.ts';
 import { SimWorld, type WorldOptions } from './world.ts';
 
-/** Half of production's: the agent's own times (probes, health) stay as they are. */
+/** These times are half of production's. The agent's own intervals for probes and health checks are unchanged. */
 const LEASE: LeaseTimes = { leaseMs: 1500, renewMs: 250, takeoverMs: 1750 };
 const check: Check = checkOf('mysqld');
 const EVENT_SIZE_OFFSET = 9;
 
-/** Every second of the seeds that have whole nodes. */
+/** Half of the seeds that run the full world use quorum reads. */
 const readsByQuorum = (seed: number): boolean => seed % 8 === 0;
 
-/** A stream of chance of its own. */
+/** Decides whether a seed has the DEAF_MASTER fault. It uses its own random stream. */
 const drawDeaf = (seed: number): ReadonlyMap<string, number> =>
   new Map(new Prng(seed ^ 0x64_65_61_66).chance(1, 3) ? [[DEAF_MASTER, 300]] : []);
 
-/** Half of the seeds run with the default and a quarter with `sync_master`. In the rest the setting changes between starts of the agent. */
+/**
+ * Half of the seeds run with the default and a quarter with `sync_master`. In the rest, the setting changes between
+ * starts of the agent.
+ */
 function drawSyncMaster(seed: number): () => boolean {
   const random = new Prng(seed ^ 0x73_79_6e_63);
   const setting = random.pick([false, false, true, 'changes'] as const);
@@ -38,7 +43,7 @@ function drawSyncMaster(seed: number): () => boolean {
 const drawBursts = (seed: number): ReadonlyMap<string, number> =>
   new Map(new Prng(seed ^ 0x62_75_72_73).chance(1, 2) ? [[BURST, 1200]] : []);
 
-/** Whole nodes: production binlogsvr, sync and agent, a scripted mysqld, and clients at the RW port of every node. */
+/** Each node runs the production binlogsvr, sync and agent, a scripted mysqld, and clients on its read-write port. */
 export class FullWorld extends SimWorld {
   protected readonly sides = new Map<number, MysqlSide>();
   readonly #mysqlFaults: MysqlFaults;
@@ -87,7 +92,7 @@ export class FullWorld extends SimWorld {
       check(this.log.crcOf(gtid) !== crc, () => `node ${id} cuts ${gtid} from its binlog, which the log holds`);
   }
 
-  /** How many others may be elected; before there is a log all may. */
+  /** Counts the other nodes that can become master. Before the bootstrap there are always enough. */
   #electableBeside({ id }: SimNode): number {
     const members = this.newest()?.members ?? [];
     const mayLead = members.filter((each) => isElectable(each) && each.node !== id);
@@ -127,7 +132,7 @@ export class FullWorld extends SimWorld {
     });
   }
 
-  /** What anybody may see of a mysqld is in the log (I6). */
+  /** Checks that everything a client can see on a mysqld is in the log (I6). */
   protected override lookCloser(): void {
     for (const [id, { mysqld }] of this.sides) {
       const { listening } = mysqld;
@@ -161,12 +166,15 @@ export class FullWorld extends SimWorld {
     return '';
   }
 
-  /** It has a MySQL, and a place in the cluster. */
+  /** Tells whether the node has a mysqld and is a member of the cluster. */
   #followed(node: SimNode): boolean {
     return this.sides.has(node.id) && this.seatOf(node) !== undefined;
   }
 
-  /** A server that somebody's SHUTDOWN made commit what nobody agreed to stays out, by its own judgement, and serves nothing. */
+  /**
+   * Tells whether a stray SHUTDOWN made this server commit unacknowledged transactions, and its agent has therefore
+   * taken it out of service.
+   */
   #isOut(id: number): boolean {
     if (this.#mysqlFaults.poisoned?.id !== id) return false;
     const node = this.nodes.find((each) => each.id === id);
@@ -174,12 +182,12 @@ export class FullWorld extends SimWorld {
     return report?.role === 'failed' && !report.servingReads && !report.servingWrites;
   }
 
-  /** Clients stop; then every MySQL holds the same, and that is what the log says. */
+  /** Stops the clients and checks that every mysqld ends up with exactly the data in the log. */
   protected override async verifyEnd(): Promise<void> {
     const { kernel } = this;
     for (const node of this.nodes) node.stop('proxy');
     const until = kernel.now + 5000;
-    // Again and again: of a change of members nobody heard the answer of, a node may yet be removed.
+    // This is evaluated each time, because a membership change whose response was lost may still remove a node.
     const sound = (): [number, MysqlSide][] =>
       this.nodes.flatMap((node) => {
         const side = this.sides.get(node.id);
@@ -205,7 +213,7 @@ export class FullWorld extends SimWorld {
   }
 }
 
-/** The events of one transaction, end to end, as a scripted mysqld writes them. */
+/** Decodes the concatenated events of one transaction, as a scripted mysqld writes them. */
 function decodeEvents(events: Uint8Array): Writes {
   const bytes = Buffer.from(events);
   const parts: Buffer[] = [];

@@ -1,24 +1,26 @@
+// The simulator's event loop, with its virtual time and seeded randomness.
+
 import { reasonOf } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import { cancel, EventQueue } from './event-queue.ts';
 
-/** Events fired in one turn of the real event loop; then Ctrl-C and other seeds' messages get theirs. */
+/** The number of events per turn of the real event loop. Ctrl-C and IPC messages are handled between turns. */
 const EVENTS_PER_TURN = 20_000;
-/** Looks at the clock within one event: beyond it somebody goes round for ever without letting time pass. */
+/** Code that reads the clock more often than this within one event is taken to be in an endless loop. */
 const LOOKS_MAX = 100_000;
-/** Trace lines kept: all of a seed, unless it runs away; then the last ones tell what happened. */
+/** This is enough for the whole trace of a seed. If a seed runs away, its last lines are kept. */
 const TRACE_LINES_MAX = 1_000_000;
 
 export type KernelOptions = Readonly<{
-  /** Keep trace lines; without it their text is never built. */
+  /** Keeps trace lines. Without this option their text is never built. */
   trace?: boolean;
-  /** Of the lines kept, how many. */
+  /** The number of trace lines to keep. */
   traceLinesMax?: number;
-  /** How microtasks are drained; default: by checkpoint where this Node has one, else by turns of the event loop. */
+  /** How microtasks are drained. The default is 'checkpoint' if this Node.js supports it, and 'turns' otherwise. */
   drain?: 'checkpoint' | 'turns';
 }>;
 
-/** What went wrong in a simulated world, and when (true time, ms). */
+/** A failure in a simulated world, with its true time in ms. */
 export class SimFailure extends Error {
   override readonly name = 'SimFailure';
   readonly at: number;
@@ -30,11 +32,10 @@ export class SimFailure extends Error {
 }
 
 /**
- * True time and chance of one simulated world: same seed, same run.
+ * Provides the true time and the randomness of one simulated world. The same seed gives the same run.
  *
- *   queue ──earliest event──► fire() ──► microtasks drained to the last ──► next event
- *
- * Time stands still while an event runs. Events at one time fire in the order in which they were made.
+ * The kernel fires the earliest event, drains all microtasks, and then takes the next event. Time stands still while an
+ * event runs. Events with equal times fire in the order in which they were created.
  */
 export class Kernel {
   readonly seed: number;
@@ -61,12 +62,12 @@ export class Kernel {
     this.#checkpoint = options.drain === 'turns' ? null : microtaskCheckpoint();
   }
 
-  /** True time in ms, fractional; nobody in the world knows it. */
+  /** The true time in fractional ms. The simulated processes cannot see it. */
   get now(): number {
     return this.#now;
   }
 
-  /** Somebody looks at a clock. Throws if it has been doing so for ever without waiting. */
+  /** Counts a clock read. Throws if there have been too many within one event. */
   looked(who: string): void {
     this.#looks += 1;
     if (this.#looks <= LOOKS_MAX) return;
@@ -83,23 +84,23 @@ export class Kernel {
     return this.#tracing;
   }
 
-  /** Of the times of all events fired and of everything noted: equal runs have equal digests. */
+  /** A hash of the times of all fired events and of all noted facts. Equal runs have equal digests. */
   get digest(): string {
     return (this.#digest >>> 0).toString(16).padStart(8, '0');
   }
 
-  /** A stream of chance of its own: who draws from it does not shift the others'. */
+  /** Creates an independent random stream. Drawing from it does not affect the other streams. */
   fork(): Prng {
     return new Prng(this.random.next32());
   }
 
-  /** Fires once, `ms` from now; the result cancels it. */
+  /** Calls `fire` once, `ms` from now. The returned function cancels the call. */
   at(ms: number, fire: () => void): () => void {
     const event = this.#queue.add(this.#now + (ms > 0 ? ms : 0), fire);
     return () => cancel(event);
   }
 
-  /** at() for who never cancels it. */
+  /** Works like at(), but cannot be cancelled. */
   post(ms: number, fire: () => void): void {
     this.#queue.add(this.#now + (ms > 0 ? ms : 0), fire);
   }
@@ -120,7 +121,7 @@ export class Kernel {
     this.#digest = Math.imul(this.#digest ^ fact, 0x01000193);
   }
 
-  /** A checker, or code that must not throw, found something: the run ends here. The first failure counts. */
+  /** Ends the run with an error from a checker or from code that must not throw. Only the first failure is kept. */
   fail(error: unknown): void {
     if (this.#failure === null) this.trace('FAILURE', () => reasonOf(error));
     this.#failure ??= error instanceof SimFailure ? error : new SimFailure(this.#now, error);
@@ -130,7 +131,7 @@ export class Kernel {
     return this.#failure;
   }
 
-  /** Fires everything due up to `time` (absolute). @throws SimFailure: the first, whoever reported it */
+  /** Fires all events that are due up to the absolute `time`. @throws SimFailure for the first reported failure */
   async runUntil(time: number): Promise<void> {
     const onRejection = (reason: unknown): void => this.fail(reason);
     process.on('unhandledRejection', onRejection);
@@ -143,7 +144,7 @@ export class Kernel {
     if (time > this.#now) this.#now = time;
   }
 
-  /** Runs as a macrotask: inside a microtask the others could not be drained. */
+  /** Runs as a macrotask, because microtasks cannot be drained from inside a microtask. */
   #turn(time: number, done: () => void): void {
     setImmediate(() => {
       if (!this.#checked) this.#checkpoint = drains(this.#checkpoint) ? this.#checkpoint : null;
@@ -151,7 +152,7 @@ export class Kernel {
       const checkpoint = this.#checkpoint;
       for (let i = checkpoint === null ? 1 : EVENTS_PER_TURN; i > 0; i -= 1) {
         if (this.#failure !== null || !this.#fireNext(time)) {
-          // What the last events left for Node to say (unhandled rejections) is heard first.
+          // Let Node.js report the unhandled rejections of the last events first.
           setImmediate(done);
           return;
         }
@@ -180,8 +181,8 @@ export class Kernel {
 }
 
 /**
- * Runs every waiting microtask and tick now: what Node itself does between two callbacks. Measured on Node 24: 0.6 µs, a turn
- * of the event loop 4.6 µs. Null where it is missing or does not do it.
+ * Returns a function that runs all pending microtasks and ticks, as Node.js does between two callbacks, or null if this
+ * Node.js has none. On Node 24 it takes 0.6 µs, whereas a turn of the event loop takes 4.6 µs.
  */
 function microtaskCheckpoint(): (() => void) | null {
   const { _tickCallback } = process as unknown as { _tickCallback?: () => void };

@@ -6,12 +6,12 @@ import { SimBinlogsvrClient } from './rpc.ts';
 import { hasCap } from './upkeep-plan.ts';
 import { SimWorld, type WorldOptions } from './world.ts';
 
-/** A third of production's, in the same relations: a seed sees more elections in its time. */
+/** These times are about a third of production's, in the same ratios, so that a seed sees more elections. */
 const LEASE: LeaseTimes = { leaseMs: 1000, renewMs: 170, takeoverMs: 1200 };
 
 type Pace = Readonly<{ writeMs: number; readMs: number; executeMs: number }>;
 
-/** The replicated log alone: binlogsvrs with scripted masters and clients. */
+/** A world that tests only the replicated log. It runs binlogsvrs with scripted masters and clients. */
 export class LogWorld extends SimWorld {
   readonly #datas = new Map<number, ScriptedData>();
 
@@ -46,7 +46,8 @@ export class LogWorld extends SimWorld {
     const { purge } = this.upkeep;
     const reports = this.members.operator !== null || purge !== null;
     const others = (): readonly ScriptedData[] => [...this.#datas.values()].filter((each) => each !== data);
-    // A founder that never left was always heard of: nothing it lacks may be gone, unless the log reached its cap.
+    // The others always know of an initial member that never left. They must not purge what it lacks, unless the log
+    // has reached its size cap.
     const mayLack = (): boolean => node.joins || this.seatOf(node) === undefined || purge === null || hasCap(purge);
     node.supervise({
       name: 'master',

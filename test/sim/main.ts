@@ -1,8 +1,10 @@
 /**
- * `npm run sim -- --seeds N [--seed S] [--nodes 3|5] [--world NAME] [--trace] [--shrink] [--json] [--canary] [--jobs J]`
+ * `npm run sim -- --seeds N [--seed S] [--nodes 3|5] [--world NAME] [--trace] [--shrink] [--json] [--canary] [--jobs
+ * J]`
  *
- * Runs seeds S .. S+N-1 of the simulated cluster on all cores. A failing seed prints itself, the commit, the end of its trace
- * and how to run it again. Exit status: 0 all passed (with --canary: all caught), 1 not, 2 wrong usage, 130 interrupted.
+ * Runs seeds S to S+N-1 of the simulated cluster on all cores. For a failing seed it prints the seed, the commit, the
+ * end of the trace and the command that repeats the run. The exit status is 0 if all seeds passed (with --canary, if
+ * all canaries were caught), 1 if not, 2 for wrong usage and 130 after an interrupt.
  */
 import { availableParallelism } from 'node:os';
 import { Command, InvalidArgumentError, Option } from 'commander';
@@ -62,7 +64,7 @@ process.on('SIGINT', () => {
   interrupted = true;
 });
 
-// Whoever read our output went away (`| head`).
+// The reader of our output may exit early, as `| head` does.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error;
   process.exit(1);

@@ -1,3 +1,5 @@
+// A small stand-in for the agent, sync and mysqld of a node, used by the world that tests only the log.
+
 import { crc32 } from 'node:zlib';
 import { delay } from '../../base/async.ts';
 import { epochOf, type InstanceId } from '../../base/brands.ts';
@@ -28,7 +30,7 @@ const DRAIN_MS = 400;
 
 const REPORT = replicaReport();
 
-/** The "events" of a scripted transaction: `key=value`. */
+/** Parses the events of a scripted transaction, which are the text `key=value`. */
 function writeIn(events: Uint8Array): Readonly<{ key: string; value: string }> {
   const text = asBuffer(events).toString();
   const at = text.indexOf('=');
@@ -40,14 +42,14 @@ export function decodeScripted(events: Uint8Array): Writes {
   return { [key]: value };
 }
 
-/** What survives the script's process: the data of its "mysqld". */
+/** The data of the stand-in mysqld. It survives the death of the scripted master's process. */
 export class ScriptedData {
   readonly values = new Map<string, string>();
   readonly executed = new Set<string>();
-  /** `executed` as a set, but for what is not in there yet: it is asked for rarely. */
+  /** `executed` as a GtidSet, without the GTIDs in `#later`. It is rarely needed, so it is updated on demand. */
   #set: GtidSet = GtidSet.EMPTY;
   #later: string[] = [];
-  /** How far the log was read. */
+  /** The state up to which the log has been read. */
   walk: ReplicatedState = initialState();
 
   get set(): GtidSet {
@@ -64,7 +66,7 @@ export class ScriptedData {
     this.walk = initialState();
   }
 
-  /** Becomes a copy of another's: a clone. */
+  /** Replaces this data with a copy of another node's, as a clone does. */
   copy({ values, executed, set, walk }: ScriptedData): void {
     this.empty();
     for (const [key, value] of values) this.values.set(key, value);
@@ -92,35 +94,35 @@ export type MasterOptions = Readonly<{
   lease: LeaseTimes;
   random: Prng;
   tally: Tally;
-  /** Unique in the world, for GTIDs and values. */
+  /** Returns a number that is unique in the world, for GTIDs and values. */
   unique: () => number;
-  /** Ms between writes, reads of clients, and between looks at the log. */
+  /** The mean time in ms between client writes, between client reads, and between polls of the log. */
   pace: Readonly<{ writeMs: number; readMs: number; executeMs: number }>;
-  /** Tells its binlogsvr how far it is, as an agent does. */
+  /** If true, it reports its progress to its binlogsvr, as an agent does. */
   reports: boolean;
-  /** What the other nodes' "mysqlds" hold. */
+  /** Returns the data of the other nodes. */
   others: () => readonly ScriptedData[];
-  /** What it lacks may have been purged everywhere. */
+  /** Tells whether it is legitimate that transactions this node lacks have been purged. */
   mayLack: () => boolean;
 }>;
 
 /**
- * Stands for agent, sync and mysqld in the world that tests the log alone: executes what the log holds, stands when nobody is
- * master, renews and appends while it is; and for the clients and the proxy of its node.
+ * Replaces agent, sync and mysqld in the world that tests only the log. It executes the log, campaigns when there is no
+ * master, and renews the lease and appends while it is master. It also plays the clients and the proxy of its node.
  */
 export class ScriptedMaster {
   readonly #o: MasterOptions;
   #view: View | null = null;
-  /** Epoch it is master of, 0 = none. */
+  /** The epoch of which it is master, or 0. */
   #epoch = 0;
-  /** The last one it stepped down from. */
+  /** The last epoch from which it stepped down. */
   #left = 0;
-  /** Nobody is let in any more, for a hand-over; a write is under way. */
+  /** `#closed` is true while a switchover keeps clients out. `#writing` is true while a write is in flight. */
   #closed = false;
   #writing = false;
-  /** The epoch this very process agreed to take over from; what it wins by that is the next. */
+  /** The epoch that this process agreed to take over from. If the switchover succeeds, it is master of the next one. */
   #agreed = 0;
-  /** The last order to hand over, and why it was undone. */
+  /** The last switchover order, and the reason if it was undone. */
   #handedOver = { id: 0, undone: '' };
   #tenureUuid = '';
   #gno = 0;
@@ -129,7 +131,7 @@ export class ScriptedMaster {
     this.#o = options;
   }
 
-  /** Never ends but with its process. */
+  /** Starts the loops, which run until the process dies. */
   run(): void {
     void this.#watch();
     void this.#decide();
@@ -189,7 +191,10 @@ export class ScriptedMaster {
     }
   }
 
-  /** The order of the agent's: closed, nothing under way any more, transfer; undone, or given back if nobody can tell. */
+  /**
+   * Follows the agent's steps: close, wait for writes in flight, and transfer. If the transfer is refused, it reopens.
+   * If the outcome is unknown, it releases the epoch.
+   */
   async #handOver(id: number, to: number): Promise<void> {
     const { client, tally, process } = this.#o;
     const epoch = this.#epoch;
@@ -214,15 +219,15 @@ export class ScriptedMaster {
     }
   }
 
-  /** '' if it was accepted. */
+  /** Returns '' if the transfer was accepted, and the reason otherwise. */
   async #transfer(epoch: number, to: number): Promise<string> {
     const { accepted, reason } = await this.#o.client.transfer(epoch, to, CALL_MS);
     return accepted ? '' : reason;
   }
 
   /**
-   * The log gave it the epoch it had agreed to take over, and it has executed everything. Not again once it stepped down: what it
-   * had proposed may still come.
+   * Tells whether the log gave it the epoch that it agreed to take over, and it has executed everything. It never
+   * resumes an epoch after stepping down, because its earlier proposals may still be chosen.
    */
   #takesOver(view: View): boolean {
     return (
@@ -238,7 +243,7 @@ export class ScriptedMaster {
     return standRefusal === '' && standInMs <= 0;
   }
 
-  /** A careless one also stands without having executed all: the log has to refuse it. */
+  /** Sometimes it campaigns without having executed everything, which the log must refuse. */
   #mayStand(view: View): boolean {
     if (!this.#isElectable(view)) return false;
     return this.#o.random.chance(1, 20) || this.#o.data.set.toString() === view.gtidSet;
@@ -278,7 +283,7 @@ export class ScriptedMaster {
     }
   }
 
-  /** One client after another, as many as the pace allows; an append of unknown outcome is settled before the next. */
+  /** Writes one transaction at a time. If an append's outcome is unknown, it is resolved before the next append. */
   async #write(epoch: number): Promise<void> {
     const { kernel, node, client, process, history, random, unique, data, pace } = this.#o;
     let follows = -1;
@@ -328,7 +333,7 @@ export class ScriptedMaster {
     }
   }
 
-  /** What is left of an earlier tenure still appends, where the log is: only its epoch is old, and the log has to refuse it. */
+  /** Appends at the right position but with the previous epoch, like a former master. The log must refuse that. */
   async #zombie(epoch: number): Promise<void> {
     const { client, server, unique } = this.#o;
     const state = server()?.services.replicatedLog.state;
@@ -343,7 +348,7 @@ export class ScriptedMaster {
     }
   }
 
-  /** The state after everything this node proposed before was applied, or null. */
+  /** Returns the state once this node's earlier proposals are applied, or null if the epoch is no longer open. */
   async #settled(epoch: number): Promise<ReplicatedState | null> {
     const { client, server } = this.#o;
     await client.barrier(CALL_MS);
@@ -351,7 +356,7 @@ export class ScriptedMaster {
     return state?.epoch === epoch && state.open ? state : null;
   }
 
-  /** The engine commits, then the client hears of it. */
+  /** Commits in the engine and then acknowledges to the client. */
   #committed(gtid: string, key: string, value: string): void {
     const { kernel, data, history, tally } = this.#o;
     data.execute(gtid, key, value);
@@ -359,7 +364,7 @@ export class ScriptedMaster {
     tally.add('write acknowledged');
   }
 
-  /** The replica's applier: reads the log of its own binlogsvr, at its own pace. */
+  /** Plays the replica's applier, which reads the log of the local binlogsvr at its own pace. */
   async #execute(): Promise<void> {
     const { process, server, data, pace, random, kernel } = this.#o;
     for (;;) {
@@ -390,7 +395,7 @@ export class ScriptedMaster {
     }
   }
 
-  /** An answer of its binlogsvr, given up after a while: then it asks the next one. */
+  /** Waits for a response from binlogsvr with a timeout, so that the caller can retry after binlogsvr restarts. */
   #within<T>(answer: () => Promise<T>): Promise<T> {
     const { process } = this.#o;
     return new Promise<T>((resolve, reject) => {
@@ -399,7 +404,7 @@ export class ScriptedMaster {
         cancel();
         act();
       };
-      // It is handed to this very process: one that died meanwhile must not write into what the next one has.
+      // The response goes to this process only. If it has died, it must not change its successor's data.
       answer().then(
         (found) => process.deliver(() => settle(() => resolve(found))),
         (error: unknown) => process.deliver(() => settle(() => reject(error))),
@@ -407,7 +412,7 @@ export class ScriptedMaster {
     });
   }
 
-  /** The log begins behind where it read last: goes on from what it has executed, or is cloned from another. */
+  /** Handles a purged read position. It continues from its executed GTIDs if it can, and otherwise clones a node. */
   async #reposition(replicatedLog: ReplicatedLog): Promise<void> {
     const { data, process, random, others, mayLack, node, tally } = this.#o;
     try {
@@ -434,7 +439,7 @@ export class ScriptedMaster {
     }
   }
 
-  /** What an agent would say now. */
+  /** Sends the report that an agent would send now. */
   async #tell(): Promise<void> {
     const { client, data } = this.#o;
     const epoch = this.#epoch;
@@ -455,7 +460,7 @@ export class ScriptedMaster {
     }
   }
 
-  /** A client of the RW port of this node: the lease is asked for after the answer has arrived (I5). */
+  /** Plays a client on this node's read-write port. The lease is checked after the response has arrived (I5). */
   async #read(): Promise<void> {
     const { kernel, client, process, history, random, data, node, pace, tally } = this.#o;
     for (;;) {

@@ -1,26 +1,28 @@
+// Decides whether a world has spare nodes and an operator who changes the membership.
+
 import { Prng } from '../../base/prng.ts';
 
-/** What a spare node is good for: a witness has no MySQL. */
+/** The role that a spare node can take. A witness has no MySQL. */
 export type SpareKind = 'voter' | 'witness';
 
 export type OperatorPlan = Readonly<{
-  /** Mean ms between two things an operator does. */
+  /** The mean time in ms between two actions of the operator. */
   everyMs: number;
-  /** How long what was removed goes on running, by chance of n in 10 that it is powered off at once. */
+  /** The chance, out of 10, that a removed node is powered off at once. Otherwise it keeps running. */
   offIn10: number;
 }>;
 
-/** Nodes the cluster was not founded with, and somebody who changes who belongs to it; null: nobody does. */
+/** The spare nodes, and the operator who changes the membership. If `operator` is null, it never changes. */
 export type MembersPlan = Readonly<{
   spares: readonly SpareKind[];
   operator: OperatorPlan | null;
-  /** Few founders, as spares cost as much as they do. */
+  /** If true, the cluster starts with three nodes, because a spare costs as much to simulate as a member. */
   few: boolean;
 }>;
 
 const NOBODY: MembersPlan = { spares: [], operator: null, few: false };
 
-/** A stream of chance of its own: worlds in which nobody changes anything stay what they are. */
+/** This uses its own random stream, so that it does not affect worlds without membership changes. */
 export function drawMembers(seed: number): MembersPlan {
   const random = new Prng(seed ^ 0x6d_65_6d_62);
   if (!random.chance(1, 3)) return NOBODY;

@@ -1,3 +1,5 @@
+// The faults that only the full world has, because they involve mysqld.
+
 import type { Prng } from '../../base/prng.ts';
 import type { ExtraFault, Faults } from './faults.ts';
 import type { Kernel } from './kernel.ts';
@@ -19,12 +21,12 @@ export const MYSQL_FAULTS = [
   'switchover',
 ] as const;
 
-/** Some worlds have it often: nothing else shows what keeps clients from what an old master still answers. */
+/** Some worlds inject this often. No other fault tests that clients never get responses from a deposed master. */
 export const DEAF_MASTER = 'master cut off, its agent frozen';
 /** Enough commits at once that replicas are sent batches. */
 export const BURST = 'burst of commits';
 const BURST_SESSIONS = 12;
-/** Beyond a takeover. */
+/** These durations are longer than a takeover. */
 const DEAF_MS = [2000, 4000] as const;
 
 export type MysqlFaultsOptions = Readonly<{
@@ -33,11 +35,11 @@ export type MysqlFaultsOptions = Readonly<{
   sides: ReadonlyMap<number, MysqlSide>;
   nodes: readonly SimNode[];
   tally: Tally;
-  /** The cluster can do without that node's MySQL for good, and one store that forgets beside. */
+  /** Tells whether the cluster can lose that node's MySQL for good and still survive the loss of one store. */
   mayLose: (node: SimNode) => boolean;
 }>;
 
-/** What may happen to the MySQL of a node, beside what happens to its processes. */
+/** Injects faults into a node's MySQL. Faults of whole processes are in faults.ts. */
 export class MysqlFaults {
   readonly #kernel: Kernel;
   readonly #sides: ReadonlyMap<number, MysqlSide>;
@@ -85,12 +87,15 @@ export class MysqlFaults {
     }
   }
 
-  /** The node whose MySQL somebody's SHUTDOWN may have made commit what nobody agreed to: it may stay out, and says why. */
+  /**
+   * The node on which a stray SHUTDOWN may have committed unacknowledged transactions. It is allowed to stay out of
+   * service.
+   */
   get poisoned(): SimNode | null {
     return this.#poisoned;
   }
 
-  /** An operator asks who believes to be master to hand over to this node, or to whom it likes. */
+  /** Asks the node that believes it is master for a switchover, to this node or to one of the master's choice. */
   #switchOver({ id }: SimNode): boolean {
     const servers = this.#nodes.map(({ server }) => server).filter((server) => server !== null);
     const server = servers.find(({ services }) => services.view().master === services.view().node);
@@ -106,7 +111,10 @@ export class MysqlFaults {
     return true;
   }
 
-  /** Others take over, and its mysqld, open as it was, hears of nothing: the clients at its own proxy still reach it. */
+  /**
+   * Cuts the master off and freezes its agent. Another node takes over, while the old mysqld stays open and the clients
+   * of its own proxy still reach it.
+   */
   #deafen(node: SimNode): boolean {
     const view = node.server?.services.view();
     const agent = node.processes.get('agent');
@@ -117,7 +125,7 @@ export class MysqlFaults {
     return this.#faults.cutOff(node, ms);
   }
 
-  /** Sessions on whichever mysqld takes writes insert a few rows each, as fast as they can. */
+  /** Opens several sessions on the writable mysqld. Each inserts a few rows as fast as it can. */
   #burst(): boolean {
     const node = this.#nodes.find(({ id }) => this.#sides.get(id)?.mysqld.listening?.superReadOnly === false);
     if (node === undefined) return false;
@@ -131,7 +139,7 @@ export class MysqlFaults {
       }
       session.close();
     };
-    for (let i = 0; i < BURST_SESSIONS; i += 1) insert().catch(() => {}); // The log says which of them count.
+    for (let i = 0; i < BURST_SESSIONS; i += 1) insert().catch(() => {}); // The log decides which rows count.
     return true;
   }
 
@@ -139,7 +147,7 @@ export class MysqlFaults {
     return (this.#sides.get(node.id) as MysqlSide).mysqld;
   }
 
-  /** By an application's session on this very server, whatever its role. */
+  /** Runs a statement in an application session on this server, whatever its role. */
   #state(node: SimNode, what: 'past' | 'account'): boolean {
     const mysqld = this.#of(node);
     if (mysqld.listening === null) return false;
@@ -151,11 +159,11 @@ export class MysqlFaults {
         : session.writeAcl({ [`user${this.#random.below(100)}`]: 'made' }));
       session.close();
     };
-    work().catch(() => {}); // refused, or lost: it was only there to disturb
+    work().catch(() => {}); // The statement only serves to disturb, so it may be refused or lost.
     return true;
   }
 
-  /** Waiters are released as committed: that server is lost, so only one of a world may be. */
+  /** SHUTDOWN commits the transactions that wait for an ack. That can ruin the server, so only one per world is hit. */
   #shutDown(node: SimNode): boolean {
     if (this.#poisoned === null ? !this.#mayLose(node) : this.#poisoned !== node) return false;
     const mysqld = this.#of(node);
@@ -165,7 +173,7 @@ export class MysqlFaults {
     return true;
   }
 
-  /** The volume goes back to a snapshot taken earlier, with the power off (docs/SCHEDULES.md 10). */
+  /** The first call takes a snapshot of the volume. The next restores it with the power off (docs/SCHEDULES.md 10). */
   #restore(node: SimNode): boolean {
     const mysqld = this.#of(node);
     const snapshot = this.#snapshots.get(node.id);

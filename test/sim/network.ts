@@ -1,29 +1,31 @@
+// The simulated network between the nodes.
+
 import { NODE_ID_MAX, type NodeId, nodeId } from '../../base/brands.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { Kernel } from './kernel.ts';
 import type { Tally } from './tally.ts';
 
-/** How a seed's network is. Chances are per message, in 1/1000. */
+/** How the network of a seed behaves. Chances are per thousand messages. */
 export type NetworkProfile = Readonly<{
-  /** One way, from..to. */
+  /** The shortest and the longest one-way delay. */
   delayMs: readonly [number, number];
   lossChance: number;
   duplicateChance: number;
-  /** Messages that may be overtaken: they take up to `lateMsMax` longer. */
+  /** The chance that a message takes up to `lateMsMax` longer, so that others may overtake it. */
   lateChance: number;
   lateMsMax: number;
 }>;
 
-/** Messages a blocked direction keeps, as TCP does, to deliver when it is open again. */
+/** A blocked direction buffers this many messages, as TCP does, and delivers them when it opens again. */
 const HELD_MAX = 64;
-/** Keepalive (proto/rpc-channel.ts): after this long without an answer a connection is given up, by each side for itself. */
+/** Each side drops a silent connection after this long, like the keepalive in proto/rpc-channel.ts. */
 const KEEPALIVE_MS: readonly [number, number] = [1000, 2000];
-/** A connection reset is heard of after this. */
+/** A connection reset reaches the other side within this time. */
 const RESET_MS_MAX = 20;
 
 type Held = Readonly<{ deliver: () => void; stillWanted: () => boolean }>;
 
-/** Carries what nodes say to each other, or does not. Blocked directions are of node pairs, one way each. */
+/** Delivers, delays, duplicates or loses messages. Each direction between two nodes can be blocked separately. */
 export class SimNetwork {
   readonly kernel: Kernel;
   readonly random: Prng;
@@ -31,7 +33,7 @@ export class SimNetwork {
   /** The live binlogsvr of each node. */
   readonly servers = new Map<NodeId, Readonly<{ silent(peer: NodeId): void }>>();
   readonly #blocked = new Map<number, Held[]>();
-  /** When the last message of a direction arrives: what is not late stays in order. */
+  /** The arrival time of the last message in each direction. It keeps messages in order unless they are late. */
   readonly #lastAt = new Map<number, number>();
   #profile: NetworkProfile;
 
@@ -46,7 +48,7 @@ export class SimNetwork {
     return this.#blocked.has(wayOf(from, to));
   }
 
-  /** Nothing gets from one to the other any more; connections between them are given up after a while. */
+  /** Blocks one direction. After a while both nodes drop their connections to each other. */
   block(from: NodeId, to: NodeId): void {
     const way = wayOf(from, to);
     if (this.#blocked.has(way)) return;
@@ -72,7 +74,7 @@ export class SimNetwork {
     }
   }
 
-  /** All ways open, nothing lost, doubled or late from now on. */
+  /** Opens all directions. From now on no message is lost, duplicated or late. */
   heal(): void {
     for (const way of [...this.#blocked.keys()]) {
       this.unblock(nodeId(Math.floor(way / WAYS)), nodeId(way % WAYS));
@@ -80,7 +82,7 @@ export class SimNetwork {
     this.#profile = { ...this.#profile, lossChance: 0, duplicateChance: 0, lateChance: 0 };
   }
 
-  /** `reliable`: it is part of a connection (a hello, an end), which loses nothing but by ending. */
+  /** A `reliable` message, such as a hello or a refusal, is lost only if its connection ends. */
   carry(from: NodeId, to: NodeId, reliable: boolean, deliver: () => void, stillWanted: () => boolean): void {
     const { random, tally } = this;
     const p = this.#profile;
@@ -110,7 +112,7 @@ export class SimNetwork {
       }
       this.kernel.post(at - this.kernel.now, () => {
         if (!stillWanted()) return;
-        // Cut off while it was under way.
+        // The direction may have been blocked while the message was in flight.
         const now = this.#blocked.get(way);
         if (now === undefined) deliver();
         else if (now.length < HELD_MAX) now.push({ deliver, stillWanted });
@@ -118,7 +120,7 @@ export class SimNetwork {
     }
   }
 
-  /** The other side of a connection hears that it ended: soon, by a reset; or, if that cannot arrive, by silence. */
+  /** Tells the other side that a connection ended: soon by a reset, or by a keepalive timeout if no reset arrives. */
   tellEnd(from: NodeId, to: NodeId, silently: boolean, heard: () => void): void {
     const soon = !silently && !this.isBlocked(from, to);
     this.kernel.post(soon ? this.#between([0.05, RESET_MS_MAX]) : this.#between(KEEPALIVE_MS), heard);

@@ -1,3 +1,5 @@
+// One simulated node: its machine, its disk and its supervised processes.
+
 import type { NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { levelOf } from '../../base/journal.ts';
@@ -18,9 +20,12 @@ import { type IoFate, Machine, NO_FATE, type Port, SimProcess } from './process.
 import type { Server } from './rpc.ts';
 import type { Tally } from './tally.ts';
 
-/** More than a lease: a suspend and a wall clock set back within one may hide each other, and no clock is left to tell. */
+/**
+ * A suspend and a backward jump of the wall clock are kept this far apart, which is more than a lease. Within one lease
+ * they could cancel out, and no clock would show the suspend.
+ */
 const APART_MS = 2000;
-/** A supervisor starts what died after this. */
+/** The supervisor restarts a dead process after a delay in this range. */
 const RESTART_MS: readonly [number, number] = [20, 400];
 
 /** What the nodes of a world share. */
@@ -29,27 +34,27 @@ export type NodeContext = Readonly<{
   network: SimNetwork;
   tally: Tally;
   log: LogChecker;
-  /** Those the cluster is founded with. */
+  /** The nodes with which the cluster is bootstrapped. */
   nodes: readonly NodeId[];
   lease: LeaseTimes;
-  /** A lease begins, is renewed or ends somewhere: who holds it now? */
+  /** Called whenever a node applies the start, renewal or end of a lease, so that the holders can be checked. */
   leaseMoves: () => void;
   diskProfile: DiskProfile;
-  /** Of clocks, in parts per million, either way. */
+  /** The largest clock drift, in parts per million either way. */
   driftMax: number;
-  /** Default: production's. */
+  /** The default is production's settings. */
   upkeep?: Pick<ReplicatedLogOptions, 'purge' | 'pace'>;
 }>;
 
-/** A process its supervisor starts again whenever it dies, as long as the node has power. */
+/** A process that the supervisor restarts whenever it dies, as long as the node has power. */
 export type Supervised = Readonly<{
   name: string;
-  /** Runs in the new process; what it throws is the world's failure. */
+  /** Runs in the new process. An exception from it fails the run. */
   run: (process: SimProcess) => void | Promise<void>;
   onExit?: () => void;
 }>;
 
-/** One node: a machine with power or without, its disk, and the processes on it; binlogsvr is one of them. */
+/** A machine that can be powered on and off, with its disk and its processes. binlogsvr is one of those. */
 export class SimNode {
   readonly id: NodeId;
   readonly machine: Machine;
@@ -62,23 +67,25 @@ export class SimNode {
   #powered = false;
   #suspendedUntil = Number.NEGATIVE_INFINITY;
   #setBackAt = Number.NEGATIVE_INFINITY;
-  /** Started to join a cluster there is, as its configuration says from now on. */
+  /** True if the node is configured to join an existing cluster. */
   joins: boolean;
-  /** It is there to be powered: a spare nobody has started yet, and a node taken out of use, are not. */
+  /** False for a spare that has not been started and for a node that was taken out of use. Those get no power. */
   inUse: boolean;
   #life = 0;
   #server: Server | null = null;
   #peers: SimPeers | null = null;
-  /** Asked before every operation of a port of a process of this node. */
+  /**
+   * Decides, before each I/O operation, call or message of this node's processes, whether the process crashes there.
+   */
   fate: SimProcess['fate'] = null;
   /** Called when the power is cut, after the processes died. */
   onPowerCut: (() => void) | null = null;
-  /** Called when its disks are emptied, with the power off. */
+  /** Called when the node's disks are wiped, with the power off. */
   onEmptied: (() => void) | null = null;
-  /** Called in the new binlogsvr's process, when it answers. */
+  /** Called in the process of a new binlogsvr once it is ready. */
   onServer: ((server: Server) => void) | null = null;
 
-  /** One the cluster was not founded with is a spare: started when somebody puts it in use. */
+  /** A node that is not an initial member is a spare. It starts only when startEmpty() is called. */
   constructor(context: NodeContext, id: NodeId) {
     this.#context = context;
     this.id = id;
@@ -92,7 +99,7 @@ export class SimNode {
     this.supervise({ name: 'binlogsvr', run: (process) => this.#runServer(process), onExit: () => this.#serverGone() });
   }
 
-  /** The binlogsvr that answers now, or null. */
+  /** The running binlogsvr, or null if none is ready. */
   get server(): Server | null {
     return this.#server?.process.alive ? this.#server : null;
   }
@@ -110,7 +117,7 @@ export class SimNode {
     return this.#processes;
   }
 
-  /** Before power(): one more process of this node. */
+  /** Adds a supervised process to the node. Call this before power(). */
   supervise(supervised: Supervised): void {
     this.#supervised.push(supervised);
   }
@@ -121,7 +128,7 @@ export class SimNode {
     for (const supervised of this.#supervised) this.#start(supervised);
   }
 
-  /** A process of this node that nobody supervises; it dies with the power. */
+  /** Creates a process that is not restarted when it dies. A power cut kills it. */
   spawn(name: string): SimProcess {
     const { kernel } = this.#context;
     const process = new SimProcess(kernel, `${name} ${this.id}`, this.machine);
@@ -134,7 +141,7 @@ export class SimNode {
     return process;
   }
 
-  /** All processes die at once, what was not synced is lost unless it happens to be on disk, nobody is told. */
+  /** Kills all processes at once, without notifying the peers. With `unsyncedLost`, unsynced data may be lost. */
   cutPower(unsyncedLost: boolean): void {
     if (!this.#powered) return;
     this.#powered = false;
@@ -144,7 +151,7 @@ export class SimNode {
     this.onPowerCut?.();
   }
 
-  /** With an empty disk, to join the cluster there is; what its MySQL holds is emptied by whoever listens. */
+  /** Starts the node with an empty disk to join the existing cluster. The `onEmptied` hook wipes its MySQL data. */
   startEmpty(): void {
     this.cutPower(false);
     this.disk.wipe();
@@ -154,7 +161,7 @@ export class SimNode {
     this.power();
   }
 
-  /** Powered off, for nobody but startEmpty() to power again. */
+  /** Powers the node off. Only startEmpty() can power it on again. */
   takeOut(): void {
     this.inUse = false;
     this.cutPower(false);
@@ -170,7 +177,7 @@ export class SimNode {
     for (const process of this.#processes.values()) process.freeze(ms);
   }
 
-  /** False: not now. */
+  /** Suspends the machine. Returns false if that is not allowed now. */
   suspend(ms: number): boolean {
     const { now } = this.#context.kernel;
     if (!this.#powered || now < this.#setBackAt + APART_MS) return false;
@@ -180,7 +187,7 @@ export class SimNode {
     return true;
   }
 
-  /** False: not now. */
+  /** Makes the wall clock jump. Returns false if that is not allowed now. */
   jumpWall(ms: number): boolean {
     const { now } = this.#context.kernel;
     if (ms < 0 && now < this.#suspendedUntil + APART_MS) return false;
@@ -236,7 +243,7 @@ export class SimNode {
     try {
       services = await opening;
     } catch (error) {
-      // Its first write failed: production's process ends with that, and is started again.
+      // The first write failed. In production the process then exits and is restarted.
       if (!(error instanceof PhxError) || error.code !== 'STORE_IO') throw error;
       process.kill('its store failed');
       return;
@@ -245,7 +252,7 @@ export class SimNode {
     services.replicatedLog.onApplied((applied, state) => {
       if (!process.alive) return;
       if (kernel.tracing) kernel.trace(process.name, () => describeApplied(applied));
-      // An error in here must end the run, not the replica.
+      // A checker's error must end the run, and must not be thrown into the replicated log.
       try {
         log.applied(life, applied, state);
         if (leaseKeyOf(applied.value) !== null) leaseMoves();
@@ -287,7 +294,7 @@ function watchProposals(peers: SimPeers, log: LogChecker, life: string, failed: 
   peers.send = watched;
 }
 
-/** Whoever relies on a barrier relies on this. */
+/** Checks that each read barrier applies everything that was chosen before it began. */
 function watchBarriers(
   replicatedLog: ReplicatedLog,
   log: LogChecker,
@@ -315,7 +322,7 @@ function describeApplied({ instance, value, accepted, code, reason, transactions
   return `applied ${instance}: ${what}${accepted ? '' : ` REFUSED ${code} ${reason}`}`;
 }
 
-/** Counts in which ways bad values were repaired: each of them has to happen. */
+/** Counts the repairs of damaged values by method, so that a test can check that each method occurs. */
 function counting(log: Logger, tally: Tally): Logger {
   return {
     ...log,
@@ -326,7 +333,7 @@ function counting(log: Logger, tally: Tally): Logger {
   };
 }
 
-/** What production logs goes into the trace. */
+/** Returns a logger that writes the production code's log lines to the trace. */
 export function simLogger(kernel: Kernel, who: string): Logger {
   if (!kernel.tracing) {
     const nothing = (): void => {};

@@ -11,7 +11,10 @@ import { Tally } from './tally.ts';
 
 const OUTCOMES = ['accepted', 'unknown'] as const;
 
-/** Who leaves, removed or replaced, of three voters and a fourth; every node goes on telling what was so before. */
+/**
+ * Returns the nodes that the operator removes or replaces in a cluster of three voters and a fourth member. All nodes
+ * keep reporting the old membership.
+ */
 async function removedWhile(
   outcome: (typeof OUTCOMES)[number],
   seed: number,

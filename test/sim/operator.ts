@@ -1,3 +1,5 @@
+// A simulated operator, who changes the membership and asks for switchovers while faults happen.
+
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -11,9 +13,9 @@ import type { Tally } from './tally.ts';
 
 const LOOK_MS = 400;
 const CALL_MS = 2500;
-/** Nodes asked for one change. */
+/** The number of attempts at one change. */
 const TRIES = 6;
-/** A cluster of fewer could not go on once one store forgot, nor without the one server that is left out. */
+/** A smaller cluster could not survive the loss of one store, nor that of the one mysqld that a world may ruin. */
 const VOTERS_MIN = 3;
 export const ELECTABLE_MIN = 2;
 const RULES = ['prefer', 'neutral', 'never'] as const;
@@ -23,14 +25,14 @@ export type OperatorOptions = Readonly<{
   process: SimProcess;
   nodes: readonly SimNode[];
   clientOf: (node: number) => SimBinlogsvrClient;
-  /** What those nodes are good for that the cluster was not founded with; founders are voters. */
+  /** The role that each spare node can take. The initial members are voters. */
   kinds: ReadonlyMap<number, SpareKind>;
   plan: OperatorPlan;
   random: Prng;
   tally: Tally;
-  /** From now on everything stays as it is. */
+  /** Tells whether the operator must stop making changes. */
   resting: () => boolean;
-  /** Nodes that are never elected any more, whatever their rule is. */
+  /** Returns the nodes that can no longer become master, whatever their election rule is. */
   unfit: () => readonly number[];
 }>;
 
@@ -38,28 +40,30 @@ type Seen = Readonly<{ version: number; members: readonly MemberStatus[]; master
 type Errand = () => Promise<void> | void;
 
 /**
- * Somebody who changes who belongs to the cluster, while all else goes on: looks at the status of all, asks the master's node for a
- * change, and again whom a refusal names.
+ * Changes the membership while everything else goes on. It polls the status of all nodes and asks the master's node for
+ * a change. If a refusal names another node, it asks that one.
  *
- *   spare ──start──► asks to join, is taken in as a learner ──add, replace──► voter, witness ──remove, replace──► removed
- *     ▲                                                                                  (goes on running, or is powered off)
- *     └───────────────────────────── its disk is emptied ───────────────────────────────────────┘
+ * A spare that is started asks to join and becomes a learner. `add` or `replace` makes it a voter or a witness, and
+ * `remove` or `replace` takes it out again. A removed node keeps running or is powered off. Once its disk is wiped, it
+ * is a spare again.
  */
 export class Operator {
   readonly #o: OperatorOptions;
   #seen: Seen = { version: -1, members: [], master: 0 };
   readonly #seated = new Set<number>();
   readonly #removed = new Set<number>();
-  /** Whom it asked to remove and does not know of whether that was done: nobody else is removed meanwhile. */
+  /** The node whose removal was requested with an unknown outcome. No other node is removed meanwhile. */
   #leaving: number | null = null;
-  /** Whom it asked to take a voter's seat: that may have been done, though it is still said to be a learner. */
+  /**
+   * The nodes that were asked to replace a member. They may have done so even if they are still reported as learners.
+   */
   readonly #heirs = new Set<number>();
 
   constructor(options: OperatorOptions) {
     this.#o = options;
   }
 
-  /** Ends when it may rest. */
+  /** Runs until `resting` returns true. */
   async run(): Promise<void> {
     const { process, random, plan, resting } = this.#o;
     for (;;) {
@@ -100,13 +104,13 @@ export class Operator {
     if (members.length === 0) return;
     this.#seen = { version, members, master };
     for (const { node } of members) this.#seated.add(node);
-    // What is said to be removed may be emptied: a majority has to know, as `phxsql member` waits for (cli/member/seen.ts).
+    // A removed node may be wiped only once a majority knows of its removal. `phxsql member` waits for that too.
     if (!answers.some((answer) => answer?.view.leader && answer.configVersion === version)) return;
     for (const node of this.#seated) if (!members.some((each) => each.node === node)) this.#removed.add(node);
     if (!members.some((each) => each.node === this.#leaving)) this.#leaving = null;
   }
 
-  /** What could be done now. */
+  /** Lists the actions that are possible now. */
   #errands(): Errand[] {
     const { nodes, kinds, unfit } = this.#o;
     const { members, version, master } = this.#seen;
@@ -149,7 +153,7 @@ export class Operator {
     return errands;
   }
 
-  /** A spare, or one that was removed and may come back only with an empty disk. */
+  /** Starts a spare or a removed node. A removed node may return only with an empty disk. */
   #startEmpty(node: SimNode): void {
     this.#o.tally.add('node started to join');
     this.#o.kernel.trace('operator', () => `starts node ${node.id} to join, with an empty disk`);
@@ -173,7 +177,7 @@ export class Operator {
     node?.takeOut();
   }
 
-  /** To whom the master likes, or to somebody it may not like. */
+  /** Asks for a switchover, either to a node of the master's choice or to a random member, which may be unsuitable. */
   async #switchOver(): Promise<void> {
     const { kernel, random, clientOf, tally } = this.#o;
     const { master, members } = this.#seen;
@@ -189,7 +193,7 @@ export class Operator {
     }
   }
 
-  /** True: it is done. False: refused, or nobody knows; the next look shows it. */
+  /** Returns true if the change was made, and false if it was refused or its outcome is unknown until the next poll. */
   async #ask(change: MemberChange): Promise<boolean> {
     const { kernel, process, random, clientOf, resting, tally } = this.#o;
     const { master, members } = this.#seen;
@@ -204,7 +208,7 @@ export class Operator {
         kernel.trace('operator', () => `asks node ${target}: ${JSON.stringify(change)}`);
         const { accepted, code, reason, ask, configVersion } = await clientOf(target).changeMember(change, CALL_MS);
         if (accepted) {
-          // What a node that has not heard of it yet says is old.
+          // From now on, ignore the status of nodes that have not heard of this change.
           this.#seen = { ...this.#seen, version: Math.max(this.#seen.version, configVersion) };
           return true;
         }

@@ -1,3 +1,5 @@
+// The simulated transport between binlogsvrs, which replaces binlogsvr/peers/peers.ts.
+
 import type { NodeId } from '../../base/brands.ts';
 import { fromWire, toWire, type WireMessage } from '../../binlogsvr/peers/peer-codec.ts';
 import {
@@ -13,7 +15,7 @@ import type { StorePosition } from '../../binlogsvr/store/incarnations.ts';
 import type { SimNetwork } from './network.ts';
 import type { SimProcess } from './process.ts';
 
-/** As in binlogsvr/peers/peers.ts, which this stands for. */
+/** These values mirror those of the production transport. */
 const DIAL_MS = 1000;
 const REDIAL_MS_MIN = 100;
 const REDIAL_MS_MAX = 1000;
@@ -26,7 +28,7 @@ class End {
   readonly peer: NodeId;
   other: End | null = null;
   open = true;
-  /** The other side's word, once it passed. */
+  /** The other side's hello, once it has been accepted. */
   hello: PeerHello | null = null;
 
   constructor(owner: SimPeers, peer: NodeId) {
@@ -37,11 +39,14 @@ class End {
 
 type Peer = {
   readonly node: NodeId;
-  /** A node that wants to join: forgotten when it goes away without having become a member. */
+  /** True for a node that wants to join. It is forgotten if it disconnects before it becomes a member. */
   joiner: boolean;
-  /** Where to dial it is known. */
+  /** True if the peer's address is known. */
   placed: boolean;
-  /** The connection this node dialled, and the one the peer dialled; null until its hello passed. */
+  /**
+   * `out` is the connection that this node dialled, and `in` the one that the peer dialled. Each is null until its
+   * hello is accepted.
+   */
   out: End | null;
   in: End | null;
   dialling: End | null;
@@ -53,19 +58,20 @@ type Peer = {
 };
 
 /**
- * The peers of one node over the simulated network, with the life of a connection as GrpcPeers has it: each node dials every
- * other it knows by configuration, by the log, or because that dialled it to join (who only has more of the log is not dialled); a connection carries nothing before both
- * hellos passed; either side notices its end for itself.
+ * Connects one node to its peers over the simulated network. Connections have the same life cycle as in GrpcPeers. A
+ * node dials every peer that it knows from the configuration, from the log or from a join request. It does not dial an
+ * unknown peer that merely has more of the log. A connection carries nothing until both hellos are accepted, and each
+ * side notices its end separately.
  *
- *   idle ──dial──► hello sent ──their hello passes──► up ──ends──► idle (redial in 100..1000 ms)
- *                      └── refused, by either side: told why, and how far its store once was; redial ──┘
+ * When a connection ends, the node dials again after 100 to 1000 ms. If either side refuses a hello, it tells the other
+ * side why, and how far that side's store had once got. The node then dials again too.
  */
 export class SimPeers implements PeerTransport {
   readonly node: NodeId;
   readonly #network: SimNetwork;
   readonly #process: SimProcess;
   readonly #peers = new Map<NodeId, Peer>();
-  /** Ends of connections others dialled, and own ones, until they are closed. */
+  /** This node's ends of all open connections, inbound and outbound. */
   readonly #ends = new Set<End>();
   #handler: PeerHandler | null = null;
   #closed = false;
@@ -90,7 +96,7 @@ export class SimPeers implements PeerTransport {
     const bulk = valueBytesOf(message) > 0;
     const end = bulk ? (peer.in ?? peer.out) : (peer.out ?? peer.in);
     if (end === null) return;
-    // Both halves of the codec; protobuf between them only adds the name of the one field that is set.
+    // The message passes through both toWire and fromWire. Protobuf would only add the name of the field that is set.
     const wire = toWire(message);
     wire.body = message.kind;
     const { kernel } = this.#network;
@@ -150,7 +156,7 @@ export class SimPeers implements PeerTransport {
     return peer;
   }
 
-  /** Not a peer any more; `reason` is told to it if it is still there. */
+  /** Drops a peer, and sends it `reason` if it is still connected. */
   #letGo(peer: Peer, reason: string): void {
     if (this.#peers.get(peer.node) !== peer) return;
     this.#peers.delete(peer.node);
@@ -173,7 +179,7 @@ export class SimPeers implements PeerTransport {
     this.died(false);
   }
 
-  /** Its process is gone: what was under way arrives, the others hear of the end sooner or later. */
+  /** Called when the process dies. Messages in flight still arrive, and the peers notice the end later. */
   died(silently: boolean): void {
     if (this.#closed) return;
     this.#closed = true;
@@ -181,14 +187,14 @@ export class SimPeers implements PeerTransport {
     for (const end of [...this.#ends]) this.#close(end, silently);
   }
 
-  /** Keepalive: nothing has been heard of that peer for too long. */
+  /** Handles a keepalive timeout for that peer. */
   silent(peer: NodeId): void {
     this.#process.deliver(() => {
       for (const end of [...this.#ends]) if (end.peer === peer) this.#end(end, 'silent for too long', false);
     });
   }
 
-  /** A connection is reset by something between the nodes. */
+  /** Resets the connections to a peer, as a device between the nodes might. */
   reset(peer: NodeId): void {
     for (const end of [...this.#ends]) {
       if (end.peer === peer) this.#process.deliver(() => this.#end(end, 'reset', false));
@@ -230,12 +236,12 @@ export class SimPeers implements PeerTransport {
     this.#ends.add(end);
     if (!this.#onHello(peer, 'in', end, hello)) return;
     this.#sayHello(end);
-    // It is there: no reason to wait with the connection the other way.
+    // The peer is up, so dial it back at once.
     peer.redialMs = REDIAL_MS_MIN;
     this.#dial(peer);
   }
 
-  /** Null: a stranger, who is told why. */
+  /** Returns null if an unknown peer is refused. That peer is told the reason. */
   #peerOf(hello: PeerHello, dialled: End): Peer | null {
     const peer = this.#peers.get(hello.node);
     if (peer !== undefined) return peer;
@@ -264,7 +270,7 @@ export class SimPeers implements PeerTransport {
     if (this.#onHello(peer, side, end, hello)) peer.redialMs = REDIAL_MS_MIN;
   }
 
-  /** Checks a hello; true if it passed. */
+  /** Checks a hello and returns true if it is accepted. */
   #onHello(peer: Peer, side: 'out' | 'in', end: End, hello: PeerHello): boolean {
     const handler = this.#handler as PeerHandler;
     const reason = handler.admit(hello);
@@ -286,14 +292,14 @@ export class SimPeers implements PeerTransport {
     end.hello = hello;
     peer[side] = end;
     if (known !== null) this.#end(known, 'replaced by a newer connection', false);
-    // A connection of the peer's earlier life is dead, though nobody has noticed yet.
+    // A connection to an earlier incarnation of the peer is dead, even if neither side has noticed yet.
     const other = peer[side === 'out' ? 'in' : 'out'];
     if (other !== null && other.hello?.incarnation !== hello.incarnation) this.#end(other, 'peer was restarted', false);
     handler.onPeerUp(hello);
     return true;
   }
 
-  /** Ends a connection with a word to the other side, whose `hello` was the last: why, and what is known of its store. */
+  /** Ends a connection and tells the other side the reason and what is known of its store. `hello` is its last one. */
   #refuse(end: End, reason: string, hello: PeerHello | null): void {
     const { other } = end;
     this.#end(end, reason, false, other !== null);
@@ -308,7 +314,7 @@ export class SimPeers implements PeerTransport {
     const tell = (heard: () => void) => () => other.owner.#process.deliver(() => other.open && heard());
     const refused = tell(() => other.owner.#heardRefusal(other, reason, seen, removed));
     this.#network.carry(this.node, to, true, refused, () => other.open);
-    // It may never arrive: then the other side hears nothing any more.
+    // The refusal may never arrive. In that case the other side times out.
     const silence = tell(() => other.owner.#end(other, 'silent for too long', false));
     this.#network.tellEnd(this.node, to, true, silence);
   }
@@ -322,12 +328,12 @@ export class SimPeers implements PeerTransport {
   }
 
   #onMessage(end: End, wire: WireMessage): void {
-    if (end.hello === null) return; // its hello has not passed
+    if (end.hello === null) return; // Its hello has not been accepted yet.
     const message = fromWire(wire);
     if (message !== null) this.#handler?.onMessage(end.peer, end.hello.storeId, message);
   }
 
-  /** This side gives the connection up, or hears that the other did. `told`: the other side hears of it another way. */
+  /** Ends a connection that either side has given up. If `told` is true, the other side is notified some other way. */
   #end(end: End, reason: string, refused: boolean, told = false): void {
     if (!end.open) return;
     if (told) this.#forget(end);

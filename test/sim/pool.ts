@@ -1,3 +1,5 @@
+// Runs seeds in parallel in worker processes.
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { mkdirSync, renameSync } from 'node:fs';
 import { totalmem } from 'node:os';
@@ -6,22 +8,25 @@ import { fileURLToPath } from 'node:url';
 import { buildSync } from 'esbuild';
 import type { SeedJob, SeedOutcome } from './seed.ts';
 
-/** Jobs handed to a worker ahead of its answers: it never waits for its parent. */
+/** Each worker has this many jobs queued, so that it never waits for its parent. */
 const AHEAD = 4;
 const CACHE = fileURLToPath(new URL('../../node_modules/.cache/phxsql-sim', import.meta.url));
 
 /**
- * For each of `size` workers. A seed makes 20 MB of garbage and keeps nothing, so its world should die young: the young generation is
- * large, as far as the machine's memory allows. One object of a world that V8 makes in the old generation has all of it copied twice, a
- * sixth of the time. Such are: what V8 has seen live long (hence the second flag), a function that is written straight into a property
- * (`a.b = () => ...`), a getter in an object literal. What a world is made of does without the last two.
+ * Returns the V8 flags for each of `size` workers. A seed creates 20 MB of garbage and keeps nothing, so the young
+ * generation is made as large as the machine's memory allows.
+ *
+ * If V8 allocates a single object of a world in the old generation, the whole world is copied twice, which costs a
+ * sixth of the run time. V8 does that for allocation sites whose objects have lived long (the second flag prevents it),
+ * for a function assigned directly to a property (`a.b = () => ...`), and for a getter in an object literal. The code
+ * of a world avoids the last two.
  */
 function flagsFor(size: number): string[] {
   const youngMiB = totalmem() / size >= 4 * 2 ** 30 ? 256 : 64;
   return [`--max-semi-space-size=${youngMiB}`, '--no-allocation-site-pretenuring'];
 }
 
-/** worker.ts with all it imports in one file, as the sources are now: that starts sooner, and runs a twelfth faster. */
+/** Bundles the current worker.ts with its imports. The bundle starts sooner and runs about a twelfth faster. */
 function bundleWorker(): string {
   const file = join(CACHE, 'worker.mjs');
   const draft = `${file}.${process.pid}`;
@@ -34,14 +39,14 @@ function bundleWorker(): string {
     format: 'esm',
     platform: 'node',
     target: 'node24',
-    // Only the loader of .proto files asks where it is.
+    // Only the loader of .proto files uses import.meta.url.
     define: { 'import.meta.url': JSON.stringify(new URL('../../proto/loader.ts', import.meta.url)) },
   });
   renameSync(draft, file);
   return file;
 }
 
-/** Processes that run seeds. They get faster for their first two thousand, until V8 has compiled what is hot: keep them. */
+/** Processes that run seeds. Reuse them: they speed up over their first 2,000 seeds, while V8 compiles hot code. */
 export class Pool {
   readonly #workers: readonly ChildProcess[];
   #heard: (worker: ChildProcess, outcome: SeedOutcome) => void = () => {};
@@ -65,8 +70,9 @@ export class Pool {
   }
 
   /**
-   * Yields outcomes as they come, in any order. One run at a time, and none after one that was not taken to its end.
-   * @throws Error if a process ended
+   * Yields outcomes as they arrive, in any order. Only one run may be active, and the pool cannot be reused after a run
+   * that was not consumed to its end.
+   * @throws Error if a worker process exited
    */
   async *run(jobs: Iterable<SeedJob>): AsyncGenerator<SeedOutcome, void, undefined> {
     const iterator = jobs[Symbol.iterator]();
@@ -108,7 +114,7 @@ export class Pool {
   }
 }
 
-/** One run in `size` processes of its own, which end with it, also when the consumer stops early. */
+/** Runs the jobs in `size` new processes, which are killed at the end, even if the consumer stops early. */
 export async function* runInPool(jobs: Iterable<SeedJob>, size: number): AsyncGenerator<SeedOutcome, void, undefined> {
   const pool = new Pool(size);
   try {

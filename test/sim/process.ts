@@ -1,3 +1,5 @@
+// Simulated machines with their clocks, and the processes that run on them.
+
 import { type MonoMs, monoMs } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { Kernel } from './kernel.ts';
@@ -8,10 +10,8 @@ const WALL_START_MS = 1_760_000_000_000;
 const MONO_START_MS_MAX = 1_000_000;
 
 /**
- * The clocks of one machine, shared by its processes.
- *
- *   true time ──rate (drift)──► monotonic; stands still while the machine is suspended
- *            └──────── + jumps ──► wall; goes on while the machine is suspended
+ * The clocks of one machine, which its processes share. Both drift from true time at the same rate. The monotonic clock
+ * stops while the machine is suspended. The wall clock keeps running then, and it can also jump.
  */
 export class Machine {
   readonly name: string;
@@ -20,12 +20,12 @@ export class Machine {
   readonly rate: number;
   readonly #monoStart: number;
   #wallOffset = WALL_START_MS;
-  /** The last suspend, by true time, and what those before it took. */
+  /** The true start and end of the last suspend, and the total duration of the earlier ones. */
   #suspendFrom = 0;
   #suspendUntil = 0;
   #suspendedMs = 0;
 
-  /** `drift`: by how much of itself the clock is too fast (negative: too slow), e.g. 200e-6. */
+  /** `drift` is the fraction by which the clock runs fast, such as 200e-6. A negative value makes it slow. */
   constructor(kernel: Kernel, name: string, drift = 0) {
     this.kernel = kernel;
     this.name = name;
@@ -43,7 +43,7 @@ export class Machine {
     return this.#wallOffset + this.kernel.now * this.rate;
   }
 
-  /** Somebody, or NTP, sets the wall clock. */
+  /** Steps the wall clock, as an administrator or NTP would. */
   jumpWall(ms: number): void {
     this.kernel.trace(this.name, () => `wall clock jumps by ${ms} ms`);
     this.#wallOffset += ms;
@@ -60,10 +60,13 @@ export class Machine {
   }
 }
 
-/** Where a process meets the world: its disk or its mysqld, a call to a binlogsvr, a message to a peer. */
+/**
+ * The ways in which a process interacts with the world: I/O on its disk or mysqld, a call to a binlogsvr, or a message
+ * to a peer.
+ */
 export type Port = 'io' | 'call' | 'message';
 
-/** What the world has in mind for one operation of a process's port. */
+/** The crash or the delay that is injected into one operation. */
 export type IoFate = Readonly<{ crash: 'never' | 'before' | 'after'; extraMs: number }>;
 export const NO_FATE: IoFate = { crash: 'never', extraMs: 0 };
 
@@ -77,13 +80,13 @@ export class SimProcess {
   readonly name: string;
   readonly machine: Machine;
   readonly clock: Clock;
-  /** Asked before every operation of a port; null: nothing happens. */
+  /** Decides the fate of each operation before it runs. If this is null, no faults are injected. */
   fate: ((what: string, port: Port) => IoFate) | null = null;
   readonly #kernel: Kernel;
   readonly #deathListeners = new Set<() => void>();
   readonly #startedAt: number;
   #alive = true;
-  /** True time of the thaw; not frozen if not after now. */
+  /** The true time at which the process thaws. It is frozen only while this is in the future. */
   #frozenUntil = 0;
   #held: (() => void)[] = [];
 
@@ -117,7 +120,7 @@ export class SimProcess {
     return this.#kernel.now - this.#startedAt;
   }
 
-  /** Hands something in from outside: now, after the thaw, or never. Its errors are the process's. */
+  /** Runs an outside event in the process: now, after it thaws, or never if it is dead. Errors count as its own. */
   deliver(fire: () => void): void {
     if (!this.#alive) return;
     if (this.frozen) this.#held.push(fire);
@@ -125,8 +128,8 @@ export class SimProcess {
   }
 
   /**
-   * An operation of a port: about `ms` of true time later `effect` happens in the world, and the process hears of it. The
-   * process may die before or after the effect; then the promise never settles, while the effect may have happened.
+   * Performs an I/O operation. After about `ms` of true time, `effect` runs and the process gets the result. If the
+   * process dies before or after the effect, the promise never settles, although the effect may have happened.
    */
   io<T>(what: string, ms: number, effect: () => T | Promise<T>): Promise<T> {
     if (!this.#alive) return new Promise(() => {});
@@ -154,7 +157,7 @@ export class SimProcess {
     });
   }
 
-  /** Something leaves the process at once, unless that dies just before; if it dies just after, the thing is on its way all the same. */
+  /** Sends a call or a message at once. A crash just before prevents that, but a crash just after does not. */
   emit(port: Exclude<Port, 'io'>, what: string, leave: () => void): void {
     if (!this.#alive) return;
     const { crash } = this.fate?.(what, port) ?? NO_FATE;
@@ -162,7 +165,7 @@ export class SimProcess {
     if (crash !== 'never') this.kill(`${crash} its ${port} ${what}`);
   }
 
-  /** SIGKILL: it does nothing any more, from this very moment. */
+  /** Stops the process immediately, like SIGKILL. */
   kill(why = 'killed'): void {
     if (!this.#alive) return;
     this.#kernel.trace(this.name, () => `dies: ${why}`);
@@ -172,7 +175,7 @@ export class SimProcess {
     this.#deathListeners.clear();
   }
 
-  /** It gets no CPU for `ms` of true time (SIGSTOP, a long pause): time and the world go on without it. */
+  /** Pauses the process for `ms` of true time, like SIGSTOP. The rest of the world keeps running. */
   freeze(ms: number): void {
     if (!this.#alive) return;
     const until = this.#kernel.now + ms;
@@ -182,7 +185,7 @@ export class SimProcess {
     this.#kernel.post(ms, () => this.#thaw());
   }
 
-  /** Called at the moment of death, by whoever has to notice. */
+  /** Calls `listener` at the moment when the process dies. */
   onDeath(listener: () => void): () => void {
     if (this.#alive) this.#deathListeners.add(listener);
     return () => this.#deathListeners.delete(listener);
@@ -194,7 +197,7 @@ export class SimProcess {
     const due = machine.monotonic() + ms;
     const expire = (): void => {
       if (!this.#alive || cancelled) return;
-      // A suspend put it off: a monotonic clock stood still meanwhile.
+      // The monotonic clock stops during a suspend, so the timer may not be due yet.
       const missing = due - machine.monotonic();
       if (missing > 0.001) cancel = this.#kernel.at(missing / machine.rate, expire);
       else if (this.frozen) this.#held.push(() => cancelled || fire());
@@ -207,7 +210,7 @@ export class SimProcess {
     };
   }
 
-  /** One by one, as separate events: each is a turn of the process's event loop. */
+  /** Delivers the held events separately, because each is one turn of the process's event loop. */
   #thaw(): void {
     if (!this.#alive || this.frozen) return;
     const held = this.#held;

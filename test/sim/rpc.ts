@@ -1,3 +1,5 @@
+// The simulated RPC client of a binlogsvr.
+
 import { PhxError } from '../../base/errors.ts';
 import { Newest } from '../../base/newest.ts';
 import type { Prng } from '../../base/prng.ts';
@@ -23,22 +25,25 @@ import type { Kernel } from './kernel.ts';
 import type { SimProcess } from './process.ts';
 import type { Tally } from './tally.ts';
 
-/** A binlogsvr that answers. */
+/** A running binlogsvr. */
 export type Server = Readonly<{ process: SimProcess; services: NodeServices }>;
 
-/** How a seed's calls are. Chances per call in 1/1000. */
+/** How the calls of a seed behave. Chances are per thousand calls. */
 export type RpcProfile = Readonly<{ delayMs: readonly [number, number]; requestLost: number; replyLost: number }>;
 
-/** Whether words get to the server, and its words back, now. */
+/** Tells whether requests currently reach the server, and whether responses get back. */
 export type RpcPath = Readonly<{ there: () => boolean; back: () => boolean }>;
 const LOCAL: RpcPath = { there: () => true, back: () => true };
 
-/** A call whose connection breaks under it hears of that within this. */
+/** A call notices within this time that its connection broke. */
 const RESET_MS_MAX = 20;
-/** As binlogsvr/api/rpc-server.ts does: a little is left for the way back. */
+/** As in binlogsvr/api/rpc-server.ts, the server leaves a part of the timeout for the response to travel. */
 const SERVER_SHARE = 0.95;
 
-/** One process's client of a binlogsvr: calls take time, may not arrive, and their answers may get lost after the effect. */
+/**
+ * One process's client of a binlogsvr. Calls take time, requests may be lost, and a response may be lost after the call
+ * has taken effect.
+ */
 export class SimBinlogsvrClient implements BinlogsvrClient {
   readonly address: string;
   readonly #kernel: Kernel;
@@ -111,7 +116,7 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
     return this.#call('switchover', timeoutMs, (services, ms) => services.switchover(to, ms));
   }
 
-  /** Not of the interface: a scripted master's append. */
+  /** Appends for a scripted master. This method is not part of the BinlogsvrClient interface. */
   propose(value: LogValue, timeoutMs: number): Promise<Outcome> {
     return this.#call('append', timeoutMs, async ({ replicatedLog, lease }, ms) => {
       try {
@@ -148,7 +153,7 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
         this.#kernel.post(this.#delay(), () => this.#caller.deliver(() => end('nobody listens')));
         return;
       }
-      // Also of a frozen server, which dies before it has read the request: the kernel ends its connections.
+      // This also covers a frozen server that dies before it reads the request. The OS then closes its connections.
       const forget = server.process.onDeath(() => {
         this.#kernel.post(this.#delay(), () => this.#caller.deliver(() => end('the server ended the stream')));
       });

@@ -1,3 +1,5 @@
+// Runs one seed of the simulator.
+
 import { reasonOf } from '../../base/errors.ts';
 import { type Rule, switchOff } from '../../base/rules.ts';
 import { type Checker, noticedBy } from './checkers/check.ts';
@@ -6,17 +8,17 @@ import { FullWorld } from './full-world.ts';
 import { LogWorld } from './log-world.ts';
 import type { WorldOptions, WorldResult } from './world.ts';
 
-/** `log`: the replicated log with scripted masters; `full`: whole nodes with agent, sync and a scripted mysqld. */
+/** `log` is the replicated log with scripted masters. `full` has whole nodes with agent, sync and a scripted mysqld. */
 export const WORLD_NAMES = ['log', 'full'] as const;
 export type WorldName = (typeof WORLD_NAMES)[number];
 
 export type SeedJob = Readonly<{
   seed: number;
-  /** Default: drawn from the seed. */
+  /** By default the seed decides. */
   world?: WorldName;
   nodes?: 3 | 5;
   rulesOff?: readonly Rule[];
-  /** Fault events to leave out, by their number. */
+  /** The numbers of the fault events to skip. */
   skip?: readonly number[];
   trace?: boolean;
 }>;
@@ -24,23 +26,23 @@ export type SeedJob = Readonly<{
 export type SeedOutcome = Readonly<{
   seed: number;
   world: WorldName;
-  /** Null: the seed passed. */
+  /** This is null if the seed passed. */
   failure: string | null;
-  /** Who noticed it. */
+  /** The checker that reported the failure. */
   noticedBy: Checker | 'code' | null;
   result: WorldResult | null;
-  /** Of a seed that failed, what may have been done to it until then. */
+  /** For a failed seed, the fault events that were scheduled up to the failure. */
   faults: readonly FaultEvent[];
   /** The last lines of the trace, if there is one. */
   trace: readonly string[];
 }>;
 
-/** Whole nodes cost several times as much: every fourth seed has them. */
+/** The full world costs several times as much as the log world, so only every fourth seed runs it. */
 export function worldOf({ seed, world }: SeedJob): WorldName {
   return world ?? (seed % 4 === 0 ? 'full' : 'log');
 }
 
-/** One seed from its first event to its last. Deterministic: the same job gives the same outcome, in any process. */
+/** Runs a seed to its end. The same job gives the same outcome in any process. */
 export async function runSeed(job: SeedJob): Promise<SeedOutcome> {
   const world = worldOf(job);
   const options: WorldOptions = {
@@ -51,7 +53,7 @@ export async function runSeed(job: SeedJob): Promise<SeedOutcome> {
   };
   const restore = switchOff(...(job.rulesOff ?? []));
   const stackTraceLimit = Error.stackTraceLimit;
-  // A stack costs more than most events; who wants one runs the seed again with a trace.
+  // Capturing a stack costs more than most events do. To get stacks, run the seed again with a trace.
   if (job.trace !== true) Error.stackTraceLimit = 0;
   const simulated = world === 'log' ? new LogWorld(options) : new FullWorld(options);
   try {

@@ -1,7 +1,9 @@
+// Reduces a failing seed to the fault events that its failure needs.
+
 import { runSeed, type SeedJob, type SeedOutcome } from './seed.ts';
 
 export type Shrunk = Readonly<{
-  /** With only `kept` done, and a trace. */
+  /** The outcome of a traced run with only the faults in `kept`. */
   outcome: SeedOutcome;
   /** Numbers of the fault events that are needed, in the order in which they happen. */
   kept: readonly number[];
@@ -9,8 +11,9 @@ export type Shrunk = Readonly<{
 }>;
 
 /**
- * The fault events a failing seed fails without are left out: first halves of what is left, then quarters, in the end one by one.
- * What is under way at an event depends on all before it, so another order of trying may leave others. Null: it does not fail.
+ * Skips every fault event without which the seed still fails. It tries halves of the remaining events first, then
+ * quarters, and finally single events. Each event's effect depends on all earlier ones, so another order of trials
+ * might keep other events. Returns null if the seed passes.
  */
 export async function shrink(
   job: SeedJob,
@@ -38,7 +41,7 @@ export async function shrink(
   return { outcome: await runSeed({ ...job, trace: true, skip: skipping(kept) }), kept, runs };
 }
 
-/** The same thing went wrong, whatever the times and numbers in the words. */
+/** Masks times and numbers in a message, so that failures of the same kind compare equal. */
 function kindOfFailure(failure: string): string {
   return failure.replaceAll(/[0-9a-f-]*\d[0-9a-f.-]*/g, '#').slice(0, 60);
 }

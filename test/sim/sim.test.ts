@@ -1,3 +1,5 @@
+// Runs the simulator's seeds and canaries, and checks that it is deterministic.
+
 import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
@@ -10,11 +12,11 @@ import { runSeed, type SeedJob, WORLD_NAMES } from './seed.ts';
 import { shrink } from './shrink.ts';
 import { Tally } from './tally.ts';
 
-/** More of them are the evidence tier's. */
+/** The evidence tier runs more seeds. */
 const SEEDS = 2_000;
 const ONCE_MORE = 6;
 const TRACE_TAIL = 80;
-/** What many of those worlds must have seen, or nothing is known of it. */
+/** Each of these must happen many times across the seeds. Otherwise the run says nothing about it. */
 const HAPPENS = [
   'crash at an await',
   'crash at a call',
@@ -33,14 +35,14 @@ const HAPPENS = [
   DEAF_MASTER,
   'answer withheld by the lease guard',
 ];
-/** Where the daily seeds begin: `npm run sim` begins at 1. */
+/** The first seed of this test. It avoids those of `npm run sim`, which starts at 1. */
 const FIRST = 100_000;
 
 function* jobs(seeds: number): Generator<SeedJob> {
   for (let seed = FIRST; seed < FIRST + seeds; seed += 1) yield { seed };
 }
 
-/** The first one with the end of its trace: where this runs nobody may be there to run it again. */
+/** Describes a failure. The first one includes the end of its trace, because an unattended run is hard to repeat. */
 async function tellOf(seed: number, failure: string, traced: boolean): Promise<string> {
   const trace = traced ? (await runSeed({ seed, trace: true })).trace.slice(-TRACE_TAIL) : [];
   return [`npm run sim -- --seed ${seed} --trace (commit ${commitNow()}): ${failure}`, ...trace].join('\n');
@@ -58,7 +60,7 @@ it(`${SEEDS} seeds: nothing acknowledged is lost, no stale read, well again afte
   }
   expect(failed).toEqual([]);
   expect(passed).toBe(SEEDS);
-  // An idle world would pass too.
+  // Check that the worlds did some work, because idle ones would pass too.
   expect(counts.of('write acknowledged')).toBeGreaterThan(SEEDS * 10);
   for (const what of HAPPENS) expect(counts.of(what), what).toBeGreaterThan(SEEDS / 400);
   for (const way of ['ballot', 'chosen', 'majority'])
@@ -93,7 +95,7 @@ it('and in another time zone and language, with other hashes and no optimising c
   expect(elsewhere).toMatchObject({ digest: result?.digest, events: result?.events });
 });
 
-/** As `npm run sim -- --canary` does. */
+/** This does the same as `npm run sim -- --canary`. */
 it.each(CANARIES)(
   'the simulator notices that $rule is switched off, within $seeds seeds, by its checker: $by',
   async (canary) => {

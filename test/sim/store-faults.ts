@@ -5,7 +5,10 @@ import type { SimNode } from './node.ts';
 
 export const STORE_FAULTS = ['store wiped', 'older disk restored'] as const;
 
-/** What may happen to all that a node's binlogsvr has on disk. Both make an acceptor forget: one at a time in a world. */
+/**
+ * Injects faults that affect a node's whole store. Both kinds make an acceptor lose records, so only one store in a
+ * world is affected at a time.
+ */
 export class StoreFaults {
   readonly #kernel: Kernel;
   readonly #faults: Faults;
@@ -20,7 +23,7 @@ export class StoreFaults {
     faults.define('older disk restored', (node) => this.#restore(node));
   }
 
-  /** A new disk under a known name. */
+  /** Gives a known node an empty disk. */
   #wipe(node: SimNode): boolean {
     if (!node.powered || !this.#faults.forgets(node)) return false;
     this.#whileOff(node, () => node.disk.wipe());
@@ -28,8 +31,9 @@ export class StoreFaults {
   }
 
   /**
-   * Image taken; the node goes on; its volume becomes that image again. What is promised is that whoever heard how far the store was
-   * refuses it: so all the others have to have that on disk, or it was no older image but one nobody could know of.
+   * Takes an image of a node's volume, lets the node run on, and restores the image in a later call. The cluster
+   * promises only that peers that heard how far the store had got will refuse it. So the image is restored only when
+   * all other nodes have that on disk. Before that, no node could detect the rollback.
    */
   #restore(node: SimNode): boolean {
     if (this.#image === null) {
@@ -45,7 +49,7 @@ export class StoreFaults {
     }
     const others = this.#nodes.filter((each) => each !== victim && each.inUse);
     if (!others.every((each) => remembers(each, victim, image))) {
-      // What it says when it connects again is what they remember.
+      // The peers remember the position that the node reports when it reconnects.
       victim.processes.get('binlogsvr')?.kill('so that it says again how far it is');
       return false;
     }
@@ -62,7 +66,10 @@ export class StoreFaults {
   }
 }
 
-/** On its disk, as binlogsvr/peers/peer-watermarks.ts writes it. */
+/**
+ * Tells whether a node has recorded on disk that the victim's store got beyond the image
+ * (binlogsvr/peers/peer-watermarks.ts).
+ */
 function remembers({ disk }: SimNode, { id }: SimNode, { storeId, durableSeq }: DiskImage): boolean {
   const json = disk.memory.meta.get('peer-floors');
   if (json === undefined) return false;

@@ -1,4 +1,4 @@
-/** How often what happened in a run: faults injected by kind, and what shows that the run was not idle. */
+/** Counts what happened in a run: the injected faults by kind, and the events that show the run was not idle. */
 export class Tally {
   readonly #counts = new Map<string, number>();
 
@@ -14,7 +14,7 @@ export class Tally {
     for (const [what, count] of Object.entries(other)) this.add(what, count);
   }
 
-  /** By name, so that equal runs print equally. */
+  /** The keys are sorted, so that equal runs print the same. */
   toJSON(): Record<string, number> {
     return Object.fromEntries([...this.#counts].sort(([a], [b]) => (a < b ? -1 : 1)));
   }

@@ -1,9 +1,11 @@
+// Decides how a world purges its log and which store faults it has.
+
 import { Prng } from '../../base/prng.ts';
 import type { PurgePolicy } from '../../binlogsvr/log/purge-policy.ts';
 import type { UpkeepPace } from '../../binlogsvr/upkeep-pace.ts';
 import { STORE_FAULTS } from './store-faults.ts';
 
-/** What production takes minutes and hours for has to happen within the seconds of a seed. */
+/** Work that takes minutes or hours in production must happen within the few seconds of a seed. */
 const SHORT: UpkeepPace = {
   needsMs: 150,
   purgeMs: 250,
@@ -19,14 +21,14 @@ const HOUR_MS = 3_600_000;
 const EVERY_MS = [400, 1000, 2500] as const;
 
 export type UpkeepPlan = Readonly<{
-  /** Null: nothing is purged. */
+  /** If this is null, nothing is purged. */
   purge: PurgePolicy | null;
   pace: UpkeepPace | null;
-  /** Mean ms between two faults of a kind of store-faults.ts; absent = off. */
+  /** The mean time in ms between two faults of each kind in store-faults.ts. A kind that is absent is off. */
   everyMs: ReadonlyMap<string, number>;
 }>;
 
-/** A stream of chance of its own. `purges`: the world has a stand-in for whoever clones a MySQL that was left behind. */
+/** This uses its own random stream. `purges` is true if the world can re-clone a node that the purge left behind. */
 export function drawUpkeep(seed: number, purges: boolean): UpkeepPlan {
   const random = new Prng(seed ^ 0x75_70_6b_65);
   const purge = drawPurge(random);
@@ -48,7 +50,7 @@ function drawPurge(random: Prng): PurgePolicy | null {
     : { keepMs: HOUR_MS, keepBytes, capBytes };
 }
 
-/** Whether a member that is away may be left behind. */
+/** Tells whether the purge may remove entries that an absent member still needs. */
 export function hasCap({ capBytes }: PurgePolicy): boolean {
   return capBytes < NO_CAP;
 }

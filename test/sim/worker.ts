@@ -1,7 +1,7 @@
-/** A process of the pool (pool.ts): runs the seeds it is sent, one after the other, and answers with their outcomes. */
+/** A worker process of pool.ts. It runs the seeds that it is sent, one at a time, and sends back their outcomes. */
 import { runSeed, type SeedJob } from './seed.ts';
 
-// Ctrl-C in a terminal reaches the workers too: the parent decides when they end.
+// Ctrl-C in a terminal reaches the workers too, but the parent decides when they exit.
 process.on('SIGINT', () => {});
 process.on('disconnect', () => process.exit(0));
 let last = Promise.resolve();

@@ -1,3 +1,5 @@
+// The base class of the simulated worlds, which runs a seed from the first fault to the final checks.
+
 import { instanceId, type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
@@ -25,7 +27,7 @@ import { Tally } from './tally.ts';
 import { drawUpkeep, type UpkeepPlan } from './upkeep-plan.ts';
 
 const CHAOS_MS: readonly [number, number] = [3_000, 9_000];
-/** On a healed world everything has to be well again within this. */
+/** After the faults end, the cluster must recover within this time. */
 export const LIVENESS_MS = 15_000;
 const LOOK_MS = 25;
 const READ_BYTES = 64 * 1024;
@@ -34,11 +36,11 @@ const checkLiveness: Check = checkOf('liveness');
 
 export type WorldOptions = Readonly<{
   seed: number;
-  /** Default: drawn from the seed. */
+  /** By default the seed decides. */
   nodes?: 3 | 5;
   trace?: boolean;
   drain?: 'checkpoint' | 'turns';
-  /** Fault events to leave out, by their number. */
+  /** The numbers of the fault events to skip. */
   skip?: ReadonlySet<number>;
 }>;
 
@@ -50,22 +52,22 @@ export type WorldResult = Readonly<{
   counts: Readonly<Record<string, number>>;
 }>;
 
-/** What a kind of world is made of. */
+/** The settings that differ between the kinds of world. */
 export type WorldKind = Readonly<{
   lease: LeaseTimes;
   decode: (events: Uint8Array) => Writes;
-  /** Kinds of faults it has beside the common ones. */
+  /** The kinds of faults that it has besides the common ones. */
   extraFaults: readonly string[];
-  /** Kinds of which the plan does not decide, each with its mean ms between two. */
+  /** The kinds of faults that are on regardless of the drawn plan, each with its mean interval in ms. */
   everyMs?: ReadonlyMap<string, number>;
-  /** Its log is purged in some seeds. */
+  /** If true, some seeds purge the log. */
   purges: boolean;
 }>;
 
 /**
- * 3 or 5 nodes, sometimes spare ones and somebody who changes who belongs to the cluster, what may happen to all of them, and
- * checkers. Safety under faults, then liveness on a healed world, under whoever are the members then. What stands on the nodes'
- * binlogsvrs is the subclass's.
+ * A cluster of 3 or 5 nodes with faults and checkers. Some seeds add spare nodes and an operator who changes the
+ * membership. A run checks safety under faults, then heals the world and checks liveness with the members it has by
+ * then. The subclass decides what runs on top of the binlogsvrs.
  */
 export abstract class SimWorld {
   readonly kernel: Kernel;
@@ -73,9 +75,9 @@ export abstract class SimWorld {
   readonly log: LogChecker;
   readonly history: History;
   readonly lease = new LeaseChecker();
-  /** Founders first, then the spares. */
+  /** The initial members come first, then the spares. */
   readonly nodes: readonly SimNode[];
-  /** What the spares are good for. */
+  /** The role that each spare can take. */
   protected readonly spares: ReadonlyMap<number, SpareKind>;
   protected readonly members: MembersPlan;
   protected readonly upkeep: UpkeepPlan;
@@ -85,7 +87,7 @@ export abstract class SimWorld {
   readonly #chaosMs: number;
   readonly #someStayAway: boolean;
   #unique = 0;
-  /** What the operator has begun goes on for a while after the world was healed, and may take a node out of use. */
+  /** The operator's last action may continue after the world is healed, and may take a node out of use. */
   #operatorWorks = false;
 
   constructor(options: WorldOptions, kind: WorldKind) {
@@ -139,7 +141,10 @@ export abstract class SimWorld {
     return this.faults.events;
   }
 
-  /** Why the world is not well yet, or ''; `ackedBefore`: writes acknowledged when it was healed. */
+  /**
+   * Returns why the cluster has not recovered yet, or '' if it has. `ackedBefore` is the number of writes that were
+   * acknowledged when the world was healed.
+   */
   protected illness(ackedBefore: number): string {
     if (this.#operatorWorks) return 'the operator is not done';
     const indexes: number[] = [];
@@ -169,7 +174,7 @@ export abstract class SimWorld {
     return '';
   }
 
-  /** The state of whoever is furthest; null while there is no log. */
+  /** Returns the state of the most advanced node, or null before the bootstrap. */
   protected newest(): ReplicatedState | null {
     let newest: ReplicatedState | null = null;
     for (const { server } of this.nodes) {
@@ -180,7 +185,7 @@ export abstract class SimWorld {
     return newest;
   }
 
-  /** Its seat by that state, if it is in use. */
+  /** Returns the node's member entry in the newest state, if the node is in use. */
   protected seatOf(node: SimNode): Member | undefined {
     const newest = this.newest();
     return newest === null || !node.inUse ? undefined : memberAt(newest, node.id);
@@ -191,19 +196,19 @@ export abstract class SimWorld {
     return [];
   }
 
-  /** At any time under faults, every LOOK_MS. */
+  /** Subclasses put extra checks here. It is called every LOOK_MS, also while faults happen. */
   protected lookCloser(): void {}
 
-  /** At the end, after the world was well. */
+  /** Subclasses put final checks here. It is called once the cluster has recovered. */
   protected async verifyEnd(): Promise<void> {}
 
-  /** A number nobody else in this world has. */
+  /** Returns a number that is unique in this world. */
   protected unique(): number {
     this.#unique += 1;
     return this.#unique;
   }
 
-  /** @throws SimFailure with the first contradiction */
+  /** @throws SimFailure for the first check that fails */
   async run(): Promise<WorldResult> {
     const { kernel, tally } = this;
     this.#look();
@@ -278,7 +283,7 @@ export abstract class SimWorld {
       .catch((error: unknown) => kernel.fail(error));
   }
 
-  /** Asks everybody alive who holds the lease, again and again. */
+  /** Checks the lease holders and calls lookCloser() every LOOK_MS. */
   #look(): void {
     this.kernel.post(LOOK_MS, () => {
       this.#look();
@@ -313,18 +318,18 @@ export abstract class SimWorld {
     checkLiveness(false, () => `no progress within ${LIVENESS_MS} ms after everything was healed: ${why}`);
   }
 
-  /** Every node can read its whole log, whatever was damaged. */
+  /** Checks that every member can read its whole log, whatever was damaged. */
   async #readsAll(): Promise<void> {
     const { kernel } = this;
     const unread = new Map<NodeId, string>();
-    // What another member has purged nobody gives back.
+    // Start above the highest purge point, because a value that another member has purged may be beyond repair.
     const members = this.nodes.filter((node) => this.seatOf(node) !== undefined);
     const from = 1 + Math.max(0, ...members.map(({ disk }) => disk.memory.base?.appliedIndex ?? 0));
     for (const { id } of members) unread.set(id, 'not begun');
     const reading = new Set<Server>();
     const deadline = kernel.now + LIVENESS_MS;
     while (unread.size > 0) {
-      // A crash that was to come with a slow write may come only now: the next process begins again.
+      // A crash that was scheduled for a slow write may happen only now. The next process then reads from the start.
       for (const { id, server } of members) {
         if (server === null || !unread.has(id) || reading.has(server)) continue;
         reading.add(server);
@@ -351,7 +356,7 @@ export abstract class SimWorld {
         from += entries.length;
       } catch (error) {
         if (!(error instanceof PhxError)) throw error;
-        // It stopped under the reader, having heard only now that its store went back: the next process begins again.
+        // The process may just have learned that its store was rolled back, and stopped. The next one starts over.
         if (!process.alive) return;
         if (error.code === 'PURGED') {
           from = replicatedLog.retention.purger.status().firstRetained;
@@ -372,14 +377,14 @@ export abstract class SimWorld {
     }
   }
 
-  /** Chosen values lie on every disk as the same bytes, and so do those that were repaired. */
+  /** Checks that each chosen value, repaired or not, has the same bytes on every disk. */
   #compareDisks(): void {
     const bytes = new Map<number, Readonly<{ value: Uint8Array; node: number }>>();
     for (const { id, disk, server } of this.nodes) {
       const upTo = server?.services.replicatedLog.state.appliedIndex ?? 0;
       const { records, repaired, base } = disk.memory;
       const again = [...repaired].map(([instance, { value }]) => [instance, value] as const);
-      // What lies before a snapshot it may only have accepted.
+      // A value below the node's snapshot may have been accepted without being chosen.
       const from = base?.appliedIndex ?? 0;
       for (const [instance, value] of [...lastValues(records), ...again]) {
         if (instance <= from || instance > upTo) continue;
@@ -402,7 +407,7 @@ function lastValues(records: readonly AcceptorRecord[]): Map<number, Uint8Array>
   return last;
 }
 
-/** One that is no member, though it is in use: it was removed, or it is being taken in. */
+/** Returns what is wrong with a node that is in use but is no member, because it was removed or is still joining. */
 function illnessOfStranger({ id, joins, server }: SimNode, newest: ReplicatedState): string {
   const replicatedLog = server?.services.replicatedLog;
   if (replicatedLog === undefined) return '';

@@ -1,6 +1,8 @@
+// Names the simulator's checkers and attributes each failure to one of them.
+
 import { InvariantError } from '../../../base/invariant.ts';
 
-/** Who looks at a world, and at what. */
+/** The checkers, each with the property that it checks. */
 export const CHECKERS = {
   log: 'one value per instance, one verdict on it, equal states after equal logs, barriers that miss nothing',
   lease: 'one lease holder at any time',
@@ -31,7 +33,7 @@ export function checkOf(checker: Checker): Check {
   };
 }
 
-/** Which checker noticed it; 'code': none of them, what is tested found it impossible by itself. */
+/** Returns the checker that reported the failure, or 'code' if the exception came from anywhere else. */
 export function noticedBy(failure: unknown): Checker | 'code' {
   for (let error = failure; error instanceof Error; error = error.cause) {
     if (error instanceof CheckFailed) return error.checker;

@@ -1,3 +1,5 @@
+// Checks that the clients' reads and writes are linearizable and that no acknowledged write is lost.
+
 import { type Check, checkOf } from './check.ts';
 import type { LogChecker } from './log.ts';
 
@@ -13,12 +15,13 @@ type Write = {
 };
 type Read = Readonly<{ key: string; value: string | null; invokedAt: number; returnedAt: number; by: string }>;
 
-/** Keys clients write begin so; what else is in the log is the servers' own. */
+/** Clients write keys with this prefix. The other keys in the log are not part of their history. */
 export const CLIENT_KEY = 'k';
 
 /**
- * What clients did and were told, by true time. Each key is a register of values that are written once, so that a value names its
- * write, and the log's order of writes and real time decide. A write that was not acknowledged may or may not have happened.
+ * Records the clients' requests and responses in true time. Each key is a register and each value is written only once,
+ * so a value identifies its write. The history is judged by real time and by the order of writes in the log. A write
+ * that was not acknowledged may or may not have happened.
  */
 export class History {
   readonly #writes = new Map<string, Write>();
@@ -42,7 +45,7 @@ export class History {
     this.#writes.set(write.value, { ...write, invokedAt: at, ackedAt: Number.POSITIVE_INFINITY });
   }
 
-  /** The client was told that it is committed: some node must have applied it by now. */
+  /** Records that the client was told of the commit. Some node must have applied the write by now. */
   ack(value: string, at: number): void {
     const write = this.#writes.get(value);
     check(write !== undefined, () => `${value} acknowledged, but no client wrote it`);
@@ -55,7 +58,7 @@ export class History {
     this.#reads.push(read);
   }
 
-  /** A server is opened for clients in `epoch`: everything the log holds before its election must be in it. */
+  /** Checks that a server that opens for clients in `epoch` has executed everything logged before its election. */
   opens(server: string, epoch: number, executed: Readonly<{ has(gtid: string): boolean }>): void {
     const elected = this.#log.electionOf(epoch);
     checkElection(elected !== undefined, () => `${server} opens for epoch ${epoch}, which no node has in its log`);
@@ -68,7 +71,7 @@ export class History {
     }
   }
 
-  /** What `holder` has after the log's instance `upTo`: every write that was acknowledged for an instance up to there must be in it. */
+  /** Checks that `held`, the GTIDs of `holder` at instance `upTo`, includes every acknowledged write up to there. */
   heldBy(holder: string, upTo: number, held: Readonly<{ contains(gtid: string): boolean }>): void {
     for (const { gtid, instance, writes } of this.#log.transactions) {
       if (instance > upTo) break;
@@ -80,7 +83,7 @@ export class History {
     }
   }
 
-  /** The whole history against the order of the log. */
+  /** Checks the whole history against the order of the log. */
   verify(): void {
     const orders = new Map<string, Write[]>();
     for (const { gtid, writes } of this.#log.transactions) {
@@ -101,7 +104,7 @@ export class History {
   }
 
   #verifyKey(key: string, order: readonly Write[]): void {
-    // Nothing acknowledged before another was begun comes after it.
+    // A write that was acknowledged before another one began must precede it in the log.
     let latestInvoked = Number.NEGATIVE_INFINITY;
     for (const write of order) {
       check(write.ackedAt >= latestInvoked, () => `write ${write.value} of ${key} is in the log behind a later one`);

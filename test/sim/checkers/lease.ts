@@ -4,12 +4,12 @@ const check: Check = checkOf('lease');
 
 export type LeaseClaim = Readonly<{ node: number; epoch: number; remainingMs: number }>;
 
-/** At most one node says, at any true time, that it holds the lease. */
+/** Checks that at most one node claims to hold the lease at any moment of true time. */
 export class LeaseChecker {
   #looks = 0;
   #held = 0;
 
-  /** What all live nodes would answer now. A frozen one says nothing until it thaws. */
+  /** Takes the current claims of all live nodes. A frozen node claims nothing until it thaws. */
   look(claims: readonly LeaseClaim[]): void {
     this.#looks += 1;
     const holders = claims.filter(({ remainingMs }) => remainingMs > 0);
@@ -21,7 +21,7 @@ export class LeaseChecker {
     );
   }
 
-  /** Share of looks that found a holder. */
+  /** The fraction of checks that found a lease holder. */
   get heldShare(): number {
     return this.#looks === 0 ? 0 : this.#held / this.#looks;
   }

@@ -1,3 +1,5 @@
+// Checks that all nodes agree on the replicated log.
+
 import { stateToJson } from '../../../binlogsvr/state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
 import type { LogValue } from '../../../binlogsvr/state/values.ts';
@@ -7,33 +9,33 @@ import { type Check, checkOf } from './check.ts';
 const check: Check = checkOf('log');
 
 type Slot = Readonly<{ value: LogValue; accepted: boolean; by: string }>;
-/** What a transaction does, by key. */
+/** The values that a transaction writes, by key. */
 export type Writes = Readonly<Record<string, string>>;
 export type LoggedTransaction = Readonly<{ gtid: string; crc: number; instance: number; writes: Writes }>;
 
-/** States are compared at every n-th instance: turning one into text costs more than applying it. */
+/** States are compared only at every n-th instance, because serializing one costs more than applying a value. */
 const STATE_EVERY = 8;
 
 /**
- * One value per instance, in every life of every node, and the same verdict on it; no node applies out of order; equal states
- * after equal logs. Keeps the log it has seen as its own record.
+ * Checks that every incarnation of every node applies the same value at an instance and reaches the same verdict on it,
+ * that no node applies out of order, and that equal logs give equal states. It keeps its own copy of the log.
  */
 export class LogChecker {
   readonly #slots = new Map<number, Slot>();
-  /** By instance and ballot. */
+  /** The proposed values, by instance and ballot. */
   readonly #proposed = new Map<string, Uint8Array>();
   readonly #states = new Map<number, string>();
   readonly #appliedBy = new Map<string, number>();
   readonly #transactions: LoggedTransaction[] = [];
   readonly #order = new Map<string, number>();
-  /** Place of the transaction that writes a value. */
+  /** Maps each written value to the position of its transaction. */
   readonly #values = new Map<string, number>();
   readonly #decode: (events: Uint8Array) => Writes;
   readonly #elections = new Map<number, number>();
   #highest = 0;
   #gtidSet = GtidSet.EMPTY;
 
-  /** `decode`: what the events of a transaction do. */
+  /** `decode` extracts the writes from the events of a transaction. */
   constructor(decode: (events: Uint8Array) => Writes = () => ({})) {
     this.#decode = decode;
   }
@@ -52,28 +54,31 @@ export class LogChecker {
     return this.#elections.get(epoch);
   }
 
-  /** Place in the log of the transaction that writes a value; undefined if no node has applied it. */
+  /** Returns the position of the transaction that writes `value`, or undefined if no node has applied it. */
   placeOf(value: string): number | undefined {
     return this.#values.get(value);
   }
 
-  /** Checksum of a transaction in the log; undefined if no node has applied it. */
+  /** Returns the checksum of a logged transaction, or undefined if no node has applied it. */
   crcOf(gtid: string): number | undefined {
     const place = this.#order.get(gtid);
     return place === undefined ? undefined : this.#transactions[place]?.crc;
   }
 
-  /** Of everything any node has applied. */
+  /** The GTIDs of everything that any node has applied. */
   get gtidSet(): GtidSet {
     return this.#gtidSet;
   }
 
-  /** `life`: names node and incarnation. `from`: what its store held at its start. */
+  /** `life` names the node and its incarnation. `from` is the last instance that it had applied at its start. */
   starts(life: string, from: number): void {
     this.#appliedBy.set(life, from);
   }
 
-  /** A ballot has one value for an instance (Lamport, The Part-Time Parliament, B1): who forgot that it used one breaks that long before two are chosen. */
+  /**
+   * Checks that a ballot has only one value per instance (Lamport, The Part-Time Parliament, B1). A node that forgets a
+   * ballot it has used breaks this rule long before two values are chosen.
+   */
   proposed(life: string, ballot: number, instance: number, value: Uint8Array): void {
     const key = `${instance} ${ballot}`;
     const before = this.#proposed.get(key) ?? value;
@@ -119,7 +124,7 @@ export class LogChecker {
     if (instance % STATE_EVERY === 0) this.state(life, state);
   }
 
-  /** A snapshot took a node further: it must be of what the log holds up to there, and beyond what the node had. */
+  /** Checks an installed snapshot. It must match the log up to its instance and be ahead of the node's old state. */
   installed(life: string, state: ReplicatedState): void {
     const { appliedIndex } = state;
     const before = this.#appliedBy.get(life) ?? 0;
@@ -139,7 +144,7 @@ export class LogChecker {
     this.state(life, state);
   }
 
-  /** `known`: the highest instance that was known to be chosen anywhere when the barrier began. */
+  /** `known` is the highest instance that any node knew to be chosen when the read barrier began. */
   passedBarrier(life: string, known: number, applied: number): void {
     check(applied >= known, () => `${life} passed a barrier at ${applied}, ${known} was chosen before it began`);
   }
@@ -152,7 +157,7 @@ export class LogChecker {
   }
 }
 
-/** Of a transaction that is whole in one value, as the simulated ones are. */
+/** Returns the events of a transaction. Simulated transactions always fit into one value. */
 function eventsOf(value: LogValue, gtid: string): Uint8Array {
   if (value.kind !== 'append') return Buffer.alloc(0);
   return Buffer.concat(
@@ -160,7 +165,7 @@ function eventsOf(value: LogValue, gtid: string): Uint8Array {
   );
 }
 
-/** As textOf() tells it; appends, which are most of them, without making text of them. */
+/** Gives the same result as comparing by textOf(), but builds no text for appends, which are the most common values. */
 function sameValue(a: LogValue, b: LogValue): boolean {
   if (a.kind !== 'append' || b.kind !== 'append') return textOf(a) === textOf(b);
   if (a.epoch !== b.epoch || a.follows !== b.follows || a.items.length !== b.items.length) return false;
@@ -174,7 +179,7 @@ function sameValue(a: LogValue, b: LogValue): boolean {
   });
 }
 
-/** Bulk by its checksums. */
+/** Describes a value as text. Binlog events are represented by their checksum and length. */
 function textOf(value: LogValue): string {
   if (value.kind !== 'append') return JSON.stringify(value);
   const items = value.items.map((item) =>

@@ -1,4 +1,7 @@
-/** A canary ends at the first checker that notices it. That those behind it bite is shown here, by damage planted in a world that went well. */
+/**
+ * A canary run ends at the first checker that fails. These tests show that the later checkers work too, by planting
+ * damage in a world that has passed.
+ */
 import { expect, it } from 'vitest';
 import { reasonOf } from '../../../base/errors.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
@@ -10,7 +13,7 @@ import { CLIENT_KEY } from './history.ts';
 
 const SEED = 4;
 
-/** Of a member that is not the master. */
+/** Damages a member that is not the master. */
 type Damage = (node: SimNode, engine: Engine) => void;
 
 class Planted extends FullWorld {

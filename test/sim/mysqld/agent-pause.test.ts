@@ -14,7 +14,7 @@ const away = (): never => {
   throw new PhxError('UNAVAILABLE', 'no answer');
 };
 
-/** A follower of node 2: it is told so, and asks for nothing more. */
+/** A stub binlogsvr, which reports that node 2 is master and fails every other request. */
 const store: AgentStore = {
   report: async (agent) => view({ node: 1, epoch: 1, master: 2, agent }),
   subscribe: async function* () {
@@ -31,8 +31,8 @@ const store: AgentStore = {
 };
 
 /*
- * Every failed probe used to end the pause after the failure it belonged to: an agent whose mysqld refuses its connections asked
- * again without taking a breath (seed 77 of the simulator never ended).
+ * A failed probe must not end the pause that follows a failure. Otherwise an agent whose mysqld refuses connections
+ * retries in a busy loop.
  */
 it('an agent whose mysqld answers nothing more pauses between its attempts', async () => {
   const bench = new Bench();
@@ -65,7 +65,7 @@ it('an agent whose mysqld answers nothing more pauses between its attempts', asy
   });
   await bench.until(() => probes > 0, 20_000);
   await bench.run(3_000);
-  // Its own round of questions is one each 200 ms; the attempts come at growing intervals.
+  // The regular probe runs every 200 ms, and the retries come at growing intervals.
   expect(probes).toBeLessThan(60);
   bench.agent.kill();
   void agent;

@@ -1,3 +1,5 @@
+// The test bench for the scripted mysqld.
+
 import { epochOf } from '../../../base/brands.ts';
 import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
 import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
@@ -54,7 +56,7 @@ export class Bench {
     await this.kernel.runUntil(this.kernel.now + ms);
   }
 
-  /** The outcome of `work`, while time goes on. */
+  /** Advances simulated time until `work` settles, and returns its result. */
   async done<T>(work: Promise<T>, ms = 5_000): Promise<T> {
     let settled = false;
     const watched = work.finally(() => {
@@ -124,7 +126,7 @@ export class Bench {
   }
 }
 
-/** A dump read by the production reader; what it would append is in `gtids`, and nothing is acked unless told. */
+/** Reads a dump with the production reader and collects the GTIDs it would append. Only ack() sends an ack. */
 export class Stream {
   readonly connection: SourceConnection;
   readonly reader = new DumpReader('');
@@ -133,7 +135,7 @@ export class Stream {
   readonly heartbeats: { file: string; position: number }[] = [];
   last = { file: '', position: 0 };
   error: Error | null = null;
-  /** What arrives is appended to it. */
+  /** If set, the received transactions are appended to this log. */
   readonly #log: MemoryLog | null;
 
   constructor(connection: SourceConnection, has: GtidSet, log: MemoryLog | null = null) {

@@ -1,3 +1,5 @@
+// Encodes and decodes the binlog events of simulated transactions.
+
 import {
   EVENT_CRC_BYTES,
   EVENT_FLAG_IN_USE,
@@ -11,17 +13,17 @@ import {
 import { formatGtid, uuidToBytes } from '../../../mysql/gtid/gtid.ts';
 import { encodeLenenc, u16le, u32le, u64le } from '../../../mysql/lenenc.ts';
 
-/** What a transaction of the simulated engine does: each key gets this value. */
+/** The values that a simulated transaction writes, by key. */
 export type Writes = Readonly<Record<string, string>>;
 export type LoggedTransaction = Readonly<{ gtid: string; writes: Writes }>;
-/** As the log knows it: the same number with another checksum is another transaction. */
+/** A transaction with its checksum. To the log, the same GTID with another checksum is another transaction. */
 export type CutTransaction = LoggedTransaction & Readonly<{ crc: number }>;
 
 const SERVER_VERSION = '9.7.4';
-/** Of 9.x: one per event type up to GTID_TAGGED. What they say is of no interest here. */
+/** MySQL 9.x has one length per event type up to GTID_TAGGED. The values do not matter here. */
 const POST_HEADER_LENGTHS = Buffer.alloc(42, 0);
 
-/** In use until `closed` rewrites it. */
+/** The event has the in-use flag set. BinlogLog clears the flag when it closes the file. */
 export function encodeFormatDescription(serverId: number, timestamp: number, start: number): Buffer {
   const version = Buffer.alloc(50);
   version.write(SERVER_VERSION);
@@ -36,10 +38,10 @@ export function encodeFormatDescription(serverId: number, timestamp: number, sta
   return placed(event, start);
 }
 
-/** A key that is inserted once: an applier that meets it a second time has applied a transaction twice. */
+/** Keys with this prefix are inserted once. An applier that finds one present is applying a transaction twice. */
 export const INSERTED_KEY = 'inserted ';
 
-/** `gtid event | BEGIN | row event (the writes as JSON) | xid`, whose first byte goes to `start` of its file. */
+/** Encodes a GTID event, BEGIN, a row event with the writes as JSON, and an XID event, for file offset `start`. */
 export function encodeTransaction(
   transaction: Readonly<{
     uuid: string;
@@ -76,7 +78,7 @@ export function encodeTransaction(
       ]),
     });
   const rest = query.length + rows.length + xid.length;
-  // Its own size depends on how many bytes the length takes.
+  // The GTID event holds the transaction's length, and its own size depends on how many bytes that number takes.
   let head = gtid(rest);
   for (let before = 0; before !== head.length; ) {
     before = head.length;
@@ -93,14 +95,14 @@ export function encodeTransaction(
   );
 }
 
-/** The event as it stands at `start` of a file: it says where it ends. */
+/** Sets the end position and the checksum of an event that begins at file offset `start`. */
 export function placed(event: Buffer, start: number): Buffer {
   event.writeUInt32LE(start + event.length, 13);
   event.writeUInt32LE(eventCrc(event), event.length - 4);
   return event;
 }
 
-/** Turns the events of a transaction, or of a batch, back into what it does; throws if they are not one. */
+/** Decodes the GTID and the writes of a transaction or a batch. Throws if the events are neither. */
 export function decodeTransaction(events: readonly Buffer[]): LoggedTransaction {
   const first = events[0];
   if (first === undefined) throw new Error('a transaction without events');

@@ -13,17 +13,17 @@ import {
 } from './binlog-bytes.ts';
 import { BinlogFile, type MysqldDisk, nameOf } from './disk.ts';
 
-/** Of the first event, behind the magic: see agent/host/datadir/binlog-truncator.ts. */
+/** The offset of the first event's flags, after the magic number. See agent/host/datadir/binlog-truncator.ts. */
 const FLAGS_OFFSET = 4 + 17;
 
-/** The binlog of one running mysqld: real bytes on the simulated disk. Every method is one write of the server. */
+/** The binlog of one running mysqld, as real bytes on the simulated disk. Each change is one write by the server. */
 export class BinlogLog {
   readonly #disk: MysqldDisk;
   readonly #serverId: number;
   readonly #seconds: () => number;
   #name = '';
   #sequence = 0;
-  /** In this server's binlog files, all of them. */
+  /** The GTIDs in all of this server's binlog files. */
   logged = GtidSet.EMPTY;
 
   constructor(disk: MysqldDisk, serverId: number, seconds: () => number) {
@@ -43,8 +43,8 @@ export class BinlogLog {
   }
 
   /**
-   * What a start does with the last file: complete transactions of a file nobody closed are handed back (the engine commits
-   * them), a torn tail is cut off. Throws if mysqld would refuse to start.
+   * Recovers the last file at startup and truncates a torn tail. If the file was not closed, it returns the complete
+   * transactions, which the engine then commits. Throws if mysqld would refuse to start.
    */
   recover(): readonly LoggedTransaction[] {
     const last = this.#disk.index.at(-1);
@@ -65,7 +65,7 @@ export class BinlogLog {
     return open ? transactions : [];
   }
 
-  /** A file of its own, and the index names it. */
+  /** Creates the next file and adds it to the index. */
   openNext(): void {
     const numbers = [...this.#disk.files.keys()].map((name) => Number(name.split('.')[1]));
     this.#name = `binlog.${String(Math.max(0, ...numbers) + 1).padStart(6, '0')}`;
@@ -84,7 +84,7 @@ export class BinlogLog {
     this.#disk.index.push(`./${this.#name}`);
   }
 
-  /** Nothing waits: the next file begins. */
+  /** Ends the current file and begins the next. No commit may be waiting. */
   rotate(): void {
     const before = this.file;
     const number = Number(this.#name.split('.')[1]) + 1;
@@ -93,12 +93,12 @@ export class BinlogLog {
     this.openNext();
   }
 
-  /** A clean shutdown. */
+  /** Ends the file as a clean shutdown does. */
   stop(): void {
     this.#end(this.file, EVENT_TYPE.STOP, Buffer.alloc(0));
   }
 
-  /** Written, not synced. Returns where it ends. */
+  /** Writes a transaction without syncing it, and returns its end position. */
   append(uuid: string, gno: number, writes: Writes): number {
     this.#sequence += 1;
     const { file } = this;
@@ -130,7 +130,7 @@ export class BinlogLog {
     return next === undefined ? null : nameOf(next);
   }
 
-  /** The newest file that begins with nothing but what `has` holds: where a dump by GTID begins. */
+  /** Returns the newest file whose previous GTIDs are all in `has`. A dump by GTID starts there. */
   startFor(has: GtidSet): string | null {
     for (const line of [...this.#disk.index].reverse()) {
       const file = this.#disk.file(line);

@@ -3,13 +3,14 @@ import type { Writes } from './binlog-bytes.ts';
 import { Connection } from './connection.ts';
 import type { ScriptedMysqld } from './mysqld.ts';
 
-/** The connection broke: whether what was under way has been done, nobody can say. */
+/** The connection broke, so the outcome of the running statement is unknown. */
 export class LostConnection extends Error {
   override readonly name = 'LostConnection';
 }
 
 /**
- * A session of an application. Rejections: LostConnection (outcome unknown), SqlError (definitely not done).
+ * An application's session. Its methods reject with LostConnection if the outcome is unknown, and with SqlError if the
+ * statement certainly had no effect.
  */
 export class ClientSession {
   readonly #connection: Connection;
@@ -31,24 +32,27 @@ export class ClientSession {
     this.#connection.onClose(listener);
   }
 
-  /** One transaction; resolves when its COMMIT returns. */
+  /** Runs one transaction and resolves when its COMMIT returns. */
   write(writes: Writes): Promise<void> {
     const connection = this.#connection;
     return connection.ask(() => connection.mysqld.write(writes, { alive: () => connection.known }));
   }
 
-  /** What is committed: waiting transactions are not. */
+  /** Reads the committed value. Transactions that wait for an ack are invisible. */
   read(key: string): Promise<string | undefined> {
     const { mysqld } = this.#connection;
     return this.#connection.ask(() => mysqld.process.io('statement', mysqld.times.statement(), () => mysqld.read(key)));
   }
 
-  /** ANALYZE ... UPDATE HISTOGRAM, FLUSH STATUS: gets past super_read_only, gets a GTID, waits for an ack (docs/SCHEDULES.md 14). */
+  /**
+   * Runs a statement such as ANALYZE ... UPDATE HISTOGRAM or FLUSH STATUS. It gets past super_read_only, takes a GTID
+   * and waits for an ack (docs/SCHEDULES.md 14).
+   */
   writeThrough(): Promise<void> {
     return this.#connection.ask(() => this.#connection.mysqld.write({}, { through: true }));
   }
 
-  /** CREATE USER, GRANT: nobody can log in until it returns (docs/SCHEDULES.md 13). */
+  /** Runs a statement such as CREATE USER or GRANT, which blocks all logins until it returns (docs/SCHEDULES.md 13). */
   writeAcl(writes: Writes): Promise<void> {
     return this.#connection.ask(() => this.#connection.mysqld.write(writes, { acl: true }));
   }

@@ -15,20 +15,20 @@ export type CommitOptions = Readonly<{
   times: MysqldTimes;
   now: () => number;
   uuid: () => string;
-  /** innodb_flush_log_at_trx_commit. */
+  /** Returns innodb_flush_log_at_trx_commit. */
   flushLog: () => 1 | 2;
   syncBinlog: () => boolean;
   executed: (gtid: string) => boolean;
-  /** Bytes up to here may be dumped. */
+  /** Called when the dump threads have new bytes to send. */
   published: () => void;
 }>;
 
 /**
- * Group commit with AFTER_SYNC semi-sync:
+ * Models group commit with AFTER_SYNC semi-sync. Submitted transactions pass three stages:
  *
- *   submit ─► queue ─► FLUSH: prepare, number, write ─► SYNC ─► (dump threads may send) ─► queue ─► COMMIT: one batch at a time
- *                                                                                       waits for the ack of its last,
- *                                                                                       then commits in the engine, in order
+ * 1. FLUSH assigns GTIDs, prepares the transactions and writes them to the binlog.
+ * 2. SYNC syncs the binlog if sync_binlog is 1. After that the dump threads may send them.
+ * 3. COMMIT takes one batch at a time, waits for the ack of its last transaction, and commits in binlog order.
  */
 export class CommitPipeline {
   readonly semiSync = new SemiSync();
@@ -47,17 +47,17 @@ export class CommitPipeline {
     this.#o = options;
   }
 
-  /** Nothing is on its way. */
+  /** True if no transaction is in any stage. */
   get idle(): boolean {
     return this.#queue.length === 0 && !this.#flushing && !this.#committing && this.#flushed.length === 0;
   }
 
-  /** Somebody holds the commit stage: an ack is waited for, or the engine commits. */
+  /** True while a batch holds the commit stage, either waiting for its ack or committing in the engine. */
   get busy(): boolean {
     return this.#committing;
   }
 
-  /** Resolves when the engine has committed; never, if no ack comes. */
+  /** Resolves when the engine has committed. Without an ack it never resolves. */
   submit(writes: Writes): Promise<void> {
     return new Promise((resolve) => {
       this.#queue.push({ writes, committed: resolve, gtid: '' });
@@ -65,7 +65,7 @@ export class CommitPipeline {
     });
   }
 
-  /** FLUSH BINARY LOGS: waits for what waits (docs/SCHEDULES.md 9.5). */
+  /** Models FLUSH BINARY LOGS, which waits for the commits that wait for an ack (docs/SCHEDULES.md 9.5). */
   rotate(): Promise<void> {
     return new Promise((resolve) => {
       this.#rotation.push(resolve);
@@ -77,7 +77,7 @@ export class CommitPipeline {
     return this.idle ? Promise.resolve() : new Promise((resolve) => this.#idle.push(resolve));
   }
 
-  /** For appliers, which pass the commit stage too. */
+  /** Resolves when the commit stage is free. Appliers pass through that stage too. */
   untilFree(): Promise<void> {
     return this.busy ? new Promise((resolve) => this.#free.push(resolve)) : Promise.resolve();
   }
@@ -139,7 +139,7 @@ export class CommitPipeline {
     this.#look();
   }
 
-  /** The smallest number of ours that nobody has. */
+  /** Returns the smallest unused transaction number of this server's UUID. */
   #number(): number {
     const { uuid, executed } = this.#o;
     while (executed(`${uuid()}:${this.#nextGno}`) || this.#owned.has(`${uuid()}:${this.#nextGno}`)) this.#nextGno += 1;

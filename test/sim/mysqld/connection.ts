@@ -3,8 +3,9 @@ import type { Attached, ScriptedMysqld } from './mysqld.ts';
 import { Wire } from './wire.ts';
 
 /**
- * A logged-in connection: questions go to the server and answers come back, each over its wire, in order. When the server
- * dies or drops it, everything unanswered fails with what `lost` makes; when the client's process dies, the server notices.
+ * A logged-in connection. Requests and responses travel in order, on one wire per direction. When the server dies or
+ * drops the connection, all pending requests fail with the error from `lost`. The server notices when the client's
+ * process dies.
  */
 export class Connection {
   readonly mysqld: ScriptedMysqld;
@@ -14,7 +15,7 @@ export class Connection {
   readonly #lost: () => Error;
   readonly #pending = new Set<(error: Error) => void>();
   readonly #closeListeners: ((error: Error) => void)[] = [];
-  /** What the server does when the client is gone. */
+  /** The server runs these when the client is gone. */
   readonly #serverCleanups: (() => void)[] = [];
   #session: Attached | null = null;
   #closed: Error | null = null;
@@ -34,7 +35,7 @@ export class Connection {
     });
   }
 
-  /** Rejects with what the server says, or with `lost()`; never settles while the server lets nobody in. */
+  /** Rejects with the server's error or with `lost()`. It does not settle while the server blocks logins. */
   static async open(
     mysqld: ScriptedMysqld,
     client: SimProcess,
@@ -59,7 +60,7 @@ export class Connection {
     return this.#closed !== null;
   }
 
-  /** The server still has it. */
+  /** True while the server still has the session. */
   get known(): boolean {
     return this.#session !== null && this.mysqld.attached.has(this.#session.id);
   }
@@ -73,7 +74,7 @@ export class Connection {
     this.#serverCleanups.push(cleanup);
   }
 
-  /** `answer` runs in the server; what it returns or throws comes back. */
+  /** Runs `answer` in the server and sends its result or exception back to the client. */
   ask<T>(answer: () => T | Promise<T>): Promise<T> {
     if (this.#closed !== null) return Promise.reject(this.#closed);
     return new Promise<T>((resolve, reject) => {
@@ -96,7 +97,7 @@ export class Connection {
     });
   }
 
-  /** The client closes it; what it sent before may still arrive. */
+  /** Closes the connection from the client's side. Data that was already sent may still arrive. */
   close(error: Error = this.#lost()): void {
     if (this.#closed !== null) return;
     this.#fail(error);
@@ -119,7 +120,7 @@ export class Connection {
     for (const cleanup of this.#serverCleanups.splice(0)) cleanup();
   }
 
-  /** By the server: KILL, offline mode, shutdown. */
+  /** Called when the server ends the session, because of KILL, offline mode or a shutdown. */
   #dropped(): void {
     this.#serverEnds();
     this.toClient.send(() => this.#fail(this.#lost()));

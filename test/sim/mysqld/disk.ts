@@ -1,3 +1,5 @@
+// The simulated disk of a mysqld and its agent.
+
 import type { CutPlan } from '../../../agent/recovery/binlog-truncation.ts';
 import type { Random } from '../../../base/ports.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
@@ -8,14 +10,14 @@ export class BinlogFile {
   #bytes = Buffer.alloc(4096);
   #length = 0;
   synced = 0;
-  /** Dump threads send the file up to here. */
+  /** Dump threads may send the file up to this offset. */
   sendable = 0;
 
   get length(): number {
     return this.#length;
   }
 
-  /** A view: changes with the file. */
+  /** Returns a view of the file's bytes, not a copy. */
   get bytes(): Buffer {
     return this.#bytes.subarray(0, this.#length);
   }
@@ -52,35 +54,35 @@ export class BinlogFile {
 }
 
 /**
- * What lies on the disk of one node's mysqld and of its agent: outlives every process. Small files that are written with
- * fsync and rename (index, auto.cnf, plan) are there whole or not at all.
+ * The files of one node's mysqld and agent, which outlive every process. Small files that are written with fsync and
+ * rename (the index, auto.cnf and the truncation plan) are never torn.
  */
 export class MysqldDisk {
-  /** A data directory is there. */
+  /** True if a data directory exists. */
   present = false;
-  /** auto.cnf; null: mysqld makes one up at its next start. */
+  /** The UUID in auto.cnf. If it is null, mysqld generates one at its next start. */
   serverUuid: string | null = null;
   /** Lines of binlog.index, as mysqld writes them. */
   index: string[] = [];
   readonly files = new Map<string, BinlogFile>();
   engine = new Engine();
-  /** Names in mysqld-auto.cnf. */
+  /** The names of the settings in mysqld-auto.cnf. */
   persisted: string[] = [];
   cutPlan: CutPlan | null = null;
   removedByCuts = GtidSet.EMPTY;
-  /** The marker of an unsynced master. */
+  /** True if the marker file of an unsynced master exists. */
   unsynced = false;
   openedMark: Readonly<{ pid: number; epoch: number }> | null = null;
-  /** Pid of the mysqld that holds the lock on ibdata1; null: none. */
+  /** The pid of the mysqld that holds the lock on ibdata1, or null. */
   holder: number | null = null;
-  /** True time until which nothing is written: a stalled device. */
+  /** The device stalls until this true time. */
   stalledUntil = 0;
 
   file(line: string): BinlogFile | undefined {
     return this.files.get(nameOf(line));
   }
 
-  /** Everything unsynced is lost, or some of it: a prefix of each file's, the newest of the engine's commits. */
+  /** Keeps a random prefix of each file's unsynced bytes, and loses some of the engine's newest commits. */
   powerCut(random: Random, now: number): void {
     for (const file of this.files.values()) {
       const unsynced = file.length - file.synced;
@@ -92,7 +94,7 @@ export class MysqldDisk {
     this.holder = null;
   }
 
-  /** Nothing is left of it. No mysqld runs. */
+  /** Erases everything. No mysqld may be running. */
   wipe(): void {
     const nothing = { serverUuid: null, index: [], persisted: [], removedByCuts: GtidSet.EMPTY, unsynced: false };
     this.restore({ ...nothing, files: new Map(), engine: new Engine() });
@@ -101,7 +103,7 @@ export class MysqldDisk {
     this.openedMark = null;
   }
 
-  /** The data directory as a snapshot of the volume keeps it. */
+  /** Returns a copy of the data directory, like a snapshot of the volume. */
   snapshot(): DatadirSnapshot {
     return {
       serverUuid: this.serverUuid,
@@ -114,7 +116,7 @@ export class MysqldDisk {
     };
   }
 
-  /** No mysqld runs. */
+  /** Restores a snapshot. No mysqld may be running. */
   restore({ serverUuid, index, files, engine, persisted, removedByCuts, unsynced }: DatadirSnapshot): void {
     if (this.holder !== null) throw new Error(`datadir restored under mysqld ${this.holder}`);
     this.serverUuid = serverUuid;
@@ -138,5 +140,5 @@ export type DatadirSnapshot = Readonly<{
   unsynced: boolean;
 }>;
 
-/** Of an index line: mysqld writes `./binlog.000001`. */
+/** Returns the file name in an index line, which mysqld writes as `./binlog.000001`. */
 export const nameOf = (line: string): string => line.replace(/^\.\//, '');

@@ -1,3 +1,5 @@
+// A model of InnoDB's durability.
+
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { LoggedTransaction, Writes } from './binlog-bytes.ts';
 
@@ -8,33 +10,37 @@ type Undo = Readonly<{
   at: number;
   gtidSet: GtidSet;
   before: readonly (readonly [key: string, value: string | undefined])[];
-  /** What a commit of its own goes back to; null: a replica applied it. */
+  /** The prepared state that a local commit reverts to. It is null for a transaction that the applier committed. */
   prepared: readonly [gtid: string, prepared: Prepared] | null;
 }>;
 type Prepared = { readonly writes: Writes; durable: boolean };
 
 /**
- * InnoDB's data and redo log as they lie on disk. Rows and GTIDs of a transaction are kept together; what is committed
- * without a redo flush (innodb_flush_log_at_trx_commit=2) goes back in a power cut, newest first, to a consistent earlier state.
+ * InnoDB's data and redo log on disk. The rows and the GTID of a transaction are stored together. A power cut may undo
+ * commits that were not flushed (innodb_flush_log_at_trx_commit=2), newest first, so the result is a consistent earlier
+ * state.
  */
 export class Engine {
   readonly rows = new Map<string, string>();
-  /** Executed and committed in here. */
+  /** The GTIDs that the engine has committed. */
   gtidSet = GtidSet.EMPTY;
-  /** Prepared, waiting for the binlog to decide, by GTID. */
+  /** The prepared transactions, by GTID. The binlog decides their outcome. */
   readonly prepared = new Map<string, Prepared>();
   #unflushed: Undo[] = [];
   /** How many of the newest commits are only in mysqld's memory. */
   #buffered = 0;
 
-  /** `durable`: the redo log is flushed with it, and so is all before it. */
+  /** If `durable` is true, the redo log is flushed up to and including this transaction. */
   prepare({ gtid, writes }: LoggedTransaction, durable: boolean): void {
     this.prepared.set(gtid, { writes, durable });
     this.#buffered = 0;
     if (durable) this.flush();
   }
 
-  /** Rows and GTID become visible. `durable` as above; what the binlog has need not be: it comes back from there. */
+  /**
+   * Makes the rows and the GTID visible. `durable` works as in prepare(). A transaction that is in the binlog need not
+   * be durable, because recovery commits it again.
+   */
   commit({ gtid, writes }: LoggedTransaction, durable: boolean, now: number): void {
     const keys = Object.keys(writes);
     while ((this.#unflushed[0]?.at ?? now) < now - FLUSH_EVERY_MS) this.#unflushed.shift();
@@ -52,34 +58,35 @@ export class Engine {
     if (durable) this.flush();
   }
 
-  /** SET GLOBAL gtid_purged = '+…' is a write to mysql.gtid_executed, which a power cut may take back like any other. */
+  /** SET GLOBAL gtid_purged = '+…' writes to mysql.gtid_executed. A power cut may undo that like any other write. */
   listAsExecuted(gtids: GtidSet, now: number): void {
     this.#unflushed.push({ at: now, gtidSet: this.gtidSet, before: [], prepared: null });
     this.gtidSet = this.gtidSet.union(gtids);
   }
 
-  /** The redo log goes to disk, whoever wrote it. */
+  /** Flushes the whole redo log to disk. */
   flush(): void {
     this.#buffered = 0;
     this.#unflushed = [];
     for (const prepared of this.prepared.values()) prepared.durable = true;
   }
 
-  /** Commits a power cut at `now` may take back. */
+  /** Counts the commits that a power cut at `now` may undo. */
   unflushedAt(now: number): number {
     return this.#unflushed.filter(({ at }) => at >= now - FLUSH_EVERY_MS).length;
   }
 
   /**
-   * mysqld has died. With a binlog, InnoDB does not write the redo log out when it commits, so the commits since the last prepare may be
-   * lost even without a power cut. They are then prepared again, and only the binlog can commit them.
+   * Called when mysqld dies. With a binlog, InnoDB does not write the redo log at commit, so the commits since the last
+   * prepare may be lost even without a power cut. They are then in the prepared state again, and only the binlog can
+   * commit them.
    */
   loseLogBuffer(now: number): void {
     this.#takeBack(Math.min(this.#buffered, this.unflushedAt(now)));
     this.#buffered = 0;
   }
 
-  /** The newest `lost` of the unflushed commits are gone. */
+  /** Undoes the newest `lost` unflushed commits. */
   powerCut(lost: number): void {
     this.#takeBack(lost);
     this.#unflushed = [];

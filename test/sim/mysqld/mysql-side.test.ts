@@ -1,3 +1,5 @@
+// Runs the production agent and sync on scripted mysqlds, with one chosen fault at a time.
+
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { type NodeId, nodeId } from '../../../base/brands.ts';
 import { type Rule, switchOff } from '../../../base/rules.ts';
@@ -18,7 +20,7 @@ const RPC = { delayMs: [0.1, 0.4], requestLost: 0, replyLost: 0 } as const;
 
 type Full = Readonly<{ node: SimNode; side: MysqlSide }>;
 
-/** Nodes with everything, and no faults but those a test makes. */
+/** A cluster of whole nodes. Its only faults are those that a test injects. */
 class Cluster {
   readonly kernel: Kernel;
   readonly nodes: readonly Full[];
@@ -71,7 +73,7 @@ class Cluster {
     }
   }
 
-  /** The one that says it serves writes. */
+  /** The node that reports that it serves writes. */
   get master(): Full | undefined {
     return this.nodes.find(({ node }) => node.server?.services.agentReport?.servingWrites === true);
   }
@@ -81,7 +83,7 @@ class Cluster {
     return this.master as Full;
   }
 
-  /** One transaction of its own key, tried on whoever is master until it is acknowledged. */
+  /** Writes a new key on the current master, and tries again with another key until a write is acknowledged. */
   async write(): Promise<void> {
     for (let acked = false; !acked; ) {
       this.#writes += 1;
@@ -104,7 +106,7 @@ class Cluster {
     }
   }
 
-  /** Its MySQL executed what the log does not hold: it says so and serves nothing. */
+  /** True if the node reports that its MySQL executed transactions that are not in the log, and serves nothing. */
   poisoned({ node, side }: Full): boolean {
     const report = node.server?.services.agentReport;
     const bad = report?.role === 'failed' && report.reason.includes('transactions that are not in the log');
@@ -147,7 +149,7 @@ describe('production agent and sync over a scripted mysqld', () => {
     expect(await run(6)).not.toBe(await run(5));
   });
 
-  /** `mayPoison`: waiting commits are let through without the log (docs/SCHEDULES.md 9.6, 9.7). */
+  /** `mayPoison` marks faults that let waiting commits through without the log (docs/SCHEDULES.md 9.6, 9.7). */
   const FAULTS: readonly (readonly [what: string, mayPoison: boolean, strike: (full: Full) => void])[] = [
     ['mysqld is killed', false, ({ side }) => side.mysqld.kill()],
     [
@@ -189,7 +191,7 @@ describe('production agent and sync over a scripted mysqld', () => {
       const cluster = new Cluster(3, seed, run >= 4);
       for (let n = 0; n < 8; n += 1) await cluster.write();
       const master = await cluster.masterServes();
-      // One write is under way, in whatever state.
+      // One write is in flight when the fault strikes. Its stage depends on the seed.
       const under = cluster.client;
       master.side.mysqld
         .connect(under)
@@ -248,7 +250,7 @@ describe('production agent and sync over a scripted mysqld', () => {
 });
 
 describe('a master that syncs only the replicated log', () => {
-  /** The power fails when all of the binlog is on disk, and of the redo log only what was flushed. */
+  /** Cuts the power when the whole binlog is on disk, but only the flushed part of the redo log. */
   function loseRedo({ node, side }: Full, now: number): void {
     const { disk } = side.mysqld;
     node.cutPower(true);
@@ -296,7 +298,10 @@ describe('a master that syncs only the replicated log', () => {
     expect(await missingAfterPowerCut('nothing', true)).toEqual([]);
   });
 
-  /** A statement gets past super_read_only before the log has sent the lost transactions again. Has the log its number already? */
+  /**
+   * A statement gets past super_read_only before the log has resent the lost transactions. Returns whether it took a
+   * GTID that is already in the log.
+   */
   async function reusesNumber(): Promise<boolean> {
     const cluster = new Cluster(3, 1);
     for (let n = 0; n < 8; n += 1) await cluster.write();
@@ -328,7 +333,10 @@ describe('a master that syncs only the replicated log', () => {
 });
 
 describe('a replica that is sent batches', () => {
-  /** Commits a backlog while the node's binlogsvr is frozen, and waits until the node's mysqld has the hole of a batch. */
+  /**
+   * Commits a backlog while the node's binlogsvr is frozen, and waits until a batch leaves a hole in the node's GTID
+   * set.
+   */
   async function openHoles(cluster: Cluster, { node, side }: Full): Promise<void> {
     const master = await cluster.masterServes();
     node.server?.process.freeze(500);

@@ -21,22 +21,22 @@ import type { MysqldTimes } from './times.ts';
 export type MysqlSideOptions = Readonly<{
   kernel: Kernel;
   node: SimNode;
-  /** All of the cluster, this one included. */
+  /** All nodes of the cluster, including this one. */
   nodes: readonly NodeId[];
-  /** A stream of its own. */
+  /** A random stream that nothing else uses. */
   random: Prng;
   lease: LeaseTimes;
   rpc: () => RpcProfile;
   tally: Tally;
   times?: Partial<MysqldTimes>;
-  /** The setting `sync_master`; each start of the agent reads it. */
+  /** Returns the setting `sync_master`. The agent reads it at each start. */
   syncMaster?: () => boolean;
 }>;
 
 /**
- * The MySQL half of a node, around its binlogsvr: the production agent as a supervised process of its own, the production
- * sync inside binlogsvr's process (as node/main/binlogsvr.ts has it), and a scripted mysqld, which outlives both.
- * Made before the node is powered.
+ * Adds the MySQL side to a node that has a binlogsvr. The production agent runs as a supervised process, and the
+ * production sync runs in binlogsvr's process, as in node/main/binlogsvr.ts. The scripted mysqld outlives both. Create
+ * this before the node is powered on.
  */
 export class MysqlSide {
   readonly mysqld: MysqldNode;
@@ -64,7 +64,7 @@ export class MysqlSide {
     node.supervise({ name: 'agent', run: (process) => this.#runAgent(process) });
   }
 
-  /** After the node's processes were killed by SimNode.cutPower. */
+  /** Call this after SimNode.cutPower has killed the node's processes. */
   powerCut(): void {
     this.mysqld.powerCut();
   }
@@ -107,7 +107,7 @@ export class MysqlSide {
   }
 }
 
-/** Its applied log, answered by its process: not while that is frozen, never again once it is dead. */
+/** Serves binlogsvr's applied log from its process. Calls wait while that is frozen, and hang once it is dead. */
 class ServedLog implements LogSource {
   readonly #process: SimProcess;
   readonly #log: LogSource;

@@ -7,7 +7,7 @@ import { ATTACH, Bench, Stream } from './bench.ts';
 import { LostConnection } from './client.ts';
 import { reaches } from './semi-sync.ts';
 
-// Numbers in titles are those of docs/SCHEDULES.md.
+// Tests that the scripted mysqld behaves like a real one. Numbers in titles refer to docs/SCHEDULES.md.
 describe('commits', () => {
   it('wait for an ack, invisible to readers, and return in binlog order once it comes (9.1)', async () => {
     const bench = new Bench();
@@ -182,7 +182,7 @@ describe('commits', () => {
 });
 
 describe('ends', () => {
-  /** Three commits wait, whatever a dump has sent. */
+  /** Starts three commits and leaves them waiting for an ack. */
   const waiting = async (bench: Bench) => {
     await bench.up();
     const client = await bench.open();
@@ -192,7 +192,9 @@ describe('ends', () => {
     await bench.run(10);
     return { client, writes };
   };
-  /** Recovery's cut, by the production scan and plan, at the first transaction a store of `held` does not hold. */
+  /**
+   * Truncates the binlog with the production scan and plan, as if the store held only the first `held` transactions.
+   */
   const cutTo = async (bench: Bench, held: number): Promise<void> => {
     const { binlog } = bench.server;
     const store = {

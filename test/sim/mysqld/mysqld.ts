@@ -1,3 +1,5 @@
+// The scripted mysqld process.
+
 import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { Kernel } from '../kernel.ts';
@@ -18,28 +20,28 @@ export type MysqldOptions = Readonly<{
   disk: MysqldDisk;
   times: MysqldTimes;
   freshUuid: () => string;
-  /** The applied log of the binlogsvr of this host; null while it is down. */
+  /** Returns the applied log of this host's binlogsvr, or null while that is down. */
   logSource: () => LogSource | null;
   onUp?: (mysqld: ScriptedMysqld) => void;
 }>;
 
-/** Somebody's connection, as the server sees it. */
+/** A session, as the server sees it. */
 export type Attached = Readonly<{
   id: number;
   user: string;
-  /** Spared by offline_mode. */
+  /** offline_mode does not end privileged sessions. */
   privileged: boolean;
-  /** The server ends it. */
+  /** Ends the session from the server's side. */
   drop: () => void;
 }>;
 
 /**
- * One run of mysqld: what docs/SCHEDULES.md says of 9.7.4, and nothing else.
+ * One run of mysqld. It models only the behaviour of MySQL 9.7.4 that docs/SCHEDULES.md describes.
  *
  *   starting ──recovered, logins──► up ──SIGTERM──► stopping ──► (exit 0)
  *       └────────────── SIGKILL at any moment ──────────┴──────► (dead)
  *
- * What it has written is on the disk it was given; all else ends with its process.
+ * Only what it has written to its disk survives the process.
  */
 export class ScriptedMysqld {
   readonly process: SimProcess;
@@ -63,14 +65,17 @@ export class ScriptedMysqld {
   readonly changed = new Map<string, string>();
   #phase: 'starting' | 'up' | 'stopping' = 'starting';
   #uuid = '';
-  /** GTIDs the binlog vouches for although the engine does not have them (a file closed that should not have been). */
+  /** GTIDs that are in the binlog but not in the engine, for example because a file was wrongly marked as closed. */
   #binlogOnly = GtidSet.EMPTY;
-  /** Statements that write, from their beginning to their end. */
+  /** The number of running statements that write. */
   #active = 0;
   #quiet: (() => void)[] = [];
-  /** SET super_read_only is waiting: new writes wait behind it. */
+  /** Set while SET super_read_only waits. New writes queue behind it. */
   #readOnlyPending: Promise<void> | null = null;
-  /** CREATE USER and the like, until their commit returns: nobody can log in (docs/SCHEDULES.md 13). */
+  /**
+   * The number of running statements such as CREATE USER. They block logins until their commit returns
+   * (docs/SCHEDULES.md 13).
+   */
   #aclLocks = 0;
   #aclWaiters: (() => void)[] = [];
   #nextSession = 10;
@@ -140,7 +145,7 @@ export class ScriptedMysqld {
         const found = new Map(binlog.recover().map(({ gtid, writes }) => [gtid, writes]));
         const { engine } = disk;
         for (const [gtid, writes] of found) {
-          // What the engine lost (a power cut at flush=2) is not there to be committed: its number only.
+          // A transaction that the engine lost in a power cut at flush=2 cannot be committed. Only its GTID remains.
           if (engine.prepared.has(gtid)) engine.commit({ gtid, writes }, true, this.kernel.now);
         }
         engine.prepared.clear();
@@ -158,7 +163,7 @@ export class ScriptedMysqld {
     this.kernel.trace(process.name, () => `is up, executed ${this.executed.toString()}`);
   }
 
-  /** A new login, when it is let in: not while an ACL statement waits. */
+  /** Logs a client in. It waits while an ACL statement is running. */
   async logIn(user: string, privileged: boolean, drop: () => void): Promise<Attached> {
     while (this.#aclLocks > 0) await new Promise<void>((resolve) => this.#aclWaiters.push(resolve));
     if (!this.accepting) throw new SqlError(1053, 'Server shutdown in progress');
@@ -174,8 +179,8 @@ export class ScriptedMysqld {
   }
 
   /**
-   * One transaction, from its first statement to the return of its COMMIT.
-   * `through`: super_read_only does not stop it (docs/SCHEDULES.md 14). `acl`: it locks out logins until it ends.
+   * Runs one transaction, from its first statement until its COMMIT returns. With `through`, super_read_only does not
+   * stop it (docs/SCHEDULES.md 14). With `acl`, it blocks logins until it ends.
    */
   async write(
     writes: Writes,
@@ -203,8 +208,8 @@ export class ScriptedMysqld {
   }
 
   /**
-   * Waits for statements that write, waiting commits included; new ones wait behind it. With `lockWaitMs` it fails after that
-   * long (docs/SCHEDULES.md 9.5, 15).
+   * Waits for running writes, including commits that wait for an ack. New writes queue behind it. It fails after
+   * `lockWaitMs`, unless that is null (docs/SCHEDULES.md 9.5, 15).
    */
   async setSuperReadOnly(lockWaitMs: number | null): Promise<void> {
     if (this.superReadOnly) return;
@@ -239,14 +244,14 @@ export class ScriptedMysqld {
     for (const session of [...this.attached.values()]) if (!session.privileged) this.killSession(session.id);
   }
 
-  /** The client hears of a lost connection at once; a commit that waits goes on waiting (docs/SCHEDULES.md 9.5). */
+  /** The client loses its connection at once, but a waiting commit keeps waiting (docs/SCHEDULES.md 9.5). */
   killSession(id: number): void {
     const session = this.attached.get(id);
     this.attached.delete(id);
     session?.drop();
   }
 
-  /** A change somebody makes to a pinned variable. Switching semi-sync off lets every waiter through (docs/SCHEDULES.md 9.7). */
+  /** Changes a pinned variable. Switching semi-sync off lets all waiting commits through (docs/SCHEDULES.md 9.7). */
   change(name: string, value: string): void {
     this.kernel.trace(this.process.name, () => `SET GLOBAL ${name} = ${value}`);
     if (name === 'sync_binlog') this.syncBinlog = Number(value);
@@ -254,7 +259,10 @@ export class ScriptedMysqld {
     if (name === 'rpl_semi_sync_source_enabled' && value === 'OFF') this.commits.semiSync.giveUp();
   }
 
-  /** SIGTERM, or SHUTDOWN: what waits is committed, its clients hear a lost connection (docs/SCHEDULES.md 9.6). */
+  /**
+   * Handles SIGTERM or SHUTDOWN. Waiting transactions commit, and their clients lose their connections
+   * (docs/SCHEDULES.md 9.6).
+   */
   async shutDown(): Promise<void> {
     if (this.#phase === 'stopping') return;
     if (this.#phase === 'starting') return this.process.kill('stopped while it started');

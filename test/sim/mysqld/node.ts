@@ -1,3 +1,5 @@
+// Starts and reaps the scripted mysqld of one node, and injects faults into it.
+
 import type { MysqldExit, MysqldProcess } from '../../../agent/mysqld/mysqld-host.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Prng } from '../../../base/prng.ts';
@@ -17,34 +19,34 @@ import { type MysqldTimes, usualTimes } from './times.ts';
 
 export type MysqldNodeOptions = Readonly<{
   kernel: Kernel;
-  /** A stream of its own. */
+  /** A random stream that nothing else uses. */
   random: Prng;
-  /** Of the node, for names and server ids. */
+  /** The node's id, from which names and server ids are derived. */
   id: number;
-  /** A new process of this node's machine; mysqld is its own. */
+  /** Creates a process on this node's machine. mysqld runs in a process of its own. */
   spawn: (name: string) => SimProcess;
   logSource: () => LogSource | null;
   times?: Partial<MysqldTimes>;
 }>;
 
 /**
- * The mysqld side of one node: the disk, which outlives everything, the mysqld that runs, if one does, and its parent, who
- * reaps it and tells the agent. The three who use it get a port each, bound to their own process:
+ * Holds one node's MySQL disk, which outlives all processes, and its running mysqld. It also plays mysqld's parent,
+ * which reaps it and notifies the agent. Each of its three users gets an interface bound to its own process: the agent
+ * uses SimMysqldServer, sync uses sourceFor(), and a client uses connect().
  *
- *   agent ──► SimMysqldServer  sync ──► sourceFor()      client ──► connect()
- *
- * Faults are methods: kill, orphan, terminate, freeze, stallDisk, powerCut, change, persist; snapshot and restore of `disk`.
+ * Faults are injected with kill, orphan, terminate, freeze, stallDisk, powerCut, change and persist, and with snapshot
+ * and restore on `disk`.
  */
 export class MysqldNode {
   readonly kernel: Kernel;
   readonly disk = new MysqldDisk();
   readonly socket: string;
-  /** All that run, by pid. */
+  /** All running mysqlds, by pid. */
   readonly alive = new Map<number, ScriptedMysqld>();
   readonly times: MysqldTimes;
   /**
-   * For checkers, which know the log by their own records: the transactions a cut takes away, once it is decided (again, if it
-   * is repeated), and a mysqld that listens.
+   * Hooks for checkers, which keep their own copy of the log. `onCut` gets the transactions that a binlog truncation is
+   * about to remove, and is called again if the truncation is repeated. `onUp` gets each mysqld that starts to listen.
    */
   onCut: ((taken: readonly CutTransaction[]) => void) | null = null;
   onUp: ((mysqld: ScriptedMysqld) => void) | null = null;
@@ -61,12 +63,12 @@ export class MysqldNode {
     this.#nextPid = 1_000 * options.id;
   }
 
-  /** As its parent knows it: null once it was reaped. */
+  /** The mysqld process that the parent knows of, or null once it has been reaped. */
   get child(): MysqldProcess | null {
     return this.#child;
   }
 
-  /** The one that runs; it may still be starting. */
+  /** The running mysqld, which may still be starting. */
   get mysqld(): ScriptedMysqld | null {
     return [...this.alive.values()].at(-1) ?? null;
   }
@@ -104,14 +106,14 @@ export class MysqldNode {
     };
   }
 
-  /** A client of an application (or the proxy for it). Rejects with LostConnection, or SqlError if it is not let in. */
+  /** Connects an application or the proxy. Rejects with LostConnection, or with SqlError if the login is refused. */
   async connect(client: SimProcess): Promise<ClientSession> {
     const mysqld = await client.io('connect to mysqld', this.times.net(), () => this.listening);
     if (mysqld === null) throw new SqlError(2002, 'connection refused');
     return await ClientSession.open(mysqld, client);
   }
 
-  /** By the parent, whoever asked. */
+  /** Starts mysqld as a child of the parent process. */
   start(): MysqldProcess {
     if (this.#child !== null) throw new PhxError('BUSY', `start mysqld: pid ${this.#child.pid} runs already`);
     const { kernel, spawn, id, logSource } = this.#o;
@@ -158,17 +160,17 @@ export class MysqldNode {
 
   // --- faults ------------------------------------------------------------------------------------------------------
 
-  /** kill -9, from outside: at once. */
+  /** Kills mysqld at once, like an external kill -9. */
   kill(): void {
     for (const { process } of [...this.alive.values()]) process.kill('SIGKILL');
   }
 
-  /** Its parent dies without it: nobody reaps it, nobody tells of it, it lives on (docs/SCHEDULES.md 12). */
+  /** The parent dies and mysqld keeps running. Nothing reaps it or reports its exit (docs/SCHEDULES.md 12). */
   orphan(): void {
     this.#child = null;
   }
 
-  /** Somebody's SIGTERM or SHUTDOWN. */
+  /** Stops mysqld, like an external SIGTERM or SHUTDOWN. */
   terminate(): void {
     const { mysqld } = this;
     if (mysqld !== null) this.signal(mysqld.pid, 'SIGTERM');
@@ -178,25 +180,25 @@ export class MysqldNode {
     for (const { process } of this.alive.values()) process.freeze(ms);
   }
 
-  /** Nothing is synced, and no probe of the disk ends, for `ms`. */
+  /** Blocks all syncs and disk probes for `ms`. */
   stallDisk(ms: number): void {
     this.disk.stalledUntil = Math.max(this.disk.stalledUntil, this.kernel.now + ms);
   }
 
-  /** The world kills the other processes of the node. */
+  /** Cuts the power of mysqld and its disk. The caller kills the node's other processes. */
   powerCut(): void {
     this.kill();
     this.#child = null;
     this.disk.powerCut(this.#o.random, this.kernel.now);
   }
 
-  /** SET GLOBAL of a pinned variable, by somebody who may. */
+  /** Runs SET GLOBAL on a pinned variable, as a privileged user could. */
   change(name: string, value: string): void {
     const { listening } = this;
     listening?.process.deliver(() => listening.change(name, value));
   }
 
-  /** SET PERSIST_ONLY. */
+  /** Runs SET PERSIST_ONLY. */
   persist(name: string): void {
     if (!this.disk.persisted.includes(name)) this.disk.persisted.push(name);
   }

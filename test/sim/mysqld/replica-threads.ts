@@ -1,3 +1,5 @@
+// The receiver and applier threads of the scripted mysqld.
+
 import { LinkedAbort } from '../../../base/async.ts';
 import { reasonOf } from '../../../base/errors.ts';
 import { silentLogger } from '../../../base/ports.ts';
@@ -14,7 +16,7 @@ import type { MysqldDisk } from './disk.ts';
 import type { MysqldTimes } from './times.ts';
 
 const CONNECT_RETRY_MS = 1_000;
-/** How often the receiver looks whether its source is still there: what heartbeats and a broken socket tell a real one. */
+/** How often the receiver checks that its source is alive. A real one relies on heartbeats and socket errors. */
 const SOURCE_POLL_MS = 250;
 const DUMP_SERVER_ID = 0x7f00_0100;
 
@@ -29,17 +31,18 @@ type ReplicaHost = Readonly<{
   flushLog: 1 | 2;
 }>;
 
-/** The log, with who waits for this node's mysqld. */
+/** The log, together with the information on who is waiting for this node's mysqld. */
 export type DumpSource = LogSource & Readonly<{ waiting?: Waiting }>;
 
-/** The connection to the source, not what it says: tried again for ever. */
+/** The connection to the source failed. Unlike an error that the source sends, this is retried for ever. */
 class LostSource extends Error {}
 
 /**
- * Receiver and applier of the one channel, with GTID auto-position and log_replica_updates=OFF:
+ * The receiver and the applier of the only channel, with GTID auto-position and log_replica_updates=OFF.
  *
- *   LogSource ─► production DumpFeed ─► events ─► whole transactions ─► relay log ─► applier (lag) ─► engine
- *                (what the dump server sends)                                  └ thrown away by RESET REPLICA ALL
+ * The production DumpFeed turns the LogSource into the events that the dump server would send. The receiver assembles
+ * them into transactions and adds those to the relay log. The applier commits them in the engine after some lag. RESET
+ * REPLICA ALL discards the relay log.
  */
 export class ReplicaThreads {
   readonly #mysqld: ReplicaHost;
@@ -48,10 +51,10 @@ export class ReplicaThreads {
   #receiver: 'ON' | 'OFF' | 'CONNECTING' = 'OFF';
   #applier = false;
   #error = '';
-  /** The receiver logged in as the user that asks for batches. */
+  /** True if the receiver logged in as the user that asks for batches. */
   batched = false;
   #relay: LoggedTransaction[] = [];
-  /** Ends the receiver that runs. */
+  /** Stops the running receiver. */
   #stop: AbortController | null = null;
   #applying: Promise<void> = Promise.resolve();
   #wakeApplier: () => void = () => {};
@@ -77,7 +80,7 @@ export class ReplicaThreads {
     return this.#error;
   }
 
-  /** Transactions received and not applied. */
+  /** The number of transactions that were received but not yet applied. */
   get behind(): number {
     return this.#relay.length;
   }
@@ -101,13 +104,16 @@ export class ReplicaThreads {
     }
   }
 
-  /** Resolves when both threads are gone: the applier ends its transaction first, and hangs with it (docs/SCHEDULES.md 14). */
+  /**
+   * Resolves when both threads have ended. The applier finishes its transaction first, so this hangs if that does
+   * (docs/SCHEDULES.md 14).
+   */
   async stop(): Promise<void> {
     this.abandon();
     await this.#applying;
   }
 
-  /** The server goes down. */
+  /** Tells both threads to stop without waiting for them, as when the server shuts down. */
   abandon(): void {
     this.stopReceiver();
     this.#applier = false;
@@ -139,7 +145,7 @@ export class ReplicaThreads {
         if (signal.aborted) return;
         this.#mysqld.kernel.trace(process.name, () => `receiver: ${reasonOf(error)}`);
         if (!(error instanceof LostSource)) {
-          // The dump server says it with an ERR packet, and that ends the receiver (dump-session.ts).
+          // The dump server reports this in an ERR packet, which stops the receiver (dump-session.ts).
           this.#error = `receiver error 1236: ${reasonOf(error)}`;
           this.#receiver = 'OFF';
           this.#stop = null;

@@ -5,7 +5,7 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { DumpReader } from '../../../sync/dump-reader.ts';
 import { ATTACH, Bench } from './bench.ts';
 
-// Numbers in titles are those of docs/SCHEDULES.md.
+// Tests the replication threads of the scripted mysqld. Numbers in titles refer to docs/SCHEDULES.md.
 describe('a replica', () => {
   const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
   const ATTACH_REPLICA = [
@@ -15,7 +15,7 @@ describe('a replica', () => {
     'CHANGE REPLICATION SOURCE TO SOURCE_AUTO_POSITION = 1',
     'START REPLICA',
   ];
-  /** A log with `count` transactions of another master, made by its binlog. */
+  /** Fills the log with `count` transactions from the binlog of another master. */
   const filled = async (bench: Bench, count: number): Promise<void> => {
     const other = new Bench(99);
     await other.up();

@@ -1,26 +1,29 @@
+// The scripted mysqld's wait for semi-sync acks.
+
 import type { BinlogPosition } from '../../../sync/dump-reader.ts';
 
-/** As the server does it: file names as strings, then the position (docs/SCHEDULES.md 9.9). */
+/** Compares as the server does: first the file names as strings, then the positions (docs/SCHEDULES.md 9.9). */
 export function reaches(acked: BinlogPosition | null, wanted: BinlogPosition): boolean {
   if (acked === null) return false;
   return acked.file > wanted.file || (acked.file === wanted.file && acked.position >= wanted.position);
 }
 
 /**
- * Which commits may return, in the server's books: the greatest position ever acked, by whomever, whether it exists yet or
- * not. One batch waits at a time (LOCK_commit is held meanwhile); those behind it wait for it.
+ * Decides which commits may return. The server keeps the highest position that any replica has acked, even if that
+ * position does not exist yet. Only one batch waits at a time, because it holds LOCK_commit. Later batches queue behind
+ * it.
  */
 export class SemiSync {
-  /** Waiting has been given up for good: SHUTDOWN, or somebody switched it off. Everything is let through. */
+  /** True after SHUTDOWN or after semi-sync was switched off. From then on no commit waits. */
   off = false;
-  /** Commits that returned after an ack, and without one. */
+  /** These count the waits that ended with an ack and without one. */
   acked = 0;
   unacked = 0;
   #reply: BinlogPosition | null = null;
   #wanted: BinlogPosition | null = null;
   #release: (() => void) | null = null;
 
-  /** Commits that wait for an ack now: the leader of a batch. */
+  /** The number of sessions that wait for an ack. Only the leader of a batch does. */
   get waiting(): number {
     return this.#release === null ? 0 : 1;
   }
@@ -35,7 +38,7 @@ export class SemiSync {
     this.#look();
   }
 
-  /** Until `position` is acked: for ever, if nobody does. */
+  /** Resolves when `position` is acked. There is no timeout. */
   wait(position: BinlogPosition): Promise<void> {
     return new Promise((resolve) => {
       this.#wanted = position;

@@ -1,3 +1,5 @@
+// The simulated implementation of the agent's MysqldServer interface.
+
 import type { MysqldAdmin } from '../../../agent/mysqld/mysqld-admin.ts';
 import type { MysqldExit, MysqldProcess } from '../../../agent/mysqld/mysqld-host.ts';
 import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
@@ -20,7 +22,7 @@ const FLAGS_OFFSET = 4 + 17;
 /** Local file operations take about this long. */
 const FILE_MS = 0.2;
 
-/** The agent's port to the simulated mysqld of its node. Each file operation is one await, at which the agent may die. */
+/** Gives the agent access to its node's scripted mysqld. The agent may die at each file operation. */
 export class SimMysqldServer implements MysqldServer {
   readonly admin: MysqldAdmin;
   readonly processes: MysqldProcesses;
@@ -147,13 +149,13 @@ export class SimMysqldServer implements MysqldServer {
     yield bytes;
   }
 
-  /** The steps of agent/host/datadir/binlog-truncator.ts, each of which may be the last. */
+  /** Follows the steps of agent/host/datadir/binlog-truncator.ts. The agent may die after any of them. */
   async #perform(plan: CutPlan): Promise<void> {
     const { disk } = this.#node;
     try {
       this.#node.onCut?.(takenBy(plan, disk));
     } catch (error) {
-      this.#node.kernel.fail(error); // a checker's word, not the agent's to handle
+      this.#node.kernel.fail(error); // A checker's failure ends the run. The agent must not handle it.
     }
     this.#node.kernel.trace(
       this.#agent.name,
@@ -189,7 +191,7 @@ export class SimMysqldServer implements MysqldServer {
     });
   }
 
-  /** The steps of agent/host/datadir/unsynced-binlog.ts, each of which may be the last. */
+  /** Follows the steps of agent/host/datadir/unsynced-binlog.ts. The agent may die after any of them. */
   async #discard(serverUuid: string | null): Promise<void> {
     const { disk } = this.#node;
     await this.#write('write auto.cnf', () => {
@@ -210,7 +212,7 @@ export class SimMysqldServer implements MysqldServer {
     file.sync();
   }
 
-  /** In the data directory: never under a mysqld that runs (docs/SCHEDULES.md 12). */
+  /** Writes to the data directory. The run fails if a mysqld is using it (docs/SCHEDULES.md 12). */
   #write(what: string, effect: () => void): Promise<void> {
     return this.#do(what, () => {
       const { disk, kernel } = this.#node;
@@ -224,7 +226,7 @@ export class SimMysqldServer implements MysqldServer {
   }
 }
 
-/** What is still there of the transactions a plan takes away. */
+/** Returns the transactions that the plan removes and that are still on disk. */
 function takenBy({ keep, length, drop }: CutPlan, disk: MysqldDisk): readonly CutTransaction[] {
   const last = keep.at(-1);
   const pieces = drop.map((line) => ({ line, from: 0 }));

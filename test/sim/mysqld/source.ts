@@ -1,3 +1,5 @@
+// The scripted mysqld as a replication source: sync's connection and the dump thread that serves it.
+
 import { PhxError } from '../../../base/errors.ts';
 import {
   EVENT_TYPE,
@@ -20,13 +22,13 @@ const PLAIN = Buffer.from([0, 0xef, 0]);
 const ACK_WANTED = Buffer.from([0, 0xef, 1]);
 const HEARTBEAT_DEFAULT_MS = 30_000;
 
-/** The sync account's connection: a few SETs, then a dump stream with semi-sync acks. */
+/** The sync account's connection. It runs a few SET statements and then a dump with semi-sync acks. */
 export class SimSource implements SourceConnection {
   readonly #connection: Connection;
   #variables = '';
   #dump: DumpThread | null = null;
   #paused = false;
-  /** Arrived while paused. */
+  /** The packets that arrived while the stream was paused. */
   #held: Buffer[] = [];
   #onPacket: (payload: Buffer) => void = () => {};
 
@@ -101,7 +103,7 @@ export class SimSource implements SourceConnection {
           this.#onPacket(payload);
         } catch (error) {
           if (!(error instanceof PhxError)) throw error;
-          this.destroy(error); // as sync/mysqld-source.ts does
+          this.destroy(error); // sync/mysqld-source.ts does the same.
         }
       }
     }
@@ -109,7 +111,7 @@ export class SimSource implements SourceConnection {
 }
 
 type DumpOptions = Readonly<{
-  /** '': where `has` ends. */
+  /** The file to start from. If it is '', the dump starts where `has` ends. */
   file: string;
   has: GtidSet;
   heartbeatMs: number;
@@ -118,8 +120,9 @@ type DumpOptions = Readonly<{
 }>;
 
 /**
- * COM_BINLOG_DUMP_GTID: everything after `has`, as soon as it is written (and synced, with sync_binlog=1), acked or not; a heartbeat says where the
- * stream is when nothing was sent for a while. In front of each file an artificial rotate event.
+ * Serves COM_BINLOG_DUMP_GTID. It sends each transaction that is not in `has` as soon as it is written (and synced,
+ * with sync_binlog=1), whether or not it was acked. When the stream is idle, a heartbeat reports its position. An
+ * artificial rotate event precedes each file.
  */
 class DumpThread {
   readonly #mysqld: ScriptedMysqld;
@@ -129,7 +132,7 @@ class DumpThread {
   #skipping = false;
   #ended = false;
   #cancelHeartbeat: () => void = () => {};
-  /** True time before which the ack receiver does not look at this stream; acks wait in its socket. */
+  /** The ack receiver ignores this stream until this true time. Earlier acks wait in the socket. */
   #ackFrom: number;
 
   constructor(mysqld: ScriptedMysqld, options: DumpOptions) {
@@ -160,7 +163,7 @@ class DumpThread {
     }
   }
 
-  /** The stream, and its acks, are over. */
+  /** Ends the stream. Its acks are ignored from now on. */
   end(): void {
     this.#ended = true;
     this.#cancelHeartbeat();
@@ -177,7 +180,7 @@ class DumpThread {
     else kernel.post(wait, () => process.deliver(take));
   }
 
-  /** Sends what is there and was not sent. */
+  /** Sends all events that are ready and have not been sent yet. */
   pump(): void {
     if (this.#ended) return;
     const payloads: Buffer[] = [];

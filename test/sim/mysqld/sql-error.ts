@@ -1,7 +1,7 @@
 export const ER_READ_ONLY = 1290;
 export const ER_LOCK_WAIT_TIMEOUT = 1205;
 
-/** What mysqld answers with an ERR packet, in the shape of mysql2. */
+/** An error that mysqld sends in an ERR packet, with the same fields as an error from mysql2. */
 export class SqlError extends Error {
   override readonly name = 'SqlError';
   readonly errno: number;

@@ -1,24 +1,27 @@
 import type { Random } from '../../../base/ports.ts';
 
-/** How long things take, in ms of true time, drawn anew each time. A world replaces what it wants slow. */
+/**
+ * The durations of mysqld's operations in ms of true time. Each call draws a new value. A world overrides those that it
+ * wants to be slow.
+ */
 export type MysqldTimes = Readonly<{
-  /** From exec to the first login. */
+  /** The time from exec until the first login is possible. */
   start: () => number;
-  /** Reading and executing a statement. */
+  /** The time to read and execute a statement. */
   statement: () => number;
-  /** One way over the local socket. */
+  /** The one-way latency of the local socket. */
   net: () => number;
   flush: () => number;
   sync: () => number;
   commit: () => number;
-  /** Applying one transaction on a replica: its lag. */
+  /** The time that a replica takes to apply one transaction. */
   apply: () => number;
-  /** From SIGKILL to the end of the process, and from there to the word of its parent. */
+  /** `kill` is the time from SIGKILL until the process ends, and `reap` from then until its parent reports that. */
   kill: () => number;
   reap: () => number;
-  /** The ack receiver looks at a new stream only after this (sync.ts: up to 1 s if it polls another one). */
+  /** The time until the ack receiver notices a new stream. It is up to 1 s while it polls another (see sync.ts). */
   ackPoll: () => number;
-  /** What was sent on a connection its sender closed is lost. */
+  /** Decides whether data in flight is lost when its sender closes the connection. */
   drop: () => boolean;
 }>;
 

@@ -1,7 +1,7 @@
 import type { Kernel } from '../kernel.ts';
 import type { SimProcess } from '../process.ts';
 
-/** One direction of a socket: in order, each piece a while after it was sent; nothing arrives after `cut`. */
+/** One direction of a socket. Data arrives in order after a delay, and nothing is sent or received after cut(). */
 export class Wire {
   readonly #kernel: Kernel;
   readonly #to: SimProcess;
