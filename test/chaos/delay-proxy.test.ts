@@ -7,7 +7,7 @@ import type { DelayAnswer, DelayCommand } from './docker/delay-proxy.ts';
 
 const DELAY_MS = 120;
 
-/** From node 1 to node 2, which says back what it hears. */
+/** The proxy carries a connection from node 1 to node 2, which is an echo server. */
 describe('the delay proxy', () => {
   let echo: Server;
   let proxy: ChildProcess;
@@ -47,7 +47,7 @@ describe('the delay proxy', () => {
 
   it('takes its time, each way', async () => {
     tell({ delay: DELAY_MS });
-    await roundTrip('told'); // the command may come after the bytes
+    await roundTrip('told'); // The command may arrive after these bytes.
     expect(await roundTrip('slow')).toBeGreaterThanOrEqual(2 * DELAY_MS - 10);
     tell({ delay: 0 });
     await roundTrip('told');
@@ -58,12 +58,12 @@ describe('the delay proxy', () => {
     ['from it', [2, 1]],
   ] as const)('holds back what is cut, %s, and no more', async (_, cut) => {
     tell({ cuts: [cut] });
-    await once(proxy, 'message').catch(() => {}); // answers when it has heard
+    await once(proxy, 'message').catch(() => {}); // The proxy responds once it has the command.
     let over = false;
     const trip = roundTrip('cut').then(() => {
       over = true;
     });
-    // Time enough for an echo that is not held back.
+    // These round trips take long enough for an echo to arrive if it were not held back.
     for (let i = 0; i < 50; i += 1) {
       tell({ cuts: [cut] });
       await once(proxy, 'message');

@@ -1,11 +1,16 @@
-/** Until a person is at work on a group that cannot help itself. */
+// Decides when a simulated operator bootstraps a Group Replication group again.
+
+/** The time that an operator needs to start work on a group that cannot recover by itself. */
 const CALLED_MS = 15_000;
-/** A group that may: by itself it has a primary some 22 s after it lost one, and who stops it before that only makes it take longer. */
+/**
+ * The wait for a group that still has a majority. It elects a new primary after about 22 s by itself, and stopping it
+ * earlier only prolongs the outage.
+ */
 const PATIENCE_MS = 60_000;
 
 /**
- * Pure: whether a person bootstraps the group anew, whose mysqlds have all answered for `ms` without a primary.
- * `states`: what each says of itself (MEMBER_STATE of performance_schema.replication_group_members).
+ * Tells whether the operator bootstraps a group whose mysqlds have all been up for `ms` without a primary. `states`
+ * holds each one's own MEMBER_STATE from performance_schema.replication_group_members.
  */
 export function stepsIn(states: readonly string[], ms: number): boolean {
   const inGroup = states.filter((state) => state === 'ONLINE' || state === 'RECOVERING');

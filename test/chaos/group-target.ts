@@ -1,3 +1,5 @@
+// The chaos target for MySQL Group Replication, with which PhxSQL is compared.
+
 import { setTimeout as pause } from 'node:timers/promises';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { reasonOf } from '../../base/errors.ts';
@@ -18,7 +20,10 @@ import { withTimeout } from '../support/writers.ts';
 import { stepsIn } from './group-operator.ts';
 
 const ACCOUNT = { user: 'chaos', password: 'chaos password' } as const;
-/** A member that has left the group lets in administrators only (group_replication_exit_state_action=OFFLINE_MODE, the default since 8.4). */
+/**
+ * A member that has left the group admits only administrators, because group_replication_exit_state_action is
+ * OFFLINE_MODE by default since 8.4.
+ */
 const OPERATOR = { user: 'operator', password: 'operator password' } as const;
 const ANSWER_MS_MAX = 2_000;
 const COMMAND_MS_MAX = 30_000;
@@ -28,12 +33,12 @@ type Seen = Readonly<{
   state: string;
   role: string;
   executed: string;
-  /** Of the group's members as it sees them, those it hears. */
+  /** The number of members that this server sees as ONLINE or RECOVERING. */
   online: number;
   members: number;
   reachable: boolean;
   uuid: string;
-  /** offline_mode: no client gets in. */
+  /** True if offline_mode keeps clients out. */
   closed: boolean;
 }>;
 const UNSEEN: Seen = {
@@ -49,24 +54,25 @@ const UNSEEN: Seen = {
 
 const serves = ({ state, closed }: Seen): boolean => state === 'ONLINE' && !closed;
 
-/** A mysqld of the group, wherever it runs. */
+/** A mysqld of the group, in a container or as a local process. */
 export type Member = Pick<PeerMysqld, 'serverId' | 'host' | 'port' | 'query'> &
   Readonly<{
-    /** false: it does not run. */
+    /** Returns false if the server is not running. */
     signal: (signal: Signal) => Promise<boolean>;
-    /** Starts it if it has ended. */
+    /** Starts the server if it has exited. */
     keep: () => Promise<void>;
   }>;
 
-/** Three of them, and what can be done to them beside signals. */
+/** The three members, and the faults other than signals that can be injected. */
 export type Members = Readonly<{ servers: readonly Member[]; means: Means; heal: () => Promise<void> }> &
   Pick<ChaosTarget, 'keepLogs'> &
   AsyncDisposable;
 
 /**
- * MySQL's own Group Replication as a peer: three mysqlds, single primary, all else as the server has it by default. Who
- * plays init system starts a mysqld that ended, and the plugin with it. What the plugin leaves to a person (a group of which no
- * majority is left) a person would do: the member with the most transactions bootstraps it anew; the verdict tells how often.
+ * Runs three mysqlds with Group Replication in single-primary mode and otherwise default settings. It acts as the init
+ * system, which restarts an exited mysqld and its plugin. It also acts as the operator that the plugin needs once a
+ * group has lost its majority: the member with the most transactions bootstraps the group again. The verdict reports
+ * how often that happened.
  */
 export class GroupTarget implements ChaosTarget, AsyncDisposable {
   readonly name: string;
@@ -80,9 +86,9 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
   #primary: number | null = 1;
   #over = false;
   readonly #retention: Promise<unknown>;
-  /** Since when there has been no primary though all were there. */
+  /** The time since which all members have been up without a primary. */
   #stuckSince: number | null = null;
-  /** `2 mysqld`: two faults may have stopped the one process of a node. */
+  /** The active stops, such as `2 mysqld`. Two faults may have stopped a node's only process at once. */
   readonly #stopped = new Set<string>();
 
   private constructor(name: string, group: Members, say: (line: string) => void) {
@@ -90,7 +96,7 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
     this.#group = group;
     this.#say = say;
     this.means = {
-      // One process, which is all of its node, and one disk.
+      // A member has only one process and one disk.
       lacks: ['binlogsvr', 'agent', 'proxy', 'monitor', 'supervisor', 'store'],
       signal: (node, kind, signal) => this.#signal(node, kind, signal),
       freeze: async (node) => {
@@ -103,7 +109,7 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
       switchover: () => this.#switchover(),
       ...group.means,
     };
-    // None waits for another: a member that cannot join takes half a minute to say so.
+    // These loops are independent, because a member that cannot join takes half a minute to report that.
     this.#retention = Promise.all([
       ...group.servers.map((server) => this.#repeat(`mysqld ${server.serverId}`, () => server.keep())),
       ...group.servers.map((server, i) => this.#repeat(`member ${server.serverId}`, () => this.#rejoin(server, i))),
@@ -111,7 +117,7 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
     ]);
   }
 
-  /** On this machine, each a process. */
+  /** Starts the members as processes on this machine. */
   static async start(say: (line: string) => void): Promise<GroupTarget> {
     const { servers, rig } = await startGroup();
     const members = servers.map((server): Member => {
@@ -147,7 +153,7 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
       `GRANT SELECT ON performance_schema.* TO ${OPERATOR.user}@'%'`,
       `GRANT GROUP_REPLICATION_ADMIN, CONNECTION_ADMIN ON *.* TO ${OPERATOR.user}@'%'`,
     );
-    // A member that starts takes no writes before it is the primary of a group.
+    // A restarted member must take no writes until it is the primary of a group.
     for (const server of group.servers) await server.query('SET PERSIST_ONLY super_read_only = ON');
     return new GroupTarget(name, group, say);
   }
@@ -199,7 +205,7 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#over = true;
-    // What cannot be healed goes all the same.
+    // The group is removed even if healing fails.
     await Promise.allSettled([this.heal(), this.#retention]);
     await this.#group[Symbol.asyncDispose]();
   }
@@ -228,7 +234,7 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
     return `${from.serverId} to ${servers[to]!.serverId}`;
   }
 
-  /** Until the end; what fails is said, and tried again. */
+  /** Repeats `work` until the run ends. Failures are logged and retried. */
   async #repeat(who: string, work: () => Promise<void>): Promise<void> {
     while (!this.#over) {
       await work().catch((error: unknown) => this.#say(`${who}: ${reasonOf(error)}`));
@@ -236,7 +242,7 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
     }
   }
 
-  /** A member that is out of the group is brought back as soon as there is one. */
+  /** Makes a member that has left the group rejoin as soon as the group has a primary. */
   async #rejoin(server: Member, i: number): Promise<void> {
     if (this.#primary === null || serves(this.#seen[i] ?? UNSEEN)) return;
     const { state, closed } = await look(server).catch(() => UNSEEN);

@@ -14,7 +14,7 @@ afterAll(() => rmSync(dir, { recursive: true, force: true }));
 afterEach(() => vi.restoreAllMocks());
 let files = 0;
 
-/** What a schedule of [kind, begin, end] left in the history. */
+/** Runs a schedule of [kind, begin, end] and returns the events that it wrote to the history. */
 async function inflicted(
   faults: readonly (readonly [string, number, number])[],
   means: Means,

@@ -14,7 +14,7 @@ import { FakeMysql } from '../support/fake-mysql.ts';
 
 const ROWS = [{ client: 0, first: 1, last: 1 }];
 const servers: FakeMysql[] = [];
-/** Of the only table, by node; and what the nodes have executed, each time one is asked. */
+/** `checksums` holds each node's checksum of the only table. `executed` answers each query for gtid_executed. */
 let checksums: readonly number[] = [];
 let executed = (): string => '';
 function answer(node: number, sql: string): readonly object[] {
@@ -31,7 +31,7 @@ afterAll(async () => {
   rmSync(dir, { recursive: true, force: true });
 });
 
-/** Three nodes with one row each. `portOf`: where node 2 is said to be, each time somebody asks. */
+/** Returns a target of three nodes with one row each. `portOf` supplies node 2's port for each lookup. */
 function threeNodes(portOf: () => number): ChaosTarget {
   return {
     name: 'fake',
@@ -104,7 +104,7 @@ describe('the last reads', () => {
   it('compare the tables of all nodes at one GTID set', async () => {
     checksums = [5, 5, 6];
     let asked = 0;
-    // Something is written while node 2 is asked for the first time, and again before node 3 is.
+    // One write happens while node 2 is first queried, and another before node 3 is queried.
     executed = () => `x:1-${[1, 1, 1, 2, 2, 2, 3, 3][asked++] ?? 3}`;
     const target = threeNodes(() => servers[1]!.port);
     const { failure, finals, verdict } = await lastReads('tables', target, 20_000, new TablesWorkload());

@@ -17,7 +17,7 @@ function someFolder(): string {
   return folder;
 }
 
-/** A Docker with these containers, networks and volumes; `refuses`: a command it fails at. */
+/** Fakes a Docker that has containers, networks and volumes with these names. The command `refuses` fails. */
 function docker(names: readonly string[], refuses = '') {
   const removed: string[] = [];
   const run = async (argv: readonly string[]): Promise<string> => {

@@ -8,7 +8,7 @@ const PEER_PORT = 17_000;
 const OTHER_PORT = 17_001;
 const DELAY_MS = 400;
 
-/** A network namespace with nothing in it. */
+/** Creates an empty network namespace. */
 async function host(node: number): Promise<Place & { pid: number }> {
   const child = spawn('unshare', ['--net', 'sh', '-c', 'echo && exec sleep 600']);
   onTestFinished(() => void child.kill('SIGKILL'));
@@ -21,7 +21,7 @@ it.skipIf(!hasNetem())('netem delays what peers say, both ways, and nothing else
   await nsenter(a.pid, 'sh', '-c', `ip link add eth0 type veth peer name eth0 netns ${b.pid}`);
   for (const { pid, ip } of [a, b])
     await nsenter(pid, 'sh', '-c', `ip addr add ${ip}/24 dev eth0 && ip link set eth0 up`);
-  /** Nobody listens: the refusal is the answer. The best of three. */
+  /** Measures the best of three connection attempts. Nothing listens, so the refusal serves as the response. */
   const roundTripMs = async (port: number): Promise<number> => {
     const script = `TIMEFORMAT=%R; for _ in 1 2 3; do time { : </dev/tcp/${b.ip}/${port}; } 2>/dev/null; done 2>&1; true`;
     const seconds = await nsenter(a.pid, 'env', 'LC_ALL=C', 'bash', '-c', script);

@@ -17,7 +17,7 @@ afterEach(() => {
 describe('a partition of containers', () => {
   it('is there again when one of them was started again in the middle of it', async () => {
     const nodes = [container(), container()];
-    /** What is dropped, by process whose namespace it is. */
+    /** The blocked addresses, by the pid that owns the namespace. */
     const dropped = new Map<number, string[]>();
     const inside: Inside = async (pid, ...argv) => {
       const rules = argv.join('\n').matchAll(/^-A \w+ -d (\S+) -j DROP$/gm);
@@ -82,7 +82,7 @@ describe('a partition that ends', () => {
 describe('slow links of containers without netem', () => {
   it('of two nodes at once end each by itself', async () => {
     const nodes = [container(), container(), container()];
-    /** Where the connections of a process are led that dial another node. */
+    /** The number of links that are redirected to a proxy, by pid. */
     const detours = new Map<number, number>();
     const inside: Inside = async (pid, ...argv) => {
       if (argv[0] === 'sh') detours.set(pid, [...argv.join('\n').matchAll(/ -j DNAT /g)].length);

@@ -7,10 +7,13 @@ import type { Verdict } from '../../chaos/checkers/verdict.ts';
 import type { Operation } from '../../chaos/history/event.ts';
 import { listenTo } from '../../chaos/history/read.ts';
 
-/** The first 22 seconds of `npm run chaos -- --seed 2` on a real cluster: a switchover and a whole node killed under load. */
+/**
+ * The first 22 seconds of `npm run chaos -- --seed 2` on a real cluster. They include a switchover and the kill of a
+ * whole node under load.
+ */
 const FILE = fileURLToPath(new URL('../fixtures/chaos-history.jsonl.gz', import.meta.url));
 
-/** The same history with something about it changed. */
+/** Judges the recorded history after passing each operation through `change`. */
 async function judged(change: (operation: Operation, i: number) => Operation | null): Promise<Record<string, Verdict>> {
   const judge = new Judge();
   let i = 0;

@@ -70,7 +70,7 @@ describe('--faults', () => {
 });
 
 describe('a partition', () => {
-  /** Who hears whom, both ways. */
+  /** Tells whether two nodes can reach each other in both directions. */
   const joined = (cuts: readonly Cut[], a: number, b: number): boolean =>
     !cuts.some(([from, to]) => (from === a && to === b) || (from === b && to === a));
   const random = new Prng(1);

@@ -18,7 +18,7 @@ const newFile = (): string => join(dir, `${files++}.jsonl`);
 
 const HEADER = { type: 'history', version: 1, seed: 1, target: 'fake', startedAt: '' } as const;
 
-/** Each [workload, f, value, outcome] one after the other, through a read-write port. */
+/** Summarizes a history in which each [workload, f, value, outcome] runs in turn through a read-write port. */
 async function summaryOf(
   given: readonly string[] | HistoryHeader,
   operations: readonly (readonly [string, string, unknown, 'ok' | 'fail'])[],

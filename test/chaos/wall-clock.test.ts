@@ -9,10 +9,10 @@ import { compileWallClock, WallClock } from './docker/wall-clock.ts';
 const dir = mkdtempSync(join(tmpdir(), 'phx-clock-'));
 const library = compileWallClock(dir);
 const HOUR_MS = 3_600_000;
-/** The process and this one do not look at the same moment. */
+/** The child and this process do not read their clocks at the same moment. */
 const SLACK_MS = 60_000;
 
-/** Says what its clocks say, once for each line it gets; Atomics.wait waits until a moment. */
+/** This program prints its clocks for each input line. Atomics.wait exercises a wait with a deadline. */
 const PROGRAM = `require('node:readline').createInterface({ input: process.stdin }).on('line', () => {
   const before = performance.now();
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 30);

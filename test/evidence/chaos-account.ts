@@ -1,29 +1,31 @@
+// Summarizes chaos runs and formats the summaries as tables.
+
 import { median } from '../../chaos/report/timeline.ts';
 import type { Summary } from '../../chaos/run/summary.ts';
 import type { Line } from './next-seed.ts';
 
 type Counts = Readonly<Record<string, number>>;
 
-/** What is kept of one chaos run: everything that can be added up, and what it found. */
+/** The record of one chaos run: its counts, which can be added up across runs, and its findings. */
 export type ChaosAccount = Readonly<{
   target: string;
   ok: boolean;
   minutes: number;
-  /** By workload. */
+  /** The operation counts, by workload. */
   operations: Readonly<Record<string, Readonly<{ ok: number; fail: number; info: number }>>>;
-  /** By workload and kind, what the isolation level allows among them. */
+  /** The anomaly counts by workload and kind, including those that the isolation level allows. */
   anomalies: Readonly<Record<string, Counts>>;
-  /** Of them what the isolation level does not allow: `append: G1a`. */
+  /** The anomalies that the isolation level does not allow, under keys such as `append: G1a`. */
   violations: Counts;
-  /** In words: what else was held against the run, what could not be checked. */
+  /** Descriptions of the other findings and of anything that could not be checked. */
   found: readonly string[];
   acknowledgedWrites: number;
   unknownWrites: number;
-  /** So often an operator had to help. */
+  /** The number of times that an operator had to intervene. */
   helped: number;
-  /** Faults by kind. */
+  /** The number of faults, by kind. */
   injected: Counts;
-  /** By kind, each time: the longest time without an acknowledged write. */
+  /** For each fault, the longest time without an acknowledged write, grouped by kind. */
   gapsMs: Readonly<Record<string, readonly number[]>>;
 }>;
 
@@ -52,14 +54,14 @@ export function accountOf(summary: Summary): ChaosAccount {
   };
 }
 
-/** A run that could not be made says why instead. */
+/** If a run could not be completed, its `detail` holds the reason instead of an account. */
 const hasAccount = ({ detail }: Line): boolean => detail.startsWith('{');
 
-/** Of recorded runs, whatever was found in them. */
+/** Returns the accounts of recorded runs, with or without findings. */
 export const accountsOf = (lines: readonly Line[]): readonly ChaosAccount[] =>
   lines.filter(hasAccount).map(({ detail }) => JSON.parse(detail) as ChaosAccount);
 
-/** What can be compared: of each seed that both have run, the last run of each. */
+/** Selects the comparable runs: for each seed that both sides have run, the last run of each. */
 export function paired(ours: readonly Line[], theirs: readonly Line[]): readonly Line[] {
   const lastOf = (lines: readonly Line[]) => new Map(lines.filter(hasAccount).map((line) => [line.seed, line]));
   const others = lastOf(theirs);
@@ -69,7 +71,7 @@ export function paired(ours: readonly Line[], theirs: readonly Line[]): readonly
   });
 }
 
-/** A Markdown table with a column for each list of runs, its runs taken together. */
+/** Returns a Markdown table with one column for each list of runs. A column shows the totals of its runs. */
 export function chaosTable(columns: ReadonlyMap<string, readonly ChaosAccount[]>): string {
   const all = [...columns.values()];
   const row = (name: string, cell: (runs: readonly ChaosAccount[]) => string): string =>
@@ -97,7 +99,7 @@ export function chaosTable(columns: ReadonlyMap<string, readonly ChaosAccount[]>
   ].join('\n');
 }
 
-/** `append: G1a 9 in 2 runs` */
+/** Formats anomaly counts, as in `append: G1a 9 in 2 runs`. */
 function anomaliesOf(runs: readonly Counts[]): string {
   const kinds = new Set(runs.flatMap((counts) => Object.keys(counts)));
   const say = (kind: string): string => {
@@ -107,7 +109,7 @@ function anomaliesOf(runs: readonly Counts[]): string {
   return [...kinds].sort().map(say).join('<br>');
 }
 
-/** Each once, with how often it was said. */
+/** Lists each text once, with the number of times it occurs. */
 function timesOf(texts: readonly string[]): string {
   const times = [...Map.groupBy(texts, (text) => text)];
   return times.map(([text, { length }]) => (length === 1 ? text : `${text} (${length} times)`)).join('<br>');

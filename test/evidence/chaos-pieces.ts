@@ -1,3 +1,5 @@
+// The evidence pieces that run chaos tests.
+
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -8,18 +10,24 @@ import { accountOf } from './chaos-account.ts';
 import { EXIT_FOUND, Found, type Piece } from './piece.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
-/** Of the comparison: a seed is the same schedule only at the same length. */
+/** The length of a comparison run. It is fixed, because a seed gives the same schedule only at the same length. */
 const COMPARED_MINUTES = 5;
-/** Of a run with all faults. In a longer one a cluster grows older, and less time goes into starting it. */
+/** The length of a run with all faults. Longer runs test an older cluster and spend less time on startup. */
 const MINUTES = Number(process.env['PHXSQL_CHAOS_MINUTES'] ?? 5);
-/** Of each client. At 100, one run took 80 % of two cores; two side by side have to leave some air, so that what takes long is the fault. */
+/**
+ * The pace of each client. At 100 ms one run takes 80% of two cores. Two parallel runs must leave spare capacity, so
+ * that delays come from the faults and not from overload.
+ */
 const PACE_MS = 250;
-/** Where the nodes are: containers, unless the environment names another target. */
+/** The nodes run in containers, unless the environment names another target. */
 const TARGET = process.env['PHXSQL_CHAOS_TARGET'] ?? 'docker';
-/** MySQL's own group in the same place. */
+/** Maps each target to the Group Replication target that runs in the same way. */
 const PEERS: Readonly<Record<string, string>> = { docker: 'docker-group-replication', machine: 'group-replication' };
 
-/** One seed of chaos; the account is what was done and found. `judges`: what is found fails the run, which is not asked of a peer. */
+/**
+ * Runs one chaos seed and returns its account. If `judges` is true, a finding fails the run. It is false for Group
+ * Replication.
+ */
 async function chaos(seed: number, target: string, faults: string, minutes: number, judges: boolean): Promise<string> {
   const out = mkdtempSync(join(tmpdir(), 'phx-chaos-evidence-'));
   const options = { target, faults, minutes, seed, pace: PACE_MS, out };
@@ -49,7 +57,7 @@ const piece = (name: string, what: string, target: number, unitsPerRun: number, 
   unitsPerRun,
 });
 
-/** The last two are one comparison: the same seeds and kinds of faults for both. */
+/** The last two pieces form a comparison. They use the same seeds and kinds of faults. */
 export const CHAOS_PIECES: readonly Piece[] = [
   piece(
     'chaos',

@@ -1,6 +1,9 @@
 /**
- * `node test/evidence/chaos-table.ts [--seeds S,…] [VERDICT.json …]`: the tables for docs/TESTING.md of recorded chaos runs, a column for
- * each target: those with all faults, and ours beside Group Replication's; or one of the verdicts that are named, a column each.
+ * `node test/evidence/chaos-table.ts [--seeds S,…] [VERDICT.json …]`
+ *
+ * Prints the tables of recorded chaos runs for docs/TESTING.md, with one column per target. One table covers the runs
+ * with all faults, and the other compares PhxSQL with Group Replication. If verdict files are given, it prints a single
+ * table of those instead.
  */
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';

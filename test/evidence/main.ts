@@ -1,8 +1,12 @@
 /**
- * `npm run evidence [-- PIECE ...] [--minutes M] [--from SEED]`: the long runs, in pieces. Each piece appends one JSON line per run to
- * test/evidence/recorded/PIECE.jsonl with commit, seed and duration; a piece that has reached its target is skipped, an interrupted
- * one goes on where the lines end, after doing again what failed at an earlier commit. Ctrl-C loses at most the run under way.
- * Several machines, or checkouts, share a piece when each has seeds of its own (`--from`); their lines are put together afterwards.
+ * `npm run evidence [-- PIECE ...] [--minutes M] [--from SEED]`
+ *
+ * Runs the long tests, which are divided into pieces. Each run of a piece appends a JSON line with its commit, seed and
+ * duration to test/evidence/recorded/PIECE.jsonl. A piece that has reached its target is skipped. An interrupted piece
+ * first repeats the seeds that failed at an earlier commit, and then continues after its last line. Ctrl-C loses at
+ * most the current run.
+ *
+ * Several machines or checkouts can share a piece if each uses its own seeds (`--from`). Merge their lines afterwards.
  */
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, mkdirSync } from 'node:fs';
@@ -12,7 +16,7 @@ import { Found } from './piece.ts';
 import { PIECES } from './pieces.ts';
 import { FOLDER, recorded } from './recorded.ts';
 
-/** What is recorded here changes nothing of what is run. */
+/** Returns the commit, marked if there are local changes. Changes to the recorded results do not count. */
 function commitNow(): string {
   const git = (...args: string[]): string => execFileSync('git', args, { cwd: FOLDER, encoding: 'utf8' }).trim();
   const changes = git(

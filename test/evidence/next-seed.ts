@@ -1,7 +1,9 @@
-/** One run of a piece, as test/evidence/recorded/PIECE.jsonl has it. */
+// Decides from the recorded runs which seed a piece runs next.
+
+/** One run of a piece, as recorded in test/evidence/recorded/PIECE.jsonl. */
 export type Line = Readonly<{
   piece: string;
-  /** What was checked out when the run began. */
+  /** The commit that was checked out when the run began. */
   commit: string;
   seed: number;
   units: number;
@@ -11,17 +13,20 @@ export type Line = Readonly<{
   detail: string;
 }>;
 
-/** The last that passed of each seed, at whatever commit. */
+/** Returns the last passing run of each seed, at any commit. */
 export function passedOf(lines: readonly Line[]): readonly Line[] {
   return [...new Map(lines.filter(({ ok }) => ok).map((line) => [line.seed, line])).values()];
 }
 
-/** Units of the seeds that passed, each counted once. */
+/** Adds up the units of the seeds that passed, counting each seed once. */
 export function unitsDone(lines: readonly Line[]): number {
   return passedOf(lines).reduce((sum, { units }) => sum + units, 0);
 }
 
-/** First those that have only ever failed, unless that was at this very commit; then one that is new, of `first` to `last`; null: none is left. */
+/**
+ * Returns the next seed to run. Seeds that have never passed come first, unless they failed at this very commit. After
+ * those comes a new seed between `first` and `last`. Returns null if none is left.
+ */
 export function nextSeed(
   lines: readonly Line[],
   commit: string,
@@ -35,10 +40,10 @@ export function nextSeed(
   return next <= last ? next : null;
 }
 
-/** failed: it could not be run, which says nothing of what it tests. */
+/** 'failed' means that the run could not be completed, which says nothing about the product. */
 export type Outcome = 'passed' | 'found' | 'failed';
 const FAILED_MAX = 3;
 
-/** A run may fail by chance; when several in a row do, the next one would as well. */
+/** One run may fail by chance. After several failures in a row, the next run would fail too. */
 export const isHopeless = (outcomes: readonly Outcome[]): boolean =>
   outcomes.length >= FAILED_MAX && outcomes.slice(-FAILED_MAX).every((outcome) => outcome === 'failed');

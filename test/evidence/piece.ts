@@ -1,21 +1,23 @@
+// Defines a piece: one kind of long test that is run repeatedly until it reaches its target.
+
 export type Piece = Readonly<{
   name: string;
   what: string;
   unit: string;
   target: number;
   unitsPerRun: number;
-  /** Seeds 1, 2, … as far as the target needs, and no other in the place of one that failed: what another piece has run as well. */
+  /** Uses exactly the seeds from 1 up to the target and never replaces a failed one, to match another piece's seeds. */
   fixedSeeds?: true;
-  /** One run; resolves with a short account of it, rejects with what failed. */
+  /** Performs one run. Resolves with a short account of it, or rejects with the failure. */
   run(seed: number): Promise<string>;
-  /** Lets go of what it keeps from one run for the next. */
+  /** Releases the resources that it keeps between runs. */
   rest?(): void;
 }>;
 
-/** Of a program that ran to its end and found something. */
+/** The exit code of a program that completed and found a problem. */
 export const EXIT_FOUND = 1;
 
-/** Something was found: the run was one. After any other failure nothing is known. */
+/** The run completed and found a problem. Any other error means that the run says nothing. */
 export class Found extends Error {
   override readonly name = 'Found';
 }

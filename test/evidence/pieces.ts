@@ -1,3 +1,5 @@
+// Lists all pieces that `npm run evidence` can run.
+
 import { spawn } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { CHAOS_PIECES } from './chaos-pieces.ts';
@@ -6,7 +8,7 @@ import { SIM_PIECE } from './sim-piece.ts';
 
 const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 
-/** Runs vitest over `files` with `env`; the last lines are the account. */
+/** Runs vitest on `files` with `env`, and returns the summary lines of its output. */
 function vitest(files: readonly string[], env: Readonly<Record<string, string>>): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn('npx', ['vitest', 'run', '--reporter=default', ...files], {
@@ -32,10 +34,10 @@ function vitest(files: readonly string[], env: Readonly<Record<string, string>>)
 
 const MUTATIONS_PER_RUN = 100_000;
 const KILLS_PER_RUN = 100;
-/** Of one node, and as many of all. */
+/** A run has this many power cuts of one node, and as many of all nodes. */
 const POWER_CUTS_PER_RUN = 10;
 
-/** The distributions; rejects where one is beyond its bound. */
+/** Measures the write gaps and returns their distributions. Rejects if one exceeds its bound. */
 async function writeGaps(): Promise<string> {
   const child = spawn(process.execPath, ['test/bench/probes/switchover.ts'], {
     cwd: ROOT,
@@ -50,7 +52,7 @@ async function writeGaps(): Promise<string> {
   throw new Error(`exit ${String(code)}: ${output.slice(-4000)}`);
 }
 
-/** One a run: the seed is the place in this list. */
+/** Each run takes one of these files. The seed is the position in this list. */
 const PROXY_FILES = [
   ...['fresh-reads', 'split', 'client-failover'].map((name) => `cluster/${name}`),
   ...['worker', 'split', 'split-sessions', 'compatibility', 'one-address', 'memory'].map((name) => `proxy/${name}`),

@@ -4,7 +4,7 @@ import type { Line } from './next-seed.ts';
 
 export const FOLDER = fileURLToPath(new URL('./recorded/', import.meta.url));
 
-/** All runs of a piece that were ever recorded, oldest first. */
+/** Returns all recorded runs of a piece, oldest first. */
 export function recorded(piece: string): Line[] {
   const file = `${FOLDER}${piece}.jsonl`;
   if (!existsSync(file)) return [];

@@ -1,3 +1,5 @@
+// The evidence piece that runs the simulator.
+
 import { availableParallelism } from 'node:os';
 import { Pool } from '../sim/pool.ts';
 import { Tally } from '../sim/tally.ts';
@@ -5,12 +7,12 @@ import { Found, type Piece } from './piece.ts';
 
 const SEEDS_PER_RUN = 5_000;
 
-/** Of a range that passed: what was simulated, and how often what happened. */
+/** The record of a range of seeds that passed: the simulated time, and how often each event happened. */
 export type Account = Readonly<{ seeds: string; simulatedHours: number; counts: Readonly<Record<string, number>> }>;
 
 let pool: Pool | null = null;
 
-/** The n-th range of consecutive seeds. @throws Found with every seed that failed */
+/** Runs the n-th range of consecutive seeds. @throws Found with every seed that failed */
 async function simulate(run: number): Promise<string> {
   const first = (run - 1) * SEEDS_PER_RUN + 1;
   const seeds = `${first}-${first + SEEDS_PER_RUN - 1}`;

@@ -1,4 +1,6 @@
-/** `node test/evidence/sim-table.ts`: what all recorded runs of the simulator add up to, as a table for docs/TESTING.md. */
+/**
+ * `node test/evidence/sim-table.ts` prints the totals of all recorded simulator runs as a table for docs/TESTING.md.
+ */
 import { Tally } from '../sim/tally.ts';
 import { passedOf, unitsDone } from './next-seed.ts';
 import { recorded } from './recorded.ts';

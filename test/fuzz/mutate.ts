@@ -1,10 +1,15 @@
+// Makes damaged inputs for the fuzz tests.
+
 import type { Prng } from '../../base/prng.ts';
 
-/** Values parsers trip over: ends of ranges, length-encoding markers, signs. */
+/** Bytes that often break parsers: range limits, length-encoding markers and sign bits. */
 const EDGES = [0x00, 0x01, 0x7f, 0x80, 0xfa, 0xfb, 0xfc, 0xfd, 0xfe, 0xff] as const;
 const BYTES_MAX = 64 * 1024;
 
-/** A damaged copy: a few of flip, overwrite, cut, drop, repeat, insert, and a piece of another sample. */
+/**
+ * Returns a copy with one to four mutations. Each flips, overwrites, truncates, drops, repeats or inserts bytes,
+ * splices in a piece of `other`, or changes a number by one.
+ */
 export function mutate(prng: Prng, sample: Uint8Array, other: Uint8Array): Uint8Array {
   let bytes: Buffer = Buffer.from(sample);
   for (let left = 1 + prng.below(4); left > 0; left -= 1) bytes = once(prng, bytes, other);
@@ -38,7 +43,7 @@ function once(prng: Prng, bytes: Buffer, other: Uint8Array): Buffer {
       return Buffer.concat([head, other.subarray(from, from + length), tail.subarray(length)]);
     }
     default: {
-      // A number in little-endian order, one off: lengths and counts are such numbers.
+      // Change a little-endian number by one, because lengths and counts are stored that way.
       const width = prng.pick([1, 2, 4]);
       if (at + width > bytes.length) return bytes;
       const bits = 8 * width;

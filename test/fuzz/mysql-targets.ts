@@ -1,3 +1,5 @@
+// The fuzz targets for the parsers of the MySQL protocol, binlog events and GTIDs.
+
 import {
   checkEventCrc,
   EVENT_TYPE,
@@ -34,11 +36,11 @@ import { ResultReader } from '../../mysql/protocol/result-reader.ts';
 import { encodeAck, parseAck, parseDumpPacket } from '../../mysql/protocol/semi-sync.ts';
 import type { FuzzTarget } from './target.ts';
 
-/** What the targets are made from; the caller reads the recorded files (mysql/testdata). */
+/** The samples for the targets. The caller reads them from the recordings in mysql/testdata. */
 export type MysqlSamples = Readonly<{
-  /** Packet streams: dumps, logins, answers. */
+  /** Packet streams of dumps, logins and responses. */
   streams: readonly Uint8Array[];
-  /** The payloads in them. */
+  /** This and the next three fields hold the payloads of those streams. */
   login: readonly Uint8Array[];
   answers: readonly Uint8Array[];
   commands: readonly Uint8Array[];
@@ -48,7 +50,7 @@ export type MysqlSamples = Readonly<{
   gtidSets: readonly string[];
 }>;
 
-/** Size and checksum put right, so that damage reaches the decoders behind those checks. */
+/** Corrects an event's size and checksum, so that the damage reaches the decoders behind those checks. */
 function repaired(bytes: Uint8Array): Uint8Array {
   if (bytes.length < 23) return bytes;
   const event = Buffer.from(bytes);
@@ -57,7 +59,7 @@ function repaired(bytes: Uint8Array): Uint8Array {
   return event;
 }
 
-/** Events of a damaged stream or file, each made valid again by itself. */
+/** Splits a damaged stream or file into events and corrects the size and checksum of each. */
 function repairedEvents(bytes: Uint8Array): Uint8Array[] {
   const out: Uint8Array[] = [];
   for (let at = 4; at + 23 <= bytes.length; ) {

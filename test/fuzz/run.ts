@@ -1,20 +1,22 @@
+// Runs a fuzz target on seeded mutations of its samples.
+
 import { PhxError } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import { mutate } from './mutate.ts';
 import type { FuzzTarget } from './target.ts';
 
-/** For each parser. The evidence tier sets more, 1,000,000 in all. */
+/** The number of mutations per parser. The evidence tier runs more, 1,000,000 in total. */
 export const MUTATIONS = Number(process.env.PHXSQL_FUZZ_MUTATIONS ?? 800);
 export const SEED = Number(process.env.PHXSQL_FUZZ_SEED ?? 1);
 
-/** A single input that takes longer is a hang, or quadratic. */
+/** An input that takes longer than this indicates a hang or quadratic work. */
 export const INPUT_MS_MAX = 1000;
 
 export type FuzzTally = Readonly<{ returned: number; refused: number }>;
 
 /**
- * Runs `mutations` damaged samples through one target. The same seed gives the same inputs. Throws an Error that holds
- * the offending input as hex when the target throws anything but a PhxError or takes too long.
+ * Runs `mutations` damaged samples through one target. The same seed gives the same inputs. If the target takes too
+ * long or throws anything but a PhxError, this throws an Error with the input in hex.
  */
 export function fuzz(target: FuzzTarget, seed: number, mutations: number): FuzzTally {
   const prng = new Prng(seed);

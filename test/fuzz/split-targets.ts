@@ -26,7 +26,7 @@ import { DEFAULT_TEXT_MODE } from '../../proxy/split/sql/lexer.ts';
 import { Watermark } from '../../proxy/split/watermark.ts';
 import type { FuzzTarget } from './target.ts';
 
-/** What the statement-aware port reads of clients and servers. */
+/** The fuzz targets for everything that the statement-aware port parses from clients and servers. */
 
 const GTIDS = '3e11fa47-71ca-11e1-9e33-c80aa9429562:1-5:7:tag:3';
 const CHANGES = Buffer.concat(
@@ -169,7 +169,7 @@ export function splitTargets(): readonly FuzzTarget[] {
           for (const piece of [1, 5, 4096]) {
             const relay = reply(shape, eofPackets);
             for (let at = 0; at < bytes.length; at += piece) relay.push(Buffer.from(bytes.subarray(at, at + piece)));
-            // What ends early, or too late, is what a session makes an error of.
+            // A session also treats a response that has not ended here as an error.
             if (!relay.done) throw new PhxError('MYSQL_PROTOCOL', 'not done');
           }
         }),

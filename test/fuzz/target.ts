@@ -1,4 +1,4 @@
-/** A parser under fuzz: `run` may return or throw a PhxError; anything else that leaves it is a bug. */
+/** A parser to fuzz. `run` may return or throw a PhxError. Any other exception is a bug. */
 export type FuzzTarget = Readonly<{
   name: string;
   /** Valid inputs, from which damaged ones are made. */

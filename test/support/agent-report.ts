@@ -1,6 +1,6 @@
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 
-/** What the agent of a healthy slave says, with what is said otherwise in `more`. */
+/** Returns the report of a healthy replica's agent. The fields in `more` override the defaults. */
 export function replicaReport(more: Partial<AgentReport> = {}): AgentReport {
   return {
     role: 'replica',

@@ -1,13 +1,15 @@
-/** Money moved from one account to another, in one transaction with its row in the journal; `client` and `n` name it. */
+// The bank workload's own record of transfers, against which the servers' data is checked.
+
+/** One transaction that moves money between two accounts and adds a journal row. `client` and `n` identify it. */
 export type Transfer = Readonly<{ client: number; n: number; from: number; to: number; amount: number }>;
 
-/** What one consistent look at a server shows. */
+/** The contents of a server in one consistent snapshot. */
 export type BankState = Readonly<{
   balances: readonly Readonly<{ id: number; balance: number }>[];
   journal: readonly Transfer[];
 }>;
 
-/** What a single statement showed: the sum of all balances, and the newest transfer of each client. */
+/** The result of a single statement: the sum of all balances, and each client's newest transfer. */
 export type BankGlance = Readonly<{ total: number; newest: ReadonlyMap<number, number> }>;
 
 export const ACCOUNTS = 50;
@@ -18,13 +20,14 @@ const textOf = ({ from, to, amount }: Transfer): string => `${amount} from ${fro
 const SHOWN_MAX = 5;
 
 /**
- * The book the test keeps by itself: a transfer is *sent* once its COMMIT may have left, *acknowledged* once the answer was
- * heard. One that was sent only may be there or not; whose COMMIT never left must not be there.
+ * Records the transfers on the test's side. A transfer is *sent* once its COMMIT may have left the client, and
+ * *acknowledged* once the response has arrived. A transfer that was only sent may or may not be in the database. One
+ * whose COMMIT was never sent must not be there.
  */
 export class BankBook {
   readonly #sent = new Map<string, Transfer>();
   readonly #acked = new Set<string>();
-  /** Per client, in its own order. */
+  /** The number of each client's newest acknowledged transfer. */
   readonly #newestAcked = new Map<number, number>();
   readonly #newestSent = new Map<number, number>();
 
@@ -42,17 +45,17 @@ export class BankBook {
     this.#newestAcked.set(transfer.client, transfer.n);
   }
 
-  /** For `judge`: what a look that begins now has to show. */
+  /** Returns the transfers that a snapshot taken from now on must contain. Pass them to `judge`. */
   acked(): ReadonlySet<string> {
     return new Set(this.#acked);
   }
 
-  /** For `judgeGlance`: what a read that begins now has to see. */
+  /** Returns the transfers that a read that starts now must see. Pass them to `judgeGlance`. */
   newestAcked(): ReadonlyMap<number, number> {
     return new Map(this.#newestAcked);
   }
 
-  /** What contradicts the book; [] if nothing does. `acked`: of before the look began. */
+  /** Lists the differences between a snapshot and the book. `acked` must have been taken before the snapshot. */
   judge(state: BankState, acked: ReadonlySet<string>): string[] {
     const faults: string[] = [];
     const balances = new Map(state.balances.map(({ id, balance }) => [id, balance]));
@@ -78,7 +81,7 @@ export class BankBook {
     return [...faults, ...judgeTotal([...balances.values()].reduce((sum, balance) => sum + balance, 0))];
   }
 
-  /** `fresh`: what was acknowledged before the read began, if it has to be seen (a read through a read-write port). */
+  /** Checks one read. For a read through a read-write port, `fresh` holds what was acknowledged before it began. */
   judgeGlance({ total, newest }: BankGlance, fresh: ReadonlyMap<number, number> | null): string[] {
     const faults = judgeTotal(total);
     for (const [client, n] of fresh ?? []) {

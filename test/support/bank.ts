@@ -1,3 +1,5 @@
+// A bank-transfer workload for end-to-end tests.
+
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Connection } from 'mysql2/promise';
 import { Prng } from '../../base/prng.ts';
@@ -15,12 +17,12 @@ const ERRORS_KEPT = 200;
 type BankPorts = Readonly<{ rw: readonly HostPort[]; ro: readonly HostPort[] }>;
 
 /**
- * A bank under load: clients that move money through read-write ports, one transaction each, and readers at every port. They
- * reconnect after each error; what a read shows is compared with the book at once (`faults`).
+ * Runs clients that transfer money through the read-write ports, and readers on the read-write and read-only ports. All
+ * of them reconnect after an error. Each read is checked against the book at once, and violations go into `faults`.
  */
 export class Bank {
   readonly book = new BankBook();
-  /** What a reader saw that cannot be. */
+  /** The impossible results that readers have seen. */
   readonly faults: string[] = [];
   readonly errors: string[] = [];
   reads = 0;
@@ -28,7 +30,7 @@ export class Bank {
   readonly #ports: BankPorts;
   readonly #random: Prng;
   readonly #tasks: Promise<void>[] = [];
-  /** Per read-write port: when a transfer began there that was acknowledged, the last one. */
+  /** For each read-write port, the start time of the last transfer that was acknowledged there. */
   readonly #lastBegun: number[];
   #stopped = false;
 
@@ -39,7 +41,7 @@ export class Bank {
     this.#lastBegun = ports.rw.map(() => Number.NEGATIVE_INFINITY);
   }
 
-  /** With clients at every port of the cluster's nodes, all of which are well. */
+  /** Waits until the cluster has converged, creates the tables and starts the clients on all nodes. */
   static async open(cluster: TestCluster, clientsPerPort: number, seed: number): Promise<Bank> {
     const { nodes } = await cluster.converged();
     const ports = { rw: nodes.map(({ rw }) => rw), ro: nodes.map(({ ro }) => ro) };
@@ -64,7 +66,7 @@ export class Bank {
     await Promise.all(this.#tasks);
   }
 
-  /** A transfer that began after `since` (performance.now()) was acknowledged: through any port, or through each. */
+  /** Waits until any port, or each port, has acknowledged a transfer that began after `since` (performance.now()). */
   async serves(since: number, through: 'any' | 'each', timeoutMs: number): Promise<void> {
     await eventually(`transfers through ${through} port`, timeoutMs, () => {
       const late = this.#lastBegun.map((at) => at > since);
@@ -73,7 +75,7 @@ export class Bank {
     });
   }
 
-  /** Waits until a mysqld, which may be behind, holds all that is acknowledged by now, and nothing it should not. */
+  /** Waits until a mysqld, which may lag, holds everything acknowledged so far and nothing that it should not. */
   async heldBy(node: number, timeoutMs: number): Promise<void> {
     const acked = this.book.acked();
     await eventually(`the bank's books on node ${node}`, timeoutMs, async () => {
@@ -83,7 +85,7 @@ export class Bank {
     });
   }
 
-  /** What a mysqld holds, compared with the book; [] if all is well. Transfers may go on. */
+  /** Compares a mysqld's data with the book and lists the differences. Transfers may continue meanwhile. */
   async check(node: number, acked = this.book.acked()): Promise<string[]> {
     const connection = await this.#cluster.admin(node);
     try {
@@ -124,7 +126,7 @@ export class Bank {
     const link = new Link(this.#cluster, at);
     while (!this.#stopped) {
       try {
-        await link.open(); // before the look at the book: a connection may wait for a master
+        await link.open(); // Connect before consulting the book, because connecting may wait for a master.
         const expected = fresh ? this.book.newestAcked() : null;
         const rows = (await link.query(
           `SELECT client, MAX(n) AS n, (SELECT CAST(SUM(balance) AS SIGNED) FROM bank.accounts) AS total
@@ -153,7 +155,7 @@ export class Bank {
   }
 }
 
-/** All but its COMMIT. Accounts are locked in the order of their numbers, so that no two clients wait for each other. */
+/** Returns a transfer's statements without the COMMIT. Accounts are locked in id order to avoid deadlocks. */
 function statementsOf({ client, n, from, to, amount }: Transfer): string {
   const moves = [
     { id: from, by: -amount },
@@ -164,7 +166,7 @@ function statementsOf({ client, n, from, to, amount }: Transfer): string {
   return `START TRANSACTION; ${updates.join(' ')} ${row}`;
 }
 
-/** A connection that is made when it is needed. */
+/** A connection that is opened on demand. */
 class Link {
   readonly #cluster: TestCluster;
   readonly #at: HostPort;

@@ -1,14 +1,19 @@
+// Builds the program that the end-to-end tests run.
+
 import { execFileSync } from 'node:child_process';
 import { globSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
-/** Not dist/, which test/e2e/package makes anew. */
+/** The build does not go to dist/, because test/e2e/package rebuilds that. */
 const FOLDER = '.test-build';
 const SOURCES = '{agent,base,binlogsvr,chaos,cli,deploy,mysql,node,proto,proxy,sync}/**/*.{ts,proto,html,css,js}';
 
-/** Before the end-to-end tests: clusters run what a package runs, whose processes load in half the processor time and have a fifth less memory. */
+/**
+ * Runs before the end-to-end tests, so that clusters run the same build as a package. Its processes load in half the
+ * processor time and use a fifth less memory than they do from source.
+ */
 export function setup(): void {
   const main = join(ROOT, FOLDER, 'cli', 'main.js');
   const madeAt = statSync(main, { throwIfNoEntry: false })?.mtimeMs ?? 0;

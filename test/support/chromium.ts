@@ -3,7 +3,7 @@ import { findProgram } from '../../node/process/launcher.ts';
 
 export const CHROMIUM = findProgram('chromium');
 
-/** Debian's, with nothing it would ask of anybody but the pages it is given. */
+/** Launches Debian's Chromium without background traffic, so that it loads only the pages it is given. */
 export function launchChromium(): Promise<Browser> {
   return chromium.launch({
     executablePath: CHROMIUM ?? 'chromium',

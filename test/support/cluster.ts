@@ -1,3 +1,5 @@
+// Starts, inspects and kills real local clusters for the end-to-end tests.
+
 import { type ExecFileException, execFile, spawn } from 'node:child_process';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -16,14 +18,14 @@ import { eventually } from './wait.ts';
 
 const run = promisify(execFile);
 export const BIN = fileURLToPath(new URL('../../bin/phxsql.js', import.meta.url));
-/** What clusters are started with: built by build.ts, else (benchmarks, chaos) the sources. */
+/** The program that starts clusters. It is the build from build.ts, or the sources for benchmarks and chaos runs. */
 const PROGRAM = process.env['PHXSQL_TEST_PROGRAM'] ?? BIN;
 
 const STATUS_MS = 5000;
 
 export type HostPort = Readonly<{ host: string; port: number }>;
 
-/** The shape of `phxsql status --json` (issue: "status --json is an interface"). */
+/** The output of `phxsql status --json`, which is a stable interface. */
 export type Status = Readonly<{
   cluster: string;
   epoch: number;
@@ -67,17 +69,17 @@ export type NodeStatus = Readonly<{
   }>;
 }>;
 
-/** Moves every port above or below those the kernel gives to outgoing connections (32768-60999). Two files may run at once. */
+/** Keeps all ports out of the kernel's ephemeral range (32768-60999). Two test files may run at once. */
 let portOffset =
   Number(process.env['PHXSQL_TEST_PORT_OFFSET'] ?? 7000) + 2000 * (Number(process.env['VITEST_POOL_ID'] ?? 1) - 1);
 
-/** A cluster started as a user starts it, in a directory of its own, on ports of its own. */
+/** A cluster that is started the way a user starts it, with its own directory and ports. */
 export class TestCluster implements AsyncDisposable {
   readonly dir: string;
   #env: NodeJS.ProcessEnv;
   #program = PROGRAM;
   readonly offset: number;
-  /** For the cluster.json it was made by: others may add and remove nodes. */
+  /** The status collector and the files it was made from. It is replaced when nodes are added or removed. */
   #collector: { readonly written: string; readonly asks: StatusCollector } | null = null;
 
   private constructor(dir: string, offset: number) {
@@ -86,17 +88,20 @@ export class TestCluster implements AsyncDisposable {
     this.#env = { ...process.env, PHXSQL_ROOT_PASSWORD: 'test root password' };
   }
 
-  /** `config`: tables for the configuration of every node. `env`: beside ours, of every process started after the first start. */
+  /**
+   * `config` holds TOML tables for every node's configuration. `env` adds environment variables to every process from
+   * the second start on, so the cluster is restarted once.
+   */
   static async start(
     options: Readonly<{
       nodes?: 3 | 5;
       keepOnFailure?: boolean;
       config?: string;
-      /** A folder with another MySQL than the one tests run with. */
+      /** A folder with a MySQL to use in place of the default one. */
       mysql?: string;
       /** bin/phxsql.js of another checkout. */
       program?: string;
-      /** Variables beside ours for every process, from the first start on. */
+      /** Extra environment variables for every process, from the first start on. */
       startEnv?: NodeJS.ProcessEnv;
       env?: (dir: string) => NodeJS.ProcessEnv;
     }> = {},
@@ -132,23 +137,23 @@ export class TestCluster implements AsyncDisposable {
     return join(this.dir, `node-${id}`);
   }
 
-  /** Ports nobody else of these tests has. */
+  /** Returns a port offset that no other test uses. */
   static nextOffset(): number {
     portOffset += 100;
     return portOffset;
   }
 
-  /** One that was made in another way. */
+  /** Wraps a cluster that was created some other way. */
   static at(dir: string, offset: number): TestCluster {
     return new TestCluster(dir, offset);
   }
 
-  /** Runs `phxsql ARGS --dir DIR`; rejects on a non-zero exit with what it printed. */
+  /** Runs `phxsql ARGS --dir DIR`. On a non-zero exit it rejects with the command's output. */
   cli(args: readonly string[], timeoutMs = 180_000): Promise<string> {
     return this.cliAt([...args, '--dir', this.dir], timeoutMs);
   }
 
-  /** Runs `phxsql ARGS --dir DIR`, which has to fail; what it said. */
+  /** Runs `phxsql ARGS --dir DIR`, which is expected to fail, and returns its output. */
   refused(...args: string[]): Promise<string> {
     return this.cli(args).then(
       (output) => `NOT REFUSED: ${output}`,
@@ -156,23 +161,23 @@ export class TestCluster implements AsyncDisposable {
     );
   }
 
-  /** As cli(), of what ARGS name themselves. */
+  /** Works like cli(), but does not add `--dir`. */
   async cliAt(args: readonly string[], timeoutMs = 180_000): Promise<string> {
     const began = Date.now();
     try {
       const options = { env: this.#env, timeout: timeoutMs, maxBuffer: 1 << 24 };
       return (await run(process.execPath, [this.#program, ...args], options)).stdout;
     } catch (error) {
-      // Of what it printed the message has only stderr.
+      // The error's message includes only stderr, so add stdout.
       const { message, code, signal, stdout } = error as ExecFileException & { stdout: string };
       const ended = `${code ?? signal} after ${Date.now() - began} ms`;
       throw Object.assign(error as Error, { message: `${message.trimEnd()}\n${stdout.trimEnd()} (${ended})` });
     }
   }
 
-  /** As `phxsql status --json` prints it, with no process of its own: tests ask many times a second. */
+  /** Returns what `phxsql status --json` prints, without starting a process, because tests poll it often. */
   async status(): Promise<Status> {
-    // With the secret it asks with, which may be replaced.
+    // The collector also depends on the cluster secret, which may be replaced.
     const written = ['cluster.json', 'cluster.secret']
       .map((name) => readFileSync(join(this.dir, name), 'utf8'))
       .join('');
@@ -181,11 +186,11 @@ export class TestCluster implements AsyncDisposable {
       const source = statusSourceOf(this.dir, existingCluster(this.dir));
       this.#collector = { written, asks: new StatusCollector(source, systemClock) };
     }
-    // Tests share two cores with what they test: a node that is late is not down.
+    // The timeout is generous because tests share two cores with the cluster, and a slow node is not down.
     return (await this.#collector.asks.collect(STATUS_MS)) as Status;
   }
 
-  /** By a process, as others script against it. The exit code tells whether there is a master; the JSON comes either way. */
+  /** Runs the real command, as a user's script would. It prints JSON even if it exits non-zero for lack of a master. */
   async statusByCommand(): Promise<Status> {
     const text = await this.cli(['status', '--json', '--timeout', '5'], 10_000).catch(
       (error: { stdout?: string }) => error.stdout ?? '',
@@ -216,7 +221,7 @@ export class TestCluster implements AsyncDisposable {
     return status.nodes.filter((node) => node.id !== status.master);
   }
 
-  /** As a user, root if no other, through a proxy port. */
+  /** Connects through a proxy port, by default as root. */
   async connect(
     at: HostPort,
     database?: string,
@@ -242,7 +247,7 @@ export class TestCluster implements AsyncDisposable {
     }
   }
 
-  /** As the agent's all-powerful account, over the local socket of a node's mysqld. */
+  /** Connects to a node's mysqld over its local socket, with the agent's privileged account. */
   async admin(id: number): Promise<Connection> {
     const secret = readFileSync(join(this.dir, 'cluster.secret'), 'utf8').trim();
     return createConnection({
@@ -263,12 +268,12 @@ export class TestCluster implements AsyncDisposable {
     }
   }
 
-  /** GTIDs that the log of the node with this RPC port does not hold any more. */
+  /** Returns the GTIDs that the node with this RPC port has purged from its log. */
   async purgedAt(rpc: HostPort): Promise<string> {
     return (await this.#viewAt(rpc)).purged ?? '';
   }
 
-  /** What the agent of the node with this RPC port last told its binlogsvr. */
+  /** Returns the last agent report of the node with this RPC port. */
   async agentReportAt(rpc: HostPort): Promise<View['agent']> {
     return (await this.#viewAt(rpc)).agent;
   }
@@ -288,7 +293,7 @@ export class TestCluster implements AsyncDisposable {
     return line[1].trim().replace(/^"|"$/g, '');
   }
 
-  /** Everything of a node at once, as a power cut does. */
+  /** Kills all processes of a node at once. */
   async killNode(id: number): Promise<void> {
     for (const pid of allPids(await this.#pids(id))) kill(pid);
   }
@@ -297,7 +302,9 @@ export class TestCluster implements AsyncDisposable {
     kill((await this.#pids(id)).mysqld);
   }
 
-  /** Asked again until the node says them: on a busy machine one status may not reach it, and nothing would be killed. */
+  /**
+   * Polls until the node reports its pids. On a busy machine a status request may fail, and nothing would be killed.
+   */
   #pids(id: number): Promise<NodeStatus['pids']> {
     return eventually(`the pids of node ${id}`, 20_000, async () => {
       const { pids } = await this.node(id);
@@ -305,27 +312,30 @@ export class TestCluster implements AsyncDisposable {
     });
   }
 
-  /** Every process of the cluster at once, its manager included. */
+  /** Kills all processes of the cluster at once, including its manager. */
   async killAll(): Promise<void> {
     const pids = await this.processes();
     for (const pid of pids) kill(pid);
     await eventually('all processes gone', 10_000, async () => (await this.processes()).length === 0);
   }
 
-  /** What plays the init system of the nodes' machines: starts a node again whose supervisor died. */
+  /** The pid of the manager, which acts as the nodes' init system and restarts a node whose supervisor died. */
   get managerPid(): number {
     const file = readFileSync(join(this.dir, 'run', 'manager.json'), 'utf8');
     return (JSON.parse(file) as { pid: number }).pid;
   }
 
-  /** Pids of every process whose command line names this cluster's directory, or one below it. */
+  /** Returns the pids of all processes whose command line contains `dir`, by default the cluster's directory. */
   async processes(dir = this.dir): Promise<number[]> {
     const { readdirSync } = await import('node:fs');
     const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
     return pids.map(Number).filter((pid) => pid !== process.pid && this.owns(pid, dir));
   }
 
-  /** Is this still a process of ours? What a status said a moment ago may have died since, and its number be another's. */
+  /**
+   * Tells whether a pid still belongs to this cluster. A process from a recent status may have died, and its pid may
+   * have been reused.
+   */
   owns(pid: number, dir = this.dir): boolean {
     try {
       return readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(dir);
@@ -334,7 +344,7 @@ export class TestCluster implements AsyncDisposable {
     }
   }
 
-  /** All nodes up in their roles and close behind the log, which may go on growing. */
+  /** Waits until every node is master or replica and lags by less than a second. Writes may continue. */
   async healthy(timeoutMs = 60_000): Promise<Status> {
     return eventually('all nodes healthy', timeoutMs, async () => {
       const status = await this.status();
@@ -345,7 +355,7 @@ export class TestCluster implements AsyncDisposable {
     });
   }
 
-  /** All nodes up in their roles and every MySQL has executed what the log holds. */
+  /** Waits until every node is master or replica and its MySQL has executed the whole log. */
   async converged(timeoutMs = 60_000): Promise<Status> {
     return eventually('convergence', timeoutMs, async () => {
       const status = await this.status();
@@ -359,7 +369,7 @@ export class TestCluster implements AsyncDisposable {
     });
   }
 
-  /** CHECKSUM TABLE of every table of `schema`, asked of each mysqld itself. */
+  /** Runs CHECKSUM TABLE for every table of `schema` directly on each mysqld. */
   async checksums(schema: string): Promise<string[]> {
     const status = await this.status();
     return Promise.all(
@@ -383,7 +393,7 @@ export class TestCluster implements AsyncDisposable {
     );
   }
 
-  /** With PHXSQL_TEST_KEEP=1 it is only stopped: for whoever looks for the reason of a failure. */
+  /** Destroys the cluster. With PHXSQL_TEST_KEEP=1 it is only stopped, so that a failure can be investigated. */
   async destroy(): Promise<void> {
     await this.#collector?.asks.close();
     this.#collector = null;

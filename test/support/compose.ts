@@ -1,3 +1,5 @@
+// Runs the Docker Compose cluster of deploy/ for tests.
+
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -13,14 +15,14 @@ const ROOT = new URL('../..', import.meta.url).pathname;
 export const IMAGE = process.env['PHXSQL_IMAGE'] ?? 'phxsql:test';
 const COMMAND_MS_MAX = 120_000;
 const IMAGE_MS_MAX = 15 * 60_000;
-/** Between two looks at a state that is waited for. */
+/** The pause between two polls. */
 const LOOK_MS = 300;
 const OUTPUT_BYTES_MAX = 1 << 24;
 
 export type Published = 'rw' | 'ro' | 'third' | 'http';
 const INSIDE: Readonly<Record<Published, number>> = { rw: 54321, ro: 54322, third: 54323, http: 18080 };
 
-/** As `phxsql status --json` says it, as far as tests look. */
+/** The fields of `phxsql status --json` that these tests use. */
 export type ComposeStatus = Readonly<{
   master: number | null;
   epoch: number;
@@ -29,14 +31,14 @@ export type ComposeStatus = Readonly<{
 }>;
 
 export type ComposeOptions = Readonly<{
-  /** Default 3. */
+  /** The default is 3. */
   nodes?: 3 | 5;
-  /** Further compose files, after ours. */
+  /** Extra compose files, which are applied after ours. */
   files?: readonly string[];
   env?: Readonly<Record<string, string>>;
 }>;
 
-/** Null: there is a Docker daemon and what the images are made of; else what is missing, in words. */
+/** Returns null if a Docker daemon answers, and otherwise a message that says it does not. */
 export async function dockerMissing(): Promise<string | null> {
   const info = await run('docker', ['info', '--format', '{{.ServerVersion}}'], { timeout: 20_000 }).then(
     ({ stdout }) => stdout.trim(),
@@ -45,7 +47,7 @@ export async function dockerMissing(): Promise<string | null> {
   return info === '' ? 'no Docker daemon answers' : null;
 }
 
-/** Base image and image as deploy/ makes them; what Docker has cached is not made again. */
+/** Builds the base image and the image with the scripts in deploy/. Docker reuses what it has cached. */
 export async function buildImage(name = IMAGE): Promise<void> {
   const options = { cwd: ROOT, timeout: IMAGE_MS_MAX, maxBuffer: OUTPUT_BYTES_MAX };
   await run(process.execPath, ['deploy/base-image.ts'], options);
@@ -53,7 +55,7 @@ export async function buildImage(name = IMAGE): Promise<void> {
   await run(process.execPath, ['deploy/image.ts', name], { ...options, env });
 }
 
-/** A cluster of deploy/compose.yaml under a name of its own, with ports Docker chooses on loopback. */
+/** A cluster from deploy/compose.yaml with a unique project name. Docker chooses its ports on loopback. */
 export class ComposeCluster implements AsyncDisposable {
   readonly project: string;
   readonly nodes: readonly number[];
@@ -79,7 +81,7 @@ export class ComposeCluster implements AsyncDisposable {
     this.#env = { ...process.env, PHXSQL_IMAGE: IMAGE, ...env };
   }
 
-  /** Nothing is started yet. */
+  /** Prepares the cluster without starting it. */
   static async create(options: ComposeOptions = {}): Promise<ComposeCluster> {
     const command = await dockerCompose(process.env, (line) => console.log(line));
     return new ComposeCluster(command, mkdtempSync(join(tmpdir(), 'phxsql-compose-')), options);
@@ -98,7 +100,7 @@ export class ComposeCluster implements AsyncDisposable {
     return stdout;
   }
 
-  /** What `up` starts from now on: another image, the same but for a label. */
+  /** Makes `up` use a new image from now on, which differs only in a label. */
   async takeNextImage(): Promise<void> {
     const image = `${this.project}:next`;
     const built = run('docker', ['build', '--tag', image, '-'], { timeout: COMMAND_MS_MAX });
@@ -111,7 +113,7 @@ export class ComposeCluster implements AsyncDisposable {
     await this.compose(['up', '--detach']);
   }
 
-  /** Everything of it goes: containers, network, volumes. */
+  /** Removes the cluster's containers, network and volumes. */
   async down(): Promise<void> {
     if (this.#gone) return;
     await this.compose(['down', '--volumes', '--timeout', '1', '--remove-orphans']);
@@ -128,13 +130,13 @@ export class ComposeCluster implements AsyncDisposable {
     return `${this.project}-node${node}-1`;
   }
 
-  /** `docker ARGS` of a node's container, such as kill, pause, restart. */
+  /** Runs `docker ARGS` on a node's container, for example kill, pause or restart. */
   async docker(args: readonly string[], node: number): Promise<string> {
     const { stdout } = await run('docker', [...args, this.container(node)], { timeout: COMMAND_MS_MAX });
     return stdout;
   }
 
-  /** Where the containers that run are in their network. */
+  /** Returns the address, pid and gateway of each container. */
   async places(): Promise<readonly (Place & { gateway: string })[]> {
     const format = '{{.State.Pid}} {{range .NetworkSettings.Networks}}{{.IPAddress}} {{.Gateway}}{{end}}';
     return Promise.all(
@@ -147,7 +149,7 @@ export class ComposeCluster implements AsyncDisposable {
     );
   }
 
-  /** A command in a node's container; `user` root may do more than the node itself. */
+  /** Runs a command in a node's container. Pass root as `user` for more privileges than the node has. */
   async exec(node: number, command: readonly string[], user = 'phxsql'): Promise<string> {
     const { stdout } = await run('docker', ['exec', '--user', user, this.container(node), ...command], {
       timeout: COMMAND_MS_MAX,
@@ -163,15 +165,15 @@ export class ComposeCluster implements AsyncDisposable {
         this.#password = (await this.exec(node, ['cat', '/etc/phxsql/root.password'])).trim();
         return this.#password;
       } catch {
-        // that container is down: all have it
+        // That container is down. Try the next, because they all have the password.
       }
     }
     throw new Error('no container runs that could tell the password of root');
   }
 
   /**
-   * Where a port of a node is published on this machine. Docker is asked once: a container that was started again may have another,
-   * so whoever finds nobody there says `ask`.
+   * Returns the address at which a node's port is published on this machine. The result is cached. A restarted
+   * container may get another port, so pass `ask` to query Docker again when a connection fails.
    */
   async port(node: number, what: Published, ask?: 'ask'): Promise<{ host: string; port: number }> {
     const key = `${node} ${what}`;
@@ -185,7 +187,7 @@ export class ComposeCluster implements AsyncDisposable {
     return found;
   }
 
-  /** Asked of the first node that answers, over HTTP: nothing is started in a container for it. */
+  /** Gets the status over HTTP from the first node that answers, without starting a process in a container. */
   async status(): Promise<ComposeStatus> {
     const failures: string[] = [];
     for (const node of this.nodes) {
@@ -202,7 +204,7 @@ export class ComposeCluster implements AsyncDisposable {
     throw new Error(failures.join('; '));
   }
 
-  /** There is a master, other than `not`. */
+  /** Waits until there is a master other than `not`. */
   async master(timeoutMs = 60_000, not: number | null = null): Promise<number> {
     return this.#patiently(`a master${not === null ? '' : ` other than node ${not}`}`, timeoutMs, async () => {
       const { master, nodes } = await this.status();
@@ -211,7 +213,7 @@ export class ComposeCluster implements AsyncDisposable {
     });
   }
 
-  /** All nodes serve. */
+  /** Waits until every node is master or replica. */
   async healthy(timeoutMs = 120_000): Promise<ComposeStatus> {
     return this.#patiently('all nodes serve', timeoutMs, async () => {
       const status = await this.status();
@@ -221,7 +223,7 @@ export class ComposeCluster implements AsyncDisposable {
     });
   }
 
-  /** Looks twice a second: each look may start a process. */
+  /** Polls slowly, because each poll may start a process. */
   #patiently<T>(what: string, timeoutMs: number, look: () => Promise<T>): Promise<T> {
     return eventually(what, timeoutMs, async () => {
       try {
@@ -233,7 +235,7 @@ export class ComposeCluster implements AsyncDisposable {
     });
   }
 
-  /** Docker calls every container healthy: what HEALTHCHECK of the image asks. */
+  /** Waits until the image's HEALTHCHECK passes in every container. */
   called(timeoutMs = 60_000): Promise<boolean> {
     return this.#patiently('Docker calls every container healthy', timeoutMs, async () => {
       for (const node of this.nodes) {
@@ -245,7 +247,7 @@ export class ComposeCluster implements AsyncDisposable {
     });
   }
 
-  /** What every container wrote. */
+  /** Returns the last lines of every container's output. */
   logs(): Promise<string> {
     return this.compose(['logs', '--no-color', '--tail', '200']);
   }

@@ -4,7 +4,7 @@ import type { HostPort, TestCluster } from './cluster.ts';
 
 const RETRY_MS = 100;
 
-/** Clients that take every connection they can get, and hold it. */
+/** Clients that open as many connections as they can and keep them open. */
 export class Crowd implements AsyncDisposable {
   readonly refused: string[] = [];
   readonly #held: Connection[] = [];

@@ -3,8 +3,8 @@ import { kill, type NodeStatus, type TestCluster } from './cluster.ts';
 import { eventually } from './wait.ts';
 
 /**
- * The MySQL of `node` commits a row into data.t that no log holds: written with super_read_only off, and let through by a clean SHUTDOWN.
- * `unseen`: before its agent looks.
+ * Makes the MySQL of `node` commit a row to data.t that is not in the log. The row is written with super_read_only off,
+ * and a clean SHUTDOWN commits it. `unseen` runs before the agent can notice.
  */
 export async function diverge(
   cluster: TestCluster,
@@ -14,7 +14,7 @@ export async function diverge(
 ): Promise<void> {
   const [writer, stopper] = [await cluster.admin(node.id), await cluster.admin(node.id)];
   for (const each of [writer, stopper]) each.on('error', () => {});
-  // The agent would be faster.
+  // Pause the agent, which would otherwise intervene first.
   kill(node.pids.agent, 'SIGSTOP');
   try {
     await writer.query('SET GLOBAL super_read_only = OFF');

@@ -1,10 +1,12 @@
+// Extracts the commands that the documentation shows, so that tests can run them.
+
 import { readdirSync, readFileSync } from 'node:fs';
 
 const ROOT = new URL('../../', import.meta.url);
 const PROGRAM = /^(?:PHXSQL_\w+=\S+ )?(?:phxsql |npm |npx |docker |systemctl |node (?:test|deploy)\/)/;
-/** Blocks show settings, too. */
+/** Matches the settings that code blocks show besides commands. */
 const SETTING = /^\[|^[\w."]+ = /;
-/** Stands for something of the reader's: `member remove N`, `--dir DIR`, `events …`. */
+/** Matches text that the reader must replace, as in `member remove N`, `--dir DIR` or `events …`. */
 const PLACEHOLDER = /…|\b[A-Z]+\b(?!=)|\.{3}|[<[]/;
 
 export const DOCUMENTS: readonly string[] = [
@@ -16,10 +18,10 @@ export const DOCUMENTS: readonly string[] = [
 ];
 
 /**
- * The commands a document shows, as one would type them, each once: the lines of its blocks (a loop is one command), the examples of
- * commands' help, and what stands between backquotes and can be typed as it is. Comments are left out.
+ * Returns each command of a document once, as a user would type it, without comments. Commands come from the lines of
+ * code blocks (a loop counts as one), from the examples in help texts, and from inline code that can be typed as it is.
  *
- * @param file path below the root of the checkout
+ * @param file a path relative to the root of the checkout
  */
 export function shownCommands(file: string): readonly string[] {
   const text = readFileSync(new URL(file, ROOT), 'utf8');

@@ -1,7 +1,9 @@
+// A fake MySQL server for tests of clients.
+
 import type { AddressInfo } from 'node:net';
 import mysql, { type Connection } from 'mysql2';
 
-/** What its types do not tell. */
+/** The server-side members that mysql2's types leave out. */
 type ServerSide = Connection & {
   sequenceId: number;
   serverHandshake(args: Readonly<Record<string, unknown>>): void;
@@ -18,7 +20,7 @@ const HANDSHAKE = {
 };
 const TEXT = { columnType: 253, characterSet: 33, columnLength: 1000, flags: 0, decimals: 0, catalog: 'def' };
 
-/** Speaks MySQL's protocol, lets everybody in, and answers each statement with the rows that `answer` has for it. */
+/** Speaks the MySQL protocol, accepts every login, and answers each statement with the rows from `answer`. */
 export class FakeMysql implements AsyncDisposable {
   readonly host = '127.0.0.1';
   readonly port: number;
@@ -48,7 +50,7 @@ export class FakeMysql implements AsyncDisposable {
         connection.sequenceId = 0;
       };
       connection.on('query', heard);
-      // What it takes a SET for.
+      // mysql2 reports a SET statement as this event.
       connection.on('stmt_prepare', heard);
       const authCallback = (_: unknown, done: (error: null) => void): void => {
         done(null);

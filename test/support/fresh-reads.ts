@@ -1,10 +1,12 @@
+// A workload that checks that a deposed master serves no stale reads.
+
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { expect } from 'vitest';
 import { DEFAULT_LEASE } from '../../base/topology.ts';
 import { eventually } from './wait.ts';
 
 const READERS_PER_DOOR = 6;
-/** Acknowledged by the next master before the old one goes on: its answers are stale beyond doubt. */
+/** The new master acknowledges this many writes before the old one resumes, so that one's data is clearly stale. */
 const ACKS_MIN = 20;
 const READS_MIN = 100;
 const FAILOVER_MS_MAX = 30_000;
@@ -13,10 +15,10 @@ const TURN_MS = 300;
 export const FRESH_TABLE =
   'CREATE DATABASE fresh; CREATE TABLE fresh.t (id INT PRIMARY KEY, v INT); INSERT INTO fresh.t VALUES (1, 0)';
 
-/** One answer a client got: which mysqld executed it, when by that machine's clock (which is ours), and what it read. */
+/** One read: the mysqld that executed it, the time by that server's clock (which is also ours), and the value. */
 type Read = Readonly<{ server: number; at: number; value: number; began: number }>;
 
-/** What is done to the master's node. `heal`: one step after the other, each once the clients have had their turn. */
+/** A fault on the master's node. The `heal` steps run in order, and the clients get time to run after each. */
 export type FreshFault = Readonly<{
   server: number;
   inflict: () => unknown;
@@ -24,8 +26,8 @@ export type FreshFault = Readonly<{
 }>;
 
 /**
- * Invariant I5 as clients see it: they read and write one row (`FRESH_TABLE`) through every read-write port. Every read tells when and
- * where it was executed (SYSDATE is the moment, not the statement's begin).
+ * Checks invariant I5 from the clients' side. They read and write one row (`FRESH_TABLE`) through every read-write
+ * port. Each read reports where and when it ran, using SYSDATE, which is the actual time and not the statement's start.
  */
 export class FreshReads implements AsyncDisposable {
   readonly #reads: Read[] = [];
@@ -34,7 +36,7 @@ export class FreshReads implements AsyncDisposable {
   #stop = false;
   #next = 0;
 
-  /** `doors`: a new connection through each port, `fresh` its database. */
+  /** Each of `doors` opens a connection through one port, with `fresh` as its database. */
   constructor(doors: readonly (() => Promise<Connection>)[]) {
     const read = (connection: Connection): Promise<void> => this.#read(connection);
     this.#loops = doors.flatMap((door) => [
@@ -51,7 +53,9 @@ export class FreshReads implements AsyncDisposable {
     );
   }
 
-  /** The fault lasts until another node is master, has acknowledged writes, and the lease is over for long. */
+  /**
+   * Keeps the fault until another master has acknowledged writes and the old lease has expired. Then checks the reads.
+   */
   async survive({ server, inflict, heal }: FreshFault): Promise<void> {
     const from = this.#reads.length;
     await eventually('clients read from it', 10_000, () => this.#reads.length > from + READS_MIN);
@@ -94,7 +98,7 @@ export class FreshReads implements AsyncDisposable {
     await Promise.all(this.#loops);
   }
 
-  /** Goes on with a new connection after each error: sessions are cut. */
+  /** Reconnects after each error, because a failover closes sessions. */
   async #loop(door: () => Promise<Connection>, step: (connection: Connection) => Promise<void>): Promise<void> {
     while (!this.#stop) {
       let connection: Connection | null = null;

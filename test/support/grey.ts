@@ -1,22 +1,24 @@
+// Helpers for tests of grey failures.
+
 import { expect } from 'vitest';
 import type { NodeStatus, Status, TestCluster } from './cluster.ts';
 import { eventually } from './wait.ts';
 import { longestGap, type Writers } from './writers.ts';
 
-/** A node that was hurt comes back by itself within this: watchdogs, a lock wait and a start of mysqld lie in between. */
+/** A node recovers by itself within this time, which covers watchdogs, a lock wait and a start of mysqld. */
 export const BACK_MS_MAX = 90_000;
 
 export type Fault = Readonly<{
   inflict: (master: NodeStatus) => void | Promise<void>;
-  /** What else has to be seen before it is healed. */
+  /** Waits for anything else that must happen before the fault is healed. */
   meanwhile?: () => Promise<unknown>;
-  /** Absent: it is never healed from outside. */
+  /** If this is absent, the test never heals the fault. */
   heal?: (master: NodeStatus) => void;
 }>;
 
 /**
- * The failures in which something still runs but does not work. `docs/RECOVERY.md` has the table of what ends which within
- * what time; here they are done to a real cluster under load.
+ * Injects grey failures, in which a component runs but does not work, into a real cluster under load.
+ * `docs/RECOVERY.md` lists what ends each of them and how soon.
  */
 export class GreyFaults {
   readonly #cluster: TestCluster;
@@ -27,7 +29,7 @@ export class GreyFaults {
     this.#writers = writers;
   }
 
-  /** `id` is the master, and everybody is well. */
+  /** Waits until the cluster is healthy and node `id` is master, switching over if necessary. */
   async makeMaster(id: number): Promise<Status> {
     return await eventually(`node ${id} is master`, BACK_MS_MAX, async () => {
       const status = await this.#cluster.healthy();
@@ -44,8 +46,8 @@ export class GreyFaults {
   }
 
   /**
-   * After `inflict` another node is master and writes are acknowledged again within `withinMs` of the last one before; `heal`
-   * comes when that and `meanwhile` is over, well or not.
+   * Injects the fault and expects another node to become master, with a gap in acknowledged writes of at most
+   * `withinMs`. `heal` runs after that and after `meanwhile`, whether or not they succeeded.
    */
   async failsOver(what: string, withinMs: number, fault: Fault): Promise<Status> {
     const { before, master } = await this.victim();
@@ -68,7 +70,7 @@ export class GreyFaults {
     return await this.comesBack(master.id);
   }
 
-  /** All are well again, `id` in the first place, and hold what was acknowledged and nothing else. */
+  /** Waits until all nodes, including `id`, are healthy, and checks that no row was lost or invented. */
   async comesBack(id: number): Promise<Status> {
     const after = await this.#cluster.healthy(BACK_MS_MAX);
     expect(after.nodes.find((node) => node.id === id)?.state).toMatch(/slave|master/);
@@ -78,17 +80,17 @@ export class GreyFaults {
 
   async nothingLost(status: Status): Promise<void> {
     for (const node of status.nodes) {
-      // A status that a busy machine does not answer in time says nothing of rows.
+      // Retry, because a status request that times out on a busy machine says nothing about the rows.
       const { lost, invented } = await eventually(`rows of node ${node.id}`, 30_000, () =>
         this.#writers().check(node.id),
       );
       expect(invented).toEqual([]);
-      // A slave may be a moment behind.
+      // A replica may lag a little.
       if (node.id === status.master) expect(lost).toEqual([]);
     }
   }
 
-  /** After the load has ended. */
+  /** Stops the load and checks that all nodes hold the same, correct data. */
   async allEqual(schema: string): Promise<void> {
     await this.#writers().stop();
     await this.#cluster.converged(BACK_MS_MAX);

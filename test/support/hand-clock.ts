@@ -1,7 +1,7 @@
 import { type MonoMs, monoMs } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
 
-/** Time that passes only when told. */
+/** A clock that advances only when the test calls pass(). */
 export class HandClock implements Clock {
   mono = 1000;
   wallMs = 1_000_000;

@@ -1,3 +1,5 @@
+// Runs HAProxy in front of a test cluster.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -10,7 +12,7 @@ import type { NodeStatus } from './cluster.ts';
 export const HAPROXY = findProgram('haproxy');
 const EXAMPLE = fileURLToPath(new URL('../../deploy/loadbalancer/haproxy.cfg', import.meta.url));
 
-/** The example of deploy/, with the addresses of a cluster on this machine in the place of its own. */
+/** Uses the example configuration in deploy/, with its addresses replaced by those of a local cluster. */
 export class Haproxy implements AsyncDisposable {
   readonly #process: ChildProcess;
   readonly #dir: string;

@@ -1,3 +1,5 @@
+// Simulates several hosts on one machine with Linux namespaces.
+
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import {
   chmodSync,
@@ -18,29 +20,29 @@ import { fileURLToPath } from 'node:url';
 import { defaultCacheDir } from '../../node/install/cache-dir.ts';
 import { eventually } from './wait.ts';
 
-/** What a host has of its own; the rest of the file system is this machine's. */
+/** Each host has its own copy of these directories. It shares the rest of this machine's file system. */
 const OWN = ['/etc', '/var/lib', '/var/cache'];
 const HOME = '/var/lib/home';
-/** Stand in for what such hosts have not: a network to the registry, sshd, systemd. */
+/** These scripts replace what the hosts lack: a route to the package registry, sshd and systemd. */
 const TOOLS = fileURLToPath(new URL('host-tools', import.meta.url));
 const SAID_MAX = 20_000;
-/** In which what a process said last is read. */
+/** The time allowed for reading a process's last output after it exits. */
 const OUTPUT_MS = 500;
 
 export type Said = Readonly<{ code: number | null; output: string }>;
 export type RunOptions = Readonly<{
   timeoutMs: number;
   input?: string;
-  /** Ctrl-C once it has said this. */
+  /** Sends Ctrl-C once the output matches this. */
   interruptAfter?: RegExp;
-  /** Left running once it has said this; the code is null then. */
+  /** Returns once the output matches this, and leaves the command running. The exit code is then null. */
   leaveAfter?: RegExp;
   env?: NodeJS.ProcessEnv;
 }>;
 
 /**
- * Hosts on this machine, so that what documents say about hosts can be done word for word: each has processes, a network address, a name,
- * /etc and /var/lib of its own. Needs root. All of it ends with the object.
+ * Creates hosts on this machine, so that tests can follow the documentation word for word. Each host has its own
+ * processes, network address, name, /etc and /var/lib. This needs root. Disposing of the object removes everything.
  *
  *    switch (a bridge in a network of its own) ─┬─ db1 10.0.0.1
  *                                               └─ db2 10.0.0.2 …
@@ -51,7 +53,7 @@ export class Hosts implements Disposable {
   readonly #inits = new Map<string, number>();
   #nodeEnv: NodeJS.ProcessEnv = {};
 
-  /** `hosts`: addresses by name. */
+  /** `hosts` maps names to addresses. */
   static async start(hosts: Readonly<Record<string, string>>): Promise<Hosts> {
     const made = new Hosts();
     try {
@@ -73,9 +75,9 @@ export class Hosts implements Disposable {
   }
 
   /**
-   * Runs a shell command in `folder` of a host, as root would; resolves however it ends.
+   * Runs a shell command as root in `folder` of a host. It resolves whatever the exit code is.
    *
-   * @param host null: on this machine, from which `ssh` and `scp` reach the hosts
+   * @param host the host, or null for this machine, from which `ssh` and `scp` reach the hosts
    */
   run(host: string | null, folder: string, command: string, options: RunOptions): Promise<Said> {
     const given: NodeJS.ProcessEnv = { ...process.env, ...(host === null ? {} : { HOME }), ...options.env };
@@ -92,7 +94,7 @@ export class Hosts implements Disposable {
     const signal = (name: NodeJS.Signals): void => {
       if (child.pid !== undefined && child.exitCode === null) process.kill(-child.pid, name);
     };
-    stdin.on('error', () => {}); // it need not read
+    stdin.on('error', () => {}); // The command need not read its input.
     stdin.end(options.input ?? '');
     let output = '';
     let interrupted = false;
@@ -112,7 +114,8 @@ export class Hosts implements Disposable {
         );
       }, options.timeoutMs);
       child.on('error', reject);
-      // What it leaves in the background may keep its output open: then 'close' does not come. A Ctrl-C ends nsenter before the command.
+      // A background process may keep the output open, and then 'close' never fires. After Ctrl-C we do wait for
+      // 'close', because nsenter exits before the command does.
       const done = (code: number | null): void => {
         clearTimeout(timer);
         resolve({ code, output });
@@ -124,17 +127,17 @@ export class Hosts implements Disposable {
   }
 
   [Symbol.dispose](): void {
-    for (const child of this.#processes) child.kill('SIGKILL'); // and with it all that ran there
+    for (const child of this.#processes) child.kill('SIGKILL'); // This also kills everything that ran on the host.
     rmSync(this.dir, { recursive: true, force: true, maxRetries: 50, retryDelay: 100 });
   }
 
-  /** Services run as users of their own, who cannot read one that `npm ci` has put into root's cache. */
+  /** Copies Node.js if `npm ci` put it into root's cache, which the services' own users cannot read. */
   #provideNode(): void {
     if (!process.execPath.startsWith(defaultCacheDir(process.env))) return;
     run('cp', '-a', dirname(dirname(process.execPath)), join(this.dir, 'node'));
     symlinkSync('../node/bin/node', join(this.dir, 'bin', 'node'));
     chmodSync(this.dir, 0o711);
-    // It was built to look for this in the cache, and does not start where it may not.
+    // This build looks for openssl.cnf in the cache, and does not start if it may not read there.
     this.#nodeEnv = { OPENSSL_CONF: join(this.dir, 'node', 'ssl', 'openssl.cnf') };
   }
 
@@ -161,10 +164,10 @@ export class Hosts implements Disposable {
     return ['--target', String(this.#inits.get(host)), '--net', '--mount', '--uts', '--pid'];
   }
 
-  /** The first process, as this machine numbers it, of namespaces in which `setup` was done. */
+  /** Creates namespaces, runs `setup` in them, and returns the pid of their first process as this machine sees it. */
   async #unshared(setup: string): Promise<number> {
     const own = ['--net', '--mount', '--uts', '--pid', '--fork', '--kill-child', '--mount-proc'];
-    // It stays a shell that waits: what loses its parent there is its to reap.
+    // The first process stays a waiting shell, so that it reaps orphans.
     const child = spawn('unshare', [...own, 'sh', '-c', `${setup} && echo ready && sleep infinity & wait`], {
       stdio: ['ignore', 'pipe', 'pipe'],
     });

@@ -1,19 +1,21 @@
+// Picks random processes of a cluster to kill.
+
 import type { Prng } from '../../base/prng.ts';
 import { allPids } from '../../node/process/pids-file.ts';
 import type { NodeStatus, Status } from './cluster.ts';
 
-/** `supervisor`: alone; the kernel ends all it started. `node`: every process of it at once. */
+/** `supervisor` kills only the supervisor, and the kernel ends its children. `node` kills all processes at once. */
 export const KILL_KINDS = ['mysqld', 'binlogsvr', 'agent', 'proxy', 'monitor', 'supervisor', 'node'] as const;
 export type KillKind = (typeof KILL_KINDS)[number];
 export type Victim = Readonly<{ node: number; kind: KillKind; pids: readonly number[] }>;
 
-/** sync lives in binlogsvr. Empty: nothing of that kind runs there now. */
+/** Returns the pids to kill, or none if no such process runs. sync has no kind, because it runs inside binlogsvr. */
 export function pidsOf({ pids }: NodeStatus, kind: KillKind, random: Prng): readonly number[] {
   switch (kind) {
     case 'proxy':
       return pids.proxy.length === 0 ? [] : [random.pick(pids.proxy)];
     case 'node':
-      // The supervisor first, or it starts again what it sees die.
+      // The supervisor comes first, because it would restart the others.
       return allPids(pids);
     default: {
       const pid = pids[kind];
@@ -23,8 +25,8 @@ export function pidsOf({ pids }: NodeStatus, kind: KillKind, random: Prng): read
 }
 
 /**
- * Whom to kill next, of what `phxsql status --json` says is alive: any kind and any node as likely as any other. What a kill
- * before took down may not be back yet; then it is another's turn. null: nobody is known.
+ * Picks the next victim among the processes that `phxsql status --json` lists. All kinds and nodes are equally likely.
+ * If a process is still down after an earlier kill, another one is picked. Returns null if none is listed.
  */
 export function pickVictim(status: Status, random: Prng): Victim | null {
   const kinds = shuffled(KILL_KINDS, random);

@@ -1,4 +1,4 @@
-/** Encodes the records of store formats 1 and 2, which the product only reads, and builds such stores for the tests of migration. */
+/** Builds stores of formats 1 and 2 for the migration tests. The product only reads those formats. */
 import { type Ballot, type InstanceId, instanceId, nodeId } from '../../base/brands.ts';
 import { silentLogger } from '../../base/ports.ts';
 import { CRC_BYTES, encodeJson, putU64, seal } from '../../binlogsvr/store/bytes.ts';

@@ -1,16 +1,16 @@
 /**
- * Made test/fixtures/store-format-N, each with the program that first wrote that version:
+ * Generates test/fixtures/store-format-N. Each fixture was made by the build that first wrote its format:
  *
  *   node test/support/make-store-fixture.ts test/fixtures/store-format-1
- *   node test/support/make-store-fixture.ts test/fixtures/store-format-2 128     and purged up to instance 128
+ *   node test/support/make-store-fixture.ts test/fixtures/store-format-2 128     purged up to instance 128
  *   node test/support/make-store-fixture.ts test/fixtures/store-format-3 128
  *
- * A fixture is never made again: it stands for the directories that are out there. A new format version gets a
- * fixture of its own beside it.
+ * Never regenerate a fixture, because it represents the data directories that users have. Add a new fixture for each
+ * new format.
  *
- * The store of node 2 of cluster `fixture`: every kind of value, accepted and refused, whole and chunked transactions, a
- * value overwritten at a higher ballot, one fetched again from a peer, promises, facts, samples, a saved state, and accepted
- * values above it that nobody called chosen yet.
+ * The fixture is the store of node 2 of cluster `fixture`. It holds every kind of value, both accepted and refused,
+ * whole and chunked transactions, a value overwritten at a higher ballot, a value repaired from a peer, promises,
+ * metadata, samples and a saved state. Above that state it has accepted values that are not known to be chosen.
  */
 import { createHash } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
@@ -45,7 +45,7 @@ const digest = createHash('sha256');
 let records: AcceptorRecord[] = [];
 const samples: { instance: ReturnType<typeof instanceId>; json: string }[] = [];
 
-/** The next value of the log, as this node accepted it at `ballot`. */
+/** Adds the next value of the log, as accepted by this node at `ballot`. */
 function add(value: LogValue, ballot = B1): void {
   const instance = instanceId(state.appliedIndex + 1);
   const bytes = encodeValue(value);
@@ -110,11 +110,11 @@ await rm(dir, { recursive: true, force: true });
 }
 {
   const { store } = await SegmentLogStore.open(options);
-  append(chunks(4, 500).slice(0, 2)); // never finished
+  append(chunks(4, 500).slice(0, 2)); // This transaction is never finished.
   add({ kind: 'fence', epoch: state.epoch, basedOnRenewal: 0, by: nodeId(2), release: false });
   add({ kind: 'fence', epoch: state.epoch, basedOnRenewal: 1, by: nodeId(2), release: false });
   gno -= 1;
-  append([whole(10)]); // its epoch is closed
+  append([whole(10)]); // This append is refused, because its epoch is closed.
   gno -= 1;
   records.push({ kind: 'promised', ballot: B2 });
   const overwritten = instanceId(state.appliedIndex + 1);

@@ -10,7 +10,7 @@ import type { StreamItem } from '../../mysql/binlog/transaction-stream.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AppendResult, AppendStore, StoreState } from '../../sync/append-store.ts';
 
-/** A log of one: the production state machine and codec without consensus, for tests of what stands around it. */
+/** A single-node log with the production state machine and codec but no consensus, for tests of the log's users. */
 export class MemoryLog implements LogSource, AppendStore {
   state: ReplicatedState = initialState();
   readonly values: Uint8Array[] = [];
@@ -19,7 +19,7 @@ export class MemoryLog implements LogSource, AppendStore {
   #samples: ReplicatedState[] = [this.state];
   #waiters: (() => void)[] = [];
 
-  /** A log whose node 1 is master of epoch 1, whose data began with `gtidSet`. */
+  /** Creates a log that was bootstrapped with `gtidSet` and in which node 1 is master of epoch 1. */
   static elected(gtidSet = ''): MemoryLog {
     const log = new MemoryLog();
     log.apply({ kind: 'baseline', node: nodeId(1), gtidSet, members: [{ node: nodeId(1), storeId: 's1' }] });

@@ -1,3 +1,5 @@
+// An in-memory LogStore for unit tests and the simulator.
+
 import { type Ballot, type InstanceId, NO_BALLOT, type NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { invariant } from '../../base/invariant.ts';
@@ -14,32 +16,33 @@ import {
   type StoreIdentity,
 } from '../../binlogsvr/store/store-port.ts';
 
-/** Instances deleted by one reclaim(). */
+/** One reclaim() deletes at most this many instances. */
 const SLICE_INSTANCES = 64;
 
 export type MemoryStoreOptions = Readonly<{
   disk: MemoryDisk;
   cluster: string;
   node: NodeId;
-  /** For a new store; unique per store made. */
+  /** The id to use if a new store is created. It must be unique. */
   storeId: string;
   clockWall: () => number;
-  /** How long an fsync takes: the write is durable when this resolves. Default: at once. */
+  /** Models an fsync. The write is durable when this resolves, which by default is at once. */
   sync?: (bytes: number) => Promise<void>;
-  /** In the place of `sync`: a disk that is slow, fails, or keeps only a part of what it was given. */
+  /** Replaces `sync` with a disk that can be slow, fail, or keep only a part of a write. */
   device?: Device;
-  /** Default: PURGE_MARGIN. */
+  /** The default is PURGE_MARGIN. */
   purgeMargin?: number;
 }>;
 
-/** What is under a MemoryLogStore. */
+/** The storage device under a MemoryLogStore. */
 export interface Device {
   /**
-   * A synced write of `parts` parts, `bytes` of values: `land(n)` puts the first n of them on the disk, in one or several steps, n growing.
-   * Resolves when all have landed. Rejects STORE_IO when it failed; a beginning of it may have landed all the same.
+   * Performs a synced write of `parts` parts that hold `bytes` bytes of values. `land(n)` puts the first n parts on the
+   * disk, and may be called several times with a growing n. Resolves when all parts have landed. Rejects with STORE_IO
+   * on failure, in which case a prefix may still have landed.
    */
   write(what: string, parts: number, land: (parts: number) => void, bytes: number): Promise<void>;
-  /** A read, or a write nobody syncs. Rejects STORE_IO. */
+  /** Performs a read or an unsynced write. Rejects with STORE_IO on failure. */
   touch(what: string): Promise<void>;
 }
 
@@ -53,37 +56,37 @@ function plainDevice(sync: (bytes: number) => Promise<void>): Device {
   };
 }
 
-/** What a disk holds: it outlives the MemoryLogStore opened on it. Faults are put in by the test that owns it. */
+/** The contents of a disk, which outlive the MemoryLogStore opened on it. Tests inject faults by changing them. */
 export class MemoryDisk {
   identity: StoreIdentity | null = null;
-  /** In writing order: the n-th record has number n. */
+  /** The records in the order of writing. The n-th record has sequence number n. */
   records: AcceptorRecord[] = [];
   repaired = new Map<InstanceId, Entry>();
   meta = new Map<string, string>();
   base: LogBase | null = null;
-  /** Everything up to here was deleted; the records stay in the list, as their numbers are their places, but say nothing. */
+  /** Instances up to here are deleted. Their records are ignored but stay in the list, to preserve the numbering. */
   reclaimed = 0;
-  /** Unsynced. */
+  /** The saved state, which is not synced. */
   saved: SavedState | null = null;
-  /** What a power cut leaves of it, if the store's owner makes any. */
+  /** The saved state that survives a power cut, if the test makes checkpoints. */
   checkpoint: SavedState | null = null;
   samples = new Map<InstanceId, Sample>();
-  /** Instances whose record no longer reads well. */
+  /** The instances whose records are damaged. */
   damaged = new Set<InstanceId>();
-  /** Those of them of which not even the ballot does. */
+  /** The damaged instances whose ballots are unreadable too. */
   unreadable = new Set<InstanceId>();
   amnesia: string | null = null;
   /** The open store, if any. */
   holder: MemoryLogStore | null = null;
 
-  /** A power cut: what was not synced is gone. The open store is dead. */
+  /** Loses everything that was not synced, and crashes the open store. */
   powerCut(): void {
     this.holder?.crash();
     this.saved = this.checkpoint;
     this.samples.clear();
   }
 
-  /** Another acceptor takes the place of one that forgot. */
+  /** Replaces a store that has lost records with a new, empty one. */
   forget(storeId: string, reason: string): void {
     invariant(this.holder === null, 'forget of an open store');
     const { identity } = this;
@@ -103,7 +106,7 @@ export class MemoryDisk {
   }
 }
 
-/** The LogStore contract in memory, plain and slow on purpose: for tests, and the simulator's disk. */
+/** Implements LogStore in memory. It favours simplicity over speed. */
 export class MemoryLogStore implements LogStore {
   readonly #disk: MemoryDisk;
   readonly #device: Device;
@@ -318,20 +321,20 @@ export class MemoryLogStore implements LogStore {
     if (this.#disk.holder === this) this.#disk.holder = null;
   }
 
-  /** The process dies: a write under way never ends and leaves nothing behind; the disk is free again. */
+  /** Simulates the death of the process. A write in flight lands no further parts, and the disk can be opened again. */
   crash(): void {
     this.#crashed = true;
     if (this.#disk.holder === this) this.#disk.holder = null;
   }
 
-  /** The newest saved state there is: the base is one, and never lost. */
+  /** The newest saved state. The snapshot (`base`) counts as one and is never lost. */
   get #applied(): SavedState | null {
     const { base, saved } = this.#disk;
     if (base === null || (saved !== null && saved.appliedIndex >= base.appliedIndex)) return saved;
     return { appliedIndex: base.appliedIndex, json: base.json };
   }
 
-  /** The first instance there is a record of: behind a snapshot it may be millions on. Infinity: there is none. */
+  /** Returns the lowest instance with a record, or Infinity. After a snapshot it may be in the millions. */
   #lowest(): number {
     let lowest = Infinity;
     for (const instance of this.#entries.keys()) lowest = Math.min(lowest, instance);
@@ -344,7 +347,7 @@ export class MemoryLogStore implements LogStore {
     this.#entries.set(entry.instance, entry);
   }
 
-  /** `land` puts the parts from..to on the disk. */
+  /** `land` puts the parts from `from` up to `to` on the disk. */
   async #write(what: string, parts: number, land: (from: number, to: number) => void, bytes = 0): Promise<void> {
     let landed = 0;
     try {
@@ -374,17 +377,17 @@ export class MemoryLogStore implements LogStore {
   }
 }
 
-/** To accept is to promise; a value learned as chosen promises nothing. */
+/** Accepting a value implies a promise for its ballot. A value that was learned as chosen implies none. */
 function ballotOf(record: AcceptorRecord): Ballot {
   if (record.kind === 'promised') return record.ballot;
   return record.entry.ballot === CHOSEN_BALLOT ? NO_BALLOT : record.entry.ballot;
 }
 
-/** A disk does not change when its writer reuses a buffer. */
+/** Copies a record, so that the disk does not change when the writer reuses its buffer. */
 function copyRecord(record: AcceptorRecord): AcceptorRecord {
   if (record.kind === 'promised') return record;
   const { instance, ballot, value } = record.entry;
-  // Out of Buffer's pool: memory of its own for each value is a fiftieth of the simulator's time.
+  // This uses Buffer's pool. A separate allocation for each value would cost 2% of the simulator's time.
   const { buffer, byteOffset, length } = Buffer.from(value);
   return { kind: 'accepted', entry: { instance, ballot, value: new Uint8Array(buffer, byteOffset, length) } };
 }

@@ -1,9 +1,11 @@
+// Measures the peak memory of a cluster's processes.
+
 import { readFileSync } from 'node:fs';
 import type { Status } from './cluster.ts';
 
 export const MiB = 1024 * 1024;
 
-/** The most memory (VmHWM, bytes) each process of ours has ever had in RAM: every node's, by name; mysqld is not ours. */
+/** Returns the peak resident memory (VmHWM) in bytes of each PhxSQL process, by name. mysqld is not included. */
 export function peakMemory({ nodes }: Status): Map<string, number> {
   const peaks = new Map<string, number>();
   for (const { id, pids } of nodes) {
@@ -22,7 +24,7 @@ export function peakMemory({ nodes }: Status): Map<string, number> {
   return peaks;
 }
 
-/** `peaks` above `bytesMax`, in words. */
+/** Describes the peaks that are not below `bytesMax`. */
 export function beyond(peaks: ReadonlyMap<string, number>, bytesMax: number): string[] {
   return [...peaks]
     .filter(([, bytes]) => !(bytes < bytesMax))

@@ -1,3 +1,5 @@
+// Installs other MySQL versions for tests.
+
 import { execFile, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -7,13 +9,13 @@ import { probeFolder } from '../../node/install/mysqld-probe.ts';
 
 const INSTALL_MS_MAX = 300_000;
 
-/** Why there is no other MySQL to be had here; '' if there is. */
+/** Returns why no other MySQL version can be installed here, or '' if one can. */
 export const noOtherMysql = (): string =>
   spawnSync('micromamba', ['--version']).status === 0
     ? ''
     : 'other MySQL versions come by micromamba, which is missing';
 
-/** Another MySQL than the one tests run with: conda-forge's build of `version` (`8.4.2`), unpacked into the cache once. */
+/** Installs conda-forge's build of a MySQL `version`, such as `8.4.2`, into the cache. */
 export async function otherMysql(version: string): Promise<MysqlInstall & { root: string }> {
   const root = join(defaultCacheDir(process.env), `conda-mysql-${version}`);
   const packages = ['mysql-server', 'mysql-client'].map((name) => `${name}=${version}`);

@@ -1,3 +1,5 @@
+// Starts single, real mysqlds with the cluster's settings for tests.
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import {
   closeSync,
@@ -34,27 +36,27 @@ const DIR_PREFIX = 'phx-mysqld-';
 const install = await findMysqld({ env: process.env, progress: (line) => console.log(`[provision] ${line}`) });
 export const testMysqlInstall = (): MysqlInstall => install;
 
-/** Small; by the name it has in this version. */
+/** A small redo log, under the setting name that this MySQL version uses. */
 export const REDO_LOG: UserSettings = atLeast(parseMysqlVersion(install.version) ?? [0, 0, 0], [8, 0, 30])
   ? { innodb_redo_log_capacity: '32M' }
   : { innodb_log_file_size: '16M' };
 
 export type TestMysqldOptions = Readonly<{
-  /** Shown in error messages and in the name of its folder. */
+  /** The name appears in error messages and in the server's folder name. */
   name?: string;
-  /** As a user's [mysqld] section. */
+  /** Settings as a user would give them in the [mysqld] section. */
   settings?: UserSettings;
-  /** Lines after everything else, so pinned settings too can be overruled. */
+  /** These lines go at the end of my.cnf, so they can override pinned settings too. */
   cnfOverrides?: readonly string[];
   serverId?: number;
 }>;
 
-/** Ids of servers made by this process, from a range nodes do not use. */
+/** Server ids come from a range that nodes do not use. */
 let nextServerId = 100_000 + (process.pid % 10_000) * 100;
 
 /**
- * A real mysqld with the cluster's my.cnf: it starts with offline_mode, super_read_only and semi-sync on, without a client
- * that acks, so commits wait until the test says otherwise. It dies with the test process and leaves nothing behind.
+ * Starts a real mysqld with the cluster's my.cnf. offline_mode, super_read_only and semi-sync are on and no replica
+ * acks, so commits wait until the test changes that. The server dies with the test process and leaves nothing behind.
  */
 export async function startTestMysqld(options: TestMysqldOptions = {}): Promise<TestMysqld> {
   removeOrphans();
@@ -78,10 +80,13 @@ export async function startTestMysqld(options: TestMysqldOptions = {}): Promise<
   }
 }
 
-/** What three mysqlds that were killed need until all answer, started at once on two cores that do nothing else. */
+/** The time that three killed mysqlds need to restart together on two otherwise idle cores. */
 const THREE_BACK_MS = 3_400;
 
-/** How much longer that takes here and now, 1 if no longer: the pace of a machine nobody knows, whatever our own processes cost. */
+/**
+ * Measures how many times longer that restart takes on this machine now. The result is at least 1, and does not depend
+ * on the cost of PhxSQL's own processes.
+ */
 export async function slownessNow(): Promise<number> {
   const servers = await Promise.all([1, 2, 3].map(() => startTestMysqld()));
   try {
@@ -116,7 +121,7 @@ export class TestMysqld implements AsyncDisposable {
     this.#options = options;
   }
 
-  /** 0 while it does not run. */
+  /** The pid is 0 while the server is not running. */
   get pid(): number {
     return this.#child?.pid ?? 0;
   }
@@ -126,7 +131,7 @@ export class TestMysqld implements AsyncDisposable {
     return existsSync(file) ? readFileSync(file, 'utf8') : '';
   }
 
-  /** Starts it (again, after stop or kill9) and waits until the agent's account can log in. */
+  /** Starts or restarts the server, and waits until the agent's account can log in. */
   async start(): Promise<void> {
     const cnf = join(this.dir, 'my.cnf');
     const { settings, cnfOverrides = [] } = this.#options;
@@ -176,7 +181,7 @@ export class TestMysqld implements AsyncDisposable {
     });
   }
 
-  /** For a connection of one's own as the agent. */
+  /** Returns the options for a separate connection with the agent's account. */
   connectionOptions(): PoolOptions {
     return {
       socketPath: this.socket,
@@ -187,7 +192,7 @@ export class TestMysqld implements AsyncDisposable {
     };
   }
 
-  /** As the agent, one of several connections; rows of the last statement that gave any. */
+  /** Runs SQL with the agent's account on a pooled connection, and returns the last result set. */
   async query<Row = Record<string, unknown>>(sql: string): Promise<Row[]> {
     if (this.#pool === null) throw new Error(`mysqld ${this.dir} does not run`);
     const [result] = await this.#pool.query<RowDataPacket[] | RowDataPacket[][]>(sql);
@@ -201,7 +206,7 @@ export class TestMysqld implements AsyncDisposable {
     await this.#end('SIGKILL');
   }
 
-  /** A clean shutdown. With commits waiting for an ack it commits them. */
+  /** Shuts down cleanly, which commits the transactions that wait for an ack. */
   async stop(): Promise<void> {
     await this.#end('SIGTERM');
   }
@@ -216,7 +221,7 @@ export class TestMysqld implements AsyncDisposable {
     await this.#exited;
     const pool = this.#pool;
     this.#pool = null;
-    await pool?.end().catch(() => {}); // its connections may have died with the server
+    await pool?.end().catch(() => {}); // Its connections may have died with the server.
   }
 }
 
@@ -232,7 +237,7 @@ export async function freePort(): Promise<number> {
   return address.port;
 }
 
-/** Folders of test processes that are gone: each is some 150 MB. */
+/** Removes the folders of test processes that have exited. Each takes about 150 MB. */
 function removeOrphans(): void {
   for (const name of readdirSync(tmpdir())) {
     const pid = Number(new RegExp(`^${DIR_PREFIX}(\\d+)-`).exec(name)?.[1] ?? 0);

@@ -1,6 +1,8 @@
+// Gives a test a second network address by means of a network namespace.
+
 import { execFileSync, spawnSync } from 'node:child_process';
 
-/** Why no namespace can be made here, in words; null if one can. */
+/** Returns why no namespace can be created here, or null if one can. */
 export function namespaceObstacle(): string | null {
   if (process.getuid?.() !== 0) return 'root is needed to make a network namespace';
   const tried = spawnSync('ip', ['netns', 'list'], { encoding: 'utf8' });
@@ -8,8 +10,8 @@ export function namespaceObstacle(): string | null {
 }
 
 /**
- * A network of its own, joined to ours by a pair of interfaces: what runs in it has a real address, not a loopback one. `here` may
- * have several addresses on our side.
+ * A network namespace that a veth pair connects to this machine. Programs in it have a real address, not a loopback
+ * one. `here` lists the addresses on our side.
  */
 export class NetworkNamespace implements Disposable {
   readonly name: string;
@@ -38,12 +40,12 @@ export class NetworkNamespace implements Disposable {
     }
   }
 
-  /** argv of a program that runs in it. */
+  /** Returns the command line that runs a program in the namespace. */
   running(...argv: readonly string[]): readonly [string, ...string[]] {
     return ['ip', 'netns', 'exec', this.name, ...argv];
   }
 
-  /** Takes the pair of interfaces along. */
+  /** Deleting the namespace also deletes the veth pair. */
   [Symbol.dispose](): void {
     spawnSync('ip', ['netns', 'del', this.name]);
   }

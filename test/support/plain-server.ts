@@ -7,7 +7,7 @@ import { dyingWithUs, runCommand } from '../../base/system/run-command.ts';
 import { testMysqlInstall } from './mysqld.ts';
 import { eventually } from './wait.ts';
 
-/** A MySQL server as somebody else runs it: none of the cluster's settings, root without a password on its socket. */
+/** A MySQL server outside PhxSQL. It has none of the cluster's settings, and root needs no password on its socket. */
 export class PlainServer {
   readonly datadir: string;
   readonly #socket: string;
@@ -31,7 +31,7 @@ export class PlainServer {
     return server;
   }
 
-  /** One whose data directory somebody else puts at `home`/data. */
+  /** Returns a server whose data directory the caller puts at `home`/data. */
   static at(home: string): PlainServer {
     mkdirSync(home, { recursive: true });
     return new PlainServer(home);
@@ -63,7 +63,7 @@ export class PlainServer {
     });
   }
 
-  /** In one session; the rows of the last statement. */
+  /** Runs the statements in one session and returns the rows of the last one. */
   async query<Row = Record<string, unknown>>(...statements: readonly string[]): Promise<Row[]> {
     const connection = await createConnection({ socketPath: this.#socket, user: 'root' });
     try {
@@ -75,7 +75,7 @@ export class PlainServer {
     }
   }
 
-  /** In order. */
+  /** Shuts down cleanly. */
   stop(): Promise<void> {
     return this.#end('SIGTERM');
   }

@@ -13,8 +13,8 @@ import { isErr, parseErr } from '../../mysql/protocol/result.ts';
 import { type QueryResult, ResultReader } from '../../mysql/protocol/result-reader.ts';
 
 /**
- * A connection to a mysqld, made only of our codecs, that keeps the bytes both sides sent since the
- * last `cut`. For recording fixtures and for tests that need packets as they are.
+ * A connection to a mysqld that uses only our own codecs and keeps the bytes that both sides sent since the last `cut`.
+ * It serves to record fixtures, and for tests that need raw packets.
  */
 export class RawMysql {
   readonly #socket: Socket;
@@ -46,7 +46,7 @@ export class RawMysql {
     socket.on('close', () => fail(new Error('mysqld closed the connection')));
   }
 
-  /** `at`: a unix socket, or where it listens. */
+  /** `at` is the path of a Unix socket or a network address. */
   static async open(at: string | NetConnectOpts, user: string, password: string): Promise<RawMysql> {
     const connection = new RawMysql(createConnection(typeof at === 'string' ? { path: at } : at));
     const greeting = parseHandshake(await connection.next());
@@ -94,7 +94,7 @@ export class RawMysql {
     }
   }
 
-  /** Runs statements; an error is thrown. */
+  /** Runs the statements and throws on the first error. */
   async run(...statements: readonly string[]): Promise<void> {
     for (const sql of statements) {
       const result = await this.query(sql);
@@ -108,7 +108,10 @@ export class RawMysql {
     return result.rows;
   }
 
-  /** From now on what the server sends is neither parsed nor kept. Resolves when `text` was among it; rejects if the connection ends before. */
+  /**
+   * Stops parsing and keeping the server's bytes. Resolves when they contain `text`, and rejects if the connection ends
+   * first.
+   */
   skipTo(text: string): Promise<void> {
     return new Promise((resolve, reject) => {
       let tail = Buffer.alloc(0);
@@ -122,7 +125,7 @@ export class RawMysql {
     });
   }
 
-  /** What was received and sent since the last cut. */
+  /** Returns and clears the bytes received and sent since the last call. */
   cut(): { server: Buffer; client: Buffer } {
     const bytes = { server: Buffer.concat(this.#received), client: Buffer.concat(this.#sent) };
     this.#received = [];

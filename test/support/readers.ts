@@ -1,17 +1,19 @@
+// A read-only workload that records which server answered each read.
+
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 
-/** Between two reads of a client. */
+/** The pause between two reads of a client. */
 const THINK_MS = 10;
-/** Pools close what they have had open for a while; that is how sessions come back to a server. */
+/** Clients reconnect after this long, as connection pools do. That is how sessions return to a recovered server. */
 const SESSION_MS = 5000;
 
-/** One answer: which client got it when, from which mysqld, and what the query called `seen`. */
+/** One response, with its client, its time, the mysqld that sent it, and the value of the column `seen`. */
 export type Answer = Readonly<{ client: number; at: number; server: number; seen: number }>;
-/** The end of a session, or a connection refused. */
+/** An error that ended a session or refused a connection. */
 export type Complaint = Readonly<{ client: number; at: number; message: string }>;
 
-/** Clients that only read: each goes on with a new connection when its session ends, or is old. */
+/** Clients that only read. Each one reconnects when its session ends or reaches SESSION_MS. */
 export class Readers implements AsyncDisposable {
   readonly answers: Answer[] = [];
   readonly complaints: Complaint[] = [];
@@ -19,13 +21,15 @@ export class Readers implements AsyncDisposable {
   readonly #loops: readonly Promise<void>[];
   #stop = false;
 
-  /** `doors`: a connection through the port of each client. `seen`: an expression that each read has the server work out. */
+  /**
+   * `doors` holds a function per client that opens its connection. `seen` is an SQL expression that each read selects.
+   */
   constructor(doors: readonly (() => Promise<Connection>)[], seen: string) {
     this.clients = doors.length;
     this.#loops = doors.map((door, client) => this.#loop(door, client, seen));
   }
 
-  /** Every client got an answer since then. */
+  /** Tells whether every client has had a response since `at`. */
   allServedSince(at: number): boolean {
     return new Set(this.answers.filter((each) => each.at > at).map(({ client }) => client)).size === this.clients;
   }

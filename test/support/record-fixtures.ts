@@ -1,11 +1,12 @@
 /**
- * Records mysql/testdata/ from a real mysqld (8.3 or later, for tags):
+ * Records mysql/testdata/ from a real mysqld, which must be 8.3 or later for tagged GTIDs:
  *
  *   node test/support/record-fixtures.ts SOCKET DATADIR
  *
- * The server must be a throw-away one: its binlogs and GTIDs are reset. It needs an empty password for root@localhost,
- * --log-bin=DATADIR/mysql-bin --gtid-mode=ON --enforce-gtid-consistency=ON --server-id=7 and the semisync_source plugin.
- * Everything recorded is checked by test/unit/mysql; expected.json holds what the server itself says about it.
+ * Use a disposable server, because its binlogs and GTIDs are reset. It needs an empty password for root@localhost, the
+ * semisync_source plugin, and the options --log-bin=DATADIR/mysql-bin --gtid-mode=ON --enforce-gtid-consistency=ON
+ * --server-id=7. test/unit/mysql checks all recordings against expected.json, which holds the server's own description
+ * of them.
  */
 import { copyFileSync, mkdirSync, writeFileSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
@@ -94,8 +95,9 @@ async function workload(db: RawMysql): Promise<void> {
 type Dump = Readonly<{ semiSync: boolean; has: GtidSet; flags: number }>;
 
 /**
- * Dumps until a heartbeat from the end of the newest file (others come after skipped transactions). `live` runs at the
- * first such one, and the dump goes on to the next. Acks what asks for it.
+ * Records a dump until a heartbeat from the end of the newest file arrives. Other heartbeats follow skipped
+ * transactions. If `live` is given, it runs at that point and the dump continues until the next heartbeat. Events that
+ * request an ack get one.
  */
 async function recordDump(socket: string, dump: Dump, live?: () => Promise<void>): Promise<Buffer> {
   const db = await RawMysql.open(socket, USER, PASSWORD);
@@ -131,7 +133,7 @@ async function recordDump(socket: string, dump: Dump, live?: () => Promise<void>
   return server;
 }
 
-/** Plays a source for the I/O thread of the mysqld itself, to record what a real replica says. */
+/** Acts as the source for the mysqld's own I/O thread, to record what a real replica sends. */
 async function recordReplica(db: RawMysql): Promise<Buffer> {
   const sent: Buffer[] = [];
   let onDump: () => void = () => {};
@@ -225,7 +227,7 @@ async function main(): Promise<void> {
     'SET sql_log_bin = 1',
     'RESET BINARY LOGS AND GTIDS',
   );
-  // The first login of an account is a full exchange (clear text over the local socket), later ones are fast.
+  // An account's first login is a full exchange, in clear text over the local socket. Later ones use the fast path.
   for (const kind of ['full', 'fast']) {
     const db = await RawMysql.open(socket, USER, PASSWORD);
     const { server, client } = db.cut();
@@ -259,7 +261,7 @@ async function main(): Promise<void> {
   );
   const half = GtidSet.parse(`${serverUuid}:1-4:blue:1`);
   save('dump-middle.bin', await recordDump(socket, { semiSync: false, has: half, flags: 0 }));
-  // A dump by file and position: what a source makes of a format description in the middle of a file.
+  // Dump by file and position, to record the format description that a source sends when starting in mid-file.
   const byPosition = await RawMysql.open(socket, USER, PASSWORD);
   await byPosition.run("SET @source_binlog_checksum = 'CRC32'", 'SET @source_heartbeat_period = 300000000');
   byPosition.cut();

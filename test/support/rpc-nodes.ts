@@ -2,7 +2,7 @@ import { createServer } from 'node:net';
 import { nodeId } from '../../base/brands.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 
-/** Nodes 1 to `count` on loopback, each with a free port for gRPC and none for anything else. */
+/** Returns addresses on loopback for nodes 1 to `count`. Each has a free gRPC port, and its other ports are 0. */
 export async function rpcNodes(count: number): Promise<NodeAddress[]> {
   const none = { rw: 0, ro: 0, dump: 0, mysql: 0, http: 0 };
   return (await freePorts(count)).map((rpc, i) => ({ id: nodeId(i + 1), host: '127.0.0.1', rpc, ...none }));

@@ -1,4 +1,4 @@
-/** What a long run did, for the message of its failure: the seed, the step, and the end of its timeline. */
+/** Records the progress of a long run, so that a failure can report the seed, the step and the end of the timeline. */
 export class RunLog {
   readonly seed: number;
   readonly #began = performance.now();
@@ -14,7 +14,7 @@ export class RunLog {
     if (process.env['PHXSQL_TEST_VERBOSE']) console.log(this.#lines.at(-1));
   }
 
-  /** Runs one step; its failure says what led to it. `more`: what else to tell then. */
+  /** Runs one step. If it fails, the error includes the recent timeline and the lines from `more`. */
   async step<T>(name: string, work: () => Promise<T>, more: () => readonly string[] = () => []): Promise<T> {
     this.note(name);
     try {

@@ -1,3 +1,5 @@
+// Provides a disk that tests can fill up.
+
 import { spawnSync } from 'node:child_process';
 import { closeSync, mkdirSync, mkdtempSync, openSync, rmSync, statfsSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -8,7 +10,7 @@ const CHUNK = Buffer.alloc(1024 * 1024);
 const FILLER = '.filler';
 const TRIES_MAX = 5;
 
-/** A file system of its own that can really be full: a tmpfs, which needs root. */
+/** A separate file system that can really be full. It is a tmpfs, so it needs root. */
 export class SmallDisk implements Disposable {
   readonly path: string;
 
@@ -16,7 +18,7 @@ export class SmallDisk implements Disposable {
     this.path = path;
   }
 
-  /** Why none can be had here, or ''. */
+  /** The reason why none can be mounted here, or ''. */
   static get obstacle(): string {
     if (process.getuid?.() !== 0) return 'only root may mount a file system';
     const path = mkdtempSync(join(tmpdir(), 'phx-disk-'));
@@ -32,7 +34,7 @@ export class SmallDisk implements Disposable {
     }
   }
 
-  /** Mounted at `path`, which is made if need be. */
+  /** Mounts one at `path`, which is created if necessary. */
   static mount(path: string, mebibytes: number): SmallDisk {
     mkdirSync(path, { recursive: true });
     const { status, stderr } = spawnSync('mount', ['-t', 'tmpfs', '-o', `size=${mebibytes}m,mode=700`, 'tmpfs', path], {
@@ -47,7 +49,7 @@ export class SmallDisk implements Disposable {
     return bavail * bsize;
   }
 
-  /** Nothing more fits. Most of it is taken by another process: clients of this one go on meanwhile. */
+  /** Fills the disk completely. Another process allocates most of the space, so that our clients keep running. */
   async fill(): Promise<void> {
     await this.#takeMost();
     const file = openSync(join(this.path, FILLER), 'a', 0o600);
@@ -64,7 +66,7 @@ export class SmallDisk implements Disposable {
     }
   }
 
-  /** Others write there meanwhile: what was free a moment ago need not be now. */
+  /** Retries, because other processes write to the disk and the free space may shrink. */
   async #takeMost(): Promise<void> {
     for (let tries = 1; ; tries += 1) {
       const most = this.freeBytes - CHUNK.length;
@@ -78,13 +80,13 @@ export class SmallDisk implements Disposable {
     }
   }
 
-  /** What `fill` took is there again. */
+  /** Frees the space that `fill` took. */
   free(): void {
     for (const name of [FILLER, `${FILLER}.most`]) rmSync(join(this.path, name), { force: true });
   }
 
   [Symbol.dispose](): void {
-    // Lazily: a process that was killed a moment ago may still have files open.
+    // Unmount lazily, because a process that was just killed may still have files open.
     spawnSync('umount', ['-l', this.path]);
   }
 }

@@ -1,10 +1,10 @@
 /*
- * A FUSE file system that shows one directory at another place and can be made to stall: while the file named by the environment
- * variable STALLFS_STALL exists, no operation ends. To the kernel and to the processes that use it that is a disk that hangs.
+ * A FUSE file system that mirrors a directory and can be made to stall. While the file named by the environment
+ * variable STALLFS_STALL exists, no operation completes. To the kernel and to processes this looks like a hung disk.
  *
  *   STALLFS_ROOT=/real STALLFS_STALL=/switch stallfs -f /mountpoint
  *
- * Built with: cc -O2 -o stallfs stallfs.c $(pkg-config --cflags --libs fuse3)
+ * Build it with: cc -O2 -o stallfs stallfs.c $(pkg-config --cflags --libs fuse3)
  */
 #define FUSE_USE_VERSION 31
 #define _GNU_SOURCE
@@ -27,7 +27,7 @@ static void wait_while_stalled(void) {
   while (access(stall, F_OK) == 0) usleep(10000);
 }
 
-/* The path below the real directory, after any stall. */
+/* A path below the real directory. real_of() waits for any stall to end before it returns one. */
 struct real { char path[PATH_MAX]; };
 static struct real real_of(const char *path) {
   struct real real;

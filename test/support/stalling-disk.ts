@@ -7,7 +7,10 @@ import { eventually } from './wait.ts';
 
 const SOURCE = fileURLToPath(new URL('./stallfs.c', import.meta.url));
 
-/** A directory on a file system that can be made to hang: stallfs.c, built when it is first needed. Needs root, cc and libfuse3. */
+/**
+ * A directory on a file system that can be made to hang. It uses stallfs.c, which is built on first use, and needs
+ * root, cc and libfuse3.
+ */
 export class StallingDisk implements AsyncDisposable {
   readonly path: string;
   readonly #stallFile: string;
@@ -19,7 +22,7 @@ export class StallingDisk implements AsyncDisposable {
     this.#server = server;
   }
 
-  /** Why none can be had here, or ''. */
+  /** The reason why none can be mounted here, or ''. */
   static get obstacle(): string {
     if (process.getuid?.() !== 0) return 'only root may mount a file system';
     if (!existsSync('/dev/fuse')) return 'this kernel has no /dev/fuse';
@@ -27,7 +30,7 @@ export class StallingDisk implements AsyncDisposable {
     return '';
   }
 
-  /** What is at `path` stays to be seen there; in truth it lies in `realPath`, which must not exist yet. */
+  /** Moves the contents of `path` to `realPath`, which must not exist yet, and mounts them back at `path`. */
   static async mount(path: string, realPath: string): Promise<StallingDisk> {
     mkdirSync(path, { recursive: true });
     cpSync(path, realPath, { recursive: true, preserveTimestamps: true });
@@ -41,7 +44,7 @@ export class StallingDisk implements AsyncDisposable {
     return disk;
   }
 
-  /** No operation on it ends until `heal`. */
+  /** Blocks all operations until `heal` is called. */
   stall(): void {
     writeFileSync(this.#stallFile, '');
   }
@@ -55,7 +58,7 @@ export class StallingDisk implements AsyncDisposable {
     spawnSync('umount', ['-l', this.path]);
     const ended = new Promise((resolve) => this.#server.once('exit', resolve));
     if (this.#server.exitCode !== null || this.#server.signalCode !== null) return;
-    this.#server.kill('SIGKILL'); // operations under way end with an error
+    this.#server.kill('SIGKILL'); // Operations in flight end with an error.
     await ended;
   }
 }

@@ -9,7 +9,10 @@ import { dyingWithUs } from '../../base/system/run-command.ts';
 import { testMysqlInstall } from './mysqld.ts';
 import { eventually } from './wait.ts';
 
-/** A mysqld on the data of a node that did not start it: an orphan of that node, or somebody's own. Dies with the test. */
+/**
+ * A mysqld on a node's data directory that the node did not start, like an orphan or one started by hand. It dies with
+ * the test.
+ */
 export class StrayMysqld {
   readonly pid: number;
   readonly #paths: NodePaths;
@@ -26,12 +29,12 @@ export class StrayMysqld {
   }
 
   /**
-   * While no other mysqld has the data. `cnf`: the node's own option file, by which it knows its mysqlds, or a copy of that, which is
-   * made. `secret`: the cluster's.
+   * Starts it. No other mysqld may be using the data. `cnf` is either the node's own option file, by which the node
+   * recognizes its mysqlds, or a path to which that file is copied. `secret` is the cluster secret.
    */
   static start(paths: NodePaths, secret: string, cnf = paths.myCnf): StrayMysqld {
     if (cnf !== paths.myCnf) copyFileSync(paths.myCnf, cnf);
-    // Its lock names the one that was killed.
+    // The socket's lock file still names the mysqld that was killed.
     rmSync(`${paths.socket}.lock`, { force: true });
     const { file, args } = mysqldCommand(testMysqlInstall(), cnf);
     const [launcher, ...rest] = dyingWithUs([file, ...args]);
@@ -43,7 +46,7 @@ export class StrayMysqld {
     return this.#ended;
   }
 
-  /** Returns once it is in the binlog, and waits for an ack that nobody sends. */
+  /** Runs a statement and returns once it is in the binlog. The statement then waits for an ack that never comes. */
   async write(statement: string): Promise<void> {
     const login = { socketPath: this.#paths.socket, user: INTERNAL_ACCOUNTS.agent, password: this.#password };
     const writer = await eventually('the stray mysqld answers', 60_000, () => createConnection(login));
@@ -54,7 +57,7 @@ export class StrayMysqld {
     await eventually('it is in the binlog', 20_000, () => this.binlogBytes() > before);
   }
 
-  /** Of all its files. */
+  /** Returns the total size of its binlog files. */
   binlogBytes(): number {
     const { datadir } = this.#paths;
     const files = readdirSync(datadir).filter((name) => /^binlog\.\d+$/.test(name));

@@ -1,4 +1,4 @@
-/** `npm run test:full` runs every count the issues name; `npm test` a smaller number of each. */
+/** True under `npm run test:full`, which runs the full number of repetitions. `npm test` runs fewer. */
 export const FULL = process.env['PHXSQL_TIER'] === 'full';
 
 export function count(full: number, quick: number): number {

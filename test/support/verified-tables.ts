@@ -1,4 +1,4 @@
-/** All kinds of columns a row can have, and keys that can and cannot be told apart by literals. */
+/** Tables with every kind of column, and with keys that literals can and cannot identify exactly. */
 export const VERIFIED_TABLES = `
   CREATE DATABASE v;
   CREATE TABLE v.kinds (id BIGINT PRIMARY KEY, a DECIMAL(20,6), b FLOAT, c DOUBLE, d VARCHAR(40) CHARACTER SET latin1, e MEDIUMTEXT,

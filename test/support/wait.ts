@@ -1,10 +1,15 @@
+// Lets tests wait for a condition without a fixed sleep.
+
 import { setTimeout as pause } from 'node:timers/promises';
 
 const SAID_MAX = 4;
-/** The last look begins when the time is over, and may take this. */
+/** The last poll starts at the deadline and may take this long. */
 const LAST_LOOK_MS = 1_000;
 
-/** Waits until `check` returns something other than false/null/undefined, which counts only in time; the error tells the last failures. */
+/**
+ * Polls until `check` returns something other than false, null or undefined. A result that comes too late does not
+ * count. The timeout error lists the last failures.
+ */
 export async function eventually<T>(
   what: string,
   timeoutMs: number,
@@ -12,7 +17,7 @@ export async function eventually<T>(
   everyMs = 25,
 ): Promise<T> {
   const end = Date.now() + timeoutMs;
-  /** What it said last, the newest at the end, each once. */
+  /** The distinct error messages, with the newest last. */
   const said = new Set<string>();
   for (;;) {
     try {

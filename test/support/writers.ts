@@ -1,3 +1,5 @@
+// An insert workload that detects lost and invented rows.
+
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Connection } from 'mysql2/promise';
 import type { HostPort, TestCluster } from './cluster.ts';
@@ -6,12 +8,12 @@ type Row = `${number}:${number}`;
 
 /**
  * Clients that insert numbered rows through proxy ports, reconnect after every error, and remember which inserts were
- * acknowledged. An insert that failed is unknown: it may be there or not, but nothing else may.
+ * acknowledged. The row of a failed insert may or may not exist. A row that was never attempted must not.
  */
 export class Writers {
   readonly acked = new Set<Row>();
   readonly attempted = new Set<Row>();
-  /** Milliseconds (Date.now) of every acknowledgement, in order. */
+  /** The time (Date.now) of every acknowledgement, in order. */
   readonly ackTimes: number[] = [];
   readonly errors: string[] = [];
   readonly #cluster: TestCluster;
@@ -29,7 +31,7 @@ export class Writers {
     this.#pauseMs = pauseMs;
   }
 
-  /** From now on they connect to these. */
+  /** Makes the clients use these ports for new connections. */
   turnTo(ports: readonly HostPort[]): void {
     this.#ports = ports;
   }
@@ -39,7 +41,7 @@ export class Writers {
     threads: number,
     ports: readonly HostPort[],
     table = 'kills.acked',
-    /** Between two inserts of one client: where not the rate is what is looked at. */
+    /** The pause between two inserts of a client, for tests in which the rate does not matter. */
     pauseMs = 0,
   ): Promise<Writers> {
     const writers = new Writers(cluster, ports, table, pauseMs);
@@ -60,7 +62,7 @@ export class Writers {
     await Promise.all(this.#tasks);
   }
 
-  /** Milliseconds from `since` to the first insert acknowledged after it. */
+  /** Returns the milliseconds from `since` until the first acknowledgement after it. */
   async firstAckAfter(since: number, timeoutMs: number): Promise<number> {
     const end = Date.now() + timeoutMs;
     for (;;) {
@@ -74,9 +76,9 @@ export class Writers {
     }
   }
 
-  /** Compares with what a mysqld holds: acknowledged rows that are missing, and rows nobody wrote. */
+  /** Returns the acknowledged rows that a mysqld lacks, and the rows it has that no client wrote. */
   async check(id: number): Promise<{ lost: string[]; invented: string[] }> {
-    // What is acknowledged later may be missing from what is read now.
+    // Copy the set first, because rows acknowledged later may be missing from this read.
     const acked = [...this.acked];
     const rows = await this.#cluster.adminQuery<{ w: number; n: number }>(id, `SELECT w, n FROM ${this.#table}`);
     const present = new Set(rows.map(({ w, n }): Row => `${w}:${n}`));
@@ -114,7 +116,7 @@ export class Writers {
   }
 }
 
-/** Rejects when `work` has not ended in time; it goes on. */
+/** Rejects if `work` does not settle in time. The work itself is not cancelled. */
 export async function withTimeout<T>(work: Promise<T>, ms: number): Promise<T> {
   const stop = new AbortController();
   try {
@@ -134,7 +136,7 @@ export function median(values: readonly number[]): number {
   return sorted[Math.floor(sorted.length / 2)] ?? Number.NaN;
 }
 
-/** Between two of these times, in order. */
+/** Returns the longest interval between two neighbouring times in a sorted list. */
 export function longestGap(times: readonly number[]): number {
   let longest = 0;
   for (let i = 1; i < times.length; i += 1)

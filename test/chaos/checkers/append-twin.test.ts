@@ -7,7 +7,7 @@ import type { Operation } from '../../../chaos/history/event.ts';
 import { count } from '../../support/tier.ts';
 import { type Given, judge, operations, permutations, respectsTime, subsets } from './build.ts';
 
-/** The slow, obvious twin: is there an order of what happened in which one copy would have answered the same? */
+/** A slow but obvious reference checker. It tries every serial order for one that gives the same responses. */
 function serializable(all: readonly Operation[]): boolean {
   const known = all.filter(({ outcome }) => outcome === 'ok');
   const unknown = all.filter(({ outcome }) => outcome === 'info');
@@ -33,8 +33,9 @@ function answersAlike(order: readonly Operation[]): boolean {
 }
 
 /**
- * A handful of transactions over two keys with answers out of thin air (beginnings of one order per key, so that something fits),
- * and at last one that reads everything: then every order is known, and the checker has to agree with the twin exactly.
+ * Generates a few transactions on two keys. Their reads return random prefixes of one order per key, so that some
+ * histories are valid. A last transaction reads everything. That reveals every order, so the checker must agree exactly
+ * with the reference.
  */
 function randomHistory(seed: number): Given[] {
   const random = new Prng(seed);
@@ -44,7 +45,7 @@ function randomHistory(seed: number): Given[] {
   );
   const outcomes = plans.map((): 'ok' | 'info' => (random.chance(1, 6) ? 'info' : 'ok'));
   const happened = outcomes.map((outcome) => outcome === 'ok' || random.chance(1, 2));
-  // Mostly something that could be: the order of a run one by one; else shuffled.
+  // Most histories use the order of a serial run. In the others the order is disturbed.
   const elements: [number[], number[]] = [[], []];
   let next = 1;
   const given: Given[] = [];
@@ -89,13 +90,13 @@ describe('list-append and its twin', () => {
       }),
       { numRuns: count(20_000, 1500) },
     );
-    // Else it would have shown little.
+    // Both verdicts must be frequent, or the test shows little.
     expect(answers.get(true)).toBeGreaterThan(100);
     expect(answers.get(false)).toBeGreaterThan(100);
   });
 });
 
-/** InnoDB at REPEATABLE READ: a snapshot at the first read, rows locked when they are written, until the commit. */
+/** Simulates InnoDB at REPEATABLE READ. The first read takes a snapshot, and written rows stay locked until commit. */
 function innodb(seed: number): Given[] {
   const random = new Prng(seed);
   const committed = new Map<number, number[]>();
@@ -119,7 +120,7 @@ function innodb(seed: number): Given[] {
         append: writes && random.chance(1, 2),
         key: random.below(3),
       }));
-      // In the order of keys for those that write, so that nobody waits in a circle.
+      // Writing transactions go in key order, which avoids deadlocks.
       if (writes) plan.sort((a, b) => a.key - b.key);
       running.set(started, { plan, did: [], snapshot: null, own: new Map(), begin: clock });
       started += 1;

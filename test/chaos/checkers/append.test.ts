@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { AppendChecker, type Isolation } from '../../../chaos/checkers/append/checker.ts';
 import { allowed, type Given, judge, violations } from './build.ts';
 
-/** `x1` appends 1 to x; `x[1 2]` reads x; keys are letters. `?`: the read's answer is not known. */
+/** Parses a transaction. Keys are letters. `x1` appends 1 to x, `x[1 2]` reads x, and `x?` is a read with no result. */
 function txn(text: string, more: Omit<Given, 'f' | 'value'> = {}): Given {
   const value = [...text.matchAll(/([a-z])(?:(\d+)|\[([\d ]*)\]|(\?))/g)].map(([, key, element, list]) => {
     const k = key!.charCodeAt(0);
@@ -24,7 +24,7 @@ function txn(text: string, more: Omit<Given, 'f' | 'value'> = {}): Given {
 const check = (given: readonly Given[], isolation: Isolation = 'serializable') =>
   judge(new AppendChecker('test', isolation), given);
 
-/** All overlap: nothing is known of time. */
+/** Transactions with this interval all overlap, so real time implies no order. */
 const together: readonly [number, number] = [0, 1000];
 
 const histories: readonly (readonly [name: string, history: readonly Given[], strict: string[], relaxed: string[]])[] =

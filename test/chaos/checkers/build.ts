@@ -1,3 +1,5 @@
+// Builds small histories for the tests of the chaos checkers.
+
 import type { Checker } from '../../../chaos/checkers/checker.ts';
 import type { Verdict } from '../../../chaos/checkers/verdict.ts';
 import type { Operation, Outcome } from '../../../chaos/history/event.ts';
@@ -5,16 +7,16 @@ import type { Operation, Outcome } from '../../../chaos/history/event.ts';
 export type Given = Readonly<{
   f: string;
   value: unknown;
-  /** What was answered, if not what was asked. */
+  /** The response, if it differs from `value`. */
   output?: unknown;
-  /** [invoked, completed], any unit; default: one after the other in the order given. */
+  /** [invoked, completed] in any unit. By default the operations run one after another in the given order. */
   time?: readonly [number, number];
   outcome?: Outcome;
   process?: number;
   port?: string;
 }>;
 
-/** Operations out of what a test cares about, in the order in which they end. */
+/** Fills in the fields that a test leaves out, and sorts the operations by completion time. */
 export function operations(given: readonly Given[]): Operation[] {
   return given
     .map((each, i): Operation => {
@@ -41,7 +43,7 @@ export function judge(checker: Checker, given: readonly Given[]): Verdict {
   return checker.finish();
 }
 
-/** The kinds of what is held against the system. */
+/** Returns the kinds of anomalies that count as violations. */
 export const violations = (verdict: Verdict): string[] => [
   ...new Set(verdict.anomalies.filter(({ violation }) => violation).map(({ kind }) => kind)),
 ];
@@ -50,7 +52,7 @@ export const allowed = (verdict: Verdict): string[] => [
   ...new Set(verdict.anomalies.filter(({ violation }) => !violation).map(({ kind }) => kind)),
 ];
 
-/** Every order of the items. */
+/** Yields every order of the items. */
 export function* permutations<T>(items: readonly T[]): Generator<T[]> {
   if (items.length === 0) yield [];
   for (let i = 0; i < items.length; i += 1) {
@@ -59,14 +61,14 @@ export function* permutations<T>(items: readonly T[]): Generator<T[]> {
   }
 }
 
-/** Every choice of some of them. */
+/** Yields every subset of the items. */
 export function* subsets<T>(items: readonly T[]): Generator<T[]> {
   for (let bits = 0; bits < 2 ** items.length; bits += 1) yield items.filter((_, i) => ((bits >> i) & 1) === 1);
 }
 
 type Timed = Pick<Operation, 'invoked' | 'completed'>;
 
-/** Nobody comes before one that had ended before it began. */
+/** Tells whether the order respects real time: no operation precedes one that ended before it began. */
 export function respectsTime(order: readonly Timed[]): boolean {
   return order.every((a, i) => order.slice(i + 1).every((b) => b.completed >= a.invoked));
 }

@@ -74,7 +74,7 @@ describe('a register', () => {
   });
 });
 
-/** The slow, obvious twin. */
+/** A slow but obvious reference checker, which tries every order. */
 function linearizable(all: readonly Operation[]): boolean {
   const known = all.filter(({ outcome }) => outcome === 'ok');
   const unknown = all.filter(({ outcome, f }) => outcome === 'info' && f !== 'read');
@@ -98,7 +98,7 @@ function answersAlike(order: readonly Operation[]): boolean {
 function randomHistory(seed: number): Given[] {
   const random = new Prng(seed);
   const spread = 5 + random.below(40);
-  const values = 1 + random.below(4); // now and then the same value twice
+  const values = 1 + random.below(4); // Sometimes the same value is written twice.
   let state: number | null = null;
   return Array.from({ length: 2 + random.below(4) }, (_, i): Given => {
     const begin = 10 * i + random.below(spread);

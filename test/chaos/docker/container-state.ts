@@ -1,11 +1,14 @@
+// Queries the state of a Docker container.
+
 import { getContainerRuntimeClient } from 'testcontainers';
 
-/** `status`: running, paused, exited, …; `pid`: of its first process, as this machine counts, null while it has none. */
+/** `status` is running, paused, exited and so on. `pid` is the host's pid of its first process, or null. */
 export type ContainerState = Readonly<{ status: string; running: boolean; pid: number | null }>;
 
 /**
- * Asked over Docker's socket: this is polled, and a `docker inspect` each time took a tenth of the machine from the cluster under test.
- * @throws where there is no such container
+ * Uses Docker's socket directly. The state is polled, and running `docker inspect` each time would take a tenth of the
+ * machine from the cluster under test.
+ * @throws if there is no such container
  */
 export async function stateOf(name: string): Promise<ContainerState> {
   const { container } = await getContainerRuntimeClient();

@@ -1,3 +1,5 @@
+// Runs a PhxSQL cluster in containers for chaos tests.
+
 import { chownSync, cpSync, existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -15,14 +17,15 @@ import { shell } from './shell.ts';
 import { compileWallClock, WallClock } from './wall-clock.ts';
 
 const DEPLOY = fileURLToPath(new URL('../../../deploy/', import.meta.url));
-/** The user of the image. */
+/** The uid of the image's user. */
 const UID = 3306;
 const DATA_MIB = 1536;
 const STORE_MIB = 384;
 const KEPT_OF_REMOVED = ['log', 'store'];
 /**
- * Four times a founder's: a newcomer has to execute within minutes what they did in the whole run, and has no cores of its own here. With an
- * equal share of two busy ones the coordinator of its appliers ran for 0.7 s and waited for 23.
+ * A new node gets four times the CPU share of an initial one. It must execute the whole run's writes within minutes,
+ * and has no cores of its own. With an equal share of two busy cores, its applier coordinator ran for 0.7 s and waited
+ * for 23 s.
  */
 const NEWCOMER_CPU_SHARES = 4096;
 const LOG_CHARS_SHOWN = 1500;
@@ -33,7 +36,7 @@ const MEMBERS_MS_MAX = 220_000;
 const DAY_MS = 86_400_000;
 const EXEC_WAS_KILLED = /^docker exec \S+ \S+: (137|143): /;
 
-/** Less of the log is kept than usual: the disks are small. */
+/** The nodes keep less of the log than usual, because their disks are small. */
 const SETTINGS = `[log]
 keep_hours = 1
 keep_gib = 0.05
@@ -41,12 +44,12 @@ cap_gib = 0.15
 `;
 
 /**
- * deploy/compose.yaml as users start it, with what chaos needs put over it: addresses instead of names, small disks, a library
- * that moves wall clocks. Everything lies in one folder, and the project has a name of its own.
+ * Runs deploy/compose.yaml as users do, with overrides for chaos tests: IP addresses instead of names, small disks, and
+ * a library that moves wall clocks. All files are in one folder, and the project has a unique name.
  */
 export class Containers implements AsyncDisposable {
   readonly dir: string;
-  /** Those that belong to it now. */
+  /** The current members. */
   nodes: readonly number[];
   readonly project: RunName;
   readonly gateway: string;
@@ -56,7 +59,7 @@ export class Containers implements AsyncDisposable {
   readonly #subnet: string;
   readonly #image: string;
   readonly #say: (line: string) => void;
-  /** Joined while it runs; all there ever were. */
+  /** All nodes that were ever added during the run. */
   readonly #added: number[] = [];
 
   private constructor(count: number, image: string, say: (line: string) => void) {
@@ -70,7 +73,7 @@ export class Containers implements AsyncDisposable {
     this.gateway = `${this.#subnet}.1`;
   }
 
-  /** @throws what is missing on this machine, in words */
+  /** @throws an error that names the missing prerequisite */
   static async up(count: 3 | 5, say: (line: string) => void): Promise<Containers> {
     if (SmallDisk.obstacle !== '') throw new Error(`chaos in containers: ${SmallDisk.obstacle}`);
     const image = process.env['PHXSQL_IMAGE'] ?? 'phxsql:latest';
@@ -116,14 +119,17 @@ export class Containers implements AsyncDisposable {
     return this.#clockLibrary !== null;
   }
 
-  /** `offsetMs` from the true time, at once. */
+  /** Steps a node's wall clock to `offsetMs` from the true time. */
   setClock(node: number, offsetMs: number): void {
     const clock = this.#clocks.get(node);
     if (clock === undefined) throw new Error(`there is no node ${node}`);
     clock.set(offsetMs);
   }
 
-  /** While all is well. Later a signal that cannot be sent looks like another fault's doing, and a clock that does not move shows nothing. */
+  /**
+   * Checks that signals and clock changes reach the containers. Call it while the cluster is healthy. Later, a failed
+   * signal would look like the effect of another fault, and a clock that did not move would go unnoticed.
+   */
   async requireFaultsArrive(): Promise<void> {
     if (!(await this.signal(1, [1], 'SIGCONT'))) throw new Error('signals do not reach processes in the containers');
     if (!this.canMoveClocks) return;
@@ -140,7 +146,10 @@ export class Containers implements AsyncDisposable {
     );
   }
 
-  /** To processes inside, as their own user and by their numbers there; false: all have ended. @throws NotNow while the container is down or paused */
+  /**
+   * Signals processes by their pids inside the container, as their own user. Returns false if all have exited.
+   * @throws NotNow while the container is down or paused
+   */
   async signal(node: number, pids: readonly number[], signal: string): Promise<boolean> {
     await this.#runs(node);
     const script = `for pid in ${pids.join(' ')}; do kill -${signal.replace('SIG', '')} $pid && echo $pid || [ ! -e /proc/$pid ] || exit 1; done`;
@@ -148,16 +157,16 @@ export class Containers implements AsyncDisposable {
       return (await shell(['docker', 'exec', this.nameOf(node), 'sh', '-c', script])) !== '';
     } catch (error) {
       const said = reasonOf(error);
-      // With its supervisor the container ends, and who sent the signal.
+      // When the supervisor dies, the container stops, and that kills the shell that sent the signal.
       if (EXEC_WAS_KILLED.test(said)) return true;
       throw endedWithContainer(said) || !this.nodes.includes(node) ? new NotNow(said) : error;
     }
   }
 
-  /** The whole container ends (and is gone when this returns), and is started again. */
+  /** Signals the containers, waits until they have stopped, and starts them again. */
   async restart(nodes: readonly number[], signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
     const names = nodes.map((node) => this.nameOf(node));
-    // One that is paused hears no signal.
+    // A paused container does not handle signals.
     for (const node of nodes) await this.thaw(node).catch(() => {});
     await shell(['docker', 'kill', '--signal', signal, ...names]).catch(() => {});
     await eventually('the containers end', GONE_MS_MAX, async () => {
@@ -167,17 +176,17 @@ export class Containers implements AsyncDisposable {
     await shell(['docker', 'start', ...names]);
   }
 
-  /** @throws NotNow while it is down or paused */
+  /** @throws NotNow while the container is down or paused */
   async freeze(node: number): Promise<void> {
     await this.#runs(node);
-    // "unable to freeze", says runc of processes that are busy forking.
+    // Retry, because runc reports "unable to freeze" while processes are busy forking.
     await eventually(`node ${node} is paused`, PAUSED_MS_MAX, async () => {
       if ((await this.#state(node)) !== 'paused') await shell(['docker', 'pause', this.nameOf(node)]);
       return true;
     });
   }
 
-  /** One that was started again meanwhile is not paused any more; nor is one that was removed. */
+  /** Unpauses a container. Does nothing if it was restarted or removed in the meantime. */
   async thaw(node: number): Promise<void> {
     if (!this.nodes.includes(node)) return;
     if ((await this.#state(node)) === 'paused') await shell(['docker', 'unpause', this.nameOf(node)]);
@@ -192,7 +201,7 @@ export class Containers implements AsyncDisposable {
     if (state !== 'running') throw new NotNow(`the container of node ${node} is ${state}`);
   }
 
-  /** Whatever state they are in: they run. */
+  /** Unpauses and starts all containers. */
   async runAll(): Promise<void> {
     for (const node of this.nodes) {
       await this.thaw(node).catch(() => {});
@@ -200,7 +209,7 @@ export class Containers implements AsyncDisposable {
     }
   }
 
-  /** As an operator does it on a new host: configuration and certificates made, the node started, `phxsql member add`. */
+  /** Adds a node as an operator would: create its configuration and certificates, start it, run `phxsql member add`. */
   async addNode(): Promise<number> {
     const known = [...this.nodes, ...this.#added];
     const node = Math.max(...known) + 1;
@@ -227,14 +236,14 @@ export class Containers implements AsyncDisposable {
     try {
       await this.#join(node);
     } catch (error) {
-      // What came of it so far goes again, as the fault has not begun. Why it did not is what has to be told.
+      // Undo the partial join, because the fault has not begun. The original error is the one to report.
       await this.removeNode(node).catch(() => {});
       throw error;
     }
     return node;
   }
 
-  /** Where another fault took the container away from under the command, an operator gives it again. */
+  /** Runs `phxsql member add`, and repeats it if another fault stopped the container while it ran. */
   async #join(node: number): Promise<void> {
     const command = ['docker', 'exec', this.nameOf(node), 'phxsql', 'member', 'add', '--timeout', '200'];
     const { refusal } = await eventually(`node ${node} joins`, MEMBERS_MS_MAX, async () => {
@@ -245,7 +254,7 @@ export class Containers implements AsyncDisposable {
     if (refusal !== '') throw new Error(refusal);
   }
 
-  /** Asked of whichever node answers. */
+  /** Removes a node through any other node that answers. */
   async removeNode(node: number): Promise<void> {
     const command = ['phxsql', 'member', 'remove', String(node), '--timeout', '60'];
     const others = this.nodes.filter((each) => each !== node);
@@ -261,13 +270,13 @@ export class Containers implements AsyncDisposable {
     });
     this.nodes = this.nodes.filter((each) => each !== node);
     await shell(['docker', 'rm', '--force', this.nameOf(node)]);
-    // Its disks are memory, and a long run has many newcomers.
+    // Free its data, because the disks are in memory and a long run adds many nodes.
     const data = this.disk(node, 'data').path;
     for (const name of readdirSync(data))
       if (!KEPT_OF_REMOVED.includes(name)) rmSync(join(data, name), { recursive: true, force: true });
   }
 
-  /** What each container said, with what its processes logged into files. */
+  /** Saves each container's output and the log files of its processes. */
   async keepLogs(out: string): Promise<void> {
     for (const node of [...new Set([...this.nodes, ...this.#added])]) {
       const dir = join(out, 'logs', `node-${node}`);
@@ -279,7 +288,7 @@ export class Containers implements AsyncDisposable {
     }
   }
 
-  /** The end of what each container said, for an error. */
+  /** Returns the end of each container's output, for an error message. */
   async logs(): Promise<string> {
     const ends = this.nodes.map(async (node) => {
       const all = await shell(['sh', '-c', 'docker logs --tail 200 "$1" 2>&1', 'sh', this.nameOf(node)]);
@@ -293,8 +302,9 @@ export class Containers implements AsyncDisposable {
   }
 
   /**
-   * Without the reaper of testcontainers, which is an image from a registry and knows nothing of mounted disks: leftovers.ts does that. And without
-   * its wait, which removes a cluster that does not get well before anybody has read its logs.
+   * Turns off two features of testcontainers. Its reaper needs an image from a registry and knows nothing of mounted
+   * disks, so leftovers.ts cleans up instead. Its wait strategy would remove an unhealthy cluster before its logs were
+   * read.
    */
   #environment([executablePath = 'docker', plugin]: readonly string[]): DockerComposeEnvironment {
     const five = this.nodes.length === 5 ? ['compose.five.yaml'] : [];
@@ -336,7 +346,7 @@ export class Containers implements AsyncDisposable {
     ].join('\n');
   }
 
-  /** Makes the disks and the clock of a node, a founder or a newcomer; answers with what its container needs to have them. */
+  /** Creates the disks and the clock of a node, and returns the volumes and environment that its container needs. */
   #equip(node: number): Readonly<{ volumes: readonly string[]; env: Readonly<Record<string, string>> }> {
     const data = join(this.dir, `data-${node}`);
     const store = join(data, 'store');
@@ -356,19 +366,22 @@ export class Containers implements AsyncDisposable {
 }
 
 /**
- * Pure: what each of the others said who was asked to remove a node. It was removed before, and the answer was lost, or it never joined: one
- * alone may not have heard yet that it did.
+ * Tells from the other nodes' refusals to remove a node whether it is already gone. Either an earlier removal succeeded
+ * and its response was lost, or the node never joined. Most of them must say so, because a single node may not have
+ * heard of the join yet.
  */
 export function isGone(refusals: readonly string[]): boolean {
   return refusals.filter((each) => each.includes('is not a member')).length * 2 > refusals.length;
 }
 
-/** Pure: of what `shell` says of a `docker exec`: its container was killed, stopped or paused, ends just then, or does not run yet. */
+/**
+ * Tells whether an error from `docker exec` means that the container was killed, stopped, paused or not yet running.
+ */
 export const endedWithContainer = (refusal: string): boolean =>
   EXEC_WAS_KILLED.test(refusal) ||
   /is (not running|paused|restarting)|: 126: |OCI runtime exec failed|unable to upgrade to tcp/.test(refusal);
 
-/** The image's user may write there. */
+/** Creates a folder that the image's user can write to. */
 function ownFolder(path: string): string {
   mkdirSync(path, { recursive: true, mode: 0o700 });
   chownSync(path, UID, UID);

@@ -1,11 +1,11 @@
 /**
- * Slow links: a process of its own that takes TCP connections and hands their bytes on later, in order. It is told what to do over its
- * IPC channel, and ends with whoever started it.
+ * A separate process that simulates slow links. It accepts TCP connections and forwards their bytes in order after a
+ * delay. It takes these commands over its IPC channel, and exits with its parent:
  *
- *     { open: key, host, port, from, to }   listens for connections `from` dials to `to`, answers { key, port }
- *     { delay: ms }                         each way, from now on
- *     { cuts: [[from, to], …] }             bytes of that direction wait until it is not named any more; answers { key: "cuts" }
- *     { close: true }                       all connections and listeners
+ *   { open: key, host, port, from, to }   listens for connections from node `from` to `to`; responds { key, port }
+ *   { delay: ms }                         sets the delay for each direction
+ *   { cuts: [[from, to], …] }             holds bytes in the listed directions; responds { key: "cuts" }
+ *   { close: true }                       closes all connections and listeners
  */
 import { connect, createServer, type Server, type Socket } from 'node:net';
 
@@ -24,7 +24,7 @@ export type DelayCommand =
   | Readonly<{ close: true }>;
 export type DelayAnswer = Readonly<{ key: string; port: number }>;
 
-/** More of one direction under way: its sender waits. */
+/** The sender is paused while this many bytes are queued in one direction. */
 const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
 const CUT_LOOK_MS = 50;
 

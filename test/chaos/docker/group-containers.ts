@@ -1,3 +1,5 @@
+// Runs MySQL Group Replication in containers, for comparison in chaos tests.
+
 import { randomUUID } from 'node:crypto';
 import { chownSync, cpSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -15,16 +17,16 @@ import { ContainerNetwork, type Place } from './network.ts';
 import { shell } from './shell.ts';
 import { compileWallClock, WallClock } from './wall-clock.ts';
 
-/** The user of the image. */
+/** The uid of the image's user. */
 const UID = 3306;
 const PORT = 3306;
 const GROUP_PORT = 33_061;
 const MEMBERS = 3;
-/** As our nodes have for data and store together. */
+/** This equals the data disk plus the store disk of a PhxSQL node. */
 const DISK_MIB = 1920;
 const START_MS_MAX = 120_000;
 
-/** Three mysqlds for a group, each alone in a container of our image, on a network of their own. */
+/** Three mysqlds that form a group. Each runs alone in a container of our image, on a separate network. */
 export class GroupContainers implements Members {
   readonly servers: readonly ContainedMysqld[];
   readonly means: Means;
@@ -67,14 +69,14 @@ export class GroupContainers implements Members {
     this.means = {
       cut: (cuts) => this.#network.cut(cuts),
       slow: (node, delayMs) => this.#network.slow(node, delayMs),
-      // A member has one disk: ours have another one for the store.
+      // A member has only one disk, whereas a PhxSQL node has a second one for its store.
       fill: (node) => serverOf(node).disk.fill(),
       free: async (node) => serverOf(node).disk.free(),
       ...(library === null ? {} : { clock: async (node, offsetMs) => this.#clocks.get(node)?.set(offsetMs) }),
     };
   }
 
-  /** @throws what is missing on this machine, in words */
+  /** @throws an error that names the missing prerequisite */
   static async up(say: (line: string) => void): Promise<GroupContainers> {
     if (SmallDisk.obstacle !== '') throw new Error(`chaos in containers: ${SmallDisk.obstacle}`);
     const image = process.env['PHXSQL_IMAGE'] ?? 'phxsql:latest';
@@ -123,7 +125,10 @@ type Setup = Readonly<{
   settings: readonly string[];
 }>;
 
-/** One of them: the only process of its container. root without a password on its socket, in a folder both sides see. */
+/**
+ * A mysqld that is the only process in its container. root needs no password on its socket, which is in a folder shared
+ * with the host.
+ */
 class ContainedMysqld implements Member {
   readonly serverId: number;
   readonly host: string;
@@ -175,7 +180,7 @@ class ContainedMysqld implements Member {
     await this.#answers();
   }
 
-  /** As root, on one connection, in order; rows of the last statement. */
+  /** Runs the statements in order as root on one connection, and returns the rows of the last one. */
   async query<Row = Record<string, unknown>>(...statements: readonly string[]): Promise<Row[]> {
     this.#root ??= createConnection({ socketPath: join(this.#dir, 's'), user: 'root' });
     try {
@@ -202,13 +207,13 @@ class ContainedMysqld implements Member {
       process.kill(pid, signal);
       return true;
     } catch (error) {
-      // It ended a moment ago.
+      // The process has just exited.
       if ((error as NodeJS.ErrnoException).code === 'ESRCH') return false;
       throw error;
     }
   }
 
-  /** As an init system would; docker itself takes longer from time to time. */
+  /** Restarts a mysqld that has exited, as an init system would. Docker's own restart is sometimes slower. */
   async keep(): Promise<void> {
     if ((await this.#pid()) !== null) return;
     await shell(['docker', 'start', this.#container]);

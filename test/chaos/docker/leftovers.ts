@@ -1,3 +1,5 @@
+// Removes the containers, networks, volumes and files of chaos runs.
+
 import { spawnSync } from 'node:child_process';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,14 +8,14 @@ import { reasonOf } from '../../../base/errors.ts';
 import { shell } from './shell.ts';
 
 /**
- * What a run in containers makes outside its own process begins with one name, which tells that process: `phxchaos123`. Its folder is there
- * first and goes last, so that a later run finds all that one has left which was killed.
+ * The prefix of everything that a run creates outside its process. It contains the run's pid, as in `phxchaos123`. The
+ * run's folder is created first and removed last, so that a later run can find the leftovers of a killed one.
  */
 export type RunName = `phx${'chaos' | 'group'}${number}`;
 
 export const makeFolder = (name: RunName): string => mkdtempSync(join(tmpdir(), `${name}-`));
 
-/** Pure: of folders, those whose process is gone. */
+/** Selects the folders whose run's process no longer exists. */
 export function leftBehind(
   folders: readonly string[],
   runs: (pid: number) => boolean,
@@ -24,7 +26,7 @@ export function leftBehind(
   });
 }
 
-/** Before this process has made anything: what has its number is another's. */
+/** Call this before creating anything, because it treats folders with our own pid as an earlier run's. */
 export async function removeLeftovers(say: (line: string) => void): Promise<void> {
   const runs = (pid: number): boolean => pid !== process.pid && existsSync(`/proc/${pid}`);
   for (const { name, folder } of leftBehind(readdirSync(tmpdir()), runs)) {
@@ -33,7 +35,10 @@ export async function removeLeftovers(say: (line: string) => void): Promise<void
   }
 }
 
-/** Containers first, since they write into the folder; where they stay it does, too, and the next run tries again. */
+/**
+ * Removes the containers first, because they write to the folder. If that fails, the folder stays and the next run
+ * tries again.
+ */
 export async function removeRun(
   name: RunName,
   folder: string,
@@ -51,7 +56,7 @@ export async function removeRun(
     await remove(['volume', 'ls', '--format', '{{.Name}}'], ['volume', 'rm']);
     const mounts = readFileSync('/proc/self/mounts', 'utf8').split('\n');
     const below = mounts.map((line) => line.split(' ')[1] ?? '').filter((path) => path.startsWith(`${folder}/`));
-    // Lazily: a process that was killed a moment ago may still have files open.
+    // Unmount lazily, because a process that was just killed may still have files open.
     for (const path of below.reverse()) spawnSync('umount', ['-l', path]);
     rmSync(folder, { recursive: true, force: true });
   } catch (error) {

@@ -1,16 +1,19 @@
+// Delays packets between containers with the kernel's netem.
+
 import { spawnSync } from 'node:child_process';
 
-/** Under way on one link; beyond it netem drops, by default at 1,000. */
+/** netem drops packets once this many are in flight on a link. Its default is 1,000. */
 const PACKETS_MAX = 100_000;
-/** Each of the kernel's 16 priorities goes into the first band, which delays nothing. */
+/** Maps all 16 kernel priorities to the first band, which has no delay. */
 const PRIOMAP = Array(16).fill(0).join(' ');
 
-/** What goes to `ip` leaves so much later. */
+/** Packets to `ip` are delayed by `ms`. */
 export type Delay = Readonly<{ ip: string; ms: number }>;
 
 /**
- * Pure: a command after which just these delays hold at `device`, for packets from or to `port`: a band of its own for each of at most 15
- * addresses (tc-prio(8), tc-netem(8), tc-u32(8)). What was delayed until then is dropped, and sent again by TCP.
+ * Returns a command that replaces the delays on `device` for packets from or to `port`. Each of at most 15 addresses
+ * gets its own band (tc-prio(8), tc-netem(8), tc-u32(8)). Packets that are still being delayed are dropped, and TCP
+ * resends them.
  */
 export function netemCommand(device: string, port: number, delays: readonly Delay[]): readonly string[] {
   const bands = delays.flatMap(({ ip, ms }, i) => {
@@ -26,6 +29,6 @@ export function netemCommand(device: string, port: number, delays: readonly Dela
   return ['sh', '-ec', [clear, ...(delays.length > 0 ? [root, ...bands] : [])].join('\n')];
 }
 
-/** Whether this kernel does that for us; tried in a network namespace that ends with the attempt. */
+/** Tells whether netem works on this kernel, by trying it in a temporary network namespace. */
 export const hasNetem = (): boolean =>
   spawnSync('unshare', ['--net', ...netemCommand('lo', 1, [{ ip: '127.0.0.1', ms: 1 }])]).status === 0;

@@ -1,3 +1,5 @@
+// Injects network faults between containers.
+
 import { type ChildProcess, fork } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -9,58 +11,63 @@ import { type Delay, hasNetem, netemCommand } from './netem.ts';
 import { shell } from './shell.ts';
 
 const CHAIN = 'PHXSQL_CHAOS';
-/** Our chain's rules of both tables at once, so that a cut that stays has no hole meanwhile; Docker's own in there are left alone. */
+/**
+ * Replaces our chain in both tables in one step, so that a continuing partition never has a gap. Docker's own rules are
+ * left alone.
+ */
 const REPLACE = `set -e
 printf '%s' "$1" | iptables-restore -w --noflush
 for table in filter nat; do
   iptables -w -t $table -C OUTPUT -j "$2" 2>/dev/null || iptables -w -t $table -I OUTPUT -j "$2"
 done`;
-/** As Docker names a container's only link. */
+/** Docker gives this name to a container's only interface. */
 const DEVICE = 'eth0';
 const RESET_MS = 400;
-/** What runs in a container takes longer to begin than this takes to see that it is a new one. */
+/** A restarted container is noticed within this time, which is less than its processes need to start. */
 const WATCH_MS = 100;
-/** Without rules for so long, a container was no part of the partition. */
+/** A container that has had no rules for this long has escaped the partition. */
 const BARE_MS_MAX = 5_000;
 
-/** Where a container's network can be got at: its address, and a process in it (null: it does not run). */
+/** A container's address, and the pid of a process in its network namespace. `pid` is null if it is not running. */
 export type Place = Readonly<{ node: number; ip: string; pid: number | null }>;
 
-/** A command in the network namespace of a process. */
+/** Runs a command in the network namespace of a process. */
 export type Inside = (pid: number, ...argv: readonly string[]) => Promise<string>;
 
 export const nsenter: Inside = (pid, ...argv) => shell(['nsenter', '--target', String(pid), '--net', ...argv], 20_000);
 
-/** Of one that died and was not collected yet, the number is still there, its network is not. */
+/** Checks the namespace and not just the pid, because a zombie still has a pid but no network namespace. */
 const runs = (pid: number | null): boolean => pid !== null && existsSync(`/proc/${pid}/ns/net`);
 
 /**
- * Partitions and slow links between containers, by iptables in their own network namespaces (entered from here: the images have no
- * iptables, and need no privilege). What a node may not say is dropped where it leaves. Links are made slow by netem where the
- * kernel has it, else by a proxy of ours.
- * The rules end with the namespace: a container that is started again, by Docker too, gets them again.
+ * Creates partitions and slow links between containers, using iptables in their network namespaces. The namespaces are
+ * entered from outside, so the image needs neither iptables nor privileges. Blocked packets are dropped at the sender.
+ * Links are slowed by netem if the kernel has it, and by our delay proxy otherwise.
+ *
+ * The rules vanish with the namespace, so they are applied again whenever a container restarts, even if Docker
+ * restarted it.
  */
 export class ContainerNetwork implements AsyncDisposable {
   readonly #places: () => Promise<readonly Place[]>;
   readonly #gateway: string;
   readonly #port: number;
   readonly #inside: Inside;
-  /** Of the containers, when they got their rules. */
+  /** The containers' pids at the time when they got their rules. */
   #pids: readonly (number | null)[] = [];
   #applying: Promise<void> = Promise.resolve();
   #watching = false;
-  /** Since when, and why, a container that was started again has no rules. */
+  /** Records since when, and why, a restarted container has had no rules. */
   #bare: Readonly<{ since: number; why: Error }> | null = null;
   #cuts: readonly Cut[] = [];
   readonly #netem: boolean;
-  /** With netem: nodes whose links take their time, and how many ms. */
+  /** With netem, this holds the delay in ms of each slow node. */
   readonly #delays = new Map<number, number>();
-  /** By process, the delays its namespace was last given: giving them again would drop what is under way. */
+  /** The delays last applied to each pid's namespace. Applying them again would drop the packets in flight. */
   readonly #delaysGiven = new Map<number, readonly Delay[]>();
-  /** Without netem: nodes whose links take their time, each with a proxy and its port for each of these links. */
+  /** Without netem, this holds each slow node's proxy and the proxy's port for each link. */
   readonly #slow = new Map<number, Readonly<{ proxy: ChildProcess; ports: ReadonlyMap<string, number> }>>();
 
-  /** `port`: where the nodes hear each other. */
+  /** `port` is the port on which the nodes talk to each other. */
   constructor(
     gateway: string,
     port: number,
@@ -103,7 +110,7 @@ export class ContainerNetwork implements AsyncDisposable {
     this.#watching = false;
   }
 
-  /** All rules anew, one change after the other. */
+  /** Applies all rules again. Calls run one at a time. */
   #apply(): Promise<void> {
     const done = this.#applying.then(() => this.#applyNow());
     this.#applying = done.catch(() => {});
@@ -114,12 +121,12 @@ export class ContainerNetwork implements AsyncDisposable {
   async #applyNow(): Promise<void> {
     const places = await this.#places();
     const has = ({ pid }: Place): number => Number(this.#pids.includes(pid));
-    // Who has none yet comes first. Not all at once: iptables waits for its own lock.
+    // Containers without rules go first. They are handled one by one, because iptables takes a lock.
     for (const place of places.toSorted((a, b) => has(a) - has(b))) {
       try {
         await this.#applyTo(place, places);
       } catch (error) {
-        // One that ended meanwhile, which Docker may not have noticed yet, gets its rules when it is started.
+        // A container may have stopped before Docker noticed. It gets its rules when it starts again.
         const now = (await this.#places()).find(({ node }) => node === place.node);
         if (now?.pid === place.pid && runs(place.pid)) throw error;
       }
@@ -157,7 +164,7 @@ export class ContainerNetwork implements AsyncDisposable {
     this.#delaysGiven.set(pid, delays);
   }
 
-  /** All that nodes say to `node`, and it to them, takes `delayMs` longer; 0: not any more. */
+  /** Delays all traffic between `node` and its peers by `delayMs` each way. A delay of 0 ends that. */
   slow(node: number, delayMs: number): Promise<void> {
     if (!this.#netem) return this.#slowByProxy(node, delayMs);
     if (delayMs === 0) this.#delays.delete(node);
@@ -195,7 +202,7 @@ export class ContainerNetwork implements AsyncDisposable {
     await this.#reset(node);
   }
 
-  /** Nothing is cut or slow any more. */
+  /** Removes all partitions and delays. */
   async heal(): Promise<void> {
     for (const node of [...this.#slow.keys()]) await this.#fast(node);
     this.#delays.clear();
@@ -214,7 +221,7 @@ export class ContainerNetwork implements AsyncDisposable {
     }
   }
 
-  /** Connections that are there do not go through the proxy yet: they are refused for a moment. */
+  /** Resets the node's existing connections, so that they are opened again through the proxy. */
   async #reset(node: number): Promise<void> {
     const pid = (await this.#places()).find((place) => place.node === node)?.pid ?? null;
     if (pid === null) return;
@@ -233,7 +240,7 @@ export class ContainerNetwork implements AsyncDisposable {
       for (const rule of rules) await this.#inside(pid, 'iptables', '-w', '-I', ...rule, ...reject);
       await pause(RESET_MS);
     } catch (error) {
-      // One that ended meanwhile has no connection any more.
+      // A container that has stopped has no connections to reset.
       if (runs(pid)) throw error;
     } finally {
       for (const rule of rules) await this.#inside(pid, 'iptables', '-w', '-D', ...rule, ...reject).catch(() => {});

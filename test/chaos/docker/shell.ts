@@ -2,7 +2,7 @@ import { runCommand } from '../../../base/system/run-command.ts';
 
 const COMMAND_MS_MAX = 120_000;
 
-/** Runs a command to its end; its output, or an error with what it said. */
+/** Runs a command and returns its output. If it fails, the error includes the end of its output. */
 export async function shell(
   argv: readonly string[],
   timeoutMs = COMMAND_MS_MAX,

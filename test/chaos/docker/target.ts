@@ -12,7 +12,7 @@ const MASTER_MS_MAX = 120_000;
 const RPC_PORT = 17_000;
 const CONTINUED_MS_MAX = 60_000;
 
-/** The compose cluster, and all that can be done to it. */
+/** The chaos target for the Compose cluster, with all the faults that containers allow. */
 export class DockerTarget extends RunningTarget {
   readonly #containers: Containers;
   readonly #network: ContainerNetwork;
@@ -66,7 +66,7 @@ export class DockerTarget extends RunningTarget {
     return this.#containers.keepLogs(out);
   }
 
-  /** What goes need not be healed. */
+  /** The cluster is removed without being healed first. */
   override async [Symbol.asyncDispose](): Promise<void> {
     try {
       await this.#network[Symbol.asyncDispose]();
@@ -95,7 +95,7 @@ function meansOf(
       const pids = signal === 'SIGCONT' ? (stopped.get(name) ?? []) : all === undefined ? [] : pidsOf(all, kind);
       if (pids.length === 0) return false;
       if (signal === 'SIGCONT') {
-        // Another fault may have all of it paused just now.
+        // Retry, because another fault may have paused the whole container.
         await eventually(`${kind} of node ${node} goes on`, CONTINUED_MS_MAX, async () => {
           if (containers.nodes.includes(node)) await containers.signal(node, pids, signal);
           return true;

@@ -1,9 +1,11 @@
 /*
- * A wall clock that can be moved, for processes this library is preloaded into: CLOCK_REALTIME is true time plus the signed 64-bit
- * number of nanoseconds that PHXSQL_CLOCK_FILE begins with, looked at through a shared mapping, so that a step costs nothing and comes at
- * once. Every other clock is left alone. libfaketime does the same, and makes mysqld fifteen times slower.
+ * A preloaded library that lets a test move a process's wall clock. CLOCK_REALTIME becomes the true time plus an
+ * offset, which is the signed 64-bit number of nanoseconds at the start of PHXSQL_CLOCK_FILE. The file is read through
+ * a shared mapping, so a step is free and takes effect at once. Other clocks are unchanged. libfaketime does the same,
+ * but makes mysqld fifteen times slower.
  *
- * What waits until a moment of the wall clock is given that moment in true time. Waits on other clocks pass: their numbers are small.
+ * The deadlines of timed waits on the wall clock are converted back to true time. Deadlines on other clocks are
+ * recognized by their small values and passed through.
  *
  *     cc -shared -fPIC -O2 -o wall-clock.so wall-clock.c -ldl
  */
@@ -20,7 +22,7 @@
 #include <unistd.h>
 
 #define SECOND 1000000000LL
-/* Earlier than this is no moment of the wall clock (September 2001), but of one that began with the machine. */
+/* A time below this (September 2001) is taken to be from a clock that started at boot, not from the wall clock. */
 #define WALL_SECONDS_MIN 1000000000
 
 static const int64_t none = 0;
@@ -35,11 +37,11 @@ static void *find(const char *name, const char *version) {
   return found == NULL ? dlsym(RTLD_NEXT, name) : found;
 }
 
-/* Whoever is called before the constructor ran finds what it needs by itself. */
+/* Looks up the real functions. Each hook calls this, because it may run before the constructor. */
 static void prepare(void) {
   if (real_clock_gettime != NULL) return;
 #if defined(__x86_64__)
-  const char *second = "GLIBC_2.3.2"; /* the first one has condition variables of another layout */
+  const char *second = "GLIBC_2.3.2"; /* the older version lays out condition variables differently */
 #else
   const char *second = NULL;
 #endif

@@ -1,3 +1,5 @@
+// Moves the wall clocks of processes that have wall-clock.c preloaded.
+
 import { spawnSync } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
@@ -5,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 const SOURCE = fileURLToPath(new URL('./wall-clock.c', import.meta.url));
 
-/** The library compiled into `dir`; null where there is no C compiler. */
+/** Compiles the library into `dir` and returns its path, or null if that fails, as it does without a C compiler. */
 export function compileWallClock(dir: string): string | null {
   const library = join(dir, 'wall-clock.so');
   const { status } = spawnSync('cc', ['-shared', '-fPIC', '-O2', '-Wall', '-Werror', '-o', library, SOURCE, '-ldl'], {
@@ -14,7 +16,7 @@ export function compileWallClock(dir: string): string | null {
   return status === 0 ? library : null;
 }
 
-/** How far a clock is from the true time, in the file its processes look at. */
+/** A clock's offset from the true time, kept in a file that its processes read. */
 export class WallClock {
   readonly dir: string;
 
@@ -29,7 +31,7 @@ export class WallClock {
     return join(this.dir, 'offset');
   }
 
-  /** In place: the mapping is of this file. */
+  /** Writes the offset in place, because the processes have mapped this very file. */
   set(offsetMs: number): void {
     const bytes = Buffer.alloc(8);
     bytes.writeBigInt64LE(BigInt(Math.round(offsetMs)) * 1_000_000n);
@@ -41,7 +43,7 @@ export class WallClock {
     }
   }
 
-  /** For processes that see `library` and `dir` at these paths. */
+  /** Returns the environment for processes that see `library` and `dir` at these paths. */
   static env(library: string, dir: string): Readonly<Record<string, string>> {
     return { LD_PRELOAD: library, PHXSQL_CLOCK_FILE: join(dir, 'offset') };
   }

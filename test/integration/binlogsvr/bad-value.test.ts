@@ -16,7 +16,10 @@ import { statePath } from '../../../binlogsvr/store/directory.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 import { BALLOT_BYTE, damageEntry } from '../../unit/binlogsvr/store/log-store-support.ts';
 
-/** Three nodes over real gRPC and files. A bit of a value on node 2 flips, while the others have lost what they know to be chosen. */
+/**
+ * Tests the repair of a value on three nodes with real gRPC and files. A bit of the value flips on node 2, while the
+ * other nodes have forgotten which values are chosen.
+ */
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const BAD = 20;
 
@@ -69,7 +72,7 @@ async function stop(node: number): Promise<void> {
   running.delete(node);
 }
 
-/** More instances than are sealed together, applied by all. */
+/** Starts the nodes and has them all apply more instances than are sealed together. */
 async function filled(): Promise<number> {
   for (const node of [1, 2, 3]) await start(node);
   await expect.poll(() => at(1).replicatedLog.mayVote && at(1).replicatedLog.quorum, { timeout: 20_000 }).toBe(true);
@@ -96,10 +99,10 @@ test.each([
   const upTo = await filled();
   const before = await at(2).replicatedLog.readLog(instanceId(BAD), 1);
   for (const node of [1, 2, 3]) await stop(node);
-  await start(2); // which seals the log
+  await start(2); // Starting seals the log.
   await stop(2);
   await damageEntry(storeOf(2), instanceId(BAD), byte);
-  // What a power cut takes of nodes that have not written a checkpoint.
+  // A power cut loses the applied state of a node that has not written a checkpoint.
   for (const node of [1, 3]) await rm(statePath(storeOf(node)), { recursive: true });
   await start(2);
   await expect(at(2).replicatedLog.readLog(instanceId(BAD), 1)).rejects.toMatchObject({ code: 'STORE_CORRUPT' });

@@ -1,3 +1,5 @@
+// Tests that an RPC's timeout reaches the service that handles it.
+
 import { promisify } from 'node:util';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { expect, onTestFinished, test, vi } from 'vitest';

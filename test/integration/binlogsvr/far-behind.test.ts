@@ -17,7 +17,7 @@ import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { AgentReport } from '../../../proto/binlogsvr-types.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 
-/** Three nodes over real gRPC and files, one of which was away for long. */
+/** Tests how a node catches up after a long absence, on three nodes with real gRPC and files. */
 const SECURITY = { clusterSecret: 'a secret', tls: null };
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const BYTES = 64 * 1024;
@@ -87,7 +87,7 @@ async function elect(): Promise<void> {
   expect(await lease.stand('', 0, 10_000)).toMatchObject({ accepted: true });
 }
 
-/** `count` transactions of 64 KiB. */
+/** Appends `count` transactions of 64 KiB. */
 async function append(count: number): Promise<void> {
   for (let done = 0; done < count; done += 64) {
     const { epoch, appendSeq } = at(1).replicatedLog.state;
@@ -109,7 +109,7 @@ async function append(count: number): Promise<void> {
   }
 }
 
-/** Reports, as an agent does, that the node's MySQL has executed everything; `nothing`: that it is empty. */
+/** Reports, as an agent does, that the node's MySQL has executed everything or, with `nothing`, that it is empty. */
 async function report(node: number, nothing = false): Promise<void> {
   const client = createBinlogsvrClient(`127.0.0.1:${nodes[node - 1]?.rpc}`, SECURITY);
   const gtidExecuted = nothing ? '' : at(node).replicatedLog.state.gtidSet.toString();
@@ -137,7 +137,7 @@ test('a node that asks for what is purged gets a snapshot and the log behind it'
     .toBe(true);
   for (const node of [1, 2]) {
     await stop(node);
-    await start(node, small); // so that nothing is served from memory
+    await start(node, small); // The restart ensures that nothing is served from memory.
   }
   await start(3, small);
   await expect.poll(() => applied(3), { timeout: 30_000 }).toBeGreaterThanOrEqual(512);
@@ -176,9 +176,9 @@ test('a node far behind catches up from the retained log while the leader goes o
     `caught up ${bytes / 1024 / 1024} MiB in ${ms.toFixed(0)} ms: ${(bytes / 1e3 / ms).toFixed(1)} MB/s; ` +
       `meanwhile ${latencies.length} appends of 64 KiB, one at a time: p50 ${p50} ms, p99 ${p99} ms`,
   );
-  // Renewals go the same way: nobody may have to wait for as long as a lease.
+  // Renewals take the same path, so no append may take as long as a lease.
   expect(latencies.at(-1)).toBeLessThan(3000);
-  // By the log itself, not by a snapshot.
+  // The node caught up from the log, not from a snapshot.
   expect(at(3).status().purge?.firstRetained).toBe(1);
   await expect.poll(() => applied(3) === applied(1), { timeout: 30_000 }).toBe(true);
   expect(at(3).replicatedLog.state.gtidSet.equals(at(1).replicatedLog.state.gtidSet)).toBe(true);

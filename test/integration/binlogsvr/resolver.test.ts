@@ -1,3 +1,5 @@
+// Tests that binlogsvrs that have met can reconnect while DNS is down.
+
 import { createHash } from 'node:crypto';
 import { promises as dns, type LookupAddress } from 'node:dns';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -63,6 +65,6 @@ test('peers that have met find each other again without the resolver', async () 
   lookup.mockRejectedValue(new Error('EAI_AGAIN'));
   await running.get(2)?.close();
   await vi.waitUntil(async () => !(await reachesPeer()), 20_000);
-  await start(2); // which has not met node 1 and cannot find it
+  await start(2); // The restarted node has not met node 1 and cannot resolve its name.
   await vi.waitUntil(reachesPeer, 20_000);
 });

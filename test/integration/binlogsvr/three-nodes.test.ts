@@ -1,3 +1,5 @@
+// Tests three binlogsvrs with real gRPC and files, through their RPC interface.
+
 import { createHash } from 'node:crypto';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -18,7 +20,7 @@ import { eventually } from '../../support/wait.ts';
 
 const LEASE: LeaseTimes = { leaseMs: 1000, renewMs: 200, takeoverMs: 1200 };
 const SECURITY = { clusterSecret: 'a secret', tls: null };
-/** Whichever end says it first; both ends try about once a second. */
+/** Either side may report the refusal first. Both dial about once a second. */
 const REFUSED = { timeout: 20_000 };
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 
@@ -71,7 +73,7 @@ function client(node: number): BinlogsvrClient {
   return clients.get(node) as BinlogsvrClient;
 }
 
-/** The first view of a node that satisfies `holds`. */
+/** Waits for the first view of a node that satisfies `holds`. */
 async function viewWhere(node: number, holds: (view: View) => boolean, ms = 10_000): Promise<View> {
   const until = performance.now() + ms;
   let last: View | null = null;
@@ -89,7 +91,7 @@ async function viewWhere(node: number, holds: (view: View) => boolean, ms = 10_0
   throw new Error(`node ${node} never showed it; last view ${JSON.stringify(last)}`);
 }
 
-/** As sync does it: within the process of that node. */
+/** Appends from inside the node's process, as sync does. */
 function append(node: number, epoch: number, follows: number, bytes = 1024): Promise<Applied> {
   const events = Buffer.alloc(bytes, follows % 251);
   const gtid = `${UUID}:${follows + 1}`;
@@ -164,7 +166,7 @@ test('all lose power in the middle of an import: they know little to be chosen, 
   const epoch = await elect(1);
   for (let i = 0; i < 24; i += 1) expect(await append(1, epoch, i, 1024 * 1024)).toMatchObject({ accepted: true });
   for (const node of [1, 2, 3]) await stop(node);
-  // Of the state that was applied only what a checkpoint holds was synced.
+  // A power cut loses the applied state, except for what a checkpoint has synced.
   for (const node of [1, 2, 3]) await rm(join(dir, String(node), 'store', 'state'), { recursive: true });
   for (const node of [1, 2, 3]) await start(node);
   await eventually('somebody leads', 20_000, async () => {
@@ -202,7 +204,7 @@ test('views are pushed, reports are shown, a slow report goes stale', async () =
   });
   const status = await client(1).status(1000);
   expect(status.executedIndex).toBe(status.view.appliedIndex);
-  // The epoch's end is heard by all at once.
+  // All nodes learn at once that the epoch has ended.
   const heard = [2, 3].map((node) => viewWhere(node, (view) => view.epoch === epoch && !view.open, 2000));
   expect(await client(1).fence(epoch, true, 1000)).toMatchObject({ accepted: true });
   await Promise.all(heard);

@@ -1,3 +1,5 @@
+// Simulates power cuts on the nodes of a real test cluster.
+
 import { kill, type TestCluster } from '../cluster.ts';
 import { eventually } from '../wait.ts';
 import type { CutReport, PowerCut, PowerCutDisk } from './disk.ts';
@@ -5,8 +7,8 @@ import type { CutReport, PowerCut, PowerCutDisk } from './disk.ts';
 const GONE_MS_MAX = 20_000;
 
 /**
- * The machine of one node loses its power and gets it back: all its processes end at once, its disk keeps what it was told to
- * keep, and the cluster's manager, which stands for the init systems of all machines and is held meanwhile, starts it again.
+ * Cuts and restores the power of one node. All its processes are killed at once, and its disk loses unsynced data as
+ * `cut` says. The cluster's manager, which acts as the init system, is paused meanwhile and then restarts the node.
  */
 export async function cutPowerOfNode(
   cluster: TestCluster,
@@ -24,7 +26,7 @@ export async function cutPowerOfNode(
   }
 }
 
-/** All machines at once, as a data centre does. The caller switches them on again: `cluster.resume()`. */
+/** Cuts the power of all nodes at once. The caller restarts them with `cluster.resume()`. */
 export async function cutAllPower(cluster: TestCluster, disk: PowerCutDisk, cut: PowerCut): Promise<CutReport[]> {
   await killUntilGone(cluster, cluster.dir);
   return disk.folders.map((folder, i) => disk.cut(folder, { ...cut, seed: cut.seed * 100 + i }));
@@ -32,7 +34,7 @@ export async function cutAllPower(cluster: TestCluster, disk: PowerCutDisk, cut:
 
 async function killUntilGone(cluster: TestCluster, dir: string): Promise<void> {
   await eventually(`all processes of ${dir} gone`, GONE_MS_MAX, async () => {
-    // The path's end, so that node-1 is not node-10; of the cluster itself whatever is in it.
+    // For a node, the trailing slash keeps node-1 from matching node-10.
     const pids = await cluster.processes(dir === cluster.dir ? dir : `${dir}/`);
     for (const pid of pids) kill(pid);
     return pids.length === 0;

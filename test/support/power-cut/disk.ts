@@ -1,3 +1,5 @@
+// Simulates a power cut on a real directory by undoing the writes that were not synced.
+
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -27,7 +29,7 @@ import { type FileLoss, type Losses, lossesOf, type Mercy } from './losses.ts';
 const SOURCE = fileURLToPath(new URL('./power-cut.c', import.meta.url));
 const COMPILERS = ['cc', 'gcc', 'clang'];
 
-/** What a cut took: changes seen, lost, written in part, names lost; and in which files. */
+/** Counts the changes that a power cut saw, lost or tore and the names it lost, and lists the affected files. */
 export type CutReport = Losses['counts'] & Readonly<{ files: readonly string[] }>;
 
 /** Files whose path matches `intact` keep all their bytes, as if the kernel had just written them back. */
@@ -36,20 +38,20 @@ export type PowerCut = Readonly<{ mercy: Mercy; seed: number; intact?: RegExp }>
 export const BINLOG_FILES = /\/binlog\.\d+$/;
 export const REDO_FILES = /\/(#ib_redo|ib_logfile)\d+$/;
 
-/** Why nothing here can be simulated, or null. */
+/** Says why power cuts cannot be simulated here. It is null if they can. */
 export const powerCutUnavailable: string | null =
   compiler() === null ? `no C compiler (${COMPILERS.join(', ')}): install gcc and libc6-dev` : null;
 
 /**
- * A directory whose disk can lose its power. Processes started with `env` and writing below it are passed on unchanged and written
- * down (power-cut.c); when all of them are dead, `cut` leaves below it what a disk would hold. Each first folder (`node-1`)
- * can be cut by itself while the processes of the others run on.
+ * A directory whose disk can lose power. For processes started with `env`, power-cut.c passes each write below the
+ * directory through and records it. Once they are all dead, `cut` leaves only what a real disk would hold. Each
+ * top-level folder, such as `node-1`, can be cut separately while the processes of the others keep running.
  */
 export class PowerCutDisk implements Disposable {
   readonly root: string;
   readonly #journal: string;
 
-  /** `root` exists; the journals are kept beside it, for hard links on the same file system. */
+  /** `root` must exist. The journals are kept beside it, because hard links need the same file system. */
   constructor(root: string) {
     this.root = realpathSync(root);
     this.#journal = `${this.root}.power-cut`;
@@ -57,24 +59,24 @@ export class PowerCutDisk implements Disposable {
     writeFileSync(join(this.#journal, 'counter'), Buffer.alloc(8));
   }
 
-  /** For every process that writes below the root. */
+  /** The environment that every process that writes below the root needs. */
   get env(): Readonly<Record<string, string>> {
     return {
       LD_PRELOAD: shim(),
       PHX_POWER_CUT_ROOT: this.root,
       PHX_POWER_CUT_JOURNAL: this.#journal,
-      UV_USE_IO_URING: '0', // writes that are no calls would not be seen
+      UV_USE_IO_URING: '0', // Writes through io_uring would bypass the shim.
     };
   }
 
-  /** Folders below the root that were written to. */
+  /** The folders below the root that were written to. */
   get folders(): readonly string[] {
     return readdirSync(this.#journal, { withFileTypes: true })
       .filter((entry) => entry.isDirectory())
       .map(({ name }) => name);
   }
 
-  /** Takes from `folder` what was not synced. Nobody may have it open. */
+  /** Undoes the unsynced changes in `folder`. No process may have its files open. */
   cut(folder: string, options: PowerCut): CutReport {
     const journals = join(this.#journal, folder);
     const graves = join(journals, 'graves');
@@ -106,7 +108,7 @@ function nameOf(change: NameChange): string {
   return `${change.type} ${basename(change.type === 'rename' ? change.to : change.path)}`;
 }
 
-/** Inode -> path of every regular file. */
+/** Maps the inode of every regular file to its path. */
 function filesBelow(top: string): Map<number, string> {
   const found = new Map<number, string>();
   for (const entry of readdirSync(top, { recursive: true, withFileTypes: true })) {
@@ -117,7 +119,9 @@ function filesBelow(top: string): Map<number, string> {
   return found;
 }
 
-/** Back to before the first change that is not whole, newest first; then again what of them is on the disk. */
+/**
+ * Undoes all changes back to the first one that did not fully survive, newest first. Then redoes the surviving parts.
+ */
 function takeBack(path: string, { changes, sizeBefore }: FileLoss): void {
   const fd = openSync(path, 'r+');
   try {
@@ -156,7 +160,7 @@ function readAt(fd: number, at: number, length: number): Buffer {
   return bytes.subarray(0, got);
 }
 
-/** The process may have died before the call itself: then there is nothing to take back. */
+/** Undoes a create, unlink or rename. If the process died before the call itself, there is nothing to undo. */
 function takeBackName(change: NameChange, grave: string): void {
   switch (change.type) {
     case 'create':
@@ -186,13 +190,13 @@ function compiler(): string | null {
       execFileSync(name, ['--version'], { stdio: 'ignore' });
       return name;
     } catch {
-      // the next
+      // Try the next compiler.
     }
   }
   return null;
 }
 
-/** The compiled shim, made once per text of its source. */
+/** Returns the path of the compiled shim, which is built once for each version of its source. */
 function shim(): string {
   const text = readFileSync(SOURCE);
   const path = join(tmpdir(), `phx-power-cut-${createHash('sha256').update(text).digest('hex').slice(0, 16)}.so`);

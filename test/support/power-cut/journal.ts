@@ -1,23 +1,30 @@
+// Reads the journals that power-cut.c writes.
+
 import { closeSync, fstatSync, openSync, readdirSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 
-/** Layout of `struct record` in power-cut.c: u32 magic, u32 type, then u64 each, little-endian, then `bytes` of payload. */
+/**
+ * The size of `struct record` in power-cut.c: u32 magic, u32 type and seven u64, little-endian. The payload follows.
+ */
 const HEADER_BYTES = 64;
 const MAGIC = 0x31435750;
 const CHUNK_BYTES = 4 << 20;
 const TYPES = { 1: 'write', 2: 'end', 3: 'sync', 4: 'size', 5: 'create', 6: 'rename', 7: 'unlink' } as const;
 
-/** Bytes of a journal that are only read when they are wanted. */
+/** The location of a record's payload, which is read on demand. */
 export type Payload = Readonly<{ file: string; at: number; bytes: number }>;
 
 type Common = Readonly<{ seq: number; ino: number }>;
-/** Bytes [offset, offset + length) were written, or (`size`) the file got another size. `old` is what was there, as far as the file went. */
+/**
+ * A write of the bytes [offset, offset + length), or a change of the file's size. `old` holds the previous contents, up
+ * to the old end of the file.
+ */
 export type DataChange = Common &
   Readonly<
     | { type: 'write'; offset: number; length: number; sizeBefore: number; old: Payload }
     | { type: 'size'; sizeAfter: number; sizeBefore: number; old: Payload }
   >;
-/** `folders`: inodes of the folders that have to be synced for it to be on disk. */
+/** A change of a file name. `folders` holds the inodes of the directories that must be synced to make it durable. */
 export type NameChange = Common &
   Readonly<
     | { type: 'create'; path: string; folders: readonly number[] }
@@ -25,21 +32,21 @@ export type NameChange = Common &
     | { type: 'rename'; from: string; to: string; replaced: boolean; folders: readonly number[] }
   >;
 
-/** One journal of one process, or several of them put together, in the order of `seq`. */
+/** The records of one or more processes, ordered by `seq`. */
 export type Journal = Readonly<{
   data: readonly DataChange[];
   names: readonly NameChange[];
-  /** Change -> when it had ended; a change that is not here was under way when the process was killed. */
+  /** Maps each change to the `seq` at which it ended. A missing change was in flight when its process was killed. */
   ended: ReadonlyMap<number, number>;
-  /** Changes that were refused. */
+  /** The changes whose calls failed. */
   failed: ReadonlySet<number>;
-  /** Writes with O_DSYNC that have ended. They are on disk without a sync. */
+  /** The completed writes with O_DSYNC. They are on disk without a sync. */
   durable: ReadonlySet<number>;
-  /** Inode -> the newest sync: what had ended by then is on disk. */
+  /** Maps each inode to the start of its newest sync. Changes that had ended by then are on disk. */
   synced: ReadonlyMap<number, number>;
 }>;
 
-/** All journals of a folder. A record that was cut off by the kill tells of a change that did not take place. */
+/** Reads all journals of a folder. If the kill truncated a record, its change did not take place. */
 export function readJournals(folder: string): Journal {
   const data: DataChange[] = [];
   const names: NameChange[] = [];
@@ -55,7 +62,7 @@ export function readJournals(folder: string): Journal {
       else if (type === 'sync') synced.set(ino, Math.max(ref, synced.get(ino) ?? 0));
       else if (type === 'create') {
         names.push({ type, seq, ino, path: text(), folders: [ref] });
-        ended.set(seq, seq); // written down once it was done
+        ended.set(seq, seq); // A create is recorded only after it is done.
       } else if (type === 'unlink') names.push({ type, seq, ino, path: text(), folders: [ref] });
       else if (type === 'rename') {
         const [from = '', to = ''] = text().split('\0');
@@ -80,7 +87,7 @@ type RawRecord = Readonly<{
   size: number;
   ref: number;
   payload: Payload;
-  /** The payload as text; only until the next record is asked for. */
+  /** Returns the payload as text. Call it before reading the next record. */
   text: () => string;
 }>;
 
@@ -89,9 +96,9 @@ function* recordsOf(file: string): Generator<RawRecord> {
   try {
     const { size: total } = fstatSync(fd);
     const chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-    let from = 0; // where in the file the chunk begins
+    let from = 0; // The file offset of the chunk.
     let held = 0;
-    let at = 0; // in the file
+    let at = 0; // The file offset of the next record.
     const need = (bytes: number): boolean => {
       if (at >= from && at + bytes <= from + held) return true;
       from = at;

@@ -1,39 +1,43 @@
+// Decides which of the recorded changes a power cut loses.
+
 import type { Prng } from '../../../base/prng.ts';
 import type { DataChange, Journal, NameChange } from './journal.ts';
 
-/** What of the changes no sync covered reaches the disk all the same: nothing, or whatever the kernel happened to write. */
+/** How much of the unsynced data reaches the disk: none, or whatever the kernel happened to write back. */
 export type Mercy = 'none' | 'some';
 
-/** The kernel writes pages back, each by itself: a write of several may arrive in part. */
+/** The kernel writes each page back separately, so a write of several pages may survive in part. */
 export const PAGE_BYTES = 4096;
 
 /** A piece of a change that is on the disk after the power cut. */
 export type Kept = Readonly<{ offset: number; length: number }>;
 
-/** Of one file: its changes from the first that is not wholly on the disk, in order, with what of each is. */
+/** The changes of one file, from the first that did not fully survive, each with the part that did. */
 export type FileLoss = Readonly<{
   ino: number;
-  /** Its size before the first of `changes`. */
+  /** The file's size before the first of `changes`. */
   sizeBefore: number;
   changes: readonly Readonly<{ change: DataChange; kept: 'all' | readonly Kept[] }>[];
 }>;
 
 export type Losses = Readonly<{
   files: readonly FileLoss[];
-  /** Lost, newest first. */
+  /** The lost name changes, newest first. */
   names: readonly NameChange[];
   counts: Readonly<{ changes: number; lost: number; torn: number; names: number }>;
 }>;
 
 /**
- * What a power cut takes away, now that all processes are dead.
+ * Computes what a power cut loses, once all processes are dead.
  *
- *   data    on disk: written with O_DSYNC, or ended before a sync of that file began. Else each page of it has its own chance ('some').
- *   names   on disk: ended before a sync of the folder began. The name a file was made or renamed with also comes with the next
- *           sync of the file itself, as on ext4, XFS and btrfs. Of the rest a folder keeps the first few ('some'): file
- *           systems keep their order.
+ * Data is on disk if it was written with O_DSYNC, or if the write ended before a sync of the file began. Otherwise,
+ * with 'some', each page survives by chance.
  *
- * `mine`: does the change belong to what is cut?
+ * A name change is on disk if it ended before a sync of its folder began. A name given by create or rename is also made
+ * durable by the next sync of the file itself, as on ext4, XFS and btrfs. With 'some', a folder keeps a prefix of its
+ * other name changes, because file systems preserve their order.
+ *
+ * `mine` tells whether a change belongs to the folder that loses power.
  */
 export function lossesOf(
   journal: Journal,
@@ -83,7 +87,7 @@ export function lossesOf(
   return { files, names, counts };
 }
 
-/** The pages of a change that were written back in time; a size goes with all or nothing. */
+/** Draws the pages of a change that were written back in time. A size change survives entirely or not at all. */
 function survivors(change: DataChange, random: Prng): 'all' | readonly Kept[] {
   if (change.type === 'size') return random.chance(1, 2) ? 'all' : [];
   const end = change.offset + change.length;
@@ -98,12 +102,12 @@ function survivors(change: DataChange, random: Prng): 'all' | readonly Kept[] {
   return whole ? 'all' : kept;
 }
 
-/** The size a file has after changes all of which are on disk, before `next`. */
+/** Returns a file's size after `changes`, which are all on disk, and before `next`. */
 function sizeAfter(changes: readonly DataChange[], next: DataChange): number {
   let size = changes[0]?.sizeBefore ?? next.sizeBefore;
   for (const change of changes) {
     size = change.type === 'size' ? change.sizeAfter : Math.max(size, change.offset + change.length);
   }
-  // Two that extend it at once each know the size before both.
+  // Two concurrent writes that extend the file both record the size from before either of them.
   return Math.max(size, next.sizeBefore);
 }

@@ -1,22 +1,23 @@
 /*
- * Makes a power cut of a directory possible. Preloaded into every process that writes below PHX_POWER_CUT_ROOT, it passes each
- * call on as it is and writes down, in PHX_POWER_CUT_JOURNAL, what would be needed to take it back:
+ * A preloaded library that makes it possible to simulate a power cut on a directory. In every process that writes below
+ * PHX_POWER_CUT_ROOT, it passes each call through unchanged and records in PHX_POWER_CUT_JOURNAL how to undo it:
  *
- *   write, truncate, allocate    the bytes and the size that were there before
- *   unlink, rename               the file that loses its name is kept under a second one (graves/)
+ *   write, truncate, allocate    the previous bytes and size
+ *   unlink, rename               a hard link in graves/ to the file that loses its name
  *   create                       the name
- *   fsync, fdatasync             how far the journal was when it began: what had ended by then is on the disk
- *   write with O_DSYNC           that this write, and nothing else, is on the disk once it has ended
+ *   fsync, fdatasync             the journal position at its start: changes that had ended by then are on disk
+ *   write with O_DSYNC           that this write, and no other, is on disk once it has ended
  *
- * After SIGKILL of all of them disk.ts takes back what no fsync covered. A journal is a file, so it survives the kill; a
- * record precedes what it tells of, and a second one (END) says that it was done: what was under way during an fsync is
- * not counted as synced by it.
+ * After all processes are killed with SIGKILL, disk.ts undoes what no fsync covered. The journal is a file, so it
+ * survives the kill. A record is written before its operation, and an END record after it. An operation that was in
+ * flight during an fsync does not count as synced by it.
  *
- * With PHX_POWER_CUT_DIE_AT_SYNC=N a process kills itself in place of its N-th sync: what it wrote is seen by the next one,
- * and is not on the disk. A write with O_DSYNC counts as a write followed by a sync.
+ * With PHX_POWER_CUT_DIE_AT_SYNC=N, a process kills itself instead of performing its N-th sync. The next process then
+ * sees data that is not on disk. A write with O_DSYNC counts as a write followed by a sync.
  *
- * Not seen, and so as if it were on disk at once: mkdir and rmdir, renamed directories, hard links, what is written through
- * mmap, files in the root itself, and files below a folder named "log" (people read them after a failure).
+ * These are not recorded, so they behave as if they were durable at once: mkdir and rmdir, renamed directories, hard
+ * links, writes through mmap, files directly in the root, and files below a folder named "log", which are needed to
+ * investigate a failure.
  */
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -38,7 +39,7 @@
 enum { WRITE = 1, END = 2, SYNC = 3, SIZE = 4, CREATE = 5, RENAME = 6, UNLINK = 7 };
 #define MAGIC 0x31435750u
 
-/* journal.ts reads these 64 bytes, `bytes` more of payload follow. */
+/* journal.ts reads this 64-byte header. A payload of `bytes` bytes follows it. */
 struct record {
   uint32_t magic, type;
   uint64_t seq;   /* from one counter for all processes */
@@ -61,7 +62,7 @@ static uint64_t *counter;
 static long syncs, die_at_sync;
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
-/* One journal per first folder below the root: each can be cut by itself. */
+/* Each top-level folder below the root has its own journal, so that it can be cut separately. */
 static struct { char name[64]; int fd; } groups[GROUPS];
 static int groups_used;
 
@@ -110,7 +111,7 @@ __attribute__((constructor)) static void begin(void) {
 
 static uint64_t next(void) { return __atomic_add_fetch(counter, 1, __ATOMIC_SEQ_CST); }
 
-/* `lock` held. */
+/* The caller must hold `lock`. */
 static int group_of(const char *path) {
   const char *name = path + root_len + 1;
   size_t length = (size_t)(strchrnul(name, '/') - name);
@@ -127,7 +128,7 @@ static int group_of(const char *path) {
            (unsigned long long)next());
   int fd = REAL(open64)(file, O_CREAT | O_EXCL | O_WRONLY | O_APPEND | O_CLOEXEC, 0600);
   if (fd < 0) broken(file);
-  int high = fcntl(fd, F_DUPFD_CLOEXEC, 500); /* out of the way of programs that number their descriptors */
+  int high = fcntl(fd, F_DUPFD_CLOEXEC, 500); /* avoids the low numbers, which programs may claim */
   if (high >= 0) { REAL(close)(fd); fd = high; }
   memcpy(groups[groups_used].name, name, length);
   groups[groups_used].name[length] = 0;
@@ -153,7 +154,10 @@ static void put_end(int group, uint64_t of, int failed) {
   put(group, &record, NULL);
 }
 
-/* Absolute, without ".", ".." and empty parts (no symbolic links below the root); false if that is too long. */
+/*
+ * Makes a path absolute and removes ".", ".." and empty parts. Returns false if the result is too long. It assumes that
+ * there are no symbolic links below the root.
+ */
 static int absolute(int folder, const char *path, char *out) {
   char raw[2 * PATH_BYTES];
   if (path[0] == '/') {
@@ -207,7 +211,7 @@ static uint64_t folder_ino(const char *path) {
 
 static void forget(int fd) {
   if (fd < 0 || fd >= FDS || __atomic_load_n(&fds[fd].state, __ATOMIC_ACQUIRE) == UNKNOWN) return;
-  /* Without the lock: the child of a fork closes such ones, and whoever held the lock is not there to let it go. */
+  /* This takes no lock. The child of a fork closes such descriptors, and the lock's holder does not exist there. */
   int others = NOT_OURS;
   if (__atomic_compare_exchange_n(&fds[fd].state, &others, UNKNOWN, 0, __ATOMIC_ACQ_REL, __ATOMIC_ACQUIRE)) return;
   pthread_mutex_lock(&lock);
@@ -217,7 +221,7 @@ static void forget(int fd) {
   pthread_mutex_unlock(&lock);
 }
 
-/* What fd is; its side descriptor reads what the program may only write. */
+/* Classifies fd. For a tracked file it opens a side descriptor for reading, because fd may be write-only. */
 static int kind(int fd) {
   if (!active || fd < 0 || fd >= FDS) return NOT_OURS;
   int state = __atomic_load_n(&fds[fd].state, __ATOMIC_ACQUIRE);
@@ -257,7 +261,10 @@ static int kind(int fd) {
   return state;
 }
 
-/* Before bytes [off, off + len) change, or (SIZE) the size becomes off. The number of the record. */
+/*
+ * Records that the bytes [off, off + len) are about to change or, for SIZE, that the size is about to become off.
+ * Returns the record's number.
+ */
 static uint64_t put_change(int fd, int type, uint64_t off, uint64_t len) {
   int saved = errno;
   struct record record = {.type = type, .seq = next(), .ino = fds[fd].ino, .off = off, .len = len};
@@ -370,7 +377,7 @@ static int synced(int fd, int (*call)(int)) {
 int fsync(int fd) { return synced(fd, REAL(fsync)); }
 int fdatasync(int fd) { return synced(fd, REAL(fdatasync)); }
 
-/* Names. */
+/* The functions below track changes of file names. */
 
 struct opening { char path[PATH_BYTES]; int ours, existed, group; uint64_t truncation; };
 
@@ -447,7 +454,7 @@ int dup3(int from, int to, int flags) {
   return REAL(dup3)(from, to, flags);
 }
 
-/* A regular file of ours that is about to lose a name: its group, else -1. */
+/* Returns the group of a tracked regular file that is about to lose its name, or -1 for any other path. */
 static int loses_name(const char *path, struct stat64 *st) {
   if (!below_root(path) || lstat64(path, st) != 0 || !S_ISREG(st->st_mode)) return -1;
   pthread_mutex_lock(&lock);
@@ -503,7 +510,7 @@ int rename(const char *from, const char *to) {
   return result;
 }
 
-/* stdio (LevelDB writes its log with it): what a FILE of ours is given goes to its descriptor at once. */
+/* Writes to a tracked FILE go straight to its descriptor. LevelDB writes its log through stdio. */
 
 FILE *fopen64(const char *path, const char *mode) {
   struct opening opening;
