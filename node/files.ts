@@ -13,9 +13,12 @@ import { dirname } from 'node:path';
 import { reasonOf } from '../base/errors.ts';
 import type { Logger } from '../base/ports.ts';
 
+// This file writes files atomically and opens the log files of child processes.
+
 /**
- * Readers see the old text or the new one, whole; `durable` ones outlive a power cut. Mode 0600. Written by root it stays whose it was, or
- * becomes whose the folder is: `sudo phxsql …` must not lock the service out.
+ * Replaces a file, so that readers see either the whole old text or the whole new one. A `durable` write survives a
+ * power cut. The file gets mode 0600. If root writes it, it keeps its owner, or gets the folder's owner if it is new,
+ * because `sudo phxsql …` must not lock the service out.
  */
 export function writeAtomically(path: string, text: string, durability: 'durable' | 'fleeting'): void {
   const temporary = `${path}.tmp`;
@@ -35,7 +38,7 @@ export function writeAtomically(path: string, text: string, durability: 'durable
   if (durability === 'durable') syncFolder(dirname(path));
 }
 
-/** A name is on disk once its folder is. */
+/** A file's name is durable only after its folder has been synced. */
 function syncFolder(path: string): void {
   const folder = openSync(path, 'r');
   try {
@@ -45,7 +48,10 @@ function syncFolder(path: string): void {
   }
 }
 
-/** A log is begun anew, the last one kept as `.1`, when it has grown beyond this: when its process starts, and while it runs (log-rotation.ts). */
+/**
+ * A log that has grown beyond this size is rotated, and the old one is kept as `.1`. That happens when its process
+ * starts, and while it runs (log-rotation.ts).
+ */
 export const LOG_BYTES_MAX = 32 * 1024 * 1024;
 
 /** Opens a log for appending; the caller closes the descriptor once its child has it. */
@@ -53,12 +59,15 @@ export function openLog(path: string): number {
   try {
     if (statSync(path).size > LOG_BYTES_MAX) renameSync(path, `${path}.1`);
   } catch {
-    // there is none yet
+    // The log does not exist yet.
   }
   return openSync(path, 'a', 0o600);
 }
 
-/** Where what a child says goes: nowhere, if its log cannot be opened. A disk that went read-only must not end whoever starts it. */
+/**
+ * Opens the log for a child's output, or returns 'ignore' if that fails. A disk that has become read-only must not end
+ * the process that starts the child.
+ */
 export function outputTo(path: string, log: Logger): number | 'ignore' {
   try {
     mkdirSync(dirname(path), { recursive: true });

@@ -4,7 +4,10 @@ import { PhxError, reasonOf } from '../base/errors.ts';
 import type { MysqlInstall } from '../base/mysql-install.ts';
 import type { NodeConfig } from './config/config.ts';
 
-/** Which MySQL server this node runs: as `cluster start` or this node's supervisor found it, as JSON. */
+/**
+ * Returns the path of the JSON file that names this node's MySQL server. `cluster start` or the node's supervisor
+ * writes it.
+ */
 export const mysqlFileOfNode = (config: NodeConfig): string =>
   config.mysqlInstallFile ?? join(config.dataDir, 'run', 'mysql.json');
 
