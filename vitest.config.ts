@@ -1,6 +1,8 @@
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 
+// This file divides the tests into projects and sets their time limits.
+
 const full = process.env['PHXSQL_TIER'] === 'full';
 const e2e = {
   globalSetup: 'test/support/build.ts',
@@ -8,7 +10,7 @@ const e2e = {
   hookTimeout: 300_000,
 };
 
-/** Of the end-to-end tests, those that wait more than they work and measure no time. */
+/** These end-to-end tests can run in parallel, because they mostly wait and measure no times. */
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
   'test/e2e/{agent,mysqld,package,page}/**/*.test.ts',
@@ -16,8 +18,9 @@ const SIDE_BY_SIDE = [
 ];
 
 /**
- * Three projects, one after the other: quick tests side by side; real mysqlds and clusters two files at a time; those that
- * look at times one file at a time (all share two cores). With every count, whatever runs for minutes has the machine to itself.
+ * Three projects run one after the other. Quick tests run in parallel. Tests with real mysqlds and clusters run two
+ * files at a time. Tests that measure times run one file at a time, because all tests share two cores. In the full
+ * tier, each end-to-end file has the machine to itself.
  */
 export default defineConfig({
   test: {

@@ -3,6 +3,8 @@ import { enableCompileCache, flushCompileCache } from 'node:module';
 import { join } from 'node:path';
 import { defaultCacheDir } from '../node/install/cache-dir.ts';
 
+// This file caches compiled code on disk, so that PhxSQL's processes start faster.
+
 /** A component has loaded all of its code by this time. */
 const FLUSH_MS = 5000;
 

@@ -1,5 +1,7 @@
 import type { Command } from 'commander';
 
+// This file generates the shell completion scripts.
+
 /** The words that lead to a command, and the words that may follow it. */
 type Node = Readonly<{ path: string; words: readonly string[] }>;
 export const SHELLS = ['bash', 'zsh', 'fish'] as const;

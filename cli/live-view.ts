@@ -2,6 +2,8 @@ import type { ClusterStatus } from '../node/status/status.ts';
 import { type Paint, paintFor } from './output.ts';
 import { painted, statusLine, statusLines } from './status-text.ts';
 
+// This file shows a cluster's status on the terminal while it changes.
+
 /** The size of a terminal that reports 0. */
 const WIDTH = 80;
 const HEIGHT = 24;

@@ -1,6 +1,8 @@
 import { Argument, type Command } from 'commander';
 import { completionScript, SHELLS, type Shell } from './completion.ts';
 
+// Declares `phxsql completion`.
+
 export function addCompletionCommand(program: Command): void {
   program
     .command('completion')

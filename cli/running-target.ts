@@ -23,6 +23,8 @@ import { requestSwitchover } from '../node/status/request-switchover.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';
 import { StatusCollector, type StatusSource } from '../node/status/status-collector.ts';
 
+// This file lets `phxsql chaos` inject faults into a cluster that is already running.
+
 /** A busy machine takes longer than `phxsql status` waits. */
 const STATUS_MS = 5000;
 const SWITCHOVER_MS = 10_000;

@@ -6,6 +6,8 @@ import type { StatusSource } from '../node/status/status-collector.ts';
 import { absoluteDir, existingCluster, statusSourceOf } from './local/cluster-dir.ts';
 import { DEFAULT_DIR } from './program-flags.ts';
 
+// This file finds the cluster that a command is about, and the nodes to ask.
+
 /** The flags that say which cluster a command is about. */
 export type Where = Readonly<{ dir: string; config?: string }>;
 

@@ -31,7 +31,7 @@ services:
       - --hosts=node1,node2,node3
       - --out=/setup
       - --service-name=${PHXSQL_SERVICE_NAMES:-phxsql}
-      # Empty (as /dev/null is): generated.
+      # If this file is empty, as /dev/null is, a password is generated.
       - --root-password-file=/run/secrets/root_password
     network_mode: none
     cap_drop: [ALL]

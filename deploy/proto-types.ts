@@ -1,4 +1,4 @@
-/** `npm run proto` generates the TypeScript types of proto/binlogsvr.proto, with the generator of @grpc/proto-loader. */
+/** `npm run proto` generates the TypeScript types of proto/binlogsvr.proto with @grpc/proto-loader's generator. */
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

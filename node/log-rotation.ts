@@ -5,6 +5,8 @@ import { reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import { LOG_BYTES_MAX } from './files.ts';
 
+// This file limits the size of a running node's log files.
+
 const LOOK_MS = 60_000;
 
 /** LevelDB's own log grows by a few hundred MB per TB of binlog, and its old lines are of no use. */

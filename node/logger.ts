@@ -5,7 +5,9 @@ import type { Logger } from '../base/ports.ts';
 import type { JournalFile } from './journal/journal-file.ts';
 import { onLevel, startLevel } from './log-level.ts';
 
-/** It is loaded only if stdout is a terminal, as when `phxsql node` is run by hand. */
+// This file creates the loggers of a node's processes.
+
+/** The formatter is loaded only if stdout is a terminal, as when `phxsql node` is run by hand. */
 const pretty = process.stdout.isTTY ? (await import('pino-pretty')).default : null;
 
 /** This much is buffered while the log's disk is full. Further lines are lost. */

@@ -10,6 +10,8 @@ import { type HeaderSource, parseProxyHeader } from './proxy-header.ts';
 import { LingeringClose } from './relay/lingering-close.ts';
 import { Wire } from './relay/wire.ts';
 
+// This file accepts the connections of a client port, and refuses those that its rules or limits forbid.
+
 const BACKLOG = 4096;
 const KEEPALIVE_MS = 30_000;
 /** At most this many clients are being sent a refusal at once. Further ones are closed without an error packet. */

@@ -11,6 +11,8 @@ import type { ReadFloor } from './split/consistency/read-floor.ts';
 import type { SplitLimits } from './split/host.ts';
 import { SplitPort, type SplitSettings, type SplitStats } from './split/split-port.ts';
 
+// This file runs the client ports of one proxy worker process.
+
 /** The most that is read from a socket at once. mysqld itself writes 16 KiB at a time. */
 const READ_BUFFER_BYTES = 64 * 1024;
 const LEASE_WATCH_MS = 250;

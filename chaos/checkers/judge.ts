@@ -12,6 +12,8 @@ import { TablesChecker } from './tables.ts';
 import type { Verdict } from './verdict.ts';
 import { VisibilityChecker } from './visibility.ts';
 
+// This file passes each workload of a history to its checker and collects the verdicts.
+
 /** Which checker judges which workload of a history. */
 const CHECKERS: Readonly<Record<string, (workload: string) => Checker>> = {
   append: (name) => new AppendChecker(name, 'serializable'),

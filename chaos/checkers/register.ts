@@ -3,6 +3,8 @@ import { at, type Checker, isInteger, isIntegerOrNull, malformed, Tally } from '
 import { linearize, type SequentialModel, type TimedOperation } from './linearizability.ts';
 import { Findings, type Verdict } from './verdict.ts';
 
+// This file checks that the reads and writes of the register workload are linearizable.
+
 /**
  * The operations on one register per key: `read` [key, value], `write` [key, value] and `cas` [key, from, to]. A `cas`
  * that did not find `from` changed nothing and is recorded as failed. Keys begin as null.

@@ -3,6 +3,8 @@ import { at, type Checker, malformed, portKind, Tally } from './checker.ts';
 import { linearize, type SequentialModel, type TimedOperation } from './linearizability.ts';
 import { Findings, type Verdict } from './verdict.ts';
 
+// This file checks the table definitions that clients saw while DDL was running.
+
 /**
  * The operations on tables whose definitions keep changing: `create` [table], `drop` [table], `add` [table, column],
  * `remove` [table, column], and `read` [table, columns in order or null for no table].

@@ -2,6 +2,8 @@ import type { Operation } from '../history/event.ts';
 import { at, type Checker, isInteger, malformed, Tally } from './checker.ts';
 import { Findings, type Verdict } from './verdict.ts';
 
+// This file checks that reads on the statement-aware port see the writes of other connections as promised.
+
 /** A client was told at `time` that a counter had reached `n`. */
 type Sighting = Readonly<{ time: number; n: number; port: string }>;
 

@@ -20,6 +20,8 @@ import { planSchedule, QUIET_MS } from './schedule.ts';
 import { type Summary, summarize } from './summary.ts';
 import type { ChaosTarget, ClusterView, Consistency, PortKind } from './target.ts';
 
+// This file drives one chaos run, from creating its tables to writing its report.
+
 export type RunOptions = Readonly<{
   target: ChaosTarget;
   kinds: readonly FaultKind[];

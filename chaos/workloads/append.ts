@@ -2,6 +2,8 @@ import type { Step } from '../checkers/append/transactions.ts';
 import type { Link } from '../run/link.ts';
 import { type Asked, Client, type Stage, transaction, type Workload } from './workload.ts';
 
+// This workload appends to lists and reads them in transactions, to test the isolation levels.
+
 /** How many keys are in use at once. After a number of appends new keys are taken, so that lists stay short. */
 const KEYS = 8;
 const APPENDS_PER_KEY = 48;

@@ -1,6 +1,8 @@
 import { toRanges } from '../checkers/ranges.ts';
 import { type Asked, askEveryNode, Client, type Stage, type Workload } from './workload.ts';
 
+// This workload inserts numbered rows, to test that no acknowledged write is lost.
+
 /** How many rows a read looks back from the newest one that its client knows. */
 const LOOK_BACK = 50;
 

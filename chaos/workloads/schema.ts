@@ -1,6 +1,8 @@
 import { FIRST_COLUMN } from '../checkers/schema.ts';
 import { type Asked, askEveryNode, Client, DATABASE, type Stage, type Workload } from './workload.ts';
 
+// This workload runs DDL, to test that all nodes agree on the definitions of tables.
+
 /** How many steps are done to a table before it is dropped and the next one is created. */
 const STEPS_PER_TABLE = 12;
 const COLUMNS = ['a', 'b', 'c'] as const;

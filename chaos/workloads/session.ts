@@ -1,6 +1,8 @@
 import type { PortKind } from '../run/target.ts';
 import { type Asked, Client, type Stage, type Workload } from './workload.ts';
 
+// This workload tests that a connection reads its own writes and never goes back to older data.
+
 /** The statement-aware port would send a read of a variable to the master, so the hint is needed. */
 const READ = '/*phxsql:slave*/ SELECT MAX(n) AS n, @@GLOBAL.super_read_only AS slave FROM sessions WHERE k = ?';
 

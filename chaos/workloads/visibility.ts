@@ -1,6 +1,8 @@
 import type { Consistency } from '../run/target.ts';
 import { type Asked, Client, type Stage, type Workload } from './workload.ts';
 
+// This workload tests that reads on the statement-aware port see the writes of other connections.
+
 /** Asking for a variable would send the read to the master, so the hint is needed. */
 const READ = '/*phxsql:slave*/ SELECT MAX(n) AS n, @@GLOBAL.super_read_only AS replica FROM visibility WHERE k = ?';
 const WRITE = 'INSERT INTO visibility VALUES (?, ?) ON DUPLICATE KEY UPDATE n = GREATEST(n, ?)';

@@ -6,6 +6,8 @@ import type { HistoryWriter } from '../history/write.ts';
 import { Link, StepFailed } from '../run/link.ts';
 import type { ChaosTarget, PortKind } from '../run/target.ts';
 
+// This file defines the interface of a workload, and the client that runs and records its operations.
+
 export const DATABASE = 'phxsql_chaos';
 const AGAIN_MS = 200;
 

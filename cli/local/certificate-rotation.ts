@@ -18,7 +18,7 @@ import { type Cluster, nodeDirOf } from './cluster-dir.ts';
 export async function beginAuthority(dir: string, { name }: Cluster, nowMs: number): Promise<void> {
   const caDir = caDirOf(dir);
   const before = readFileSync(caFileOf(caDir), 'utf8');
-  if (certificatesIn(before).length > 1) return; // begun already
+  if (certificatesIn(before).length > 1) return; // The rotation has already begun.
   const { certificate, key } = await createAuthority(name, nowMs);
   // After a crash between these two writes the key does not match the first certificate, so nothing is issued. The old
   // key is still kept beside it.

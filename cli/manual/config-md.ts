@@ -3,7 +3,7 @@ import { ENVIRONMENT_OF, environmentName } from '../../node/config/config-env.ts
 import { RELOADED } from '../../node/config/reloaded-file.ts';
 import { type Setting, type Table, tables } from './settings.ts';
 
-/** docs/CONFIG.md, made of the schema. */
+/** Returns the text of docs/CONFIG.md, which is generated from the schema. */
 export function configManual(): string {
   return `${[
     '# Configuration',

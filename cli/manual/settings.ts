@@ -4,13 +4,13 @@ import { fileSchema } from '../../node/config/config-schema.ts';
 
 /** One setting of the configuration file, as the schema has it. */
 export type Setting = Readonly<{
-  /** '' = of the file itself; 'nodes' is a list of tables. */
+  /** The name of its table, or '' for a top-level setting. 'nodes' is a list of tables. */
   table: string;
   key: string;
   /** The type in words, such as 'whole number 1..64' or 'true or false'. */
   type: string;
   required: boolean;
-  /** As TOML; undefined: none. */
+  /** The default value as TOML, or undefined if there is none. */
   fallback: string | undefined;
   text: string;
 }>;

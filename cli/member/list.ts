@@ -5,6 +5,8 @@ import { isVerbose, worded } from '../output.ts';
 import { columns } from '../status-text.ts';
 import { behindOf, memberIn, type Seen, statusIn } from './seen.ts';
 
+// This file builds the output of `phxsql member list`.
+
 /** What `phxsql member list --json` prints. Scripts depend on these names. */
 export type MemberList = Readonly<{
   /** Each change of the members raises it. */

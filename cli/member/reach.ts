@@ -5,6 +5,8 @@ import type { Clock } from '../../base/ports.ts';
 import type { MemberChange, MemberOutcome } from '../../proto/binlogsvr-types.ts';
 import { type Seen, whomToAsk } from './seen.ts';
 
+// This file asks for a membership change and waits until the cluster has made it.
+
 /** How often the members are polled. */
 const LOOK_MS = 300;
 const PROGRESS_MS = 1_000;

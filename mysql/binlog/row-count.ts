@@ -3,9 +3,9 @@ import { ByteReader } from '../byte-reader.ts';
 import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, parseEventHeader } from './binlog-event.ts';
 
 /**
- * Counts the rows a transaction changes, from its events: how far a replica is in executing it can be told only against
- * that. Values are stepped over by the lengths the table map gives; none is looked at. Source: the manual of MySQL's
- * binlog event classes (Table_map_event, Rows_event), and what 9.7 writes.
+ * Counts the rows that a transaction changes, from its events. A replica's progress through the transaction can only be
+ * measured against that total. The counter skips over the values, using the lengths in the table map, and does not
+ * decode them. It follows the manual of MySQL's binlog event classes (Table_map_event, Rows_event) and what 9.7 writes.
  */
 export class RowCounter {
   readonly #tables = new Map<number, readonly Column[]>();
@@ -17,12 +17,12 @@ export class RowCounter {
     this.#onRow = onRow;
   }
 
-  /** null: there is an event in it whose rows cannot be counted (compressed, partial JSON). */
+  /** This is null if the rows of some event cannot be counted, as with compression or partial JSON updates. */
   get rows(): number | null {
     return this.#rows;
   }
 
-  /** One whole event, with checksum. Never throws: what cannot be read cannot be counted. */
+  /** Takes one whole event, including its checksum. An unreadable event does not throw, but makes `rows` null. */
   push(event: Uint8Array): void {
     if (this.#rows === null) return;
     try {
@@ -45,7 +45,10 @@ export class RowCounter {
     return ROWS.has(type) ? this.#countRows(body, type === UPDATE_ROWS) : 0;
   }
 
-  /** table u48 | flags u16 | schema, table: length u8, text, 0 | columns | types | metadata … */
+  /**
+   * Reads a table map event. Its body is:
+   *   table u48 | flags u16 | schema, table: length u8, text, 0 | columns | types | metadata …
+   */
   #map(reader: ByteReader): void {
     const table = tableId(reader);
     reader.skip(2);
@@ -59,8 +62,8 @@ export class RowCounter {
   }
 
   /**
-   * table u48 | flags u16 | extra: length u16 with itself | columns | which are there, of an update before and after |
-   * rows
+   * Counts the rows of a rows event. An update has two bitmaps, for its before and after images. The body is:
+   *   table u48 | flags u16 | extra data: length u16, which counts itself | columns | bitmap of present columns | rows
    */
   #countRows(body: Uint8Array, update: boolean): number | null {
     const reader = new ByteReader(body, 'rows event', 'BINLOG_CORRUPT');
@@ -89,9 +92,9 @@ const UPDATE_ROWS = 31;
 const PARTIAL_UPDATE = 39;
 const ROWS: ReadonlySet<number> = new Set([30, UPDATE_ROWS, 32]);
 
-/** Bytes of a value: so many, or as many as the so many bytes before it say. */
+/** A value has either a fixed size in bytes, or a length prefix of `prefix` bytes. */
 type Size = Readonly<{ fixed: number }> | Readonly<{ prefix: number }>;
-/** null: not known. */
+/** A column is null if its type is unknown. */
 type Column = Size | null;
 
 const bit = (bitmap: Uint8Array, i: number): boolean => (((bitmap[i >> 3] as number) >> (i & 7)) & 1) === 1;
@@ -100,7 +103,10 @@ function tableId(reader: ByteReader): number {
   return reader.u32() + reader.u16() * 2 ** 32;
 }
 
-/** One row image: a bit for each column there whether it is NULL, then the values of the others. */
+/**
+ * Returns the offset after one row image. An image has a NULL bit for each present column, and then the values that are
+ * not NULL.
+ */
 function stepOver(body: Uint8Array, from: number, image: readonly Size[]): number {
   let at = from + ((image.length + 7) >> 3);
   for (let i = 0; i < image.length; i += 1) {
@@ -133,11 +139,11 @@ const FIXED: Readonly<Record<number, number>> = {
 };
 const fixed = (bytes: number): Size => ({ fixed: bytes });
 const fraction = (digits: number): number => (digits + 1) >> 1;
-/** Bytes of up to nine decimal digits. */
+/** The bytes that a DECIMAL needs for zero to nine digits. */
 const DIGITS = [0, 1, 1, 2, 2, 3, 3, 4, 4, 4] as const;
 const digits = (n: number): number => Math.floor(n / 9) * 4 + (DIGITS[n % 9] as number);
 
-/** `type`: an enum_field_types; takes what belongs to it from `metadata`. */
+/** Returns the size of a column whose `type` is an enum_field_types value, and consumes its part of `metadata`. */
 function columnOf(type: number, metadata: ByteReader): Column {
   const known = FIXED[type];
   if (known !== undefined) return fixed(known);
@@ -148,7 +154,7 @@ function columnOf(type: number, metadata: ByteReader): Column {
     case 15: // VARCHAR
       return { prefix: metadata.u16() < 256 ? 1 : 2 };
     case 16: {
-      // BIT: bits over, whole bytes
+      // BIT: the metadata holds the number of extra bits, and then the number of whole bytes.
       const over = metadata.u8();
       return fixed(metadata.u8() + (over > 0 ? 1 : 0));
     }
@@ -178,7 +184,10 @@ function columnOf(type: number, metadata: ByteReader): Column {
   }
 }
 
-/** CHAR, BINARY, ENUM, SET: the type, with the upper bits of a long length folded into it; then the length. */
+/**
+ * Returns the size of a CHAR, BINARY, ENUM or SET column. `folded` is the type, with the upper bits of a large length
+ * folded into it. `low` is the low byte of the length.
+ */
 function stringOf(folded: number, low: number): Column {
   const high = ((folded & 0x30) ^ 0x30) << 4;
   const type = folded | 0x30;

@@ -13,6 +13,8 @@ import {
   parseTextRow,
 } from './result.ts';
 
+// This file reads the result of a query that one of PhxSQL's own clients has sent.
+
 export type QueryResult =
   | Readonly<{ kind: 'ok'; ok: OkPacket }>
   | Readonly<{ kind: 'err'; err: ErrPacket }>

@@ -19,7 +19,7 @@ export function markSecretsAsClean(dataDir: string): void {
   if (!existsSync(markOf(dataDir))) writeAtomically(markOf(dataDir), '', 'durable');
 }
 
-/** For a node that may have old secrets. No warning quotes a file. */
+/** Returns the warnings for a node that may have old secrets. No warning quotes the content of a file. */
 export function oldSecretWarnings(secretText: string, secretFile: string, passwordFile: string): readonly string[] {
   const warnings: string[] = [];
   const [comment] = commentsOnceSecret(secretText);

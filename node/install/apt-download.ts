@@ -4,6 +4,8 @@ import { PhxError } from '../../base/errors.ts';
 import { type CommandResult, dyingWithUs, runCommand } from '../../base/system/run-command.ts';
 import { sourceLine } from './apt-sources.ts';
 
+// This file downloads Debian packages with apt, without changing the machine's own apt state.
+
 /** These limits allow for slow networks. */
 const UPDATE_MS_MAX = 10 * 60_000;
 const DOWNLOAD_MS_MAX = 60 * 60_000;

@@ -5,6 +5,8 @@ import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { type UnpackOptions, unpackFromApt } from './apt-unpack.ts';
 import { debianArch, probeFolder } from './mysqld-probe.ts';
 
+// This file provides a MySQL server from Debian's packages, unpacked in the user's cache.
+
 const PACKAGES = ['mysql-server-core', 'mysql-client-core'];
 /** The space needed for 66 MB of packages, 60 MB of package lists and 410 MB of unpacked files. */
 const PROVISION_BYTES_MIN = 900 * 1024 * 1024;

@@ -6,6 +6,8 @@ import { provisionFromApt } from './apt-mysql.ts';
 import { defaultCacheDir } from './cache-dir.ts';
 import { isExecutable, probeBinary, probeFolder } from './mysqld-probe.ts';
 
+// This file finds a suitable MySQL server on this machine, or downloads one.
+
 export type FindMysqldOptions = Readonly<{
   /** Where downloads are kept. The default is PHXSQL_CACHE, XDG_CACHE_HOME/phxsql or ~/.cache/phxsql. */
   cacheDir?: string;

@@ -1,5 +1,7 @@
 import { EVENT_KINDS, type EventKind } from '../../base/journal.ts';
 
+// This file encodes and decodes the entries of a node's journal.
+
 /** One line of a node's journal. */
 export type JournalEntry = Readonly<{
   /** Wall ms by that node's clock. */

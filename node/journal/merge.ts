@@ -1,5 +1,7 @@
 import { type JournalEntry, keyOf } from './entry.ts';
 
+// This file merges the journals of all nodes into one list of events.
+
 /** One thing that happened. `nodes` lists the nodes that recorded it. */
 export type MergedEntry = JournalEntry & Readonly<{ nodes: readonly number[] }>;
 

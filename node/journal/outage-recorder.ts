@@ -10,6 +10,8 @@ import { decodeEntry } from './entry.ts';
 import { JournalFile, readJournal } from './journal-file.ts';
 import { causeOfOutage, type LastMaster, type OutageCause } from './outage-cause.ts';
 
+// This file records the periods in which the cluster accepts no writes.
+
 /** The cause is looked up this late, so that the lookup takes no processor time from a quick failover. */
 const LOOK_AFTER_MS = 1_000;
 const ASK_MS = 1_000;

@@ -1,6 +1,8 @@
 import type { HistogramCounts } from '../../base/histogram.ts';
 import type { MetricName } from './catalogue.ts';
 
+// This file defines the messages in which a node's processes send their metrics to the monitor.
+
 /** One value or one histogram from a process. It is plain JSON, because it crosses processes. */
 export type Sample = Readonly<{ name: MetricName; labels?: Readonly<Record<string, string>> }> &
   Readonly<{ value: number } | { histogram: HistogramCounts }>;

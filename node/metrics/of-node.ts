@@ -4,6 +4,8 @@ import { residentBytes } from '../process/processes.ts';
 import { flag, type Sample } from './measures.ts';
 import { applierSamples } from './of-applier.ts';
 
+// This file provides the metrics of the node as a whole.
+
 export type NodeFacts = HealthFacts &
   Readonly<{
     cluster: string;

@@ -1,6 +1,8 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import type { Sample } from './measures.ts';
 
+// This file measures the process that it runs in.
+
 /** How often the delay of the event loop is sampled. */
 const LOOP_MS = 50;
 /** Sampling wakes an idle process twenty times a second, so it stops when there has been no scrape for this long. */

@@ -2,6 +2,8 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Reply } from '../status/reply.ts';
 import type { ClusterStatus } from '../status/status.ts';
 
+// This file keeps recent samples of the cluster for the status page's graphs.
+
 /** How often the cluster is sampled, and how long the samples are kept. */
 export const SAMPLE_MS = 5_000;
 export const HISTORY_MS = 3_600_000;

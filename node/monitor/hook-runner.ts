@@ -4,6 +4,8 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import type { HookName } from '../config/hook-names.ts';
 import type { HookCall } from './hooks.ts';
 
+// This file runs the programs that `[hooks]` names.
+
 /** At most this many calls wait for the running one. Further calls are dropped, with an event. */
 const WAITING_MAX = 16;
 const OUTPUT_MAX = 2_000;

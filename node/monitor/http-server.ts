@@ -7,6 +7,8 @@ import type { Logger } from '../../base/ports.ts';
 import type { CertificateFiles } from '../../proto/tls-files.ts';
 import { type HttpRequest, type HttpResponse, json } from './answer.ts';
 
+// This file implements the server behind a node's HTTP port.
+
 /** These limits bound the memory and the time that unauthenticated clients can take. */
 const CONNECTIONS_MAX = 256;
 const HEADER_BYTES_MAX = 8 * 1024;

@@ -1,6 +1,8 @@
 import type { Clock } from '../../base/ports.ts';
 import type { MeasureAnswer, MeasureQuestion, Sample } from '../metrics/measures.ts';
 
+// This file collects the metrics of a node's processes for a scrape.
+
 /** A process that has not sent its samples within this time is left out of the scrape. */
 export const MEASURE_MS = 400;
 

@@ -20,6 +20,8 @@ import { Measuring } from './measuring.ts';
 import type { NodeNews, ToMonitor } from './news.ts';
 import { commandFlagsOf } from './page-data.ts';
 
+// This file holds the state of the monitor process, from which it answers HTTP requests and calls hooks.
+
 /** Answers of binlogsvr are cached for this long, so that many HTTP clients do not slow it down. */
 const OWN_STATUS_MS = 200;
 const CLUSTER_MS = 500;

@@ -2,6 +2,8 @@ import type { NodePids } from '../../base/ipc.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { MeasureAnswer } from '../metrics/measures.ts';
 
+// This file defines the messages that the supervisor sends to the monitor.
+
 /** How often a process of this node has been started, and its pid while it runs. */
 export type ProcessNews = Readonly<{ name: string; pid: number | null; starts: number }>;
 

@@ -4,6 +4,8 @@ import { plainWords } from '../status/plain-words.ts';
 import { bearerToken, isSameToken, requireTls } from './access.ts';
 import { type HttpRequest, type HttpResponse, json } from './answer.ts';
 
+// This file handles a switchover request on the HTTP port.
+
 export type SwitchoverAction = Readonly<{
   /** Null turns switchover over HTTP off. */
   token: string | null;

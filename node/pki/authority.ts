@@ -1,4 +1,4 @@
-import 'reflect-metadata'; // @peculiar/x509 asks for it before it is loaded
+import 'reflect-metadata'; // @peculiar/x509 needs this import before it is loaded.
 import { randomBytes, webcrypto } from 'node:crypto';
 import { isIP } from 'node:net';
 import {

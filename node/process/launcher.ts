@@ -4,6 +4,8 @@ import { delimiter, join } from 'node:path';
 import type { Logger } from '../../base/ports.ts';
 import { MARK } from './processes.ts';
 
+// This file starts the child processes of a supervisor or a manager.
+
 export type Command = Readonly<{
   file: string;
   args: readonly string[];

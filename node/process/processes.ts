@@ -128,7 +128,7 @@ export function signalProcess(id: ProcessId, signal: NodeJS.Signals): boolean {
   try {
     return process.kill(id.pid, signal);
   } catch {
-    return false; // gone in between, or not ours to signal: the caller waits and sees
+    return false; // It has exited or is not ours to signal. The caller waits to find out which.
   }
 }
 
@@ -193,6 +193,6 @@ function readProc(pid: number, file: 'stat' | 'status' | 'cmdline' | 'environ'):
   try {
     return readFileSync(`/proc/${pid}/${file}`, 'utf8');
   } catch {
-    return null; // gone, or another user's
+    return null; // The process is gone or belongs to another user.
   }
 }

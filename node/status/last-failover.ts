@@ -3,6 +3,8 @@ import { oneLine } from '../../base/one-line.ts';
 import type { TurnAccount } from '../../proto/binlogsvr-types.ts';
 import type { Reply } from './reply.ts';
 
+// This file reconstructs the last change of master from the nodes' reports.
+
 /** What the nodes report about the last change of master, each by its own clock. */
 export type LastFailover = Readonly<{
   /** The epoch that began with it. */

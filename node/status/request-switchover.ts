@@ -8,6 +8,8 @@ import { type LastFailover, lastFailover } from './last-failover.ts';
 import type { ClusterStatus } from './status.ts';
 import type { StatusCollector, StatusSource } from './status-collector.ts';
 
+// This file asks the master for a switchover and waits for the result.
+
 const POLL_MS = 100;
 /** A busy machine may take longer to answer than `phxsql status` waits. */
 const FIRST_MS_MAX = 5_000;

@@ -10,6 +10,8 @@ import { readLivePids } from '../process/pids-file.ts';
 import type { Reply } from './reply.ts';
 import { type ClusterNodes, type ClusterStatus, membersIn, mergeStatus } from './status.ts';
 
+// This file polls the nodes of a cluster for their status.
+
 /** A node that has not answered by then counts as down. */
 export const STATUS_TIMEOUT_MS = 1000;
 /** Members that are learned from the first replies get at least this long to answer. */

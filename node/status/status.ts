@@ -423,6 +423,6 @@ function parsePids(json: string): NodePids | null {
     const pids = JSON.parse(json) as NodePids;
     return Array.isArray(pids.proxy) ? { ...NO_PIDS, ...pids } : null;
   } catch {
-    return null; // written by another version
+    return null; // Another version wrote it.
   }
 }

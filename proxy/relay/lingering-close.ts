@@ -1,6 +1,8 @@
 import type { Clock } from '../../base/ports.ts';
 import type { Wire, WireOwner } from './wire.ts';
 
+// This file closes a client's connection without losing the last packet that was sent to it.
+
 /** How long a client may take to read what is queued for it, and to stop sending. */
 const FLUSH_MS = 30_000;
 /** How long a silent client has to close its side after the kernel has taken our last byte. */

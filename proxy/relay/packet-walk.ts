@@ -1,3 +1,5 @@
+// This file finds the packet boundaries in a relayed byte stream.
+
 const HEADER_BYTES = 4;
 const FULL = 0xff_ffff;
 

@@ -14,6 +14,8 @@ import { NO_VIEW, type ProxyView } from '../routing/view.ts';
 import { type ConnectionHost, type ConnectionState, ProxyConnection } from './connection.ts';
 import type { Wire } from './wire.ts';
 
+// This file implements the read-write port and the read-only port.
+
 /** When many sessions are closed, only those reached within this time get an error packet, which doubles the cost. */
 const FAREWELL_MS = 80;
 /** A replica must lag beyond the bound for this long before its sessions are closed. */

@@ -7,6 +7,8 @@ import { PacketTracker } from './packet-tracker.ts';
 import { staged } from './staging.ts';
 import type { Wire, WireOwner } from './wire.ts';
 
+// This file relays the bytes of one session between its client and its server.
+
 /**
  * Inside TLS, a successful login followed by silence looks like a slow login. After this time it counts as finished, so
  * that a pool of a hundred connections is back soon after a failover.

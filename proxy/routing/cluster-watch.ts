@@ -18,6 +18,8 @@ import {
 import type { Confirmation } from './read-confirmer.ts';
 import { type FromProxy, NO_VIEW, type ProxyView, type ToProxy } from './view.ts';
 
+// This file watches the cluster, so that the proxy workers know the master and the healthy replicas.
+
 const RESUBSCRIBE_MS_MIN = 100;
 const RESUBSCRIBE_MS_MAX = 1000;
 /** Views that differ only in the lease bound are published at most this often. */

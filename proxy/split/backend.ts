@@ -410,7 +410,7 @@ export class BackendSession implements ReadHolder {
     const plain = this.#socket;
     plain.pause();
     for (const event of ['data', 'error', 'end', 'close', 'drain'] as const) plain.removeAllListeners(event);
-    plain.on('error', () => {}); // its own says it too
+    plain.on('error', () => {}); // The TLS socket reports the error too.
     const secure = connectTls({
       socket: plain,
       // A certificate's name is often arbitrary, so by default only its authority is checked.

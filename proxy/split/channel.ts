@@ -144,7 +144,7 @@ export class ClientChannel {
       const frame = this.#compressed?.next() ?? null;
       if (frame !== null) {
         this.#queue.push(frame);
-        if (frame.length > READ_AHEAD_BYTES) await loopTurn(); // it took a while: others first
+        if (frame.length > READ_AHEAD_BYTES) await loopTurn(); // That was slow, so let other clients run.
         continue;
       }
       if (this.#ended) return false;

@@ -108,7 +108,7 @@ export class Exchange {
     this.#current = backend;
     backend.usedAt = this.#servers.now;
     const answered = backend.relay(reply, (pieces) => {
-      if (!this.#channel.writeAll(pieces)) backend.pause(); // until the client's 'drain'
+      if (!this.#channel.writeAll(pieces)) backend.pause(); // The client's 'drain' event resumes it.
       if (!reply.takeFileRequest()) return;
       file = this.#passFile(backend, reply.serverSequence).catch((error: Error) => backend.stopWaiting(error));
     });

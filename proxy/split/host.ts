@@ -13,6 +13,8 @@ import type { SavedLogins } from './login/saved-logins.ts';
 import type { RateLimits } from './rate-limit.ts';
 import type { KnownFunctions } from './sql/classify.ts';
 
+// This file defines the limits of the statement-aware port, and the interface between the port and its sessions.
+
 /** The limits of the statement-aware port, with times in milliseconds. `handshakeMs` runs from accept to login. */
 export type SplitLimits = AdmissionLimits &
   Readonly<{

@@ -169,7 +169,7 @@ export class Runner {
           this.#servers.dropReplica();
           continue;
         }
-        if (error instanceof ServerRefused) break; // not preparable here
+        if (error instanceof ServerRefused) break; // The statement cannot be prepared on this server.
         throw error;
       }
       const { reply, lost } = outcome;

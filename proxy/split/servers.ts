@@ -17,6 +17,8 @@ import { type Statement, UNKNOWN_STATEMENT } from './sql/classify.ts';
 import { type ViewCache, viewCacheOf } from './views.ts';
 import { Watermark } from './watermark.ts';
 
+// This file manages the sessions that one client of the statement-aware port has on the master and on a replica.
+
 /** What is needed to open a client's session on a server. */
 export type Identity = {
   /** The client's address. */

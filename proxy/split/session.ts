@@ -336,7 +336,7 @@ export class SplitSession {
     try {
       text = command.payload.subarray(queryTextAt(command.payload, this.#attributes));
     } catch {
-      text = null; // attributes of a kind not known here: the master will say
+      text = null; // The query attributes cannot be parsed here, so the master will judge the command.
     }
     const meaning = this.#meaningOf(text, command.long !== null);
     const runner = this.#runner!;

@@ -21,6 +21,8 @@ import { type DatabaseLimit, RateLimits } from './rate-limit.ts';
 import { SplitSession } from './session.ts';
 import type { KnownFunctions } from './sql/classify.ts';
 
+// This file implements the statement-aware port, which sends reads to replicas and everything else to the master.
+
 /** The administrator's settings for the statement-aware port. */
 export type SplitSettings = Readonly<{
   /** The port's certificate. With null it makes a self-signed one. */

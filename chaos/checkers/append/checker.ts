@@ -9,6 +9,8 @@ import { shortList, TransactionStore, UNFIT } from './store.ts';
 import { stepsOf } from './transactions.ts';
 import { Versions } from './versions.ts';
 
+// This file judges the list-append workloads, and reports the anomalies that break their isolation level.
+
 /**
  * With `serializable`, transactions through read-write ports must be strictly serializable, so real time counts. For
  * readers on other ports it does not.

@@ -1,6 +1,8 @@
 import { cyclicComponents, marked, shortestPath } from './components.ts';
 import { ALL, type Graph, RT, RW, SELF, WR, WW } from './graph.ts';
 
+// This file finds and names the cycles in a graph of dependencies between transactions.
+
 /** A cycle's edges and its name (Adya 1999). The suffix `-realtime` means that it needs a real-time edge. */
 export type Cycle = Readonly<{ kind: string; edges: readonly number[] }>;
 

@@ -2,6 +2,8 @@ import { Graph, RT, RW, SELF, WR, WW } from './graph.ts';
 import { type TransactionStore, UNFIT } from './store.ts';
 import type { Versions } from './versions.ts';
 
+// This file builds the graph of dependencies between the transactions of a history.
+
 /**
  * Places transactions in the graph. A serializable transaction is one moment. Under InnoDB's REPEATABLE READ, reads see
  * a snapshot taken after the transaction began, while writes wait for and see the newest committed row. Such a

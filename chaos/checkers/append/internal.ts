@@ -1,5 +1,7 @@
 import type { Step } from './transactions.ts';
 
+// This file checks that the reads within one transaction are consistent with each other and with its writes.
+
 /** `allowed` means that InnoDB behaves this way at REPEATABLE READ. */
 export type InternalFault = Readonly<{ message: string; allowed: boolean }>;
 

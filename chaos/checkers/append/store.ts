@@ -3,6 +3,8 @@ import { at, portKind } from '../checker.ts';
 import type { Step } from './transactions.ts';
 import type { Versions } from './versions.ts';
 
+// This file holds the transactions of a list-append history in memory.
+
 /** Marks a read that does not fit the order of its key. */
 export const UNFIT = -1;
 

@@ -1,6 +1,8 @@
 import type { Operation } from '../../history/event.ts';
 import { isInteger, malformed } from '../checker.ts';
 
+// This file parses the steps of a list-append transaction from a history.
+
 /** One step of a transaction: it appends an element to a key's list, or reads the list. An unknown list is null. */
 export type Step =
   | readonly ['append', key: number, element: number]

@@ -32,7 +32,7 @@ export type SetOptions = ConfigOptions & Readonly<{ timeout: number }>;
 const ASK_MS = 3_000;
 const CALL_MS = 10_000;
 const POLL_MS = 200;
-/** An election takes less, so a majority that is missing for this long is not about to come back. */
+/** An election takes less time than this, so a majority that is missing for this long is not about to come back. */
 const NO_MAJORITY_MS = 5_000;
 
 type Member = Readonly<{ address: NodeAddress; status: NodeStatus | null }>;

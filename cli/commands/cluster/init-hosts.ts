@@ -158,7 +158,10 @@ function withHosts(known: readonly NodeAddress[], hosts: readonly string[]): rea
   return nodes;
 }
 
-/** Null: a password is generated. /dev/null asks for that where a file has to be named, as in compose.yaml. */
+/**
+ * Returns null if a password is to be generated. /dev/null asks for that where a file must be named, as in
+ * compose.yaml.
+ */
 function givenPassword({ rootPasswordFile: file }: HostsOptions): string | null {
   if (file === undefined) return null;
   const text = readText(file);

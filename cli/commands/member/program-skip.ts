@@ -2,6 +2,8 @@ import type { Command } from 'commander';
 import { DEFAULT_DIR } from '../../program-flags.ts';
 import type { SkipOptions } from './skip-transaction.ts';
 
+// Declares `phxsql skip-transaction`.
+
 export function addSkipCommand(program: Command): void {
   program
     .command('skip-transaction')

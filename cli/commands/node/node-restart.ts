@@ -33,6 +33,8 @@ import { sourceOf } from '../../status-source.ts';
 
 import { makeWay } from './switchover.ts';
 
+// `phxsql node restart`: the rolling restart, which `phxsql config apply` also uses.
+
 export type RestartOptions = Readonly<{
   all?: true;
   newData?: true;

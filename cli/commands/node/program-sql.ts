@@ -2,6 +2,8 @@ import type { Command } from 'commander';
 import { nodeNumber, withWhere } from '../../program-flags.ts';
 import type { SqlOptions } from './sql.ts';
 
+// Declares `phxsql sql`.
+
 export function addSqlCommand(program: Command): void {
   withWhere(program.command('sql').description('open an SQL shell on the cluster, or run statements'))
     .argument('[args...]', 'the default database, and after -- any options for the mysql client')

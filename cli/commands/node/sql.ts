@@ -20,6 +20,8 @@ import { namesCount } from '../../../proto/tls-files.ts';
 import { absoluteDir, mysqlInstallFileOf, passwordFileOf } from '../../local/cluster-dir.ts';
 import { requireNode, sourceOf, type Where, whereFlag } from '../../status-source.ts';
 
+// `phxsql sql`: finds a port and a password, and starts the MySQL client with them.
+
 export type SqlOptions = Where &
   Readonly<{ execute?: string; readOnly?: true; node?: number; user: string; passwordFile?: string }>;
 

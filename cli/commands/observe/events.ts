@@ -12,6 +12,8 @@ import { entryText } from '../../event-text.ts';
 import { paintFor, print, printJson, say } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';
 
+// `phxsql events`: reads the journals of all nodes and prints them as one list.
+
 export type EventsOptions = Where &
   Readonly<{ json?: true; follow?: true; since?: number; max: number; node?: number; kind?: readonly EventKind[] }>;
 

@@ -46,7 +46,7 @@ export async function showLogs(flags: LogsOptions): Promise<void> {
   const show = async (lines: readonly NodeLine[]): Promise<void> => {
     if (lines.length > 0) await print(lines.map(flags.json ? lineJson : lineText).join('\n'));
   };
-  process.stdout.on('error', () => process.exit(0)); // the reader has seen enough
+  process.stdout.on('error', () => process.exit(0)); // The reader has closed the pipe.
   const first = await readAll();
   await show(first.slice(Math.max(0, first.length - flags.lines)));
   while (flags.follow) {

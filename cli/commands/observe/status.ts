@@ -7,6 +7,8 @@ import { paintFor, print, printJson, worded } from '../../output.ts';
 import { sourceOf, whereFlag } from '../../status-source.ts';
 import { statusText } from '../../status-text.ts';
 
+// `phxsql status`: polls the nodes and prints the state of the cluster.
+
 export type StatusOptions = Readonly<{
   json?: true;
   lastFailover?: true;

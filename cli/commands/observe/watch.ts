@@ -10,7 +10,7 @@ export type WatchOptions = Where & Readonly<{ json?: true; interval: number }>;
 export async function watch(flags: WatchOptions): Promise<void> {
   const collector = new StatusCollector(sourceOf(flags), systemClock);
   const view = new LiveView(process.stdout, whereFlag(flags));
-  process.stdout.on('error', () => process.exit(0)); // the reader has seen enough
+  process.stdout.on('error', () => process.exit(0)); // The reader has closed the pipe.
   for (;;) {
     const status = await collector.collect();
     if (flags.json) process.stdout.write(`${JSON.stringify(status)}\n`);

@@ -23,6 +23,8 @@ import {
 import { report, say } from '../../output.ts';
 import { isReady, statusLine } from '../../status-text.ts';
 
+// `phxsql secret rotate`: replaces the secret of a running cluster.
+
 export type SecretOptions = Readonly<{ json?: true; dir: string; timeout: number }>;
 
 const POLL_MS = 500;

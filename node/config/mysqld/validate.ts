@@ -13,7 +13,7 @@ import { variableName } from './option-names.ts';
 /** Each fault and each warning begins with the name of its setting. */
 export type Verdict = Readonly<{ faults: readonly string[]; warnings: readonly string[] }>;
 
-/** Says the warnings. @throws PhxError CONFIG_INVALID with every fault */
+/** Passes the warnings to `say`. @throws PhxError CONFIG_INVALID with every fault */
 export function requireNoFaults({ faults, warnings }: Verdict, say: (line: string) => void): void {
   for (const warning of warnings) say(`warning: ${warning}`);
   if (faults.length > 0) throw new PhxError('CONFIG_INVALID', faults.join('\n'));

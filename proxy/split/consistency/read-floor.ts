@@ -3,6 +3,8 @@ import { Watermark } from '../watermark.ts';
 import type { LogPosition } from './log-position.ts';
 import { type SharedSlot, SharedWrites } from './shared-writes.ts';
 
+// This file decides which transactions a server must have executed before it may answer a read.
+
 /** The values of `[split] consistency`. */
 export type Consistency = 'session' | 'node' | 'global';
 

@@ -5,6 +5,8 @@ import { crc32 } from 'node:zlib';
 import { PhxError } from '../../../base/errors.ts';
 import { Watermark } from '../watermark.ts';
 
+// This file lets a node's proxy workers share the GTIDs of their acknowledged writes.
+
 /** A slot holds: CRC-32 of the rest (4 bytes), generation (6), length of the GTID (1), the GTID as text. */
 const SLOT_BYTES = 128;
 const GENERATION_AT = 4;

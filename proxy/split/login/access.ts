@@ -1,6 +1,8 @@
 import { plainAddress } from '../../../base/connections-by-subnet.ts';
 import { Networks } from '../../networks.ts';
 
+// This file restricts the addresses from which each user may connect to the statement-aware port.
+
 /** Says from where a user may connect. The user '*' stands for every user without a rule of its own. */
 export type AccessRule = Readonly<{ user: string; allow: readonly string[]; deny: readonly string[] }>;
 

@@ -21,6 +21,8 @@ import {
 import { isErr, isOk } from '../../../mysql/protocol/result.ts';
 import type { Credentials } from './credentials.ts';
 
+// This file implements the port's side of a login at a MySQL server.
+
 export type BackendLoginOptions = Readonly<{
   greeting: Handshake;
   credentials: Credentials;

@@ -7,6 +7,8 @@ import {
 } from '../../../mysql/protocol/auth.ts';
 import { encodeAuthMoreData, encodeAuthSwitch } from '../../../mysql/protocol/handshake.ts';
 
+// This file implements the port's side of a client's caching_sha2_password login.
+
 /** What the exchange needs from its connection and its port. */
 export type ClientLoginOptions = Readonly<{
   /** The 20 bytes that were sent in the greeting or the auth switch. */

@@ -3,6 +3,8 @@ import { createSecureContext, type SecureContext } from 'node:tls';
 import { promisify } from 'node:util';
 import { makeSelfSigned } from './self-signed.ts';
 
+// This file provides the TLS certificate and the RSA key of the statement-aware port.
+
 /** Returns the current certificate and key of the port. They may be rotated while it runs. */
 export type PortCertificate = () => SecureContext;
 

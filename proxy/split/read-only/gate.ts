@@ -8,6 +8,8 @@ import type { Servers } from '../servers.ts';
 import type { TextMode } from '../sql/lexer.ts';
 import { type Permission, permissionOfCommand, permissionOfText } from './allowed-commands.ts';
 
+// This file refuses the commands that a read-only connection must not run on the master.
+
 /** ER_OPTION_PREVENTS_STATEMENT, which is also what a replica answers to a write. */
 const READ_ONLY_ERRNO = 1290;
 const MULTI_STATEMENTS_OFF = Buffer.from([1, 0]);

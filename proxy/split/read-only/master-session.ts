@@ -2,6 +2,8 @@ import { ruleHolds } from '../../../base/rules.ts';
 import { SERVER_STATUS } from '../../../mysql/protocol/capabilities.ts';
 import type { BackendSession } from '../backend.ts';
 
+// This file keeps a read-only connection from writing while the master serves it.
+
 const SET_READ_ONLY = 'SET SESSION transaction_read_only = ON';
 /** SERVER_STATUS_IN_TRANS_READONLY. */
 const IN_READ_ONLY_TRANSACTION = 0x2000;

@@ -306,7 +306,7 @@ function judgeControl(first: string, tokens: readonly Token[], found: Found): Pa
     case 'SHOW': {
       const words = tokens.filter(({ kind }) => kind === 'word').map((token) => (token as { text: string }).text);
       const asksAbout = words[1] === 'WARNINGS' || words[1] === 'ERRORS' || words[1] === 'COUNT';
-      const { pins } = marks; // (an account's name looks like a user variable)
+      const { pins } = marks; // An account's name looks like a user variable.
       return {
         route: asksAbout ? 'follow' : 'master',
         follows: asksAbout,
