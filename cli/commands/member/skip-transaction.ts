@@ -46,7 +46,16 @@ export function blockerIn(gtids: GtidSet, views: readonly View[]): StoppedApplie
   }
   const blockers = stoppedAppliers(views).filter(({ blocksElection }) => blocksElection);
   const blocker = blockers.find(({ error }) => gtids.contains(error.gtid));
-  if (blocker !== undefined) return blocker;
+  if (blocker !== undefined) {
+    // A node that has executed a skipped transaction must be re-cloned, and then no node might be left as a donor.
+    for (const { node, agent, skipped = '' } of views) {
+      const applied = GtidSet.parse(agent?.gtidExecuted ?? '').subtract(GtidSet.parse(skipped));
+      const executed = gtids.subtract(gtids.subtract(applied));
+      if (executed.isEmpty) continue;
+      refuse(`node ${node} has already executed ${executed}`, `Name only transactions from ${blocker.error.gtid} on.`);
+    }
+    return blocker;
+  }
   const other = blockers[0]?.error.gtid;
   return refuse(
     `'${gtids}' does not block the election`,

@@ -167,6 +167,9 @@ describe.runIf(FULL)('a transaction that no replica can apply', () => {
       expect(await cluster.refused('skip-transaction', before, '--discard-its-changes')).toContain(
         `The blocking transaction is ${gtid}`,
       );
+      expect(await cluster.refused('skip-transaction', `${before},${gtid}`, '--discard-its-changes')).toMatch(
+        /node \d has already executed/,
+      );
       expect(await cluster.cli(['skip-transaction', gtid, '--discard-its-changes'])).toContain(`Skipped ${gtid}`);
       await scene.until('another master', ({ master }) => master !== null && master !== former.id);
       await scene.run('gone', "INSERT INTO t VALUES (2, 'b')");
