@@ -114,15 +114,24 @@ function withoutSecondDeletes(changes: readonly Change[], ancestors: Ancestors):
 }
 
 /**
+ * Reordering is quadratic if a trigger splits a statement into an event per row, and it runs on binlogsvr's event loop.
+ * Beyond this many steps the statement stays as it is, so the replica stops and is re-cloned.
+ */
+const REORDER_STEPS_MAX = 2_000_000;
+
+/**
  * Where the replica runs the cascade itself, the child's deletion moves ahead of its ancestors'. Deleting a row just
  * before a cascade would reach it has the same effect as that cascade.
  */
 function childrenFirst(changes: readonly Change[], ancestors: Ancestors): readonly Buffer[] {
   const ordered: Change[] = [];
+  let steps = 0;
   for (const change of changes) {
+    if (steps > REORDER_STEPS_MAX) return changes.map(({ event }) => event);
     const above = isDelete(change.event) ? ancestors.get(change.table) : undefined;
     let place = ordered.length;
     for (let i = ordered.length - 1; above !== undefined && i >= 0; i -= 1) {
+      steps += 1;
       const { table, event } = ordered[i] as Change;
       if (isDelete(event) && table !== change.table && above.includes(table)) place = i;
       else if (table === change.table || isUpdate(event) || ancestors.get(table)?.includes(change.table)) break;

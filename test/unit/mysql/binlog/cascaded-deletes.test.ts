@@ -64,6 +64,13 @@ test.each([
   expect(repairCascadedDeletes(encode(from, LOGGED), CHILDREN)).toEqual(encode(to, LOGGED));
 });
 
+test('a statement that would take too long to reorder stays as it is', () => {
+  const withTrigger = (rows: number): Buffer[] => encode(`-p1${' -c1 +a1'.repeat(rows)}`, 0);
+  const isUnchanged = (events: Buffer[]): boolean =>
+    Buffer.concat(repairCascadedDeletes(events, CHILDREN)).equals(Buffer.concat(events));
+  expect([isUnchanged(withTrigger(100)), isUnchanged(withTrigger(3000))]).toEqual([false, true]);
+});
+
 test('events with random contents are refused as corrupt, or come out with sound checksums', () => {
   const random = new Prng(1);
   for (let round = 0; round < 2000; round += 1) {
