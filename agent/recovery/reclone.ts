@@ -177,6 +177,11 @@ export class Recloner {
 
   /** Called after each probe. While a new node replays the log, it checks every second whether cloning is faster. */
   watchReplay({ clock, role, watch, views, log }: AgentContext): void {
+    if (role() === 'master') {
+      // A cluster's first master also began empty, but its data is no longer a replay that may be thrown away.
+      this.#replay = null;
+      this.#cloneIsFaster = '';
+    }
     const replay = this.#replay;
     if (replay === null || role() !== 'replica' || clock.now() < this.#replayLookDue) return;
     this.#replayLookDue = Number.POSITIVE_INFINITY;

@@ -1,4 +1,4 @@
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Recloner } from '../../../../agent/recovery/reclone.ts';
 import { DEFAULT_RECLONE_POLICY, type RecloneKind } from '../../../../agent/recovery/reclone-plan.ts';
 import { EndedAtStart, recover, settle } from '../../../../agent/recovery/recovery.ts';
@@ -44,6 +44,16 @@ class Scene {
 
   get facts() {
     return this.#life.facts(this.agent.context.clock.now());
+  }
+
+  /** Returns whether a node that began empty, and then had these roles, still considers cloning instead of replaying. */
+  async weighsCloningAfter(roles: readonly string[]): Promise<boolean> {
+    const look = vi.spyOn(this.host, 'look');
+    const context = (role: string) =>
+      ({ ...this.agent.context, role: () => role, watch: { beganEmpty: true, probe: null } }) as never;
+    await this.#life.settled(context('replica'));
+    for (const role of roles) this.#life.watchReplay(context(role));
+    return look.mock.calls.length > 0;
   }
 
   get base(): string {
@@ -435,4 +445,9 @@ describe('a node that a copy does not cure', () => {
     expect(await scene.run('diverged', T(2).gtid)).toContain(`node 2 has not applied ${T(2).gtid} either`);
     expect(scene.host.done).toEqual([]);
   });
+});
+
+test('a node that has been master never gives up its data because a clone would be faster', async () => {
+  expect(await (await Scene.begin()).weighsCloningAfter(['replica'])).toBe(true);
+  expect(await (await Scene.begin()).weighsCloningAfter(['master', 'replica'])).toBe(false);
 });
