@@ -3,6 +3,7 @@ import { withDeadline } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { type Row, sqlErrno } from '../mysqld/mysqld-admin.ts';
+import { AGENT_SQL_MODE } from '../mysqld/sql-text.ts';
 
 /** A login over the local socket takes about 2 ms. */
 const CONNECT_MS_MAX = 2_000;
@@ -117,8 +118,9 @@ export class AdminConnection {
 
   async #logInWith(password: string): Promise<Connection> {
     const { socket, user } = this.#login;
+    let connection: Connection | undefined;
     try {
-      return await createConnection({
+      connection = await createConnection({
         socketPath: socket,
         user,
         password,
@@ -130,7 +132,10 @@ export class AdminConnection {
         // Nothing is ever prepared. By default each connection attempt allocates half a MiB for 16,000 statements.
         maxPreparedStatements: 1,
       });
+      await connection.query({ sql: SESSION_SETTINGS, timeout: CONNECT_MS_MAX });
+      return connection;
     } catch (error) {
+      connection?.on('error', () => {}).destroy();
       const denied = sqlErrno(error) === 1045;
       throw new PhxError(denied ? 'MYSQL_AUTH' : 'MYSQL_DOWN', `log in to mysqld as ${user}: ${reasonOf(error)}`, {
         cause: error,
@@ -138,6 +143,12 @@ export class AdminConnection {
     }
   }
 }
+
+/**
+ * The agent's sessions must not inherit the application's defaults. Without autocommit, a read would open a transaction
+ * in which super_read_only cannot be changed, and NO_BACKSLASH_ESCAPES would change the meaning of our literals.
+ */
+const SESSION_SETTINGS = `SET SESSION autocommit = 1, sql_mode = '${AGENT_SQL_MODE}'`;
 
 const ER_CON_COUNT_ERROR = 1040;
 

@@ -4,7 +4,7 @@ import type { Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
 import { ADMIN_PROCEDURE_STATEMENTS, ADMIN_PROCEDURES, ADMIN_VERSION } from './admin-procedures.ts';
 import { KILL_PROCEDURE_STATEMENTS, KILL_PROCEDURES, KILL_VERSION } from './kill-procedures.ts';
-import { type Row, sqlErrno } from './mysqld-admin.ts';
+import { type Row, sqlErrno, unlessTableIsMissing } from './mysqld-admin.ts';
 import type { MysqldServer } from './mysqld-server.ts';
 import { CREATE_WILDCARD_MARKER, GRANT_MODE_SQL, grantModeIn, SET_PARTIAL_REVOKES } from './partial-revokes.ts';
 import {
@@ -122,7 +122,9 @@ const PRESENT_SQL = `SELECT user, account_locked AS locked,
  * setup. That is over once the procedures or the cluster's remote accounts exist, which are created after root.
  */
 export async function missingAccounts({ admin }: Pick<MysqldServer, 'admin'>): Promise<readonly string[]> {
-  const [found = []] = await admin.work([PRESENT_SQL], STATEMENT_MS_MAX);
+  const [found] = await admin.work([PRESENT_SQL], STATEMENT_MS_MAX).catch(unlessTableIsMissing);
+  // Somebody has dropped mysql.user. The account guard restores it once this node is master.
+  if (found === undefined) return [];
   const rowOf = (user: string): Row | undefined => found.find((row) => row['user'] === user);
   const count = (column: string): number => Number(found[0]?.[column] ?? 0);
   const isFirst = count('kills') === 0 && REMOTE.every(({ user }) => rowOf(user) === undefined);

@@ -9,7 +9,7 @@ import { normaliseSettingName } from './mysql-settings.ts';
 import { SET_PARTIAL_REVOKES } from './partial-revokes.ts';
 
 /** These come before START REPLICA. */
-export const APPLIER_SETTINGS: readonly string[] = [SET_PARTIAL_REVOKES, 'SET GLOBAL innodb_strict_mode = OFF'];
+export const APPLIER_SETTINGS: readonly string[] = ['SET GLOBAL innodb_strict_mode = OFF', SET_PARTIAL_REVOKES];
 
 /** Gives a new master's clients what the [mysqld] section asks for. */
 export function masterSettings(settings: UserSettings): readonly string[] {

@@ -95,3 +95,14 @@ export function sqlErrno(error: unknown): number | null {
   const { errno, sqlState } = (error ?? {}) as { errno?: unknown; sqlState?: unknown };
   return typeof errno === 'number' && typeof sqlState === 'string' ? errno : null;
 }
+
+const ER_NO_SUCH_TABLE = 1146;
+
+/**
+ * Rethrows any error but "no such table", for which it returns no results. A missing grant table must not make the
+ * agent kill mysqld, because mysqld could not start again without it.
+ */
+export function unlessTableIsMissing(error: unknown): readonly (readonly Row[])[] {
+  if (sqlErrno(error) !== ER_NO_SUCH_TABLE) throw error;
+  return [];
+}

@@ -7,6 +7,7 @@ import { followSkips } from '../applier/skips.ts';
 import type { AgentContext } from '../context.ts';
 import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../errors.ts';
 import { APPLIER_SETTINGS } from '../mysqld/applier-settings.ts';
+import { unlessTableIsMissing } from '../mysqld/mysqld-admin.ts';
 import { describeExit, type MysqldExit, type MysqldProcess } from '../mysqld/mysqld-host.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { attachStatements } from '../mysqld/replica-channel.ts';
@@ -320,19 +321,12 @@ export async function attach({ admin, options, watch }: AgentContext): Promise<v
   if (logsReplicated && semiSync?.on === true) {
     throw new MysqldUnsafeError('mysqld logs what it replicates and would wait for acks, so it has to be restarted');
   }
+  const source = { host: options.dumpHost ?? '127.0.0.1', port: options.self.dump };
+  const statements = attachStatements(source, options.security, logsReplicated, channel, options.batchApply);
   await admin
-    .work(
-      APPLIER_SETTINGS.concat(
-        attachStatements(
-          { host: options.dumpHost ?? '127.0.0.1', port: options.self.dump },
-          options.security,
-          logsReplicated,
-          channel,
-          options.batchApply,
-        ),
-      ),
-      ATTACH_MS_MAX,
-    )
+    .work(APPLIER_SETTINGS, ATTACH_MS_MAX)
+    .catch(unlessTableIsMissing)
+    .then(() => admin.work(statements, ATTACH_MS_MAX))
     .catch(asDoubt('attach replication'));
   await watch.probeNow();
 }

@@ -1,6 +1,6 @@
 /** Decides which scheduled events need an ALTER EVENT, and writes that statement. event-keeper.ts runs it. */
 import type { Row } from '../mysqld/mysqld-admin.ts';
-import { sqlText } from '../mysqld/sql-text.ts';
+import { AGENT_SQL_MODE, sqlText } from '../mysqld/sql-text.ts';
 
 /** This is more than any real server has. */
 const EVENTS_MAX = 10_000;
@@ -12,7 +12,7 @@ export const EVENTS_SQL = `SELECT EVENT_SCHEMA AS s, EVENT_NAME AS e, STATUS AS 
 
 /** Undoes what showEvent and eventStatements change in the session. */
 export const RESET_SESSION: readonly string[] = [
-  'SET SESSION sql_mode = DEFAULT, time_zone = DEFAULT',
+  `SET SESSION sql_mode = '${AGENT_SQL_MODE}', time_zone = DEFAULT`,
   'SET NAMES utf8mb4',
 ];
 

@@ -1,13 +1,18 @@
 import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import type { TaskContext } from '../../../agent/context.ts';
+import { AdminConnection } from '../../../agent/host/admin-connection.ts';
 import { makeAccounts, missingAccounts, passwordStatements } from '../../../agent/mysqld/accounts.ts';
+import { APPLIER_SETTINGS } from '../../../agent/mysqld/applier-settings.ts';
 import type { Row } from '../../../agent/mysqld/mysqld-admin.ts';
+import { unlessTableIsMissing } from '../../../agent/mysqld/mysqld-admin.ts';
 import type { MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
+import { sqlText } from '../../../agent/mysqld/sql-text.ts';
 import { AccountGuard } from '../../../agent/tasks/account-guard.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { switchOff } from '../../../base/rules.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
 import { HandClock } from '../../support/hand-clock.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 
@@ -117,6 +122,36 @@ test('a grant table that was dropped is created again', async () => {
   await guardFor(4);
   await run(['FLUSH PRIVILEGES']);
   await expectAccountsToWork();
+});
+
+test('a dropped mysql.user does not fail a promotion, whose guard then restores the accounts', async () => {
+  await run(['DROP TABLE mysql.user']);
+  expect(await missingAccounts(made)).toEqual([]);
+  expect(await run(APPLIER_SETTINGS).catch(unlessTableIsMissing)).toEqual([]);
+  await guardFor(4);
+  await expectAccountsToWork();
+  await makeAccounts(made, ['root'], SECURITY, silentLogger);
+});
+
+test("the agent's sessions do not inherit autocommit or sql_mode from the application's defaults", async () => {
+  await run(["SET GLOBAL autocommit = 0, GLOBAL sql_mode = 'NO_BACKSLASH_ESCAPES'"]);
+  const login = {
+    socket: server.socket,
+    user: 'phxsql_agent',
+    password: internalPassword(SECURITY.clusterSecret, 'agent'),
+  };
+  const connection = new AdminConnection(login, systemClock);
+  try {
+    const statements = [
+      'SELECT 1 FROM mysql.user',
+      'SET GLOBAL super_read_only = OFF',
+      `SELECT ${sqlText('a\\b')} AS text`,
+    ];
+    expect((await connection.run(statements, 10_000)).at(-1)).toEqual([{ text: 'a\\b' }]);
+  } finally {
+    connection.destroy();
+    await run(['SET GLOBAL autocommit = 1, GLOBAL sql_mode = DEFAULT']);
+  }
 });
 
 test('the administration procedures refuse bad input, and callers who only have EXECUTE on everything', async () => {
