@@ -158,7 +158,9 @@ describe('the packets of the statement-aware port', () => {
     const random = randomFrom(seed);
     const chosen = [...FRAMING.filter((_, bit) => (seed >> bit) & 1), ...OTHERS.filter(() => random(2) === 0)];
     const flags = chosen.reduce((all, flag) => all | flag, 0);
-    const steps = Array.from({ length: 30 }, () => stepFrom(random));
+    // Most random steps soon keep a session on the master, so each run begins with a read that the replica answers.
+    const read: Step = { name: 'SELECT v FROM n', run: async (client) => void (await client.query('SELECT v FROM n')) };
+    const steps = [read, ...Array.from({ length: 30 }, () => stepFrom(random))];
     const record = async (port: number): Promise<string[][]> => {
       using session = await RawSession.open(port, user, flags);
       const client = new PacketClient(session, flags);

@@ -105,7 +105,7 @@ describe('binlogsvr', () => {
         written: new Histogram(SECONDS),
       },
       status: () => ({ view, peers: [], purge: null, flow: null, lagMs: 0 }),
-      replica: { takeoverInMs: 1000 },
+      replicatedLog: { takeoverInMs: 1000 },
     };
     const of = (open: boolean, name: string) => {
       view.open = open;
