@@ -35,7 +35,7 @@ export class FakeMysql implements AsyncDisposable {
   static async listen(answer: (sql: string) => readonly object[]): Promise<FakeMysql> {
     const server = (mysql.createServer as () => ReturnType<typeof mysql.createServer>)();
     const listener = (server as unknown as { _server: import('node:net').Server })._server;
-    server.listen(0);
+    listener.listen(0, '127.0.0.1');
     await new Promise<void>((resolve, reject) => listener.once('listening', resolve).once('error', reject));
     const fake = new FakeMysql(server, (listener.address() as AddressInfo).port);
     server.on('connection', (connection: ServerSide) => {

@@ -61,7 +61,8 @@ const INSTALLS = [
   { name: 'a git URL, installed with -g', source: makeGitUrl, global: true },
 ];
 
-test.each(FULL ? INSTALLS : INSTALLS.slice(0, 1))(
+// CI runs this file in the full tier.
+test.runIf(FULL).each(INSTALLS)(
   '$name, has the docs and starts a cluster',
   async ({ source, global }) => {
     const dir = mkdtempSync(join(scratch, 'install-'));
