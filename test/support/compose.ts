@@ -3,8 +3,11 @@
 import { execFile } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import type { IncomingMessage } from 'node:http';
+import { get, type RequestOptions } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { promisify } from 'node:util';
 import { dockerCompose } from '../../deploy/docker-compose.ts';
 import type { Place } from '../chaos/docker/network.ts';
@@ -65,6 +68,8 @@ export class ComposeCluster implements AsyncDisposable {
   readonly #dir: string;
   #password = '';
   #gone = false;
+  /** The cluster's authority and read token, which /status requires. */
+  #access: RequestOptions | undefined;
   readonly #ports = new Map<string, { host: string; port: number }>();
 
   private constructor(command: readonly string[], dir: string, { nodes = 3, files = [], env = {} }: ComposeOptions) {
@@ -187,15 +192,24 @@ export class ComposeCluster implements AsyncDisposable {
     return found;
   }
 
-  /** Gets the status over HTTP from the first node that answers, without starting a process in a container. */
+  /** Gets the status over HTTPS from the first node that answers. Only the first call starts processes in a container. */
   async status(): Promise<ComposeStatus> {
     const failures: string[] = [];
     for (const node of this.nodes) {
       try {
-        const { host, port } = await this.port(node, 'http');
-        const answer = await fetch(`http://${host}:${port}/status`, { signal: AbortSignal.timeout(5_000) });
-        if (answer.ok) return (await answer.json()) as ComposeStatus;
-        failures.push(`node ${node}: ${answer.status}`);
+        this.#access ??= {
+          ca: await this.exec(node, ['cat', '/etc/phxsql/ca.pem']),
+          headers: {
+            authorization: `Bearer ${(await this.exec(node, ['cat', '/etc/phxsql/http-read.token'])).trim()}`,
+          },
+        };
+        const to = { ...(await this.port(node, 'http')), servername: `node${node}`, path: '/status', agent: false };
+        const answer = await new Promise<IncomingMessage>((resolve, reject) => {
+          get({ ...to, ...this.#access, signal: AbortSignal.timeout(5_000) }, resolve).on('error', reject);
+        });
+        const body = await text(answer);
+        if (answer.statusCode === 200) return JSON.parse(body) as ComposeStatus;
+        failures.push(`node ${node}: ${answer.statusCode}`);
       } catch (error) {
         this.#ports.delete(`${node} http`);
         failures.push(`node ${node}: ${error instanceof Error ? error.message : error}`);
