@@ -94,7 +94,7 @@ export class ReloadedFile {
       this.#settings = settings;
       return config;
     } catch (error) {
-      this.#log.event('node', 'the configuration is invalid, so it was not reloaded', { reason: reasonOf(error) });
+      this.#log.event('node', 'configuration not read again, because the file is invalid', { reason: reasonOf(error) });
       return null;
     }
   }
