@@ -7,8 +7,8 @@ import { ApplierGuard, BLOCKERS_SQL, blockersIn } from './applier-guard.ts';
 import { applyingIn, PROGRESS_SQL } from './applier-progress.ts';
 import { CONNECTIONS_SQL, Connections } from './connections.ts';
 import { EventKeeper } from './event-keeper.ts';
+import { SLOW_TABLES_SQL, slowTablesIn } from './keyless-tables.ts';
 import { RUNNING_DDL_SQL, runningDdlIn, SHOW_STAGES_SQL } from './running-ddl.ts';
-import { SLOW_TABLES_SQL, slowTablesIn } from './slow-tables.ts';
 import { UNLOGGED_SQL, UnloggedWrites } from './unlogged.ts';
 
 /** An applier that lags by this much is checked every APPLIER_EVERY_MS for its progress and for blockers. */

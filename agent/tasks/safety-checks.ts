@@ -1,3 +1,5 @@
+// These background checks keep a running mysqld from acknowledging a commit that could be lost.
+
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { endSessions, isServing, openEpoch, type TaskContext } from '../context.ts';
 import { FLUSH_EACH_COMMIT } from '../mysqld/replica-channel.ts';

@@ -1,4 +1,4 @@
-import { keyRemedy } from '../../agent/tasks/slow-tables.ts';
+import { keyRemedy } from '../../agent/tasks/keyless-tables.ts';
 import type { NodeId } from '../../base/brands.ts';
 import type { Reply } from '../../node/status/reply.ts';
 import type { ClusterStatus } from '../../node/status/status.ts';

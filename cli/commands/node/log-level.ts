@@ -8,7 +8,7 @@ export type LogLevelOptions = Where & Readonly<{ json?: true; node?: number; pro
 
 const ASK_MS = 3_000;
 
-/** `phxsql log level`: exits with 1 if a node could not be reached. */
+/** `phxsql log level` changes how much running nodes log. It exits with 1 if a node could not be reached. */
 export async function setLogLevel(level: LogLevel, flags: LogLevelOptions): Promise<void> {
   await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
   if (flags.node !== undefined) requireNode(clients.nodes, flags.node);

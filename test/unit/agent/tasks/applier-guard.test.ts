@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { ApplierGuard, type Blocker, blockersIn } from '../../../../agent/tasks/applier-guard.ts';
+import { slowTablesIn } from '../../../../agent/tasks/keyless-tables.ts';
 import { excludes } from '../../../../agent/tasks/lock-conflicts.ts';
-import { slowTablesIn } from '../../../../agent/tasks/slow-tables.ts';
 
 const row = (type: string, wanted: string, held: string, id: number, object = 'd.t') => ({
   type,

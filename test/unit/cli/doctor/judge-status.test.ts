@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { slowTablesIn } from '../../../../agent/tasks/slow-tables.ts';
+import { slowTablesIn } from '../../../../agent/tasks/keyless-tables.ts';
 import { nodeId } from '../../../../base/brands.ts';
 import { findingsText } from '../../../../cli/commands/observe/doctor.ts';
 import { ok, warning } from '../../../../cli/doctor/finding.ts';

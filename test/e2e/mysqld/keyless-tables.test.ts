@@ -1,6 +1,6 @@
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { expect, test } from 'vitest';
-import { SLOW_TABLES_SQL } from '../../../agent/tasks/slow-tables.ts';
+import { SLOW_TABLES_SQL } from '../../../agent/tasks/keyless-tables.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 
 test('tables are warned of where no key tells a row: none, or unique ones that may be NULL', async () => {
