@@ -386,8 +386,9 @@ class AgentRunner implements Agent {
         return await promote(context, action.epoch, action.gtidSet, this.#action.signal);
       case 'resume':
         this.#enter(action.epoch);
-        log.info('goes on as master', { epoch: action.epoch, mysqld: context.watch.pid });
-        if (context.watch.probe?.offlineMode === true) this.#say('finishes the promotion of the last agent');
+        log.info('continuing as master', { epoch: action.epoch, mysqld: context.watch.pid });
+        if (context.watch.probe?.offlineMode === true)
+          this.#say('finishing the promotion that the previous agent began');
         this.#become('master', `master of epoch ${action.epoch}`);
         await this.#expose({ attachEpoch: action.epoch });
         return await openForWrites(context, action.epoch, this.#action.signal);
@@ -441,7 +442,7 @@ class AgentRunner implements Agent {
     if (now.do !== 'stand' || now.epoch !== epoch || this.#stopping) return; // Another node was faster.
     this.#stoodUpon = epoch;
     timeline.next.mark('caught up');
-    log.info('stands for election', { basedOnEpoch: epoch, mysqld: watch.pid });
+    log.info('standing for election as master', { basedOnEpoch: epoch, mysqld: watch.pid });
     const outcome = await this.#options.client.stand(now.gtidExecuted, epoch, RPC_MS_MAX);
     if (!outcome.accepted) this.#stoodUpon = -1;
     heed(log, 'stand', outcome);

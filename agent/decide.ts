@@ -181,7 +181,9 @@ function decideAdoption(o: Observation): Action {
   }
   if (mysqld.probe.superReadOnly) return decideSettle(mysqld);
   if (view === null)
-    return wait('adopted a mysqld that is open for writes; waits for binlogsvr to say whether it may be');
+    return wait(
+      'adopted a mysqld that is open for writes; waiting for binlogsvr to confirm that this node is the master',
+    );
   if (mysqld.probe.pinned !== '') return kill(`the adopted mysqld has changed settings: ${mysqld.probe.pinned}`);
   if (ownsOpenEpoch(o) && mysqld.openedFor === view.epoch && !o.suspended) return { do: 'resume', epoch: view.epoch };
   return kill(
@@ -204,7 +206,7 @@ function decideSettle(mysqld: Running): Action {
     if (!sure) return wait(`checking again: ${difference.words}`);
     return { do: 'fail', reason: difference.words, cure: 'reprovision' };
   }
-  return { do: 'settle', reason: 'compares mysqld with the store' };
+  return { do: 'settle', reason: "comparing mysqld's transactions with the log" };
 }
 
 /**
@@ -249,12 +251,12 @@ function decideReplica(o: Observation): Action {
     const stalledMs = mysqld.stalledMs ?? 0;
     const lock = mysqld.channel?.blocked ?? '';
     if (stalledMs <= (lock === '' ? STALLED_MS_MAX : BLOCKED_MS_MAX)) {
-      return wait('no master; executes what the log holds before it stands');
+      return wait('no master; applying the rest of the log before standing for election');
     }
     const why = lock === '' ? '' : ` (${lock})`;
     return { do: 'closeReaders', reason: `no master, and nothing executed for ${seconds(stalledMs)}${why}` };
   }
-  if (unlogged !== null) return restartForXa(o, unlogged, XA_TURN_MS, 'before it stands');
+  if (unlogged !== null) return restartForXa(o, unlogged, XA_TURN_MS, 'before it stands for election');
   return { do: 'stand', epoch: view.epoch, gtidExecuted: mysqld.probe.gtidExecuted };
 }
 
@@ -279,8 +281,8 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
  */
 function restartForXa(o: Observation, why: string, turnMs: number, when: string): Action {
   const leftMs = (o.turn ?? 0) * turnMs - (o.wantedMs ?? 0);
-  if (leftMs > 0) return wait(`${why}: leaves it for ${seconds(leftMs)} to others to restart for that`);
-  const reason = `${why}: restarts it once with log_replica_updates=ON ${when}`;
+  if (leftMs > 0) return wait(`${why}: waiting ${seconds(leftMs)} for another node to restart its mysqld instead`);
+  const reason = `${why}: restarting mysqld once with log_replica_updates=ON ${when}`;
   return { do: 'recover', reason, suspects: false, logsReplicated: true };
 }
 
@@ -312,7 +314,7 @@ export function troubleOfReplica(o: Observation): Action | null {
   }
   const channel = mysqld.channel;
   if (failedInBatches(channel) && o.attachedMs > UNBATCH_MS && o.view?.needsClone === '') {
-    return { do: 'settle', reason: `${channel?.error}; that stretch of the log is sent again without batches` };
+    return { do: 'settle', reason: `${channel?.error}; that part of the log is sent again without batches` };
   }
   if (
     channel !== null &&
@@ -323,7 +325,7 @@ export function troubleOfReplica(o: Observation): Action | null {
     // Attaching again is useless, because the local log has purged what mysqld needs.
     if (o.view.needsClone !== '') return replaceData(o, 'behind', o.view.needsClone);
     const why = channel.error === '' ? '' : `: ${channel.error}`;
-    return { do: 'settle', reason: `replication stopped${why}; attaches again` };
+    return { do: 'settle', reason: `replication stopped${why}; restarting replication` };
   }
   return null;
 }
@@ -363,14 +365,15 @@ function decideBaseline(o: Observation, probe: Probe, view: View): Action {
 /** Why this node may not stand now, or null. */
 export function electable(o: Observation, mysqld: Running, view: View): string | null {
   if (!view.voting) return view.votingReason === '' ? 'this store does not vote' : view.votingReason;
-  if (!view.quorum) return 'waits for a majority of nodes';
+  if (!view.quorum) return 'waiting for a majority of nodes';
   if (mysqld.silentMs > PROBE_AGE_MS_MAX) return `mysqld has not answered for ${seconds(mysqld.silentMs)}`;
   if (mysqld.waitingMs > 0) return 'commits wait on the local mysqld';
   if (o.suspended) return 'the machine was suspended a moment ago';
   if (mysqld.xa?.difference && ruleHolds('xa-prepared-as-logged')) return mysqld.xa.difference.words;
   const seat = view.membership;
   if (seat && seat.standRefusal !== '') return seat.standRefusal;
-  if (seat && seat.standInMs > 0) return `leaves it to a preferred node for ${seconds(seat.standInMs)} more`;
+  if (seat && seat.standInMs > 0)
+    return `waiting another ${seconds(seat.standInMs)} for a preferred node to become master`;
   return null;
 }
 

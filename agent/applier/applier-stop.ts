@@ -25,7 +25,7 @@ export class ApplierStop {
     // An error in a batch does not name the transaction that failed. The retry without batches will.
     if (found !== undefined && channel?.batched !== true && !isExecuted(found, probe)) this.#stoppedAt(found);
     else if (this.#error !== null && (this.#error.gtid === '' ? channel?.applier : isExecuted(this.#error, probe))) {
-      this.#log.event('applier', 'replication is past the applier error', { gtid: this.#error.gtid });
+      this.#log.event('applier', 'replication has resumed after the applier error', { gtid: this.#error.gtid });
       this.#error = null;
     }
   }

@@ -47,7 +47,7 @@ export class AdminConnection {
    * `sqlErrno`), with MYSQL_DOWN if the connection breaks, and with TIMEOUT if there is no answer.
    */
   async run(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
-    if (this.#busy) throw new PhxError('BUSY', 'ask mysqld: the statement before has not ended');
+    if (this.#busy) throw new PhxError('BUSY', 'ask mysqld: the previous statement has not finished');
     this.#busy = true;
     const generation = this.#generation;
     const work = this.#query(statements).finally(() => {

@@ -104,8 +104,8 @@ function refusalOf(look: NodeLook, { mysqlVersion, purged, holdsData, blockedAt 
     return `runs MySQL ${agent.mysqlVersion || 'of an unknown version'}, of which ${mysqlVersion} takes no copy`;
   }
   const executed = GtidSet.parse(agent.gtidExecuted);
-  if (!executed.isSubsetOf(GtidSet.parse(logSet))) return 'has executed what its log does not hold';
-  if (!GtidSet.parse(purged).isSubsetOf(executed)) return 'lacks what the log no longer holds';
+  if (!executed.isSubsetOf(GtidSet.parse(logSet))) return 'has executed transactions that are not in its log';
+  if (!GtidSet.parse(purged).isSubsetOf(executed)) return 'lacks transactions that were purged from the log';
   if (blockedAt && !executed.contains(blockedAt)) return `has not applied ${blockedAt} either`;
   // If no node has executed anything, this node's data predates the cluster and is the only copy.
   if (executed.isEmpty && holdsData) return 'has executed nothing';

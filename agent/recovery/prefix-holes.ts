@@ -20,7 +20,7 @@ const CLOSE_MS_MAX = 30_000;
 export async function closePrefixHoles(context: AgentContext, probe: Probe): Promise<boolean> {
   const { options, admin, log, say } = context;
   if (!ruleHolds('holes-are-closed-before-attach')) return false;
-  say('asks the log whether gtid_executed has holes');
+  say('checking gtid_executed for gaps against the log');
   const executed = GtidSet.parse(probe.gtidExecuted);
   const noted = await purgedAndNoted(context, executed);
   let holes: string;
@@ -32,7 +32,7 @@ export async function closePrefixHoles(context: AgentContext, probe: Probe): Pro
     if (error instanceof PhxError && error.code === 'PURGED') return false;
     if (error instanceof PhxError && error.code === 'DIVERGED')
       throw new NeedsRepairError(error.message, 'reprovision');
-    throw new RetryLaterError(`asks the log whether gtid_executed has holes: ${reasonOf(error)}`);
+    throw new RetryLaterError(`checking gtid_executed for gaps against the log: ${reasonOf(error)}`);
   }
   if (holes === '') return false;
   // A GTID that an applier currently owns cannot be added, so replication is stopped first. That is skipped for members

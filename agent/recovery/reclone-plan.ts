@@ -93,7 +93,7 @@ export function dispose(
   if (freeBytes + (asideBytes ?? 0) >= needed) return { do: 'set-aside' };
   return {
     do: 'refuse',
-    reason: `no room to set the diverged data aside: ${sizeOf(freeBytes)} free, ${sizeOf(needed)} needed for a copy beside it; free some space, or say recovery.diverged_data = "erase"`,
+    reason: `no room to set the diverged data aside: ${sizeOf(freeBytes)} free, ${sizeOf(needed)} needed for a copy beside it; free some space, or set recovery.diverged_data = "erase"`,
   };
 }
 

@@ -138,7 +138,11 @@ export class Recloner {
       const before = this.#said;
       this.#said = failed > 0 ? `copy ${failed} failed: ${text}` : text;
       if (this.#said !== before)
-        log.event('reprovision', 're-provisioning: not yet', { reason: text, failed, pauseMs });
+        log.event('reprovision', 'the re-clone has not finished and will be retried', {
+          reason: text,
+          failed,
+          pauseMs,
+        });
       throw error instanceof RetryLaterError || error instanceof CopyFailed ? new RetryLaterError(text) : error;
     }
   }
@@ -168,7 +172,7 @@ export class Recloner {
     this.#journal = null;
     this.#failures.clear();
     this.#seen = [];
-    context.log.event('reprovision', 're-provisioned', {
+    context.log.event('reprovision', 'the re-clone has finished', {
       donor: journal.donor,
       attempts: journal.attempts,
       reason: journal.reason,
@@ -234,7 +238,7 @@ export class Recloner {
     if (server.tryEmpty === undefined) return '';
     const reason = `mysqld does not start with this data directory, ${this.#starts} times in a row`;
     if (this.#policy.mode === 'off') return `${reason}: it has to be cloned, and recovery.reprovision is off`;
-    context.say(`${ended}; tries it with an empty data directory`);
+    context.say(`${ended}; testing whether it starts with an empty data directory`);
     try {
       await server.tryEmpty();
       await this.#begin(context, 'diverged', reason);
@@ -269,7 +273,7 @@ export class Recloner {
       }
     }
     this.#waitsSince = null;
-    log.event('reprovision', 're-provisioning this node', { kind, reason, donor: donor?.node, aside, ...facts });
+    log.event('reprovision', 're-cloning this node', { kind, reason, donor: donor?.node, aside, ...facts });
     this.#replay = null;
     if (this.#blockedAt !== '')
       this.#afterErrors = [...this.#afterErrors, { signature: signatureOf(reason), at: clock.now() }];
@@ -297,7 +301,7 @@ export class Recloner {
   }
 
   async #clear(context: AgentContext, journal: RecloneJournal): Promise<void> {
-    await takeDown(context, `re-provisions: ${journal.reason}`);
+    await takeDown(context, `re-cloning: ${journal.reason}`);
     if (journal.aside === null) {
       try {
         // The donor may be gone by now, because this re-clone may have begun before a power cut.
@@ -306,13 +310,13 @@ export class Recloner {
         await this.#withdraw();
         throw error;
       }
-      context.say('erases the old data');
+      context.say('erasing the old data');
       // Write the journal first, because mysqld might start with half-erased data.
       await this.#write({ ...journal, step: 'clone' });
       await this.#host.erase();
       return;
     }
-    context.say(`sets the old data aside: ${journal.aside}`);
+    context.say(`moving the old data aside: ${journal.aside}`);
     await this.#host.setAside(journal.aside, journal.reason);
     await this.#host.erase(); // This removes the cut plan of the old data.
     await this.#write({ ...journal, step: 'clone' });
@@ -328,20 +332,20 @@ export class Recloner {
     const { server, views, clock, log } = context;
     const { donor, refusal } = await this.#findDonor(context, false);
     if (donor === null)
-      throw new RetryLaterError(`has no data yet (${begun.reason}); nobody to copy it from: ${refusal}`);
+      throw new RetryLaterError(`has no data yet (${begun.reason}); there is no node to clone from: ${refusal}`);
     const attempts = begun.attempts + 1;
     const what = `copies its data from node ${donor.node} (attempt ${attempts}): ${begun.reason}`;
     await takeDown(context, what);
     await this.#write({ ...begun, donor: donor.node, base: donor.gtidExecuted, attempts });
     // From this report on, the local log is kept from the base onwards. Some of it may have been purged before.
     const view = await views.refresh().catch((error: unknown) => {
-      throw new RetryLaterError(`waits for binlogsvr to keep the log: ${reasonOf(error)}`);
+      throw new RetryLaterError(`waiting for binlogsvr to stop purging the log: ${reasonOf(error)}`);
     });
     if (!GtidSet.parse(view.purged ?? '').isSubsetOf(GtidSet.parse(donor.gtidExecuted))) {
       throw new RetryLaterError(`node ${donor.node} lacks transactions that the log has purged meanwhile`);
     }
     await this.#host.erase();
-    await server.ensureDatadir(() => context.say(`creates a fresh data directory; ${what}`));
+    await server.ensureDatadir(() => context.say(`initializing a new data directory; ${what}`));
     const mysqld = await startMysqld(context);
     log.event('reprovision', 'cloning', { donor: donor.node, attempt: attempts, base: donor.gtidExecuted });
     const began = clock.now();
@@ -398,7 +402,7 @@ export class Recloner {
       if (now - movedAt > stallMs(donor, progress)) {
         throw new PhxError(
           'TIMEOUT',
-          `nothing moved for ${Math.round((now - movedAt) / 1000)} s (${progress.stage || 'not begun'})`,
+          `the clone made no progress for ${Math.round((now - movedAt) / 1000)} s (${progress.stage || 'not begun'})`,
         );
       }
       const lost = await donorCheck.look(now);
@@ -406,7 +410,7 @@ export class Recloner {
     }
     const ended = outcome();
     if (ended !== null && ended !== 'copied') throw ended.error;
-    context.say(`cloned from node ${donor.node}; waits for mysqld to end`);
+    context.say(`cloned from node ${donor.node}; waiting for mysqld to shut down`);
     const until = clock.now() + END_MS_MAX;
     while (server.processes.current()?.pid === pid && clock.now() < until) await delay(clock, POLL_MS);
   }

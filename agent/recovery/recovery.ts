@@ -65,7 +65,7 @@ export async function recover(
   if (logsReplicated) timeline.next.mark('restarts for XA');
   if (suspects) await nameWaiters(context);
   await takeDown(context, reason);
-  await server.ensureDatadir(() => context.say('creates a fresh data directory'));
+  await server.ensureDatadir(() => context.say('initializing a new data directory'));
   // The comparison comes first: it notes what mysqld must not have committed, and only the binlog can tell that.
   await cutTail(context);
   await discardUnsyncedBinlog(context);
@@ -129,7 +129,7 @@ async function cutTail(context: AgentContext): Promise<void> {
   const { options, clock } = context;
   const { binlog } = context.server;
   await binlog.finishCut();
-  context.say('compares the local binlog with the store');
+  context.say('comparing the local binlog with the log');
   let settledAt = 0;
   const store = {
     compareTail: async (transactions: Iterable<TailTransaction>): Promise<TailReply> => {
@@ -150,7 +150,7 @@ async function cutTail(context: AgentContext): Promise<void> {
         throw new NeedsRepairError(`cannot judge the local binlog: ${error.message}`, 'reprovision');
       }
       if (error instanceof PhxError && error.retryable)
-        throw new RetryLaterError(`compares the local binlog: ${error.message}`);
+        throw new RetryLaterError(`comparing the local binlog with the log: ${error.message}`);
       throw error;
     }
   };
@@ -162,7 +162,7 @@ async function cutTail(context: AgentContext): Promise<void> {
     tail = await find();
   }
   if (tail.held) return;
-  context.say(`cuts the local binlog: ${tail.reason}`);
+  context.say(`truncating the local binlog: ${tail.reason}`);
   const plan = planCut(await binlog.index(), tail, binlog, {
     serverUuid: binlog.freshUuid(),
     wallMs: clock.wall(),
@@ -173,8 +173,8 @@ async function cutTail(context: AgentContext): Promise<void> {
 /** Returns an applied index at which a store knows everything chosen so far and this node's epoch is closed. */
 async function settleLog(context: AgentContext, tail: Extract<Tail, { held: false }>): Promise<number> {
   const { options, views, clock } = context;
-  const what = `the local binlog holds ${tail.transactions} transactions this store does not (from ${tail.firstGtid})`;
-  context.say(`${what}; asks a majority`);
+  const what = `the local binlog holds ${tail.transactions} transactions that this node's log lacks (from ${tail.firstGtid})`;
+  context.say(`${what}; checking with a majority of nodes`);
   let view: View;
   try {
     const askedAt = clock.now();
@@ -186,7 +186,7 @@ async function settleLog(context: AgentContext, tail: Extract<Tail, { held: fals
     if (outcome.accepted) return Math.max(view.appliedIndex, outcome.instance);
     throw new RetryLaterError(`${what}; closing epoch ${view.epoch}: ${outcome.reason}`);
   } catch (error) {
-    if (error instanceof PhxError) throw new RetryLaterError(`${what}; waits for a majority: ${error.message}`);
+    if (error instanceof PhxError) throw new RetryLaterError(`${what}; waiting for a majority: ${error.message}`);
     throw error;
   }
 }
@@ -198,7 +198,7 @@ export async function startMysqld(context: AgentContext, logsReplicated = false)
   await server.configure({ logsReplicated });
   log.info('starting mysqld', { nodes: options.nodes.length, port: options.self.mysql });
   if (context.stopping()) throw new RetryLaterError('the node is being stopped');
-  context.say('starts mysqld');
+  context.say('starting mysqld');
   const exits: MysqldExit[] = [];
   const noMore = server.processes.onExit((exit) => exits.push(exit));
   try {
@@ -249,18 +249,18 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
     throw new NeedsRepairError('an operator asked for new data (node restart --new-data)', 'reprovision');
   }
   let view = await views.refresh().catch((error: unknown) => {
-    throw new RetryLaterError(`compares mysqld with the store: ${reasonOf(error)}`);
+    throw new RetryLaterError(`comparing mysqld's transactions with the log: ${reasonOf(error)}`);
   });
   let { relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view));
   if (relation === 'extra' && ruleHolds('extra-behind-barrier')) {
     // A node in doubt does not serve.
     context.become('recovering', reason);
-    context.say(`mysqld has executed ${extra}, which this store does not know yet; asks a majority`);
+    context.say(`mysqld has executed ${extra}, which is not in this node's log yet; checking with a majority of nodes`);
     try {
       view = await options.client.barrier(BARRIER_MS_MAX);
     } catch (error) {
       throw new RetryLaterError(
-        `mysqld has executed ${extra}, which this store does not know; waits for a majority: ${reasonOf(error)}`,
+        `mysqld has executed ${extra}, which is not in this node's log; waiting for a majority: ${reasonOf(error)}`,
       );
     }
     ({ relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view)));
@@ -277,7 +277,7 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
   await followSkips(context, view.skipped ?? '');
   await resumeSyncing(context);
   await attach(context);
-  context.become('replica', 'replicates from the local store');
+  context.become('replica', "replicating from this node's log");
   log.info('attached as replica', { gtidExecuted: probe.gtidExecuted, reason });
   await watch.probeNow();
 }
@@ -314,7 +314,7 @@ export async function takeOffline({ admin, log }: AgentContext): Promise<void> {
 
 /** Attaches mysqld to the local dump server. A healthy channel, as after an adoption, is left alone. */
 export async function attach({ admin, options, watch }: AgentContext): Promise<void> {
-  const channel = await admin.channel().catch(asDoubt('look at replication'));
+  const channel = await admin.channel().catch(asDoubt('read the replication status'));
   if (channel !== null && channel.receiver !== 'OFF' && channel.applier && channel.error === '') return;
   if (channel?.refusal) watch.triesAgain();
   const { logsReplicated = false, semiSync } = watch.probe ?? {};
@@ -327,7 +327,7 @@ export async function attach({ admin, options, watch }: AgentContext): Promise<v
     .work(APPLIER_SETTINGS, ATTACH_MS_MAX)
     .catch(unlessTableIsMissing)
     .then(() => admin.work(statements, ATTACH_MS_MAX))
-    .catch(asDoubt('attach replication'));
+    .catch(asDoubt('start replication'));
   await watch.probeNow();
 }
 

@@ -93,7 +93,7 @@ export async function resumeSyncing({ admin, server, watch, clock }: AgentContex
  */
 export async function discardUnsyncedBinlog({ server: { binlog }, say, log }: AgentContext): Promise<void> {
   if (!(await binlog.isUnsynced()) || !ruleHolds('unsynced-binlog-is-discarded')) return;
-  say('discards the binlog of a master that did not sync it');
+  say('discarding the binlog of a master that did not sync it');
   // The log may hold numbers of the old server_uuid that mysqld has lost. mysqld would hand them out again.
   const serverUuid = ruleHolds('lost-numbers-are-not-reused') ? binlog.freshUuid() : null;
   await binlog.discard(serverUuid);

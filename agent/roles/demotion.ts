@@ -47,14 +47,14 @@ export async function follow(context: AgentContext): Promise<void> {
   await server.forgetOpened();
   watch.opened(0);
   const probe = await probeOf(context);
-  const view = await views.refresh().catch(asDoubt('compare mysqld with the store'));
+  const view = await views.refresh().catch(asDoubt("compare mysqld's transactions with the log"));
   const { relation, extra } = relate(probe.gtidExecuted, view.gtidSet);
   if (relation === 'extra')
     throw new MysqldUnsafeError(`mysqld has executed transactions the store does not know: ${extra}`);
   // A master's set has no holes. If this agent adopted the master, nothing has said so yet.
   watch.holesJudged(probe.gtidExecuted);
   await attach(context);
-  context.become('replica', 'replicates from the local store');
+  context.become('replica', "replicating from this node's log");
 }
 
 /**
@@ -128,8 +128,8 @@ export async function killSessions(
  */
 export async function closeReaders(context: AgentContext, reason: string): Promise<void> {
   const { watch, log } = context;
-  context.say(`${reason}: ends its readers' sessions`);
-  log.event('session', "ends readers' sessions", { reason });
+  context.say(`${reason}: closing the sessions of its readers`);
+  log.event('session', 'closing the sessions of readers', { reason });
   watch.excuse(); // Whatever the outcome, wait before doing this again.
   await killSessions(context, [INTERNAL_ACCOUNTS.sync]);
 }

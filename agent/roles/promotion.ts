@@ -85,7 +85,7 @@ export async function promote(
   await openForWrites(context, epoch, signal);
   // Clients need not wait for this, because only the agent may start a channel.
   await admin.work([FORGET_CHANNEL], STATEMENT_MS_MAX).catch((error: unknown) => {
-    log.warn('cannot forget the channel of a former replica', { reason: reasonOf(error) });
+    log.warn('cannot remove the replication channel that this node had as a replica', { reason: reasonOf(error) });
   });
   log.info('promoted', { epoch, gtidExecuted: watch.probe?.gtidExecuted });
 }
@@ -116,7 +116,7 @@ export async function openForWrites(context: AgentContext, epoch: number, signal
   }
   await server.markOpened(pid, epoch);
   watch.opened(epoch);
-  context.say(`opens mysqld for epoch ${epoch}`);
+  context.say(`making mysqld writable for epoch ${epoch}`);
   try {
     // Creating accounts waits for acks, which never come once the epoch is over.
     await unlessAborted(signal, 'the epoch ended, or mysqld did', open(context));

@@ -25,7 +25,7 @@ export async function stopMysqld(context: AgentContext, epoch: number): Promise<
   });
   const pid = processes.current()?.pid ?? null;
   if (clean && pid !== null) {
-    context.say('mysqld shuts down');
+    context.say('shutting down mysqld');
     watch.end(); // This also closes the agent's connections.
     processes.signal(pid, 'SIGTERM');
     const end = clock.now() + SHUTDOWN_MS_MAX;
@@ -52,7 +52,7 @@ async function prepare(context: AgentContext, epoch: number): Promise<boolean> {
     await releaseEpoch(context, epoch);
     void context.expose({ attachEpoch: 0 });
   } else {
-    context.say('stops: ends replication');
+    context.say('shutting down: stopping replication');
     await admin
       .work(['SET GLOBAL offline_mode = ON', 'STOP REPLICA'], STOP_REPLICA_MS_MAX)
       .catch(asDoubt('stop replication'));

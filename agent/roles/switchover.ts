@@ -41,8 +41,8 @@ export async function handOver(context: AgentContext, order: SwitchoverOrder): P
   const { log, options, clock, timeline, admin } = context;
   const { epoch, to } = order;
   timeline.former.mark('asked');
-  context.become('demoting', `hands over to node ${to}`);
-  log.info('hands over', order);
+  context.become('demoting', `switchover to node ${to} in progress`);
+  log.info('starting a switchover', order);
   await within(context, REPORT_MS_MAX, context.expose({ servingWrites: false }));
   try {
     // Ending the scheduler's thread takes a while, in which clients need not wait.
@@ -58,15 +58,15 @@ export async function handOver(context: AgentContext, order: SwitchoverOrder): P
   } catch (error) {
     return await undo(context, order, reasonOf(error));
   }
-  let end = `handed over to node ${to}`;
+  let end = `switchover to node ${to} completed`;
   try {
     const outcome = await options.client.transfer(epoch, to, TRANSFER_MS_MAX);
     if (!outcome.accepted) return await undo(context, order, outcome.reason);
     timeline.former.mark('transferred');
-    log.info('handed over', { ...order, instance: outcome.instance });
+    log.info('the switchover has completed', { ...order, instance: outcome.instance });
   } catch (error) {
     const reason = reasonOf(error);
-    log.warn('the outcome of the transfer is unknown, so the log will decide', { ...order, reason });
+    log.warn('the outcome of the switchover is unknown, so the log will decide', { ...order, reason });
     if (!ruleHolds('no-way-back-from-a-transfer')) return await undo(context, order, reason);
     await releaseEpoch(context, epoch);
     timeline.former.mark('released');
@@ -94,7 +94,7 @@ async function drained(context: AgentContext, probe: Probe): Promise<void> {
 /** Opens mysqld again. Nothing was proposed, and the lease has been renewed all the while. */
 async function undo(context: AgentContext, { epoch, to, id }: SwitchoverOrder, reason: string): Promise<HandedOver> {
   const { admin, watch, views, options, log, timeline } = context;
-  log.event('switchover', 'hand-over undone', { epoch, to, id, reason });
+  log.event('switchover', 'the switchover was rolled back', { epoch, to, id, reason });
   const { view } = views;
   if (watch.pid === null) throw new MysqldUnsafeError(`mysqld ended while it was being handed over: ${reason}`);
   if (view !== null && !(view.open && view.epoch === epoch && view.master === options.self.id)) {

@@ -13,7 +13,8 @@ export function objectionToTakeOver(o: Observation): string | null {
   const objection = electable(o, mysqld, view);
   if (objection !== null) return objection;
   // Under load this passes in a moment, so any other reason is reported first.
-  if (mysqld.relation === 'extra' || mysqld.relation === 'unknown') return 'mysqld is compared with the log';
+  if (mysqld.relation === 'extra' || mysqld.relation === 'unknown')
+    return 'its transactions are being compared with the log';
   return ruleHolds('stand-logs-xa') ? xaUnlogged(mysqld.probe, view) : null;
 }
 

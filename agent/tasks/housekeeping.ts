@@ -185,7 +185,7 @@ export class Housekeeping {
     for (const statement of passwordStatements(options.security))
       await admin.runInBackground([statement], EVENT_MS_MAX);
     this.#passwordsOf = epoch;
-    log.info("the cluster's accounts have the passwords of the secret that comes", { epoch });
+    log.info("the cluster's accounts now have the passwords of the next secret", { epoch });
   }
 
   /** Reloads a rotated certificate. Open sessions keep the old one. */
@@ -209,7 +209,7 @@ export class Housekeeping {
     this.#applying = applyingIn(progress);
     if (!this.#guarded) return;
     const inTheWay = this.#guard.look(blockersIn(blockers), clock.now());
-    await endSessions(this.#context, inTheWay, 'kills a session that keeps the applier waiting');
+    await endSessions(this.#context, inTheWay, 'killing a session that blocks the replication applier');
   }
 
   async #lookAtMasterDdl(): Promise<void> {

@@ -63,7 +63,11 @@ export class SafetyChecks {
     const { admin, clock } = this.#context;
     this.#replicasAt = clock.now();
     const [replicas = []] = await admin.runInBackground([DIRECT_REPLICAS_SQL], REPLICAS_MS_MAX);
-    await endSessions(this.#context, replicas, 'ends a replica at mysqld itself: the dump port is for them');
+    await endSessions(
+      this.#context,
+      replicas,
+      'disconnecting a replica that connected directly to mysqld: replicas must use the dump port',
+    );
   }
 
   /** Once the file names get longer, commits would no longer wait for an acknowledgement. */
@@ -72,7 +76,7 @@ export class SafetyChecks {
     this.#binlogDue = clock.now() + BINLOG_EVERY_MS;
     const newest = (await server.binlog.index()).lines.at(-1) ?? '';
     if (!namesRunOut(newest)) return;
-    log.event('recovery', 'mysqld is started again before the names of its binlogs grow longer', { newest });
+    log.event('recovery', 'restarting mysqld before its binlog file numbers need another digit', { newest });
     watch.condemn();
   }
 }

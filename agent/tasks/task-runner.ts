@@ -41,7 +41,9 @@ export class TaskRunner {
     // own.
     this.#busy = true;
     void batchWork()
-      .catch((error: unknown) => this.#log.debug('holes of batches are still open', { reason: reasonOf(error) }))
+      .catch((error: unknown) =>
+        this.#log.debug('gtid_executed still has gaps from batched apply', { reason: reasonOf(error) }),
+      )
       .then(() => {
         this.#busy = false;
         if (this.#watch.probe !== null) this.#startNext();
@@ -58,7 +60,7 @@ export class TaskRunner {
         if (guard !== null) this.#unguarded = '';
       })
       .catch((error: unknown) => {
-        if (guard === null) this.#log.debug('chore not done', { reason: reasonOf(error) });
+        if (guard === null) this.#log.debug('a maintenance task failed', { reason: reasonOf(error) });
         else this.#warn(reasonOf(error));
       })
       .finally(() => {

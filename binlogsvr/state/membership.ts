@@ -114,7 +114,10 @@ export function judgeMembership(
 function judge(state: ReplicatedState, value: MembershipValue | ReplaceStore): Verdict {
   if (value.configVersion !== state.configVersion && ruleHolds('change-names-configuration')) {
     const now = state.configVersion;
-    return refuse('NOT_SUCCESSOR', `the change is of configuration ${value.configVersion}, the current one is ${now}`);
+    return refuse(
+      'NOT_SUCCESSOR',
+      `the change was made for membership version ${value.configVersion}, but the current one is ${now}`,
+    );
   }
   if (state.baseline === null) return refuse('NOT_SUCCESSOR', 'the log has no baseline yet');
   switch (value.kind) {
@@ -137,7 +140,7 @@ function judge(state: ReplicatedState, value: MembershipValue | ReplaceStore): V
 function judgeReplaceStore(state: ReplicatedState, value: ReplaceStore): Verdict {
   const member = memberAt(state, value.node);
   if (member?.storeId !== value.oldStoreId) {
-    return refuse('NOT_SUCCESSOR', `store ${value.oldStoreId} is not that of node ${value.node}`);
+    return refuse('NOT_SUCCESSOR', `store ${value.oldStoreId} does not belong to node ${value.node}`);
   }
   return change(state, swap(state.members, member, { ...member, storeId: value.newStoreId }), []);
 }
@@ -148,11 +151,11 @@ function judgeAdd(
 ): Verdict {
   const bad = newcomerFault(state, member, null);
   if (bad !== null) return bad;
-  if (votes(member) !== (kind === 'addMember')) return refused(`a ${kindOf(member)} is not added by ${kind}`);
+  if (votes(member) !== (kind === 'addMember')) return refused(`a ${kindOf(member)} cannot be added by ${kind}`);
   const known = memberAt(state, member.node);
   if (known === undefined) return grown(state, [...state.members, member]);
-  if (votes(known)) return refused(`node ${member.node} is a ${kindOf(known)} already`);
-  if (kind === 'addLearner') return refused(`node ${member.node} is a learner already`);
+  if (votes(known)) return refused(`node ${member.node} is already a ${kindOf(known)}`);
+  if (kind === 'addLearner') return refused(`node ${member.node} is already a learner`);
   if (known.storeId !== member.storeId) {
     return refused(`learner ${member.node} has store ${known.storeId}, not ${member.storeId}`);
   }
@@ -162,7 +165,8 @@ function judgeAdd(
 function judgeRemove(state: ReplicatedState, node: NodeId): Verdict {
   const member = memberAt(state, node);
   if (member === undefined) return refused(`node ${node} is not a member`);
-  if (isMaster(state, node)) return refused(`node ${node} is the master of epoch ${state.epoch}: hand over first`);
+  if (isMaster(state, node))
+    return refused(`node ${node} is the master of epoch ${state.epoch}: run a switchover first`);
   const rest = state.members.filter((each) => each !== member);
   return electableLeft(rest) ?? change(state, rest, [member]);
 }
@@ -173,12 +177,13 @@ function judgeReplace(state: ReplicatedState, node: NodeId, member: Member): Ver
   const bad = newcomerFault(state, member, old);
   if (bad !== null) return bad;
   if (votes(member) !== votes(old)) {
-    return refused(`a ${kindOf(member)} cannot take the seat of node ${node}, a ${kindOf(old)}`);
+    return refused(`a ${kindOf(member)} cannot replace node ${node}, which is a ${kindOf(old)}`);
   }
   const known = memberAt(state, member.node);
   if (member.node !== node) {
-    if (isMaster(state, node)) return refused(`node ${node} is the master of epoch ${state.epoch}: hand over first`);
-    if (known !== undefined && votes(known)) return refused(`node ${member.node} is a ${kindOf(known)} already`);
+    if (isMaster(state, node))
+      return refused(`node ${node} is the master of epoch ${state.epoch}: run a switchover first`);
+    if (known !== undefined && votes(known)) return refused(`node ${member.node} is already a ${kindOf(known)}`);
     if (known !== undefined && known.storeId !== member.storeId) {
       return refused(`learner ${member.node} has store ${known.storeId}, not ${member.storeId}`);
     }
@@ -193,7 +198,7 @@ function judgeElection(state: ReplicatedState, node: NodeId, election: ElectionR
   const member = memberAt(state, node);
   if (member === undefined) return refused(`node ${node} is not a member`);
   if (kindOf(member) === 'witness') return refused(`node ${node} is a witness: it is never elected`);
-  if (electionOf(member) === election) return refused(`the election rule of node ${node} is ${election} already`);
+  if (electionOf(member) === election) return refused(`the election rule of node ${node} is already ${election}`);
   const { storeId, address, maintenance } = member;
   const fresh = memberOf({ node, storeId }, kindOf(member), election, address);
   const members = swap(state.members, member, maintenance ? { ...fresh, maintenance } : fresh);
@@ -203,9 +208,9 @@ function judgeElection(state: ReplicatedState, node: NodeId, election: ElectionR
 function judgeMaintenance(state: ReplicatedState, node: NodeId, on: boolean): Verdict {
   const member = memberAt(state, node);
   if (member === undefined) return refused(`node ${node} is not a member`);
-  if ((member.maintenance === true) === on) return refused(`node ${node} is ${on ? '' : 'not '}in maintenance already`);
+  if ((member.maintenance === true) === on) return refused(`node ${node} is ${on ? 'already' : 'not'} in maintenance`);
   if (on && isMaster(state, node))
-    return refused(`node ${node} is the master of epoch ${state.epoch}: hand over first`);
+    return refused(`node ${node} is the master of epoch ${state.epoch}: run a switchover first`);
   const { maintenance: _, ...rest } = member;
   const members = swap(state.members, member, on ? { ...rest, maintenance: true } : rest);
   return electableLeft(members) ?? change(state, members, []);
@@ -214,17 +219,17 @@ function judgeMaintenance(state: ReplicatedState, node: NodeId, on: boolean): Ve
 /** Why a new member cannot join. `seat` is the member that it replaces, or null if it replaces none. */
 function newcomerFault(state: ReplicatedState, member: Member, seat: Member | null): Refusal | null {
   const { node, storeId, address } = member;
-  if (!Number.isInteger(node) || node < 1 || node > NODE_ID_MAX) return refused(`${node} is no node id`);
-  if (storeId === '' || storeId.length > STORE_ID_CHARS_MAX) return refused(`'${storeId}' is no store id`);
+  if (!Number.isInteger(node) || node < 1 || node > NODE_ID_MAX) return refused(`${node} is not a valid node id`);
+  if (storeId === '' || storeId.length > STORE_ID_CHARS_MAX) return refused(`'${storeId}' is not a valid store id`);
   if (address === undefined || address.host === '' || address.rpc < 1 || address.rpc > 65535) {
-    return refused(`node ${node} has no address that others could dial`);
+    return refused(`node ${node} has no address that other nodes can connect to`);
   }
   if (wasRemoved(state, node, storeId)) {
-    return refused(`store ${storeId} of node ${node} was removed: it has to begin with an empty data directory`);
+    return refused(`store ${storeId} of node ${node} was removed: the node must start with an empty data directory`);
   }
   for (const other of state.members) {
     if (other.node === node || other === seat) continue;
-    if (other.storeId === storeId) return refused(`store ${storeId} is that of node ${other.node}`);
+    if (other.storeId === storeId) return refused(`store ${storeId} already belongs to node ${other.node}`);
     if (other.address?.host === address.host && other.address.rpc === address.rpc) {
       return refused(`${address.host}:${address.rpc} is the address of node ${other.node}`);
     }
@@ -239,7 +244,7 @@ function grown(state: ReplicatedState, members: readonly Member[]): Verdict {
 }
 
 function electableLeft(members: readonly Member[]): Refusal | null {
-  return members.some(isElectable) ? null : refused('no member would be left that may become master');
+  return members.some(isElectable) ? null : refused('no remaining member could become master');
 }
 
 function change(state: ReplicatedState, members: readonly Member[], gone: readonly Member[]): Accepted {

@@ -300,7 +300,7 @@ function parseTagged(reader: ByteReader): GtidEvent {
         const length = reader.varlenNumber();
         if (length > TAG_LENGTH_MAX) throw reader.bad(`a tag of ${length} characters`);
         tag = reader.bytes(length).toString('latin1');
-        if (tag !== '' && !isTag(tag)) throw reader.bad(`'${tag}' is no tag`);
+        if (tag !== '' && !isTag(tag)) throw reader.bad(`'${tag}' is not a valid GTID tag`);
         break;
       }
       case TAGGED_FIELD.lastCommitted:

@@ -53,7 +53,7 @@ export function xidOfRow(row: Readonly<Record<string, unknown>>): string {
   // The format id has 64 bits. A number is not exact beyond 2^53, but such an id never gets into the log.
   const formatId = Number(row['formatID']);
   if (!/^[0-9a-f]*$/i.test(data) || data.length !== gtridChars + bqualChars || !Number.isInteger(formatId)) {
-    throw new PhxError('MYSQL_PROTOCOL', `read XA RECOVER: ${JSON.stringify(row).slice(0, 200)} is no xid`);
+    throw new PhxError('MYSQL_PROTOCOL', `read XA RECOVER: ${JSON.stringify(row).slice(0, 200)} is not a valid XID`);
   }
   return formatXid(data.slice(0, gtridChars), data.slice(gtridChars), formatId);
 }

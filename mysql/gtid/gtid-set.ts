@@ -101,7 +101,7 @@ export class GtidSet {
         const length = reader.varlenNumber();
         if (length > TAG_LENGTH_MAX) throw reader.bad(`a tag of ${length} characters`);
         tag = reader.bytes(length).toString('latin1').toLowerCase();
-        if (tag !== '' && !isTag(tag)) throw reader.bad(`'${tag}' is no tag`);
+        if (tag !== '' && !isTag(tag)) throw reader.bad(`'${tag}' is not a valid GTID tag`);
       }
       const list = listOf(pairs, sidOf({ uuid, tag }));
       const count = reader.u64big();
@@ -291,7 +291,7 @@ function parseItem(item: string, pairs: Map<string, number[]>): void {
     new PhxError('GTID_INVALID', `parse gtid set: '${excerpt(item.trim())}': ${why}`);
   const fields = item.split(':').map((field) => field.trim());
   const uuid = fields[0]!;
-  if (!isUuid(uuid)) throw bad(`'${excerpt(uuid)}' is no uuid`);
+  if (!isUuid(uuid)) throw bad(`'${excerpt(uuid)}' is not a valid UUID`);
   let tag = '';
   let list: number[] | null = null;
   for (let i = 1; i < fields.length; i += 1) {
@@ -303,7 +303,7 @@ function parseItem(item: string, pairs: Map<string, number[]>): void {
       continue;
     }
     const dash = field.indexOf('-');
-    if (dash !== field.lastIndexOf('-')) throw bad(`'${excerpt(field)}' is no interval`);
+    if (dash !== field.lastIndexOf('-')) throw bad(`'${excerpt(field)}' is not a valid interval`);
     const first = parseGno(dash < 0 ? field : field.slice(0, dash).trim());
     const last = dash < 0 ? first : parseGno(field.slice(dash + 1).trim());
     if (last < first) throw bad(`interval ${field} runs backwards`);

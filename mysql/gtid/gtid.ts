@@ -25,7 +25,7 @@ export const isTag = (text: string): boolean => TAG.test(text);
 /** Parses a transaction number, or throws GTID_INVALID. It refuses leading zeros, which MySQL reads as octal. */
 export function parseGno(text: string): number {
   if (!DECIMAL.test(text))
-    throw new PhxError('GTID_INVALID', `parse gtid: '${excerpt(text)}' is no transaction number`);
+    throw new PhxError('GTID_INVALID', `parse gtid: '${excerpt(text)}' is not a valid transaction number`);
   const gno = Number(text);
   if (gno > GNO_MAX) throw new PhxError('GTID_INVALID', `parse gtid: number ${text} is above 2^53 - 1`);
   return gno;

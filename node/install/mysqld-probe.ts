@@ -8,7 +8,7 @@ import { runCommand } from '../../base/system/run-command.ts';
 /** A mysqld answers --version at once and --help in a tenth of a second. */
 const ANSWER_MS_MAX = 20_000;
 
-/** Plugins without which there is no synchronous commit and no way to re-provision a node. */
+/** Plugins without which there is no synchronous commit and no way to re-clone a node. */
 const PLUGINS_NEEDED: readonly (readonly [file: string, what: string])[] = [
   ['semisync_source.so', 'semi-synchronous replication'],
   ['mysql_clone.so', 'the CLONE plugin'],

@@ -19,7 +19,7 @@ export class Watermark {
     for (const item of gtidSet.toLowerCase().split(',')) {
       const [uuid = '', ...fields] = item.split(':').map((field) => field.trim());
       if (uuid === '' && fields.length === 0) continue;
-      if (!isUuid(uuid)) throw new PhxError('GTID_INVALID', `parse gtid set: '${excerpt(uuid)}' is no uuid`);
+      if (!isUuid(uuid)) throw new PhxError('GTID_INVALID', `parse gtid set: '${excerpt(uuid)}' is not a valid UUID`);
       let sid = uuid;
       for (const field of fields) {
         if (isTag(field)) sid = `${uuid}:${field}`;

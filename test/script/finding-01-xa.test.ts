@@ -186,7 +186,7 @@ async function killedReplica(resolved: boolean) {
   if (resolved) mysqld.resolve(X, T(4));
   await world.done(recover(context, 'mysqld ended', false));
   await world.done(context.views.refresh());
-  await world.done(settle(context, 'compares mysqld with the store'));
+  await world.done(settle(context, "comparing mysqld's transactions with the log"));
   const sent = [T(1), T(2), T(3), T(4)].filter(({ gtid }) => !mysqld.committed.has(gtid)).map(({ gtid }) => gtid);
   return { filledIn: mysqld.journal.filter((line) => line.startsWith('counts')), sent };
 }

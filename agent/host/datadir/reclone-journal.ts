@@ -9,7 +9,7 @@ const STEPS: readonly RecloneStep[] = ['aside', 'clone', 'settle'];
 export function parseJournal(text: string, path: string): RecloneJournal {
   return parseDurable<RecloneJournal>(text, {
     path,
-    what: 're-provisioning journal',
+    what: 're-clone journal',
     remedy: 'remove this file and the data directory, and the node clones again',
     sound: (journal) =>
       journal?.version === 1 &&

@@ -129,8 +129,8 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     node.store.quorum = false;
     const starts = node.host.starts;
     node.kill9();
-    await eventually('waits for a majority', 10_000, () =>
-      node.store.lastReport?.reason.includes('waits for a majority'),
+    await eventually('waiting for a majority', 10_000, () =>
+      node.store.lastReport?.reason.includes('waiting for a majority'),
     );
     expect(node.host.current()).toBeNull();
     expect(node.host.starts).toBe(starts);

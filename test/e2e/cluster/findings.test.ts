@@ -74,9 +74,9 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
   /** By node, how many lines about that were seen: each tells of one. */
   const told = new Map<number, number>();
   const reprovisioned = (id: number, words: RegExp): Promise<true> =>
-    eventually(`node ${id} re-provisioned because of ${words}`, 90_000, async () => {
+    eventually(`node ${id} re-cloned because of ${words}`, 90_000, async () => {
       const log = readFileSync(join(cluster.nodeDir(id), 'log', 'agent.log'), 'utf8');
-      const lines = log.split('\n').filter((line) => line.includes('"msg":"re-provisioned"'));
+      const lines = log.split('\n').filter((line) => line.includes('"msg":"the re-clone has finished"'));
       const at = lines.findIndex((line, i) => i >= (told.get(id) ?? 0) && words.test(line));
       if (at >= 0) return Boolean(told.set(id, at + 1)) as true;
       const { state, reason } = await cluster.node(id);
@@ -231,7 +231,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     }
     await write();
     await equal();
-    expect(readFileSync(agentLog, 'utf8').slice(before)).not.toContain('re-provision');
+    expect(readFileSync(agentLog, 'utf8').slice(before)).not.toContain('re-clon');
   });
 
   test('4: a clean SHUTDOWN of the master commits what waited for its ack: out of service, set aside, taken anew', async () => {
@@ -334,7 +334,9 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await replica.query(`SET GLOBAL gtid_purged = '${(await cluster.converged()).gtid}'`);
     await replica.query(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = '${master.mysql.host}', SOURCE_PORT = ${master.mysql.port}, SOURCE_USER = 'stranger',
         SOURCE_PASSWORD = 'x', SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, GET_SOURCE_PUBLIC_KEY = 1; START REPLICA`);
-    await eventually('sent away', 30_000, async () => (await events()).includes('ends a replica at mysqld itself'));
+    await eventually('sent away', 30_000, async () =>
+      (await events()).includes('disconnecting a replica that connected directly to mysqld'),
+    );
     await replica.query('STOP REPLICA');
     await eventually('sync is alone', 10_000, async () => {
       const [row] = await cluster.adminQuery<{ Value: string }>(
@@ -374,7 +376,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await theirs.kill();
     await write();
     await equal();
-    expect(said()).not.toContain('re-provision');
+    expect(said()).not.toContain('re-clon');
     expect(await cluster.adminQuery(slave.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
   });
 

@@ -82,7 +82,7 @@ describe.runIf(FULL)('bounded time until another node is master', { timeout: 900
     reader.destroy();
     await cluster.converged();
     const log = readFileSync(join(cluster.nodeDir(slave!.id), 'log', 'agent.log'), 'utf8');
-    const line = log.split('\n').findLast((each) => each.includes('keeps the applier waiting'));
+    const line = log.split('\n').findLast((each) => each.includes('blocks the replication applier'));
     expect(line).toContain('"user":"root"');
     expect(line).toContain(holds.split('; ').at(-1)!.slice(0, 20));
   });

@@ -47,7 +47,7 @@ describe('a node whose data is of no use comes back by itself', () => {
   const reasonsOf = (id: number): readonly string[] =>
     readFileSync(join(cluster.nodeDir(id), 'log', 'agent.log'), 'utf8')
       .split('\n')
-      .filter((line) => line.includes('"msg":"re-provisioned"'));
+      .filter((line) => line.includes('"msg":"the re-clone has finished"'));
   const reason = async (id: number, words: RegExp, timeoutMs = 40_000): Promise<string> =>
     eventually(`node ${id} says ${words}`, timeoutMs, async () => {
       const { reason: said, state } = await cluster.node(id);
@@ -105,7 +105,7 @@ describe('a node whose data is of no use comes back by itself', () => {
       kill(cluster.managerPid, 'SIGSTOP');
       try {
         await cluster.killNode(donor);
-        await eventually('re-provisioned', 120_000, () => reasonsOf(node.id).length > before);
+        await eventually('re-cloned', 120_000, () => reasonsOf(node.id).length > before);
       } finally {
         kill(cluster.managerPid, 'SIGCONT');
       }
@@ -203,7 +203,7 @@ describe('a node whose data is of no use comes back by itself', () => {
       const { rw } = await cluster.master();
       await tamper(node, statements);
       await cluster.sql(rw, "UPDATE data.t SET v = CONCAT(v, 'x') WHERE id = 5");
-      await eventually('re-provisioned', 60_000, () => reasonsOf(node.id).some((text) => words.test(text)));
+      await eventually('re-cloned', 60_000, () => reasonsOf(node.id).some((text) => words.test(text)));
       await equal();
     },
   );
@@ -248,7 +248,7 @@ describe('a node whose data is of no use comes back by itself', () => {
       const port = await withoutBinlogsvr(node);
       onTestFinished(() => port.free());
       writer.query("UPDATE data.t SET v = CONCAT(v, 'x') WHERE id = 6").catch(() => {});
-      await eventually('the copy is given up', 120_000, () => said().includes('nothing moved for 15 s'));
+      await eventually('the copy is given up', 120_000, () => said().includes('the clone made no progress for 15 s'));
       port.free();
       thaw();
       writer.destroy();

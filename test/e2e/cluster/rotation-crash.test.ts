@@ -43,7 +43,7 @@ test.runIf(FULL)('a master that dies where its binlog is due to rotate is cloned
 
   const log = join(cluster.nodeDir(master.id), 'log', 'agent.log');
   await eventually('the former master is cloned', 120_000, () =>
-    /crashed while it rotated its binlog.*"msg":"re-provisioned"/.test(readFileSync(log, 'utf8')),
+    /crashed while it rotated its binlog.*"msg":"the re-clone has finished"/.test(readFileSync(log, 'utf8')),
   );
   await cluster.converged();
   expect(await cluster.adminQuery(master.id, 'SELECT COUNT(*) AS n FROM d.keyless')).toEqual([{ n: rows + 1 }]);

@@ -420,7 +420,9 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
     const [slave] = await cluster.slaves();
     await diverge(cluster, slave!, 1);
     const log = join(cluster.nodeDir(slave!.id), 'log', 'agent.log');
-    await eventually('a copy of another node', 120_000, () => readFileSync(log, 'utf8').includes('"re-provisioned"'));
+    await eventually('a copy of another node', 120_000, () =>
+      readFileSync(log, 'utf8').includes('"the re-clone has finished"'),
+    );
     await cluster.healthy();
     await cluster.converged();
     // It fails as well where a node could not be compared.

@@ -48,7 +48,7 @@ function withCluster(config: string) {
       return cluster;
     },
     events,
-    clones: async (): Promise<number> => (await events()).split('re-provisioning this node').length - 1,
+    clones: async (): Promise<number> => (await events()).split('re-cloning this node').length - 1,
     run: async (schema: string, sql: string): Promise<unknown> =>
       cluster.sql((await cluster.master()).rw, `CREATE DATABASE IF NOT EXISTS ${schema}; USE ${schema}; ${sql}`),
     async allEqual(schema: string): Promise<void> {

@@ -218,7 +218,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     app.destroy();
     await eventually('it is noticed', 60_000, async () => {
       const said = (await cluster.node(node)).reason;
-      if (/resolved here alone|clones|re-provision/.test(said)) return true;
+      if (/resolved here alone|clones|re-provision|re-clon/.test(said)) return true;
       throw new Error(said);
     });
     await eventually('its data was set aside', 120_000, () =>
@@ -227,7 +227,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     const aside = readdirSync(cluster.nodeDir(node)).find((name) => name.startsWith('mysql.set-aside-')) as string;
     expect(existsSync(join(cluster.nodeDir(node), aside, 'REASON'))).toBe(true);
     await cluster.converged(180_000);
-    expect(log(node)).toMatch(/"re-provisioned"/);
+    expect(log(node)).toMatch(/"the re-clone has finished"/);
     expect(log(node)).not.toMatch(/"failed":[1-9]/); // the first copy was good, though its donor is a slave
 
     await resolve('ROLLBACK', xid);
@@ -267,7 +267,8 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
           .count(),
       ).toBe(2);
       expect(setAside()).toEqual([]);
-      for (const node of [1, 2, 3]) expect(log(node), `node ${node}`).not.toMatch(/Error_code: 1062|re-provision/);
+      for (const node of [1, 2, 3])
+        expect(log(node), `node ${node}`).not.toMatch(/Error_code: 1062|re-provision|re-clon/);
     }
 
     test('a slave is killed, and the other one', async () => {
@@ -365,6 +366,7 @@ test.runIf(FULL)(
     await cluster.sql((await cluster.master()).rw, "INSERT INTO xa.t VALUES ('after', NULL)");
     await cluster.converged(120_000);
     expect(new Set(await cluster.checksums('xa')).size).toBe(1);
-    for (const { id } of after.nodes) expect(log(id), `node ${id}`).not.toMatch(/Error_code: 1062|re-provision/);
+    for (const { id } of after.nodes)
+      expect(log(id), `node ${id}`).not.toMatch(/Error_code: 1062|re-provision|re-clon/);
   },
 );

@@ -147,7 +147,7 @@ class Lane {
   }
 
   async run<T>(deadlineMs: number, answer: (connection: Connection) => T | Promise<T>): Promise<T> {
-    if (this.#busy) throw new PhxError('BUSY', 'ask mysqld: the statement before has not ended');
+    if (this.#busy) throw new PhxError('BUSY', 'ask mysqld: the previous statement has not finished');
     this.#busy = true;
     const generation = this.#generation;
     const ask = async (): Promise<T> => {

@@ -23,8 +23,8 @@ const lagging = (change: Partial<Extract<MysqldFacts, { state: 'running' }>>): O
 const locked = (change: { stalledMs: number }): Observation =>
   lagging({ channel: channel({ blocked: 'Waiting for table metadata lock' }), ...change });
 table('no master, and this replica lacks something of the log', [
-  ['it executes a large transaction', lagging({ stalledMs: 9_900 }), 'wait', /executes what the log holds/],
-  ['it waits for a lock, not for long', locked({ stalledMs: 1_900 }), 'wait', /executes what the log holds/],
+  ['it executes a large transaction', lagging({ stalledMs: 9_900 }), 'wait', /applying the rest of the log/],
+  ['it waits for a lock, not for long', locked({ stalledMs: 1_900 }), 'wait', /applying the rest of the log/],
   ['it waits for a lock', locked({ stalledMs: 2_100 }), 'closeReaders', /2.1 s \(Waiting for table metadata lock\)/],
   ['nothing moves, and no lock shows', lagging({ stalledMs: 10_100 }), 'closeReaders', /nothing executed for 10.1 s$/],
   [

@@ -68,7 +68,7 @@ table('replica', [
     'no master, behind (16: catch up, then stand)',
     observe({ view: closed(), mysqld: running({ relation: 'behind' }) }),
     'wait',
-    /executes/,
+    /applying the rest of the log/,
   ],
   ['no master, alone', observe({ view: closed({ quorum: false }) }), 'wait', /majority/],
   ['no master, does not vote', observe({ view: closed({ voting: false, votingReason: '' }) }), 'wait', /does not vote/],
@@ -97,7 +97,7 @@ table('replica', [
     'no master, and another is preferred',
     observe({ view: closed(seat({ standInMs: 700 })) }),
     'wait',
-    /preferred node for 0.7 s/,
+    /another 0.7 s for a preferred node/,
   ],
   [
     'its lease is over, and another is preferred',

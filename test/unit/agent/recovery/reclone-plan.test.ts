@@ -89,8 +89,8 @@ describe('whom to copy from', () => {
     ['diverged', look(2, `${U}:1-90`, 90, { role: 'failed', servingReads: false }), /not healthy \(failed\)/],
     ['another series', look(2, `${U}:1-90`, 90, { mysqlVersion: '8.4.3' }), /takes no copy/],
     ['of an old agent', look(2, `${U}:1-90`, 90, { mysqlVersion: '' }), /unknown version/],
-    ['lacks what was purged', look(2, `${U}:1-49`, 49), /lacks what the log no longer holds/],
-    ['executed more than its log', look(2, `${U}:1-101`, 101), /what its log does not hold/],
+    ['lacks what was purged', look(2, `${U}:1-49`, 49), /lacks transactions that were purged from the log/],
+    ['executed more than its log', look(2, `${U}:1-101`, 101), /transactions that are not in its log/],
   ])('not from one that is %s', (_, one, why) => {
     const { donor, refusal } = ask([one]);
     expect(donor).toBeNull();
@@ -215,7 +215,7 @@ describe('the journal', () => {
     ['null', 'null'],
   ])('%s: nothing is done by it', (_, text) => {
     expect(() => parseJournal(text, '/n/run/reprovision.json')).toThrow(
-      /reprovision\.json: it is not a valid re-provisioning journal/,
+      /reprovision\.json: it is not a valid re-clone journal/,
     );
   });
 });

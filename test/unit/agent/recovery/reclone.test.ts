@@ -190,7 +190,7 @@ describe('a node that diverged', () => {
     scene.host.copies.set(101, () => new Promise(() => {}));
     scene.host.shown = { stage: 'FILE COPY', doneBytes: 5, estimateBytes: 10 };
     const began = scene.world.clock.now();
-    expect(await scene.run()).toMatch(/nothing moved for \d+ s \(FILE COPY\)/);
+    expect(await scene.run()).toMatch(/the clone made no progress for \d+ s \(FILE COPY\)/);
     expect(scene.world.clock.now() - began).toBeLessThan(20_000);
     expect(scene.agent.mysqld.child).toBeNull();
   });

@@ -83,12 +83,12 @@ describe('maintenance', () => {
   });
 
   test('is refused for the master, twice, of a stranger, and where nobody would be left', () => {
-    expect(refusal(open, maintenance(1, true))).toContain('hand over first');
-    expect(refusal(resting, maintenance(2, true))).toBe('node 2 is in maintenance already');
-    expect(refusal(open, maintenance(2, false))).toBe('node 2 is not in maintenance already');
+    expect(refusal(open, maintenance(1, true))).toContain('run a switchover first');
+    expect(refusal(resting, maintenance(2, true))).toBe('node 2 is already in maintenance');
+    expect(refusal(open, maintenance(2, false))).toBe('node 2 is not in maintenance');
     expect(refusal(open, maintenance(9, true))).toBe('node 9 is not a member');
     const one = grow(open, rule(3, 'never'), rule(1, 'never'));
-    expect(refusal(one, maintenance(2, true))).toBe('no member would be left that may become master');
+    expect(refusal(one, maintenance(2, true))).toBe('no remaining member could become master');
   });
 });
 
@@ -163,24 +163,24 @@ describe('refused, and nothing changes', () => {
   test.each<[string, ReplicatedState, LogValue | Change, RegExp]>([
     ['a change of another configuration', open, { ...remove(3)(open), configVersion: 7 } as LogValue, /current one is/],
     ['a change before the baseline', initialState(), remove(3), /no baseline/],
-    ['a voter again', open, addMember(member(3)), /voter already/],
-    ['a voter as a learner', open, addLearner(member(3, 'learner')), /voter already/],
-    ['a learner again', learner4, addLearner(member(4, 'learner')), /learner already/],
-    ['a learner by addMember', open, addMember(member(4, 'learner')), /not added by addMember/],
-    ['a voter by addLearner', open, addLearner(member(4)), /not added by addLearner/],
+    ['a voter again', open, addMember(member(3)), /already a voter/],
+    ['a voter as a learner', open, addLearner(member(3, 'learner')), /already a voter/],
+    ['a learner again', learner4, addLearner(member(4, 'learner')), /already a learner/],
+    ['a learner by addMember', open, addMember(member(4, 'learner')), /cannot be added by addMember/],
+    ['a voter by addLearner', open, addLearner(member(4)), /cannot be added by addLearner/],
     [
       'a learner with another store',
       learner4,
       addMember(member(4, 'voter', 'neutral', 'other')),
       /has store s4, not other/,
     ],
-    ['a store of another node', open, addMember(member(4, 'voter', 'neutral', 's2')), /that of node 2/],
+    ['a store of another node', open, addMember(member(4, 'voter', 'neutral', 's2')), /already belongs to node 2/],
     ['a newcomer without an address', open, addMember({ node: nodeId(4), storeId: 's4' }), /no address/],
     [
       'a port that is none',
       open,
       addMember({ ...member(4), address: { host: 'h', rpc: 65536 } }),
-      /no address that others/,
+      /no address that other nodes/,
     ],
     [
       'an address in use',
@@ -188,16 +188,16 @@ describe('refused, and nothing changes', () => {
       addMember({ ...member(5), address: { host: '127.0.0.1', rpc: 17004 } }),
       /address of node 4/,
     ],
-    ['node id 0', open, addMember(member(0)), /no node id/],
-    ['node id 256', open, addMember(member(256)), /no node id/],
-    ['no store id', open, addMember(member(4, 'voter', 'neutral', '')), /no store id/],
+    ['node id 0', open, addMember(member(0)), /not a valid node id/],
+    ['node id 256', open, addMember(member(256)), /not a valid node id/],
+    ['no store id', open, addMember(member(4, 'voter', 'neutral', '')), /not a valid store id/],
     ['one voter too many', grow(open, ...full), addMember(member(99)), /at most 9 voters/],
     ['one member too many', grow(open, ...crowd), addLearner(member(99, 'learner')), /at most 32 members/],
     ['a removed store as it was', removed3, addMember(member(3)), /empty data directory/],
     ['a removed store as a learner', removed3, addLearner(member(3, 'learner')), /empty data directory/],
     ['the removal of a stranger', open, remove(9), /not a member/],
-    ['the removal of the master', open, remove(1), /hand over first/],
-    ['the replacement of the master', open, replace(1, member(4)), /hand over first/],
+    ['the removal of the master', open, remove(1), /run a switchover first/],
+    ['the replacement of the master', open, replace(1, member(4)), /run a switchover first/],
     [
       'the removal of the last electable',
       grow(founded, rule(2, 'never'), rule(3, 'never')),
@@ -205,13 +205,13 @@ describe('refused, and nothing changes', () => {
       /become master/,
     ],
     ['the replacement of a stranger', open, replace(9, member(4)), /not a member/],
-    ['a voter in the seat of another', open, replace(3, member(2)), /voter already/],
-    ['a learner in the seat of a voter', open, replace(3, member(4, 'learner')), /cannot take the seat/],
-    ['a voter in the seat of a learner', learner4, replace(4, member(5)), /cannot take the seat/],
+    ['a voter in the seat of another', open, replace(3, member(2)), /already a voter/],
+    ['a learner in the seat of a voter', open, replace(3, member(4, 'learner')), /cannot replace node/],
+    ['a voter in the seat of a learner', learner4, replace(4, member(5)), /cannot replace node/],
     ['a witness as the last electable', only1, rule(1, 'never'), /become master/],
     ['the rule of a witness', witness, rule(4, 'prefer'), /witness/],
     ['the rule of a stranger', open, rule(9, 'never'), /not a member/],
-    ['the rule there is', open, rule(2, 'neutral'), /neutral already/],
+    ['the rule there is', open, rule(2, 'neutral'), /already neutral/],
   ])('%s', (_, state, change, reason) => {
     const { state: next, applied } = step(state, change);
     expect(applied).toMatchObject({ accepted: false, transactions: [] });

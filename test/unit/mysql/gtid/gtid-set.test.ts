@@ -57,12 +57,12 @@ describe('text form', () => {
     [`${A}:tag`, 'without a transaction number'],
     [`${A}:1:tag`, 'without a transaction number'],
     [`${A}:a:b:1`, "nothing follows tag 'a'"],
-    [`${A}:`, "'' is no transaction number"],
+    [`${A}:`, "'' is not a valid transaction number"],
     [`${A}:5-3`, 'interval 5-3 runs backwards'],
-    [`${A}:0`, "'0' is no transaction number"],
-    [`${A}:1-2-3`, "'1-2-3' is no interval"],
-    [`${A}:1,zz:5`, "'zz' is no uuid"],
-    [`${A}:${'t'.repeat(33)}:5`, 'is no transaction number'],
+    [`${A}:0`, "'0' is not a valid transaction number"],
+    [`${A}:1-2-3`, "'1-2-3' is not a valid interval"],
+    [`${A}:1,zz:5`, "'zz' is not a valid UUID"],
+    [`${A}:${'t'.repeat(33)}:5`, 'is not a valid transaction number'],
     [`${A}:9007199254740992`, 'number 9007199254740992 is above 2^53 - 1'],
   ])('%j is refused, naming the part', (text, reason) => {
     const error = phxError(() => GtidSet.parse(text));

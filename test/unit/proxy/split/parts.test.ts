@@ -16,7 +16,7 @@ describe('watermark', () => {
     expect(mark.beyond(Watermark.NONE)).toBe(`${A}:12,${B}:3,${B}:tag:2`);
     expect(mark.beyond(Watermark.of(`${A}:1-20,${B}:1-2`))).toBe(`${B}:3,${B}:tag:2`);
     expect(Watermark.of('').isNone).toBe(true);
-    expect(() => Watermark.of('nonsense:1')).toThrow(/no uuid/);
+    expect(() => Watermark.of('nonsense:1')).toThrow(/not a valid UUID/);
     expect(() => Watermark.of(`${A}:x-y`)).toThrow(/transaction number/);
   });
 
