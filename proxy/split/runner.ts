@@ -299,7 +299,7 @@ export class Runner {
 
   /** Any connected server answers a ping. Without one the port answers itself, because the session is still alive. */
   async ping(command: Command): Promise<void> {
-    const backend = this.#servers.master ?? this.#servers.slave;
+    const backend = this.#servers.master ?? this.#servers.replica;
     if (backend === null) return this.sayOk();
     await this.runOn(backend, 'ok', this.asItIs(command));
   }
@@ -315,7 +315,7 @@ export class Runner {
     state.tracking.reset();
     const alone = (): void => {
       state.reset();
-      if (this.#servers.slave !== null) this.#servers.slave.needsReset = true;
+      if (this.#servers.replica !== null) this.#servers.replica.needsReset = true;
       this.sayOk();
     };
     if (master === null) return alone();

@@ -44,7 +44,7 @@ export class SessionOver extends Error {}
  */
 export class Servers implements Killer {
   master: BackendSession | null = null;
-  slave: BackendSession | null = null;
+  replica: BackendSession | null = null;
   /** A server session whose login is still in progress. */
   #opening: BackendSession | null = null;
   readonly state: SessionState;
@@ -215,7 +215,7 @@ export class Servers implements Killer {
     this.master = null;
     this.#forget(backend);
     if (byServer && farewell === null) this.#closedIn = backend.epoch;
-    const busyElsewhere = (this.slave?.usedAt ?? 0) > backend.usedAt;
+    const busyElsewhere = (this.replica?.usedAt ?? 0) > backend.usedAt;
     const why = this.state.lostWithMaster;
     if (why !== '') this.#over(`${reason}, and ${why}`, farewell);
     else if (farewell !== null && !busyElsewhere) this.#over(reason, farewell);
@@ -230,7 +230,7 @@ export class Servers implements Killer {
         if (!(error instanceof SessionOver)) return;
         this.#over(error.message, null);
         // A read that still runs on the replica belongs to the killed session.
-        this.slave?.fail(error.message);
+        this.replica?.fail(error.message);
       });
     });
   }
@@ -296,11 +296,12 @@ export class Servers implements Killer {
 
   /** Returns the session on a replica if it can run the next read without any round trip first. */
   replicaIfReady(): BackendSession | null {
-    const { slave } = this;
-    if (this.#closed || slave === null || slave.lost !== null || this.#mustAskMaster || this.#suspectsKill) return null;
-    if (!mayRead(slave, this.#host.view, this.#host.limits.lagMsMax) || !this.#isTold(slave)) return null;
+    const { replica } = this;
+    if (this.#closed || replica === null || replica.lost !== null || this.#mustAskMaster || this.#suspectsKill)
+      return null;
+    if (!mayRead(replica, this.#host.view, this.#host.limits.lagMsMax) || !this.#isTold(replica)) return null;
     const floor = this.#host.floor.current();
-    return floor !== null && slave.executed.covers(floor) && slave.executed.covers(this.#seen) ? slave : null;
+    return floor !== null && replica.executed.covers(floor) && replica.executed.covers(this.#seen) ? replica : null;
   }
 
   /**
@@ -310,18 +311,18 @@ export class Servers implements Killer {
   async readyReplica(): Promise<BackendSession | null> {
     if (this.#suspectsKill) await this.#checkForKill();
     if (this.#closed) return null;
-    const slave = await this.#anyReplica();
-    if (slave === null) return null;
+    const replica = await this.#anyReplica();
+    if (replica === null) return null;
     try {
       if (this.#mustAskMaster && !(await this.#askMaster())) return null;
-      if (this.state.readsAtMaster !== '' || !(await this.#catchUpReplica(slave))) return null;
+      if (this.state.readsAtMaster !== '' || !(await this.#catchUpReplica(replica))) return null;
       // This comes after the wait, because the session may use a database that it has only just created.
-      await this.#tellReplica(slave);
-      return slave;
+      await this.#tellReplica(replica);
+      return replica;
     } catch (error) {
       if (error instanceof ServerRefused && error.errno === QUERY_INTERRUPTED) throw error;
-      if (slave.lost === null && !(error instanceof ServerRefused)) throw error;
-      this.#noReplica(slave.target.node, error);
+      if (replica.lost === null && !(error instanceof ServerRefused)) throw error;
+      this.#noReplica(replica.target.node, error);
       this.dropReplica();
       return null;
     }
@@ -334,7 +335,7 @@ export class Servers implements Killer {
     const paused = host.isPaused(node);
     const floor = paused ? host.floor.current() : await host.floor.fetch();
     // The view may have changed while the floor was fetched.
-    if (floor === null || this.slave !== replica) return false;
+    if (floor === null || this.replica !== replica) return false;
     const required = this.#seen.with(floor);
     if (replica.executed.covers(required)) return true;
     if (paused) return false;
@@ -389,14 +390,14 @@ export class Servers implements Killer {
   }
 
   async #anyReplica(): Promise<BackendSession | null> {
-    const { slave } = this;
-    if (slave !== null) {
+    const { replica } = this;
+    if (replica !== null) {
       // DROP DATABASE can leave the session without a database, and no command brings another session into that state.
-      const stuck = this.state.database === '' && slave.database !== '';
-      if (stuck || slave.lost !== null || !mayRead(slave, this.#host.view, this.#host.limits.lagMsMax))
+      const stuck = this.state.database === '' && replica.database !== '';
+      if (stuck || replica.lost !== null || !mayRead(replica, this.#host.view, this.#host.limits.lagMsMax))
         this.dropReplica();
     }
-    if (this.slave !== null) return this.slave;
+    if (this.replica !== null) return this.replica;
     if (this.#host.clock.now() < this.#refusedUntil) return null;
     const route = this.#host.routeReplica();
     if (route.kind === 'wait') return null;
@@ -419,17 +420,17 @@ export class Servers implements Killer {
 
   #adoptReplica(backend: BackendSession): void {
     backend.onLost = () => {
-      if (this.slave === backend) this.dropReplica();
+      if (this.replica === backend) this.dropReplica();
     };
-    this.slave = backend;
+    this.replica = backend;
   }
 
   dropReplica(): void {
-    const { slave } = this;
-    if (slave === null) return;
-    this.slave = null;
-    this.#forget(slave);
-    slave.close();
+    const { replica } = this;
+    if (replica === null) return;
+    this.replica = null;
+    this.#forget(replica);
+    replica.close();
   }
 
   // --- KILL
@@ -443,7 +444,7 @@ export class Servers implements Killer {
 
   /** Uses the session's own connection to `target` if it has one, and otherwise opens one for the occasion. */
   async visit<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T> {
-    const own = [this.master, this.slave].find((each) => each?.target.node === target.node && each.lost === null);
+    const own = [this.master, this.replica].find((each) => each?.target.node === target.node && each.lost === null);
     if (own) {
       try {
         return await act(own);
@@ -470,16 +471,16 @@ export class Servers implements Killer {
 
   /** Ends the server sessions that the new view forbids. */
   onView(view: ProxyView): void {
-    const { master, slave } = this;
+    const { master, replica } = this;
     if (master !== null && (master.epoch !== view.epoch || master.epoch <= view.closedEpoch)) {
       const why = view.closedEpoch >= view.epoch ? view.reason : `epoch ${view.epoch} began`;
       master.fail(`it is no longer master: ${why}`);
     }
-    if (slave === null) return;
-    const lost = view.lostSlaves.find(({ node }) => node === slave.target.node);
+    if (replica === null) return;
+    const lost = view.lostSlaves.find(({ node }) => node === replica.target.node);
     // A read in progress there is repeated elsewhere, because that machine may never answer.
-    if (lost !== undefined) slave.fail(lost.reason);
-    else if (!slave.busy && !mayRead(slave, view, this.#host.limits.lagMsMax)) this.dropReplica();
+    if (lost !== undefined) replica.fail(lost.reason);
+    else if (!replica.busy && !mayRead(replica, view, this.#host.limits.lagMsMax)) this.dropReplica();
   }
 
   leaseLost(reason: string): void {
@@ -489,17 +490,17 @@ export class Servers implements Killer {
   /** Called after the master has run COM_RESET_CONNECTION. */
   async wasReset(master: BackendSession): Promise<void> {
     this.state.reset();
-    if (this.slave !== null) this.slave.needsReset = true;
+    if (this.replica !== null) this.replica.needsReset = true;
     await this.#track(master);
   }
 
   close(): void {
     this.#closed = true;
-    for (const backend of [this.master, this.slave]) backend?.close();
+    for (const backend of [this.master, this.replica]) backend?.close();
     // MySQL counts a login that is broken off as a wrong password, so the login gets time to finish.
     if (this.#opening !== null) this.#host.clock.after(FINISH_LOGIN_MS, () => this.#opening?.close());
     this.master = null;
-    this.slave = null;
+    this.replica = null;
   }
 
   async #open(backend: BackendSession, clientsOwnLogin = false): Promise<Buffer | null> {
@@ -553,20 +554,23 @@ export class Servers implements Killer {
   }
 
   /** Gives the session on the replica the same state as the one on the master. */
-  async #tellReplica(slave: BackendSession): Promise<void> {
+  async #tellReplica(replica: BackendSession): Promise<void> {
     const { state } = this;
-    if (slave.needsReset) {
-      await slave.command(Buffer.from([COMMAND.RESET_CONNECTION]));
-      await this.#track(slave);
-      slave.needsReset = false;
-      slave.toldVersion = -1;
+    if (replica.needsReset) {
+      await replica.command(Buffer.from([COMMAND.RESET_CONNECTION]));
+      await this.#track(replica);
+      replica.needsReset = false;
+      replica.toldVersion = -1;
     }
-    if (this.#isTold(slave)) return;
-    if (slave.database !== state.database && state.database !== '') {
-      await slave.command(Buffer.concat([Buffer.from([COMMAND.INIT_DB]), Buffer.from(state.database)]), 'use database');
-      slave.database = state.database;
+    if (this.#isTold(replica)) return;
+    if (replica.database !== state.database && state.database !== '') {
+      await replica.command(
+        Buffer.concat([Buffer.from([COMMAND.INIT_DB]), Buffer.from(state.database)]),
+        'use database',
+      );
+      replica.database = state.database;
     }
-    await this.#restore(slave);
+    await this.#restore(replica);
   }
 
   /**
@@ -608,8 +612,8 @@ const WAIT_MS_MAX = 3_600_000;
 /** The errors that a retry cannot fix. */
 const LASTING: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['MYSQL_AUTH', 'MYSQL_PROTOCOL', 'TOO_LARGE']);
 
-function mayRead(slave: BackendSession, view: ProxyView, lagMsMax: number): boolean {
-  const { node } = slave.target;
+function mayRead(replica: BackendSession, view: ProxyView, lagMsMax: number): boolean {
+  const { node } = replica.target;
   return node !== view.elected && view.slaves.some((each) => each.node === node && each.lagMs <= lagMsMax);
 }
 

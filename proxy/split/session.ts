@@ -96,8 +96,8 @@ export class SplitSession {
   }
 
   /** The nodes of its sessions on the master and on a replica. 0 means none. */
-  get nodes(): Readonly<{ master: number; slave: number }> {
-    return { master: this.#servers?.master?.target.node ?? 0, slave: this.#servers?.slave?.target.node ?? 0 };
+  get nodes(): Readonly<{ master: number; replica: number }> {
+    return { master: this.#servers?.master?.target.node ?? 0, replica: this.#servers?.replica?.target.node ?? 0 };
   }
 
   /** The node whose server caused the session to end, or null. */
@@ -110,8 +110,8 @@ export class SplitSession {
   }
 
   onView(): void {
-    const { master, slave } = this.nodes;
-    this.#lastNode = master || slave || this.#lastNode;
+    const { master, replica } = this.nodes;
+    this.#lastNode = master || replica || this.#lastNode;
     this.#servers?.onView(this.#host.view);
   }
 
@@ -506,7 +506,7 @@ export class SplitSession {
     if (greeted === null || server === null) return this.#channel.destroy();
     this.#prepared = new PreparedStatements();
     this.#servers = null;
-    const old = [before.master, before.slave];
+    const old = [before.master, before.replica];
     before.close();
     await Promise.all(old.map((backend) => backend?.whenClosed()));
     identity.credentials.password.fill(0);

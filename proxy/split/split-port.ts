@@ -194,7 +194,7 @@ export class SplitPort implements SplitHost {
     for (const [node, until] of this.#paused) if (until <= now) this.#paused.delete(node);
     const sessions = (node: number): number => {
       let count = 0;
-      for (const session of this.#sessions.keys()) if (session.nodes.slave === node) count += 1;
+      for (const session of this.#sessions.keys()) if (session.nodes.replica === node) count += 1;
       return count;
     };
     return routeRead(this.#view, this.limits.lagMsMax, sessions, new Set(this.#paused.keys()));
@@ -245,10 +245,10 @@ export class SplitPort implements SplitHost {
     const replicaSessions: Record<number, number> = {};
     let sessions = 0;
     for (const session of this.#sessions.keys()) {
-      const { master, slave } = session.nodes;
+      const { master, replica } = session.nodes;
       if (session.loggedIn) sessions += 1;
       if (master !== 0) masterSessions[master] = (masterSessions[master] ?? 0) + 1;
-      if (slave !== 0) replicaSessions[slave] = (replicaSessions[slave] ?? 0) + 1;
+      if (replica !== 0) replicaSessions[replica] = (replicaSessions[replica] ?? 0) + 1;
     }
     const clients = [...this.#sessions.values()];
     return {
