@@ -5,7 +5,7 @@ import { untilWell } from '../../chaos/run/run.ts';
 import type { ChaosTarget } from '../../chaos/run/target.ts';
 import { DATABASE } from '../../chaos/workloads/workload.ts';
 import { eventually } from '../support/wait.ts';
-import { longestGap } from '../support/writers.ts';
+import { longestGap } from '../support/workloads/writers.ts';
 import type { FailingRig } from './rigs/rig.ts';
 
 /** The faults that are done to the master, by their names in chaos/run/fault.ts. Killed processes restart at once. */

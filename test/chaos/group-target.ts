@@ -16,7 +16,7 @@ import {
 import { DATABASE } from '../../chaos/workloads/workload.ts';
 import { startGroup } from '../bench/rigs/group-replication.ts';
 import type { PeerMysqld } from '../bench/rigs/peer-mysqld.ts';
-import { withTimeout } from '../support/writers.ts';
+import { withTimeout } from '../support/workloads/writers.ts';
 import { stepsIn } from './group-operator.ts';
 
 const ACCOUNT = { user: 'chaos', password: 'chaos password' } as const;

@@ -10,7 +10,7 @@ import type { ChaosTarget } from '../../chaos/run/target.ts';
 import { InsertsWorkload } from '../../chaos/workloads/inserts.ts';
 import { TablesWorkload } from '../../chaos/workloads/tables.ts';
 import type { Stage, Workload } from '../../chaos/workloads/workload.ts';
-import { FakeMysql } from '../support/fake-mysql.ts';
+import { FakeMysql } from '../support/fakes/fake-mysql.ts';
 
 const ROWS = [{ client: 0, first: 1, last: 1 }];
 const servers: FakeMysql[] = [];

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { Link } from '../../chaos/run/link.ts';
 import type { ChaosTarget } from '../../chaos/run/target.ts';
-import { FakeMysql } from '../support/fake-mysql.ts';
+import { FakeMysql } from '../support/fakes/fake-mysql.ts';
 
 const NOBODY_LISTENS = 1;
 

@@ -9,7 +9,7 @@ import { runChaos } from '../../chaos/run/run.ts';
 import { kindsOf, type Planned } from '../../chaos/run/schedule.ts';
 import { inAWord, type Summary, summarize, summaryText } from '../../chaos/run/summary.ts';
 import { type ChaosTarget, type Means, NotNow, type PortKind } from '../../chaos/run/target.ts';
-import { FakeMysql } from '../support/fake-mysql.ts';
+import { FakeMysql } from '../support/fakes/fake-mysql.ts';
 
 const dir = mkdtempSync(join(tmpdir(), 'phx-summary-'));
 afterAll(() => rmSync(dir, { recursive: true, force: true }));

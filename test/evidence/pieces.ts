@@ -94,7 +94,7 @@ export const PIECES: readonly Piece[] = [
     unit: 'kills',
     target: 200,
     unitsPerRun: 20,
-    run: () => vitest(['test/e2e/cluster/failover'], { PHXSQL_TIER: 'full' }),
+    run: () => vitest(['test/e2e/failures/failover'], { PHXSQL_TIER: 'full' }),
   },
   {
     name: 'write-gaps',
@@ -111,7 +111,7 @@ export const PIECES: readonly Piece[] = [
     target: 1_000,
     unitsPerRun: KILLS_PER_RUN,
     run: (seed) =>
-      vitest(['test/e2e/cluster/random-kills'], {
+      vitest(['test/e2e/failures/random-kills'], {
         PHXSQL_TIER: 'full',
         PHXSQL_KILLS: String(KILLS_PER_RUN),
         PHXSQL_KILL_SEED: String(seed),
@@ -124,7 +124,7 @@ export const PIECES: readonly Piece[] = [
     target: 200,
     unitsPerRun: 2 * POWER_CUTS_PER_RUN,
     run: (seed) =>
-      vitest(['test/e2e/cluster/power-cut'], {
+      vitest(['test/e2e/failures/power-cut'], {
         PHXSQL_TIER: 'full',
         PHXSQL_POWER_CUTS: String(POWER_CUTS_PER_RUN),
         PHXSQL_POWER_SEED: String(seed),
@@ -136,7 +136,7 @@ export const PIECES: readonly Piece[] = [
     unit: 'passes',
     target: 10,
     unitsPerRun: 1,
-    run: () => vitest(['test/e2e/cluster/disaster'], { PHXSQL_TIER: 'full' }),
+    run: () => vitest(['test/e2e/failures/disaster'], { PHXSQL_TIER: 'full' }),
   },
   {
     name: 'proxy',

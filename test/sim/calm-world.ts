@@ -9,11 +9,11 @@ import { valueBytesOf } from '../../binlogsvr/peers/peer-transport.ts';
 import { encodeValue } from '../../binlogsvr/state/value-codec.ts';
 import type { AppendValue } from '../../binlogsvr/state/values.ts';
 import { LogChecker } from './checkers/log.ts';
-import { Kernel } from './kernel.ts';
-import { SimNetwork } from './network.ts';
+import { Kernel } from './machine/kernel.ts';
+import { SimNetwork } from './machine/network.ts';
+import { NO_FATE } from './machine/process.ts';
+import type { Server } from './machine/rpc.ts';
 import { SimNode } from './node.ts';
-import { NO_FATE } from './process.ts';
-import type { Server } from './rpc.ts';
 import { Tally } from './tally.ts';
 
 const SERVER_UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';

@@ -1,14 +1,14 @@
 // Canaries test the simulator itself: each switches a safety rule off and expects a checker to notice.
 
 import type { Rule } from '../../base/rules.ts';
-import { someStayAway } from './away-plan.ts';
 import type { Checker } from './checkers/check.ts';
-import { drawWorld } from './faults.ts';
-import { Kernel } from './kernel.ts';
-import { drawMembers } from './members-plan.ts';
+import { Kernel } from './machine/kernel.ts';
+import { someStayAway } from './plans/away-plan.ts';
+import { drawWorld } from './plans/faults.ts';
+import { drawMembers } from './plans/members-plan.ts';
+import { drawUpkeep } from './plans/upkeep-plan.ts';
 import { runInPool } from './pool.ts';
 import { runSeed, type SeedJob, type SeedOutcome, type WorldName } from './seed.ts';
-import { drawUpkeep } from './upkeep-plan.ts';
 
 /**
  * Names a rule of base/rules.ts and the number of seeds, starting at 1, within which the simulator must notice that the

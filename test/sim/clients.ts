@@ -8,13 +8,13 @@ import { LeaseGuard } from '../../proxy/routing/lease-guard.ts';
 import { ReadConfirmer, type ReadHolder } from '../../proxy/routing/read-confirmer.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { History } from './checkers/history.ts';
-import type { Kernel } from './kernel.ts';
+import type { Kernel } from './machine/kernel.ts';
+import type { SimNetwork } from './machine/network.ts';
+import type { SimProcess } from './machine/process.ts';
 import { type ClientSession, LostConnection } from './mysqld/client.ts';
 import type { MysqldNode } from './mysqld/node.ts';
 import { SqlError } from './mysqld/sql-error.ts';
-import type { SimNetwork } from './network.ts';
 import type { SimNode } from './node.ts';
-import type { SimProcess } from './process.ts';
 import type { Tally } from './tally.ts';
 
 const KEYS = 4;

@@ -5,17 +5,17 @@ import type { LeaseTimes } from '../../base/topology.ts';
 import { isElectable } from '../../binlogsvr/state/membership.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { ClusterWatch } from '../../proxy/routing/cluster-watch.ts';
-import { addressOf } from './addresses.ts';
 import { type Check, checkOf } from './checkers/check.ts';
 import { CLIENT_KEY } from './checkers/history.ts';
 import type { Writes } from './checkers/log.ts';
 import { SimRwPort } from './clients.ts';
-import { BURST, DEAF_MASTER, MYSQL_FAULTS, MysqlFaults } from './mysql-faults.ts';
+import { addressOf } from './machine/addresses.ts';
+import { SimBinlogsvrClient } from './machine/rpc.ts';
 import { decodeTransaction, INSERTED_KEY } from './mysqld/binlog-bytes.ts';
 import { MysqlSide } from './mysqld/mysql-side.ts';
 import { type SimNode, simLogger } from './node.ts';
 import { ELECTABLE_MIN } from './operator.ts';
-import { SimBinlogsvrClient } from './rpc.ts';
+import { BURST, DEAF_MASTER, MYSQL_FAULTS, MysqlFaults } from './plans/mysql-faults.ts';
 import { SimWorld, type WorldOptions } from './world.ts';
 
 /** These times are half of production's. The agent's own intervals for probes and health checks are unchanged. */

@@ -1,9 +1,9 @@
 import { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
+import { SimBinlogsvrClient } from './machine/rpc.ts';
 import { decodeScripted, ScriptedData, ScriptedMaster } from './master.ts';
 import type { SimNode } from './node.ts';
-import { SimBinlogsvrClient } from './rpc.ts';
-import { hasCap } from './upkeep-plan.ts';
+import { hasCap } from './plans/upkeep-plan.ts';
 import { SimWorld, type WorldOptions } from './world.ts';
 
 /** These times are about a third of production's, in the same ratios, so that a seed sees more elections. */

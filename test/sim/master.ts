@@ -12,13 +12,13 @@ import type { ReplicatedState } from '../../binlogsvr/state/state-types.ts';
 import { asBuffer } from '../../mysql/byte-reader.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AgentReport, View } from '../../proto/binlogsvr-types.ts';
-import { replicaReport } from '../support/agent-report.ts';
+import { replicaReport } from '../support/fakes/agent-report.ts';
 import { type Check, checkOf } from './checkers/check.ts';
 import type { History } from './checkers/history.ts';
 import type { Writes } from './checkers/log.ts';
-import type { Kernel } from './kernel.ts';
-import type { SimProcess } from './process.ts';
-import type { Server, SimBinlogsvrClient } from './rpc.ts';
+import type { Kernel } from './machine/kernel.ts';
+import type { SimProcess } from './machine/process.ts';
+import type { Server, SimBinlogsvrClient } from './machine/rpc.ts';
 import type { Tally } from './tally.ts';
 
 const checkKept: Check = checkOf('kept');

@@ -10,14 +10,14 @@ import { leaseKeyOf } from '../../binlogsvr/election/lease-clock.ts';
 import { NodeServices } from '../../binlogsvr/node-services.ts';
 import type { ReplicatedLog, ReplicatedLogOptions } from '../../binlogsvr/replicated-log.ts';
 import type { Applied } from '../../binlogsvr/state/state-types.ts';
-import { peerAddressOf } from './addresses.ts';
 import type { LogChecker } from './checkers/log.ts';
-import { type DiskProfile, SimDisk } from './disk.ts';
-import type { Kernel } from './kernel.ts';
-import type { SimNetwork } from './network.ts';
-import { SimPeers } from './peers.ts';
-import { type IoFate, Machine, NO_FATE, type Port, SimProcess } from './process.ts';
-import type { Server } from './rpc.ts';
+import { peerAddressOf } from './machine/addresses.ts';
+import { type DiskProfile, SimDisk } from './machine/disk.ts';
+import type { Kernel } from './machine/kernel.ts';
+import type { SimNetwork } from './machine/network.ts';
+import { SimPeers } from './machine/peers.ts';
+import { type IoFate, Machine, NO_FATE, type Port, SimProcess } from './machine/process.ts';
+import type { Server } from './machine/rpc.ts';
 import type { Tally } from './tally.ts';
 
 /**

@@ -2,11 +2,11 @@ import { expect, it } from 'vitest';
 import { PhxError } from '../../base/errors.ts';
 import { Prng } from '../../base/prng.ts';
 import type { MemberChange } from '../../proto/binlogsvr-types.ts';
-import { Kernel } from './kernel.ts';
+import { Kernel } from './machine/kernel.ts';
+import { Machine, SimProcess } from './machine/process.ts';
+import type { SimBinlogsvrClient } from './machine/rpc.ts';
 import type { SimNode } from './node.ts';
 import { Operator } from './operator.ts';
-import { Machine, SimProcess } from './process.ts';
-import type { SimBinlogsvrClient } from './rpc.ts';
 import { Tally } from './tally.ts';
 
 const OUTCOMES = ['accepted', 'unknown'] as const;

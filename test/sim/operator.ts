@@ -4,11 +4,11 @@ import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { MemberChange, MemberStatus, NodeStatus } from '../../proto/binlogsvr-types.ts';
-import type { Kernel } from './kernel.ts';
-import type { OperatorPlan, SpareKind } from './members-plan.ts';
+import type { Kernel } from './machine/kernel.ts';
+import type { SimProcess } from './machine/process.ts';
+import type { SimBinlogsvrClient } from './machine/rpc.ts';
 import type { SimNode } from './node.ts';
-import type { SimProcess } from './process.ts';
-import type { SimBinlogsvrClient } from './rpc.ts';
+import type { OperatorPlan, SpareKind } from './plans/members-plan.ts';
 import type { Tally } from './tally.ts';
 
 const LOOK_MS = 400;

@@ -3,9 +3,9 @@
 import { reasonOf } from '../../base/errors.ts';
 import { type Rule, switchOff } from '../../base/rules.ts';
 import { type Checker, noticedBy } from './checkers/check.ts';
-import type { FaultEvent } from './faults.ts';
 import { FullWorld } from './full-world.ts';
 import { LogWorld } from './log-world.ts';
+import type { FaultEvent } from './plans/faults.ts';
 import type { WorldOptions, WorldResult } from './world.ts';
 
 /** `log` is the replicated log with scripted masters. `full` has whole nodes with agent, sync and a scripted mysqld. */

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
 import { CANARIES, hunt, isCaught } from './canaries.ts';
 import { commitNow } from './commit.ts';
-import { DEAF_MASTER } from './mysql-faults.ts';
+import { DEAF_MASTER } from './plans/mysql-faults.ts';
 import { runInPool } from './pool.ts';
 import { runSeed, type SeedJob, WORLD_NAMES } from './seed.ts';
 import { shrink } from './shrink.ts';

@@ -20,7 +20,7 @@ import { requestSwitchover } from '../../../node/status/request-switchover.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { kill, runToEnd, TestCluster } from '../../support/cluster.ts';
-import { longestGap, Writers } from '../../support/writers.ts';
+import { longestGap, Writers } from '../../support/workloads/writers.ts';
 
 const { values: flags } = parseArgs({
   options: {

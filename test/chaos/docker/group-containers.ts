@@ -8,7 +8,7 @@ import { type MysqlVersion, parseMysqlVersion } from '../../../base/mysql-instal
 import type { Means, Signal } from '../../../chaos/run/target.ts';
 import { formGroup, groupSettings } from '../../bench/rigs/group-replication.ts';
 import { peerOptionFile } from '../../bench/rigs/peer-mysqld.ts';
-import { SmallDisk } from '../../support/small-disk.ts';
+import { SmallDisk } from '../../support/faults/small-disk.ts';
 import { eventually } from '../../support/wait.ts';
 import type { Member, Members } from '../group-target.ts';
 import { stateOf } from './container-state.ts';

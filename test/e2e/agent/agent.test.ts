@@ -1,6 +1,6 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { StrayMysqld } from '../../support/stray-mysqld.ts';
+import { StrayMysqld } from '../../support/faults/stray-mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { SECRET, TestNode } from './test-node.ts';

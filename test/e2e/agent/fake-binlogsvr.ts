@@ -20,7 +20,7 @@ import type {
 } from '../../../proto/binlogsvr-types.ts';
 import { mysqldSource } from '../../../sync/mysqld-source.ts';
 import { Sync } from '../../../sync/sync.ts';
-import { MemoryLog } from '../../support/memory-log.ts';
+import { MemoryLog } from '../../support/fakes/memory-log.ts';
 
 /**
  * A binlogsvr without peers around the agent under test: the production state machine and sync, an in-memory log, and

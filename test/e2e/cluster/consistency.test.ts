@@ -14,7 +14,7 @@ import { MachineTarget } from '../../chaos/machine-target.ts';
 import { kill } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
-import { Writers } from '../../support/writers.ts';
+import { Writers } from '../../support/workloads/writers.ts';
 
 const OPERATIONS = 3000;
 

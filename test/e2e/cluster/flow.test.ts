@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { kill, type Status, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
-import { Writers } from '../../support/writers.ts';
+import { Writers } from '../../support/workloads/writers.ts';
 
 const ROWS = 500_000;
 

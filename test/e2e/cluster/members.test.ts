@@ -14,7 +14,7 @@ import { kill, runToEnd, TestCluster } from '../../support/cluster.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
-import { Writers } from '../../support/writers.ts';
+import { Writers } from '../../support/workloads/writers.ts';
 
 const ADDED: readonly number[] = [4, 5];
 

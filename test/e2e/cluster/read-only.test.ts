@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
-import { diverge } from '../../support/diverge.ts';
-import { Readers } from '../../support/readers.ts';
+import { diverge } from '../../support/faults/diverge.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
+import { Readers } from '../../support/workloads/readers.ts';
 
 const CLIENTS_PER_NODE = 4;
 /** A slave that is lost is noticed within 5 s (proxy/routing/master-view.ts); processes start meanwhile. */

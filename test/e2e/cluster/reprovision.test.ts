@@ -6,7 +6,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { allPids } from '../../../node/process/pids-file.ts';
 import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
-import { diverge } from '../../support/diverge.ts';
+import { diverge } from '../../support/faults/diverge.ts';
 import { count, FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 

@@ -3,7 +3,7 @@ import type { SwitchoverResult } from '../../../node/status/request-switchover.t
 import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
-import { longestGap, Writers } from '../../support/writers.ts';
+import { longestGap, Writers } from '../../support/workloads/writers.ts';
 
 describe('a planned switchover under a 4-thread insert load', () => {
   let cluster: TestCluster;

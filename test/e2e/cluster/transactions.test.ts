@@ -7,7 +7,7 @@ import { TestCluster } from '../../support/cluster.ts';
 import { beyond, MiB, peakMemory } from '../../support/memory.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
-import { Writers } from '../../support/writers.ts';
+import { Writers } from '../../support/workloads/writers.ts';
 import { ACCOUNTS, DEFINITIONS, SESSION } from './statements.ts';
 
 /** None of our processes may grow beyond this, whatever a transaction's size. */

@@ -8,12 +8,12 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { readJournal } from '../../../node/journal/journal-file.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
-import { diverge } from '../../support/diverge.ts';
+import { diverge } from '../../support/faults/diverge.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
-import { Writers } from '../../support/writers.ts';
+import { Writers } from '../../support/workloads/writers.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** Builds of ours from this clone's own history. */

@@ -8,10 +8,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { Cut } from '../../../chaos/run/target.ts';
 import { ContainerNetwork } from '../../chaos/docker/network.ts';
 import { buildImage, ComposeCluster, dockerMissing, type Published } from '../../support/compose.ts';
-import { FRESH_TABLE, FreshReads } from '../../support/fresh-reads.ts';
 import { slownessNow } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
+import { FRESH_TABLE, FreshReads } from '../../support/workloads/fresh-reads.ts';
 
 const missing = FULL ? await dockerMissing() : 'only npm run test:full does it';
 

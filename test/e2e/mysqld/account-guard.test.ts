@@ -13,7 +13,7 @@ import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { switchOff } from '../../../base/rules.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { HandClock } from '../../support/hand-clock.ts';
+import { HandClock } from '../../support/fakes/hand-clock.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 
 const SECURITY = { clusterSecret: 's'.repeat(64), tls: null };

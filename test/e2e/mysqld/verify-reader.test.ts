@@ -9,7 +9,7 @@ import { definitionDifference } from '../../../cli/verify/definition.ts';
 import { NodeReader } from '../../../cli/verify/node-reader.ts';
 import type { KeyRange, KeyValue, Table } from '../../../cli/verify/table.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
-import { VERIFIED_TABLES } from '../../support/verified-tables.ts';
+import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
 
 const SECURITY = { clusterSecret: 's'.repeat(64), tls: null };
 const ALL: KeyRange = { after: null, upTo: null };

@@ -6,7 +6,7 @@ import { type DumpServer, startDumpServer } from '../../../binlogsvr/dump/dump-s
 import { mysqldSource } from '../../../sync/mysqld-source.ts';
 import { Sync } from '../../../sync/sync.ts';
 import { runToEnd } from '../../support/cluster.ts';
-import { MemoryLog } from '../../support/memory-log.ts';
+import { MemoryLog } from '../../support/fakes/memory-log.ts';
 import { startTestMysqld, TEST_SYNC_PASSWORD, type TestMysqld, testMysqlInstall } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 

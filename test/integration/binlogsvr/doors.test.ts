@@ -15,7 +15,7 @@ import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { MemberChange } from '../../../proto/binlogsvr-types.ts';
 import { rpcNodes } from '../../support/rpc-nodes.ts';
 import { eventually } from '../../support/wait.ts';
-import { withTimeout } from '../../support/writers.ts';
+import { withTimeout } from '../../support/workloads/writers.ts';
 
 /** Every door of a binlogsvr's port, tried without its key. */
 const CLUSTER = 'doors';

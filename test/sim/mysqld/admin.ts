@@ -5,7 +5,7 @@ import { BATCH_USER } from '../../../base/accounts.ts';
 import { withDeadline } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { SimProcess } from '../process.ts';
+import type { SimProcess } from '../machine/process.ts';
 import { Connection } from './connection.ts';
 import type { ScriptedMysqld } from './mysqld.ts';
 import { SqlError } from './sql-error.ts';

@@ -7,7 +7,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
 import { view } from '../../unit/proxy/fakes.ts';
-import { addressOf } from '../addresses.ts';
+import { addressOf } from '../machine/addresses.ts';
 import { Bench } from './bench.ts';
 
 const away = (): never => {

@@ -1,4 +1,4 @@
-import type { SimProcess } from '../process.ts';
+import type { SimProcess } from '../machine/process.ts';
 import type { Writes } from './binlog-bytes.ts';
 import { Connection } from './connection.ts';
 import type { ScriptedMysqld } from './mysqld.ts';

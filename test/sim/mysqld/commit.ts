@@ -1,5 +1,5 @@
 import type { BinlogPosition } from '../../../sync/dump-reader.ts';
-import type { SimProcess } from '../process.ts';
+import type { SimProcess } from '../machine/process.ts';
 import type { Writes } from './binlog-bytes.ts';
 import type { BinlogLog } from './binlog-log.ts';
 import type { MysqldDisk } from './disk.ts';

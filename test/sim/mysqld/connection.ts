@@ -1,4 +1,4 @@
-import type { SimProcess } from '../process.ts';
+import type { SimProcess } from '../machine/process.ts';
 import type { Attached, ScriptedMysqld } from './mysqld.ts';
 import { Wire } from './wire.ts';
 

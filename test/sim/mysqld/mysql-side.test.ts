@@ -7,10 +7,10 @@ import { DEFAULT_LEASE } from '../../../base/topology.ts';
 import { batchHoles } from '../../../mysql/gtid/batch-gtids.ts';
 import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { LogChecker } from '../checkers/log.ts';
-import { Kernel } from '../kernel.ts';
-import { SimNetwork } from '../network.ts';
+import { Kernel } from '../machine/kernel.ts';
+import { SimNetwork } from '../machine/network.ts';
+import { Machine, SimProcess } from '../machine/process.ts';
 import { SimNode } from '../node.ts';
-import { Machine, SimProcess } from '../process.ts';
 import { Tally } from '../tally.ts';
 import { MysqlSide } from './mysql-side.ts';
 

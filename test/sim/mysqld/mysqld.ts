@@ -2,8 +2,8 @@
 
 import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { Kernel } from '../kernel.ts';
-import type { SimProcess } from '../process.ts';
+import type { Kernel } from '../machine/kernel.ts';
+import type { SimProcess } from '../machine/process.ts';
 import type { Writes } from './binlog-bytes.ts';
 import { BinlogLog } from './binlog-log.ts';
 import { CommitPipeline } from './commit.ts';

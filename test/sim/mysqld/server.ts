@@ -11,7 +11,7 @@ import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
 import { EVENT_FLAG_IN_USE } from '../../../mysql/binlog/binlog-event.ts';
 import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { SimProcess } from '../process.ts';
+import type { SimProcess } from '../machine/process.ts';
 import { SimAdmin } from './admin.ts';
 import { type CutTransaction, decodeTransaction } from './binlog-bytes.ts';
 import { type MysqldDisk, nameOf } from './disk.ts';

@@ -1,5 +1,5 @@
-import type { Kernel } from '../kernel.ts';
-import type { SimProcess } from '../process.ts';
+import type { Kernel } from '../machine/kernel.ts';
+import type { SimProcess } from '../machine/process.ts';
 
 /** One direction of a socket. Data arrives in order after a delay, and nothing is sent or received after cut(). */
 export class Wire {

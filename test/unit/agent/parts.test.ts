@@ -20,7 +20,7 @@ import type { FromAgent, ToAgent } from '../../../base/ipc.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';
 import type { AgentReport, Outcome, View } from '../../../proto/binlogsvr-types.ts';
-import { HandClock } from '../../support/hand-clock.ts';
+import { HandClock } from '../../support/fakes/hand-clock.ts';
 
 const well: Health = {
   silentMs: 10,

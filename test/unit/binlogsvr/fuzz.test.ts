@@ -26,7 +26,12 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { parseNodeConfig } from '../../../node/config/config.ts';
 import { fuzz, MUTATIONS, SEED } from '../../fuzz/run.ts';
 import type { FuzzTarget } from '../../fuzz/target.ts';
-import { encodeCheckpoint, encodeEntry, encodeJournal, encodeLegacyBlock } from '../../support/legacy-store.ts';
+import {
+  encodeCheckpoint,
+  encodeEntry,
+  encodeJournal,
+  encodeLegacyBlock,
+} from '../../support/fixtures/legacy-store.ts';
 import { decodeMessages, encodeMessage, MESSAGES } from './peers/peer-messages.ts';
 
 const GTID = '3e11fa47-71ca-11e1-9e33-c80aa9429562:7';

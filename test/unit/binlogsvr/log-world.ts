@@ -19,7 +19,7 @@ import { ReplicatedLog } from '../../../binlogsvr/replicated-log.ts';
 import type { Applied } from '../../../binlogsvr/state/state-types.ts';
 import { decodeValue } from '../../../binlogsvr/state/value-codec.ts';
 import type { AppendValue, LogValue } from '../../../binlogsvr/state/values.ts';
-import { MemoryDisk, MemoryLogStore } from '../../support/memory-store.ts';
+import { MemoryDisk, MemoryLogStore } from '../../support/fakes/memory-store.ts';
 
 const STEP_MS = 5;
 

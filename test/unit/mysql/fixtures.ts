@@ -6,7 +6,7 @@ import { PacketReader } from '../../../mysql/protocol/packet.ts';
 import { isEof } from '../../../mysql/protocol/result.ts';
 import { parseDumpPacket } from '../../../mysql/protocol/semi-sync.ts';
 
-/** The folder of the fixtures, which test/support/record-fixtures.ts recorded from a real mysqld. */
+/** The folder of the fixtures, which test/support/fixtures/record-fixtures.ts recorded from a real mysqld. */
 const DIR = join(import.meta.dirname, '../../../mysql/testdata');
 
 export type Expected = Readonly<{

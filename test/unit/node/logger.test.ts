@@ -20,7 +20,7 @@ import { LOG_BYTES_MAX, openLog } from '../../../node/files.ts';
 import { rotateLog, rotateLogs } from '../../../node/log-rotation.ts';
 import { createLogger } from '../../../node/logger.ts';
 import { findProgram } from '../../../node/process/launcher.ts';
-import { HandClock } from '../../support/hand-clock.ts';
+import { HandClock } from '../../support/fakes/hand-clock.ts';
 import { until } from './process/fake/events.ts';
 
 it('a full disk costs log lines, never the process that writes them', () => {

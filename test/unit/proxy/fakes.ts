@@ -12,7 +12,7 @@ import { fastClock } from '../../../proxy/relay/fast-clock.ts';
 import type { PacketTracker } from '../../../proxy/relay/packet-tracker.ts';
 import { NO_VIEW, type ProxyView } from '../../../proxy/routing/view.ts';
 import { type ProxyWorker, type ProxyWorkerOptions, startProxyWorker } from '../../../proxy/worker.ts';
-import { replicaReport } from '../../support/agent-report.ts';
+import { replicaReport } from '../../support/fakes/agent-report.ts';
 
 export function nodes(count: number): readonly NodeAddress[] {
   return Array.from({ length: count }, (_, i) => ({

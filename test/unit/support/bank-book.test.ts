@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { ACCOUNTS, BankBook, type BankState, INITIAL, type Transfer } from '../../support/bank-book.ts';
+import { ACCOUNTS, BankBook, type BankState, INITIAL, type Transfer } from '../../support/workloads/bank-book.ts';
 
 /** The checker of the bank: it has to find each thing that can be wrong. */
 describe("the bank's book", () => {

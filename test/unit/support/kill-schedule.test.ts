@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import type { Status } from '../../support/cluster.ts';
-import { KILL_KINDS, pickVictim } from '../../support/kill-schedule.ts';
+import { KILL_KINDS, pickVictim } from '../../support/faults/kill-schedule.ts';
 
 const nodeWith = (id: number, running: boolean) => ({
   id,

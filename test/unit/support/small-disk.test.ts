@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
-import { SmallDisk } from '../../support/small-disk.ts';
+import { SmallDisk } from '../../support/faults/small-disk.ts';
 
 const MIB = 1024 * 1024;
 

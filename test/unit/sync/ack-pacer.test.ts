@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { AckPacer } from '../../../sync/ack-pacer.ts';
 import { STEP_MS } from '../../../sync/flow-control.ts';
-import { HandClock } from '../../support/hand-clock.ts';
+import { HandClock } from '../../support/fakes/hand-clock.ts';
 
 const at = (position: number) => ({ file: 'binlog.000001', position });
 

@@ -5,7 +5,7 @@ import { BUSY_MS_MAX, MysqldWatch } from '../../../../agent/mysqld/mysqld-watch.
 import { watchMode } from '../../../../agent/mysqld/watch-mode.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import type { AgentRole } from '../../../../proto/binlogsvr-types.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { probe, view } from '../decide-cases.ts';
 
 /** A watch of a mysqld that has answered everything for a while. */

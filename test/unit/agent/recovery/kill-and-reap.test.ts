@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { MysqldProcesses } from '../../../../agent/mysqld/mysqld-server.ts';
 import { killAndReap } from '../../../../agent/recovery/kill-and-reap.ts';
 import { silentLogger } from '../../../../base/ports.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 /** `ours`: found by its command line, and does not end. `holder`: has the lock of the data directory. */
 async function giveUp(

@@ -6,7 +6,7 @@ import { UnsyncedUpkeep } from '../../../../agent/recovery/unsynced-upkeep.ts';
 import { Housekeeping } from '../../../../agent/tasks/housekeeping.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { switchOff } from '../../../../base/rules.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 const UUID = '11111111-1111-1111-1111-111111111111';
 

@@ -7,7 +7,7 @@ import { attachStatements } from '../../../../agent/mysqld/replica-channel.ts';
 import { BatchedApply, WaitingReaders } from '../../../../agent/tasks/batched-apply.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { without } from '../../../script/steps.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { channel, observe, probe, running, view } from '../decide-cases.ts';
 
 const A = '11111111-1111-1111-1111-111111111111';

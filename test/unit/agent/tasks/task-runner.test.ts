@@ -3,7 +3,7 @@ import type { TaskContext } from '../../../../agent/context.ts';
 import type { Row } from '../../../../agent/mysqld/mysqld-admin.ts';
 import { TaskRunner } from '../../../../agent/tasks/task-runner.ts';
 import { silentLogger } from '../../../../base/ports.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 const STRANGER = { id: 77, user: 'repl', host: '10.0.0.9:1234' };
 

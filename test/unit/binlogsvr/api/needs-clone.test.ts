@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { needsClone, sureToHave } from '../../../../binlogsvr/api/needs-clone.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
-import { replicaReport } from '../../../support/agent-report.ts';
+import { replicaReport } from '../../../support/fakes/agent-report.ts';
 
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const set = (text: string): GtidSet => GtidSet.parse(text);

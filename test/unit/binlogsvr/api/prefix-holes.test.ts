@@ -9,7 +9,7 @@ import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts
 import type { AppendItem } from '../../../../binlogsvr/state/values.ts';
 import type { XaStep } from '../../../../mysql/binlog/xa.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
-import { MemoryLog } from '../../../support/memory-log.ts';
+import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 
 const UUID = 'aaaaaaaa-0000-0000-0000-000000000001';
 const gtid = (n: number): string => `${UUID}:${n}`;

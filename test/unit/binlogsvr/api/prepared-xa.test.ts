@@ -5,8 +5,8 @@ import { silentLogger } from '../../../../base/ports.ts';
 import { PreparedXaWatch, XA_ABANDONED_MS, XA_NAMED_MAX } from '../../../../binlogsvr/api/prepared-xa.ts';
 import type { AppendItem } from '../../../../binlogsvr/state/values.ts';
 import type { XaStep } from '../../../../mysql/binlog/xa.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
-import { MemoryLog } from '../../../support/memory-log.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
+import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 import { eventually } from '../../../support/wait.ts';
 
 const gtid = (n: number): string => `aaaaaaaa-0000-0000-0000-000000000001:${n}`;

@@ -7,7 +7,7 @@ import { BINLOG_FILE_BYTES_MAX } from '../../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { without } from '../../../script/steps.ts';
 import { encodeTransaction } from '../../../sim/mysqld/binlog-bytes.ts';
-import { MemoryLog } from '../../../support/memory-log.ts';
+import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 
 const UUID = 'aaaaaaaa-0000-0000-0000-000000000001';
 const MASTER = 1001;

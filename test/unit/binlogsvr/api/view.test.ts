@@ -6,7 +6,7 @@ import { PROGRESS_MS, ViewFeed } from '../../../../binlogsvr/api/view-feed.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { MembershipView, SyncStatus, View } from '../../../../proto/binlogsvr-types.ts';
-import { replicaReport } from '../../../support/agent-report.ts';
+import { replicaReport } from '../../../support/fakes/agent-report.ts';
 import { UUID } from '../log-world.ts';
 
 const REPORT = replicaReport();

@@ -6,7 +6,7 @@ import { epochOf } from '../../../../base/brands.ts';
 import { DumpStream } from '../../../../binlogsvr/dump/dump-stream.ts';
 import { EVENT_TYPE, encodeEvent, parseEventHeader, parseRotate } from '../../../../mysql/binlog/binlog-event.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
-import { MemoryLog } from '../../../support/memory-log.ts';
+import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 
 const recorded = readFileSync(join(import.meta.dirname, '../../../../mysql/testdata/binlog.000001'));
 const formatDescription = recorded.subarray(4, 4 + recorded.readUInt32LE(13));

@@ -6,7 +6,7 @@ import { type DumpStart, DumpStream, endPosition } from '../../../../binlogsvr/d
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import { decodeValue } from '../../../../binlogsvr/state/value-codec.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
-import { MemoryLog } from '../../../support/memory-log.ts';
+import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 import { crcOf, UUID } from '../log-world.ts';
 
 const EVENT_BYTES = 100;

@@ -13,7 +13,7 @@ import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { encodeBinlogDumpGtid } from '../../../../mysql/protocol/command.ts';
 import { encodePacket } from '../../../../mysql/protocol/packet.ts';
 import { isErr, parseErr } from '../../../../mysql/protocol/result.ts';
-import { MemoryLog } from '../../../support/memory-log.ts';
+import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 import { RawMysql } from '../../../support/raw-mysql.ts';
 
 const OWN = 1001;

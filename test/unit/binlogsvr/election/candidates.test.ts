@@ -6,7 +6,7 @@ import { flowStatus, PROMOTION_MS } from '../../../../binlogsvr/election/flow-st
 import type { Progress } from '../../../../binlogsvr/peers/peer-transport.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 const at = (ms: number): MonoMs => monoMs(ms);
 

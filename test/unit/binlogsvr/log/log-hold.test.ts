@@ -4,8 +4,8 @@ import { DumpStream } from '../../../../binlogsvr/dump/dump-stream.ts';
 import { LogHold } from '../../../../binlogsvr/log/log-hold.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { AppendGate } from '../../../../sync/append-gate.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
-import { MemoryLog } from '../../../support/memory-log.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
+import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 
 class Heard extends MemoryLog {
   readonly listeners = new Set<() => void>();

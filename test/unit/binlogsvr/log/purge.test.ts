@@ -12,7 +12,7 @@ import { stateToJson } from '../../../../binlogsvr/state/state-machine.ts';
 import type { AppendItem } from '../../../../binlogsvr/state/values.ts';
 import type { XaStep } from '../../../../mysql/binlog/xa.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
-import { MemoryDisk } from '../../../support/memory-store.ts';
+import { MemoryDisk } from '../../../support/fakes/memory-store.ts';
 import { crcOf, UUID, World } from '../log-world.ts';
 
 /** These limits are small enough for a few hundred appends to fill the log. */

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { nodeId } from '../../../../base/brands.ts';
-import type { MemoryDisk } from '../../../support/memory-store.ts';
+import type { MemoryDisk } from '../../../support/fakes/memory-store.ts';
 import { World } from '../log-world.ts';
 
 /**

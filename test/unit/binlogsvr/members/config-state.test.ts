@@ -2,7 +2,7 @@ import { expect, it } from 'vitest';
 import { instanceId, nodeId } from '../../../../base/brands.ts';
 import { newestState } from '../../../../binlogsvr/members/config-state.ts';
 import { initialState, stateToJson } from '../../../../binlogsvr/state/state-machine.ts';
-import { MemoryDisk, MemoryLogStore } from '../../../support/memory-store.ts';
+import { MemoryDisk, MemoryLogStore } from '../../../support/fakes/memory-store.ts';
 import { World } from '../log-world.ts';
 
 /**

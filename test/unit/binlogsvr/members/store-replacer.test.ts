@@ -5,7 +5,7 @@ import { Conditions } from '../../../../binlogsvr/conditions.ts';
 import { StoreReplacer } from '../../../../binlogsvr/members/store-replacer.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { LogValue } from '../../../../binlogsvr/state/values.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 const CHOSEN = 10;
 

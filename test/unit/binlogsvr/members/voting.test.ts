@@ -7,7 +7,7 @@ import type { PeerHello } from '../../../../binlogsvr/peers/peer-transport.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { Member } from '../../../../binlogsvr/state/values.ts';
-import { MemoryDisk, MemoryLogStore } from '../../../support/memory-store.ts';
+import { MemoryDisk, MemoryLogStore } from '../../../support/fakes/memory-store.ts';
 
 const FOUNDERS: readonly Member[] = [1, 2, 3].map((node) => ({ node: nodeId(node), storeId: `old-${node}` }));
 

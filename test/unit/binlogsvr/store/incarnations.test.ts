@@ -5,7 +5,7 @@ import type { PeerHello } from '../../../../binlogsvr/peers/peer-transport.ts';
 import { PeerWatermarks } from '../../../../binlogsvr/peers/peer-watermarks.ts';
 import { beginIncarnation, INCARNATIONS_MAX, stillHas, writerOf } from '../../../../binlogsvr/store/incarnations.ts';
 import type { LogStore } from '../../../../binlogsvr/store/store-port.ts';
-import { MemoryDisk, MemoryLogStore } from '../../../support/memory-store.ts';
+import { MemoryDisk, MemoryLogStore } from '../../../support/fakes/memory-store.ts';
 
 /**
  * The minimal store that incarnations need. `records` holds the writer of each record, so a test can compare contents.

@@ -7,8 +7,8 @@ import { systemRandom } from '../../../../base/system/system-random.ts';
 import { startBinlogsvr } from '../../../../binlogsvr/binlogsvr.ts';
 import { SegmentLogStore } from '../../../../binlogsvr/store/log-store.ts';
 import { createBinlogsvrClient } from '../../../../proto/binlogsvr-client.ts';
+import { SmallDisk } from '../../../support/faults/small-disk.ts';
 import { rpcNodes } from '../../../support/rpc-nodes.ts';
-import { SmallDisk } from '../../../support/small-disk.ts';
 import { storeOptions, TempDir } from './log-store-support.ts';
 import { accepted, B1, readAll } from './log-store-values.ts';
 

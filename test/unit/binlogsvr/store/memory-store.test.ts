@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { instanceId, nodeId } from '../../../../base/brands.ts';
-import { MemoryDisk, MemoryLogStore } from '../../../support/memory-store.ts';
+import { MemoryDisk, MemoryLogStore } from '../../../support/fakes/memory-store.ts';
 import { logStoreContract, type Opened, type StoreHarness } from './log-store-contract.ts';
 import { baseAt, logStorePurgeContract, reclaimAll, retained } from './log-store-purge-contract.ts';
 import { accepted, B1, fill, plain } from './log-store-values.ts';

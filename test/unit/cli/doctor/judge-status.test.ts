@@ -8,7 +8,7 @@ import { fatalError, mysqldError } from '../../../../cli/doctor/log-causes.ts';
 import { plain } from '../../../../cli/output.ts';
 import { statusText } from '../../../../cli/status-text.ts';
 import type { Reply } from '../../../../node/status/reply.ts';
-import { DOWN, MASTER, master, merge, retention, up } from '../../../support/status-replies.ts';
+import { DOWN, MASTER, master, merge, retention, up } from '../../../support/fakes/status-replies.ts';
 
 const judge = (...replies: Reply[]) =>
   judgeStatus(merge(...replies), new Map(replies.map((reply, i) => [nodeId(i + 1), reply])), '');

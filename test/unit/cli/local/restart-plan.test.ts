@@ -11,7 +11,7 @@ import {
 import type { Reply } from '../../../../node/status/reply.ts';
 import { mergeStatus } from '../../../../node/status/status.ts';
 import type { AgentReport, MemberStatus, NodeStatus, View } from '../../../../proto/binlogsvr-types.ts';
-import { replicaReport } from '../../../support/agent-report.ts';
+import { replicaReport } from '../../../support/fakes/agent-report.ts';
 
 const member = (node: number, kind: MemberStatus['kind'] = 'voter') => ({ node, kind }) as MemberStatus;
 type Seat = NonNullable<View['membership']>;

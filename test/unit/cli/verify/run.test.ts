@@ -7,7 +7,7 @@ import { remedies } from '../../../../cli/verify/remedy.ts';
 import { Verification } from '../../../../cli/verify/run.ts';
 import { tableOf } from '../../../../cli/verify/table.ts';
 import type { NodeToolClient } from '../../../../proto/binlogsvr-types.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 const CHUNKS = 10;
 const CHUNK_MS = 100;

@@ -25,7 +25,7 @@ function counts(): (number | null)[] {
 describe('rows of a transaction', () => {
   test('are counted in what a real mysqld wrote; compressed ones cannot be', () => {
     const all = counts();
-    // test/support/record-fixtures.ts inserts three rows, updates one, deletes one and then inserts one.
+    // test/support/fixtures/record-fixtures.ts inserts three rows, updates one, deletes one and then inserts one.
     expect(all[0]).toBe(3);
     expect(all).toContain(null);
     expect(all.filter((rows) => rows !== null && (rows < 1 || rows > 3))).toEqual([]);

@@ -8,8 +8,8 @@ import { mergeJournals } from '../../../../node/journal/merge.ts';
 import { causeOfOutage } from '../../../../node/journal/outage-cause.ts';
 import { OutageRecorder } from '../../../../node/journal/outage-recorder.ts';
 import type { ClusterStatus } from '../../../../node/status/status.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
-import { DOWN, master, merge, up } from '../../../support/status-replies.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
+import { DOWN, master, merge, up } from '../../../support/fakes/status-replies.ts';
 import { eventually } from '../../../support/wait.ts';
 
 const LEASE_MS = 3000;

@@ -4,7 +4,7 @@ import { silentLogger } from '../../../../base/ports.ts';
 import { watchCertificates } from '../../../../node/main/certificate-watch.ts';
 import { mergeStatus } from '../../../../node/status/status.ts';
 import type { CertificateStatus, NodeStatus } from '../../../../proto/binlogsvr-types.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 const DAY_MS = 86_400_000;
 const certificate = (days: number, problem = ''): CertificateStatus => ({

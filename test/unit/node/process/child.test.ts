@@ -6,7 +6,7 @@ import { silentLogger } from '../../../../base/ports.ts';
 import { Child } from '../../../../node/process/child.ts';
 import { Launcher } from '../../../../node/process/launcher.ts';
 import { MysqldChild } from '../../../../node/process/mysqld-child.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 /** No memory for a fork, so many times: Node throws that. */
 class PoorLauncher extends Launcher {

@@ -11,7 +11,7 @@ import type { Reply } from '../../../../node/status/reply.ts';
 import { mergeStatus } from '../../../../node/status/status.ts';
 import type { MemberKind, MemberStatus, View } from '../../../../proto/binlogsvr-types.ts';
 import { nodesOf } from '../../../../proto/member-nodes.ts';
-import { DOWN, MASTER, master, merge, nodes, retention, up } from '../../../support/status-replies.ts';
+import { DOWN, MASTER, master, merge, nodes, retention, up } from '../../../support/fakes/status-replies.ts';
 
 const summary = (...replies: readonly Reply[]) => {
   const status = merge(...replies);

@@ -5,7 +5,7 @@ import { statusText } from '../../../../cli/status-text.ts';
 import { plainWords } from '../../../../node/status/plain-words.ts';
 import type { Reply } from '../../../../node/status/reply.ts';
 import { problemsOf, problemText, verdictOf } from '../../../../node/status/verdict.ts';
-import { master, merge, up } from '../../../support/status-replies.ts';
+import { master, merge, up } from '../../../support/fakes/status-replies.ts';
 
 const REFUSED =
   'status at 127.0.0.1:17010: No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:17010. Resolution note: ';

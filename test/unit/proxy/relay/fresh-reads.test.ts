@@ -2,7 +2,7 @@ import { describe, expect, it } from 'vitest';
 import { encodePacket } from '../../../../mysql/protocol/packet.ts';
 import type { ProxyLimits } from '../../../../proxy/limits.ts';
 import { ReadConfirmer, type ReadHolder } from '../../../../proxy/routing/read-confirmer.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { type Client, FakeBackend, GREETING, LOGIN, OK, TestWorker, until } from '../fakes.ts';
 
 const QUERY = encodePacket(Buffer.from('\x03select 1'), 0);

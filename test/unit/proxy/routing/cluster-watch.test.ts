@@ -6,7 +6,7 @@ import { DEFAULT_LEASE, type NodeAddress } from '../../../../base/topology.ts';
 import type { BinlogsvrClient, LeaseReply, MemberStatus, View } from '../../../../proto/binlogsvr-types.ts';
 import { ClusterWatch } from '../../../../proxy/routing/cluster-watch.ts';
 import type { ProxyView } from '../../../../proxy/routing/view.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { nodes, until, view } from '../fakes.ts';
 
 /** One node's binlogsvr as far as the watch uses it: a stream to push to and a lease to be asked for. */

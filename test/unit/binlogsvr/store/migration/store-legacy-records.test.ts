@@ -20,7 +20,7 @@ import {
   encodeJournal,
   encodeLegacyBlock,
   slotOf,
-} from '../../../../support/legacy-store.ts';
+} from '../../../../support/fixtures/legacy-store.ts';
 
 const entryKey = encodeLogKey(7, RECORD_CLASS.entry, 2 ** 40 + 3);
 const journalKey = encodeLogKey(8, RECORD_CLASS.journal, 4);

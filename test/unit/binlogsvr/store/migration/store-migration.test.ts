@@ -14,10 +14,10 @@ import { decodeIdentity, IDENTITY_KEY } from '../../../../../binlogsvr/store/ide
 import { SegmentLogStore } from '../../../../../binlogsvr/store/log-store.ts';
 import { encodeLogKey, RECORD_CLASS } from '../../../../../binlogsvr/store/migration/legacy-records.ts';
 import { createBinlogsvrClient } from '../../../../../proto/binlogsvr-client.ts';
-import { LEGACY_IDENTITY, makeLegacyStore } from '../../../../support/legacy-store.ts';
+import { SmallDisk } from '../../../../support/faults/small-disk.ts';
+import { LEGACY_IDENTITY, makeLegacyStore } from '../../../../support/fixtures/legacy-store.ts';
 import { PowerCutDisk, powerCutUnavailable } from '../../../../support/power-cut/disk.ts';
 import { rpcNodes } from '../../../../support/rpc-nodes.ts';
-import { SmallDisk } from '../../../../support/small-disk.ts';
 import { FULL } from '../../../../support/tier.ts';
 import { storeOptions, TempDir, withIndex } from '../log-store-support.ts';
 import { B1, plain, readAll } from '../log-store-values.ts';

@@ -1,0 +1,293 @@
+import { spawn } from 'node:child_process';
+import { readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Command } from 'commander';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { ENGINES_SQL } from '../../../cli/doctor/local.ts';
+import { buildProgram } from '../../../cli/program.ts';
+import { BIN, TestCluster } from '../../support/cluster.ts';
+import { FULL } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
+
+/** Every command there is, by its words. */
+function leaves(command: Command, path = ''): readonly string[] {
+  const { commands } = command;
+  if (path !== '' && commands.length === 0) return [path];
+  return commands.flatMap((child) => leaves(child, `${path} ${child.name()}`.trim()));
+}
+
+/** Commands that other tests execute, and how. */
+const ELSEWHERE: Readonly<Record<string, readonly [string, RegExp]>> = {
+  'cluster start': ['test/support/cluster.ts', /'cluster', 'start'/],
+  'cluster stop': ['test/support/cluster.ts', /'cluster', 'stop'/],
+  'cluster destroy': ['test/support/cluster.ts', /'cluster', 'destroy'/],
+  'cluster status': ['test/e2e/commands/diagnose.test.ts', /'cluster', 'status'/],
+  sql: ['test/e2e/commands/diagnose.test.ts', /'sql', /],
+  logs: ['test/e2e/commands/diagnose.test.ts', /'logs', /],
+  'config set': ['test/e2e/commands/settings.test.ts', /'config', 'set'/],
+  'config unset': ['test/e2e/commands/settings.test.ts', /'config', 'unset'/],
+  'config list': ['test/e2e/commands/settings.test.ts', /'config', 'list'/],
+  'force-quorum': ['test/e2e/failures/force-quorum.test.ts', /'force-quorum', '1'/],
+  'skip-transaction': ['test/e2e/failures/unappliable.test.ts', /'skip-transaction', gtid/],
+  'account admin restore': ['test/e2e/accounts/new-cluster.test.ts', /'account', 'admin', 'restore'/],
+  'account wildcards enable': ['test/e2e/accounts/wildcard-switch.test.ts', /'account', 'wildcards', 'enable'/],
+  init: ['test/e2e/cluster/adopt.test.ts', /'init', '--adopt'/],
+  verify: ['test/e2e/commands/verify.test.ts', /'verify', '--json'/],
+  'secret rotate': ['test/e2e/commands/security.test.ts', /'secret', 'rotate'/],
+  'ca rotate': ['test/e2e/commands/security.test.ts', /'ca', 'rotate'/],
+  'ca issue': ['test/e2e/cluster/members.test.ts', /'ca', 'issue'/],
+  'member replace': ['test/e2e/cluster/members.test.ts', /member\('replace', /],
+};
+
+const root = new URL('../../../', import.meta.url);
+const MIB = 1024 * 1024;
+const QUIET_S = 60;
+const DAY_S = 86_400;
+
+describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
+  let cluster: TestCluster;
+  beforeAll(async () => {
+    // One worker on machines of any size: two would let in a connection each.
+    cluster = await TestCluster.start({ config: '[proxy]\nworkers = 1\n' });
+    const { nodes } = await cluster.converged();
+    await cluster.sql(nodes[0]!.rw, 'CREATE DATABASE op; CREATE TABLE op.t (id INT PRIMARY KEY)');
+  });
+  afterAll(() => cluster?.destroy());
+  const executed = new Set<string>();
+  const run = (words: string, ...args: string[]): Promise<string> => {
+    executed.add(words);
+    return cluster.cli([...words.split(' '), ...args], 240_000);
+  };
+  const json = async (words: string, ...args: string[]) => JSON.parse(await run(words, ...args, '--json'));
+
+  test('a cluster that nobody uses logs less than a megabyte a day', async () => {
+    await cluster.healthy();
+    const sizes = (): ReadonlyMap<string, number> => {
+      const files = [1, 2, 3].flatMap((id) =>
+        ['log', 'journal'].flatMap((folder) => {
+          const dir = join(cluster.nodeDir(id), folder);
+          return readdirSync(dir).map((name) => join(dir, name));
+        }),
+      );
+      return new Map(files.map((file) => [file, statSync(file).size]));
+    };
+    const before = sizes();
+    const began = Date.now();
+    const passed = (): number => (Date.now() - began) / 1000;
+    await eventually('a quiet minute', 2 * QUIET_S * 1000, async () => passed() >= QUIET_S);
+    const grown = [...sizes()].map(([file, size]) => [file, size - (before.get(file) ?? 0)] as const);
+    const text = grown.filter(([, bytes]) => bytes > 0).map(([file, bytes]) => `${file} +${bytes}`);
+    const aDay = grown.reduce((sum, [, bytes]) => sum + bytes, 0) * (DAY_S / passed());
+    console.log(`all three nodes: ${Math.round(aDay / 1024)} KiB a day`, text);
+    expect(aDay).toBeLessThan(MIB);
+  });
+
+  test('SIGHUP: what can change is taken, what cannot is named, a faulty file changes nothing', async () => {
+    const { nodes, master } = await cluster.healthy();
+    const node = nodes.find(({ id }) => id !== master)!;
+    const file = join(cluster.nodeDir(node.id), 'node.toml');
+    const was = readFileSync(file, 'utf8');
+    const told = join(cluster.dir, 'told');
+    const hook = join(cluster.dir, 'hook.sh');
+    writeFileSync(hook, `#!/bin/sh\necho "$PHXSQL_HOOK $PHXSQL_NODE" >> '${told}'\n`, { mode: 0o700 });
+    const events = async (what: string): Promise<{ facts: Record<string, unknown> }[]> => {
+      const all = (await json('events', '--kind', 'node', '--node', String(node.id))) as {
+        what: string;
+        facts: Record<string, unknown>;
+      }[];
+      return all.filter((each) => each.what.startsWith(what));
+    };
+    const reload = async (text: string, what: string) => {
+      const before = (await events(what)).length;
+      writeFileSync(file, text);
+      process.kill(node.pids.supervisor!, 'SIGHUP');
+      return eventually('the reload in the journal', 30_000, async () => {
+        const after = await events(what);
+        return after.length > before && after.at(-1)!;
+      });
+    };
+    const withProxy = (line: string): string => was.replace('[proxy]\n', `[proxy]\n${line}\n`);
+    const refused = await reload(withProxy('max_conections = 1'), 'configuration not read again');
+    expect(refused.facts['reason']).toContain('did you mean max_connections?');
+
+    const changed = `${withProxy('max_connections = 1')}\n[lease]\nlease_ms = 4000\n[hooks]\non_promote = "${hook}"\n`;
+    const taken = await reload(changed, 'configuration read again');
+    expect(taken.facts).toMatchObject({
+      taken: ['proxy.max_connections', 'hooks.on_promote'],
+      takenWithNextStart: ['lease.lease_ms'],
+    });
+    const first = await cluster.connect(node.rw);
+    try {
+      await eventually('one connection too many', 20_000, async () => {
+        const extra = await cluster.connect(node.rw).catch((error: { errno?: number }) => error);
+        if ('errno' in extra) return extra.errno === 1040;
+        (extra as Awaited<ReturnType<TestCluster['connect']>>).destroy();
+        throw new Error('another one was let in');
+      });
+      // Nothing was restarted for it, and who was connected still is.
+      await first.query('SELECT 1');
+      expect((await cluster.node(node.id)).pids.proxy).toEqual(node.pids.proxy);
+    } finally {
+      first.destroy();
+    }
+    const { taken: again } = (await reload(was, 'configuration read again')).facts;
+    expect(again).toEqual(expect.arrayContaining(['proxy.max_connections', 'hooks.on_promote']));
+    await reload(`${was}\n[hooks]\non_promote = "${hook}"\n`, 'configuration read again');
+    await run('switchover', String(node.id));
+    await eventually('the hook that came with the reload', 20_000, async () =>
+      readFileSync(told, 'utf8').includes(`on_promote ${node.id}`),
+    );
+    await reload(was, 'configuration read again');
+    await cluster.healthy();
+  });
+
+  test('what only looks', async () => {
+    const status = await json('status');
+    expect(status.master).not.toBeNull();
+    expect(await run('status')).toContain('master');
+    expect(await run('status', '--last-failover')).toContain(`last change of master: node ${status.master}`);
+    expect((await json('master')).master).toBe(status.master);
+    expect(await run('master')).toContain(`node ${status.master}`);
+    expect((await json('gtid')).nodes.length).toBe(3);
+    for (const list of ['members', 'member list']) expect((await json(list)).members.length).toBe(3);
+    expect(await run('events', '--since', '12h')).toContain('was elected');
+    const findings = (await json('doctor')) as { level: string; check: string; node: number; what: string }[];
+    expect(findings.filter(({ level }) => level === 'error')).toEqual([]);
+    for (const { id, split } of status.nodes) {
+      const of = (check: string) => findings.find((each) => each.check === check && each.node === id)?.what;
+      expect(of('ports')).toContain(`statement-aware ${split.port}`);
+      expect([of('engines'), of('grants')]).toEqual(['all tables are InnoDB', 'no account can go around the log']);
+      expect(of('disk')).toMatch(/GiB .* free under/);
+    }
+    // Nothing else can be made there, so the question is asked for what there is.
+    const [engine] = await cluster.adminQuery(1, ENGINES_SQL.replace("engine <> 'InnoDB'", 'TRUE'));
+    expect(engine).toEqual({ name: 'op.t', engine: 'InnoDB' });
+    const [authority] = await json('ca show');
+    expect(authority).toMatchObject({ file: join(cluster.dir, 'ca', 'ca.pem'), daysLeft: expect.any(Number) });
+    const checked = await run('config check');
+    for (const id of [1, 2, 3]) expect(checked).toContain(`node-${id}/node.toml: is valid`);
+    expect(await run('config show')).toContain('lease.lease_ms');
+    executed.add('config example');
+    expect(await cluster.cliAt(['config', 'example'])).toContain('[[nodes]]');
+    executed.add('completion');
+    expect(await cluster.cliAt(['completion', 'bash'])).toContain('complete -o default -F _phxsql phxsql');
+    executed.add('watch');
+    const watch = spawn(process.execPath, [BIN, 'watch', '--json', '--dir', cluster.dir]);
+    const line = await new Promise<string>((resolve) =>
+      watch.stdout.once('data', (data: Buffer) => resolve(String(data))),
+    );
+    watch.kill('SIGINT');
+    expect(JSON.parse(line.split('\n')[0]!).master).toBe(status.master);
+    // Of one node by its configuration, as on a host of its own.
+    const config = join(cluster.nodeDir(2), 'node.toml');
+    expect(JSON.parse(await cluster.cliAt(['status', '--json', '--config', config])).master).toBe(status.master);
+    // A cluster of users is not for chaos.
+    executed.add('chaos');
+    await expect(cluster.cli(['chaos', '--minutes', '1'])).rejects.toThrow(/\[chaos\]/);
+  });
+
+  test('doctor names accounts that could go around the log, wherever it looks', async () => {
+    const { master } = await cluster.healthy();
+    await cluster.adminQuery(master!, "CREATE USER stops IDENTIFIED BY 'x'; GRANT SHUTDOWN ON *.* TO stops");
+    await cluster.converged();
+    const findings = (await json('doctor')) as { level: string; check: string; node: number; what: string }[];
+    const grants = findings.filter(({ check }) => check === 'grants').sort((a, b) => a.node - b.node);
+    const what = "accounts that could go around the log: 'stops'@'%' (SHUTDOWN)";
+    expect(grants).toMatchObject([1, 2, 3].map((node) => ({ level: 'warning', node, what })));
+    await cluster.adminQuery(master!, 'DROP USER stops');
+  });
+
+  test('what changes something', async () => {
+    expect(await run('log level', 'debug', '--node', '2', '--process', 'agent')).toContain('node 2: agent log debug');
+    await run('log level', 'info');
+    const { master } = await cluster.healthy();
+    const slave = [1, 2, 3].find((id) => id !== master)!;
+    await run('maintenance on', String(slave));
+    const inMaintenance = () =>
+      eventually('it says so', 5000, async () => (await cluster.node(slave)).reason.includes('in maintenance'));
+    await inMaintenance();
+    // It comes back as what it is.
+    expect(await json('node restart', String(slave))).toEqual({ restarted: [slave] });
+    await inMaintenance();
+    await run('maintenance off', String(slave));
+    await run('member set', String(slave), '--election', 'prefer');
+    expect((await json('members')).members.find(({ node }: { node: number }) => node === slave).election).toBe(
+      'prefer',
+    );
+    await run('member set', String(slave), '--election', 'neutral');
+    await run('learner add');
+    expect((await json('members')).members.find(({ node }: { node: number }) => node === 4).kind).toBe('learner');
+    await cluster.healthy();
+    expect(await json('node restart', '4')).toEqual({ restarted: [4] });
+    await run('learner remove', '4', '--delete-data');
+    const added = ((await json('member add')).members as { node: number }[]).map(({ node }) => node);
+    expect(added).toEqual([1, 2, 3, 5]);
+    await cluster.healthy();
+    await run('member remove', '5');
+    expect(await json('node stop', String(slave))).toEqual({ node: slave, stopped: true });
+    expect((await cluster.node(slave)).state).toBe('down');
+    expect(await json('node start', String(slave))).toEqual({ node: slave, stopped: false });
+    await cluster.healthy();
+    expect(await json('upgrade finalize')).toMatchObject({ finalized: true });
+    // Followers' account opens a dump port, and root's new password every other one, at once.
+    const replica = await json('account replica show');
+    expect(replica).toMatchObject({ user: 'phxsql_repl', password: expect.stringMatching(/^[0-9a-f]{32}$/) });
+    expect(replica.dump.length).toBe(3);
+    const [host, port] = replica.dump[2].split(':') as [string, string];
+    const follows = async ({ user, password }: { user: string; password: string }) =>
+      (await cluster.connect({ host, port: Number(port) }, undefined, { user, password })).destroy();
+    await follows(replica);
+    await run('account replica set');
+    const own = await json('account replica show');
+    expect(own.password).not.toBe(replica.password);
+    for (const each of [own, replica]) await follows(each);
+    await expect(follows({ ...own, password: 'another one' })).rejects.toMatchObject({ errno: 1045 });
+    await run('account admin set');
+    const file = join(cluster.dir, 'root.password');
+    const password = readFileSync(file, 'utf8').trim();
+    expect(password).not.toBe('test root password');
+    const { rw } = (await cluster.healthy()).nodes[0]!;
+    const refused = cluster.connect(rw);
+    await expect(refused).rejects.toMatchObject({ errno: 1045 });
+    (await cluster.connect(rw, undefined, { user: 'root', password })).destroy();
+    writeFileSync(join(cluster.dir, 'given'), 'test root password\n', { mode: 0o600 });
+    await run('account admin set', '--password-file', join(cluster.dir, 'given'));
+    (await cluster.connect(rw)).destroy();
+    expect(statSync(file).mode & 0o777).toBe(0o600);
+    // What was edited under [mysqld] is rolled out, node after node; what the cluster needs as it is, is not.
+    const files = [1, 2, 3].map((id) => join(cluster.nodeDir(id), 'node.toml'));
+    const before = files.map((file) => readFileSync(file, 'utf8'));
+    for (const [i, file] of files.entries()) writeFileSync(file, `${before[i]}\n[mysqld]\nsync_binlog = 0\n`);
+    await expect(run('config apply')).rejects.toThrow(/sync_binlog/);
+    for (const [i, file] of files.entries()) writeFileSync(file, `${before[i]}\n[mysqld]\nmax_connections = 333\n`);
+    await run('config apply');
+    const { nodes } = await cluster.healthy(120_000);
+    for (const { id } of nodes) {
+      const [row] = await cluster.adminQuery<{ n: number }>(id, 'SELECT @@GLOBAL.max_connections AS n');
+      expect(row!.n).toBe(333);
+    }
+    // What all nodes must agree on cannot change one by one: nobody is restarted for it, and stranded.
+    const running = await cluster.status();
+    for (const [i, file] of files.entries()) writeFileSync(file, `${before[i]}\n[lease]\nlease_ms = 4000\n`);
+    await expect(run('config apply')).rejects.toThrow(/must agree on.*stop all nodes/s);
+    expect((await cluster.status()).nodes.map(({ pids }) => pids)).toEqual(running.nodes.map(({ pids }) => pids));
+    // As it says: all stopped, all started.
+    await cluster.cli(['cluster', 'stop']);
+    await cluster.resume();
+    await cluster.healthy();
+    await eventually(
+      'a lease of the new length',
+      20_000,
+      async () => (await cluster.status()).lease.remainingMs > 3000,
+    );
+  });
+
+  test('are all the commands there are', () => {
+    const elsewhere = Object.entries(ELSEWHERE).filter(([, [file, how]]) =>
+      how.test(readFileSync(new URL(file, root), 'utf8')),
+    );
+    expect(elsewhere.map(([words]) => words)).toEqual(Object.keys(ELSEWHERE));
+    const known = new Set([...executed, ...Object.keys(ELSEWHERE)]);
+    expect(leaves(buildProgram()).filter((words) => !known.has(words))).toEqual([]);
+  });
+});

@@ -1,0 +1,199 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Connection } from 'mysql2/promise';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import { FULL } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
+import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
+
+type Found = Readonly<{
+  tables: number;
+  rows: number;
+  snapshots: number;
+  nodes: readonly number[];
+  heldMsMax: number;
+  differences: readonly Readonly<{ node: number; table: string; what: string; from: string; to: string }>[];
+}>;
+type Outcome = Readonly<{ code: number; found: Found; said: string }>;
+
+describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
+  let cluster: TestCluster;
+  beforeAll(async () => {
+    cluster = await TestCluster.start();
+    const { nodes } = await cluster.converged();
+    await cluster.sql(nodes[0]!.rw, VERIFIED_TABLES);
+    await cluster.converged();
+  });
+  afterAll(() => cluster?.destroy());
+
+  const verify = async (...args: string[]): Promise<Outcome> => {
+    const read = (text: string): Found => JSON.parse(text || '{}') as Found;
+    try {
+      return { code: 0, found: read(await cluster.cli(['verify', '--json', ...args], 300_000)), said: '' };
+    } catch (error) {
+      const { code = -1, stdout = '', stderr = '' } = error as { code?: number; stdout?: string; stderr?: string };
+      if (stdout === '') throw error;
+      return { code, found: read(stdout), said: stderr };
+    }
+  };
+  /** As nobody may: behind the log's back, with the agent looking away, which would see super_read_only off. */
+  const alter = async (node: number, ...statements: string[]): Promise<void> => {
+    const { nodes, master } = await cluster.healthy();
+    const agent = nodes.find(({ id }) => id === node)!.pids.agent;
+    const changed = statements.join('; ');
+    const connection = await cluster.admin(node);
+    kill(agent, 'SIGSTOP');
+    try {
+      await connection.query('SET SESSION sql_log_bin = 0');
+      await connection.query(
+        master === node ? changed : `SET GLOBAL super_read_only = 0; ${changed}; SET GLOBAL super_read_only = 1`,
+      );
+    } finally {
+      kill(agent, 'SIGCONT');
+      connection.destroy();
+    }
+  };
+  const replicaOf = async (): Promise<NodeStatus> => {
+    const { nodes, master } = await cluster.healthy();
+    return nodes.find(({ id }) => id !== master)!;
+  };
+
+  test('equal data of all kinds is equal', async () => {
+    const { code, found, said } = await verify('--load', '100');
+    expect({ code, said, differences: found.differences }).toEqual({ code: 0, said: '', differences: [] });
+    expect(found.nodes).toEqual([1, 2, 3]);
+    expect(found.tables).toBe(6);
+    expect(found.rows).toBe(2 + 900 + 3 + 3 + 0 + 1);
+    expect(existsSync(join(cluster.dir, 'verify.json'))).toBe(false);
+  });
+
+  test('a table under a write load gives no false alarm, and commits hardly wait', async () => {
+    const { rw } = await cluster.master();
+    // On a busy machine the master may change, here and below: clients come again.
+    await eventually('two tables', 120_000, () =>
+      cluster.sql(
+        rw,
+        `DROP TABLE IF EXISTS v.busy, v.bag; CREATE TABLE v.bag (n INT);
+         CREATE TABLE v.busy (id INT AUTO_INCREMENT PRIMARY KEY, n INT NOT NULL, t VARCHAR(200));
+         SET SESSION cte_max_recursion_depth = 30000; INSERT INTO v.busy (n, t) WITH RECURSIVE s (n) AS
+           (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 20000) SELECT n, REPEAT('r', 150) FROM s`,
+      ),
+    );
+    let writes = 0;
+    const stop = new AbortController();
+    const writer = async (i: number): Promise<void> => {
+      const enter = (): Promise<Connection> =>
+        eventually('a connection', 60_000, async () => {
+          const made = await cluster.connect(rw, 'v');
+          // A loss shows in the next statement.
+          made.on('error', () => {});
+          return made;
+        });
+      let connection = await enter();
+      for (let k = 0; !stop.signal.aborted; k += 1) {
+        const write = (sql: string, values: number[]) =>
+          connection.query(sql, values).catch(async (error: { errno?: number; fatal?: boolean }) => {
+            // Two that lock the same rows in another order: one of them is told so, as ever.
+            if (error.errno === 1213) return;
+            if (error.errno !== 1053 && !error.fatal) throw error;
+            connection.destroy();
+            connection = await enter();
+          });
+        const at = 1 + ((k * 37 + i) % 19_000);
+        await write('UPDATE busy SET n = n + 1 WHERE id BETWEEN ? AND ?', [at, at + 19]);
+        await write('DELETE FROM busy WHERE id = ?', [1 + ((k * 101 + i) % 20_000)]);
+        await write("INSERT INTO busy (n, t) VALUES (?, 'new'); INSERT INTO bag VALUES (?)", [k, i]);
+        writes += 1;
+      }
+      connection.destroy();
+    };
+    const writers = Promise.all(Array.from({ length: 4 }, (_, i) => writer(i)));
+    try {
+      const results: Outcome[] = [];
+      for (let i = 0; i < 3; i += 1) results.push(await verify());
+      expect(results.map(({ code, found }) => [code, found.differences])).toEqual(results.map(() => [0, []]));
+      for (const { found } of results) expect(found.rows).toBeGreaterThan(15_000);
+      // On a busy machine one of them may meet a bad moment.
+      expect(Math.min(...results.map(({ found }) => found.heldMsMax))).toBeLessThan(250);
+    } finally {
+      stop.abort();
+      await writers;
+    }
+    expect(writes).toBeGreaterThan(50);
+    await cluster.converged();
+  });
+
+  test('a row that was altered behind the cluster is found by its key, and its node goes out of service', async () => {
+    const node = await replicaOf();
+    await alter(node.id, 'UPDATE v.words SET n = -1 WHERE n = 417', 'DELETE FROM v.words WHERE n = 419');
+    const { code, found, said } = await verify('--table', 'v.words');
+    expect(code).toBe(1);
+    expect(found.differences).toEqual([
+      expect.objectContaining({ node: node.id, table: 'v.words', what: '1 rows changed, 1 missing, 0 extra' }),
+    ]);
+    // 417 % 4 = 1: Ünder, 417 % 97 = 29; 419 % 4 = 3, 419 % 97 = 31.
+    expect([found.differences[0]!.from, found.differences[0]!.to].sort()).toEqual([
+      `("Ünder29", 2026-01-01 00:06:57.000, 0x000001A1)`,
+      `("日本31", 2026-01-01 00:06:59.000, 0x000001A3)`,
+    ]);
+    expect(said).toContain(`node ${node.id} is out of service (maintenance)`);
+    const answer = await eventually('out of the rotation', 30_000, async () => {
+      const response = await fetch(`http://${node.http.host}:${node.http.port}/replica`);
+      return response.status === 503 && response.text();
+    });
+    expect(answer).toContain('maintenance');
+    const events = JSON.parse(await cluster.cli(['events', '--kind', 'verify', '--json'])) as {
+      what: string;
+      node: number;
+    }[];
+    expect(events.map((each) => each.node).sort()).toEqual([1, 2, 3]);
+    expect(events[0]!.what).toBe(`node ${node.id} differs in v.words: 1 rows changed, 1 missing, 0 extra`);
+
+    // What the remedy says. Its data comes anew, and nothing differs.
+    await cluster.cli(['node', 'restart', String(node.id), '--new-data', '--timeout', '180']);
+    await cluster.converged(180_000);
+    await cluster.cli(['maintenance', 'off', String(node.id)]);
+    expect((await verify()).code).toBe(0);
+  });
+
+  test('a master that differs is reported and stays; and of tables that are not there, or have no key', async () => {
+    const master = (await cluster.healthy()).master!;
+    await alter(master, 'INSERT INTO v.keyless VALUES (2, NULL)', 'CREATE TABLE v.secret (id INT PRIMARY KEY)');
+    const { code, found, said } = await verify();
+    expect(code).toBe(1);
+    const what = found.differences.map((each) => [each.node, each.table, each.what]);
+    expect(what).toContainEqual([master, 'v.keyless', 'its 4 rows are not the 3 of the others (no primary key)']);
+    expect(what).toContainEqual([master, 'v.secret', 'only it has such a table']);
+    expect(said).not.toContain('out of service');
+    expect((await cluster.node(master)).reason).not.toContain('in maintenance');
+  });
+
+  test('broken off, it goes on where it stopped', async () => {
+    const file = join(cluster.dir, 'verify.json');
+    const { BIN } = await import('../../support/cluster.ts');
+    const { spawn } = await import('node:child_process');
+    const child = spawn(process.execPath, [
+      BIN,
+      'verify',
+      '--table',
+      'v.busy',
+      '--load',
+      '5',
+      '--report-only',
+      '--dir',
+      cluster.dir,
+    ]);
+    const rows = (): number =>
+      existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as { rows: number }).rows : 0;
+    const before = await eventually('some rows compared', 60_000, async () => rows() > 0 && rows());
+    const gone = new Promise((resolve) => child.once('exit', resolve));
+    child.kill('SIGINT');
+    await gone;
+    expect(existsSync(file)).toBe(true);
+    const { found } = await verify('--table', 'v.busy', '--report-only', '--load', '100');
+    const [row] = await cluster.sql<{ n: number }>((await cluster.master()).rw, 'SELECT COUNT(*) AS n FROM v.busy');
+    expect(found.rows).toBe(row!.n);
+    expect(before).toBeLessThan(row!.n);
+  });
+});

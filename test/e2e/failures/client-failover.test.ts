@@ -1,0 +1,242 @@
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { encodeQuery } from '../../../mysql/protocol/command.ts';
+import { isErr, isResultEnd, parseErr } from '../../../mysql/protocol/result.ts';
+import { readJournal } from '../../../node/journal/journal-file.ts';
+import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import { count, FULL } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
+import { median, Writers } from '../../support/workloads/writers.ts';
+import { RawSession } from '../proxy/raw-session.ts';
+
+const IDLE_PER_NODE = count(20, 4);
+const ROUNDS = count(3, 1);
+const ROOT = { user: 'root', password: 'test root password' };
+const BACK_MS_MAX = 90_000;
+/** From the moment the old master's epoch is over until its sessions are. */
+const CLOSE_MS_MAX = 200;
+/** Rows as they are made, for 45 s: each larger than what mysqld collects before it sends. */
+const LONG_RESULT = `SELECT SLEEP(0.05), REPEAT('x', 20000) FROM
+  (WITH RECURSIVE s (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 900) SELECT n FROM s) AS s`;
+
+/** How a session ended: when, and what the server's side said last. */
+type End = Readonly<{ node: number; at: number; packets: number; last: Buffer | null }>;
+/** A client that came while there was no master: when its first write was acknowledged. */
+type Served = Readonly<{ node: number; id: number; at: number }>;
+
+/**
+ * A change of master as the clients of the read-write ports see it: those that are idle, those in the middle of a result or of a commit, and
+ * those that come just then.
+ */
+describe('clients of a master that goes', () => {
+  let cluster: TestCluster;
+  let writers: Writers;
+  let newcomers = 0;
+
+  beforeAll(async () => {
+    // One worker: it has closed the sessions of a former master before it opens any with the next one.
+    cluster = await TestCluster.start({ config: '[proxy]\nworkers = 1\nrw_wait_ms = 60000\n' });
+    const { nodes } = await cluster.healthy();
+    const ports = nodes.map(({ rw }) => rw);
+    await cluster.sql(ports[0]!, 'CREATE DATABASE d; CREATE TABLE d.came (id INT PRIMARY KEY, server BIGINT)');
+    writers = await Writers.start(cluster, 3, ports, 'kills.acked', 20);
+  });
+  afterAll(async () => {
+    await writers?.stop();
+    await cluster?.destroy();
+  });
+
+  const open = ({ rw }: NodeStatus): Promise<RawSession> => RawSession.open(rw.port, { ...ROOT, database: 'd' });
+
+  async function untilClosed(node: number, session: RawSession): Promise<End> {
+    let [last, packets]: [Buffer | null, number] = [null, 0];
+    for (;;) {
+      try {
+        last = (await session.next()).payload;
+        packets += 1;
+      } catch {
+        return { node, at: Date.now(), packets, last };
+      }
+    }
+  }
+
+  /** Connects and writes; never refused, however long there is no master. */
+  async function come(node: NodeStatus): Promise<Served> {
+    newcomers += 1;
+    const id = newcomers;
+    using session = await open(node);
+    const [answer] = await session.ask(encodeQuery(`INSERT INTO came VALUES (${id}, @@server_id)`), 1);
+    if (answer === undefined || isErr(answer)) throw new Error(answer && parseErr(answer).message);
+    return { node: node.id, id, at: Date.now() };
+  }
+
+  /** When the first node saw in the log that the old master's epoch was over. */
+  async function epochOver(since: number): Promise<number> {
+    const journals = await Promise.all([1, 2, 3].map((id) => readJournal(cluster.nodeDir(id), since, 1000)));
+    const elections = journals.flat().filter(({ kind }) => kind === 'election');
+    expect(elections, 'no journal tells of the change').not.toEqual([]);
+    return Math.min(...elections.map(({ at }) => at));
+  }
+
+  /** Sessions of the master through `nodes`, and how they end. */
+  async function sessions(nodes: readonly NodeStatus[]) {
+    const idle: Promise<End>[] = [];
+    const reading: Promise<End>[] = [];
+    for (const node of nodes) {
+      for (let i = 0; i < IDLE_PER_NODE; i += 1) idle.push(untilClosed(node.id, await open(node)));
+      const session = await open(node);
+      session.send(encodeQuery(LONG_RESULT));
+      await eventually('rows', 20_000, () => session.bytesIn > 60_000);
+      reading.push(untilClosed(node.id, session));
+    }
+    return { idle, reading };
+  }
+
+  /** In a transaction that has written; `commit` sends what nobody will answer. */
+  async function writing(node: NodeStatus) {
+    const session = await open(node);
+    newcomers += 1;
+    for (const sql of ['BEGIN', `INSERT INTO came VALUES (${newcomers}, 0)`]) {
+      expect(isErr((await session.ask(encodeQuery(sql), 1))[0]!)).toBe(false);
+    }
+    return { commit: () => session.send(encodeQuery('COMMIT')), ended: untilClosed(node.id, session) };
+  }
+
+  /** What holds of every change since `struckAt`. */
+  async function judge(
+    what: string,
+    former: number,
+    struckAt: number,
+    ends: readonly End[],
+    served: readonly Served[],
+  ) {
+    const after = await cluster.healthy(BACK_MS_MAX);
+    const clients = "SELECT host, command, info FROM performance_schema.processlist WHERE user = 'root'";
+    await eventually('nobody is with the former master', 5000, async () => {
+      const attached = await cluster.adminQuery(former, clients);
+      if (attached.length === 0) return true;
+      throw new Error(JSON.stringify(attached));
+    });
+    const [old] = await cluster.adminQuery<{ id: number }>(former, 'SELECT @@server_id AS id');
+    const rows = await cluster.adminQuery<{ id: number; server: number }>(after.master!, 'SELECT * FROM d.came');
+    const servers = new Map(rows.map(({ id, server }) => [id, Number(server)]));
+    for (const { id } of served) {
+      expect(servers.get(id), `client ${id}, told that it has written`).toBeGreaterThan(0);
+      expect(servers.get(id)).not.toBe(Number(old?.id));
+    }
+    // Nobody is served by the next master while others of the same proxy still are with the old one.
+    for (const { node, at } of served) {
+      for (const end of ends.filter((each) => each.node === node)) expect(end.at - at).toBeLessThan(CLOSE_MS_MAX);
+    }
+    const over = await epochOver(struckAt);
+    const ms = ends.map(({ at }) => at - over);
+    const waits = served.map(({ at }) => at - struckAt);
+    console.log(
+      `${what}: ${ends.length} sessions closed ${spread(ms)} ms after the epoch was over; who came wrote after ${spread(waits)} ms`,
+    );
+    if (FULL) expect(Math.max(...ms)).toBeLessThanOrEqual(CLOSE_MS_MAX);
+  }
+
+  /** The reason, in an error packet of its own. */
+  function heardWhy(ends: readonly End[]): void {
+    for (const { last, packets } of ends) {
+      expect(packets).toBe(1);
+      expect(parseErr(last!)).toMatchObject({
+        sqlState: '08S01',
+        message: expect.stringMatching(/^phxsql: session closed: /),
+      });
+    }
+  }
+
+  /** A result that was cut off has no end. */
+  function cutOff(ends: readonly End[]): void {
+    for (const { last } of ends) expect(isResultEnd(last!)).toBe(false);
+  }
+
+  for (let round = 1; round <= ROUNDS; round += 1) {
+    test(`its mysqld is killed (${round} of ${ROUNDS})`, async () => {
+      const before = await cluster.healthy(BACK_MS_MAX);
+      const master = before.nodes.find(({ id }) => id === before.master)!;
+      const { idle, reading } = await sessions(before.nodes);
+      const { commit, ended } = await writing(before.nodes.find(({ id }) => id !== master.id)!);
+      const admin = await cluster.admin(master.id);
+      admin.on('error', () => {});
+      let killedAt = 0;
+      kill(master.pids.binlogsvr, 'SIGSTOP'); // nobody acknowledges a commit any more
+      try {
+        commit();
+        await eventually('the commit is under way', 5000, async () => {
+          const [rows] = await admin.query("SELECT 1 FROM performance_schema.processlist WHERE info = 'COMMIT'");
+          return (rows as unknown[]).length > 0;
+        });
+        killedAt = Date.now();
+        kill(master.pids.mysqld);
+      } finally {
+        kill(master.pids.binlogsvr, 'SIGCONT');
+        admin.destroy();
+      }
+      const served = await Promise.all(before.nodes.flatMap((node) => [come(node), come(node)]));
+      const [quiet, cut] = [await Promise.all(idle), await Promise.all(reading)];
+      expect((await ended).last, 'nobody knows what became of it').toBeNull();
+      await judge('mysqld killed', master.id, killedAt, [...quiet, ...cut], served);
+      heardWhy(quiet);
+      cutOff(cut);
+    });
+
+    test.runIf(FULL)(`its whole node freezes (${round} of ${ROUNDS})`, async () => {
+      const before = await cluster.healthy(BACK_MS_MAX);
+      const master = before.nodes.find(({ id }) => id === before.master)!;
+      const others = before.nodes.filter(({ id }) => id !== master.id);
+      const { idle, reading } = await sessions(others);
+      const behind = await sessions([master]);
+      const { commit, ended } = await writing(others[0]!);
+      const { supervisor, agent, binlogsvr, monitor, mysqld, proxy } = master.pids;
+      const all = [supervisor, ...proxy, agent, binlogsvr, monitor, mysqld];
+      const frozenAt = Date.now();
+      let late: Promise<Served>[] = [];
+      try {
+        for (const pid of all) kill(pid, 'SIGSTOP');
+        commit();
+        late = [come(master), come(master)];
+        const served = await Promise.all(others.flatMap((node) => [come(node), come(node)]));
+        const [quiet, cut] = [await Promise.all(idle), await Promise.all(reading)];
+        expect((await ended).last, 'nobody knows what became of it').toBeNull();
+        for (const pid of all) kill(pid, 'SIGCONT');
+        await judge('node frozen', master.id, frozenAt, [...quiet, ...cut], served);
+        heardWhy(quiet);
+        cutOff(cut);
+      } finally {
+        for (const pid of all) kill(pid, 'SIGCONT');
+      }
+      // Through its own proxies, which wake up to another master.
+      cutOff(await Promise.all(behind.reading));
+      await Promise.all([...behind.idle, ...late]);
+    });
+
+    test.runIf(FULL)(`it hands over as planned (${round} of ${ROUNDS})`, async () => {
+      const before = await cluster.healthy(BACK_MS_MAX);
+      const master = before.nodes.find(({ id }) => id === before.master)!;
+      const { idle, reading } = await sessions(before.nodes);
+      const askedAt = Date.now();
+      const done = cluster.cli(['switchover']);
+      await Promise.race([done, ...idle]);
+      const served = await Promise.all(before.nodes.flatMap((node) => [come(node), come(node)]));
+      await done;
+      const [quiet, cut] = [await Promise.all(idle), await Promise.all(reading)];
+      await judge('handed over', master.id, askedAt, [...quiet, ...cut], served);
+      heardWhy(quiet);
+      cutOff(cut);
+      expect((await cluster.node(master.id)).pids.mysqld, 'the same process, which could have kept them').toBe(
+        master.pids.mysqld,
+      );
+    });
+  }
+
+  test('nothing they were told is lost, and all nodes are equal', async () => {
+    await writers.stop();
+    const { nodes } = await cluster.converged(BACK_MS_MAX);
+    for (const { id } of nodes) expect(await writers.check(id)).toEqual({ lost: [], invented: [] });
+    for (const schema of ['d', 'kills']) expect(new Set(await cluster.checksums(schema)).size).toBe(1);
+  });
+});
+
+const spread = (ms: readonly number[]): string => `${Math.min(...ms)}..${median(ms)}..${Math.max(...ms)}`;

@@ -1,0 +1,61 @@
+import { afterAll, beforeAll, describe, test } from 'vitest';
+import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import { FULL } from '../../support/tier.ts';
+import { FRESH_TABLE, FreshReads } from '../../support/workloads/fresh-reads.ts';
+
+const BACK_MS_MAX = 90_000;
+
+type Pids = (pids: NodeStatus['pids']) => readonly (number | null)[];
+const all: Pids = ({ supervisor, agent, binlogsvr, mysqld, proxy }) => [...proxy, supervisor, agent, binlogsvr, mysqld];
+const signal = (pids: readonly (number | null)[], name: NodeJS.Signals): void => {
+  for (const pid of pids) kill(pid, name);
+};
+
+/** Invariant I5 on a real cluster: nodes freeze while clients use them. Those that are cut off: test/e2e/docker. */
+describe.runIf(FULL).each(['lease', 'quorum'] as const)('fresh_reads = %s', (mode) => {
+  let cluster: TestCluster;
+  let clients: FreshReads;
+
+  beforeAll(async () => {
+    cluster = await TestCluster.start({ config: `[proxy]\nfresh_reads = "${mode}"\n` });
+    const { nodes } = await cluster.converged();
+    await cluster.sql((await cluster.master()).rw, FRESH_TABLE);
+    clients = new FreshReads(
+      nodes.map(
+        ({ rw }) =>
+          () =>
+            cluster.connect(rw, 'fresh'),
+      ),
+    );
+    await clients.atWork();
+  });
+  afterAll(async () => {
+    await clients?.[Symbol.asyncDispose]();
+    await cluster?.destroy();
+  });
+
+  /** `frozen` of the master's node stop, and go on in the order of `thaw`. */
+  async function freeze(frozen: Pids, thaw: readonly Pids[]): Promise<void> {
+    const { nodes, master } = await cluster.healthy(BACK_MS_MAX);
+    const victim = nodes.find(({ id }) => id === master) as NodeStatus;
+    const [row] = await cluster.adminQuery<{ id: number }>(victim.id, 'SELECT @@server_id AS id');
+    const goOn = (some: Pids) => (): void => signal(some(victim.pids), 'SIGCONT');
+    await clients.survive({
+      server: Number(row?.id),
+      inflict: () => signal(frozen(victim.pids), 'SIGSTOP'),
+      heal: [...thaw.map(goOn), goOn(all), () => cluster.healthy(BACK_MS_MAX)],
+    });
+  }
+
+  test('the whole node freezes, and its mysqld answers before its proxies go on', async () => {
+    await freeze(all, [({ mysqld }) => [mysqld], ({ proxy }) => proxy]);
+  });
+
+  test('the whole node freezes, and goes on in the other order', async () => {
+    await freeze(all, [({ proxy }) => proxy, ({ supervisor }) => [supervisor], ({ mysqld }) => [mysqld]]);
+  });
+
+  test('nobody hears of its log any more, while its mysqld and its proxies go on', async () => {
+    await freeze(({ binlogsvr, agent }) => [agent, binlogsvr], [({ binlogsvr }) => [binlogsvr]]);
+  });
+});

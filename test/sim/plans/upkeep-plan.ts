@@ -1,0 +1,56 @@
+// Decides how a world purges its log and which store faults it has.
+
+import { Prng } from '../../../base/prng.ts';
+import type { PurgePolicy } from '../../../binlogsvr/log/purge-policy.ts';
+import type { UpkeepPace } from '../../../binlogsvr/upkeep-pace.ts';
+import { STORE_FAULTS } from './store-faults.ts';
+
+/** Work that takes minutes or hours in production must happen within the few seconds of a seed. */
+const SHORT: UpkeepPace = {
+  needsMs: 150,
+  purgeMs: 250,
+  durableMs: 200,
+  sampleInstances: 8,
+  purgeMargin: 16,
+  floorsMs: 300,
+  // The simulated clients write slowly. With a long pause their appends still form steady streams.
+  pauseMs: 150,
+};
+const NO_CAP = 1e9;
+const HOUR_MS = 3_600_000;
+const EVERY_MS = [400, 1000, 2500] as const;
+
+export type UpkeepPlan = Readonly<{
+  /** If this is null, nothing is purged. */
+  purge: PurgePolicy | null;
+  pace: UpkeepPace | null;
+  /** The mean time in ms between two faults of each kind in store-faults.ts. A kind that is absent is off. */
+  everyMs: ReadonlyMap<string, number>;
+}>;
+
+/** This uses its own random stream. `purges` is true if the world can re-clone a node that the purge left behind. */
+export function drawUpkeep(seed: number, purges: boolean): UpkeepPlan {
+  const random = new Prng(seed ^ 0x75_70_6b_65);
+  const purge = drawPurge(random);
+  const everyMs = new Map<string, number>();
+  for (const kind of STORE_FAULTS) if (random.chance(1, 6)) everyMs.set(kind, random.pick(EVERY_MS));
+  return {
+    purge: purges ? purge : null,
+    pace: (purges && purge !== null) || everyMs.size > 0 ? SHORT : null,
+    everyMs,
+  };
+}
+
+function drawPurge(random: Prng): PurgePolicy | null {
+  if (!random.chance(1, 3)) return null;
+  const keepBytes = random.pick([800, 3_000]);
+  const capBytes = random.chance(1, 3) ? 3 * keepBytes : NO_CAP;
+  return random.chance(1, 4)
+    ? { keepMs: 600, keepBytes: NO_CAP, capBytes: NO_CAP }
+    : { keepMs: HOUR_MS, keepBytes, capBytes };
+}
+
+/** Tells whether the purge may remove entries that an absent member still needs. */
+export function hasCap({ capBytes }: PurgePolicy): boolean {
+  return capBytes < NO_CAP;
+}

@@ -1,0 +1,87 @@
+import { type NodeId, nodeId } from '../../../base/brands.ts';
+import type { NodeAddress } from '../../../base/topology.ts';
+import { planCluster } from '../../../cli/local/cluster-dir.ts';
+import type { Reply } from '../../../node/status/reply.ts';
+import { mergeStatus } from '../../../node/status/status.ts';
+import type { AgentReport, NodeStatus, PurgeStatus, View } from '../../../proto/binlogsvr-types.ts';
+import { replicaReport } from './agent-report.ts';
+
+/** Builds the replies of a three-node cluster whose master is node 1. */
+
+export const nodes: readonly NodeAddress[] = planCluster(3, 0).nodes;
+export const DOWN: Reply = { error: 'no answer' };
+
+const agentOf = (more: Partial<AgentReport>): AgentReport =>
+  replicaReport({ gtidExecuted: 'u:1-9', epoch: 4, ...more });
+
+export function up(
+  node: number,
+  view: Partial<View> = {},
+  agent: Partial<AgentReport> | null = {},
+  more: Partial<NodeStatus> = {},
+): Reply {
+  const full = {
+    node,
+    epoch: 4,
+    master: 1,
+    open: true,
+    renewal: 7,
+    appliedIndex: 100,
+    chosenIndex: 100,
+    appendSeq: 9,
+    gtidSet: 'u:1-9',
+    baseline: true,
+    voting: true,
+    votingReason: '',
+    takeoverDue: false,
+    takeoverInMs: 3000,
+    leaseRemainingMs: 0,
+    leader: false,
+    agent: agent === null ? null : agentOf(agent),
+    agentAlive: agent !== null,
+    sync: null,
+    quorum: true,
+    executedIndex: 100,
+    lagMs: 0,
+    needsClone: '',
+    ...view,
+  } satisfies View & { executedIndex: number; lagMs: number };
+  return {
+    status: {
+      view: full,
+      executedIndex: 98,
+      lagMs: 3.7,
+      peers: [],
+      pid: 1,
+      pidsJson: '',
+      version: '0',
+      purge: null,
+      uptimeMs: 1,
+      ...more,
+    },
+  };
+}
+
+/** What it keeps of the log. */
+export const retention = (more: Partial<PurgeStatus>): Partial<NodeStatus> => ({
+  purge: {
+    firstRetained: 1,
+    bytes: 5 * 1024 ** 3,
+    keepMs: 1,
+    keepBytes: 4 * 1024 ** 3,
+    capBytes: 16 * 1024 ** 3,
+    needs: [],
+    heldBy: '',
+    leftBehind: [],
+    ...more,
+  },
+});
+
+export const MASTER: Partial<AgentReport> = { role: 'master', servingReads: false, servingWrites: true };
+export const master = (view: Partial<View> = {}, agent: Partial<AgentReport> = {}): Reply =>
+  up(1, { leaseRemainingMs: 2500.9, leader: true, ...view }, { ...MASTER, ...agent });
+
+export function merge(...replies: readonly Reply[]) {
+  const map = new Map(replies.map((reply, i): [NodeId, Reply] => [nodeId(i + 1), reply]));
+  return mergeStatus({ cluster: 'c', nodes }, map, new Map());
+}

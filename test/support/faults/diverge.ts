@@ -1,0 +1,36 @@
+import { existsSync } from 'node:fs';
+import { kill, type NodeStatus, type TestCluster } from '../cluster.ts';
+import { eventually } from '../wait.ts';
+
+/**
+ * Makes the MySQL of `node` commit a row to data.t that is not in the log. The row is written with super_read_only off,
+ * and a clean SHUTDOWN commits it. `unseen` runs before the agent can notice.
+ */
+export async function diverge(
+  cluster: TestCluster,
+  node: NodeStatus,
+  row: number,
+  unseen = (): void => {},
+): Promise<void> {
+  const [writer, stopper] = [await cluster.admin(node.id), await cluster.admin(node.id)];
+  for (const each of [writer, stopper]) each.on('error', () => {});
+  // Pause the agent, which would otherwise intervene first.
+  kill(node.pids.agent, 'SIGSTOP');
+  try {
+    await writer.query('SET GLOBAL super_read_only = OFF');
+    writer.query("INSERT INTO data.t VALUES (?, 'nobody agreed')", [row]).catch(() => {});
+    await eventually('it waits for its ack', 5000, async () => {
+      const [rows] = await stopper.query(
+        "SELECT 1 FROM performance_schema.processlist WHERE state LIKE 'Waiting for semi-sync ACK%' AND info LIKE 'INSERT%'",
+      );
+      return (rows as unknown[]).length > 0;
+    });
+    stopper.query('SHUTDOWN').catch(() => {});
+    await eventually('mysqld ended', 20_000, () => !existsSync(`/proc/${node.pids.mysqld}/cmdline`));
+    unseen();
+  } finally {
+    kill(node.pids.agent, 'SIGCONT');
+    writer.destroy();
+    stopper.destroy();
+  }
+}
