@@ -1,10 +1,10 @@
-/** Encodes and decodes a snapshot (LogBase) for transfer to a peer. */
+/** Encodes and decodes a snapshot (PurgePoint) for transfer to a peer. */
 import { z } from 'zod';
 import { instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { stateFromJson } from '../state/state-machine.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
-import type { LogBase } from '../store/store-port.ts';
+import type { PurgePoint } from '../store/store-port.ts';
 
 const BaseJson = z.object({
   appliedIndex: z.number().int().positive().transform(instanceId),
@@ -13,13 +13,13 @@ const BaseJson = z.object({
 });
 
 /** A peer gets these bytes instead of the log up to `appliedIndex`. Equal snapshots give equal bytes on all nodes. */
-export function encodeBase({ appliedIndex, json, formatDescription }: LogBase): Buffer {
+export function encodeBase({ appliedIndex, json, formatDescription }: PurgePoint): Buffer {
   return Buffer.from(JSON.stringify({ appliedIndex, json, formatDescription }));
 }
 
 /** @throws PhxError STORE_CORRUPT unless the bytes are an encoded snapshot of a state between two transactions */
-export function decodeBase(bytes: Uint8Array): Readonly<{ base: LogBase; state: ReplicatedState }> {
-  let base: LogBase;
+export function decodeBase(bytes: Uint8Array): Readonly<{ base: PurgePoint; state: ReplicatedState }> {
+  let base: PurgePoint;
   try {
     base = BaseJson.parse(JSON.parse(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString()));
   } catch (error) {

@@ -1,24 +1,24 @@
 import { crc32 } from 'node:zlib';
 import type { NodeId } from '../../base/brands.ts';
 import type { SnapshotAsk, SnapshotPiece } from '../peers/peer-transport.ts';
-import type { LogBase } from '../store/store-port.ts';
+import type { PurgePoint } from '../store/store-port.ts';
 import { encodeBase } from './snapshot-codec.ts';
 
 /** The size of one piece. The next piece is sent when the peer requests it. */
 export const SNAPSHOT_PIECE_BYTES = 256 * 1024;
 
-type Encoded = Readonly<{ base: LogBase; bytes: Buffer; crc: number }>;
+type Encoded = Readonly<{ base: PurgePoint; bytes: Buffer; crc: number }>;
 
 /**
  * Sends this node's snapshot, piece by piece, to a peer that asked for purged instances. The sender keeps no state per
  * peer. Each request names its offset, and the transfer starts over if another purge has replaced the snapshot.
  */
 export class SnapshotSender {
-  readonly #base: () => LogBase | null;
+  readonly #base: () => PurgePoint | null;
   readonly #send: (to: NodeId, piece: SnapshotPiece) => void;
   #encoded: Encoded | null = null;
 
-  constructor(base: () => LogBase | null, send: (to: NodeId, piece: SnapshotPiece) => void) {
+  constructor(base: () => PurgePoint | null, send: (to: NodeId, piece: SnapshotPiece) => void) {
     this.#base = base;
     this.#send = send;
   }

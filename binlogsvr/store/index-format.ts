@@ -13,7 +13,7 @@ import type { Ballot, InstanceId } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
 import { asBuffer, CRC_BYTES, getU64, isIntact, putU64, seal } from './bytes.ts';
 import type { Place, Slot } from './segment-format.ts';
-import type { LogBase, SavedState } from './store-port.ts';
+import type { PurgePoint, SavedState } from './store-port.ts';
 
 /** Opening reads up to this many chosen values again, and a lost block costs this many fetches from peers. */
 export const BLOCK_INSTANCES = 64;
@@ -44,7 +44,7 @@ export type Checkpoint = Readonly<{
   meta: Readonly<Record<string, string>>;
   /** A copy of the saved state, because the state database may be lost. */
   applied: SavedState | null;
-  base: LogBase | null;
+  base: PurgePoint | null;
 }>;
 
 /** Returns the last instance of the block that holds `instance`. */

@@ -4,7 +4,7 @@ import { CHOSEN_BALLOT } from '../paxos/types.ts';
 import { asBuffer } from './bytes.ts';
 import { BLOCK_INSTANCES, type Block, type Checkpoint, wholeBlocks } from './index-format.ts';
 import { type Content, endOf, KIND, type Place, type Slot } from './segment-format.ts';
-import { firstRetained, type LogBase, type SavedState } from './store-port.ts';
+import { firstRetained, type PurgePoint, type SavedState } from './store-port.ts';
 
 /**
  * A checkpoint is due when this many instances can be sealed, or when this many bytes or other records follow the last
@@ -30,7 +30,7 @@ export class Ledger {
   #end: Place;
   #sealed: InstanceId;
   #settled: InstanceId;
-  #base: LogBase | null;
+  #base: PurgePoint | null;
   #promised: Ballot;
   #durableSeq: number;
   #applied: SavedState | null;
@@ -66,7 +66,7 @@ export class Ledger {
   get settled(): InstanceId {
     return this.#settled;
   }
-  get base(): LogBase | null {
+  get base(): PurgePoint | null {
     return this.#base;
   }
   get firstRetained(): InstanceId {
@@ -115,7 +115,7 @@ export class Ledger {
     }
     this.#otherRecords += 1;
     if (kind === KIND.meta) this.#meta.set(...(JSON.parse(asBuffer(payload).toString()) as [string, string]));
-    if (kind === KIND.base) this.#noteBase(JSON.parse(asBuffer(payload).toString()) as LogBase);
+    if (kind === KIND.base) this.#noteBase(JSON.parse(asBuffer(payload).toString()) as PurgePoint);
   }
 
   /** Marks the saved state as applied and returns null. If an instance up to it has no record, it returns that one. */
@@ -178,7 +178,7 @@ export class Ledger {
     this.#dropUpTo(checkpoint.sealed);
   }
 
-  #noteBase(base: LogBase): void {
+  #noteBase(base: PurgePoint): void {
     const { appliedIndex, json } = base;
     if (appliedIndex < this.firstRetained) return;
     this.#base = base;

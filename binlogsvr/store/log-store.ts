@@ -28,10 +28,10 @@ import { type Content, KIND, type Kind, type Slot } from './segment-format.ts';
 import { FIRST_PLACE, SegmentWriter } from './segment-writer.ts';
 import { causeOf, faultOf, storeIo } from './store-database.ts';
 import {
-  type LogBase,
   type LogStore,
   type OpenReport,
   PURGE_MARGIN,
+  type PurgePoint,
   type Remains,
   type Sample,
   type SavedState,
@@ -174,7 +174,7 @@ export class SegmentLogStore implements LogStore {
     return this.#ledger.durableSeq;
   }
 
-  get base(): LogBase | null {
+  get base(): PurgePoint | null {
     return this.#ledger.base;
   }
 
@@ -237,7 +237,7 @@ export class SegmentLogStore implements LogStore {
     }
   }
 
-  purge(base: LogBase): Promise<void> {
+  purge(base: PurgePoint): Promise<void> {
     return this.#run(async () => {
       if (base.appliedIndex < this.#ledger.firstRetained) return;
       const saved = this.#ledger.appliedIndex;
@@ -249,7 +249,7 @@ export class SegmentLogStore implements LogStore {
     });
   }
 
-  install(base: LogBase): Promise<void> {
+  install(base: PurgePoint): Promise<void> {
     return this.#run(async () => {
       if (base.appliedIndex > this.#ledger.appliedIndex) await this.#moveBase(base);
     });
@@ -385,7 +385,7 @@ export class SegmentLogStore implements LogStore {
   }
 
   /** The record makes the new snapshot durable. The checkpoint lets reclaim delete the segments before it. */
-  async #moveBase(base: LogBase): Promise<void> {
+  async #moveBase(base: PurgePoint): Promise<void> {
     await this.#appendOne(() => jsonContent(KIND.base, 0, base));
     await this.#checkpoint();
     if (this.#refusal !== null) throw this.#refusal;

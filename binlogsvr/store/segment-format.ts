@@ -25,7 +25,7 @@ export const KIND = {
   promise: 2,
   /** An entry of putMeta. The payload is JSON: [key, value]. */
   meta: 3,
-  /** A purge or an installed snapshot. The payload is the LogBase as JSON. */
+  /** A purge or an installed snapshot. The payload is the PurgePoint as JSON. */
   base: 4,
   /** A chosen value that was fetched again from a peer. */
   repair: 5,

@@ -41,7 +41,7 @@ export type Sample = Readonly<{ instance: InstanceId; json: string; wallMs?: num
  * no such file). It is not the baseline, which is the log's first value and describes what MySQL held before the log
  * began.
  */
-export type LogBase = SavedState & Readonly<{ formatDescription: string }>;
+export type PurgePoint = SavedState & Readonly<{ formatDescription: string }>;
 
 /**
  * What is still readable of a damaged record. `fits` tells whether this ballot and a given value match the checksum
@@ -53,7 +53,7 @@ export type Remains = Readonly<{ ballot: Ballot; fits: (value: Uint8Array) => bo
 export const PURGE_MARGIN = 64;
 
 /** Returns the first instance that has not been purged. */
-export function firstRetained(base: LogBase | null): InstanceId {
+export function firstRetained(base: PurgePoint | null): InstanceId {
   return instanceId((base?.appliedIndex ?? 0) + 1);
 }
 
@@ -89,18 +89,18 @@ export interface LogStore {
   putMeta(key: string, value: string): Promise<void>;
   readonly durableSeq: number;
   /** The snapshot of the purged part of the log, or null if nothing is purged. The log continues after it. */
-  readonly base: LogBase | null;
+  readonly base: PurgePoint | null;
   /**
    * Purges the log up to `base.appliedIndex`, which must be at least PURGE_MARGIN below the saved state. It does
    * nothing if that much is already purged. It makes one synced write, after which reads of those instances throw
    * PURGED. reclaim() frees the space.
    */
-  purge(base: LogBase): Promise<void>;
+  purge(base: PurgePoint): Promise<void>;
   /**
    * Replaces everything up to `base.appliedIndex` by a snapshot from a peer, in one synced, atomic write. Promises and
    * the values accepted above the snapshot are kept. It does nothing if the saved state has already reached that index.
    */
-  install(base: LogBase): Promise<void>;
+  install(base: PurgePoint): Promise<void>;
   /** Deletes one bounded slice of purged data, and returns false when nothing is left. Only one runs at a time. */
   reclaim(): Promise<boolean>;
   /** Returns roughly how many bytes the log takes from `from` on. Very recent writes may not count yet. */

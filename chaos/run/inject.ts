@@ -216,8 +216,8 @@ export function victimOf({ who }: Pick<Planned, 'who'>, view: ClusterView, rando
   const ids = view.nodes.map(({ id }) => id);
   if (ids.length === 0) return null;
   if (who === 'master' && view.master !== null) return view.master;
-  const slaves = ids.filter((id) => id !== view.master);
-  return random.pick(who === 'slave' && slaves.length > 0 ? slaves : ids);
+  const replicas = ids.filter((id) => id !== view.master);
+  return random.pick(who === 'slave' && replicas.length > 0 ? replicas : ids);
 }
 
 function split(kind: string): readonly [string, string] {

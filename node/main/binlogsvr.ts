@@ -33,7 +33,7 @@ import { DIED_OF } from '../process/child.ts';
 import { STOP_MS } from '../process/stop-times.ts';
 import { watchCertificates } from './certificate-watch.ts';
 import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './component.ts';
-import { LoneFounder } from './lone-bootstrap.ts';
+import { SingleNodeBootstrap } from './lone-bootstrap.ts';
 import { readLostVoters, writeLostVoters } from './lost-voters.ts';
 import { sendSettingsToSupervisor } from './settings-messages.ts';
 import { VerifyHolds } from './verify-holds.ts';
@@ -59,7 +59,7 @@ export async function runBinlogsvr(): Promise<void> {
   // An adopted server bootstraps its cluster alone, so that an empty node can never propose the baseline first.
   const adopted = (await readAdopted(dataDir)) !== null;
   const nodes = adopted ? [self] : config.nodes;
-  const founder = new LoneFounder({
+  const founder = new SingleNodeBootstrap({
     dataDir,
     alone: config.join === null && nodes.length === 1,
     adopted,

@@ -29,7 +29,7 @@ export type LoneFacts = Readonly<{
  * outside the store records that a cluster exists, and from then on the node joins instead. A new disk loses the marker
  * too, and then the configuration's `found_until` prevents the bootstrap.
  */
-export class LoneFounder {
+export class SingleNodeBootstrap {
   readonly #mark: string;
   readonly #alone: boolean;
   readonly #adopted: boolean;

@@ -44,7 +44,7 @@ export function replica(facts: HealthFacts, lagMsMax: number): CheckResult {
   const fault = frozenSupervisor(facts);
   if (fault !== null) return fault;
   if (facts.witness) return failed('a witness has no MySQL');
-  const listed = view?.slaves.find(({ node }) => node === self);
+  const listed = view?.replicas.find(({ node }) => node === self);
   if (listed === undefined) return failed(view?.master?.node === self ? 'it is the master' : whyNoReplica(status));
   // The view has the lag in whole seconds, while the node's own status is exact. An unknown lag fails the check.
   if (typeof status === 'string') return failed(`its replication lag is unknown: ${status}`);
@@ -64,7 +64,7 @@ export function health(facts: HealthFacts): CheckResult {
   if (facts.witness) return PASSED;
   const { status, view, self } = facts;
   if (typeof status === 'string') {
-    const serves = view?.master?.node === self || view?.slaves.some(({ node }) => node === self);
+    const serves = view?.master?.node === self || view?.replicas.some(({ node }) => node === self);
     return serves ? PASSED : failed(`its log store does not answer: ${status}`);
   }
   const { agent, agentAlive } = status.view;
@@ -82,7 +82,7 @@ export function ready(facts: HealthFacts): CheckResult {
   const { voting, votingReason, membership } = status.view;
   if (!voting && membership?.kind !== 'learner') return failed(`does not vote: ${votingReason}`);
   if (view?.closed !== undefined) return failed(view.closed);
-  const hasServer = view !== null && (view.master !== null || view.slaves.length > 0);
+  const hasServer = view !== null && (view.master !== null || view.replicas.length > 0);
   return hasServer ? PASSED : failed(view?.reason ?? 'this node has no news of the cluster yet');
 }
 

@@ -150,11 +150,11 @@ export class ProxyPort implements ConnectionHost {
   }
 
   #cutLostReplicas(): void {
-    const { elected, epoch, lostSlaves } = this.#view;
+    const { elected, epoch, lostReplicas } = this.#view;
     // The elected node's mysqld takes writes now or soon, but these clients were promised a read-only server.
     const promised = [...(this.#sessions.get(elected) ?? [])].filter((session) => !session.guarded);
     this.#cutAll(promised, `node ${elected} becomes master (epoch ${epoch})`);
-    for (const { node, reason } of lostSlaves) {
+    for (const { node, reason } of lostReplicas) {
       const attached = [...(this.#sessions.get(node) ?? [])].filter((session) => !session.guarded);
       this.#cutAll(attached, `node ${node} is no longer a healthy replica: ${reason}`);
     }

@@ -149,8 +149,8 @@ export function proxyViewOf(known: ClusterKnown, now: MonoMs, wall: number): Omi
       master: null,
       readUntil: 0 as MonoMs,
       readUntilWall: 0,
-      slaves: [],
-      lostSlaves: [],
+      replicas: [],
+      lostReplicas: [],
     };
     const closed = 'this node was removed from the cluster';
     return { epoch, ...nobody, reason: closed, closed };
@@ -166,8 +166,8 @@ export function proxyViewOf(known: ClusterKnown, now: MonoMs, wall: number): Omi
     reason: holder === undefined ? whyNoMaster(known, now) : '',
     readUntil: lease?.until ?? (0 as MonoMs),
     readUntilWall: lease?.untilWall ?? 0,
-    slaves: replicasOf(known, now),
-    lostSlaves: lostReplicasOf(known, now),
+    replicas: replicasOf(known, now),
+    lostReplicas: lostReplicasOf(known, now),
   };
 }
 
@@ -203,11 +203,11 @@ export function sameView(a: Omit<ProxyView, 'seq'>, b: Omit<ProxyView, 'seq'>): 
     a.closedEpoch === b.closedEpoch &&
     a.master?.node === b.master?.node &&
     a.reason === b.reason &&
-    a.lostSlaves.length === b.lostSlaves.length &&
-    a.lostSlaves.every(({ node }, i) => node === b.lostSlaves[i]?.node) &&
-    a.slaves.length === b.slaves.length &&
-    a.slaves.every((replica, i) => {
-      const other = b.slaves[i];
+    a.lostReplicas.length === b.lostReplicas.length &&
+    a.lostReplicas.every(({ node }, i) => node === b.lostReplicas[i]?.node) &&
+    a.replicas.length === b.replicas.length &&
+    a.replicas.every((replica, i) => {
+      const other = b.replicas[i];
       return replica.node === other?.node && Math.floor(replica.lagMs / 1000) === Math.floor(other.lagMs / 1000);
     })
   );

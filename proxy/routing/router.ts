@@ -34,7 +34,7 @@ export function routeRead(
   sessionsOf: (node: number) => number,
   avoid: ReadonlySet<number>,
 ): Route {
-  const near = view.slaves.filter((replica) => replica.lagMs <= lagMsMax);
+  const near = view.replicas.filter((replica) => replica.lagMs <= lagMsMax);
   const usable = near.filter((replica) => !avoid.has(replica.node));
   if (usable.length === 0) return { kind: 'wait', reason: whyNone(view, lagMsMax, avoid) };
   const least = Math.min(...usable.map((replica) => replica.lagMs));
@@ -47,18 +47,18 @@ export function routeRead(
   return { kind: 'target', target: best, epoch: view.epoch, guarded: false };
 }
 
-export const hasHealthyReplica = ({ slaves }: ProxyView, lagMsMax: number): boolean =>
-  slaves.some(({ lagMs }) => lagMs <= lagMsMax);
+export const hasHealthyReplica = ({ replicas }: ProxyView, lagMsMax: number): boolean =>
+  replicas.some(({ lagMs }) => lagMs <= lagMsMax);
 
 /** Returns the replicas that lag more than the bound, provided that another one is within it and would serve better. */
-export function lateReplicas({ slaves }: ProxyView, lagMsMax: number): readonly ReplicaBackend[] {
-  const late = slaves.filter(({ lagMs }) => lagMs > lagMsMax);
-  return late.length < slaves.length ? late : [];
+export function lateReplicas({ replicas }: ProxyView, lagMsMax: number): readonly ReplicaBackend[] {
+  const late = replicas.filter(({ lagMs }) => lagMs > lagMsMax);
+  return late.length < replicas.length ? late : [];
 }
 
-function whyNone({ slaves, closed }: ProxyView, lagMsMax: number, avoid: ReadonlySet<number>): string {
+function whyNone({ replicas, closed }: ProxyView, lagMsMax: number, avoid: ReadonlySet<number>): string {
   const details: string[] = [];
-  for (const { node, lagMs } of slaves) {
+  for (const { node, lagMs } of replicas) {
     if (lagMs > lagMsMax) {
       details.push(`node ${node} is ${(lagMs / 1000).toFixed(1)} s behind (bound ${lagMsMax / 1000} s)`);
     } else if (avoid.has(node)) details.push(`mysqld of node ${node} does not answer`);

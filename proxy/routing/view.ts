@@ -36,9 +36,9 @@ export type ProxyView = Readonly<{
   readUntil: MonoMs;
   readUntilWall: number;
   /** The healthy replicas, whatever their lag. The router applies the bound. */
-  slaves: readonly ReplicaBackend[];
+  replicas: readonly ReplicaBackend[];
   /** Replicas that have been unhealthy for a while. Read-only sessions on them must end. */
-  lostSlaves: readonly LostReplica[];
+  lostReplicas: readonly LostReplica[];
   /** Set if this node routes no client anywhere. It gives the reason. */
   closed?: string;
 }>;
@@ -62,6 +62,6 @@ export const NO_VIEW: ProxyView = {
   reason: 'this proxy has not heard from its supervisor yet',
   readUntil: 0 as MonoMs,
   readUntilWall: 0,
-  slaves: [],
-  lostSlaves: [],
+  replicas: [],
+  lostReplicas: [],
 };

@@ -436,8 +436,8 @@ export class Servers implements Killer {
   // --- KILL
 
   get killTargets(): Killer['killTargets'] {
-    const { master, slaves } = this.#host.view;
-    return { master, replicas: slaves.filter(({ node }) => node !== master?.node) };
+    const { master, replicas } = this.#host.view;
+    return { master, replicas: replicas.filter(({ node }) => node !== master?.node) };
   }
 
   readonly queryAsPort: Killer['queryAsPort'] = (target, sql) => this.#host.accounts.query(target, sql);
@@ -477,7 +477,7 @@ export class Servers implements Killer {
       master.fail(`it is no longer master: ${why}`);
     }
     if (replica === null) return;
-    const lost = view.lostSlaves.find(({ node }) => node === replica.target.node);
+    const lost = view.lostReplicas.find(({ node }) => node === replica.target.node);
     // A read in progress there is repeated elsewhere, because that machine may never answer.
     if (lost !== undefined) replica.fail(lost.reason);
     else if (!replica.busy && !mayRead(replica, view, this.#host.limits.lagMsMax)) this.dropReplica();
@@ -614,7 +614,7 @@ const LASTING: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['MYSQL_AUTH', 'MYSQL
 
 function mayRead(replica: BackendSession, view: ProxyView, lagMsMax: number): boolean {
   const { node } = replica.target;
-  return node !== view.elected && view.slaves.some((each) => each.node === node && each.lagMs <= lagMsMax);
+  return node !== view.elected && view.replicas.some((each) => each.node === node && each.lagMs <= lagMsMax);
 }
 
 /**

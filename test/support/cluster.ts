@@ -216,7 +216,7 @@ export class TestCluster implements AsyncDisposable {
     });
   }
 
-  async slaves(): Promise<NodeStatus[]> {
+  async replicas(): Promise<NodeStatus[]> {
     const status = await this.status();
     return status.nodes.filter((node) => node.id !== status.master);
   }

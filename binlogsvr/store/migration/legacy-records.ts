@@ -21,7 +21,7 @@ import { crc32 } from '@node-rs/crc32';
 import type { Ballot, InstanceId } from '../../../base/brands.ts';
 import type { Entry } from '../../paxos/types.ts';
 import { asBuffer, CRC_BYTES, decodeJson, getU64, isIntact, putU64 } from '../bytes.ts';
-import type { LogBase, SavedState } from '../store-port.ts';
+import type { PurgePoint, SavedState } from '../store-port.ts';
 
 const LOG_PREFIX = 0x4c;
 const LOG_KEY_BYTES = 18;
@@ -53,7 +53,7 @@ export type LegacyCheckpoint = Readonly<{
   open: readonly number[];
   meta: Readonly<Record<string, string>>;
   applied: SavedState | null;
-  base: LogBase | null;
+  base: PurgePoint | null;
 }>;
 
 export function encodeLogKey(position: number, recordClass: RecordClass, seq: number): Buffer {

@@ -2,7 +2,7 @@
 import { type Ballot, type InstanceId, instanceId } from '../../../base/brands.ts';
 import { CHOSEN_BALLOT, type Entry } from '../../paxos/types.ts';
 import { causeOf, type Database, faultOf, readRecord, storeIo } from '../store-database.ts';
-import { firstRetained, type LogBase, type SavedState } from '../store-port.ts';
+import { firstRetained, type PurgePoint, type SavedState } from '../store-port.ts';
 import {
   checkEntry,
   decodeCheckpoint,
@@ -33,7 +33,7 @@ export type LegacySummary = Readonly<{
   promised: Ballot;
   meta: Readonly<Record<string, string>>;
   applied: SavedState | null;
-  base: LogBase | null;
+  base: PurgePoint | null;
 }>;
 
 /** A chosen value that cannot be read. `remains` is null if its record or its slot is lost too. */

@@ -86,7 +86,7 @@ const START_POLL_MS = 2;
 
 async function caughtUp(cluster: TestCluster): Promise<number> {
   const gtids = await executedByMaster(cluster);
-  const replicas = await Promise.all((await cluster.slaves()).map(({ id }) => cluster.admin(id)));
+  const replicas = await Promise.all((await cluster.replicas()).map(({ id }) => cluster.admin(id)));
   try {
     return await timeToExecute(replicas, gtids);
   } finally {
@@ -120,7 +120,7 @@ async function timeToExecute(replicas: readonly Connection[], gtids: string): Pr
  * stopped when the backlog is written, and its agent then attaches it to the log in the usual way.
  */
 async function withReplicaStopped(cluster: TestCluster, write: () => Promise<void>): Promise<number> {
-  const [first, second] = await cluster.slaves();
+  const [first, second] = await cluster.replicas();
   if (first === undefined || second === undefined) throw new Error('The cluster has fewer than two replicas.');
   const [stopped, other] = await Promise.all([cluster.admin(first.id), cluster.admin(second.id)]);
   const nowhere = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1');

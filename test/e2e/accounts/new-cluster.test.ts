@@ -55,7 +55,7 @@ describe.runIf(FULL)('a new cluster', () => {
        GRANT ALL ON \`my\\_db\`.* TO app; GRANT ALL ON \`shop\\_%\`.* TO app`,
     );
     await expectAppToRead('my_db.t', 'shop_1.t');
-    const [first, second] = await cluster.slaves();
+    const [first, second] = await cluster.replicas();
     await cluster.cli(['node', 'restart', String(first!.id), '--new-data']);
     await cluster.cli(['node', 'restart', String(second!.id)]);
     await expectAppToRead('my_db.t', 'shop_1.t');

@@ -33,7 +33,7 @@ describe.runIf(FULL)('a cluster with partial_revokes ON', () => {
 
   /** The node comes back with an empty data directory, and replays the log from its start. */
   async function wipeReplica(): Promise<void> {
-    const [replica] = await cluster.slaves();
+    const [replica] = await cluster.replicas();
     await cluster.cli(['cluster', 'stop']);
     rmSync(join(cluster.nodeDir(replica!.id), 'mysql'), { recursive: true });
     await cluster.resume();

@@ -136,13 +136,13 @@ describe('a running cluster', () => {
 
   test('sysbench through a slave node ends without an error and with equal data everywhere', async () => {
     const status = await cluster.converged();
-    const slave = status.nodes.find((node) => node.id !== status.master)!;
+    const replica = status.nodes.find((node) => node.id !== status.master)!;
     await cluster.sql(
-      slave.rw,
+      replica.rw,
       "CREATE DATABASE sbtest; CREATE USER sb@'%' IDENTIFIED BY 'sb'; GRANT ALL ON sbtest.* TO sb@'%'",
     );
     const common = [
-      ...['oltp_read_write', `--mysql-host=${slave.rw.host}`, `--mysql-port=${slave.rw.port}`],
+      ...['oltp_read_write', `--mysql-host=${replica.rw.host}`, `--mysql-port=${replica.rw.port}`],
       ...[
         '--mysql-user=sb',
         '--mysql-password=sb',
@@ -196,14 +196,14 @@ describe('a running cluster', () => {
 
   test('REPAIR TABLE on a slave leaves it electable (docs/SCHEDULES.md 14)', async () => {
     const status = await cluster.converged();
-    const slave = status.nodes.find((node) => node.id !== status.master)!;
-    const connection = await cluster.connect(slave.mysql, 'one');
+    const replica = status.nodes.find((node) => node.id !== status.master)!;
+    const connection = await cluster.connect(replica.mysql, 'one');
     connection.on('error', () => {});
     // It never answers: its binlog event waits for an ack nobody may give. The agent must clear that up.
     connection.query('REPAIR TABLE t').catch(() => {});
     await eventually('the slave was restarted', 30_000, async () => {
-      const now = await cluster.node(slave.id);
-      return now.pids.mysqld !== slave.pids.mysqld && now.state === 'slave';
+      const now = await cluster.node(replica.id);
+      return now.pids.mysqld !== replica.pids.mysqld && now.state === 'slave';
     });
     connection.destroy();
     const after = await cluster.converged();

@@ -33,7 +33,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
   beforeEach(async () => {
     await cluster.converged();
     master = await cluster.master();
-    replica = (await cluster.slaves())[0] as NodeStatus;
+    replica = (await cluster.replicas())[0] as NodeStatus;
   });
   afterEach(() => stopLoad());
   afterAll(async () => {

@@ -72,8 +72,8 @@ describe.runIf(FULL)('bounded time until another node is master', { timeout: 900
     ['locked rows', 'BEGIN; SELECT * FROM flow.rows FOR SHARE', 'UPDATE flow.rows SET pad = ? LIMIT 5'],
   ])('a session of a client on a slave that keeps its applier waiting is killed: %s', async (name, holds, change) => {
     const status = await cluster.converged();
-    const [slave] = replicasOf(status);
-    const reader = await cluster.connect(slave!.mysql);
+    const [replica] = replicasOf(status);
+    const reader = await cluster.connect(replica!.mysql);
     const killed = new Promise((resolve) => reader.on('error', resolve));
     await reader.query(holds);
     const master = await cluster.master();
@@ -81,7 +81,7 @@ describe.runIf(FULL)('bounded time until another node is master', { timeout: 900
     await killed;
     reader.destroy();
     await cluster.converged();
-    const log = readFileSync(join(cluster.nodeDir(slave!.id), 'log', 'agent.log'), 'utf8');
+    const log = readFileSync(join(cluster.nodeDir(replica!.id), 'log', 'agent.log'), 'utf8');
     const line = log.split('\n').findLast((each) => each.includes('blocks the replication applier'));
     expect(line).toContain('"user":"root"');
     expect(line).toContain(holds.split('; ').at(-1)!.slice(0, 20));

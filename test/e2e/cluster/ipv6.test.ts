@@ -26,7 +26,7 @@ test.runIf(FULL && HAS_IPV6)('a cluster on ::1 serves every port, switches over,
   for (const id of [1, 2, 3]) edit(`node-${id}/node.toml`, '[::1]');
   writeFileSync(join(cluster.dir, 'root.password'), '\uFEFF# root\r\ntest root password \r\n');
   await cluster.resume();
-  const { id, rw, ro, split, http } = (await cluster.slaves())[0]!;
+  const { id, rw, ro, split, http } = (await cluster.replicas())[0]!;
   expect(rw.host).toBe('::1');
   await cluster.sql(rw, 'CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY); INSERT INTO d.t VALUES (6)');
   await cluster.converged();

@@ -8,7 +8,7 @@ test.runIf(FULL)('status shows a running DDL and its progress, on the master and
   const master = await cluster.master();
   await cluster.sql(master.rw, 'CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY); INSERT INTO d.t VALUES (1)');
   await cluster.converged();
-  const [replica = master] = await cluster.slaves();
+  const [replica = master] = await cluster.replicas();
   const shows = (node: number, pattern: RegExp): Promise<boolean> =>
     eventually(`node ${node} shows ${pattern}`, 60_000, async () => {
       const { reason } = await cluster.node(node);

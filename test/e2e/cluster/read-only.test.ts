@@ -34,9 +34,9 @@ describe.runIf(FULL)('the read-only ports without one of the slaves', { timeout:
   });
 
   /** A slave that clients read from. */
-  async function slave(): Promise<NodeStatus & { server: number }> {
+  async function replica(): Promise<NodeStatus & { server: number }> {
     await cluster.healthy(BACK_MS_MAX);
-    const [node] = await cluster.slaves();
+    const [node] = await cluster.replicas();
     const [row] = await cluster.adminQuery<{ id: number }>(node!.id, 'SELECT @@server_id AS id');
     const server = Number(row?.id);
     const now = Date.now();
@@ -60,7 +60,7 @@ describe.runIf(FULL)('the read-only ports without one of the slaves', { timeout:
   }
 
   test('frozen: its sessions end, and its clients are served by another', async () => {
-    const node = await slave();
+    const node = await replica();
     kill(node.pids.mysqld, 'SIGSTOP');
     try {
       await elsewhere(node.server);
@@ -71,7 +71,7 @@ describe.runIf(FULL)('the read-only ports without one of the slaves', { timeout:
   });
 
   test('stopped by an error of its applier', async () => {
-    const node = await slave();
+    const node = await replica();
     const admin = await cluster.admin(node.id);
     try {
       await admin.query('SET sql_log_bin = 0; SET GLOBAL super_read_only = OFF; DROP TABLE data.gone');
@@ -84,7 +84,7 @@ describe.runIf(FULL)('the read-only ports without one of the slaves', { timeout:
   });
 
   test('diverged, and copied anew: nobody reads what no log holds', async () => {
-    const node = await slave();
+    const node = await replica();
     const began = Date.now();
     await diverge(cluster, node, NOBODY_AGREED);
     await eventually('it is cloned', BACK_MS_MAX, async () =>

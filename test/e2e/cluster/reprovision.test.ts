@@ -33,9 +33,9 @@ describe('a node whose data is of no use comes back by itself', () => {
     await cluster?.destroy();
   });
 
-  const slave = async (): Promise<NodeStatus> => {
+  const replica = async (): Promise<NodeStatus> => {
     await cluster.converged();
-    return (await cluster.slaves())[0] as NodeStatus;
+    return (await cluster.replicas())[0] as NodeStatus;
   };
   const setAside = (id: number): readonly string[] =>
     readdirSync(cluster.nodeDir(id)).filter((name) => name.startsWith('mysql.set-aside-'));
@@ -56,8 +56,8 @@ describe('a node whose data is of no use comes back by itself', () => {
     });
 
   test('diverged: its data set aside, cloned from the other slave', async () => {
-    const node = await slave();
-    const other = (await cluster.slaves()).find(({ id }) => id !== node.id) as NodeStatus;
+    const node = await replica();
+    const other = (await cluster.replicas()).find(({ id }) => id !== node.id) as NodeStatus;
     await diverge(cluster, node, 1000);
     expect(await reason(node.id, /clones from node \d: \d+ % \(/)).toContain(`clones from node ${other.id}`);
     await equal();
@@ -83,7 +83,7 @@ describe('a node whose data is of no use comes back by itself', () => {
   test.each(strikes.slice(0, count(strikes.length, 0)))(
     '%s is killed in the middle of a clone: it begins again',
     async (_, strike) => {
-      const node = await slave();
+      const node = await replica();
       await diverge(cluster, node, 2000);
       await reason(node.id, /clones from node \d: [1-9]\d? % /);
       await strike(node);
@@ -96,7 +96,7 @@ describe('a node whose data is of no use comes back by itself', () => {
   test.runIf(FULL)(
     'the whole node of its donor dies in the middle of a clone, and stays away: begun again from another',
     async () => {
-      const node = await slave();
+      const node = await replica();
       const before = reasonsOf(node.id).length;
       await diverge(cluster, node, 2500);
       const said = await reason(node.id, /clones from node \d: [1-9]\d? % /);
@@ -117,7 +117,7 @@ describe('a node whose data is of no use comes back by itself', () => {
   );
 
   test.runIf(FULL)('the log passes its cap while a clone runs: it is held back for what comes after', async () => {
-    const node = await slave();
+    const node = await replica();
     const before = reasonsOf(node.id).length;
     const { rw } = await cluster.master();
     await cluster.sql(rw, 'CREATE TABLE data.meanwhile (id INT PRIMARY KEY, v LONGBLOB)');
@@ -135,7 +135,7 @@ describe('a node whose data is of no use comes back by itself', () => {
   });
 
   test.runIf(FULL)('diverged, and recovery.diverged_data is "erase": nothing of it is kept', async () => {
-    const node = await slave();
+    const node = await replica();
     const before = { aside: setAside(node.id), times: reasonsOf(node.id).length };
     const file = join(cluster.nodeDir(node.id), 'node.toml');
     const was = readFileSync(file, 'utf8');
@@ -156,7 +156,7 @@ describe('a node whose data is of no use comes back by itself', () => {
   });
 
   test.runIf(FULL)('away until the log is at its cap: left behind, and cloned once it is back', async () => {
-    const node = await slave();
+    const node = await replica();
     const { rw } = await cluster.master();
     await cluster.cli(['node', 'stop', String(node.id)]);
     await cluster.sql(rw, 'CREATE TABLE data.missed (id INT PRIMARY KEY, v LONGBLOB)');
@@ -199,7 +199,7 @@ describe('a node whose data is of no use comes back by itself', () => {
   test.each(tamperings.slice(0, count(tamperings.length, 0)))(
     '%s on a slave: noticed, and cloned',
     async (_, statements, words) => {
-      const node = await slave();
+      const node = await replica();
       const { rw } = await cluster.master();
       await tamper(node, statements);
       await cluster.sql(rw, "UPDATE data.t SET v = CONCAT(v, 'x') WHERE id = 5");
@@ -209,8 +209,8 @@ describe('a node whose data is of no use comes back by itself', () => {
   );
 
   test.runIf(FULL)('a replication channel of somebody else: gone with the mysqld that had it', async () => {
-    const node = await slave();
-    const other = (await cluster.slaves()).find(({ id }) => id !== node.id) as NodeStatus;
+    const node = await replica();
+    const other = (await cluster.replicas()).find(({ id }) => id !== node.id) as NodeStatus;
     await cluster.adminQuery(
       node.id,
       `CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = ${other.mysql.port}, SOURCE_USER = 'x', SOURCE_AUTO_POSITION = 1 FOR CHANNEL 'theirs'`,
@@ -229,7 +229,7 @@ describe('a node whose data is of no use comes back by itself', () => {
   test.runIf(FULL)(
     'its donor is the master, whose commits wait for a majority: the copy is given up, and made later (docs/SCHEDULES.md 26)',
     async () => {
-      const node = await slave();
+      const node = await replica();
       const { nodes, master } = await cluster.status();
       const other = nodes.find(({ id }) => id !== node.id && id !== master) as NodeStatus;
       const log = join(cluster.nodeDir(node.id), 'log', 'agent.log');
@@ -257,7 +257,7 @@ describe('a node whose data is of no use comes back by itself', () => {
   );
 
   test.runIf(FULL)('without a healthy donor its data stays where it is, and nobody reads it', async () => {
-    const node = await slave();
+    const node = await replica();
     const before = statSync(join(cluster.nodeDir(node.id), 'mysql')).ino;
     const others = (await cluster.status()).nodes.filter(({ id }) => id !== node.id);
     const [aside] = setAside(node.id);
@@ -284,7 +284,7 @@ describe('a node whose data is of no use comes back by itself', () => {
   test.runIf(FULL)(
     'data and log wiped, and the start of the log purged everywhere: it is a voter with equal data again',
     async () => {
-      const node = await slave();
+      const node = await replica();
       const { rw } = await cluster.master();
       for (let id = 100; id < 108; id += 1) {
         await cluster.sql(rw, 'INSERT INTO data.t VALUES (?, REPEAT(RANDOM_BYTES(1024), 1024))', [id]);

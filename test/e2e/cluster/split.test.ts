@@ -77,7 +77,7 @@ describe('the statement-aware port of a cluster', () => {
   describe.runIf(FULL)('in full', () => {
     it('a slave whose applier stands still is not believed', async () => {
       const { master } = await cluster.healthy();
-      const local = (await cluster.slaves())[0]!.id;
+      const local = (await cluster.replicas())[0]!.id;
       const connection = await connect(local);
       expect(await readAt(connection)).toBe(local);
       const holder = await cluster.admin(local);
@@ -99,7 +99,7 @@ describe('the statement-aware port of a cluster', () => {
 
     it('an idle session survives a failover; others hear why not', async () => {
       const { master } = await cluster.healthy();
-      const local = (await cluster.slaves())[0]!.id;
+      const local = (await cluster.replicas())[0]!.id;
       const [calm, prepared, inside, fragile] = await Promise.all([1, 2, 3, 4].map(() => connect(local)));
       await calm!.query("SET SESSION time_zone = '+05:00', group_concat_max_len = 4096");
       await calm!.query('REPLACE INTO t VALUES (300, 1)');

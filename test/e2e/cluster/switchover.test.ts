@@ -72,11 +72,11 @@ describe('a planned switchover under a 4-thread insert load', () => {
 
   test.runIf(FULL)('is refused while the successor lags: nothing is closed', async () => {
     const before = await cluster.healthy();
-    const slave = before.nodes.find(({ id }) => id !== before.master)!.id;
+    const replica = before.nodes.find(({ id }) => id !== before.master)!.id;
     const seen = writers.errors.length;
-    const holder = await cluster.admin(slave);
+    const holder = await cluster.admin(replica);
     await holder.query('LOCK TABLES kills.acked READ'); // its applier waits
-    const result = await switchover(String(slave), '--timeout', '3');
+    const result = await switchover(String(replica), '--timeout', '3');
     holder.destroy();
     expect(result.result).toBe('refused');
     expect(result.reason).toMatch(/nothing was done: node \d .*ms behind, at most 250/);

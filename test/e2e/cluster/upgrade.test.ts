@@ -183,8 +183,8 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
       left = left.filter((each) => each !== id);
       await wrote();
     }
-    const slave = String(await replicaOf([1, 2, 3]));
-    for (const to of ['on', 'off']) await cluster.cli(['maintenance', to, slave]);
+    const replica = String(await replicaOf([1, 2, 3]));
+    for (const to of ['on', 'off']) await cluster.cli(['maintenance', to, replica]);
     await writers.stop();
     await cluster.converged(120_000);
     for (const id of [1, 2, 3]) expect(await writers.check(id), `node ${id}`).toEqual({ lost: [], invented: [] });
@@ -316,10 +316,10 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
   test('once all have it, and that is finalized, it is master, and nothing acknowledged is lost', async () => {
     // Replicas first. The last of the older ones is the master then, and nobody can take over from it in order.
     const { master: last } = await cluster.healthy();
-    const slave = [1, 2].find((id) => id !== last) as number;
-    await restarts(slave, ours);
+    const replica = [1, 2].find((id) => id !== last) as number;
+    await restarts(replica, ours);
     await cluster.healthy(120_000);
-    expect(await cluster.refused('switchover', String(slave), '--timeout', '20')).toMatch(/newer than node \d's/);
+    expect(await cluster.refused('switchover', String(replica), '--timeout', '20')).toMatch(/newer than node \d's/);
     await restarts(last as number, ours, 'person');
     await cluster.healthy(120_000);
     expect(await cluster.cli(['upgrade', 'finalize'])).toContain(oursSeries);

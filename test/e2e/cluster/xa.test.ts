@@ -76,7 +76,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
 
   /** Through the RW port of a node that is not the master. */
   async function resolve(how: 'COMMIT' | 'ROLLBACK', xid: string): Promise<void> {
-    const [other] = await cluster.slaves();
+    const [other] = await cluster.replicas();
     await cluster.sql((other as { rw: HostPort }).rw, `XA ${how} ${xid}`);
   }
 
@@ -135,8 +135,8 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
 
   test('a switchover: the successor restarts before the master is closed', async () => {
     const { xid, id } = await prepare();
-    const [slave] = await cluster.slaves();
-    const to = (slave as { id: number }).id;
+    const [replica] = await cluster.replicas();
+    const to = (replica as { id: number }).id;
     await cluster.cli(['switchover', String(to), '--timeout', '60']);
     expect((await cluster.master()).id).toBe(to);
     expect(log(to)).toMatch(/log_replica_updates=ON before it takes over/);
@@ -189,8 +189,8 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
   });
 
   test('one that wrote nothing and is prepared on a slave is in no log: a restart rolls it back', async () => {
-    const [slave] = await cluster.slaves();
-    const { ro, id, pids } = slave as NodeStatus;
+    const [replica] = await cluster.replicas();
+    const { ro, id, pids } = replica as NodeStatus;
     const app = await cluster.connect(ro, undefined, APP);
     for (const statement of ["XA START 'read'", 'SELECT COUNT(*) FROM xa.t', "XA END 'read'", "XA PREPARE 'read'"]) {
       await app.query(statement);
@@ -208,8 +208,8 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
   test('XA COMMIT by a user on a slave is noticed, its data set aside, and it comes back with new data', async () => {
     await useXa(20);
     const { xid, id } = await prepare();
-    const [slave] = await cluster.slaves();
-    const { ro, id: node } = slave as NodeStatus;
+    const [replica] = await cluster.replicas();
+    const { ro, id: node } = replica as NodeStatus;
     const app = await cluster.connect(ro, undefined, APP);
     const port = (await cluster.node(node)).mysql.port;
     const [rows] = await app.query('SELECT @@port AS port');
@@ -240,13 +240,13 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
    */
   describe('once XA transactions were used', () => {
     /** Of XA transactions in the log half are committed, the other half rolled back; the last two stay prepared. */
-    async function used(): Promise<Readonly<{ before: Status; master: number; slaves: readonly number[] }>> {
+    async function used(): Promise<Readonly<{ before: Status; master: number; replicas: readonly number[] }>> {
       await useXa(60);
       await prepare();
       await prepare({ compressed: true });
       const before = await cluster.converged(120_000);
       const master = before.master as number;
-      return { before, master, slaves: [1, 2, 3].filter((node) => node !== master) };
+      return { before, master, replicas: [1, 2, 3].filter((node) => node !== master) };
     }
 
     /** Nobody had to take new data, and what is prepared can be committed, in the log and everywhere. */
@@ -272,20 +272,20 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     }
 
     test('a slave is killed, and the other one', async () => {
-      const { slaves } = await used();
-      for (const slave of slaves) {
-        const said = log(slave).length;
-        await cluster.killMysqld(slave);
-        await eventually('what it forgot is filled in', 60_000, () => log(slave).slice(said).includes(FILLED_IN));
+      const { replicas } = await used();
+      for (const replica of replicas) {
+        const said = log(replica).length;
+        await cluster.killMysqld(replica);
+        await eventually('what it forgot is filled in', 60_000, () => log(replica).slice(said).includes(FILLED_IN));
         await cluster.converged(120_000);
       }
       await allIsWell();
     });
 
     test('both slaves are killed at once, twice', async () => {
-      const { slaves } = await used();
+      const { replicas } = await used();
       for (let round = 0; round < 2; round += 1) {
-        for (const slave of slaves) await cluster.killMysqld(slave);
+        for (const replica of replicas) await cluster.killMysqld(replica);
         await eventually('both are back', 120_000, async () => {
           const { nodes } = await cluster.converged();
           return nodes.every(({ state }) => state === 'master' || state === 'slave');
@@ -356,9 +356,9 @@ test.runIf(FULL)(
     });
 
     const log = (node: number): string => readFileSync(join(cluster.nodeDir(node), 'log', 'agent.log'), 'utf8');
-    const [slave] = await cluster.slaves();
-    await cluster.killMysqld(slave!.id);
-    await eventually('what it forgot is filled in', 60_000, () => log(slave!.id).includes(FILLED_IN));
+    const [replica] = await cluster.replicas();
+    await cluster.killMysqld(replica!.id);
+    await eventually('what it forgot is filled in', 60_000, () => log(replica!.id).includes(FILLED_IN));
     await cluster.converged(120_000);
     await cluster.killAll();
     await cluster.resume();

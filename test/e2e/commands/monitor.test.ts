@@ -62,20 +62,20 @@ describe.runIf(FULL)('what nodes say over HTTP', { timeout: 600_000 }, () => {
   test('a slave that is behind is no replica for those who ask for a lag', async () => {
     const { nodes, master } = await cluster.converged();
     const rw = nodes.find(({ id }) => id === master)!.rw;
-    const slave = nodes.find(({ id }) => id !== master)!;
-    const blocker = await cluster.admin(slave.id);
+    const replica = nodes.find(({ id }) => id !== master)!;
+    const blocker = await cluster.admin(replica.id);
     try {
       await blocker.query('LOCK TABLES m.t READ');
       await cluster.sql(rw, 'INSERT INTO m.t VALUES ()');
-      await eventually('a lag', 30_000, async () => (await codeOf(slave, '/replica?lag=500ms')) === 503);
-      expect(await codeOf(slave, '/replica?lag=1h')).toBe(400);
-      expect(await codeOf(slave, '/replica?lag=10m')).toBe(200);
-      const body = (await (await ask(slave, '/replica?lag=500ms')).json()) as { reason: string };
+      await eventually('a lag', 30_000, async () => (await codeOf(replica, '/replica?lag=500ms')) === 503);
+      expect(await codeOf(replica, '/replica?lag=1h')).toBe(400);
+      expect(await codeOf(replica, '/replica?lag=10m')).toBe(200);
+      const body = (await (await ask(replica, '/replica?lag=500ms')).json()) as { reason: string };
       expect(body.reason).toMatch(/^\d+ ms behind, 500 allowed$/);
     } finally {
       blocker.destroy();
     }
-    await eventually('no lag', 30_000, async () => (await codeOf(slave, '/replica?lag=500ms')) === 200);
+    await eventually('no lag', 30_000, async () => (await codeOf(replica, '/replica?lag=500ms')) === 200);
   });
 
   test.skipIf(HAPROXY === null)('the HAProxy example leads to the master, and to the next one', async () => {
@@ -157,9 +157,9 @@ describe.runIf(FULL)('what nodes say over HTTP', { timeout: 600_000 }, () => {
     );
     expect(turn?.facts['ms']).toMatchObject({ promoted: expect.any(Number) });
     // A node that is down tells through its directory.
-    const [slave] = after.nodes.filter(({ id }) => id !== after.master);
-    kill(slave!.pids.binlogsvr);
-    const again = JSON.parse(await cluster.cli(['events', '--json', '--node', String(slave!.id)])) as Entry[];
+    const [replica] = after.nodes.filter(({ id }) => id !== after.master);
+    kill(replica!.pids.binlogsvr);
+    const again = JSON.parse(await cluster.cli(['events', '--json', '--node', String(replica!.id)])) as Entry[];
     expect(again.some(({ what }) => what === 'node starts')).toBe(true);
     await cluster.healthy();
   });

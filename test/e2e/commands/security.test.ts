@@ -417,7 +417,7 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
 
     await cluster.sql(nodes[0]!.rw, 'CREATE DATABASE data; CREATE TABLE data.t (id INT PRIMARY KEY, v LONGBLOB)');
     await cluster.converged();
-    const [slave] = await cluster.slaves();
+    const [slave] = await cluster.replicas();
     await diverge(cluster, slave!, 1);
     const log = join(cluster.nodeDir(slave!.id), 'log', 'agent.log');
     await eventually('a copy of another node', 120_000, () =>

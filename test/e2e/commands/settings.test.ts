@@ -80,7 +80,7 @@ describe.runIf(FULL)('settings of a cluster', () => {
   });
 
   test('a rollout also restores a node that does not come back for another reason', async () => {
-    const { id, mysql } = (await cluster.slaves())[0]!;
+    const { id, mysql } = (await cluster.replicas())[0]!;
     await using taken = createServer((socket) => socket.destroy());
     await once(taken.listen(0, '127.0.0.1'), 'listening');
     const good = readFileSync(fileOf(id), 'utf8');
@@ -97,7 +97,7 @@ describe.runIf(FULL)('settings of a cluster', () => {
   });
 
   test('a node that restarts by itself with a bad setting keeps its data, serves and warns', async () => {
-    const [replica] = await cluster.slaves();
+    const [replica] = await cluster.replicas();
     using _ = editAll('lower_case_table_names = 1');
     kill(replica!.pids.supervisor);
     const warning = await eventually('a warning', 90_000, async () => (await cluster.status()).warnings[0]);
@@ -107,7 +107,7 @@ describe.runIf(FULL)('settings of a cluster', () => {
   });
 
   test('config set needs no restart, reaches a node that was down, and can be unset', async () => {
-    const down = (await cluster.slaves())[0]!.id;
+    const down = (await cluster.replicas())[0]!.id;
     await cluster.cli(['node', 'stop', String(down)]);
     const { pids } = await cluster.master();
     const set = ['max_connections=700', 'mysqld.long-query-time=0.5', 'max_allowed_packet=1G', 'log.keep_hours=2d'];

@@ -34,7 +34,7 @@ describe.runIf(FULL)('a cluster whose replicas are all busy with a DDL', { timeo
     onTestFinished(() => writers.stop());
     await cluster.healthy();
     // The agent kills no session of its own account, so these locks make the DDL last as long as the test needs.
-    const locks = await Promise.all((await cluster.slaves()).map(({ id }) => cluster.admin(id)));
+    const locks = await Promise.all((await cluster.replicas()).map(({ id }) => cluster.admin(id)));
     onTestFinished(() => locks.forEach((lock) => void lock.destroy()));
     for (const lock of locks) await lock.query('BEGIN; SELECT * FROM d.t');
     await cluster.sql(master.rw, 'ALTER TABLE d.t ADD COLUMN v INT, FORCE');

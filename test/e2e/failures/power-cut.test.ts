@@ -76,7 +76,7 @@ describe.runIf(FULL && powerCutUnavailable === null).each([false, true])(
     };
 
     test('slaves run without a binlog of what they replicate and without a flush per commit', async () => {
-      for (const { id } of await cluster.slaves()) {
+      for (const { id } of await cluster.replicas()) {
         const [row] = await cluster.adminQuery(
           id,
           'SELECT @@GLOBAL.innodb_flush_log_at_trx_commit AS flush, @@GLOBAL.log_replica_updates AS logged',

@@ -11,7 +11,7 @@ const MiB = 1024 * 1024;
 test.runIf(FULL)('a master that dies where its binlog is due to rotate is cloned, and has every row once', async () => {
   await using cluster = await TestCluster.start();
   const master = await cluster.master();
-  const replicas = await cluster.slaves();
+  const replicas = await cluster.replicas();
   const session = await cluster.admin(master.id);
   session.on('error', () => {});
   const one = async (sql: string) => ((await session.query(sql))[0] as Record<string, unknown>[])[0] ?? {};

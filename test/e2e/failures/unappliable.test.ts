@@ -65,7 +65,7 @@ function withCluster(config: string) {
     async commitAndLoseMaster(schema: string, sql: string, table: string): Promise<() => void> {
       await cluster.converged();
       const master = await cluster.master();
-      const locks = await Promise.all((await cluster.slaves()).map(({ id }) => cluster.admin(id)));
+      const locks = await Promise.all((await cluster.replicas()).map(({ id }) => cluster.admin(id)));
       for (const lock of locks) await lock.query(`LOCK TABLES ${schema}.${table} READ`);
       await cluster.sql(master.rw, `USE ${schema}; ${sql}`);
       const signal = (name: NodeJS.Signals): void => {
@@ -115,7 +115,7 @@ describe.runIf(FULL).each([
     const { cluster } = scene;
     await scene.run('damaged', FAMILY);
     await cluster.converged();
-    const [{ id, pids }] = (await cluster.slaves()) as [NodeStatus];
+    const [{ id, pids }] = (await cluster.replicas()) as [NodeStatus];
     const admin = await cluster.admin(id);
     kill(pids.agent, 'SIGSTOP');
     await admin
@@ -159,7 +159,7 @@ describe.runIf(FULL)('a transaction that no replica can apply', () => {
       const { warnings } = await scene.until('the blocker', (status) => blocked.test(status.warnings.join()));
       const [, gtid = ''] = NAMED.exec(warnings.join()) ?? [];
       expect(await cluster.refused('doctor')).toMatch(NAMED);
-      const { host, port } = ((await cluster.slaves()).find(({ id }) => id !== former.id) as NodeStatus).http;
+      const { host, port } = ((await cluster.replicas()).find(({ id }) => id !== former.id) as NodeStatus).http;
       expect(await (await fetch(`http://${host}:${port}/metrics`)).text()).toContain(
         `phxsql_applier_error{gtid="${gtid}",table="gone.t",errno="13146"} 1`,
       );
@@ -197,7 +197,7 @@ describe.runIf(FULL)('a transaction that no replica can apply', () => {
     await scene.run('imported', 'ALTER TABLE t IMPORT TABLESPACE');
     await scene.allEqual('imported');
     expect(await scene.events()).toMatch(/applier error 1812 in transaction [\w:-]+ on table imported\.t/);
-    for (const replica of await cluster.slaves()) {
+    for (const replica of await cluster.replicas()) {
       expect(await cluster.adminQuery(replica.id, 'SELECT id FROM imported.t')).toEqual([{ id: 7 }]);
     }
   });

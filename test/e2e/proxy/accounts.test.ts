@@ -42,7 +42,7 @@ async function startProxy({ remote = false, readsAccounts = true } = {}): Promis
   if (remote) {
     proxy.set({
       master: { node: 1, host: '0.0.0.0', port: servers.master.port },
-      slaves: [{ node: 2, host: '0.0.0.0', port: servers.slave.port, lagMs: 0, local: false }],
+      replicas: [{ node: 2, host: '0.0.0.0', port: servers.replica.port, lagMs: 0, local: false }],
     });
   }
   return proxy;
@@ -171,7 +171,7 @@ describe('client certificates', () => {
       const user = await createUser(`REQUIRE ${rule.replace('CN=ISSUER', issuer)}`);
       await using proxy = await startProxy();
       // Each server has made its own authority, so one of them serves both ports.
-      proxy.slaves({ node: 2, port: servers.master.port });
+      proxy.replicas({ node: 2, port: servers.master.port });
       const { rw, ro, split } = proxy.worker.ports;
       const options = { ...user, ssl: { ...TLS.ssl, cert: cert!, key: key! } };
       expect([await tryRead(rw, options), await tryRead(ro, options)]).toEqual(['master', 'master']);
@@ -196,14 +196,14 @@ describe('a saved password', () => {
     await using proxy = await startProxy();
     const sessions = await openSessions(proxy, user);
     await servers.both(change.replaceAll('?', user.user));
-    const before = await failedLogins(servers.slave);
+    const before = await failedLogins(servers.replica);
     await Promise.all(sessions.map((session) => session.query('SELECT 1')));
     // KILL looks for its target on every server.
     await expect(sessions[0]?.query('KILL QUERY 4000000000')).rejects.toMatchObject({ errno: 1094 });
-    proxy.slaves();
-    proxy.master(2, servers.slave.port, 2);
+    proxy.replicas();
+    proxy.master(2, servers.replica.port, 2);
     for (const session of sessions) await expect(who(session, ON_MASTER)).rejects.toThrow(reason);
-    expect(await failedLogins(servers.slave)).toBe(before);
+    expect(await failedLogins(servers.replica)).toBe(before);
   });
 
   it('locks the account if the port does not check it', async () => {
@@ -214,7 +214,7 @@ describe('a saved password', () => {
     await servers.both(`ALTER USER ${user.user} IDENTIFIED BY 'new'`);
     expect(await who(session)).toBe('master');
     await session.end();
-    expect(await tryRead(servers.slave.port, { ...user, password: 'new' })).toMatch(/^3955 /);
+    expect(await tryRead(servers.replica.port, { ...user, password: 'new' })).toMatch(/^3955 /);
   });
 
   it('waits until the replica has received it', async () => {
@@ -222,13 +222,13 @@ describe('a saved password', () => {
     const change = `ALTER USER ${user.user} IDENTIFIED BY 'new'`;
     await servers.master.query(change);
     await using proxy = await startProxy();
-    const before = await failedLogins(servers.slave);
+    const before = await failedLogins(servers.replica);
     const session = await dial(proxy, { ...user, password: 'new' });
     expect(await who(session)).toBe('master');
     await servers.both(change);
     await eventually('a read at the replica', 10_000, async () => (await who(session)) === 'slave');
     await session.end();
-    expect(await failedLogins(servers.slave)).toBe(before);
+    expect(await failedLogins(servers.replica)).toBe(before);
   });
 
   it('is tried once for all sessions where the port cannot read the accounts', async () => {
@@ -259,10 +259,10 @@ describe('a saved password', () => {
     await servers.both(`ALTER USER ${user.user} IDENTIFIED BY '${password}' RETAIN CURRENT PASSWORD`);
     expect(await who(first)).toBe('slave');
     await servers.both(`ALTER USER ${user.user} DISCARD OLD PASSWORD`);
-    const before = await failedLogins(servers.slave);
+    const before = await failedLogins(servers.replica);
     expect(await who(second)).toBe('master');
     expect(await tryRead(proxy.worker.ports.split, { ...user, password })).toBe('slave');
-    expect(await failedLogins(servers.slave)).toBe(before);
+    expect(await failedLogins(servers.replica)).toBe(before);
   });
 
   it('is compared with the account that MySQL itself chooses', async () => {
@@ -397,7 +397,7 @@ describe('the packets that end a login', () => {
     await servers.master.query('SET GLOBAL offline_mode = 1');
     const login = dial(proxy, user);
     await eventually('a refused login', 10_000, async () => (await failedLogins(servers.master)) > before);
-    proxy.master(2, servers.slave.port, 2);
+    proxy.master(2, servers.replica.port, 2);
     expect(await who(await login)).toBe('slave');
   });
 
@@ -415,7 +415,7 @@ describe('the packets that end a login', () => {
     expect(await change({ password: 'wrong' })).toMatchObject({ errno: 1045 });
     expect(await change({ database: 'nowhere' })).toMatchObject({ errno: 1049 });
     const noServer = (): void => {
-      proxy.slaves();
+      proxy.replicas();
       proxy.fenced(1);
     };
     expect(await change({}, noServer)).toMatchObject({ errno: 1053, sqlState: '08S01' });

@@ -44,7 +44,7 @@ describe.runIf(FULL)('compatibility', () => {
   /** The port, and the server whose answers it is to give. */
   const place = (name: (typeof PORTS)[number]): Place => ({
     port: proxy.worker.ports[name],
-    direct: name === 'ro' ? servers.slave.port : servers.master.port,
+    direct: name === 'ro' ? servers.replica.port : servers.master.port,
   });
   /** The same at both. */
   async function same<T>({ port, direct }: Place, act: (port: number) => Promise<T>): Promise<T> {
@@ -258,7 +258,7 @@ describe.runIf(FULL)('compatibility', () => {
     ])('full authentication of caching_sha2_password %s', async (_, options) => {
       await same(place(name), async (port) => {
         // What the server has cached of passwords is gone: the next login has to be a full one.
-        for (const server of [servers.master, servers.slave]) await server.query('FLUSH LOCAL PRIVILEGES');
+        for (const server of [servers.master, servers.replica]) await server.query('FLUSH LOCAL PRIVILEGES');
         return withMysql2(port, options, async (connection) => {
           const [rows] = await connection.query<RowDataPacket[]>('SELECT CURRENT_USER() AS u');
           return rows;

@@ -65,7 +65,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
       const proxy = await TestWorker.start({}, { split: { limits, settings: DEFAULT_SPLIT_SETTINGS, floor } });
       onTestFinished(() => proxy[Symbol.asyncDispose]());
       proxy.master(1, servers.master.port, 1, 3_600_000);
-      proxy.slaves({ node: 2, port: servers.slave.port });
+      proxy.replicas({ node: 2, port: servers.replica.port });
       return proxy;
     };
     await servers.replicate();

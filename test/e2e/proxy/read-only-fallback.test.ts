@@ -177,7 +177,7 @@ describe.runIf(FULL)('the read-only port without a healthy replica', () => {
     const gone = await TestWorker.start();
     const { ro: closedPort } = gone.worker.ports;
     await gone[Symbol.asyncDispose]();
-    proxy.slaves({ node: 2, port: closedPort });
+    proxy.replicas({ node: 2, port: closedPort });
     const connection = await dial(proxy);
     expect(await who(connection)).toBe('master');
     expect(proxy.worker.stats.ro).toMatchObject({ connections: 1, sessions: { 1: 1 }, refused: 0 });
@@ -189,7 +189,7 @@ describe.runIf(FULL)('the read-only port without a healthy replica', () => {
     const proxy = await start(1);
     const [reader, inTransactions] = [await dial(proxy), await dial(proxy)];
     await inTransactions.query('BEGIN');
-    proxy.slaves({ node: 2, port: servers.slave.port });
+    proxy.replicas({ node: 2, port: servers.replica.port });
     expect(await who(await dial(proxy))).toBe('slave');
     expect(await who(reader)).toBe('slave');
     expect(await who(inTransactions)).toBe('master');

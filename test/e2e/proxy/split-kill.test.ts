@@ -32,9 +32,9 @@ describe.runIf(FULL)('KILL through the proxy', () => {
       CREATE USER stranger@'%' IDENTIFIED BY 's'; GRANT SELECT ON d.* TO plain@'%', stranger@'%'`);
     await servers.both(`CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT ON mysql.user TO phxsql_proxy;
       GRANT SELECT ON performance_schema.session_connect_attrs TO phxsql_proxy`);
-    await servers.slave.query('SET GLOBAL super_read_only = 0');
+    await servers.replica.query('SET GLOBAL super_read_only = 0');
     await using proxy = await servers.proxy();
-    locker = await dial(proxy, { port: servers.slave.port });
+    locker = await dial(proxy, { port: servers.replica.port });
     await locker.query('LOCK TABLES blocked WRITE');
   });
   afterAll(async () => {
@@ -64,10 +64,10 @@ describe.runIf(FULL)('KILL through the proxy', () => {
       await dial(otherWorker, plain),
     ];
     const [killed, spared] = [read(victim), read(bystander)];
-    await running(servers.slave, 2);
+    await running(servers.replica, 2);
     await FORMS[form]!(killer, victim.threadId);
     expect(await killed).toMatchObject({ errno: 1317 });
-    await running(servers.slave, 1);
+    await running(servers.replica, 1);
     expect(await who(victim)).toBe('slave');
     expect(await who(victim, 'SELECT SLEEP(0.01) AS name')).toBe('0');
     await FORMS[form]!(killer, bystander.threadId);
@@ -80,7 +80,7 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     const [victim, killer] = [await dial(proxy, plain), await dial(proxy, plain)];
     const id = await who(victim, 'SELECT CONNECTION_ID() AS name');
     const killed = read(victim);
-    await running(servers.slave, 1);
+    await running(servers.replica, 1);
     await killer.query(`KILL QUERY ${id}`);
     expect(await killed).toMatchObject({ errno: 1317 });
     for (const connection of [victim, killer]) await connection.end();
@@ -92,12 +92,12 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     const id = 0x8123_4567;
     const victim = await dial(proxy, {
       ...plain,
-      stream: connect({ host: '127.0.0.1', port: servers.slave.port, localAddress: '127.0.0.2' }),
+      stream: connect({ host: '127.0.0.1', port: servers.replica.port, localAddress: '127.0.0.2' }),
       connectAttributes: { phxsql_session: String(id) },
     });
     const [killer, stranger] = [await dial(proxy, plain), await dial(proxy, { user: 'stranger', password: 's' })];
     const killed = read(victim);
-    await running(servers.slave, 1);
+    await running(servers.replica, 1);
     const denied = { errno: 1095, message: `You are not owner of thread ${id}` };
     await expect(stranger.query(`KILL QUERY ${id}`)).rejects.toMatchObject(denied);
     await killer.query(`KILL QUERY ${id}`);
@@ -110,7 +110,7 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     const [victim, killer] = [await dial(proxy, plain), await dial(proxy, plain)];
     proxy.set({ master: null, closedEpoch: 1, elected: 0, reason: 'fenced' });
     const killed = read(victim);
-    await running(servers.slave, 1);
+    await running(servers.replica, 1);
     await killer.query(`KILL QUERY ${victim.threadId}`);
     expect(await killed).toMatchObject({ errno: 1317 });
     for (const connection of [victim, killer]) await connection.end();
@@ -122,10 +122,10 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     for (const connection of [victim, idle]) connection.on('error', () => {});
     expect(await who(idle)).toBe('slave');
     const killed = read(victim);
-    await running(servers.slave, 1);
+    await running(servers.replica, 1);
     await killer.query(`KILL ${victim.threadId}`);
     expect(await killed).toMatchObject({ errno: 1053 });
-    await running(servers.slave, 0);
+    await running(servers.replica, 0);
     await killer.query(`KILL CONNECTION ${idle.threadId}`);
     await expect(who(idle)).rejects.toThrow();
     await killer.end();
@@ -136,9 +136,9 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     const [victim, killer] = [await dial(proxy, plain), await dial(proxy, plain)];
     const stranger = await dial(proxy, { user: 'stranger', password: 's' });
     const killed = read(victim);
-    await running(servers.slave, 1);
+    await running(servers.replica, 1);
     await expect(stranger.query(`KILL QUERY ${victim.threadId}`)).rejects.toMatchObject({ errno: 1094 });
-    await running(servers.slave, 1);
+    await running(servers.replica, 1);
     await killer.query(`KILL QUERY ${victim.threadId}`);
     await killed;
     for (const connection of [victim, killer, stranger]) await connection.end();
@@ -159,12 +159,12 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     const connections: Connection[] = [];
     for (let worker = 0; worker < 2; worker += 1) {
       const proxy = stack.use(await TestWorker.start({ replicaByAddress: true }));
-      proxy.slaves({ node: 2, port: servers.slave.port }, { node: 3, port: servers.master.port });
+      proxy.replicas({ node: 2, port: servers.replica.port }, { node: 3, port: servers.master.port });
       const options = { ...plain, port: proxy.worker.ports.ro, ssl: { rejectUnauthorized: false } };
       connections.push(await dial(proxy, options), await dial(proxy, options));
     }
     const [victim, ...killers] = connections as [Connection, ...Connection[]];
-    const server = (await who(victim)) === 'slave' ? servers.slave : servers.master;
+    const server = (await who(victim)) === 'slave' ? servers.replica : servers.master;
     const sql = 'SELECT 1 FROM who WHERE SLEEP(60)';
     for (const killer of killers) {
       const killed = victim.query(sql).catch((error) => error);
@@ -186,7 +186,7 @@ describe.runIf(FULL)('KILL through the proxy', () => {
         errors += chunk;
       });
       const closed = once(client, 'close');
-      await running(servers.slave, 1);
+      await running(servers.replica, 1);
       client.kill('SIGINT');
       await closed;
       expect(errors).toContain('ERROR 1317');

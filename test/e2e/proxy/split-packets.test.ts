@@ -187,7 +187,7 @@ describe('the packets of the statement-aware port', () => {
   });
 
   it('answer a read from the replica in these runs', async () => {
-    const [row] = await servers.slave.query<{ n: number }>(
+    const [row] = await servers.replica.query<{ n: number }>(
       "SELECT COUNT_FETCH AS n FROM performance_schema.table_io_waits_summary_by_table WHERE OBJECT_NAME = 'n'",
     );
     expect(Number(row?.n)).toBeGreaterThan(seeds.length);

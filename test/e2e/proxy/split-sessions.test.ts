@@ -42,22 +42,22 @@ describe.runIf(FULL)('sessions of the statement-aware port', () => {
     await using proxy = await servers.proxy();
     const connection = await dial(proxy);
     expect(await who(connection)).toBe('slave');
-    const { slave } = servers;
-    await slave.query('SET GLOBAL super_read_only=0');
+    const { replica } = servers;
+    await replica.query('SET GLOBAL super_read_only=0');
     for (const bound of ['max_execution_time=1', "character_set_results='utf16le'", 'sql_select_limit=0']) {
       await connection.query(`SET SESSION ${bound}`);
       // The slave says what it has executed; before the master may answer, it is asked to have that too.
-      await slave.query('CREATE TABLE d.ahead (a INT)');
+      await replica.query('CREATE TABLE d.ahead (a INT)');
       await connection.query('SELECT name FROM who');
       const begun = connection.query('BEGIN');
       await servers.replicate();
       await begun;
       await connection.query('ROLLBACK');
       await connection.query('SET NAMES utf8mb4');
-      await slave.query('DROP TABLE d.ahead');
+      await replica.query('DROP TABLE d.ahead');
       await servers.replicate();
     }
-    await slave.query('SET GLOBAL super_read_only=1');
+    await replica.query('SET GLOBAL super_read_only=1');
     await connection.query('SET SESSION sql_select_limit=DEFAULT');
     const [rows] = await connection.query<RowDataPacket[]>(
       'SELECT @@character_set_client AS c, @@max_execution_time AS m',

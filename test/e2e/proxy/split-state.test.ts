@@ -16,8 +16,8 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
 
   /** The other server becomes master. It stays read-only, which these tests do not mind. */
   const failOver = (proxy: TestWorker): void => {
-    proxy.master(2, servers.slave.port, 2, 3_600_000);
-    proxy.slaves();
+    proxy.master(2, servers.replica.port, 2, 3_600_000);
+    proxy.replicas();
   };
   const write = async (connection: Connection, sql: string): Promise<void> => {
     await connection.query(sql);
@@ -208,7 +208,7 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
 
   it('a replica with other defaults reads as the session began', async () => {
     await using proxy = await servers.proxy();
-    await servers.slave.query("SET GLOBAL time_zone = '+09:00', GLOBAL div_precision_increment = 1");
+    await servers.replica.query("SET GLOBAL time_zone = '+09:00', GLOBAL div_precision_increment = 1");
     try {
       const connection = await dial(proxy);
       const sql = 'SELECT name, CAST(FROM_UNIXTIME(0) AS CHAR) AS t, 1 / 3 AS third FROM who';
@@ -216,7 +216,7 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
       expect(await row(connection, sql)).toEqual({ ...master, name: 'slave' });
       await connection.end();
     } finally {
-      await servers.slave.query('SET GLOBAL time_zone = DEFAULT, GLOBAL div_precision_increment = DEFAULT');
+      await servers.replica.query('SET GLOBAL time_zone = DEFAULT, GLOBAL div_precision_increment = DEFAULT');
     }
   });
 

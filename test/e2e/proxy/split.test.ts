@@ -46,7 +46,7 @@ describe('the statement-aware port before two mysqlds', () => {
     const far = { host: '0.0.0.0' };
     proxy.set({
       master: { node: 1, port: servers.master.port, ...far },
-      slaves: [{ node: 2, port: servers.slave.port, lagMs: 0, local: false, ...far }],
+      replicas: [{ node: 2, port: servers.replica.port, lagMs: 0, local: false, ...far }],
     });
     const connection = await dial(proxy);
     expect(await who(connection)).toBe('slave');
@@ -96,7 +96,7 @@ describe('the statement-aware port before two mysqlds', () => {
 
   it('servers that begin with autocommit off: each session has what its client set', async () => {
     const begin = async (autocommit: number): Promise<void> => {
-      for (const server of [servers.master, servers.slave]) await server.query(`SET GLOBAL autocommit=${autocommit}`);
+      for (const server of [servers.master, servers.replica]) await server.query(`SET GLOBAL autocommit=${autocommit}`);
     };
     await using proxy = await start();
     try {
@@ -277,9 +277,9 @@ describe('the statement-aware port before two mysqlds', () => {
         const sql = `SELECT COUNT(*) AS n FROM performance_schema.processlist WHERE ${mine}`;
         return Number((await server.query<{ n: number }>(sql))[0]?.n) === count;
       });
-    for (const [epoch, master] of [servers.master, servers.slave].entries()) {
+    for (const [epoch, master] of [servers.master, servers.replica].entries()) {
       proxy.master(epoch + 1, master.port, epoch + 1, 3_600_000);
-      proxy.slaves();
+      proxy.replicas();
       // It returns 1 when it is interrupted.
       const rest = other.query<RowDataPacket[]>('SELECT SLEEP(20) AS s');
       const sleep = victim.query<RowDataPacket[]>('SELECT SLEEP(20) AS s');

@@ -15,20 +15,20 @@ const LEASE_MS = 3_600_000;
  */
 export class TwoServers implements AsyncDisposable {
   readonly master: TestMysqld;
-  readonly slave: TestMysqld;
+  readonly replica: TestMysqld;
 
-  private constructor(master: TestMysqld, slave: TestMysqld) {
+  private constructor(master: TestMysqld, replica: TestMysqld) {
     this.master = master;
-    this.slave = slave;
+    this.replica = replica;
   }
 
   static async start(cnfOverrides: readonly string[] = []): Promise<TwoServers> {
-    const [master, slave] = await Promise.all([
+    const [master, replica] = await Promise.all([
       startTestMysqld({ name: 'master', cnfOverrides }),
       startTestMysqld({ name: 'slave', cnfOverrides }),
     ]);
-    const two = new TwoServers(master, slave);
-    for (const server of [master, slave]) {
+    const two = new TwoServers(master, replica);
+    for (const server of [master, replica]) {
       await server.query('SET GLOBAL rpl_semi_sync_source_enabled=OFF');
       await server.query(
         'SET GLOBAL super_read_only=0; SET GLOBAL read_only=0; SET GLOBAL offline_mode=0; SET GLOBAL local_infile=1',
@@ -40,7 +40,7 @@ export class TwoServers implements AsyncDisposable {
       await server.query(`INSERT INTO d.who VALUES ('${server === master ? 'master' : 'slave'}'); CREATE DATABASE e`);
     }
     await two.replicate();
-    await slave.query('SET GLOBAL super_read_only=1');
+    await replica.query('SET GLOBAL super_read_only=1');
     return two;
   }
 
@@ -49,8 +49,8 @@ export class TwoServers implements AsyncDisposable {
     const set = async (server: TestMysqld): Promise<string> =>
       (await server.query<{ g: string }>('SELECT @@GLOBAL.gtid_executed AS g'))[0]!.g.replaceAll('\n', '');
     for (const [from, to] of [
-      [this.master, this.slave],
-      [this.slave, this.master],
+      [this.master, this.replica],
+      [this.replica, this.master],
     ] as const) {
       const missing = `GTID_SUBTRACT('${await set(from)}', @@GLOBAL.gtid_executed)`;
       const [row] = await to.query<{ m: string }>(`SELECT ${missing} AS m`);
@@ -60,10 +60,10 @@ export class TwoServers implements AsyncDisposable {
 
   /** On both, as replication would; without a GTID. */
   async both(sql: string): Promise<void> {
-    for (const server of [this.master, this.slave]) {
+    for (const server of [this.master, this.replica]) {
       await server.query(`SET GLOBAL super_read_only=0; SET sql_log_bin=0; ${sql}; SET sql_log_bin=1`);
     }
-    await this.slave.query('SET GLOBAL super_read_only=1');
+    await this.replica.query('SET GLOBAL super_read_only=1');
   }
 
   /** A proxy before them, each where it belongs. */
@@ -79,12 +79,12 @@ export class TwoServers implements AsyncDisposable {
       },
     );
     proxy.master(1, this.master.port, 1, LEASE_MS);
-    proxy.slaves({ node: 2, port: this.slave.port });
+    proxy.replicas({ node: 2, port: this.replica.port });
     return proxy;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all([this.master[Symbol.asyncDispose](), this.slave[Symbol.asyncDispose]()]);
+    await Promise.all([this.master[Symbol.asyncDispose](), this.replica[Symbol.asyncDispose]()]);
   }
 }
 

@@ -130,7 +130,7 @@ describe('proxy worker before a real mysqld', () => {
   it.skipIf(!existsSync(CLI))('the mysql client through both ports', async () => {
     await using proxy = await TestWorker.start();
     proxy.master(1, server.port, 1);
-    proxy.slaves({ node: 1, port: server.port, local: true });
+    proxy.replicas({ node: 1, port: server.port, local: true });
     proxy.set({ elected: 0 });
     // Over TLS, which the proxy does not look into.
     expect(await cli(proxy.worker.ports.ro, 'SELECT 6*7')).toBe('42\n');

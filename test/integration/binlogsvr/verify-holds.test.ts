@@ -144,12 +144,12 @@ test('snapshots of all nodes are of one place of the log, wherever it is, while 
   for (const address of addresses) await start(address);
   await elect();
   const work = [write(nodes[0] as Node), follow(nodes[1] as Node), follow(nodes[2] as Node)];
-  const [master, ...slaves] = [held(0), held(1), held(2)];
+  const [master, ...replicas] = [held(0), held(1), held(2)];
   let taken = 0;
   for (let i = 0; taken < SNAPSHOTS && i < 10 * SNAPSHOTS; i += 1) {
     for (const { mysql } of nodes) mysql.seen.length = 0;
     try {
-      const { gtids } = await takeSnapshots(master!, slaves, systemClock);
+      const { gtids } = await takeSnapshots(master!, replicas, systemClock);
       const seen = nodes.map(({ mysql }) => mysql.seen);
       expect(seen).toEqual(nodes.map(() => [Number(/:1-(\d+)$/.exec(gtids)?.[1] ?? (gtids === '' ? 0 : 1))]));
       taken += 1;
@@ -165,7 +165,7 @@ test('snapshots of all nodes are of one place of the log, wherever it is, while 
     .toBe(true);
   stop.abort();
   await Promise.all(work);
-  for (const { client } of [master!, ...slaves]) await client[Symbol.asyncDispose]();
+  for (const { client } of [master!, ...replicas]) await client[Symbol.asyncDispose]();
 });
 
 test('the end of an epoch ends the hold of a slave at once: it may have to be elected', {
@@ -173,15 +173,15 @@ test('the end of an epoch ends the hold of a slave at once: it may have to be el
 }, async () => {
   for (const address of addresses) await start(address);
   await elect();
-  const slave = held(1);
+  const replica = held(1);
   const { replicatedLog } = (nodes[0] as Node).svr;
   await expect.poll(() => (nodes[1] as Node).log.state.epoch, { timeout: 10_000 }).toBe(1);
   const { epoch, appliedIndex, appendSeq } = replicatedLog.state;
-  const { id } = await slave.client.hold({ what: 'dump', epoch, index: appliedIndex, appendSeq, ms: 15_000 }, 10_000);
+  const { id } = await replica.client.hold({ what: 'dump', epoch, index: appliedIndex, appendSeq, ms: 15_000 }, 10_000);
   await new LeaseService(replicatedLog, nodeId(1), systemClock).fence(1, true, 10_000);
   await expect.poll(() => (nodes[1] as Node).log.state.open, { timeout: 10_000 }).toBe(false);
   const behind = await (nodes[1] as Node).log.readLog(instanceId(appliedIndex + 1), 1000);
   expect(behind.map(({ value }) => value.kind)).toContain('fence');
-  expect(await slave.client.endHold(id, 10_000)).toBe(false);
-  await slave.client[Symbol.asyncDispose]();
+  expect(await replica.client.endHold(id, 10_000)).toBe(false);
+  await replica.client[Symbol.asyncDispose]();
 });

@@ -6,10 +6,10 @@ import { invariant } from '../../../base/invariant.ts';
 import { type AcceptorRecord, CHOSEN_BALLOT, type Entry } from '../../../binlogsvr/paxos/types.ts';
 import {
   firstRetained,
-  type LogBase,
   type LogStore,
   type OpenReport,
   PURGE_MARGIN,
+  type PurgePoint,
   type Remains,
   type Sample,
   type SavedState,
@@ -63,7 +63,7 @@ export class MemoryDisk {
   records: AcceptorRecord[] = [];
   repaired = new Map<InstanceId, Entry>();
   meta = new Map<string, string>();
-  base: LogBase | null = null;
+  base: PurgePoint | null = null;
   /** Instances up to here are deleted. Their records are ignored but stay in the list, to preserve the numbering. */
   reclaimed = 0;
   /** The saved state, which is not synced. */
@@ -261,11 +261,11 @@ export class MemoryLogStore implements LogStore {
     await this.#write(key, 1, () => this.#disk.meta.set(key, value));
   }
 
-  get base(): LogBase | null {
+  get base(): PurgePoint | null {
     return this.#disk.base;
   }
 
-  async purge(base: LogBase): Promise<void> {
+  async purge(base: PurgePoint): Promise<void> {
     this.#assertVoting();
     const saved = this.#applied?.appliedIndex ?? 0;
     invariant(
@@ -277,7 +277,7 @@ export class MemoryLogStore implements LogStore {
     });
   }
 
-  async install(base: LogBase): Promise<void> {
+  async install(base: PurgePoint): Promise<void> {
     this.#assertVoting();
     await this.#write('base', 1, () => {
       if (base.appliedIndex <= (this.#applied?.appliedIndex ?? 0)) return;

@@ -62,7 +62,7 @@ describe('connections of one address', () => {
     await using backend = await FakeBackend.start((socket) => socket.on('data', () => socket.write(OK)));
     await using proxy = await TestWorker.start({ addressLoginsMax: 2, writeWaitMs: 60_000 });
     proxy.master(1, backend.port, 1);
-    proxy.slaves({ node: 2, port: backend.port });
+    proxy.replicas({ node: 2, port: backend.port });
     const { rw, ro } = proxy.worker.ports;
     const silent = [from(rw, '127.0.0.2'), from(ro, '127.0.0.2')];
     for (const client of silent) await client.read(GREETING.length);
@@ -170,7 +170,7 @@ describe.each(['rw', 'ro', 'split'] as const)('allow_from on port %s', (port) =>
     const split = { limits, settings: DEFAULT_SPLIT_SETTINGS };
     const proxy = await TestWorker.start({}, { limits, split, headersFrom });
     proxy.master(1, mysqld.port, 1);
-    proxy.slaves({ node: 2, port: mysqld.port });
+    proxy.replicas({ node: 2, port: mysqld.port });
     return { proxy, limits };
   }
   const isGreeted = async (client: Client): Promise<boolean> => (await client.read(5))[4] === 10;

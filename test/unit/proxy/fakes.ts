@@ -203,8 +203,8 @@ export class TestWorker {
     this.set({ epoch, elected: 0, closedEpoch: epoch, master: null, reason, ...leaseFor(-1) });
   }
 
-  slaves(...list: readonly { node: number; port: number; lagMs?: number; local?: boolean }[]): void {
-    this.set({ slaves: list.map((slave) => ({ host: '127.0.0.1', lagMs: 0, local: false, ...slave })) });
+  replicas(...list: readonly { node: number; port: number; lagMs?: number; local?: boolean }[]): void {
+    this.set({ replicas: list.map((replica) => ({ host: '127.0.0.1', lagMs: 0, local: false, ...replica })) });
   }
 
   [Symbol.asyncDispose](): Promise<void> {

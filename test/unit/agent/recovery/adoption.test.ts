@@ -5,7 +5,7 @@ import { describe, expect, it } from 'vitest';
 import { readAdopted } from '../../../../agent/host/datadir/adopted-file.ts';
 import { ROOT_PRIVILEGES, WRITES_ON_MYSQL } from '../../../../agent/mysqld/accounts.ts';
 import { curbs, type ServerFacts, serverFaults, versionFault } from '../../../../agent/recovery/adoption.ts';
-import { LoneFounder } from '../../../../node/main/lone-bootstrap.ts';
+import { SingleNodeBootstrap } from '../../../../node/main/lone-bootstrap.ts';
 
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const FINE: ServerFacts = {
@@ -134,15 +134,15 @@ describe('what a node remembers of its beginning', () => {
 
   it('is that it founded a cluster alone: without its store it founds no second one', () =>
     inDir((dataDir) => {
-      const first = new LoneFounder({ ...lone, dataDir });
+      const first = new SingleNodeBootstrap({ ...lone, dataDir });
       first.look(false);
       expect([first.joins, first.listens]).toEqual([false, true]);
       // Its data would be replaced by that of whoever calls.
-      expect(new LoneFounder({ ...lone, dataDir, adopted: true }).listens).toBe(false);
+      expect(new SingleNodeBootstrap({ ...lone, dataDir, adopted: true }).listens).toBe(false);
       first.look(true);
-      expect(new LoneFounder({ ...lone, dataDir }).joins).toBe(true);
+      expect(new SingleNodeBootstrap({ ...lone, dataDir }).joins).toBe(true);
       // With others in its configuration those are asked, as ever.
-      expect(new LoneFounder({ ...lone, dataDir, alone: false }).joins).toBe(false);
+      expect(new SingleNodeBootstrap({ ...lone, dataDir, alone: false }).joins).toBe(false);
     }));
 
   it.each([
@@ -152,7 +152,7 @@ describe('what a node remembers of its beginning', () => {
     ['the same, with others in its configuration', { until: '2026-12-29', alone: false }, false],
   ])('is gone, and the configuration lets it found: %s', (_, more, joins) =>
     inDir((dataDir) => {
-      expect(new LoneFounder({ ...lone, dataDir, ...more }).joins).toBe(joins);
+      expect(new SingleNodeBootstrap({ ...lone, dataDir, ...more }).joins).toBe(joins);
     }),
   );
 });

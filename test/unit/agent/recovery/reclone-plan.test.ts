@@ -51,10 +51,10 @@ describe('whom to copy from', () => {
   test('who is in maintenance last: its data may be what it is there for', () => {
     const resting = (each: NodeLook): NodeLook =>
       each.answer === null ? each : { ...each, answer: { ...each.answer, maintenance: true } };
-    const slave = resting(look(3, `${U}:1-100`, 100));
-    expect(ask([master(1, `${U}:1-100`, 100), slave]).donor?.node).toBe(1);
-    expect(ask([slave, look(2, `${U}:1-90`, 90)]).donor?.node).toBe(2);
-    expect(ask([slave]).donor?.node).toBe(3);
+    const replica = resting(look(3, `${U}:1-100`, 100));
+    expect(ask([master(1, `${U}:1-100`, 100), replica]).donor?.node).toBe(1);
+    expect(ask([replica, look(2, `${U}:1-90`, 90)]).donor?.node).toBe(2);
+    expect(ask([replica]).donor?.node).toBe(3);
   });
 
   test('one that failed comes after the others; slaves that failed twice after the master', () => {

@@ -7,13 +7,13 @@ import { SnapshotReceiver } from '../../../../binlogsvr/log/snapshot-receiver.ts
 import { SNAPSHOT_PIECE_BYTES, SnapshotSender } from '../../../../binlogsvr/log/snapshot-sender.ts';
 import type { SnapshotAsk, SnapshotPiece } from '../../../../binlogsvr/peers/peer-transport.ts';
 import { initialState, stateToJson } from '../../../../binlogsvr/state/state-machine.ts';
-import type { LogBase } from '../../../../binlogsvr/store/store-port.ts';
+import type { PurgePoint } from '../../../../binlogsvr/store/store-port.ts';
 
 const NODE1 = nodeId(1);
 const NODE2 = nodeId(2);
 
 /** Returns a snapshot that takes about five pieces. */
-function bigBase(index: number, bytes = 1_000_000): LogBase {
+function bigBase(index: number, bytes = 1_000_000): PurgePoint {
   const state = { ...initialState(), appliedIndex: instanceId(index), baseline: { node: NODE1, gtidSet: '' } };
   const formatDescription = Buffer.from(new Prng(index).bytes(bytes)).toString('base64');
   return { appliedIndex: instanceId(index), json: stateToJson(state), formatDescription };
@@ -23,7 +23,7 @@ function bigBase(index: number, bytes = 1_000_000): LogBase {
 class Link {
   now = 0;
   settled = 0;
-  readonly bases = new Map<NodeId, LogBase>();
+  readonly bases = new Map<NodeId, PurgePoint>();
   readonly up = new Set<NodeId>([NODE1, NODE2]);
   pieces: { from: NodeId; piece: SnapshotPiece }[] = [];
   asks: { to: NodeId; ask: SnapshotAsk }[] = [];
@@ -44,7 +44,7 @@ class Link {
   });
 
   /** Delivers pieces and requests until none is left. `tamper` may change or drop a piece. */
-  run(tamper: (piece: SnapshotPiece) => SnapshotPiece | null = (piece) => piece): LogBase | null {
+  run(tamper: (piece: SnapshotPiece) => SnapshotPiece | null = (piece) => piece): PurgePoint | null {
     for (;;) {
       const next = this.pieces.shift();
       if (next !== undefined) {
@@ -66,7 +66,7 @@ class Link {
   }
 }
 
-function begun(): { link: Link; base: LogBase } {
+function begun(): { link: Link; base: PurgePoint } {
   const link = new Link();
   const base = bigBase(500);
   link.bases.set(NODE1, base);

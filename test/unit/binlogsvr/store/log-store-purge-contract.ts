@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { instanceId } from '../../../../base/brands.ts';
 import { CHOSEN_BALLOT } from '../../../../binlogsvr/paxos/types.ts';
-import type { LogBase, LogStore, OpenReport } from '../../../../binlogsvr/store/store-port.ts';
+import type { LogStore, OpenReport, PurgePoint } from '../../../../binlogsvr/store/store-port.ts';
 import type { Opened, StoreHarness } from './log-store-contract.ts';
 import { accepted, B1, B2, fill, plain, promised } from './log-store-values.ts';
 
-export const baseAt = (index: number): LogBase => ({
+export const baseAt = (index: number): PurgePoint => ({
   appliedIndex: instanceId(index),
   json: `{"at":${index}}`,
   formatDescription: 'Zm9ybWF0',

@@ -23,7 +23,7 @@ const masterView = (node: number) => ({
   master: { node, host: 'h', port: 1 },
   readUntil: monoMs(NOW + 1000),
   readUntilWall: WALL + 1000,
-  slaves: [1, 2, 3].filter((each) => each !== node).map((each) => slave(each)),
+  replicas: [1, 2, 3].filter((each) => each !== node).map((each) => slave(each)),
 });
 
 type Agent = Partial<NonNullable<NodeStatus['view']['agent']>>;
@@ -92,17 +92,17 @@ describe('/replica', () => {
   });
 
   it('uses the lag in the view too, if that is at least a second', () => {
-    const view = { ...masterView(2), slaves: [slave(1, 7000)] };
+    const view = { ...masterView(2), replicas: [slave(1, 7000)] };
     expect(replica(ofReplica({ view }), 5000).passed).toBe(false);
     // Below a second that number may be old.
-    expect(replica(ofReplica({ view: { ...view, slaves: [slave(1, 900)] } }), 500).passed).toBe(true);
+    expect(replica(ofReplica({ view: { ...view, replicas: [slave(1, 900)] } }), 500).passed).toBe(true);
   });
 
   it('fails on the master, on a replica with unknown lag, and on one that takes no reads', () => {
     expect(replica(facts({}), 1000).reason).toBe('it is the master');
     expect(replica(ofReplica({ status: 'no answer' }), 1000).passed).toBe(false);
     const recovering = status({ role: 'recovering', servingReads: false, servingWrites: false, reason: 'cuts' });
-    const view = { ...masterView(2), slaves: [] };
+    const view = { ...masterView(2), replicas: [] };
     expect(replica(ofReplica({ view, status: recovering }), 1000)).toEqual({
       passed: false,
       reason: 'recovering: cuts',

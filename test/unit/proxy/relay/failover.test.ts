@@ -152,7 +152,7 @@ describe('sessions of a former master', () => {
     await using a = await server();
     await using b = await server();
     await using proxy = await TestWorker.start();
-    proxy.slaves({ node: 2, port: a.port }, { node: 3, port: b.port });
+    proxy.replicas({ node: 2, port: a.port }, { node: 3, port: b.port });
     const clients = [proxy.ro(), proxy.ro()];
     for (const client of clients) await login(client);
     expect(proxy.worker.stats.ro.sessions).toEqual({ 2: 1, 3: 1 });
@@ -172,7 +172,7 @@ describe('a server that dies', () => {
       await using backend = await server();
       await using proxy = await TestWorker.start();
       if (port === 'rw') proxy.master(1, backend.port, 4);
-      else proxy.slaves({ node: 1, port: backend.port });
+      else proxy.replicas({ node: 1, port: backend.port });
       using client = proxy[port]();
       await login(client);
       for (const socket of backend.sockets) socket.resetAndDestroy();
@@ -220,12 +220,12 @@ describe('sessions of a slave', () => {
     await using a = await server();
     await using b = await server();
     await using proxy = await TestWorker.start();
-    proxy.slaves({ node: 2, port: a.port }, { node: 3, port: b.port });
+    proxy.replicas({ node: 2, port: a.port }, { node: 3, port: b.port });
     const clients = [proxy.ro(), proxy.ro()];
     for (const client of clients) await login(client);
-    proxy.slaves({ node: 3, port: b.port });
+    proxy.replicas({ node: 3, port: b.port });
     expect(proxy.worker.stats.ro.sessions).toEqual({ 2: 1, 3: 1 });
-    proxy.set({ lostSlaves: [{ node: 2, reason: 'no word from it' }] });
+    proxy.set({ lostReplicas: [{ node: 2, reason: 'no word from it' }] });
     expect(proxy.worker.stats.ro.sessions).toEqual({ 3: 1 });
     await until(() => clients.some((client) => client.ended), 'the session on node 2 to end');
     const over = clients.find((client) => client.ended);
@@ -240,7 +240,7 @@ describe('sessions of a slave', () => {
     const clock = { ...fastClock, now: () => (fastClock.now() + later) as MonoMs };
     await using proxy = await TestWorker.start({ lagMsMax: 5000 }, { clock });
     const lags = (second: number, third: number): void =>
-      proxy.slaves({ node: 2, port: a.port, lagMs: second }, { node: 3, port: b.port, lagMs: third });
+      proxy.replicas({ node: 2, port: a.port, lagMs: second }, { node: 3, port: b.port, lagMs: third });
     lags(0, 0);
     const clients = [proxy.ro(), proxy.ro()];
     for (const client of clients) await login(client);
@@ -262,12 +262,12 @@ describe('the master as the last resort for reads', () => {
 
   it('serves while there is no slave, new ones go to a slave once there is one, and it ends with its epoch', async () => {
     await using master = await server((write) => write(OK));
-    await using slave = await server();
+    await using replica = await server();
     await using proxy = await start();
     proxy.master(1, master.port, 4);
     using client = proxy.ro();
     await login(client);
-    proxy.slaves({ node: 2, port: slave.port });
+    proxy.replicas({ node: 2, port: replica.port });
     using second = proxy.ro();
     await login(second);
     expect(proxy.worker.stats.ro.sessions).toEqual({ 1: 1, 2: 1 });
@@ -423,7 +423,7 @@ describe('fresh reads (I5)', () => {
   it('read-only results need no lease', async () => {
     await using backend = await server((write) => write(OK));
     await using proxy = await TestWorker.start();
-    proxy.slaves({ node: 2, port: backend.port });
+    proxy.replicas({ node: 2, port: backend.port });
     using client = proxy.ro();
     await login(client);
     client.socket.write(QUERY);

@@ -25,8 +25,8 @@ async function start(leaseMs = 60_000, limits: Partial<ProxyLimits> = {}) {
   proxy.master(1, backend.port, 4, leaseMs);
   const answer = (epoch: number, reason = ''): void => proxy.worker.confirmed(asked.at(-1) ?? 0, { epoch, reason });
   // Held bytes are not visible anywhere. Once a later exchange has passed the proxy, the earlier bytes have been read.
-  const slave = await FakeBackend.start((socket) => socket.on('data', (chunk) => socket.write(chunk)), OK);
-  proxy.slaves({ node: 2, port: slave.port });
+  const replica = await FakeBackend.start((socket) => socket.on('data', (chunk) => socket.write(chunk)), OK);
+  proxy.replicas({ node: 2, port: replica.port });
   const turn = async (): Promise<void> => {
     for (let i = 0; i < 3; i += 1) {
       using client = proxy.ro();
@@ -37,7 +37,7 @@ async function start(leaseMs = 60_000, limits: Partial<ProxyLimits> = {}) {
   const dispose = async (): Promise<void> => {
     await proxy[Symbol.asyncDispose]();
     await backend[Symbol.asyncDispose]();
-    await slave[Symbol.asyncDispose]();
+    await replica[Symbol.asyncDispose]();
   };
   return { turn, asked, server, backend, proxy, answer, [Symbol.asyncDispose]: dispose };
 }

@@ -138,24 +138,24 @@ describe('read-only port', () => {
     await using local = await FakeBackend.start();
     await using remote = await FakeBackend.start();
     await using proxy = await TestWorker.start({ readWaitMs: 200 });
-    proxy.slaves({ node: 1, port: local.port, local: true }, { node: 3, port: remote.port });
+    proxy.replicas({ node: 1, port: local.port, local: true }, { node: 3, port: remote.port });
     using first = proxy.ro();
     await first.read(GREETING.length);
     expect(local.sockets.size).toBe(1);
 
     const gone = 1; // where nobody listens; one that was free a moment ago another test may have taken by now
-    proxy.slaves({ node: 1, port: gone, local: true }, { node: 3, port: remote.port });
+    proxy.replicas({ node: 1, port: gone, local: true }, { node: 3, port: remote.port });
     using second = proxy.ro();
     await second.read(GREETING.length);
     expect(remote.sockets.size).toBe(1);
 
-    proxy.slaves({ node: 1, port: gone, local: true });
+    proxy.replicas({ node: 1, port: gone, local: true });
     using third = proxy.ro();
     await third.end();
     expect(third.error.errno).toBe(1053);
     expect(third.error.text).toMatch(/no healthy replica within \d+ ms: mysqld of node 1: connect ECONNREFUSED/);
 
-    proxy.slaves();
+    proxy.replicas();
     using fourth = proxy.ro();
     await fourth.end();
     expect(fourth.error.text).toMatch(/no healthy replica within \d+ ms: no node reports a healthy replica/);
@@ -166,7 +166,7 @@ describe('read-only port', () => {
     await using b = await FakeBackend.start();
     await using proxy = await TestWorker.start();
     proxy.fenced(9);
-    proxy.slaves({ node: 2, port: a.port }, { node: 3, port: b.port });
+    proxy.replicas({ node: 2, port: a.port }, { node: 3, port: b.port });
     const clients: Client[] = [];
     for (let i = 0; i < 10; i += 1) {
       const client = proxy.ro();
@@ -181,7 +181,7 @@ describe('read-only port', () => {
     await using frozen = await FakeBackend.start(() => {}, null);
     await using remote = await FakeBackend.start();
     await using proxy = await TestWorker.start();
-    proxy.slaves({ node: 1, port: frozen.port, local: true }, { node: 3, port: remote.port });
+    proxy.replicas({ node: 1, port: frozen.port, local: true }, { node: 3, port: remote.port });
     using client = proxy.ro();
     await client.read(GREETING.length);
     await until(() => frozen.sockets.size === 0, 'the frozen one to be left');

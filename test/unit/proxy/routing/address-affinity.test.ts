@@ -28,7 +28,7 @@ describe('the replica for a client address', () => {
     await using stack = new AsyncDisposableStack();
     for (let worker = 0; worker < 2; worker += 1) {
       const proxy = stack.use(await TestWorker.start({ replicaByAddress: true }));
-      proxy.slaves({ node: 2, port: a.port }, { node: 3, port: b.port });
+      proxy.replicas({ node: 2, port: a.port }, { node: 3, port: b.port });
       for (let i = 0; i < 4; i += 1) await stack.use(proxy.ro()).read(GREETING.length);
       expect(proxy.worker.stats.ro.sessions).toEqual({ [choice('127.0.0.1', [2, 3])]: 4 });
     }

@@ -109,7 +109,7 @@ describe('ClusterWatch', () => {
     server(2).push(master(2, 3));
     server(1).push(replica(1, 3, 2));
     server(3).push(replica(3, 3, 2));
-    await until(() => last().master !== null && last().slaves.length === 2, 'the view');
+    await until(() => last().master !== null && last().replicas.length === 2, 'the view');
     expect(last()).toMatchObject({
       epoch: 3,
       elected: 2,
@@ -117,7 +117,7 @@ describe('ClusterWatch', () => {
       reason: '',
       master: { node: 2, port: 11121 },
     });
-    expect(last().slaves.map((slave) => [slave.node, slave.local])).toEqual([
+    expect(last().replicas.map((slave) => [slave.node, slave.local])).toEqual([
       [1, true],
       [3, false],
     ]);
@@ -135,7 +135,7 @@ describe('ClusterWatch', () => {
     server(1).push(replica(1, 3, 3));
     server(2).push(replica(2, 3, 3));
     server(3).push(master(3, 3));
-    await until(() => last().slaves.length === 2 && last().reason.includes('confirm its lease'), 'the view');
+    await until(() => last().replicas.length === 2 && last().reason.includes('confirm its lease'), 'the view');
     const request = { kind: 'position', ticket: 7 } as const;
     expect(await watch.answer(request)).toEqual({ ...request, gtidSet: null });
     server(3).logEnd = 'of the master';
@@ -230,17 +230,17 @@ describe('ClusterWatch', () => {
     await until(() => server(4).subscriptions === 1, 'the new node to be watched');
     server(4).push(replica(4, 3, 2));
     await until(
-      () => last().slaves.some(({ node, port }) => node === 4 && port === 11141),
+      () => last().replicas.some(({ node, port }) => node === 4 && port === 11141),
       'its MySQL in the rotation',
     );
     server(3).push(replica(3, 3, 2));
-    await until(() => last().slaves.some(({ node }) => node === 3), 'node 3 in the rotation');
+    await until(() => last().replicas.some(({ node }) => node === 3), 'node 3 in the rotation');
     server(4).push({ ...replica(4, 3, 2), configVersion: 3, members: seats(1, 2, 4) });
     await until(() => server(3).ended === 1, 'node 3 to be let go');
-    expect(last().slaves.map(({ node }) => node)).toEqual([1, 4]);
+    expect(last().replicas.map(({ node }) => node)).toEqual([1, 4]);
     // A node that is behind does not reopen the epoch.
     server(1).push({ ...replica(1, 3, 2), configVersion: 2, members: seats(1, 2, 3, 4), appliedIndex: 1 });
-    await until(() => last().slaves.some(({ lagMs }) => lagMs === 0), 'that view');
+    await until(() => last().replicas.some(({ lagMs }) => lagMs === 0), 'that view');
     expect(server(3).subscriptions).toBe(1);
   });
 
@@ -250,14 +250,14 @@ describe('ClusterWatch', () => {
     server(2).lease = () => ({ node: 2, epoch: 3, remainingMs: 2500 });
     server(2).push(master(2, 3));
     server(3).push(replica(3, 3, 2));
-    await until(() => last().master !== null && last().slaves.length === 1, 'the view');
+    await until(() => last().master !== null && last().replicas.length === 1, 'the view');
     const membership = { kind: 'removed', election: 'neutral', standRefusal: '', standInMs: 0, handOverTo: 0 } as const;
     server(1).push({ ...replica(1, 3, 2), membership, configVersion: 2, members: seats(2, 3) });
     await until(() => last().master === null, 'the ports to be closed');
     expect(last()).toMatchObject({
       elected: 0,
       closedEpoch: 3,
-      slaves: [],
+      replicas: [],
       reason: 'this node was removed from the cluster',
     });
   });

@@ -48,8 +48,8 @@ describe('master view', () => {
         const facts: Record<string, unknown> = {
           ...seen,
           master: seen.master?.node ?? null,
-          slaves: seen.slaves.map((slave) => slave.node),
-          local: seen.slaves.find((slave) => slave.local)?.node ?? null,
+          replicas: seen.replicas.map((replica) => replica.node),
+          local: seen.replicas.find((replica) => replica.local)?.node ?? null,
           ask: leaseHolderOf(known),
         };
         const where = `at ${phase.at}${phase.note === undefined ? '' : ` (${phase.note})`}`;
@@ -57,8 +57,8 @@ describe('master view', () => {
           if (name === 'reason' && wanted !== '') expect(seen.reason, where).toContain(wanted);
           else if (name === 'lag') {
             for (const [node, lagMs] of Object.entries(wanted as Record<string, number>)) {
-              const slave = seen.slaves.find((candidate) => candidate.node === Number(node));
-              expect(slave?.lagMs, `${where}: lag of node ${node}`).toBe(lagMs);
+              const replica = seen.replicas.find((candidate) => candidate.node === Number(node));
+              expect(replica?.lagMs, `${where}: lag of node ${node}`).toBe(lagMs);
             }
           } else expect(facts[name], `${where}: ${name}`).toEqual(wanted);
         }

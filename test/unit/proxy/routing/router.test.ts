@@ -3,7 +3,7 @@ import { monoMs } from '../../../../base/brands.ts';
 import { routeRead, routeWrite } from '../../../../proxy/routing/router.ts';
 import { NO_VIEW, type ProxyView } from '../../../../proxy/routing/view.ts';
 
-const slave = (node: number, lagMs = 0, local = false) => ({ node, host: 'h', port: 3306 + node, lagMs, local });
+const replica = (node: number, lagMs = 0, local = false) => ({ node, host: 'h', port: 3306 + node, lagMs, local });
 const nobody: ReadonlySet<number> = new Set();
 
 describe('routeWrite', () => {
@@ -31,26 +31,26 @@ describe('routeWrite', () => {
 });
 
 describe('routeRead', () => {
-  const pick = (slaves: ProxyView['slaves'], counts: Record<number, number> = {}, avoid = nobody) => {
-    const route = routeRead({ ...NO_VIEW, slaves }, 10_000, (node) => counts[node] ?? 0, avoid);
+  const pick = (replicas: ProxyView['replicas'], counts: Record<number, number> = {}, avoid = nobody) => {
+    const route = routeRead({ ...NO_VIEW, replicas }, 10_000, (node) => counts[node] ?? 0, avoid);
     return route.kind === 'target' ? route.target.node : route.reason;
   };
 
   it('takes the local slave, however many connections it has', () => {
-    expect(pick([slave(1), slave(2, 1000, true)], { 2: 500 })).toBe(2);
+    expect(pick([replica(1), replica(2, 1000, true)], { 2: 500 })).toBe(2);
   });
 
   it('leaves out whoever is more than a second further behind than the least-lagged one, the local slave too', () => {
-    expect(pick([slave(1), slave(2, 1001, true)])).toBe(1);
-    expect(pick([slave(1, 3000), slave(2, 9999, true), slave(3, 2500)], { 1: 0, 3: 1 })).toBe(1);
-    expect(pick([slave(1, 3501), slave(3, 2500)], { 1: 0, 3: 100 })).toBe(3);
-    expect(pick([slave(1, 9999), slave(3, 0)], {}, new Set([3]))).toBe(1);
+    expect(pick([replica(1), replica(2, 1001, true)])).toBe(1);
+    expect(pick([replica(1, 3000), replica(2, 9999, true), replica(3, 2500)], { 1: 0, 3: 1 })).toBe(1);
+    expect(pick([replica(1, 3501), replica(3, 2500)], { 1: 0, 3: 100 })).toBe(3);
+    expect(pick([replica(1, 9999), replica(3, 0)], {}, new Set([3]))).toBe(1);
   });
 
   it('takes the one with the fewest connections when the local one lags, is avoided or missing', () => {
-    const remote = [slave(1), slave(3)];
-    expect(pick([...remote, slave(2, 10_001, true)], { 1: 4, 3: 3 })).toBe(3);
-    expect(pick([...remote, slave(2, 0, true)], { 1: 2, 3: 3 }, new Set([2]))).toBe(1);
+    const remote = [replica(1), replica(3)];
+    expect(pick([...remote, replica(2, 10_001, true)], { 1: 4, 3: 3 })).toBe(3);
+    expect(pick([...remote, replica(2, 0, true)], { 1: 2, 3: 3 }, new Set([2]))).toBe(1);
     expect(pick(remote, { 1: 1, 3: 1 })).toBe(1);
   });
 
@@ -61,7 +61,7 @@ describe('routeRead', () => {
 
   it('says why there is none', () => {
     expect(pick([])).toBe('no node reports a healthy replica');
-    expect(pick([slave(1, 15_000), slave(3)], {}, new Set([3]))).toBe(
+    expect(pick([replica(1, 15_000), replica(3)], {}, new Set([3]))).toBe(
       'node 1 is 15.0 s behind (bound 10 s); mysqld of node 3 does not answer',
     );
   });

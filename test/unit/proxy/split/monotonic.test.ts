@@ -13,11 +13,11 @@ const LONG_MS = 60_000;
  * Starts a master and two replicas that have executed the log this far, and a session that has read at the first
  * replica.
  */
-async function session([master, slave, other]: readonly [number, number, number], limits: Partial<SplitLimits> = {}) {
+async function session([master, replica, other]: readonly [number, number, number], limits: Partial<SplitLimits> = {}) {
   const servers = await Promise.all(['master', 'slave', 'other'].map((name) => FakeMysqld.start(name)));
   const [first, second, third] = servers as [FakeMysqld, FakeMysqld, FakeMysqld];
   first.executed = master;
-  second.executed = slave;
+  second.executed = replica;
   third.executed = other;
   const split = {
     limits: { ...DEFAULT_SPLIT_LIMITS, replicaWaitMs: LONG_MS, masterWaitMs: LONG_MS, ...limits },
@@ -25,7 +25,7 @@ async function session([master, slave, other]: readonly [number, number, number]
   };
   const proxy = await TestWorker.start({}, { split });
   proxy.master(1, first.port, 1);
-  proxy.slaves({ node: 2, port: second.port });
+  proxy.replicas({ node: 2, port: second.port });
   const port = proxy.worker.ports.split;
   const connection = await createConnection({ host: '127.0.0.1', port, user: 'app', password: 'pw' });
   const who = async (sql: string): Promise<string> => {
@@ -35,7 +35,7 @@ async function session([master, slave, other]: readonly [number, number, number]
   expect(await who(READ)).toBe('slave');
   return {
     master: first,
-    slave: second,
+    replica: second,
     other: third,
     proxy,
     who,
@@ -72,7 +72,7 @@ describe('a session never sees less than it has seen', () => {
 
   it('at another slave, which is behind the one before', async () => {
     await using at = await session([5, 5, 4]);
-    at.proxy.slaves({ node: 3, port: at.other.port });
+    at.proxy.replicas({ node: 3, port: at.other.port });
     const answer = at.who(READ);
     expect(await asked(at.other, READ)).toEqual([expect.stringMatching(/WAIT_FOR_EXECUTED_GTID_SET\('.*:5'/)]);
     at.other.executed = 5;
@@ -81,7 +81,7 @@ describe('a session never sees less than it has seen', () => {
 
   it('at another slave that stays behind: the master answers', async () => {
     await using at = await session([5, 5, 4], { replicaWaitMs: 50 });
-    at.proxy.slaves({ node: 3, port: at.other.port });
+    at.proxy.replicas({ node: 3, port: at.other.port });
     expect(await at.who(READ)).toBe('master');
     expect(at.other.statements).not.toContain(READ);
   });

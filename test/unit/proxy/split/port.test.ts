@@ -38,13 +38,13 @@ const INSERT = 'INSERT INTO t VALUES (1)';
 async function trio(script: Script = () => undefined) {
   const first = await FakeMysqld.start('first', script);
   const second = await FakeMysqld.start('second');
-  const slave = await FakeMysqld.start('slave');
+  const replica = await FakeMysqld.start('slave');
   return {
     first,
     second,
-    slave,
+    replica,
     async [Symbol.asyncDispose]() {
-      await Promise.all([first, second, slave].map((each) => each[Symbol.asyncDispose]()));
+      await Promise.all([first, second, replica].map((each) => each[Symbol.asyncDispose]()));
     },
   };
 }
@@ -52,10 +52,10 @@ async function trio(script: Script = () => undefined) {
 describe('a session when its master goes', () => {
   it('idle, it goes on with the next one, and with what it had set', async () => {
     await using servers = await trio((sql) => (/SET max/.test(sql) ? ok([['max_execution_time', '7']]) : undefined));
-    const { first, second, slave } = servers;
+    const { first, second, replica } = servers;
     await using proxy = await start();
     proxy.master(1, first.port, 1);
-    proxy.slaves({ node: 3, port: slave.port });
+    proxy.replicas({ node: 3, port: replica.port });
     const connection = await dial(proxy, { database: 'shop' });
     expect([await who(connection), await who(connection, MASTER_READ)]).toEqual(['slave', 'first']);
     await connection.query('SET max_execution_time = 7');
@@ -130,7 +130,7 @@ describe('a session when its master goes', () => {
     });
     await using proxy = await start();
     proxy.master(1, servers.first.port, 1);
-    proxy.slaves({ node: 4, port: dying.port, local: true });
+    proxy.replicas({ node: 4, port: dying.port, local: true });
     const connection = await dial(proxy);
     expect(await who(connection)).toBe('first');
     await dying[Symbol.asyncDispose]();
@@ -141,11 +141,11 @@ describe('a session when its master goes', () => {
     await using frozen = await FakeMysqld.start('frozen', (sql) => (sql === 'SELECT name' ? null : undefined));
     await using proxy = await start();
     proxy.master(1, servers.first.port, 1);
-    proxy.slaves({ node: 4, port: frozen.port, local: true });
+    proxy.replicas({ node: 4, port: frozen.port, local: true });
     const connection = await dial(proxy);
     const answer = who(connection);
     await until(() => frozen.statements.includes('SELECT name'), 'the read to be there');
-    proxy.set({ slaves: [], lostSlaves: [{ node: 4, reason: 'it does not answer' }] });
+    proxy.set({ replicas: [], lostReplicas: [{ node: 4, reason: 'it does not answer' }] });
     expect(await answer).toBe('first');
     await connection.end();
   });
@@ -300,7 +300,7 @@ describe('clients that misbehave', () => {
     await using servers = await trio();
     await using proxy = await start({ writeWaitMs: 200 });
     proxy.fenced(3);
-    proxy.slaves({ node: 3, port: servers.slave.port });
+    proxy.replicas({ node: 3, port: servers.replica.port });
     const connection = await dial(proxy);
     expect(await who(connection)).toBe('slave');
     await expect(connection.query('INSERT INTO t VALUES (1)')).rejects.toMatchObject({ errno: 1053 });

@@ -16,12 +16,15 @@ const READ = 'SELECT name';
 const INSERT = 'INSERT INTO t VALUES (1)';
 
 /** A session before a master and a slave, which do as their scripts say. */
-async function session(master?: Script, slave?: Script, more: Partial<ProxyWorkerOptions> = {}) {
-  const servers = { master: await FakeMysqld.start('master', master), slave: await FakeMysqld.start('slave', slave) };
+async function session(master?: Script, replica?: Script, more: Partial<ProxyWorkerOptions> = {}) {
+  const servers = {
+    master: await FakeMysqld.start('master', master),
+    replica: await FakeMysqld.start('slave', replica),
+  };
   const split = { limits: DEFAULT_SPLIT_LIMITS, settings: DEFAULT_SPLIT_SETTINGS };
   const proxy = await TestWorker.start({}, { split, ...more });
   proxy.master(1, servers.master.port, 1);
-  proxy.slaves({ node: 2, port: servers.slave.port });
+  proxy.replicas({ node: 2, port: servers.replica.port });
   const port = proxy.worker.ports.split;
   const connection: Connection = await createConnection({ host: '127.0.0.1', port, user: 'app', password: 'pw' });
   const who = async (sql = READ): Promise<string> => {
@@ -36,7 +39,7 @@ async function session(master?: Script, slave?: Script, more: Partial<ProxyWorke
     async [Symbol.asyncDispose]() {
       connection.destroy();
       await proxy[Symbol.asyncDispose]();
-      await Promise.all([servers.master, servers.slave].map((each) => each[Symbol.asyncDispose]()));
+      await Promise.all([servers.master, servers.replica].map((each) => each[Symbol.asyncDispose]()));
     },
   };
 }
@@ -96,7 +99,7 @@ describe('where a statement goes', () => {
     let now = fastClock.now();
     await using at = await session(undefined, undefined, { clock: { ...fastClock, now: () => now } });
     at.master.executed = 1;
-    at.slave.executed = 1;
+    at.replica.executed = 1;
     const asked: number[] = [];
     const readAfter = async (ms: number): Promise<void> => {
       now = monoMs(now + ms);

@@ -23,7 +23,7 @@ async function start(logEnd: number | null) {
   const floor = readFloorFor('global', position, 'alone');
   const proxy = await TestWorker.start({}, { split: { limits, settings: DEFAULT_SPLIT_SETTINGS, floor } });
   proxy.master(1, master.port, 1);
-  proxy.slaves({ node: 2, port: replica.port });
+  proxy.replicas({ node: 2, port: replica.port });
   const port = proxy.worker.ports.split;
   const connection = await createConnection({ host: '127.0.0.1', port, user: 'app', password: 'pw' });
   onTestFinished(async () => {
