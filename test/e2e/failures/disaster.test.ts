@@ -139,14 +139,8 @@ describe('losing more than one node may', () => {
     cpSync(data, `${data}.older`, { recursive: true });
     await cluster.resume();
     // Make the same node master again, so that what it misses later are transactions of its own.
-    await eventually('node is master again', 60_000, async () => {
-      const now = await cluster.status();
-      if (now.master === old.id) return true;
-      if (now.master !== null && now.nodes.every((node) => node.state === 'master' || node.state === 'slave')) {
-        await cluster.killMysqld(now.master);
-      }
-      return false;
-    });
+    if ((await cluster.converged()).master !== old.id) await cluster.cli(['switchover', '--to', String(old.id)]);
+    expect((await cluster.converged()).master).toBe(old.id);
     const at = (await cluster.master()).rw;
     await cluster.sql(at, 'CREATE DATABASE own; CREATE TABLE own.t (id INT PRIMARY KEY)');
     for (let i = 0; i < 50; i += 1) await cluster.sql(at, 'INSERT INTO own.t VALUES (?)', [i]);
