@@ -43,8 +43,10 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   sync: ['base', 'proto', 'mysql'],
   proxy: ['base', 'proto', 'mysql'],
   chaos: ['base'],
-  node: ['base', 'proto', 'mysql', 'binlogsvr', 'agent', 'sync', 'proxy'],
-  cli: ['base', 'proto', 'mysql', 'chaos', 'node', 'binlogsvr', 'agent', 'sync', 'proxy'],
+  // backup/ reads a node's configuration, and a node starts the archiver. The files themselves form no cycle.
+  backup: ['base', 'proto', 'mysql', 'binlogsvr', 'agent', 'node'],
+  node: ['base', 'proto', 'mysql', 'binlogsvr', 'agent', 'sync', 'proxy', 'backup'],
+  cli: ['base', 'proto', 'mysql', 'chaos', 'backup', 'node', 'binlogsvr', 'agent', 'sync', 'proxy'],
 };
 
 /** Parts that must be pure: which folders and which packages they may import. They see no clock, chance or I/O. */
