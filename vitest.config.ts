@@ -18,7 +18,27 @@ const SIDE_BY_SIDE = [
 ];
 
 /**
- * Three projects run one after the other. Quick tests run in parallel. Tests with real mysqlds and clusters run two
+ * These quick tests change nothing that another file could notice, so a worker loads the modules once for all of them.
+ * Loading them for each file would take longer than most of the tests do.
+ */
+const SHARE_MODULES = [
+  'test/script/**/*.test.ts',
+  'test/unit/{base,mysql,proto,sync}/**/*.test.ts',
+  'test/unit/binlogsvr/{api,election,log,members,paxos,peers,state}/*.test.ts',
+  'test/unit/agent/{applier,mysqld,roles,tasks}/*.test.ts',
+  'test/unit/{agent,binlogsvr}/*.test.ts',
+  'test/unit/node/{config,metrics,status}/*.test.ts',
+];
+
+const unit = {
+  maxWorkers: availableParallelism(),
+  sequence: { groupOrder: 0 },
+  testTimeout: full ? 1_800_000 : 60_000,
+  hookTimeout: 60_000,
+};
+
+/**
+ * Three groups run one after the other. Quick tests run in parallel. Tests with real mysqlds and clusters run two
  * files at a time. Tests that measure times run one file at a time, because all tests share two cores. In the full
  * tier, each end-to-end file has the machine to itself.
  */
@@ -27,14 +47,13 @@ export default defineConfig({
     projects: [
       {
         test: {
+          ...unit,
           name: 'unit',
-          maxWorkers: availableParallelism(),
-          sequence: { groupOrder: 0 },
-          include: ['test/*.test.ts', 'test/{unit,script,sim,chaos}/**/*.test.ts'],
-          testTimeout: full ? 1_800_000 : 60_000,
-          hookTimeout: 60_000,
+          include: ['test/*.test.ts', 'test/{unit,sim,chaos}/**/*.test.ts'],
+          exclude: SHARE_MODULES,
         },
       },
+      { test: { ...unit, name: 'unit-shared', include: SHARE_MODULES, isolate: false } },
       {
         test: {
           ...e2e,
