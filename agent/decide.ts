@@ -296,7 +296,7 @@ export function troubleOfReplica(o: Observation): Action | null {
   // The appliers, STOP REPLICA and KILL all hang behind such a statement, which has not committed (docs/SCHEDULES.md
   // 14). Cutting the binlog needs the store, so while binlogsvr is away mysqld keeps serving reads.
   if (mysqld.waitingMs > 0 && o.view !== null) {
-    return kill('a statement on this replica wrote to its binlog and waits for an ack nobody sends', true);
+    return kill('a statement on this replica wrote to its binlog and waits for an ack that will never come', true);
   }
   if (!probe.superReadOnly) return kill('super_read_only was switched off on a replica', true);
   if (probe.pinned !== '') return kill(`pinned settings were changed: ${probe.pinned}`);
@@ -338,7 +338,7 @@ function failedInBatches(channel: Channel | null): boolean {
 
 /** Returns the evidence that the data differs from the log although all its GTIDs are in the log, or null. */
 function divergence({ lost, channel, refusals = 0 }: Running): string | null {
-  if (lost) return `mysqld does not count as executed any more what it had executed: ${lost}`;
+  if (lost) return `these transactions have disappeared from gtid_executed: ${lost}`;
   if (failedInBatches(channel)) return null;
   if (channel?.conflict && !channel.applier)
     return `the log cannot be applied to this node's data: ${channel.conflict}`;
@@ -379,9 +379,9 @@ export function electable(o: Observation, mysqld: Running, view: View): string |
 
 function decideMaster(o: Observation): Action {
   const { mysqld, view, masterEpoch: epoch } = o;
-  if (mysqld.state === 'none' || mysqld.condemned) return kill('mysqld of the master ended');
+  if (mysqld.state === 'none' || mysqld.condemned) return kill("the master's mysqld has exited");
   // A shutdown blocks writes for seconds, and commits what waits for an ack (docs/SCHEDULES.md 9.6).
-  if (mysqld.shuttingDown) return kill('somebody shuts mysqld of the master down');
+  if (mysqld.shuttingDown) return kill("the master's mysqld is being shut down");
   if (view !== null && !(ownsOpenEpoch(o) && view.epoch === epoch)) {
     return { do: 'demote', epoch, release: false, reason: `epoch ${epoch} is over: ${describe(view)}` };
   }
@@ -395,7 +395,8 @@ function decideMaster(o: Observation): Action {
   // What a master replicates reaches neither its binlog nor the log (docs/SCHEDULES.md 9.17).
   const inbound = mysqld.channel;
   if (inbound?.foreign) return kill(`a replication channel '${inbound.foreign}' that is not ours`);
-  if (inbound && (inbound.receiver !== 'OFF' || inbound.applier)) return kill('the master replicates from somewhere');
+  if (inbound && (inbound.receiver !== 'OFF' || inbound.applier))
+    return kill('a replication channel is running on the master');
   if (mysqld.silentMs > o.lease.leaseMs) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
   if (o.unhealthy !== null && o.unhealthy.sinceMs > o.lease.leaseMs) return kill(o.unhealthy.reason, true);
   if (
@@ -403,7 +404,7 @@ function decideMaster(o: Observation): Action {
     mysqld.waitingMs > LOGIN_BLOCKED_MS_MAX &&
     !syncAttached(view, epoch)
   ) {
-    return kill('nobody can log in while commits wait and sync is away', true);
+    return kill('logins are blocked while commits wait and sync is disconnected', true);
   }
   if (o.suspended) return { do: 'demote', epoch, release: true, reason: 'the machine was suspended' };
   const { handOverTo: to = 0, handOverId: id = 0 } = view?.membership ?? {};

@@ -36,7 +36,7 @@ export function objection(health: Health): string | null {
   const busy = health.diskError === '' && health.diskWritesMs <= HEALTH_AGE_MS_MAX;
   if (health.diskMs > (busy ? DISK_BUSY_MS_MAX : HEALTH_AGE_MS_MAX)) {
     const why = health.diskError === '' ? '' : ` (${health.diskError})`;
-    return `the datadir has not taken a write for ${Math.round(health.diskMs)} ms${why}`;
+    return `no write to the data directory has succeeded for ${Math.round(health.diskMs)} ms${why}`;
   }
   if (health.waiting && health.quorum && health.stuckMs > PROGRESS_MS_MAX) {
     return `commits have been waiting for ${Math.round(health.stuckMs)} ms without any progress`;

@@ -89,7 +89,7 @@ export function kill(pid: number): void {
     if ((error as NodeJS.ErrnoException).code !== 'ESRCH') {
       throw new PhxError('MYSQL_DOWN', `kill mysqld ${pid}: not permitted`, {
         cause: error,
-        hint: `somebody else runs it on this node's data: stop it as its owner, or as root (kill ${pid})`,
+        hint: `it was started outside PhxSQL on this node's data: stop it as its owner, or as root (kill ${pid})`,
       });
     }
   }

@@ -62,7 +62,7 @@ export function checkUserSettings(settings: UserSettings): void {
   });
   if (refused.length === 0) return;
   throw new PhxError('CONFIG_INVALID', `check [mysqld] section: may not be set: ${refused.join(', ')}`, {
-    hint: 'remove these names; the cluster sets what its guarantees rest on',
+    hint: 'remove these names; the cluster sets them, because its guarantees depend on them',
   });
 }
 
@@ -82,7 +82,7 @@ export function renderMyCnf(options: MyCnfOptions): string {
     `${loose === true ? 'loose_' : ''}${name}=${quoted(value)}`;
   return [
     '# Written by phxsql at every start of mysqld: changes made here are lost.',
-    '# Settings of your own belong into the [mysqld] section of the node configuration.',
+    '# Put your own settings into the [mysqld] section of the node configuration.',
     '[mysqld]',
     ...(options.runAsRoot ? ['user=root'] : []),
     line({ name: 'datadir', value: options.datadir }),
@@ -108,11 +108,11 @@ export function renderMyCnf(options: MyCnfOptions): string {
     ...DEFAULTS.filter((setting) => known(setting) && !chosen.has(setting.name)).map(line),
     ...Object.entries(settings).flatMap(([name, value]) => valuesOf(value).map((text) => line({ name, value: text }))),
     '',
-    '# State at start; the agent changes it with its role.',
+    "# mysqld starts with these settings, and the agent changes them when the node's role changes.",
     ...BOOT.map(line),
     `log_replica_updates=${options.logReplicaUpdates === true ? 'ON' : 'OFF'}`,
     '',
-    '# What the guarantees of the cluster rest on: last, so that nothing above can win.',
+    "# The cluster's guarantees depend on these settings. They come last, so nothing above overrides them.",
     'plugin_load_add=semisync_source.so',
     'plugin_load_add=mysql_clone.so',
     ...PINNED.filter(known).map((setting) => line(atStart(setting, options.logReplicaUpdates === true))),

@@ -101,7 +101,7 @@ function refusalOf(look: NodeLook, { mysqlVersion, purged, holdsData, blockedAt 
   const serves = agent.role === 'replica' ? agent.servingReads : agent.role === 'master' && agent.servingWrites;
   if (!serves || agent.mysqldPid === 0) return `is not healthy (${agent.role})`;
   if (!sameSeries(agent.mysqlVersion ?? '', mysqlVersion)) {
-    return `runs MySQL ${agent.mysqlVersion || 'of an unknown version'}, of which ${mysqlVersion} takes no copy`;
+    return `runs MySQL ${agent.mysqlVersion || 'of an unknown version'}, which ${mysqlVersion} cannot clone`;
   }
   const executed = GtidSet.parse(agent.gtidExecuted);
   if (!executed.isSubsetOf(GtidSet.parse(logSet))) return 'has executed transactions that are not in its log';

@@ -107,7 +107,7 @@ async function releaseOwnEpoch(context: AgentContext): Promise<void> {
   const view = views.view;
   if (view === null) return;
   if (!view.open || view.master !== options.self.id) {
-    timeline.former.finish(view.open ? view.epoch : view.epoch + 1, 'others had ended its epoch');
+    timeline.former.finish(view.open ? view.epoch : view.epoch + 1, 'other nodes had already ended its epoch');
     return;
   }
   timeline.former.mark('reaped');
@@ -292,7 +292,7 @@ async function checkRolledBack({ server }: AgentContext, gtidExecuted: string): 
   const kept = removed.intersect(GtidSet.parse(gtidExecuted));
   if (kept.count() > 0 && ruleHolds('cut-is-rolled-back')) {
     throw new NeedsRepairError(
-      `mysqld has executed ${kept} with another content than the log: cut from its binlog, and there all the same`,
+      `mysqld has executed ${kept} with different content than in the log, and still has it after it was cut from the binlog`,
       'reprovision',
     );
   }

@@ -68,7 +68,7 @@ export async function quiesce(
 ): Promise<Probe> {
   const { admin, clock } = context;
   if (drainMs === 0 && (await probeOf(context)).semiSync.waiting > 0)
-    throw new MysqldUnsafeError('commits wait that no log will take');
+    throw new MysqldUnsafeError('commits are waiting that can no longer reach the log');
   // Events write too. Also, MySQL 9.7.4 loses ten seconds if a SHUTDOWN finds the scheduler running here.
   await killSessions(
     context,

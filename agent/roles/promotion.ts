@@ -178,7 +178,7 @@ function stopIf(signal: AbortSignal): void {
 async function giveUp(context: AgentContext, epoch: number, reason: string): Promise<void> {
   const { options, log } = context;
   void context.expose({ attachEpoch: 0 });
-  log.event('election', 'gives up the epoch it was elected for', { epoch, reason });
+  log.event('election', 'giving up the epoch that this node was elected for', { epoch, reason });
   try {
     await options.client.fence(epoch, true, RELEASE_MS_MAX);
   } catch (error) {

@@ -46,7 +46,7 @@ async function prepare(context: AgentContext, epoch: number): Promise<boolean> {
   const { watch, admin } = context;
   if (watch.pid === null) return false;
   if (epoch > 0) {
-    context.say('stops: closes its sessions and gives its epoch back');
+    context.say('stopping: closing sessions and giving up the master role');
     void context.expose({ servingWrites: false });
     await quiesce(context, DRAIN_MS_MAX);
     await releaseEpoch(context, epoch);

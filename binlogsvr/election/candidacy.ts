@@ -81,7 +81,7 @@ export class Candidacy {
     if (seriesObjection) return seriesObjection;
     const leaving = this.#handOver;
     const lately = leaving !== null && now < leaving.until && state.epoch === leaving.epoch;
-    return lately ? `it hands over to node ${leaving.to}` : '';
+    return lately ? `it is switching over to node ${leaving.to}` : '';
   }
 
   #othersPreferred({ self, state, isUp }: CandidacyFacts): boolean {

@@ -48,7 +48,9 @@ export class FallbackCampaign {
     if (now < this.#due) return;
     this.#due = null;
     log.info('becoming the leader, because there is none and a new store waits to be bound');
-    lead(LEAD_MS).catch((error: unknown) => log.info('does not lead either', { reason: reasonOf(error) }));
+    lead(LEAD_MS).catch((error: unknown) =>
+      log.info('this node could not become the leader either', { reason: reasonOf(error) }),
+    );
   }
 
   #isVacant(): boolean {

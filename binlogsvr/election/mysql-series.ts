@@ -48,7 +48,7 @@ export function seriesObjection(
     const other = seriesOf(runs?.mysql ?? '');
     if (other === '' || compareSeries(other, series) >= 0) continue;
     if (!hasStore(voters, { node, storeId })) continue;
-    return `its MySQL ${series} is newer than node ${node}'s (${other}), which could not follow it; upgrade that, then phxsql upgrade finalize`;
+    return `its MySQL ${series} is newer than node ${node}'s (${other}), which could not follow it; upgrade that node, then run phxsql upgrade finalize`;
   }
   return null;
 }
@@ -69,7 +69,7 @@ export function seriesToFinalize(
     if (runs === undefined || runs.build === '')
       return no(`node ${node} runs a PhxSQL version that does not support finalizing upgrades`);
     const series = seriesOf(runs.mysql);
-    if (series === '' && kind !== 'witness') return no(`node ${node} does not say which MySQL it has`);
+    if (series === '' && kind !== 'witness') return no(`node ${node} has not reported its MySQL version`);
     if (series !== '') found.set(node, series);
   }
   const [lowest] = [...found].sort((a, b) => compareSeries(a[1], b[1]));

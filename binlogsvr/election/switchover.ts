@@ -57,7 +57,7 @@ export class Switchover {
       const { open, master, epoch } = state();
       if (!open || master !== self) {
         const who = open ? `node ${master} is the master` : 'there is no master';
-        throw new PhxError('NOT_LEADER', `${who} of epoch ${epoch}, ask its node`);
+        throw new PhxError('NOT_LEADER', `${who} of epoch ${epoch}: send the request to that node`);
       }
       await this.#alone(to === 0 ? 'a switchover' : `a switchover to node ${to}`, async () => {
         const readyBy = clock.now() + timeoutMs * READY_SHARE;
@@ -85,7 +85,8 @@ export class Switchover {
   }
 
   async #alone(what: string, work: () => Promise<void>): Promise<void> {
-    if (this.#busy !== '') throw new PhxError('BUSY', `${what}: ${this.#busy} is under way, one at a time`);
+    if (this.#busy !== '')
+      throw new PhxError('BUSY', `${what}: ${this.#busy} is in progress, and only one can run at a time`);
     this.#busy = what;
     try {
       await work();
@@ -122,7 +123,8 @@ export class Switchover {
 
   async #carryOut(to: NodeId, epoch: number, readyBy: number, deadline: number): Promise<void> {
     const { state, self, succession, orders, agent, clock, log } = this.#p;
-    if (agent() === null) throw refused('the agent of this master does not answer, so nobody can close its mysqld');
+    if (agent() === null)
+      throw refused('the agent of this master does not answer, so its mysqld cannot be made read-only');
     const over = (): boolean => !(state().open && state().master === self && state().epoch === epoch);
     const close = (): boolean => {
       const word = succession.wordOf(to, epoch);
@@ -148,12 +150,16 @@ export class Switchover {
     await succession.until([to], epoch, ended, clock.now() + END_MS);
     const reason = undone()?.undoneReason;
     if (reason !== undefined) throw refused(`undone, node ${self} goes on as master: ${reason}`);
-    if (!over()) throw new PhxError('TIMEOUT', `hand over to node ${to}: not done in time, look at the status`);
+    if (!over())
+      throw new PhxError('TIMEOUT', `the switchover to node ${to} did not finish in time; check phxsql status`);
     // If the transfer failed, the epoch was released instead, and whichever node is elected becomes master.
     await succession.until([], epoch, () => state().epoch > epoch, Math.max(deadline, clock.now() + CHOICE_MS));
     const { master, open } = state();
     if (state().epoch === epoch)
-      throw new PhxError('TIMEOUT', `hand over to node ${to}: epoch ${epoch} was given back, nobody is elected yet`);
+      throw new PhxError(
+        'TIMEOUT',
+        `the switchover to node ${to} failed: epoch ${epoch} was given back, and no new master has been elected yet`,
+      );
     if (master !== to)
       throw refused(
         `the transfer failed and epoch ${epoch} was given back: node ${master} ${open ? 'is' : 'was'} elected`,

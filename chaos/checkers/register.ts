@@ -74,7 +74,7 @@ export class RegisterChecker implements Checker {
         operations: this.#tally.counts,
         notes: { keys: this.#keys.size, configurations, keysGivenUp: gaveUp },
       },
-      gaveUp > 0 ? [`${gaveUp} keys: too many orders to try`] : [],
+      gaveUp > 0 ? [`${gaveUp} keys: too many possible orders to check`] : [],
     );
   }
 
@@ -143,7 +143,7 @@ function explain(key: number, entries: readonly Entry[], stuck: number, before: 
     .map((_, i) => i)
     .filter((i) => i !== stuck && entries[i]!.invoked <= completed && entries[i]!.completed >= invoked);
   return [
-    `key ${key}: no order has a place for ${say(stuck)}`,
+    `key ${key}: no valid order of operations includes ${say(stuck)}`,
     `after ${before.slice(-3).map(say).join('; ') || 'nothing'}`,
     `beside ${beside.slice(0, SHOWN_MAX).map(say).join('; ') || 'nothing'}`,
   ].join('; ');

@@ -72,7 +72,10 @@ export class SchemaChecker implements Checker {
       if (found.result === 'gave up') gaveUp += 1;
       if (found.result === 'no') {
         const stuck = entries[found.stuck]!;
-        this.#findings.add('not-linearizable', () => `table ${table}: no order has a place for ${say(stuck)}`);
+        this.#findings.add(
+          'not-linearizable',
+          () => `table ${table}: no valid order of operations includes ${say(stuck)}`,
+        );
       }
     }
     for (const [table, finals] of this.#finals) {
@@ -99,7 +102,7 @@ export class SchemaChecker implements Checker {
         operations: this.#tally.counts,
         notes: { tables: this.#tables.size, tablesGivenUp: gaveUp },
       },
-      gaveUp > 0 ? [`${gaveUp} tables: too many orders to try`] : [],
+      gaveUp > 0 ? [`${gaveUp} tables: too many possible orders to check`] : [],
     );
   }
 }

@@ -46,7 +46,7 @@ export class TablesChecker implements Checker {
         notes: { nodes, tables: Object.keys(this.#looks[0]?.tables ?? {}).length },
       },
       [
-        ...(compared < nodes ? ['the nodes had not executed the same when they were asked'] : []),
+        ...(compared < nodes ? ['the nodes had executed different transactions when they were checked'] : []),
         // CHECKSUM TABLE returns NULL for a table that it cannot read.
         ...(this.#looks.some(({ tables }) => Object.keys(tables).length === 0 || Object.values(tables).includes(null))
           ? ['a node had no tables, or one it could not read']

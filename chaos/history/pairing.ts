@@ -15,13 +15,15 @@ export class Pairing {
     const { process } = event;
     const open = this.#open.get(process);
     if (event.type === 'invoke') {
-      if (open !== undefined) throw bad(line, `process ${process} begins something while something of its is open`);
-      if (this.#crashed.has(process)) throw bad(line, `process ${process} goes on after info`);
+      if (open !== undefined)
+        throw bad(line, `process ${process} begins an operation before its previous one has ended`);
+      if (this.#crashed.has(process))
+        throw bad(line, `process ${process} continues after an operation with an unknown outcome`);
       this.#open.set(process, event);
       return null;
     }
-    if (open === undefined) throw bad(line, `process ${process} ends what it never began`);
-    if (event.time < open.time) throw bad(line, `process ${process} ends something before it began`);
+    if (open === undefined) throw bad(line, `process ${process} ends an operation that it never began`);
+    if (event.time < open.time) throw bad(line, `process ${process} ends an operation before its start time`);
     if (event.workload !== open.workload || event.f !== open.f) {
       throw bad(line, `process ${process} began ${open.workload} ${open.f} and ends ${event.workload} ${event.f}`);
     }

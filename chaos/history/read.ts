@@ -46,7 +46,7 @@ export async function listenTo(
       continue;
     }
     if (event === null) continue;
-    if (number === 1 && event.type !== 'history') throw bad(1, 'no header: this is no history');
+    if (number === 1 && event.type !== 'history') throw bad(1, 'the header is missing, so this is not a history file');
     onEvent?.(event);
     if (!('process' in event)) continue;
     const operation = pairing.add(event, number);

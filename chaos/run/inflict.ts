@@ -39,7 +39,7 @@ export async function inflict({ target, schedule, writer, say, signal }: Inflict
     await until(planned.beginMs);
     if (signal?.aborted === true) break;
     if (now() > latest) {
-      missed(planned, 'the time was over before its turn came');
+      missed(planned, 'the run ended before this fault was due');
       continue;
     }
     running.push(one(planned));

@@ -97,7 +97,7 @@ export class Injector {
         return { detail: `node ${added} joins and leaves again`, end: async () => means.removeMember?.(added) };
       }
       default:
-        throw new Error(`nobody knows how to make ${planned.kind}`);
+        throw new Error(`this target cannot inject ${planned.kind}`);
     }
   }
 

@@ -72,7 +72,7 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
   const without = options.kinds.filter((kind) => !kinds.includes(kind)).map(({ name }) => name);
   if (without.length > 0) say(`not possible with ${target.name}: ${without.join(', ')}`);
   if (without.length > 0 && kinds.length === 0) {
-    throw new PhxError('CONFIG_INVALID', `plan faults: ${target.name} can have none of those asked for`, {
+    throw new PhxError('CONFIG_INVALID', `plan faults: ${target.name} supports none of the requested faults`, {
       hint: '--faults none for load alone',
     });
   }
@@ -125,14 +125,15 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
     say('healing');
     await target.heal().catch((error: unknown) => found(`healing: ${reasonOf(error)}`));
     const healed = await untilWell(target, HEALED_MS_MAX);
-    if (healed !== '') found(`not well ${HEALED_MS_MAX / 1000} s after everything was healed: ${healed}`);
-    else say(`all nodes are well; ${QUIET_MS / 1000} s of load more`);
+    if (healed !== '')
+      found(`the cluster is not healthy ${HEALED_MS_MAX / 1000} s after the last fault ended: ${healed}`);
+    else say(`all nodes are healthy; the load runs for another ${QUIET_MS / 1000} s`);
     await pause(QUIET_MS, undefined, options.signal === undefined ? {} : { signal: options.signal }).catch(() => {});
     stopped = true;
     writer.write({ type: 'end', time: writer.now(), interrupted: options.signal?.aborted === true });
     await Promise.all(clients);
     const behind = await untilEqual(target, HEALED_MS_MAX);
-    if (behind !== '') found(`the nodes do not hold the same: ${behind}`);
+    if (behind !== '') found(`the nodes hold different data: ${behind}`);
     // Nodes that do not converge would not answer the final reads either.
     for (const workload of behind === '' ? all : []) {
       try {

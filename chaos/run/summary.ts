@@ -114,7 +114,7 @@ export function summaryText(summary: Summary): string {
   }
   if (help.length > 0) lines.push('an operator had to help:', ...help.map((text) => `  ${text}`));
   const whys = new Set(Object.values(notMade));
-  if (whys.size > 0) lines.push('faults asked for and not made:');
+  if (whys.size > 0) lines.push('faults that were requested but not injected:');
   for (const why of whys) {
     const kinds = Object.keys(notMade).filter((kind) => notMade[kind] === why);
     lines.push(`  ${kinds.join(', ')}: ${why}`);

@@ -58,7 +58,7 @@ export class BankWorkload implements Workload {
           for (const { id, by } of moves) {
             const sql = 'UPDATE bank SET balance = balance + ? WHERE id = ? AND balance + ? >= 0';
             const { affectedRows } = await link.query<{ affectedRows: number }>(sql, [by, id, by], 'none');
-            if (affectedRows === 0) throw new StepFailed('fail', 'not that much money there');
+            if (affectedRows === 0) throw new StepFailed('fail', 'the balance is too low');
           }
           return value;
         }),

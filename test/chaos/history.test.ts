@@ -51,12 +51,15 @@ describe('a history', () => {
 
   it.each<readonly [string, readonly string[]]>([
     [
-      'line 3: process 1 begins something while something of its is open',
+      'line 3: process 1 begins an operation before its previous one has ended',
       [event('invoke', 1, 1), event('invoke', 1, 2)],
     ],
-    ['line 2: process 1 ends what it never began', [event('ok', 1, 1)]],
-    ['line 4: process 1 goes on after info', [event('invoke', 1, 1), event('info', 1, 2), event('invoke', 1, 3)]],
-    ['line 3: process 1 ends something before it began', [event('invoke', 1, 5), event('ok', 1, 2)]],
+    ['line 2: process 1 ends an operation that it never began', [event('ok', 1, 1)]],
+    [
+      'line 4: process 1 continues after an operation with an unknown outcome',
+      [event('invoke', 1, 1), event('info', 1, 2), event('invoke', 1, 3)],
+    ],
+    ['line 3: process 1 ends an operation before its start time', [event('invoke', 1, 5), event('ok', 1, 2)]],
     [
       'line 3: process 1 began register write and ends register read',
       [event('invoke', 1, 5), event('ok', 1, 7, { f: 'read' })],
@@ -71,7 +74,7 @@ describe('a history', () => {
   });
 
   it('is refused without a header, or empty', async () => {
-    await expect(listenTo([event('invoke', 1, 1)], {})).rejects.toThrow('no header');
+    await expect(listenTo([event('invoke', 1, 1)], {})).rejects.toThrow('the header is missing');
     await expect(listenTo([], {})).rejects.toThrow('empty');
     await expect(listenTo([HEADER.replace('1', '9')], {})).rejects.toThrow('version');
   });

@@ -65,7 +65,7 @@ describe('a fault that is late', () => {
       { restartAll },
     );
     expect(events.filter(({ type }) => type === 'missed')).toMatchObject([
-      { id: 2, why: 'the time was over before its turn came' },
+      { id: 2, why: 'the run ended before this fault was due' },
     ]);
   });
 });

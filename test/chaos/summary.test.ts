@@ -192,7 +192,7 @@ describe('faults that were asked for', () => {
     const out = join(dir, 'refused');
     const options = { seed: 1, durationMs: 1000, out, commit: '', say: () => {} };
     const run = runChaos({ ...options, target: targetWith({}), kinds: kindsOf('clock') });
-    await expect(run).rejects.toThrow('fake can have none of those asked for');
+    await expect(run).rejects.toThrow('fake supports none of the requested faults');
     expect(existsSync(out)).toBe(false);
   });
 });

@@ -144,7 +144,7 @@ async function epochEndsMeanwhile(commitWaits: boolean) {
 
 test('a hand-over whose epoch ended meanwhile does not make a replica of a mysqld on which a commit waits', async () => {
   expect(await epochEndsMeanwhile(true)).toEqual({
-    end: new MysqldUnsafeError('commits wait that no log will take'),
+    end: new MysqldUnsafeError('commits are waiting that can no longer reach the log'),
     role: 'demoting',
     open: false,
   });

@@ -52,7 +52,7 @@ describe('a register', () => {
 
   it('says what has no place', () => {
     const [anomaly] = check([write(1), write(2), read(1)]).anomalies;
-    expect(anomaly?.message).toMatch(/key 1: no order has a place for read 1 \(process 2/);
+    expect(anomaly?.message).toMatch(/key 1: no valid order of operations includes read 1 \(process 2/);
   });
 
   it('gives up within its bounds and says so', () => {

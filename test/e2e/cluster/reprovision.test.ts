@@ -193,7 +193,7 @@ describe('a node whose data is of no use comes back by itself', () => {
     [
       'RESET BINARY LOGS',
       'STOP REPLICA; RESET BINARY LOGS AND GTIDS; START REPLICA',
-      /does not count as executed any more/,
+      /have disappeared from gtid_executed/,
     ],
   ];
   test.each(tamperings.slice(0, count(tamperings.length, 0)))(

@@ -176,7 +176,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
       kill(slave.pids.agent, 'SIGCONT');
       for (const each of [writer, stopper]) each.destroy();
     }
-    await reprovisioned(slave.id, /with another content than the log/);
+    await reprovisioned(slave.id, /with different content than in the log/);
     await equal();
     expect(await cluster.adminQuery(slave.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
   });
@@ -252,7 +252,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     }
     await eventually('failover', 30_000, async () => (await cluster.status()).epoch > before.epoch);
     await write();
-    await reprovisioned(master.id, /not in the log|with another content than the log/);
+    await reprovisioned(master.id, /not in the log|with different content than in the log/);
     await equal();
     expect(await cluster.adminQuery(master.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
   });
@@ -276,7 +276,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     [
       'super_read_only is switched off',
       'SET GLOBAL super_read_only = OFF',
-      /super_read_only was switched off on a replica|waits for an ack nobody sends/,
+      /super_read_only was switched off on a replica|waits for an ack that will never come/,
     ],
     ['a pinned setting is changed', 'SET GLOBAL sync_binlog = 0', /pinned settings were changed: sync_binlog is 0/],
     [

@@ -89,7 +89,7 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
       await grey.makeMaster(STALLING);
       await grey.failsOver('disk of the datadir hangs', DISK_FAILS_MS_MAX, {
         inflict: () => stalling?.stall(),
-        meanwhile: () => says(STALLING, /has not taken a write|hangs on its disk|still runs or holds/),
+        meanwhile: () => says(STALLING, /no write to the data directory|hangs on its disk|still runs or holds/),
         heal: () => stalling?.heal(),
       });
     },

@@ -26,5 +26,5 @@ test.runIf(FULL)("SIGTERM to the master's mysqld: its agent does not wait for it
   await cluster.converged();
   for (const { id } of nodes) expect(await writers.check(id)).toMatchObject({ lost: [], invented: [] });
   const said = readFileSync(join(cluster.nodeDir(master.id), 'log', 'agent.log'), 'utf8');
-  expect(said).toContain('somebody shuts mysqld of the master down');
+  expect(said).toContain("the master's mysqld is being shut down");
 });

@@ -75,7 +75,7 @@ async function committedUnderAnotherContent() {
 
 test('10a: the same number, another content, and committed: it does not serve', async () => {
   expect(await committedUnderAnotherContent()).toMatch(
-    /^NeedsRepairError: mysqld has executed .* with another content than the log/,
+    /^NeedsRepairError: mysqld has executed .* with different content than in the log/,
   );
 });
 

@@ -9,7 +9,12 @@ table('a master that something is brought in to', [
     'recover',
     /channel 'other'/,
   ],
-  ['it replicates', asMaster({ mysqld: writable({ channel: channel() }) }), 'recover', /replicates from somewhere/],
+  [
+    'it replicates',
+    asMaster({ mysqld: writable({ channel: channel() }) }),
+    'recover',
+    /channel is running on the master/,
+  ],
   [
     'what is left of its channel as a replica',
     asMaster({ mysqld: writable({ channel: channel({ receiver: 'OFF', applier: false }) }) }),

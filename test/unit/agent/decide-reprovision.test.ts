@@ -94,7 +94,7 @@ test.each<[string, Partial<Observation>, Action['do'], RegExp]>([
     'reprovision',
     /in progress/,
   ],
-  ['its executed set went back', replica({ lost: 'x:1-9' }), 'fail', /executed any more what it had executed: x:1-9/],
+  ['its executed set went back', replica({ lost: 'x:1-9' }), 'fail', /have disappeared from gtid_executed: x:1-9/],
   ['the same, on the master', master({ lost: 'x:1-9' }), 'fail', /x:1-9/],
   [
     'a row the log changes is not there',

@@ -77,7 +77,7 @@ table('replica', [
     'no master, commits wait here (14)',
     observe({ view: closed(), mysqld: running({ waitingMs: 1 }) }),
     'recover',
-    /waits for an ack nobody sends/,
+    /waits for an ack that will never come/,
   ],
   ['commits wait here (14)', observe({ mysqld: running({ waitingMs: 250 }) }), 'recover', null],
   [
@@ -232,7 +232,7 @@ table('master', [
     'wait',
     /master of epoch 5$/,
   ],
-  ['mysqld ended (17: released in recover)', asMaster({ mysqld: none }), 'recover', /ended/],
+  ['mysqld ended (17: released in recover)', asMaster({ mysqld: none }), 'recover', /has exited/],
   ['fenced', asMaster({ view: closed({ master: ME }) }), 'demote', /closed/],
   ['another won', asMaster({ view: view({ epoch: 6 }) }), 'demote', /epoch 6 of node 2/],
   ['an own later epoch it was not promoted in', asMaster({ view: mine({ epoch: 6 }) }), 'demote', null],
@@ -259,7 +259,7 @@ table('master', [
     /sync_binlog/,
   ],
   ['divergence', asMaster({ mysqld: writable({ relation: 'extra', extra: 'x:1' }) }), 'recover', /x:1/],
-  ['somebody shuts it down', asMaster({ mysqld: writable({ shuttingDown: true }) }), 'recover', /shuts mysqld/],
+  ['somebody shuts it down', asMaster({ mysqld: writable({ shuttingDown: true }) }), 'recover', /is being shut down/],
   ['commits wait a little', asMaster({ mysqld: writable({ waitingMs: 900 }) }), 'wait', null],
   [
     'ACL lock: no logins, commits wait, sync away (13)',
@@ -268,7 +268,7 @@ table('master', [
       mysqld: writable({ waitingMs: 1_500, loginBlockedMs: 1_200 }),
     }),
     'recover',
-    /log in/,
+    /logins are blocked/,
   ],
   [
     'no logins, but sync is attached',

@@ -65,11 +65,11 @@ describe('lease keeper', () => {
   test.each([
     ['all well', {}, null],
     ['mysqld silent', { silentMs: 1_500 }, /not answered a read/],
-    ['disk stalled', { diskMs: 1_500 }, /not taken a write/],
+    ['disk stalled', { diskMs: 1_500 }, /no write to the data directory/],
     ['disk full', { diskMs: 1_500, diskError: 'ENOSPC' }, /ENOSPC/],
     ['disk full, and busy', { diskMs: 1_500, diskError: 'ENOSPC', diskWritesMs: 100 }, /ENOSPC/],
     ['disk busy with a large transaction', { diskMs: 5_000, diskWritesMs: 100 }, null],
-    ['disk busy for too long', { diskMs: 11_000, diskWritesMs: 100 }, /not taken a write/],
+    ['disk busy for too long', { diskMs: 11_000, diskWritesMs: 100 }, /no write to the data directory/],
     ['commits get on', { waiting: true, stuckMs: 2_000 }, null],
     ['commits are stuck (13)', { waiting: true, stuckMs: 3_500 }, /waiting for 3500 ms/],
     ['commits are stuck without a majority', { waiting: true, stuckMs: 3_500, quorum: false }, null],

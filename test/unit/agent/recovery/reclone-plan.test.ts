@@ -87,7 +87,7 @@ describe('whom to copy from', () => {
     ['agent gone', { ...look(2, '', 1), answer: { agent: null, logSet: '', executedIndex: 0 } }, /does not report/],
     ['not healthy', look(2, `${U}:1-90`, 90, { servingReads: false }), /not healthy \(replica\)/],
     ['diverged', look(2, `${U}:1-90`, 90, { role: 'failed', servingReads: false }), /not healthy \(failed\)/],
-    ['another series', look(2, `${U}:1-90`, 90, { mysqlVersion: '8.4.3' }), /takes no copy/],
+    ['another series', look(2, `${U}:1-90`, 90, { mysqlVersion: '8.4.3' }), /cannot clone/],
     ['of an old agent', look(2, `${U}:1-90`, 90, { mysqlVersion: '' }), /unknown version/],
     ['lacks what was purged', look(2, `${U}:1-49`, 49), /lacks transactions that were purged from the log/],
     ['executed more than its log', look(2, `${U}:1-101`, 101), /transactions that are not in its log/],

@@ -78,7 +78,7 @@ describe('standing for election', () => {
     expect(standing.view(facts())).toMatchObject({ handOverTo: 2, handOverId: 7 });
     const after = standing.view(facts({ state: state({ open: false }) }));
     expect(after.handOverTo).toBe(0);
-    expect(after.standRefusal).toContain('hands over to node 2');
+    expect(after.standRefusal).toContain('is switching over to node 2');
     // Not an epoch it wins later, and not once another one has begun.
     expect(standing.view(facts({ state: state({ epoch: epochOf(5) }) })).handOverTo).toBe(0);
     expect(standing.view(facts({ state: state({ open: false, epoch: epochOf(4) }) })).standRefusal).toBe('');

@@ -164,7 +164,7 @@ describe('a switchover', () => {
       (t: Trio) => (t.lagMs[2] = t.lagMs[3] = 900),
       /nobody can take over: node 2 is 900 ms/,
     ],
-    ['a master without an agent', 2, (t: Trio) => (t.agents[1] = null), /nobody can close its mysqld/],
+    ['a master without an agent', 2, (t: Trio) => (t.agents[1] = null), /its mysqld cannot be made read-only/],
   ])('is refused, with nothing done: %s', async (_, to, change, reason) => {
     change(trio);
     trio.onOrder = () => expect.unreachable('nothing may be closed');

@@ -111,7 +111,7 @@ describe('plain words', () => {
     ['the stored value of instance 7 is bad', 'the stored value of log entry 7 is bad'],
     ['renew: epoch is 5, not 4', 'renew: another master has been elected since'],
     ["epoch 4 is not this node's: open is no epoch (4 is closed)", 'this node is no longer the master'],
-    ['others had ended its epoch', 'others had ended its term as master'],
+    ['other nodes had already ended its epoch', 'other nodes had already ended its term as master'],
   ])('%s', (raw, expected) => expect(plainWords(raw)).toBe(expected));
 
   it.each(['app.epoch and `app`.`instance` have no key', 'LOCK INSTANCE FOR BACKUP', '/var/epoch/ballot.toml'])(
