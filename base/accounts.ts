@@ -24,6 +24,25 @@ export const INTERNAL_ACCOUNTS = {
  */
 export const BATCH_USER = 'phxsql_batch';
 
+/**
+ * An account that has been granted this role may read the log at a dump port. The role has no privileges, so no mysqld
+ * lets such an account read its own binlog. It is a role because an account cannot grant one to itself.
+ */
+export const CDC_ROLE = 'phxsql_cdc';
+
+/** Run in a client's own session, this returns a number above 0 if the client's account may read the log. */
+export const MAY_READ_LOG_SQL = `SELECT COUNT(*) FROM information_schema.APPLICABLE_ROLES
+  WHERE ROLE_NAME = '${CDC_ROLE}' AND ROLE_HOST = '%'`;
+
+const CDC_HOLD_PREFIX = 'cdc:';
+
+/** The name of the hold that keeps the log for a CDC account. */
+export const holdOfCdcAccount = (user: string): string => `${CDC_HOLD_PREFIX}${user}`;
+
+/** Returns null for the hold of another kind of reader. */
+export const cdcAccountOfHold = (name: string): string | null =>
+  name.startsWith(CDC_HOLD_PREFIX) ? name.slice(CDC_HOLD_PREFIX.length) : null;
+
 export type InternalAccount = keyof typeof INTERNAL_ACCOUNTS;
 
 /** The password has 32 hex digits, which is the most that MySQL accepts for a replication channel. */

@@ -4,10 +4,13 @@ import type { Conditions } from '../conditions.ts';
 import type { Voting } from '../members/voting.ts';
 import type { Entry, Holding } from '../paxos/types.ts';
 import type { Needs, PeerTransport, Recall, Recalled, SnapshotAsk, SnapshotPiece } from '../peers/peer-transport.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
+import type { Applied, ReplicatedState } from '../state/state-types.ts';
+import type { LogValue } from '../state/values.ts';
 import type { LogStore } from '../store/store-port.ts';
 import { DEFAULT_PACE, type UpkeepPace } from '../upkeep-pace.ts';
 import type { AppliedLog } from './applied-log.ts';
+import { Consumers } from './consumers.ts';
+import { HoldKeeper } from './hold-keeper.ts';
 import { LogServer } from './log-server.ts';
 import { DEFAULT_PURGE, type PurgePolicy } from './purge-policy.ts';
 import { Purger } from './purger.ts';
@@ -45,6 +48,8 @@ export type LogRetentionPort = Readonly<{
   /** Returns what the acceptor holds for an instance that is not applied yet. */
   holding: (instance: InstanceId) => Holding;
   stopped: () => boolean;
+  leading: () => boolean;
+  propose: (value: LogValue, timeoutMs: number) => Promise<Applied>;
   sendLearned: (to: NodeId, entries: readonly Entry[]) => void;
   /** Called when a snapshot is in the store. This node's log continues after this state. */
   installed: (state: ReplicatedState) => void;
@@ -63,9 +68,12 @@ export class LogRetention {
   readonly repairs: ValueRepair;
   readonly snapshots: Snapshots;
   readonly purger: Purger;
+  readonly consumers: Consumers;
+  readonly holds: HoldKeeper;
 
   constructor(port: LogRetentionPort) {
     const { transport, applied } = port;
+    const pace = port.upkeep.pace ?? DEFAULT_PACE;
     this.snapshots = new Snapshots(port);
     this.server = new LogServer({
       ...port,
@@ -75,17 +83,24 @@ export class LogRetention {
     this.purger = new Purger({
       ...port,
       policy: port.upkeep.purge ?? DEFAULT_PURGE,
-      pace: port.upkeep.pace ?? DEFAULT_PACE,
+      pace,
       freeBytes: port.upkeep.freeBytes ?? (async () => Number.POSITIVE_INFINITY),
-      send: (to, needs) => transport.send(to, needs),
+      send: (to, needs) => {
+        const holds = this.holds.report();
+        transport.send(to, holds.length === 0 ? needs : { ...needs, holds });
+      },
       formatDescriptionOf: (file) => applied().formatDescriptionOf(file, port.appliedIndex()),
     });
+    this.consumers = new Consumers(port);
+    this.holds = new HoldKeeper({ ...port, pace, consumers: this.consumers, capBytes: () => this.purger.capBytes });
   }
 
   /** Dispatches a peer's message. `storeId` identifies the sender's store. */
   message(from: NodeId, storeId: string, message: SnapshotAsk | SnapshotPiece | Needs | Recall | Recalled): void {
-    if (message.kind === 'needs') this.purger.heard(from, message);
-    else if (message.kind === 'recall' || message.kind === 'recalled') this.repairs.message(from, storeId, message);
+    if (message.kind === 'needs') {
+      this.purger.heard(from, message);
+      this.holds.heard(from, message.holds ?? []);
+    } else if (message.kind === 'recall' || message.kind === 'recalled') this.repairs.message(from, storeId, message);
     else this.snapshots.message(from, message);
   }
 
@@ -93,5 +108,11 @@ export class LogRetention {
     this.snapshots.tick(now);
     this.purger.tick(now);
     this.repairs.tick(now);
+    this.holds.tick(now);
+  }
+
+  /** Waits for the work on the store that is in progress. */
+  async close(): Promise<void> {
+    await Promise.all([this.purger.close(), this.holds.close()]);
   }
 }

@@ -1,6 +1,7 @@
 /** Decides how much of the log may be purged. It does no I/O: purger.ts gathers the facts and does the purging. */
 import { type InstanceId, instanceId, type NodeId } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import type { NamedHold } from '../state/named-holds.ts';
 
 /**
  * How much of the log a node keeps beyond what the members need. If it keeps too little, a CDC client or a backup that
@@ -54,12 +55,17 @@ export type PurgeFacts = Readonly<{
   /** Every voter that has a MySQL, dead or alive, and every learner that is connected. */
   needs: readonly Need[];
   holds: readonly Hold[];
+  /** The holds of consumers and of the archive. By default there are none. */
+  named?: readonly NamedHold[];
 }>;
 
 export type PurgeDecision = Readonly<{
   /** The log may be purged up to this instance. */
   upTo: InstanceId;
-  /** A description of what prevents purging as far as the policy allows, or '' if nothing does. */
+  /**
+   * A description of what prevents purging as far as the policy allows, or '' if nothing does. Named holds are left
+   * out, because the operator has asked for them and they have their own status.
+   */
   heldBy: string;
   /** The nodes that lack entries which are already purged, or which are purged now because the log is at its cap. */
   leftBehind: readonly NodeId[];
@@ -67,14 +73,17 @@ export type PurgeDecision = Readonly<{
 
 /**
  * Purges by age and size, but keeps what a member still needs unless the cap is reached. It never purges past a hold,
- * because holds expire by themselves. A node that is left behind holds nothing back until it has been re-cloned.
+ * because holds expire by themselves. A node that is left behind holds nothing back until it has been re-cloned. A
+ * named hold does not expire, so it is treated like a member: it counts up to the cap, and not after it was cut off.
  *
  * Entries that only a minority of the voters' MySQL servers have executed are kept beyond any cap, because only the log
  * lets them survive the loss of those servers. An operator who cannot wait for the other members must remove them from
  * the cluster.
  */
-export function decidePurge({ purged, aged, sized, capped, needs, holds }: PurgeFacts): PurgeDecision {
-  const wanted = Math.max(purged, aged, sized, capped);
+export function decidePurge({ purged, aged, sized, capped, needs, holds, named = [] }: PurgeFacts): PurgeDecision {
+  const notCutOff = ruleHolds('purge-keeps-named-holds') ? named.filter(({ next }) => next > purged) : [];
+  const unwanted = notCutOff.reduce((least, { from }) => Math.min(least, from - 1), Math.max(aged, sized));
+  const wanted = Math.max(purged, unwanted, capped);
   const held = holds.reduce((least, hold) => Math.min(least, hold.from - 1), wanted);
   const counted = ruleHolds('purge-keeps-what-is-needed') ? needs : [];
   const notLeftBehind = counted.filter(({ executed }) => executed === null || executed >= purged);

@@ -92,6 +92,11 @@ export class Purger {
     return firstRetained(this.#p.store.base);
   }
 
+  /** The cap that applies now, which is lower than the configured one if the disk is too small for that. */
+  get capBytes(): number {
+    return this.#capBytes;
+  }
+
   /** @throws PhxError PURGED if `from` is already purged; BUSY if HOLDS_MAX holds are active */
   hold(name: string, from: InstanceId): PurgeHold {
     const { clock, store } = this.#p;
@@ -199,6 +204,7 @@ export class Purger {
       capped: this.#bytes > this.#capBytes ? await cut(has(this.#capBytes)) : NO_INSTANCE,
       needs: this.#needs(now),
       holds: [...this.#holds.values(), ...this.#heldByXa()],
+      named: this.#p.state().holds.list,
     });
     const left = decision.leftBehind.filter((node) => !this.#decision.leftBehind.includes(node));
     if (left.length > 0) {

@@ -37,7 +37,7 @@ export async function setAdmin(flags: AdminSetOptions): Promise<void> {
   const source = sourceOf(flags);
   const file = rootPasswordFileOf(flags);
   const passwords = readPasswords(file);
-  const next = flags.passwordFile === undefined ? newPassword() : given(flags.passwordFile);
+  const next = flags.passwordFile === undefined ? newPassword() : readGivenPassword(flags.passwordFile);
   const { tls } = source.security;
   const collector = new StatusCollector(source, systemClock);
   const { nodes } = await collector.ask(LOOK_MS);
@@ -96,7 +96,7 @@ const rootPasswordFileOf = (flags: Readonly<{ dir: string; config?: string }>): 
  * Reads a password from a file, or from stdin for '-'. Arguments are visible to every user of the machine.
  * @throws PhxError CONFIG_INVALID
  */
-function given(file: string): string {
+export function readGivenPassword(file: string): string {
   const text = parsePassword(file === '-' ? readFileSync(0, 'utf8') : readSecret(file), file);
   if (text.length < PASSWORD_LENGTH_MIN) {
     throw new PhxError(
@@ -111,7 +111,7 @@ function given(file: string): string {
 export async function setReplica(flags: ReplicaSetOptions): Promise<void> {
   sourceOf(flags); // This throws if there is no such cluster.
   const file = replicaPasswordFileOf(rootPasswordFileOf(flags));
-  const next = flags.passwordFile === undefined ? newPassword() : given(flags.passwordFile);
+  const next = flags.passwordFile === undefined ? newPassword() : readGivenPassword(flags.passwordFile);
   writeAtomically(file, `${next}\n`, 'durable');
   await report(flags.json, { file }, `the new password for binlog clients is in ${file}`);
 }

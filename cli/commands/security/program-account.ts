@@ -2,12 +2,13 @@
 import type { Command } from 'commander';
 import { DEFAULT_DIR } from '../../program-flags.ts';
 import type { AdminRestoreOptions, AdminSetOptions, ReplicaSetOptions, ReplicaShowOptions } from './account.ts';
+import type { CdcAddOptions, CdcOptions } from './account-cdc.ts';
 import type { WildcardsOptions } from './account-wildcards.ts';
 
 export function addAccountCommands(program: Command): void {
   const account = program
     .command('account')
-    .description('manage root, wildcard grants and the account of binlog clients');
+    .description('manage root, wildcard grants and the accounts of binlog clients');
   const where = (command: Command): Command =>
     command
       .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
@@ -96,4 +97,59 @@ Examples:
 `,
     )
     .action(async (flags: ReplicaShowOptions) => (await import('./account.ts')).showReplica(flags));
+  addCdcCommands(account.command('cdc').description('manage the accounts of CDC tools, such as Debezium'), where);
+}
+
+function addCdcCommands(cdc: Command, where: (command: Command) => Command): void {
+  const command = (usage: string, description: string, help: string): Command =>
+    where(cdc.command(usage).description(description))
+      .option('--json', 'print the result as JSON')
+      .addHelpText('after', `\n${help}\n`);
+  command(
+    'add <name>',
+    'create an account that can read the log at the dump ports, and read tables',
+    `Run it on the master's host. The log holds the changes of all databases, so the account sees them all, whatever
+--databases says. It cannot write, and it cannot read the binlog of a mysqld.
+
+Examples:
+  phxsql account cdc add debezium --password-file debezium.password --hold-log
+  phxsql account cdc add cache --password-file - --databases shop billing < cache.password`,
+  )
+    .requiredOption('--password-file <file>', 'a file (mode 0600) with its password, or - for stdin')
+    .option('--databases <names...>', 'the databases whose tables it may read (default: all)')
+    .option('--hold-log', 'keep the log that it has not read, up to [log] cap_gib')
+    .action(async (name: string, flags: CdcAddOptions) => (await import('./account-cdc.ts')).addCdc(name, flags));
+  command(
+    'list',
+    'list the accounts that can read the log',
+    `Run it on the master's host. phxsql status shows the position and the lag of each connection.
+
+Examples:
+  phxsql account cdc list`,
+  ).action(async (flags: CdcOptions) => (await import('./account-cdc.ts')).listCdc(flags));
+  command(
+    'remove <name>',
+    'drop the account, release its hold and end its dumps',
+    `Run it on the master's host. An account that was given the role phxsql_cdc with GRANT only loses that role.
+
+Examples:
+  phxsql account cdc remove debezium`,
+  ).action(async (name: string, flags: CdcOptions) => (await import('./account-cdc.ts')).removeCdc(name, flags));
+  command(
+    'hold <name>',
+    'keep the log that the account has not read, up to [log] cap_gib',
+    `Run it on the master's host. The hold starts at the present end of the log, and then follows the consumer. Give
+each consumer its own account: a hold cannot tell two of them apart.
+
+Examples:
+  phxsql account cdc hold debezium`,
+  ).action(async (name: string, flags: CdcOptions) => (await import('./account-cdc.ts')).holdCdc(name, flags));
+  command(
+    'release <name>',
+    'stop keeping the log for the account',
+    `The account can still read whatever [log] keep_hours and keep_gib leave.
+
+Examples:
+  phxsql account cdc release debezium`,
+  ).action(async (name: string, flags: CdcOptions) => (await import('./account-cdc.ts')).releaseCdc(name, flags));
 }
