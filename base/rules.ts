@@ -57,6 +57,7 @@ export const RULES = {
   'purge-leaves-a-majority-of-copies':
     "even beyond its cap, the log keeps whatever a majority of the voters' MySQL servers do not yet hold durably",
   'purge-keeps-unresolved-xa': 'the log is kept from the oldest prepared and unresolved XA transaction on',
+  'purge-keeps-named-holds': 'while the log is within its cap, every node keeps whatever a named hold needs',
   // The lease.
   'lease-names-proposer':
     'a lease names the process that proposed it, so equal renewals from two processes count as two leases',

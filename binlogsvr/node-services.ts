@@ -283,6 +283,8 @@ export class NodeServices {
       version: this.#process.version,
       uptimeMs: this.#clock.now() - this.#startedAt,
       purge: this.replicatedLog.retention.purger.status(),
+      consumers: this.replicatedLog.retention.consumers.status(),
+      holds: this.replicatedLog.retention.holds.status(),
       badValues: this.replicatedLog.retention.repairs.status,
       wallMs: this.#clock.wall(),
       configChecksum: this.#process.configChecksum ?? '',

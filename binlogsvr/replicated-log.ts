@@ -234,6 +234,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       peersUp: () => this.#peers.up,
       voting,
       holding: (instance) => this.#core.holding(instance),
+      propose: (value, timeoutMs) => this.propose(value, 'lease', timeoutMs),
       stopped: () => this.#stopped,
       sendLearned: (to, entries) =>
         this.#outbox.send({ to, message: { kind: 'learned', entries, chosenUpTo: this.#core.chosenUpTo } }),
@@ -377,7 +378,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     if (this.#stopped) return;
     this.#stop();
     await this.#writer.stop();
-    await this.retention.purger.close();
+    await this.retention.close();
     await this.#saver.close(this.#options.clock.now());
     await this.watermarks.save();
   }

@@ -1,5 +1,6 @@
 import { oneLine } from '../base/one-line.ts';
 import { addressText, durationText, timeText } from '../base/wording.ts';
+import { readerTable } from '../node/status/consumer-status.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';
 import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../node/status/verdict.ts';
 import { type Colour, colourOf, isVerbose, type Paint, plain, worded } from './output.ts';
@@ -38,11 +39,13 @@ export function statusLines(status: ClusterStatus, where = ''): readonly StatusL
     ...(isVerbose() ? [protocolText(status)] : []),
   ];
   const [titles = '', ...rows] = columns(nodeTable(status));
+  const readers = columns(readerTable(status));
   const remarks = [...problems.map(problemLine), ...ddlText(status), ...(isVerbose() ? rawReasons(status) : [])];
   return [
     line(verdict.text, SEVERITY_COLOURS[verdict.severity]),
     ...[...summary, '', titles].map((text) => line(text)),
     ...rows.map((text, i) => line(text, colourOf(status.nodes[i]?.state ?? 'slave'))),
+    ...(readers.length > 0 ? ['', ...readers] : []).map((text) => line(text)),
     ...(remarks.length > 0 ? ['', ...remarks] : []).map((text) => line(text)),
   ];
 }

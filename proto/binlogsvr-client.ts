@@ -8,6 +8,7 @@ import type { Security } from '../base/topology.ts';
 import type {
   AgentReport,
   BinlogsvrClient,
+  HoldLogRequest,
   HoldReply,
   HoldRequest,
   LeaseReply,
@@ -130,6 +131,14 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   changeSettings(change: SettingsChange, timeoutMs: number): Promise<MemberOutcome> {
     return this.#call(this.#admin, 'changeSettings', change, timeoutMs);
+  }
+
+  holdLog(request: HoldLogRequest, timeoutMs: number): Promise<MemberOutcome> {
+    return this.#call(this.#admin, 'holdLog', request, timeoutMs);
+  }
+
+  async disconnectConsumer(user: string, timeoutMs: number): Promise<number> {
+    return (await this.#call<{ dumps: number }>(this.#admin, 'disconnectConsumer', { user }, timeoutMs)).dumps;
   }
 
   finalizeUpgrade(timeoutMs: number): Promise<MemberOutcome> {

@@ -157,6 +157,12 @@ export type PurgeStatus = Message<
   }
 >;
 
+/** A binlog client at a dump port. */
+export type ConsumerStatus = Message<Wire.Consumer>;
+/** A named hold, as one node sees it. */
+export type LogHoldStatus = Message<Wire.LogHold>;
+export type HoldLogRequest = Message<Wire.HoldLogRequest>;
+
 /** The state of flow control on the master's node. */
 export type FlowStatus = Message<Wire.Flow>;
 
@@ -173,6 +179,8 @@ export type NodeStatus = Message<
     settings?: ClusterSettings | null;
     certificates?: readonly CertificateStatus[];
     preparedXa?: readonly PreparedXaStatus[];
+    consumers?: readonly ConsumerStatus[];
+    holds?: readonly LogHoldStatus[];
   }
 >;
 
@@ -208,6 +216,8 @@ export interface NodeToolClient {
   hold(request: HoldRequest, timeoutMs: number): Promise<HoldReply>;
   /** Ends a hold. Returns true if it had lasted until now. */
   endHold(id: number, timeoutMs: number): Promise<boolean>;
+  /** Ends the dumps of an account at the node's dump port, and returns their number. */
+  disconnectConsumer(user: string, timeoutMs: number): Promise<number>;
   /** Writes a result of phxsql verify to the node's journal. */
   noteVerify(text: string, facts: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<void>;
   /** Makes this node stop counting the permanently lost stores. Returns the reason for a refusal, or '' on success. */
@@ -247,6 +257,8 @@ export interface MembershipClient {
   finalizeUpgrade(timeoutMs: number): Promise<MemberOutcome>;
   /** @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The status then shows what happened. */
   changeSettings(change: SettingsChange, timeoutMs: number): Promise<MemberOutcome>;
+  /** @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The call can be repeated. */
+  holdLog(request: HoldLogRequest, timeoutMs: number): Promise<MemberOutcome>;
   /**
    * If the request is not accepted, nothing was changed.
    * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The status then shows what happened.

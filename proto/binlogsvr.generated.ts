@@ -193,6 +193,33 @@ export interface CompareReply {
   'appliedIndex': (number);
 }
 
+export interface Consumer {
+  'user': (string);
+  'address': (string);
+  'serverId': (number);
+  'connectedMs': (number);
+  /**
+   * The position up to which it was sent the log. `file` is '' before the first event.
+   */
+  'gtidSet': (string);
+  'file': (string);
+  'position': (number);
+  /**
+   * What this node's log has beyond that position, and the age of the oldest part of it.
+   */
+  'lagTransactions': (number);
+  'lagBytes': (number);
+  'lagMs': (number);
+}
+
+export interface DisconnectReply {
+  'dumps': (number);
+}
+
+export interface DisconnectRequest {
+  'user': (string);
+}
+
 export interface EndHoldReply {
   'held': (boolean);
 }
@@ -260,6 +287,12 @@ export interface ForgottenXaRequest {
   'gtidExecuted': (string);
 }
 
+export interface HoldLogRequest {
+  'name': (string);
+  'gtidSet': (string);
+  'release': (boolean);
+}
+
 export interface HoldReply {
   'id': (number);
   'epoch': (number);
@@ -298,6 +331,12 @@ export interface LeaseReply {
 }
 
 export interface LeaseRequest {
+}
+
+export interface LogHold {
+  'name': (string);
+  'behindBytes': (number);
+  'cutOff': (boolean);
 }
 
 export interface LogLevelReply {
@@ -487,6 +526,11 @@ export interface NodeStatus {
    * This is absent if the node's release has no cluster-wide settings.
    */
   'settings': (ClusterSettings | null);
+  /**
+   * The binlog clients at this node's dump port, other than its own mysqld, and the named holds of the cluster.
+   */
+  'consumers': (Consumer)[];
+  'holds': (LogHold)[];
 }
 
 export interface NoteVerifyReply {

@@ -19,6 +19,7 @@ import type { Security } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
+  HoldLogRequest,
   HoldReply,
   HoldRequest,
   LeaseReply,
@@ -234,6 +235,10 @@ export function registerRpc(
     changeSettings: unary('administrators', (change: SettingsChange, ms) =>
       replicatedLog.membership.changeSettings(change, ms),
     ),
+    holdLog: unary('members', (request: HoldLogRequest, ms) => replicatedLog.retention.holds.change(request, ms)),
+    disconnectConsumer: unary('administrators', ({ user }: { user: string }) => ({
+      dumps: replicatedLog.retention.consumers.disconnect(user),
+    })),
     finalizeUpgrade: unary('administrators', (_: object, ms) => services.finalizeUpgrade(ms)),
     switchover: unary('administrators', ({ to, timeoutMs }: { to: number; timeoutMs: number }) =>
       services.switchover(to, timeoutMs),

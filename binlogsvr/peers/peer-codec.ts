@@ -6,6 +6,7 @@ import { PhxError } from '../../base/errors.ts';
 import { unreachable } from '../../base/invariant.ts';
 import { CHOSEN_BALLOT, type Entry, type Holding } from '../paxos/types.ts';
 import { addressFromPlain, type PlainAddress } from '../state/member-codec.ts';
+import { holdsFromPlain, type PlainHold } from '../state/named-holds.ts';
 import type { LeaseAge, PeerHello, PeerMessage, Recalled } from './peer-transport.ts';
 
 /** The Wire types are the messages of proto/paxos.proto as proto/loader.ts decodes them. */
@@ -100,8 +101,8 @@ export function toWire(message: PeerMessage): WireMessage {
     case 'snapshotAsk':
       return { snapshotAsk: { index: message.index, crc: message.crc, offset: message.offset } };
     case 'needs': {
-      const { executed, incarnation, serial } = message;
-      return { needs: { executed: executed ?? 0, none: executed === null, incarnation, serial } };
+      const { executed, incarnation, serial, holds = [] } = message;
+      return { needs: { executed: executed ?? 0, none: executed === null, incarnation, serial, holds } };
     }
     case 'successorAsk':
       return { successorAsk: { epoch: message.epoch } };
@@ -156,6 +157,7 @@ type WireBody = {
   none: boolean;
   incarnation: number;
   serial: number;
+  holds?: PlainHold[];
   epoch: number;
   lagMs: number;
   catchUpMs: number;
@@ -232,7 +234,14 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
       };
     case 'needs': {
       const { executed, none, incarnation, serial } = body;
-      return { kind, executed: none ? null : instanceIn(executed), incarnation, serial };
+      const holds = holdsFromPlain(body.holds ?? [], instanceIn);
+      return {
+        kind,
+        executed: none ? null : instanceIn(executed),
+        incarnation,
+        serial,
+        ...(holds.length > 0 && { holds }),
+      };
     }
     case 'successorAsk':
       return { kind, epoch: body.epoch };

@@ -3,6 +3,7 @@
 import type { InstanceId, NodeId } from '../../base/brands.ts';
 import type { Removal } from '../members/removal.ts';
 import type { Holding, Message } from '../paxos/types.ts';
+import type { NamedHold } from '../state/named-holds.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Member, PeerAddress } from '../state/values.ts';
 import type { Incarnation, StorePosition } from '../store/incarnations.ts';
@@ -30,9 +31,15 @@ export type SnapshotAsk = Readonly<{ kind: 'snapshotAsk'; index: InstanceId; crc
 /**
  * Reports about once a second how much of the log the sender still needs. `executed` is the position up to which its
  * MySQL has the log durably, or null if it needs none of the log. `serial` numbers the reports of the process
- * `incarnation`. Both are 0 from older builds.
+ * `incarnation`. Both are 0 from older builds. `holds` is what the sender's consumers need (hold-keeper.ts).
  */
-export type Needs = Readonly<{ kind: 'needs'; executed: InstanceId | null; incarnation: number; serial: number }>;
+export type Needs = Readonly<{
+  kind: 'needs';
+  executed: InstanceId | null;
+  incarnation: number;
+  serial: number;
+  holds?: readonly NamedHold[];
+}>;
 
 /** The master of `epoch` asks whether the receiver can take over from it (succession.ts). */
 export type SuccessorAsk = Readonly<{ kind: 'successorAsk'; epoch: number }>;

@@ -59,6 +59,7 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
       return member(`the cluster-wide settings changed: ${changes.join(', ')}`, 0);
     }
     case 'noop':
+    case 'setHolds':
     case 'append':
     case 'renew':
       return null;

@@ -30,6 +30,7 @@ export const LOG_VERSION_OF = {
   allowBatches: 2,
   skip: 2,
   changeSettings: 2,
+  setHolds: 2,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
 /** The newest log version that this build knows. */

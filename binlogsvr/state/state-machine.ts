@@ -11,6 +11,7 @@ import { compareSeries, seriesOf } from '../election/mysql-series.ts';
 import { afterTransaction } from './disabled-events.ts';
 import { LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
 import { judgeMembership, unelectable } from './membership.ts';
+import { NamedHoldsJson, NO_NAMED_HOLDS } from './named-holds.ts';
 import { judgeSettings } from './settings-rule.ts';
 import { judgeSkip } from './skip.ts';
 import {
@@ -64,6 +65,7 @@ export function initialState(): ReplicatedState {
     skipped: '',
     xa: NO_XA,
     settings: NO_CLUSTER_SETTINGS,
+    holds: NO_NAMED_HOLDS,
   };
 }
 
@@ -118,6 +120,10 @@ function judge(state: ReplicatedState, instance: InstanceId, value: LogValue): V
       return judgeSkip(state, value);
     case 'changeSettings':
       return judgeSettings(state, value);
+    case 'setHolds':
+      return value.version === state.holds.version
+        ? { change: { holds: { version: value.version + 1, list: value.list } } }
+        : refuse('NOT_SUCCESSOR', `the holds are at version ${state.holds.version}, not ${value.version}`);
     case 'finalizeUpgrade':
       return judgeFinalize(state, value.mysqlSeries);
     default:
@@ -368,6 +374,7 @@ const StateJson = z.object({
   settings: z
     .object({ version: count, values: z.array(z.object({ name: z.string(), value: z.string() })) })
     .default({ version: 0, values: [] }),
+  holds: NamedHoldsJson.default({ version: 0, list: [] }),
 });
 
 /** A fixed order of keys makes equal states give equal bytes. */
@@ -406,6 +413,8 @@ function toSave(
       return state.disabledEvents.length === 0 ? undefined : state.disabledEvents;
     case 'settings':
       return state.settings.version === 0 ? undefined : state.settings;
+    case 'holds':
+      return state.holds.version === 0 ? undefined : state.holds;
     case 'xa':
       return xaToSave(state.xa, state.lastTransactionIndex);
     default:

@@ -5,6 +5,7 @@ import type { ErrorCode } from '../../base/errors.ts';
 import type { XaStep } from '../../mysql/binlog/xa.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { DisabledEvents } from './disabled-events.ts';
+import type { NamedHolds } from './named-holds.ts';
 import type { UnresolvedXa } from './unresolved-xa.ts';
 import type { LogValue, Member } from './values.ts';
 
@@ -51,6 +52,8 @@ export type ReplicatedState = Readonly<{
   skipped: string;
   /** What `phxsql config set` has set for all nodes. */
   settings: ClusterSettings;
+  /** The readers for which every node keeps the log. */
+  holds: NamedHolds;
 }>;
 
 export type Refusal = Readonly<{ code: ErrorCode; reason: string }>;

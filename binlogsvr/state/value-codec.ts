@@ -6,6 +6,7 @@ import { unreachable } from '../../base/invariant.ts';
 import { type XaStep, XID_CHARS_MAX } from '../../mysql/binlog/xa.ts';
 import { loadMessages } from '../../proto/loader.ts';
 import { memberFromPlain, memberToPlain, type PlainMember, RULES, ruleFromPlain } from './member-codec.ts';
+import { holdsFromPlain, type PlainHold } from './named-holds.ts';
 import type { AppendItem, LogValue } from './values.ts';
 
 const ValueMessage = loadMessages('log-value.proto').lookupType('phxsql.log.Value');
@@ -42,6 +43,7 @@ type ValuePlain = Readonly<{
   setElection?: Readonly<{ node: number; election: number; configVersion: number }> | null;
   setMaintenance?: Readonly<{ node: number; on: boolean; configVersion: number }> | null;
   changeSettings?: SettingsChange | null;
+  setHolds?: Readonly<{ version: number; list: readonly PlainHold[] }> | null;
   finalizeUpgrade?: Readonly<{ mysqlSeries: string }> | null;
 }>;
 
@@ -134,6 +136,8 @@ function toPlain(value: LogValue): ValuePlain {
       return { setMaintenance: value };
     case 'changeSettings':
       return { changeSettings: value };
+    case 'setHolds':
+      return { setHolds: value };
     case 'finalizeUpgrade':
       return { finalizeUpgrade: value };
     default:
@@ -204,6 +208,10 @@ function fromPlain(plain: ValuePlain, length: number): LogValue {
     const { version, set, unset } = plain.changeSettings;
     const settings = set.map(({ name, value }) => ({ name, value }));
     return { kind: 'changeSettings', version: count(version), set: settings, unset: [...unset] };
+  }
+  if (plain.setHolds) {
+    const list = holdsFromPlain(plain.setHolds.list, (n) => instanceId(count(n)));
+    return { kind: 'setHolds', version: count(plain.setHolds.version), list };
   }
   if (plain.noop) return { kind: 'noop' };
   if (plain.skip) return { kind: 'skip', epoch: epochOf(count(plain.skip.epoch)), gtids: plain.skip.gtids };

@@ -3,6 +3,7 @@ import type { SettingsChange } from '../../base/cluster-settings.ts';
 import type { NodePorts } from '../../base/topology.ts';
 import type { StreamItem } from '../../mysql/binlog/transaction-stream.ts';
 import type { ElectionRule, MemberKind } from '../../proto/binlogsvr-types.ts';
+import type { NamedHolds } from './named-holds.ts';
 
 /**
  * The values of the replicated log. Every value is conditional, so a duplicate changes nothing (docs/SCHEDULES.md 8). A
@@ -32,6 +33,8 @@ export type LogValue =
   | Readonly<{ kind: 'skip'; epoch: Epoch; gtids: string }>
   /** A change of the cluster-wide settings (`phxsql config set`). */
   | (Readonly<{ kind: 'changeSettings' }> & SettingsChange)
+  /** Replaces the named holds, if they are still at `version`. */
+  | (Readonly<{ kind: 'setHolds' }> & NamedHolds)
   | MembershipValue;
 
 /**

@@ -129,6 +129,22 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the disk of {{ $labels.path }} on {{ $labels.instance }} is free"
           description: "Free some space. Below 64 MiB mysqld is not started, and below 32 MiB the log store stays closed. [log] keep_gib and cap_gib limit the size of the log."
+      - alert: PhxsqlLogHoldNearCap
+        expr: max by (cluster, hold) ((phxsql_log_hold_behind_bytes and phxsql_log_hold_cut_off == 0) / ignoring (hold) group_left phxsql_store_cap_bytes) >= 0.5
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.hold }} of cluster {{ $labels.cluster }} is behind by {{ $value | humanizePercentage }} of the log's cap"
+          description: "It is cut off at the cap. Let it catch up, or raise [log] cap_gib."
+      - alert: PhxsqlLogHoldCutOff
+        expr: max by (cluster, hold) (phxsql_log_hold_cut_off) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "log that {{ $labels.hold }} of cluster {{ $labels.cluster }} has not read was purged"
+          description: "Run phxsql status to see on which nodes. If no node has that log, a consumer needs a new snapshot."
       - alert: PhxsqlCertificateExpires
         expr: phxsql_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels:

@@ -270,6 +270,31 @@ tests:
             exp_annotations:
               summary: "MySQL of a must be cloned from another node"
               description: "With [recovery] reprovision = auto the node clones by itself. Run phxsql status to see what prevents that."
+  - name: a hold that nears the cap, one that is far from it, and one that was cut off
+    interval: 1m
+    input_series:
+      - {series: 'phxsql_store_cap_bytes{cluster="c", instance="a"}', values: "100x5"}
+      - {series: 'phxsql_log_hold_behind_bytes{cluster="c", instance="a", hold="cdc:near"}', values: "60x5"}
+      - {series: 'phxsql_log_hold_cut_off{cluster="c", instance="a", hold="cdc:near"}', values: "0x5"}
+      - {series: 'phxsql_log_hold_behind_bytes{cluster="c", instance="a", hold="cdc:far"}', values: "40x5"}
+      - {series: 'phxsql_log_hold_cut_off{cluster="c", instance="a", hold="cdc:far"}', values: "0x5"}
+      - {series: 'phxsql_log_hold_behind_bytes{cluster="c", instance="a", hold="cdc:cut"}', values: "90x5"}
+      - {series: 'phxsql_log_hold_cut_off{cluster="c", instance="a", hold="cdc:cut"}', values: "1x5"}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: PhxsqlLogHoldNearCap
+        exp_alerts:
+          - exp_labels: {cluster: c, hold: "cdc:near", severity: warning}
+            exp_annotations:
+              summary: "cdc:near of cluster c is behind by 60% of the log's cap"
+              description: "It is cut off at the cap. Let it catch up, or raise [log] cap_gib."
+      - eval_time: 3m
+        alertname: PhxsqlLogHoldCutOff
+        exp_alerts:
+          - exp_labels: {cluster: c, hold: "cdc:cut", severity: critical}
+            exp_annotations:
+              summary: "log that cdc:cut of cluster c has not read was purged"
+              description: "Run phxsql status to see on which nodes. If no node has that log, a consumer needs a new snapshot."
   - name: processes that are started again and again; three times within an hour may be
     interval: 1m
     input_series:

@@ -12,6 +12,8 @@ type Metric = Readonly<{ type: MetricType; help: string; labels?: readonly strin
 const counter = (help: string, ...labels: string[]): Metric => ({ type: 'counter', help, labels });
 const gauge = (help: string, ...labels: string[]): Metric => ({ type: 'gauge', help, labels });
 const histogram = (help: string, ...labels: string[]): Metric => ({ type: 'histogram', help, labels });
+/** Two connections with the same account and server id are shown as one. */
+const ofConsumer = (help: string): Metric => ({ ...gauge(help, 'user', 'server_id'), aggregate: 'max' });
 
 export const METRICS = {
   // the node and its processes
@@ -99,6 +101,14 @@ export const METRICS = {
   phxsql_store_write_duration_seconds: histogram('Duration of one synced write to the log store'),
   phxsql_store_written_bytes_total: counter('Bytes of values written to the store'),
 
+  // consumers and named holds
+  phxsql_consumers_connected: gauge("Binlog clients at this node's dump port, other than its own MySQL"),
+  phxsql_consumer_position_transactions: ofConsumer("Transactions in the log up to the consumer's position"),
+  phxsql_consumer_lag_seconds: ofConsumer('Age of the oldest transaction that the consumer has not been sent'),
+  phxsql_consumer_lag_transactions: ofConsumer('Transactions that the consumer has not been sent'),
+  phxsql_consumer_lag_bytes: ofConsumer('Size of the log that the consumer has not been sent'),
+  phxsql_log_hold_behind_bytes: gauge('Size of the log that a named hold keeps because its reader needs it', 'hold'),
+  phxsql_log_hold_cut_off: gauge('1 if this node has purged log that the reader of a named hold needs', 'hold'),
   // replication
   phxsql_log_transactions: gauge('Transactions in the log'),
   phxsql_transactions_applied_total: counter('Transactions applied from the log since the process started'),

@@ -4,6 +4,7 @@ import { sentence, shellWord } from '../../base/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { MergedEntry } from '../journal/merge.ts';
+import { readerTable } from '../status/consumer-status.ts';
 import { callFailureOf, plainWords } from '../status/plain-words.ts';
 import type { ClusterStatus, NodeState } from '../status/status.ts';
 import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../status/verdict.ts';
@@ -19,6 +20,8 @@ export type PageData = Readonly<{
   nodeViews: Readonly<Record<string, NodeView>>;
   /** For each node, how many transactions of the log its MySQL has yet to execute. */
   gaps: Readonly<Record<string, number>>;
+  /** The consumers and the named holds as a table, titles first. */
+  readers: readonly (readonly string[])[];
 }>;
 
 /** The flag that makes a suggested command find this cluster when it is run on this node's host. */
@@ -36,6 +39,7 @@ export function pageDataOf(status: ClusterStatus, commandFlags: string): PageDat
     masterReason: status.mastership?.why ?? '',
     nodeViews: Object.fromEntries(status.nodes.map((node) => [node.id, nodeViewOf(node, status, problems)])),
     gaps: gapsOf(status),
+    readers: readerTable(status),
   };
 }
 

@@ -11,6 +11,7 @@ import type {
 } from '../../proto/binlogsvr-types.ts';
 import { NO_PIDS } from '../process/pids-file.ts';
 import { applierWarnings, describeDdl } from './applier-status.ts';
+import { type Readers, readersOf } from './consumer-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import type { Reply } from './reply.ts';
 
@@ -41,7 +42,8 @@ export type ClusterStatus = Readonly<{
   /** Risks that do not stop the cluster from serving. `phxsql doctor` and the verdict include all of them. */
   warnings: readonly string[];
   nodes: readonly NodeState[];
-}>;
+}> &
+  Readers;
 
 /** How soon another node could take over, and what flow control does to keep that time short. */
 export type FlowState = Readonly<{
@@ -149,6 +151,7 @@ export function mergeStatus(
       const reply = replies.get(node.id) ?? { error: 'not asked' };
       return nodeState(node, kindOf(node.id), reply, livePids.get(node.id) ?? NO_PIDS, newest, master);
     }),
+    ...readersOf(replies),
   };
 }
 

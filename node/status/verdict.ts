@@ -1,5 +1,6 @@
 import { isLoopback } from '../../base/topology.ts';
 import { addressText, countOf, durationText, nodeList, sentence } from '../../base/wording.ts';
+import { holdWarnings } from './consumer-status.ts';
 import { callFailureOf, plainWords } from './plain-words.ts';
 import type { ClusterStatus, NodeNote, NodeState } from './status.ts';
 
@@ -62,6 +63,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...status.nodes.flatMap((node) => node.notes.flatMap((note) => noteProblems(node, note, where))),
     ...status.nodes.flatMap((node) => [...lagProblems(node), ...logProblems(node)]),
     ...failoverProblems(status, where),
+    ...holdWarnings(status.holds, where).map((each): Problem => ({ level: 'warning', check: 'log', node: 0, ...each })),
     ...status.warnings.map(warningProblem),
   ];
   return [...problems.filter(({ level }) => level === 'error'), ...problems.filter(({ level }) => level !== 'error')];

@@ -148,6 +148,12 @@ function drawTopology(data) {
   update($('others'), ...cards(({ id }) => id !== master));
 }
 
+function drawReaders({ readers }) {
+  $('consumers').hidden = readers.length === 0;
+  const row = (cells, i) => element('tr', {}, ...cells.map((text) => element(i === 0 ? 'th' : 'td', {}, text)));
+  update($('readers'), ...readers.map(row));
+}
+
 function drawEvents(events) {
   const item = ({ at, nodes, kind, text }) =>
     element(
@@ -202,6 +208,7 @@ async function refreshStatus() {
   drawProblems(latest);
   drawFacts();
   drawTopology(latest);
+  drawReaders(latest);
   drawSwitchoverTargets(latest);
 }
 

@@ -63,6 +63,8 @@ const HEALTHY: ClusterStatus = {
   cluster: 'shop',
   epoch: 7,
   master: 2,
+  consumers: [],
+  holds: [],
   gtid: `${UUID}:1-103`,
   chosenIndex: 12,
   lease: { holder: 2, remainingMs: 2500 },

@@ -57,6 +57,8 @@ const values: readonly LogValue[] = [
   { kind: 'baseline', node: nodeId(1), gtidSet: '', members: [], logVersion: 1 },
   { kind: 'changeSettings', version: 0, set: [], unset: [] },
   { kind: 'changeSettings', version: 7, set: [{ name: 'mysqld.sql_mode', value: '' }], unset: ['log.keep_gib'] },
+  { kind: 'setHolds', version: 0, list: [] },
+  { kind: 'setHolds', version: 3, list: [{ name: 'cdc:a', from: instanceId(5), next: instanceId(9) }] },
 ];
 const VOTERS = ['replaceStore', 'addMember', 'removeMember', 'replaceMember'];
 const MEMBERS = [...VOTERS, 'baseline', 'addLearner', 'setElection', 'setMaintenance'];

@@ -34,6 +34,8 @@ describe('status', () => {
       'flow',
       'warnings',
       'nodes',
+      'consumers',
+      'holds',
     ]);
     expect(Object.keys(status.lease)).toEqual(['holder', 'remainingMs']);
     const agreed =
