@@ -1,0 +1,138 @@
+// Reads a node's log through its dump port, from a GTID set to the present end.
+
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { connect, isIP, type Socket } from 'node:net';
+import { checkServerIdentity, connect as connectTls } from 'node:tls';
+import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import { isLoopback, type Security, type TlsFiles } from '../../base/topology.ts';
+import { addressText } from '../../base/wording.ts';
+import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { AUTH_PLUGIN, scrambleCachingSha2 } from '../../mysql/protocol/auth.ts';
+import { CAPABILITY } from '../../mysql/protocol/capabilities.ts';
+import { BINLOG_DUMP_NON_BLOCK, encodeBinlogDumpGtid, encodeQuery } from '../../mysql/protocol/command.ts';
+import { encodeHandshakeResponse, parseHandshake, sslRequestOf } from '../../mysql/protocol/handshake.ts';
+import { encodePacket, PacketReader } from '../../mysql/protocol/packet.ts';
+import { isEof, isErr, isOk, parseErr } from '../../mysql/protocol/result.ts';
+import { namesCount } from '../../proto/tls-files.ts';
+
+export type DumpPort = Readonly<{ host: string; port: number; security: Security }>;
+
+/** The dump port sends heartbeats far more often than this. */
+const SILENCE_MS_MAX = 60_000;
+const UTF8MB4 = 45;
+const CAPABILITIES =
+  CAPABILITY.LONG_PASSWORD | CAPABILITY.PROTOCOL_41 | CAPABILITY.SECURE_CONNECTION | CAPABILITY.PLUGIN_AUTH;
+
+/**
+ * Yields the events of all transactions that are not in `has`. It returns only when the port has announced the end of
+ * its log, and throws if the connection ends in any other way.
+ */
+export async function* dumpEvents(port: DumpPort, has: GtidSet, signal: AbortSignal): AsyncGenerator<Buffer[]> {
+  const connection = new DumpConnection(port);
+  const close = (): void => connection.close();
+  signal.addEventListener('abort', close);
+  try {
+    signal.throwIfAborted();
+    await connection.logIn();
+    connection.send(encodeQuery("SET @source_binlog_checksum = 'CRC32'"), 0);
+    await connection.next();
+    const request = { flags: BINLOG_DUMP_NON_BLOCK, serverId: 0, file: '', position: 4, gtidSet: has.encode() };
+    connection.send(encodeBinlogDumpGtid(request), 0);
+    for (;;) {
+      const events: Buffer[] = [];
+      let payload: Buffer | null = await connection.next();
+      for (; payload !== null && !isEof(payload); payload = connection.buffered()) events.push(payload.subarray(1));
+      yield events;
+      if (payload !== null) return;
+    }
+  } catch (error) {
+    throw new PhxError('UNAVAILABLE', `Cannot read the log from ${addressText(port)}: ${reasonOf(error)}`);
+  } finally {
+    signal.removeEventListener('abort', close);
+    close();
+  }
+}
+
+class DumpConnection {
+  readonly #port: DumpPort;
+  readonly #reader = new PacketReader();
+  #socket: Socket;
+
+  constructor(port: DumpPort) {
+    this.#port = port;
+    // An error is reported by the next read.
+    this.#socket = connect(port.port, port.host).on('error', () => {});
+  }
+
+  async logIn(): Promise<void> {
+    const { host, security } = this.#port;
+    const tls = isLoopback(host) ? null : security.tls;
+    const { scramble } = parseHandshake(await this.next());
+    const response = encodeHandshakeResponse({
+      user: INTERNAL_ACCOUNTS.replica,
+      authResponse: scrambleCachingSha2(internalPassword(security.clusterSecret, 'replica'), scramble),
+      plugin: AUTH_PLUGIN.CACHING_SHA2,
+      capabilities: tls === null ? CAPABILITIES : CAPABILITIES | CAPABILITY.SSL,
+      charset: UTF8MB4,
+      maxPacket: 2 ** 30,
+    });
+    if (tls !== null) {
+      this.send(sslRequestOf(response), 1);
+      this.#startTls(tls);
+    }
+    this.send(response, tls === null ? 1 : 2);
+    // "Fast authentication succeeded" comes before the OK packet.
+    if (!isOk(await this.next())) await this.next();
+  }
+
+  /** As between nodes, any certificate from the cluster's own authority is accepted, whatever host it names. */
+  #startTls(tls: TlsFiles): void {
+    const { host } = this.#port;
+    this.#socket = connectTls({
+      socket: this.#socket,
+      ca: readFileSync(tls.mysqlCa),
+      ...(isIP(host) === 0 ? { servername: host } : {}),
+      checkServerIdentity: (_, certificate) => (namesCount(tls) ? checkServerIdentity(host, certificate) : undefined),
+    }).on('error', () => {});
+  }
+
+  send(payload: Uint8Array, sequence: number): void {
+    this.#socket.write(encodePacket(payload, sequence));
+  }
+
+  /** Returns the next packet if it has already arrived. */
+  buffered(): Buffer | null {
+    const payload = this.#reader.next()?.payload ?? null;
+    if (payload !== null && isErr(payload)) throw new Error(parseErr(payload).message);
+    return payload;
+  }
+
+  async next(): Promise<Buffer> {
+    for (;;) {
+      const payload = this.buffered();
+      if (payload !== null) return payload;
+      const chunk: Buffer | null = this.#socket.read();
+      if (chunk === null) await this.#readable();
+      else this.#reader.push(chunk);
+    }
+  }
+
+  async #readable(): Promise<void> {
+    const socket = this.#socket;
+    if (socket.destroyed) throw socket.errored ?? new Error('the connection was closed');
+    const done = new AbortController();
+    const silence = setTimeout(() => socket.destroy(new Error('it does not answer')), SILENCE_MS_MAX);
+    try {
+      await Promise.race(['readable', 'close'].map((event) => once(socket, event, { signal: done.signal })));
+    } finally {
+      clearTimeout(silence);
+      done.abort();
+    }
+  }
+
+  close(): void {
+    this.#socket.destroy();
+  }
+}

@@ -1,0 +1,102 @@
+// Has a private mysqld apply relay log files with its parallel replication applier.
+
+import { rename, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { parseApplierError } from '../../agent/host/applier-errors.ts';
+import type { OfflineServer } from '../../agent/host/offline-server.ts';
+import { APPLIER_SETTINGS } from '../../agent/mysqld/applier-settings.ts';
+import { sqlText } from '../../agent/mysqld/sql-text.ts';
+import { PhxError } from '../../base/errors.ts';
+import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
+import { formatGtid } from '../../mysql/gtid/gtid.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { ApplierError } from '../../proto/binlogsvr-types.ts';
+import type { RelayFile } from './relay-files.ts';
+
+/** Every file that the replay puts into the data directory has a name that begins with this. */
+export const RELAY_NAME = 'phxsql-replay';
+
+/** The options with which the mysqld must be started. */
+export const APPLIER_OPTIONS: readonly string[] = [
+  '--skip-log-bin',
+  '--gtid-mode=ON',
+  '--enforce-gtid-consistency=ON',
+  // The applier skips events with its own server id, so this must be one that no master has had.
+  '--server-id=2130771711',
+  `--relay-log=${RELAY_NAME}`,
+  `--relay-log-index=${RELAY_NAME}.index`,
+  '--replica-parallel-workers=8',
+  '--replica-preserve-commit-order=ON',
+  '--loose-replica-parallel-type=LOGICAL_CLOCK',
+  '--replica-exec-mode=STRICT',
+  '--log-bin-trust-function-creators=ON',
+  '--loose-mysql-native-password=ON',
+  '--event-scheduler=OFF',
+  // An interrupted restore starts again from the backup, and a clean shutdown flushes everything.
+  '--innodb-flush-log-at-trx-commit=0',
+];
+
+const POLL_SECONDS = 0.2;
+
+const ERRORS_SQL = `SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message, 0 AS place
+    FROM performance_schema.replication_applier_status_by_worker WHERE LAST_ERROR_NUMBER NOT IN (0, 1756, 3030)
+  UNION ALL SELECT LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE, 1
+    FROM performance_schema.replication_applier_status_by_coordinator
+  ORDER BY place`;
+
+export class RelayApplier {
+  readonly #server: Pick<OfflineServer, 'query'>;
+  readonly #datadir: string;
+
+  constructor(server: Pick<OfflineServer, 'query'>, datadir: string) {
+    this.#server = server;
+    this.#datadir = datadir;
+  }
+
+  async executed(): Promise<GtidSet> {
+    return GtidSet.parse(String(await this.#value('@@GLOBAL.gtid_executed')));
+  }
+
+  /** Records transactions that the data holds although gtid_executed does not list them. */
+  async markExecuted(gtids: GtidSet): Promise<void> {
+    const added = gtids.subtract(await this.executed());
+    if (!added.isEmpty) await this.#server.query(`SET GLOBAL gtid_purged = ${sqlText(`+${added}`)}`);
+  }
+
+  /** Returns the error at which the applier has stopped, or null. Either way gtid_executed is exact afterwards. */
+  async apply(file: RelayFile, signal?: AbortSignal): Promise<ApplierError | null> {
+    const name = `${RELAY_NAME}.000001`;
+    await this.#server.query('RESET REPLICA ALL');
+    await rename(file.path, join(this.#datadir, name));
+    await writeFile(join(this.#datadir, `${RELAY_NAME}.index`), `./${name}\n`);
+    // MySQL wants a host for every channel. Nothing connects to it, because the receiver is never started.
+    const channel = `SOURCE_HOST = 'localhost', RELAY_LOG_FILE = ${sqlText(name)}, RELAY_LOG_POS = 4`;
+    for (const statement of [...APPLIER_SETTINGS, `CHANGE REPLICATION SOURCE TO ${channel}`]) {
+      await this.#server.query(statement);
+    }
+    await this.#server.query('START REPLICA SQL_THREAD');
+    const error = await this.#wait(file, signal);
+    await this.#server.query('STOP REPLICA');
+    // A batch commits under the GTID of its last member only.
+    await this.markExecuted(batchHoles(await this.executed()).intersect(file.gtids));
+    const left = file.gtids.subtract(await this.executed());
+    if (error === null && !left.isEmpty) throw new PhxError('DIVERGED', `mysqld did not apply ${left}.`);
+    return error;
+  }
+
+  async #wait({ last }: RelayFile, signal?: AbortSignal): Promise<ApplierError | null> {
+    const waited = `WAIT_FOR_EXECUTED_GTID_SET(${sqlText(formatGtid(last.gtid))}, ${POLL_SECONDS})`;
+    const state = '(SELECT SERVICE_STATE FROM performance_schema.replication_applier_status)';
+    while (Number(await this.#value(waited)) !== 0) {
+      if (signal?.aborted) throw new PhxError('CANCELLED', 'The replay was interrupted.');
+      if ((await this.#value(state)) === 'ON') continue;
+      const [row = {}] = await this.#server.query(ERRORS_SQL);
+      return parseApplierError(row);
+    }
+    return null;
+  }
+
+  async #value(expression: string): Promise<unknown> {
+    return (await this.#server.query(`SELECT ${expression} AS value`))[0]?.['value'];
+  }
+}

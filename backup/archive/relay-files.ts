@@ -1,0 +1,96 @@
+// Writes archived transactions into relay log files, from which mysqld's own applier can replay them.
+
+import { open } from 'node:fs/promises';
+import { Batcher } from '../../binlogsvr/dump/batcher.ts';
+import { DeleteRepair, type RepairedTables } from '../../binlogsvr/dump/delete-repair.ts';
+import { SkippedTransactions } from '../../binlogsvr/dump/skipped-transactions.ts';
+import { encodeRotate, parseEventHeader } from '../../mysql/binlog/binlog-event.ts';
+import { BINLOG_MAGIC } from '../../mysql/binlog/binlog-file.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { Part, Transaction } from './transactions.ts';
+
+const WRITE_BYTES = 1024 * 1024;
+
+export type RelayOptions = Readonly<{
+  /** Whether small transactions are joined, as they are for the cluster's own replicas (binlogsvr/dump/batcher.ts). */
+  batches: boolean;
+  skipped: string;
+  repaired: RepairedTables;
+}>;
+
+/** A finished file. `bytes` is the size that its transactions have in the archive. */
+export type RelayFile = Readonly<{ path: string; gtids: GtidSet; last: Transaction; bytes: number }>;
+
+/** Writes one relay log file. Its transactions pass through the same stages as those for a replica's mysqld. */
+export class RelayWriter {
+  readonly #path: string;
+  readonly #options: RelayOptions;
+  readonly #skipped = new SkippedTransactions();
+  readonly #repair: DeleteRepair;
+  readonly #batcher = new Batcher();
+  #events: Uint8Array[] = [BINLOG_MAGIC];
+  #eventBytes = 0;
+  #created = false;
+  #gtids = GtidSet.EMPTY;
+  #last: Transaction;
+  #bytes = 0;
+
+  constructor(path: string, first: Transaction, options: RelayOptions) {
+    this.#path = path;
+    this.#options = options;
+    this.#repair = new DeleteRepair(options.repaired);
+    this.#last = first;
+    this.#keep([first.description]);
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Returns false if the caller must wait for `write` before it adds more. */
+  add({ transaction, first, events }: Part): boolean {
+    if (first) {
+      const { description, sequence, gtid, bytes } = transaction;
+      // The applier accepts logical clocks that start again only after the events that begin a binlog file.
+      if (sequence !== this.#last.sequence + 1) {
+        const { serverId } = parseEventHeader(description);
+        this.#pass([encodeRotate({ file: 'archive.000001', position: 4, serverId, crc: true }), description]);
+      }
+      this.#last = transaction;
+      this.#gtids = this.#gtids.add(gtid);
+      this.#bytes += bytes;
+    }
+    this.#pass(events);
+    return this.#eventBytes < WRITE_BYTES;
+  }
+
+  async write(): Promise<void> {
+    await using file = await open(this.#path, this.#created ? 'a' : 'w', 0o600);
+    this.#created = true;
+    await file.writeFile(Buffer.concat(this.#events));
+    this.#events = [];
+    this.#eventBytes = 0;
+  }
+
+  async finish(): Promise<RelayFile> {
+    this.#pass([]);
+    this.#keep(this.#batcher.flush());
+    await this.write();
+    return { path: this.#path, gtids: this.#gtids, last: this.#last, bytes: this.#bytes };
+  }
+
+  #pass(piece: Buffer[]): void {
+    for (const kept of this.#skipped.push(piece, this.#options.skipped)) {
+      for (const each of this.#repair.push(kept)) {
+        if (each.length > 0) this.#keep(this.#batcher.push(each, this.#options.batches));
+      }
+    }
+  }
+
+  #keep(events: readonly Buffer[]): void {
+    for (const event of events) {
+      this.#events.push(event);
+      this.#eventBytes += event.length;
+    }
+  }
+}

@@ -1,0 +1,224 @@
+/**
+ * Replays the archive into a restored data directory. The transactions are written into relay log files of bounded
+ * size, and a private mysqld applies one file while the next one is written.
+ */
+import { readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { cascadeChildren, FOREIGN_KEYS_SQL, KEYED_TABLES_SQL } from '../../agent/applier/cascade-repair.ts';
+import { OfflineServer } from '../../agent/host/offline-server.ts';
+import type { Row } from '../../agent/mysqld/mysqld-admin.ts';
+import {
+  EVENTS_SQL,
+  eventStatements,
+  RESET_SESSION,
+  showEvent,
+  statesToRestore,
+} from '../../agent/tasks/event-states.ts';
+import { PhxError } from '../../base/errors.ts';
+import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import { countOf, durationText } from '../../base/wording.ts';
+import { RepairedTables } from '../../binlogsvr/dump/delete-repair.ts';
+import type { CascadeChild } from '../../mysql/binlog/cascaded-deletes.ts';
+import { xidOfRow } from '../../mysql/binlog/xa.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { ApplierError } from '../../proto/binlogsvr-types.ts';
+import type { ReplayPlan } from './plan.ts';
+import { readFiles } from './read-files.ts';
+import { APPLIER_OPTIONS, RELAY_NAME, RelayApplier } from './relay-applier.ts';
+import { type RelayFile, RelayWriter } from './relay-files.ts';
+
+/** Each batch leaves a hole in gtid_executed until its file is done, and MySQL gets slow with very many holes. */
+const RELAY_BYTES = 32 * 1024 * 1024;
+const PROGRESS_EVERY_MS = 5000;
+const ER_KEY_NOT_FOUND = 1032;
+
+export type ReplayOptions = Readonly<{
+  install: MysqlInstall;
+  /** The data of the plan's backup. No mysqld may be running on it. */
+  datadir: string;
+  /** The mysqld options that the data needs, such as its page size. */
+  args: readonly string[];
+  say?: (line: string) => void;
+  signal?: AbortSignal | undefined;
+  /** The size of a relay log file. Tests make it small. */
+  relayBytes?: number;
+}>;
+
+export type Replayed = Readonly<{
+  gtidSet: string;
+  transactions: number;
+  /** Null if nothing was replayed. */
+  lastCommitMs: number | null;
+  /** The XA transactions that were still prepared at the stop point. They have been rolled back. */
+  preparedXa: readonly string[];
+}>;
+
+/** Starts a mysqld on the data, replays the plan, and shuts it down cleanly. @throws PhxError DIVERGED */
+export async function replayArchive(plan: ReplayPlan, options: ReplayOptions): Promise<Replayed> {
+  const { install, datadir, args } = options;
+  await using server = await OfflineServer.start({
+    install,
+    datadir,
+    args: [...args, ...APPLIER_OPTIONS],
+    clock: systemClock,
+  });
+  const replayed = await replayInto(server, plan, options);
+  await server.stop();
+  for (const name of await readdir(datadir)) if (name.startsWith(RELAY_NAME)) await rm(join(datadir, name));
+  return replayed;
+}
+
+/** `server` must have been started with APPLIER_OPTIONS. */
+export async function replayInto(
+  server: Pick<OfflineServer, 'query'>,
+  plan: ReplayPlan,
+  options: Omit<ReplayOptions, 'install' | 'args'>,
+): Promise<Replayed> {
+  // Without the grant tables, the applier would refuse statements about accounts.
+  await server.query('FLUSH PRIVILEGES');
+  const applier = new RelayApplier(server, options.datadir);
+  await applier.markExecuted(GtidSet.parse(plan.backup.gtidSet));
+  await new Replay(server, applier, plan, options).run();
+  await server.query('RESET REPLICA ALL');
+  const executed = await applier.executed();
+  if (!executed.equals(plan.gtidSet)) {
+    throw new PhxError('DIVERGED', `After the replay mysqld has executed ${executed} instead of ${plan.gtidSet}.`);
+  }
+  // The new cluster's log does not hold their rows, so its replicas could never commit them.
+  const preparedXa = (await server.query('XA RECOVER CONVERT XID')).map(xidOfRow);
+  for (const xid of preparedXa) await server.query(`XA ROLLBACK ${xid}`);
+  await disableEvents(server, plan);
+  const { transactions, last } = plan;
+  return { gtidSet: executed.toString(), transactions, lastCommitMs: last?.commitMs ?? null, preparedXa };
+}
+
+/** An applier gives all scheduled events the same state, and the first master would enable all of them. */
+async function disableEvents(server: Pick<OfflineServer, 'query'>, { disabledEvents }: ReplayPlan): Promise<void> {
+  const run = async (statements: readonly string[]): Promise<readonly Row[]> => {
+    let rows: readonly Row[] = [];
+    for (const statement of statements) rows = await server.query(statement);
+    return rows;
+  };
+  for (const event of statesToRestore(await server.query(EVENTS_SQL), disabledEvents)) {
+    if (event.state !== 'DISABLE') continue;
+    const [shown] = await run(showEvent(event));
+    await run([...eventStatements(event, shown), ...RESET_SESSION]);
+  }
+}
+
+/** How the first relay log file after an error is written. The later ones have batches again. */
+type Retry = Readonly<{ children: readonly CascadeChild[] }>;
+
+class Replay {
+  readonly #server: Pick<OfflineServer, 'query'>;
+  readonly #applier: RelayApplier;
+  readonly #plan: ReplayPlan;
+  readonly #options: Omit<ReplayOptions, 'install' | 'args'>;
+  readonly #startedAt = systemClock.now();
+  #saidAt: number = this.#startedAt;
+  /** Everything up to this position has been applied. */
+  #position = 0;
+  #bytes = 0;
+
+  constructor(
+    server: Pick<OfflineServer, 'query'>,
+    applier: RelayApplier,
+    plan: ReplayPlan,
+    options: Omit<ReplayOptions, 'install' | 'args'>,
+  ) {
+    this.#server = server;
+    this.#applier = applier;
+    this.#plan = plan;
+    this.#options = options;
+  }
+
+  /**
+   * After an error the rest is sent again as a replica would get it: first without batches, which also shows the exact
+   * transaction, and then with cascaded deletes repaired. The replay fails when an attempt would repeat an earlier one.
+   */
+  async run(): Promise<void> {
+    const tried = new Set<string>();
+    const failedTables = new Set<string>();
+    let error = await this.#attempt(null);
+    while (error !== null) {
+      const missingRow = error.errno === ER_KEY_NOT_FOUND && error.event === 'Delete_rows';
+      if (missingRow) failedTables.add(error.table);
+      const repaired = missingRow ? [await this.#childrenOf([...failedTables])] : [];
+      const at = (await this.#applier.executed()).count();
+      const keyOf = (children: readonly CascadeChild[]): string => JSON.stringify([at, children]);
+      const children = [...repaired, []].find((each) => !tried.has(keyOf(each)));
+      if (children === undefined) throw failure(error);
+      tried.add(keyOf(children));
+      error = await this.#attempt({ children });
+    }
+  }
+
+  async #childrenOf(tables: readonly string[]): Promise<readonly CascadeChild[]> {
+    const keys = await this.#server.query(FOREIGN_KEYS_SQL);
+    return cascadeChildren(tables, keys, await this.#server.query(KEYED_TABLES_SQL));
+  }
+
+  async #attempt(retry: Retry | null): Promise<ApplierError | null> {
+    const files = this.#relayFiles(await this.#applier.executed(), retry);
+    try {
+      for (let next = files.next(); ; ) {
+        const { done, value: file } = await next;
+        if (done) return null;
+        next = files.next();
+        next.catch(() => {}); // The error is thrown in the next round.
+        const error = await this.#applier.apply(file, this.#options.signal);
+        if (error !== null) return error;
+        this.#position = file.last.position;
+        this.#progress(file);
+      }
+    } finally {
+      await files.return();
+    }
+  }
+
+  async *#relayFiles(executed: GtidSet, retry: Retry | null): AsyncGenerator<RelayFile, void> {
+    const { archive, files, last, skipped } = this.#plan;
+    const { datadir, signal, relayBytes = RELAY_BYTES } = this.#options;
+    if (last === null) return;
+    const repaired = new RepairedTables();
+    repaired.reported({ role: 'replica', mysqldPid: 0, repairDeletes: { children: retry?.children ?? [] } });
+    let writer: RelayWriter | null = null;
+    let written = 0;
+    const unread = files.filter(({ to }) => to > this.#position);
+    for await (const { parts } of readFiles(archive, unread, signal)) {
+      for (const part of parts) {
+        const { transaction } = part;
+        if (executed.contains(transaction.gtid)) continue;
+        writer ??= new RelayWriter(join(datadir, `${RELAY_NAME}-next-${written % 2}`), transaction, {
+          batches: retry === null || written > 0,
+          skipped,
+          repaired,
+        });
+        if (!writer.add(part)) await writer.write();
+        const isLast = transaction.position === last.position;
+        if (!part.last || (writer.bytes < relayBytes && !isLast)) continue;
+        yield await writer.finish();
+        if (isLast) return;
+        writer = null;
+        written += 1;
+      }
+    }
+  }
+
+  #progress({ bytes }: RelayFile): void {
+    this.#bytes += bytes;
+    const now = systemClock.now();
+    const share = this.#bytes / this.#plan.bytes;
+    if (now - this.#saidAt < PROGRESS_EVERY_MS || share >= 1) return;
+    this.#saidAt = now;
+    const left = durationText(((now - this.#startedAt) * (1 - share)) / share);
+    const all = countOf(this.#plan.transactions, 'transaction');
+    this.#options.say?.(`Replayed ${Math.floor(share * 100)} % of ${all}, about ${left} left.`);
+  }
+}
+
+function failure({ gtid, errno, message }: ApplierError): PhxError {
+  const what = `mysqld cannot apply ${gtid === '' ? 'the archive' : gtid} (error ${errno}): ${message}`;
+  return new PhxError('DIVERGED', what, gtid === '' ? {} : { hint: `--before-gtid ${gtid} restores up to there.` });
+}

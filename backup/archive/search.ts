@@ -1,0 +1,198 @@
+// Finds transactions by time, table and kind, in the archive or in a node's log.
+
+import { constants, zstdDecompressSync } from 'node:zlib';
+import { EventSplitter } from '../../binlogsvr/dump/event-splitter.ts';
+import {
+  EVENT_CRC_BYTES,
+  EVENT_HEADER_BYTES,
+  EVENT_TYPE,
+  parseQuery,
+  parseTransactionPayload,
+} from '../../mysql/binlog/binlog-event.ts';
+import { RowCounter } from '../../mysql/binlog/row-count.ts';
+import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
+import { ByteReader } from '../../mysql/byte-reader.ts';
+import { formatGtid } from '../../mysql/gtid/gtid.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { LogOfNode } from './archive-log.ts';
+import { dumpEvents } from './dump-client.ts';
+import { type Archive, listFiles, withoutDuplicates } from './files.ts';
+import { readFiles } from './read-files.ts';
+import { parseTableName, sameTable, statementConcerns, type TableName } from './table-names.ts';
+import { type Part, type Transaction, TransactionGrouper } from './transactions.ts';
+
+/** `ddl` is every statement that the binlog holds as text, such as DROP, TRUNCATE and GRANT. */
+export type ChangeKind = 'ddl' | 'insert' | 'update' | 'delete';
+
+/** A transaction must fit every criterion that is given. */
+export type Criteria = Readonly<{
+  sinceMs?: number | undefined;
+  untilMs?: number | undefined;
+  /** `schema.table`, `schema.*`, or `table` in any schema. */
+  table?: string | undefined;
+  kinds?: readonly ChangeKind[] | undefined;
+  /** Text that its statement contains, in upper or lower case. */
+  match?: string | undefined;
+  minRows?: number | undefined;
+}>;
+
+/** `rows` is null if they cannot be counted, as with partial JSON updates. */
+export type RowChange = Readonly<{ table: string; kind: ChangeKind; rows: number | null }>;
+
+export type Found = Readonly<{
+  gtid: string;
+  committedAt: string;
+  bytes: number;
+  /** The statement and its default schema, or '' for a transaction that only changes rows. */
+  statement: string;
+  schema: string;
+  changes: readonly RowChange[];
+}>;
+
+const ROW_KINDS: ReadonlyMap<number | undefined, ChangeKind> = new Map([
+  [EVENT_TYPE.WRITE_ROWS, 'insert'],
+  [EVENT_TYPE.UPDATE_ROWS, 'update'],
+  [EVENT_TYPE.PARTIAL_UPDATE_ROWS, 'update'],
+  [EVENT_TYPE.DELETE_ROWS, 'delete'],
+]);
+const TRANSACTION_CONTROL = /^(BEGIN$|COMMIT$|ROLLBACK\b|SAVEPOINT |XA )/;
+/** The binlog holds password hashes in these statements. */
+const CREDENTIALS = /^((?:CREATE|ALTER) USER\b.*?\bIDENTIFIED|SET PASSWORD)\b.*/is;
+const TABLE_ID_BYTES = 6;
+const UNCOMPRESSED = 255;
+const PAYLOAD_BYTES_MAX = 256 * 1024 * 1024;
+const ZSTD_OPTIONS = { finishFlush: constants.ZSTD_e_flush, maxOutputLength: PAYLOAD_BYTES_MAX };
+
+export async function* searchArchive(archive: Archive, criteria: Criteria): AsyncGenerator<Found> {
+  const { sinceMs = 0, untilMs = Number.POSITIVE_INFINITY } = criteria;
+  const recent = withoutDuplicates(await listFiles(archive)).filter((file) => file.untilMs >= sinceMs);
+  // The file after the last one that ends in time may still begin in time.
+  const files = recent.slice(0, recent.findLastIndex((file) => file.untilMs - 999 <= untilMs) + 2);
+  const search = new Search(criteria);
+  for await (const { parts } of readFiles(archive, files)) yield* search.push(parts);
+}
+
+export async function* searchLog(node: LogOfNode, criteria: Criteria): AsyncGenerator<Found> {
+  const purged = GtidSet.parse(node.view.purged ?? '');
+  const grouper = new TransactionGrouper(purged.count());
+  const search = new Search(criteria);
+  for await (const events of dumpEvents(node, purged, new AbortController().signal)) {
+    yield* search.push(grouper.push(events));
+  }
+  yield* search.push(grouper.end());
+}
+
+class Search {
+  readonly #criteria: Criteria;
+  readonly #table: TableName | null;
+  #summary = new Summary();
+
+  constructor(criteria: Criteria) {
+    this.#criteria = criteria;
+    this.#table = criteria.table === undefined ? null : parseTableName(criteria.table);
+  }
+
+  push(parts: readonly Part[]): Found[] {
+    const { sinceMs = 0, untilMs = Number.POSITIVE_INFINITY } = this.#criteria;
+    const found: Found[] = [];
+    for (const { transaction, first, last, events } of parts) {
+      if (transaction.commitMs < sinceMs || transaction.commitMs > untilMs) continue;
+      if (first) this.#summary = new Summary();
+      for (const event of events) this.#summary.push(event);
+      if (last && this.#fits(this.#summary)) found.push(this.#summary.of(transaction));
+    }
+    return found;
+  }
+
+  #fits({ statement, schema, changes, isOpaque }: Summary): boolean {
+    const { kinds, match, minRows } = this.#criteria;
+    const table = this.#table;
+    if (match !== undefined && !statement.toLowerCase().includes(match.toLowerCase())) return false;
+    const isWanted = (kind: ChangeKind): boolean => kinds === undefined || kinds.includes(kind);
+    if (statement !== '' && isWanted('ddl') && minRows === undefined) {
+      if (table === null || statementConcerns(statement, schema, table)) return true;
+    }
+    const fitting = [...changes.values()].filter(
+      (change) => isWanted(change.kind) && (table === null || sameTable(change.name, table)),
+    );
+    const rows = fitting.reduce((sum, change) => sum + (change.rows ?? Number.POSITIVE_INFINITY), 0);
+    return isOpaque || (fitting.length > 0 && rows >= (minRows ?? 0));
+  }
+}
+
+/** Collects what one transaction does. */
+class Summary {
+  statement = '';
+  schema = '';
+  /** The transaction is compressed and too large to look into, so it may concern any table. */
+  isOpaque = false;
+  readonly changes = new Map<string, { name: TableName; kind: ChangeKind; rows: number | null }>();
+  readonly #tables = new Map<number, TableName>();
+  readonly #counter = new RowCounter();
+
+  push(event: Buffer, withCrc = true): void {
+    const type = typeOfEvent(event);
+    if (type === EVENT_TYPE.TRANSACTION_PAYLOAD) this.#unpack(event);
+    else if (type === EVENT_TYPE.QUERY) this.#query(event, withCrc);
+    else if (type === EVENT_TYPE.TABLE_MAP || ROW_KINDS.has(type)) {
+      this.#rows(withCrc ? event : Buffer.concat([event, Buffer.alloc(EVENT_CRC_BYTES)]));
+    }
+  }
+
+  of({ gtid, commitMs, bytes }: Transaction): Found {
+    return {
+      gtid: formatGtid(gtid),
+      committedAt: new Date(commitMs).toISOString(),
+      bytes,
+      statement: this.statement,
+      schema: this.schema,
+      changes: [...this.changes.values()].map(({ name, ...rest }) => ({
+        table: `${name.schema}.${name.table}`,
+        ...rest,
+      })),
+    };
+  }
+
+  #query(event: Buffer, withCrc: boolean): void {
+    const { sql, database } = parseQuery(event, withCrc);
+    if (TRANSACTION_CONTROL.test(sql)) return;
+    this.statement ||= sql.replace(CREDENTIALS, '$1 …');
+    this.schema = database;
+  }
+
+  #rows(event: Buffer): void {
+    const before = this.#counter.rows;
+    this.#counter.push(event);
+    const after = this.#counter.rows;
+    const id = event.readUIntLE(EVENT_HEADER_BYTES, TABLE_ID_BYTES);
+    const kind = ROW_KINDS.get(typeOfEvent(event));
+    if (kind === undefined) {
+      this.#tables.set(id, mappedTable(event));
+      return;
+    }
+    const name = this.#tables.get(id) ?? { schema: '?', table: '?' };
+    const key = `${kind} ${name.schema}\0${name.table}`;
+    const { rows } = this.changes.get(key) ?? { rows: 0 };
+    const isCounted = rows !== null && before !== null && after !== null;
+    this.changes.set(key, { name, kind, rows: isCounted ? rows + after - before : null });
+  }
+
+  #unpack(event: Buffer): void {
+    const { compression, uncompressedBytes, payload } = parseTransactionPayload(event);
+    if (uncompressedBytes > PAYLOAD_BYTES_MAX) {
+      this.isOpaque = true;
+      return;
+    }
+    const events = compression === UNCOMPRESSED ? payload : zstdDecompressSync(payload, ZSTD_OPTIONS);
+    for (const inner of new EventSplitter().push(events)) this.push(inner, false);
+  }
+}
+
+/** A table map's body begins with: table id u48 | flags u16 | schema and table, each as length u8, text, 0. */
+function mappedTable(event: Buffer): TableName {
+  const reader = new ByteReader(event.subarray(EVENT_HEADER_BYTES), 'table map event', 'BINLOG_CORRUPT');
+  reader.skip(TABLE_ID_BYTES + 2);
+  const schema = reader.text(reader.u8());
+  reader.skip(1);
+  return { schema, table: reader.text(reader.u8()) };
+}

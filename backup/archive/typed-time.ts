@@ -1,0 +1,84 @@
+// Reads a point in time as a person types it.
+
+import { casual } from 'chrono-node/en';
+import { PhxError } from '../../base/errors.ts';
+
+/** `note` says how the text was understood, and which time zone was assumed. */
+export type TypedTime = Readonly<{ ms: number; note: string }>;
+
+const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const AGO = /^(\d{1,9}) ?([smhd])(?: ago)?$/;
+const UNIX_TIME = /^@?(\d{10}(?:\.\d{1,6})?)$/;
+const NAMED_ZONE = /\s+([A-Za-z]+(?:\/[\w+-]+)+|local)$/;
+/** 01/02/2026 is in January in some countries and in February in others. */
+const AMBIGUOUS_DATE = /(?<![\d/.:-])\d{1,2}([/.-])\d{1,2}\1\d{2,4}|(?<![\d/])\d{1,2}\/\d{1,2}(?![\d/])/;
+const EXAMPLES = "Write it like '2026-01-31 14:05:30', '2026-01-31 15:05 Europe/Berlin', 'yesterday 14:05' or '10m'.";
+
+/**
+ * A time without a zone is UTC, as in every other command and in the logs. A date without a time is its midnight.
+ * @throws PhxError CONFIG_INVALID
+ */
+export function parseTime(typed: string, nowMs: number = Date.now()): TypedTime {
+  const text = typed.trim().replaceAll(/\s+/g, ' ');
+  const { ms, assumed } = momentOf(text, nowMs);
+  const said = `'${text}' is ${exactTime(ms)}`;
+  if (ms > nowMs) {
+    const hint = assumed ? "A time without a zone is UTC. Add yours, such as +01:00, Europe/Berlin or 'local'." : '';
+    throw new PhxError('CONFIG_INVALID', `${said}, which is in the future.`, hint === '' ? {} : { hint });
+  }
+  return { ms, note: assumed ? `${said}. It names no time zone, so UTC was assumed.` : `${said}.` };
+}
+
+/** `2026-01-31 14:05:30.250 UTC` */
+export const exactTime = (ms: number): string => new Date(ms).toISOString().replace('T', ' ').replace('Z', ' UTC');
+
+function momentOf(text: string, nowMs: number): Readonly<{ ms: number; assumed: boolean }> {
+  const [, count, unit = ''] = AGO.exec(text) ?? [];
+  if (count !== undefined)
+    return { ms: Math.max(0, nowMs - Number(count) * (UNIT_MS[unit] as number)), assumed: false };
+  const [, seconds] = UNIX_TIME.exec(text) ?? [];
+  if (seconds !== undefined) return { ms: Math.floor(Number(seconds) * 1000), assumed: false };
+
+  const zone = NAMED_ZONE.exec(text)?.[1];
+  const rest = text.replace(NAMED_ZONE, '');
+  if (AMBIGUOUS_DATE.test(rest)) throw unreadable(text, 'the order of its day and month is unclear');
+  const offsetNow = zone === undefined ? 0 : offsetOf(zone, nowMs);
+  const [found] = casual.parse(rest, { instant: new Date(nowMs), timezone: offsetNow });
+  if (found === undefined || found.end || found.text.trim().length < rest.length) throw unreadable(text);
+  const { start } = found;
+  const field = (name: Parameters<typeof start.get>[0]): number => start.get(name) ?? 0;
+  if (start.isCertain('timezoneOffset') && start.isCertain('hour')) {
+    return { ms: start.date().getTime(), assumed: false };
+  }
+  const clock = (['hour', 'minute', 'second', 'millisecond'] as const).map((name) =>
+    start.isCertain(name) || (name === 'hour' && /noon/i.test(rest)) ? field(name) : 0,
+  );
+  const wall = Date.UTC(field('year'), field('month') - 1, field('day'), ...clock);
+  return zone === undefined ? { ms: wall, assumed: true } : { ms: inZone(wall, zone, text), assumed: false };
+}
+
+/** Returns the moment at which the clocks of `zone` showed `wall`. */
+function inZone(wall: number, zone: string, text: string): number {
+  const offsets = new Set([-1, 1].map((days) => offsetOf(zone, wall + days * 86_400_000)));
+  const [offset, other] = [...offsets].filter((each) => offsetOf(zone, wall - each * 60_000) === each);
+  if (offset !== undefined && other === undefined) return wall - offset * 60_000;
+  throw unreadable(text, 'the clocks were changed at that hour, so it needs an offset such as +01:00');
+}
+
+/** Returns the minutes by which `zone` is ahead of UTC at `ms`. */
+function offsetOf(zone: string, ms: number): number {
+  let name: string;
+  try {
+    const timeZone = zone === 'local' ? undefined : zone;
+    name = new Intl.DateTimeFormat('en', { timeZone, timeZoneName: 'longOffset' }).format(ms);
+  } catch {
+    throw new PhxError('CONFIG_INVALID', `There is no time zone named ${zone}.`, { hint: EXAMPLES });
+  }
+  const [, sign = '+', hours = '0', minutes = '0'] = /GMT([+-])(\d\d):(\d\d)/.exec(name) ?? [];
+  return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes));
+}
+
+function unreadable(text: string, why = ''): PhxError {
+  const message = `Cannot read the time '${text}'${why === '' ? '' : `: ${why}`}.`;
+  return new PhxError('CONFIG_INVALID', message, { hint: EXAMPLES });
+}
