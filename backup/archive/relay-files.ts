@@ -4,7 +4,7 @@ import { open } from 'node:fs/promises';
 import { Batcher } from '../../binlogsvr/dump/batcher.ts';
 import { DeleteRepair, type RepairedTables } from '../../binlogsvr/dump/delete-repair.ts';
 import { SkippedTransactions } from '../../binlogsvr/dump/skipped-transactions.ts';
-import { encodeRotate, parseEventHeader } from '../../mysql/binlog/binlog-event.ts';
+import { encodePreviousGtids, encodeRotate, parseEventHeader } from '../../mysql/binlog/binlog-event.ts';
 import { BINLOG_MAGIC } from '../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Part, Transaction } from './transactions.ts';
@@ -40,7 +40,8 @@ export class RelayWriter {
     this.#options = options;
     this.#repair = new DeleteRepair(options.repaired);
     this.#last = first;
-    this.#keep([first.description]);
+    const { serverId } = parseEventHeader(first.description);
+    this.#keep([first.description, encodePreviousGtids({ gtidSet: GtidSet.EMPTY, serverId })]);
   }
 
   get bytes(): number {

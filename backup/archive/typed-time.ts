@@ -40,14 +40,14 @@ function momentOf(text: string, nowMs: number): Readonly<{ ms: number; assumed: 
   if (seconds !== undefined) return { ms: Math.floor(Number(seconds) * 1000), assumed: false };
 
   const zone = NAMED_ZONE.exec(text)?.[1];
-  const rest = text.replace(NAMED_ZONE, '');
+  const rest = text.replace(NAMED_ZONE, '').replace(/(?<= [\d:.]+)Z$/, ' UTC');
   if (AMBIGUOUS_DATE.test(rest)) throw unreadable(text, 'the order of its day and month is unclear');
   const offsetNow = zone === undefined ? 0 : offsetOf(zone, nowMs);
   const [found] = casual.parse(rest, { instant: new Date(nowMs), timezone: offsetNow });
   if (found === undefined || found.end || found.text.trim().length < rest.length) throw unreadable(text);
   const { start } = found;
   const field = (name: Parameters<typeof start.get>[0]): number => start.get(name) ?? 0;
-  if (start.isCertain('timezoneOffset') && start.isCertain('hour')) {
+  if (/\bago$/i.test(rest) || (start.isCertain('timezoneOffset') && start.isCertain('hour'))) {
     return { ms: start.date().getTime(), assumed: false };
   }
   const clock = (['hour', 'minute', 'second', 'millisecond'] as const).map((name) =>

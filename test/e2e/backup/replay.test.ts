@@ -92,6 +92,7 @@ describe.runIf(FULL)('replaying the archive', () => {
       'INSERT INTO shop.parent VALUES (1), (2), (3)',
       'INSERT INTO shop.child VALUES (1, 1), (2, 2), (3, 3)',
       'CALL shop.fill(1000, 1100)',
+      'USE shop',
       'DELETE p, c FROM shop.parent p STRAIGHT_JOIN shop.child c ON c.p = p.id WHERE p.id < 3',
       'CALL shop.fill(1100, 1200)',
       'SET SESSION binlog_transaction_compression = ON',
