@@ -157,6 +157,10 @@ export const RULES = {
     'a mysqld that does not start with new settings is started with its last good ones before its data is doubted',
   'cut-no-less': 'a binlog truncation removes every transaction that is not in the log',
   'cut-no-more': 'a binlog truncation removes no transaction that is in the log',
+  // The log archive.
+  'a-target-has-one-cluster': "a cluster never writes into a target that holds another cluster's backups",
+  'replay-has-no-gap': 'a restore is refused if the archive lacks a transaction between the backup and the stop point',
+  'replay-starts-where-the-backup-ends': 'a backup is never combined with the archive of another history',
   // Logins on the statement-aware port.
   'tls-is-required-of-the-client':
     "REQUIRE SSL and require_secure_transport apply to the client's connection, not to the port's connection to a server",

@@ -13,7 +13,7 @@ const ER_KEY_NOT_FOUND = 1032;
 const KEYS_MS_MAX = 60_000;
 
 /** One row for each column of each foreign key. */
-const FOREIGN_KEYS_SQL = `SELECT k.TABLE_SCHEMA AS child_schema, k.TABLE_NAME AS child, k.COLUMN_NAME AS child_column,
+export const FOREIGN_KEYS_SQL = `SELECT k.TABLE_SCHEMA AS child_schema, k.TABLE_NAME AS child, k.COLUMN_NAME AS child_column,
     k.REFERENCED_TABLE_SCHEMA AS parent_schema, k.REFERENCED_TABLE_NAME AS parent,
     k.REFERENCED_COLUMN_NAME AS parent_column, r.DELETE_RULE AS on_delete
   FROM information_schema.KEY_COLUMN_USAGE k
@@ -21,7 +21,7 @@ const FOREIGN_KEYS_SQL = `SELECT k.TABLE_SCHEMA AS child_schema, k.TABLE_NAME AS
    AND r.TABLE_NAME = k.TABLE_NAME AND r.CONSTRAINT_NAME = k.CONSTRAINT_NAME
  WHERE k.REFERENCED_TABLE_NAME IS NOT NULL`;
 /** MySQL shows the first unique key without NULLs as the primary key of a table that has none. */
-const KEYED_TABLES_SQL = `SELECT DISTINCT TABLE_SCHEMA AS child_schema, TABLE_NAME AS child
+export const KEYED_TABLES_SQL = `SELECT DISTINCT TABLE_SCHEMA AS child_schema, TABLE_NAME AS child
   FROM information_schema.COLUMNS WHERE COLUMN_KEY = 'PRI'`;
 
 const childOf = (row: Row): string => qualifiedName(String(row['child_schema']), String(row['child']));
