@@ -1,0 +1,48 @@
+// Opens the archive and the log that a command's flags name.
+
+import type { LogOfNode } from '../../../backup/archive/archive-log.ts';
+import type { Archive } from '../../../backup/archive/files.ts';
+import { readKeyFile } from '../../../backup/target/encryption.ts';
+import { openTarget } from '../../../backup/target/open-target.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { NodeClients } from '../../../node/status/node-clients.ts';
+import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
+
+const ASK_MS = 5000;
+
+export async function openArchive(url: string, keyFile: string | undefined): Promise<Archive & Disposable> {
+  const key = keyFile === undefined ? null : await readKeyFile(keyFile);
+  const target = await openTarget(url);
+  return { target, key, [Symbol.dispose]: () => target.close() };
+}
+
+/**
+ * Returns a node whose log holds every commit that has been acknowledged so far, if there is one. Among such nodes it
+ * prefers the one whose log reaches back furthest, and then a replica. @throws PhxError UNAVAILABLE
+ */
+export async function nodeWithTheLog(where: Where): Promise<LogOfNode> {
+  const source = sourceOf(where);
+  await using clients = await NodeClients.open(source, systemClock, ASK_MS);
+  const answers = await clients.each(async (client, { host, dump }) => {
+    // Without a majority there is no barrier, but what the node has is still worth archiving.
+    const isCurrent = await client.barrier(ASK_MS).then(Boolean, () => false);
+    const { view } = await client.status(ASK_MS);
+    return { host, port: dump, security: source.security, view, isCurrent };
+  });
+  const size = (gtids = ''): number => GtidSet.parse(gtids).count();
+  const [best] = answers
+    .flatMap((answer) => ('value' in answer && answer.value.view.membership?.kind !== 'witness' ? [answer.value] : []))
+    .toSorted(
+      (a, b) =>
+        Number(b.isCurrent) - Number(a.isCurrent) ||
+        (a.isCurrent ? 0 : size(b.view.gtidSet) - size(a.view.gtidSet)) ||
+        size(a.view.purged) - size(b.view.purged) ||
+        Number(a.view.node === a.view.master) - Number(b.view.node === b.view.master),
+    );
+  if (best !== undefined) return best;
+  throw new PhxError('UNAVAILABLE', 'No node with a dump port is reachable.', {
+    hint: `\`phxsql status${whereFlag(where)}\` shows why.`,
+  });
+}
