@@ -38,8 +38,10 @@ Example:
     .action(async (flags: ArchiveFlags) => (await import('./backup-archive.ts')).archiveOnce(flags));
 }
 
+/** `phxsql log level` has already created the group. */
 export function addLogCommand(program: Command): void {
-  const log = program.command('log').description('look into the transactions of the log or of its archive');
+  const log = program.commands.find((command) => command.name() === 'log') ?? program.command('log');
+  log.description('search the transactions in the log, or control how much the nodes log');
   withWhere(log.command('search').description('find transactions, such as the one before which a restore should stop'))
     .option('--since <time>', "such as 30m, '14:00', 'yesterday 14:00' or '2026-01-31 14:00 Europe/Berlin'")
     .option('--until <time>', 'the same for the end')
