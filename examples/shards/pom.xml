@@ -1,0 +1,32 @@
+<!-- Only the dependencies are used. engine.ts compiles LoopbackProxy.java. -->
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>phxsql</groupId>
+  <artifactId>shards-example</artifactId>
+  <version>0</version>
+  <dependencies>
+    <dependency>
+      <groupId>org.apache.shardingsphere</groupId>
+      <artifactId>shardingsphere-proxy-bootstrap</artifactId>
+      <version>5.1.0</version>
+      <exclusions>
+        <!-- This is Connector/J 5.1, which is older than every MySQL that the cluster supports. -->
+        <exclusion>
+          <groupId>mysql</groupId>
+          <artifactId>mysql-connector-java</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
+    <dependency>
+      <groupId>com.mysql</groupId>
+      <artifactId>mysql-connector-j</artifactId>
+      <version>26.10.0</version>
+      <exclusions>
+        <exclusion>
+          <groupId>com.google.protobuf</groupId>
+          <artifactId>protobuf-java</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
+  </dependencies>
+</project>
