@@ -313,6 +313,7 @@ class AgentRunner implements Agent {
     watch.tune(watchMode(this.#role, view, this.#masterEpoch, views.calm));
     return {
       self: this.#options.self.id,
+      logReplicaUpdates: this.#options.logReplicaUpdates === true,
       role: this.#role,
       view,
       mysqld,

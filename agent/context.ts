@@ -46,6 +46,8 @@ export type AgentOptions = Readonly<{
   syncMaster?: boolean;
   /** The node's mysqld asks the dump server for batches. Absent: no. */
   batchApply?: boolean;
+  /** mysqld always logs what it replicates (roles/logging-replica.ts). Absent: only when XA requires it. */
+  logReplicaUpdates?: boolean;
   /** If absent, a node that needs new data reports that and waits. */
   reprovision?: RecloneOptions;
   /** What the node has made of its settings. It goes into every report. */

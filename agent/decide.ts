@@ -36,6 +36,8 @@ export const PROBE_AGE_MS_MAX = 1_000;
 
 export type Observation = Readonly<{
   self: number;
+  /** The node is configured to log what it replicates at all times (roles/logging-replica.ts). */
+  logReplicaUpdates?: boolean;
   role: AgentRole;
   /** What binlogsvr last said; null while it does not answer. */
   view: View | null;
@@ -217,7 +219,7 @@ function decideReaders(o: Observation, otherwise: Action): Action {
   if (otherwise.do !== 'wait' || o.mysqld.state === 'none' || o.mysqld.probe?.offlineMode !== true) return otherwise;
   if (o.trustedMs > 0 && ruleHolds('former-master-stays-offline')) return otherwise;
   // With semi-sync off, a client's statement that writes to the binlog would commit at once.
-  if (o.mysqld.probe.logsReplicated === true) return otherwise;
+  if (o.mysqld.probe.logsReplicated === true && !o.logReplicaUpdates) return otherwise;
   return { do: 'openForReads' };
 }
 
@@ -264,7 +266,7 @@ function decideReplica(o: Observation): Action {
 function decideFollower(o: Observation, probe: Probe, view: View, unlogged: string | null): Action {
   const asked = (view.membership?.takesOver ?? 0) !== 0;
   if (asked && unlogged !== null) return restartForXa(o, unlogged, XA_ASKED_TURN_MS, 'before it takes over');
-  if (!asked && probe.logsReplicated === true) {
+  if (!asked && probe.logsReplicated === true && !o.logReplicaUpdates) {
     return kill(`node ${view.master} is master: mysqld no longer needs to log what it replicates`);
   }
   const { cloneIsFaster = '', retryInMs } = o.reprovision ?? {};

@@ -113,6 +113,10 @@ export const RULES = {
     'an XA PREPARE is marked as executed only on a MySQL that has executed its commit or rollback',
   'logged-is-flushed':
     'a replica that writes replicated transactions to its binlog flushes its redo log at each commit',
+  'logging-replica-has-new-uuid':
+    'a mysqld that logs what it replicates starts with a server_uuid that the log has never seen',
+  'logging-replica-rotates-before-marker':
+    'a mysqld that logs what it replicates begins a new binlog file before it is marked as an unsynced master',
   'only-who-stood-promotes':
     'a node releases an epoch that its current mysqld did not campaign for, or whose election was chosen late',
   'founder-is-empty':

@@ -20,6 +20,7 @@ import type { StatusOptions } from './commands/observe/status.ts';
 import { addAccountCommands } from './commands/security/program-account.ts';
 import { addCaCommands } from './commands/security/program-ca.ts';
 import { addSecretCommands } from './commands/security/program-secret.ts';
+import { addShardsCommands } from './commands/shards/program-shards.ts';
 import { setVerbose } from './output.ts';
 import { addCompletionCommand } from './program-completion.ts';
 import { DEFAULT_DIR, integer, portOffset } from './program-flags.ts';
@@ -89,6 +90,7 @@ Colours are used only on a terminal. NO_COLOR turns them off.
   addAccountCommands(program);
   addSecretCommands(program);
   addVerifyCommand(program);
+  addShardsCommands(program);
   addCompletionCommand(program);
   addChaosCommand(program);
   return program;

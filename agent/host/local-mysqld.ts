@@ -14,7 +14,7 @@ import { renderMyCnf, type UserSettings } from '../mysqld/my-cnf.ts';
 import type { MysqldAdmin } from '../mysqld/mysqld-admin.ts';
 import { mysqldCommand, mysqldEnv } from '../mysqld/mysqld-command.ts';
 import type { MysqldHost, MysqldProcess } from '../mysqld/mysqld-host.ts';
-import type { LocalBinlog, MysqldProcesses, MysqldServer } from '../mysqld/mysqld-server.ts';
+import type { LocalBinlog, MysqldProcesses, MysqldServer, StartOptions } from '../mysqld/mysqld-server.ts';
 import { ignoredSettings } from '../mysqld/persisted-settings.ts';
 import { NO_SERVER_SETTINGS, type ServerSettings } from '../mysqld/server-objects.ts';
 import { placeholderFor } from '../tasks/binlog-numbers.ts';
@@ -22,7 +22,7 @@ import { readBinlogFile, readBinlogIndex } from './datadir/binlog-files.ts';
 import { cut, finishCut, readRemoved } from './datadir/binlog-truncator.ts';
 import { initialiseDatadir } from './datadir/datadir.ts';
 import { exists, isMissing, makePrivateDirectory, removeDurably, writeDurably } from './datadir/durable-file.ts';
-import { claimServerUuid } from './datadir/server-uuid.ts';
+import { claimServerUuid, writeServerUuid } from './datadir/server-uuid.ts';
 import { SkippedFile } from './datadir/skipped-file.ts';
 import { deleteDiscarded, discardBinlog, markUnsynced, syncNewestBinlog } from './datadir/unsynced-binlog.ts';
 import { sectorsWritten } from './disk-writes.ts';
@@ -160,7 +160,7 @@ export class LocalMysqld implements MysqldServer {
     });
   }
 
-  async configure({ logsReplicated } = { logsReplicated: false }): Promise<void> {
+  async configure({ logsReplicated, serverUuid }: StartOptions = { logsReplicated: false }): Promise<void> {
     const { self, listen, security, mysqlInstall, userMysqldSettings, log } = this.#options;
     const paths = this.#paths;
     // mysqld does not wait for this. If the disk is too full for it until then, recovery tries again.
@@ -186,7 +186,8 @@ export class LocalMysqld implements MysqldServer {
       settings: userMysqldSettings,
     });
     await writeDurably(paths.myCnf, myCnf);
-    await claimServerUuid(paths.autoCnf, self.id, randomUUID);
+    if (serverUuid === undefined) await claimServerUuid(paths.autoCnf, self.id, randomUUID);
+    else await writeServerUuid(paths.autoCnf, serverUuid, self.id);
   }
 
   async start(): Promise<MysqldProcess> {

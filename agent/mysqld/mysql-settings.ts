@@ -166,7 +166,8 @@ const REFUSED: ReadonlyMap<string, string> = new Map([
   ...['networking', 'skip_networking', 'grant_tables', 'skip_grant_tables', 'host_cache'].map(
     (name) => [name, 'the cluster could not serve or protect its clients'] as const,
   ),
-  ...['log_replica_updates', 'binlog_do_db', 'binlog_ignore_db', 'sql_log_bin', 'replica_skip_errors'].map(
+  ['log_replica_updates', 'set log_replica_updates in [replication] instead'],
+  ...['binlog_do_db', 'binlog_ignore_db', 'sql_log_bin', 'replica_skip_errors'].map(
     (name) => [name, 'every transaction must be logged and replayed'] as const,
   ),
   ...['init_file', 'init_replica'].map(

@@ -35,6 +35,9 @@ export interface LocalBinlog {
   discard(serverUuid: string | null): Promise<void>;
 }
 
+/** `serverUuid` replaces the server's present one. */
+export type StartOptions = Readonly<{ logsReplicated: boolean; serverUuid?: string }>;
+
 /** The skipped transactions whose changes the data does not contain (applier/skips.ts). */
 export interface SkippedNote {
   /** As last loaded or saved. */
@@ -79,7 +82,7 @@ export interface MysqldServer {
    * Writes my.cnf. With `logsReplicated` mysqld also logs what it replicates, and semi-sync is off until it is
    * promoted. Throws CONFIG_INVALID.
    */
-  configure(options?: Readonly<{ logsReplicated: boolean }>): Promise<void>;
+  configure(options?: StartOptions): Promise<void>;
   /** Only called while `processes.current()` is null, after `configure`. Rejects with MYSQL_DOWN, TIMEOUT. */
   start(): Promise<MysqldProcess>;
 

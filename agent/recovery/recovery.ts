@@ -11,6 +11,7 @@ import { unlessTableIsMissing } from '../mysqld/mysqld-admin.ts';
 import { describeExit, type MysqldExit, type MysqldProcess } from '../mysqld/mysqld-host.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { attachStatements } from '../mysqld/replica-channel.ts';
+import { startOptions } from '../roles/logging-replica.ts';
 import { xaDifference } from '../roles/xa.ts';
 import { storeSetOf } from '../store-set.ts';
 import { planCut, type Tail } from './binlog-truncation.ts';
@@ -195,7 +196,7 @@ async function settleLog(context: AgentContext, tail: Extract<Tail, { held: fals
 export async function startMysqld(context: AgentContext, logsReplicated = false): Promise<MysqldProcess> {
   const { options, server, clock, log } = context;
   const began = clock.now();
-  await server.configure({ logsReplicated });
+  await server.configure(startOptions(context, logsReplicated));
   log.info('starting mysqld', { nodes: options.nodes.length, port: options.self.mysql });
   if (context.stopping()) throw new RetryLaterError('the node is being stopped');
   context.say('starting mysqld');

@@ -5,7 +5,6 @@ import type { AgentContext } from '../context.ts';
 import { syncAttached } from '../decide.ts';
 import { MysqldUnsafeError } from '../errors.ts';
 import { makeAccounts, missingAccounts } from '../mysqld/accounts.ts';
-import { SEMI_SYNC } from '../mysqld/mysql-settings.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { DETACH_STATEMENTS, FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
@@ -13,6 +12,7 @@ import { asDoubt } from '../recovery/recovery.ts';
 import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
 import { closeBatchHoles } from '../tasks/batched-apply.ts';
 import { probeOf } from './demotion.ts';
+import { beginPromotionStatements } from './logging-replica.ts';
 import { xaDifference, xaUnlogged } from './xa.ts';
 
 const STATEMENT_MS_MAX = 5_000;
@@ -34,7 +34,7 @@ export class GivenUp extends Error {
 /**
  * Turns an elected replica into a master that accepts writes.
  *
- *   (semi-sync on, if it was started for XA: xa.ts)
+ *   (a new binlog file and semi-sync on, if it logs what it replicates: logging-replica.ts)
  *   offline (reads through this node end; sync may stay), replica threads stopped, redo flushed, now and at each commit
  *     ─► unless sync_master is set: marker on disk, no sync at a commit any more (recovery/unsynced-master.ts)
  *     ─► executed set equals the log's ── no ──► Release (docs/SCHEDULES.md 29: no loop)
@@ -53,7 +53,7 @@ export async function promote(
   const { admin, watch, views, timeline, log } = context;
   context.become('promoting', `elected for epoch ${epoch}; stops replication`);
   if (watch.probe?.logsReplicated === true) {
-    await admin.work([`SET GLOBAL ${SEMI_SYNC} = ON`], STATEMENT_MS_MAX).catch(asDoubt('switch semi-sync on'));
+    await admin.work(beginPromotionStatements(), STATEMENT_MS_MAX).catch(asDoubt('switch semi-sync on'));
   }
   void context.expose({ attachEpoch: epoch });
   try {

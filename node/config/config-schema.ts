@@ -326,6 +326,12 @@ export const replicationSchema = z.strictObject({
     .describe(
       'While several sessions commit, an append to the log waits for more of them: as long as two appends take, and at most this long. 0: it never waits.',
     ),
+  log_replica_updates: z
+    .boolean()
+    .default(false)
+    .describe(
+      'true: as a replica, this node writes what it applies to its own binlog, so it needs no restart to become master while XA transactions are prepared. It then syncs each commit and gets no batches.',
+    ),
   sync_master: z
     .boolean()
     .default(false)

@@ -56,7 +56,12 @@ export type NodeConfig = Readonly<{
   foundUntil: string | null;
   lease: LeaseTimes;
   flow: FlowPolicy;
-  replication: Readonly<{ batchApply: boolean; groupCommitMs: number; syncMaster: boolean }>;
+  replication: Readonly<{
+    batchApply: boolean;
+    groupCommitMs: number;
+    logReplicaUpdates: boolean;
+    syncMaster: boolean;
+  }>;
   log: PurgePolicy;
   proxy: ProxyConfig;
   split: SplitConfig;
@@ -209,6 +214,7 @@ export function nodeConfigOf(
     replication: {
       batchApply: raw.replication.batch_apply,
       groupCommitMs: raw.replication.group_commit_ms,
+      logReplicaUpdates: raw.replication.log_replica_updates,
       syncMaster: raw.replication.sync_master,
     },
     log: {

@@ -63,6 +63,7 @@ export async function runAgent(): Promise<void> {
     lease,
     killBlockersAfterMs: config.flow.killBlockersAfterMs,
     batchApply: config.replication.batchApply,
+    logReplicaUpdates: config.replication.logReplicaUpdates,
     syncMaster: config.replication.syncMaster || !mayRunUnsynced(mysqlInstall.version),
     clock,
     random: systemRandom,

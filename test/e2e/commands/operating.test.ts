@@ -38,6 +38,8 @@ const ELSEWHERE: Readonly<Record<string, readonly [string, RegExp]>> = {
   'account cdc release': ['test/e2e/accounts/cdc-accounts.test.ts', /'account', 'cdc', 'release'/],
   init: ['test/e2e/cluster/adopt.test.ts', /'init', '--adopt'/],
   verify: ['test/e2e/commands/verify.test.ts', /'verify', '--json'/],
+  'shards config': ['test/e2e/commands/shards.test.ts', /'shards', 'config'/],
+  'shards status': ['test/e2e/commands/shards.test.ts', /'shards', 'status'/],
   'secret rotate': ['test/e2e/commands/security.test.ts', /'secret', 'rotate'/],
   'ca rotate': ['test/e2e/commands/security.test.ts', /'ca', 'rotate'/],
   'ca issue': ['test/e2e/cluster/members.test.ts', /'ca', 'issue'/],

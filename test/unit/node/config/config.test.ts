@@ -115,7 +115,12 @@ gtid_mode = "OFF"
   });
 
   it('syncs the commits of a master only if [replication] says so', () => {
-    expect(parse(GOOD).replication).toEqual({ batchApply: true, groupCommitMs: 8, syncMaster: false });
+    expect(parse(GOOD).replication).toEqual({
+      batchApply: true,
+      groupCommitMs: 8,
+      logReplicaUpdates: false,
+      syncMaster: false,
+    });
     expect(parse(`${GOOD}[replication]\nbatch_apply = false\n`).replication.batchApply).toBe(false);
     expect(parse(`${GOOD}[replication]\nsync_master = true\n`).replication.syncMaster).toBe(true);
   });
