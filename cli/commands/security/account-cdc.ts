@@ -10,7 +10,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { oneLine } from '../../../base/one-line.ts';
 import { addressText, nodeList } from '../../../base/wording.ts';
 import { LOG_VERSION_OF } from '../../../binlogsvr/state/log-version.ts';
-import { report } from '../../output.ts';
+import { print, printJson, report } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';
 import { readGivenPassword } from './account.ts';
@@ -152,7 +152,8 @@ export async function listCdc(flags: CdcOptions): Promise<void> {
     rows.length === 0
       ? ['There are no CDC accounts.']
       : columns([['account', 'databases', 'holds the log', 'connections'], ...rows]);
-  await report(flags.json, { accounts }, lines.map(oneLine).join('\n'));
+  if (flags.json) await printJson({ accounts });
+  else await print(lines.map(oneLine).join('\n'));
 }
 
 /** `phxsql account cdc remove`. It also releases the hold of an account that somebody has dropped with SQL. */

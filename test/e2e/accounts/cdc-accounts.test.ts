@@ -6,6 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CDC_ROLE, MAY_READ_LOG_SQL } from '../../../base/accounts.ts';
+import { addressText } from '../../../base/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { encodeBinlogDumpGtid } from '../../../mysql/protocol/command.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';
@@ -56,8 +57,9 @@ describe.runIf(FULL)('CDC accounts', () => {
   }
 
   test('an account reads the tables of its databases on every node, and can neither write nor lock', async () => {
-    const said = await cluster.cli(['account', 'cdc', 'add', 'old', ...password, '--databases', 'my_db']);
-    expect(said).toContain('the log shows it the changes of all databases');
+    const said = await cluster.cli(['account', 'cdc', 'add', 'old', ...password, '--databases', 'my_db', '--json']);
+    const dump = (await cluster.status()).nodes.map((node) => addressText(node.dump));
+    expect(JSON.parse(said)).toEqual({ name: 'old', databases: ['my_db'], holdsLog: false, dump });
     await expectReadsOnlyMyDb('old');
     expect(await listed()).toEqual([{ name: 'old', host: '%', databases: ['my_db'], holdsLog: false, connections: 0 }]);
   });
@@ -106,7 +108,7 @@ describe.runIf(FULL)('CDC accounts', () => {
     expect(await as('app', MAY_READ_LOG_SQL)).toBe(0);
     await cluster.sql(rw, `GRANT ${CDC_ROLE} TO app`);
     expect(await as('app', MAY_READ_LOG_SQL)).toBe(1);
-    expect(await cluster.cli(['account', 'cdc', 'remove', 'app'])).toContain('It still exists');
+    expect(JSON.parse(await cluster.cli(['account', 'cdc', 'remove', 'app', '--json'])).dropped).toBe(false);
     expect(await as('app', MAY_READ_LOG_SQL)).toBe(0);
   });
 
@@ -116,10 +118,11 @@ describe.runIf(FULL)('CDC accounts', () => {
     expect(await refused('add', "a'b", ...password)).toContain('1 to 32 letters');
     expect(await refused('add', 'app', ...password)).toContain('an account of that name exists');
     expect(await refused('add', 'x', ...password, '--databases', 'a,,b')).toContain('is not the name of a database');
-    expect(await refused('add', 'x', ...password, '--databases', 'information_schema')).toContain('denied');
+    // The escaped name is too long for MySQL, so the GRANT fails after the account was created.
+    expect(await refused('add', 'x', ...password, '--databases', '_'.repeat(40))).toContain('Incorrect database name');
     expect(await refused('remove', 'root')).toContain('There is no CDC account named root');
     expect(await refused('hold', 'app')).toContain('There is no CDC account named app');
     expect(await refused('release', 'every')).toContain('The log is not held for every');
-    expect(await listed()).toMatchObject([{ name: 'every' }]);
+    expect(await cluster.cli(['account', 'cdc', 'list'])).toMatch(/^.*connections\n +every +all +no +0\n$/);
   });
 });
