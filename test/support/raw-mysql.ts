@@ -133,6 +133,15 @@ export class RawMysql {
     return bytes;
   }
 
+  /** Stops reading, so that the server's writes block once the socket buffers are full. */
+  pause(): void {
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.#socket.resume();
+  }
+
   close(): void {
     this.#socket.destroy();
   }

@@ -55,7 +55,10 @@ export function peerOptionFile(place: PeerPlace, version: MysqlVersion, settings
     `report_host=${place.host}`,
     `report_port=${place.port}`,
     'relay_log=relay',
-    ...DEFAULTS.filter(knownBy(version)).map(({ name, value, loose }) => `${loose ? 'loose_' : ''}${name}=${value}`),
+    // mysqld refuses the setting of a plugin that it does not load.
+    ...DEFAULTS.filter(knownBy(version))
+      .filter(({ value }) => value !== 'FORCE_PLUS_PERMANENT')
+      .map(({ name, value, loose }) => `${loose ? 'loose_' : ''}${name}=${value}`),
     ...COMMON,
     ...settings,
     '',
