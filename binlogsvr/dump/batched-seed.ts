@@ -35,6 +35,11 @@ export class BatchedSeed {
     this.#onBatch = onBatch;
   }
 
+  /** True once everything passes unchanged. */
+  get isDone(): boolean {
+    return this.#holes.isEmpty;
+  }
+
   get holds(): boolean {
     return this.#held.length > 0;
   }

@@ -1,21 +1,19 @@
-// Answers the SQL statements that binlog clients send to the dump port before they start a dump.
+// Answers the SQL statements that phxsql_repl sends before a dump. That account has no session on any mysqld.
 
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { type SourceFacts, sourceVariables } from './source-variables.ts';
 
 /** The facts that queries on the dump port can return. */
-export type DumpFacts = Readonly<{
-  serverId: number;
-  serverUuid: string;
-  serverVersion: string;
-  file: string;
-  position: number;
-  gtidSet: GtidSet;
-  /** The transactions that binlog clients can no longer get from this node. */
-  purged: GtidSet;
-  /** The settings of this node's mysqld, apart from those that are the same in every cluster. */
-  settings: Readonly<Record<string, string>>;
-  nowWallMs: number;
-}>;
+export type DumpFacts = SourceFacts &
+  Readonly<{
+    serverVersion: string;
+    gtidSet: GtidSet;
+    /** The settings of this node's mysqld, apart from those that are the same in every cluster. */
+    settings: Readonly<Record<string, string>>;
+    nowWallMs: number;
+    /** The value of UUID(). */
+    newUuid?: string;
+  }>;
 
 export type QueryAnswer =
   | Readonly<{ kind: 'ok' }>
@@ -25,11 +23,11 @@ export type QueryAnswer =
 const ER_NOT_SUPPORTED_YET = 1235;
 
 /** Returns a system variable that replicas, mysqlbinlog or CDC clients read before a dump, or null for any other. */
-function systemVariable(name: string, facts: DumpFacts): string | null {
+function systemVariable(name: string, facts: DumpFacts, shown = false): string | null {
   const { binlog_row_image = 'FULL', binlog_row_metadata = 'MINIMAL', lower_case_table_names = '0' } = facts.settings;
-  const known: Readonly<Record<string, string>> = {
-    server_id: String(facts.serverId),
-    server_uuid: facts.serverUuid,
+  const known: Readonly<Record<string, string | number | boolean>> = {
+    ...sourceVariables(facts),
+    enforce_gtid_consistency: 'ON',
     gtid_mode: 'ON',
     version: facts.serverVersion,
     version_comment: 'PhxSQL binlogsvr',
@@ -37,11 +35,7 @@ function systemVariable(name: string, facts: DumpFacts): string | null {
     binlog_format: 'ROW',
     binlog_row_image: binlog_row_image.toUpperCase(),
     binlog_row_metadata: binlog_row_metadata.toUpperCase(),
-    log_bin: '1',
     gtid_executed: facts.gtidSet.toString(),
-    gtid_purged: facts.purged.toString(),
-    rpl_semi_sync_source_enabled: '0',
-    rpl_semi_sync_master_enabled: '0',
     max_allowed_packet: String(1024 ** 3),
     lower_case_table_names,
     character_set_server: 'utf8mb4',
@@ -52,11 +46,21 @@ function systemVariable(name: string, facts: DumpFacts): string | null {
     net_write_timeout: '60',
     interactive_timeout: '28800',
     auto_increment_increment: '1',
-    read_only: '1',
-    super_read_only: '1',
+    read_only: true,
+    super_read_only: true,
     server_id_bits: '32',
   };
-  return known[name.toLowerCase()] ?? null;
+  const value = Object.hasOwn(known, name.toLowerCase()) ? known[name.toLowerCase()] : undefined;
+  if (typeof value !== 'boolean') return value === undefined ? null : String(value);
+  return shown ? (value ? 'ON' : 'OFF') : String(Number(value));
+}
+
+/** Removes comments and the closing semicolon. */
+export function bareStatement(sql: string): string {
+  return sql
+    .replace(/\/\*.*?\*\//gs, ' ')
+    .trim()
+    .replace(/;+$/, '');
 }
 
 /** Matches a SET statement that reaches beyond the session. */
@@ -67,13 +71,10 @@ const GLOBAL_TARGET = /(?:^set|,)\s*(?:(?:global|persist|persist_only)\s|@@(?:gl
  * clients send. `variables` holds the session's user variables by their lower-case names, and SET updates it.
  */
 export function answerQuery(sql: string, variables: Map<string, string>, facts: DumpFacts): QueryAnswer {
-  const text = sql
-    .replace(/\/\*.*?\*\//gs, ' ')
-    .trim()
-    .replace(/;+$/, '');
-  // Answering OK would mislead the client, because there is no server here whose settings could change.
-  if (GLOBAL_TARGET.test(text)) return unsupported(sql);
+  const text = bareStatement(sql);
   if (/^set\s/i.test(text)) {
+    // Answering OK would mislead the client, because there is no server here whose settings could change.
+    if (GLOBAL_TARGET.test(text)) return unsupported(sql);
     for (const [, name, value] of text.matchAll(/@(\w+)\s*:?=\s*('[^']*'|"[^"]*"|@@[\w.]+|[^,\s]+)/g)) {
       variables.set((name as string).toLowerCase(), settingOf(value as string, facts));
     }
@@ -87,15 +88,8 @@ export function answerQuery(sql: string, variables: Map<string, string>, facts: 
     );
   if (like !== null) {
     const name = like[1] ?? like[2] ?? '';
-    const value = systemVariable(name, facts);
+    const value = systemVariable(name, facts, true);
     return { kind: 'rows', columns: ['Variable_name', 'Value'], rows: value === null ? [] : [[name, value]] };
-  }
-  if (/^show\s+(binary\s+log|master)\s+status/i.test(text)) {
-    return {
-      kind: 'rows',
-      columns: ['File', 'Position', 'Binlog_Do_DB', 'Binlog_Ignore_DB', 'Executed_Gtid_Set'],
-      rows: [[facts.file, String(facts.position), '', '', facts.gtidSet.toString()]],
-    };
   }
   return unsupported(sql);
 }
@@ -127,6 +121,7 @@ function select(list: string, variables: ReadonlyMap<string, string>, facts: Dum
 function settingOf(text: string, facts: DumpFacts): string {
   const system = /^@@(?:(?:global|session)\.)?(\w+)$/i.exec(text);
   if (system !== null) return systemVariable(system[1] as string, facts) ?? '';
+  if (/^uuid\(\)$/i.test(text)) return facts.newUuid ?? '';
   return text.replace(/^['"]|['"]$/g, '');
 }
 
@@ -135,6 +130,6 @@ function unsupported(sql: string): QueryAnswer {
     kind: 'error',
     errno: ER_NOT_SUPPORTED_YET,
     sqlState: '42000',
-    message: `this is the binlog store of a PhxSQL cluster. It answers only the queries of replicas, not: ${sql.slice(0, 80)}`,
+    message: `this is the binlog store of a PhxSQL cluster. It answers only the queries of replicas for this account, not: ${sql.slice(0, 80)} (an account from "phxsql account cdc add" can run SQL here)`,
   };
 }

@@ -1,9 +1,11 @@
 // Listens on the dump port and starts a session for each binlog client.
 
 import { createServer, type Server, type Socket } from 'node:net';
+import { setImmediate as loopTurn } from 'node:timers/promises';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { type DumpServerOptions, DumpSession } from './dump-session.ts';
 import { DumpSlots } from './dump-slots.ts';
+import { DumpedLog } from './dumped-log.ts';
 
 export interface DumpServer extends AsyncDisposable {
   readonly port: number;
@@ -16,10 +18,11 @@ export interface DumpServer extends AsyncDisposable {
  */
 export async function startDumpServer(options: DumpServerOptions): Promise<DumpServer> {
   const slots = new DumpSlots<DumpSession>();
+  const shared = { slots, log: new DumpedLog(options), takeTurn: takingTurns() };
   let connectionId = 0;
   const server: Server = createServer({ noDelay: true }, (socket: Socket) => {
     connectionId += 1;
-    const session = new DumpSession(socket, connectionId, options, slots);
+    const session = new DumpSession(socket, options.relay?.newSessionId() ?? connectionId, options, shared);
     slots.come(session);
     session
       .run()
@@ -51,5 +54,17 @@ export async function startDumpServer(options: DumpServerOptions): Promise<DumpS
     port: typeof address === 'object' && address !== null ? address.port : options.port,
     close,
     [Symbol.asyncDispose]: close,
+  };
+}
+
+/**
+ * Returns a function whose callers go on one after the other, one in each turn of the event loop. Clients call it
+ * between small pieces of work, so a commit waits for one such piece at most, however many clients there are.
+ */
+function takingTurns(): () => Promise<void> {
+  let last = Promise.resolve();
+  return () => {
+    last = last.then(() => loopTurn());
+    return last;
   };
 }

@@ -1,6 +1,6 @@
 // Speaks the MySQL protocol with one binlog client on the dump port.
 
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import type { Socket } from 'node:net';
 import { type SecureContext, TLSSocket } from 'node:tls';
@@ -29,11 +29,16 @@ import {
 } from '../../mysql/protocol/handshake.ts';
 import { encodePacket, PacketReader } from '../../mysql/protocol/packet.ts';
 import { encodeEof, encodeErr, encodeOk, encodeResultSet } from '../../mysql/protocol/result.ts';
+import { parseBinlogStatement } from '../../mysql/source/binlog-statements.ts';
+import type { Arrival, SqlRelay } from '../../mysql/source/relay-interface.ts';
+import { sendTable } from '../../mysql/source/table.ts';
+import type { Consumers } from '../log/consumers.ts';
 import type { LogSource } from '../log/log-source.ts';
 import type { RepairedTables } from './delete-repair.ts';
-import { answerQuery, type DumpFacts } from './dump-queries.ts';
+import { answerQuery, bareStatement, type DumpFacts } from './dump-queries.ts';
 import type { DumpSlots } from './dump-slots.ts';
-import { type DumpStart, dumpFileName, endPosition, purgedOf } from './dump-stream.ts';
+import type { DumpStart } from './dump-stream.ts';
+import type { DumpedLog } from './dumped-log.ts';
 import { EventWriter } from './event-writer.ts';
 import { DumpFeed, type Waiting } from './feed.ts';
 import type { RowTotals } from './row-totals.ts';
@@ -41,9 +46,13 @@ import type { RowTotals } from './row-totals.ts';
 export type DumpServerOptions = Readonly<{
   host: string;
   port: number;
-  /** The server id and UUID that the dump port reports. They differ from those of every mysqld in the cluster. */
+  /** The server id and UUID that the dump port reports. They are the same on all nodes, and no mysqld has them. */
   serverId: number;
   serverUuid: string;
+  /** The value of @@hostname, which is the same on all nodes too. */
+  hostname?: string;
+  /** The retention of the log, which clients see as binlog_expire_logs_seconds. */
+  retention?: Readonly<{ keepMs: number }>;
   /** The server id of the node's own mysqld, which always gets a slot. */
   ownServerId: number;
   /** The server version that is announced. Replicas adapt to it. */
@@ -51,11 +60,19 @@ export type DumpServerOptions = Readonly<{
   /** The settings of the node's mysqld, by system variable name. */
   settings?: Readonly<Record<string, string>>;
   account: DumpAccount;
-  /** The certificate for clients that ask for TLS. Without it, TLS is not offered. */
+  /** Serves the clients that log in with a MySQL account. Without it they are refused. */
+  relay?: SqlRelay;
+  /** The certificate for clients that ask for TLS. Without it, the relay's is used, or TLS is not offered. */
   tls?: Readonly<{ context: SecureContext }> | null;
   source: LogSource;
+  /** The log as the node's own mysqld may read it, if that can be held at a position. */
+  ownSource?: LogSource;
+  /** Waits until this node has applied everything that any node has. */
+  barrier?: (timeoutMs: number) => Promise<void>;
   /** Returns who is waiting for the node's own mysqld. Without it, that mysqld is sent no batches. */
   waiting?: () => Waiting;
+  /** Lists the clients other than the node's own mysqld. */
+  consumers?: Pick<Consumers, 'attach'>;
   /** Counts the rows that are sent. */
   totals?: RowTotals;
   repaired?: RepairedTables;
@@ -66,6 +83,11 @@ export type DumpServerOptions = Readonly<{
 /** The passwords in `others` are accepted too, for example while the cluster secret is being rotated. */
 export type DumpAccount = Readonly<{ user: string; password: string; others?: readonly string[] }>;
 
+/** What the sessions of one dump port have in common. */
+export type Shared = Readonly<{ slots: DumpSlots<DumpSession>; log: DumpedLog; takeTurn: Arrival['takeTurn'] }>;
+
+/** Outside clients read the log in pieces of this size, and take turns between them. */
+const OUTSIDE_READ_BYTES = 256 * 1024;
 /** A replica sends only short commands before its dump, so a longer one comes from something else. */
 const COMMAND_BYTES_MAX = 4 * 1024 * 1024;
 /** The most unprocessed input that is buffered for a client. The limit is much lower before login. */
@@ -93,10 +115,24 @@ const SERVER_CAPABILITIES =
   CAPABILITY.PLUGIN_AUTH_LENENC_CLIENT_DATA |
   CAPABILITY.CONNECT_ATTRS;
 
+/** These change only how a mysqld treats a relayed session. */
+const RELAY_CAPABILITIES =
+  CAPABILITY.FOUND_ROWS |
+  CAPABILITY.IGNORE_SPACE |
+  CAPABILITY.INTERACTIVE |
+  CAPABILITY.LOCAL_FILES |
+  CAPABILITY.MULTI_STATEMENTS |
+  CAPABILITY.PS_MULTI_RESULTS;
+
+type Greeted = Pick<Arrival, 'nonce' | 'offered' | 'response' | 'sequence'>;
+
 /**
  * One client of the dump port. After the greeting, optional TLS and the login, it may send queries and
  * REGISTER_REPLICA, and then a dump command. The dump runs until either side disconnects. A wrong account gets error
  * 1045, and a client for which there is no slot (dump-slots.ts) gets error 1040.
+ *
+ * phxsql_repl and phxsql_batch are served here alone, so they need no mysqld. Any other account goes to the relay after
+ * the greeting, and comes back for its dump.
  */
 export class DumpSession {
   /** The plain socket, which is replaced with a TLS socket if the client asks for TLS. */
@@ -105,18 +141,21 @@ export class DumpSession {
   readonly #id: number;
   readonly #options: DumpServerOptions;
   readonly #slots: DumpSlots<DumpSession>;
+  readonly #shared: Shared;
   readonly #reader = new PacketReader({ maxPayloadBytes: COMMAND_BYTES_MAX });
   readonly #gone = new AbortController();
-  readonly #variables = new Map<string, string>();
+  #variables = new Map<string, string>();
   #wake: (() => void) | null = null;
   #inputMax = LOGIN_INPUT_BYTES_MAX;
   #user = '';
+  #relayed = false;
 
-  constructor(socket: Socket, id: number, options: DumpServerOptions, slots: DumpSlots<DumpSession>) {
+  constructor(socket: Socket, id: number, options: DumpServerOptions, shared: Shared) {
     this.#socket = socket;
     this.#id = id;
     this.#options = options;
-    this.#slots = slots;
+    this.#slots = shared.slots;
+    this.#shared = shared;
     this.address = socket.remoteAddress ?? '';
     this.#listen();
   }
@@ -143,8 +182,14 @@ export class DumpSession {
   async run(): Promise<void> {
     try {
       const cancel = this.#options.clock.after(LOGIN_TIMEOUT_MS, () => this.close());
+      const { account, relay } = this.#options;
       try {
-        await this.#logIn();
+        const greeted = await this.#greet();
+        if (relay !== undefined && ![account.user, BATCH_USER].includes(this.#user)) {
+          cancel();
+          return await this.#relay(relay, greeted);
+        }
+        await this.#logIn(greeted);
       } finally {
         cancel();
       }
@@ -178,8 +223,11 @@ export class DumpSession {
     this.#socket.off('data', this.#onData).resume();
   }
 
-  async #logIn(): Promise<void> {
-    const { account, serverVersion, tls = null } = this.#options;
+  async #greet(): Promise<Greeted> {
+    const { serverVersion, relay, tls = null } = this.#options;
+    const hasTls = tls !== null || relay !== undefined;
+    const offered =
+      SERVER_CAPABILITIES | (hasTls ? CAPABILITY.SSL : 0) | (relay === undefined ? 0 : RELAY_CAPABILITIES);
     const nonce = randomNonce();
     this.#send(
       encodeHandshake({
@@ -187,19 +235,61 @@ export class DumpSession {
         connectionId: this.#id,
         scramble: nonce,
         authPlugin: AUTH_PLUGIN.CACHING_SHA2,
-        capabilities: tls === null ? SERVER_CAPABILITIES : SERVER_CAPABILITIES | CAPABILITY.SSL,
+        capabilities: offered,
         charset: 255,
         status: 2,
       }),
       0,
     );
     let packet = await this.#next();
-    if (tls !== null && isSslRequest(packet.payload)) {
-      this.#startTls(tls.context);
+    if (hasTls && isSslRequest(packet.payload)) {
+      const context = tls?.context ?? (await (relay as SqlRelay).secureContext());
+      this.#gone.signal.throwIfAborted();
+      this.#startTls(context);
       packet = await this.#next();
     }
     const response = parseHandshakeResponse(packet.payload);
     this.#user = response.user;
+    return { nonce, offered, response, sequence: packet.sequence + 1 };
+  }
+
+  /** The relay runs the rest of the login and the client's commands. */
+  async #relay(relay: SqlRelay, greeted: Greeted): Promise<void> {
+    if (this.#socket.destroyed) return;
+    this.#relayed = true;
+    const { log, takeTurn } = this.#shared;
+    const { signal } = this.#gone;
+    let failure: Readonly<{ error: unknown }> | undefined;
+    await relay.serve({
+      ...greeted,
+      socket: this.#release(),
+      sessionId: this.#id,
+      takeTurn,
+      admit: () => this.#slots.relays(this),
+      answers: {
+        variables: () => log.variables(),
+        reach: (gtidSet) => log.reach(gtidSet, signal),
+        positionAt: (instance) => log.positionAt(instance, signal),
+        table: (statement) => log.table(statement),
+        dump: (command, variables) => {
+          this.#variables = new Map(variables);
+          return this.#dump(command).catch((error: unknown) => {
+            failure = { error };
+          });
+        },
+        killDump: (id) => {
+          const dump = this.#slots.dumping.find((each) => each.#id === id && each.#user === this.#user);
+          dump?.close();
+          return dump !== undefined;
+        },
+      },
+    });
+    if (failure !== undefined) throw failure.error;
+  }
+
+  async #logIn({ nonce, response, sequence }: Greeted): Promise<void> {
+    const { account } = this.#options;
+    let packet = { sequence: sequence - 1, payload: response.authResponse };
     let proof: Uint8Array = response.authResponse;
     if (response.plugin !== AUTH_PLUGIN.CACHING_SHA2) {
       this.#send(encodeAuthSwitch({ plugin: AUTH_PLUGIN.CACHING_SHA2, scramble: nonce }), packet.sequence + 1);
@@ -219,13 +309,17 @@ export class DumpSession {
 
   /** Any bytes after the SSL request are the client's first TLS record and must never be parsed as a packet. */
   #startTls(secureContext: SecureContext): void {
-    const plain = this.#socket;
-    plain.off('data', this.#onData);
-    plain.pause();
-    const rest = this.#reader.takeRest();
-    if (rest.length > 0) plain.unshift(rest);
-    this.#socket = new TLSSocket(plain, { isServer: true, secureContext });
+    this.#socket = new TLSSocket(this.#release(), { isServer: true, secureContext });
     this.#listen();
+  }
+
+  /** Stops reading from the socket, and puts back the bytes that have not been parsed. */
+  #release(): Socket {
+    const socket = this.#socket;
+    socket.off('data', this.#onData).pause();
+    const rest = this.#reader.takeRest();
+    if (rest.length > 0) socket.unshift(rest);
+    return socket;
   }
 
   async #commands(): Promise<void> {
@@ -245,14 +339,9 @@ export class DumpSession {
           parseRegisterReplica(payload);
           this.#send(encodeOk({}), 1);
           break;
-        case COMMAND.BINLOG_DUMP: {
-          const { file, position, ...asked } = parseBinlogDump(payload);
-          return this.#dump({ kind: 'file', name: file, position }, asked);
-        }
-        case COMMAND.BINLOG_DUMP_GTID: {
-          const { gtidSet, ...asked } = parseBinlogDumpGtid(payload);
-          return this.#dump({ kind: 'gtid', has: GtidSet.decode(gtidSet) }, asked);
-        }
+        case COMMAND.BINLOG_DUMP:
+        case COMMAND.BINLOG_DUMP_GTID:
+          return this.#dump(payload);
         default:
           this.#send(encodeErr({ errno: 1047, sqlState: '08S01', message: 'Unknown command' }), 1);
       }
@@ -260,6 +349,18 @@ export class DumpSession {
   }
 
   async #answer(sql: string): Promise<void> {
+    const statement = parseBinlogStatement(bareStatement(sql));
+    if (statement !== null) {
+      return sendTable(
+        () => this.#shared.log.table(statement),
+        {},
+        async (bytes) => {
+          this.#gone.signal.throwIfAborted();
+          if (!this.#socket.write(bytes)) await once(this.#socket, 'drain', { signal: this.#gone.signal });
+          await this.#shared.takeTurn();
+        },
+      );
+    }
     const answer = answerQuery(sql, this.#variables, await this.#facts());
     if (answer.kind === 'ok') this.#send(encodeOk({}), 1);
     else if (answer.kind === 'error') this.#send(encodeErr(answer), 1);
@@ -276,25 +377,24 @@ export class DumpSession {
   }
 
   async #facts(): Promise<DumpFacts> {
-    const { source } = this.#options;
-    const { state } = source;
     return {
-      serverId: this.#options.serverId,
-      serverUuid: this.#options.serverUuid,
+      ...(await this.#shared.log.facts()),
       serverVersion: this.#options.serverVersion,
-      file: state.file === null ? '' : dumpFileName(state.file.epoch, state.file.name),
-      position: await endPosition(source, state),
-      gtidSet: state.gtidSet,
-      purged: purgedOf(source, (await source.sampleFor(null)).state),
+      gtidSet: this.#options.source.state.gtidSet,
+      newUuid: randomUUID(),
       settings: this.#options.settings ?? {},
       nowWallMs: this.#options.clock.wall(),
     };
   }
 
-  async #dump(start: DumpStart, { serverId, flags }: Pick<BinlogDump, 'serverId' | 'flags'>): Promise<void> {
-    const own = serverId === this.#options.ownServerId;
+  async #dump(command: Buffer): Promise<void> {
+    const { start: asked, serverId, flags } = parseDump(command);
+    const own = !this.#relayed && serverId === this.#options.ownServerId;
     // A replica made from a copy of this node's files has the same UUID as its mysqld, so the prefix separates them.
-    if (!this.#slots.dump(this, own, `${own ? 'own ' : ''}${this.#clientName(serverId)}`)) {
+    // It also keeps a MySQL account from ending the dumps of other accounts.
+    const prefix = own ? 'own ' : this.#relayed ? `${this.#user}\0` : '';
+    const name = this.#clientName(serverId);
+    if (!this.#slots.dump(this, own, name === '' ? '' : `${prefix}${name}`)) {
       this.#send(encodeErr({ errno: 1040, sqlState: '08004', message: 'Too many connections' }), 1);
       return;
     }
@@ -336,23 +436,31 @@ export class DumpSession {
       await flush();
     };
     try {
-      const { source, totals, repaired, waiting, clock, log } = this.#options;
-      const stream = await DumpFeed.open(source, start, {
+      const { source, ownSource = source, totals, repaired, waiting, clock, log } = this.#options;
+      // The agent has checked the GTIDs of the node's own mysqld.
+      const start = own ? asked : await this.#shared.log.checkedStart(asked);
+      const stream = await DumpFeed.open(own ? ownSource : source, start, {
+        ...(own ? {} : { consumer: true, readBytes: OUTSIDE_READ_BYTES, judged: this.#shared.log.judged }),
         serverId: ownId,
         // mysqlbinlog asks for NONE.
         crc: checksum.toUpperCase() === 'CRC32',
-        ...(totals === undefined ? {} : { totals }),
+        ...(totals === undefined || !own ? {} : { totals }),
         ...(own && this.#user === BATCH_USER && waiting !== undefined ? { batches: { waiting } } : {}),
         ...(own && repaired !== undefined ? { repaired } : {}),
         outsideReplica: !own && this.#replicaUuid !== '',
         clock,
         log,
       });
+      const consumer = { user: this.#user, address: this.address, serverId, close: () => this.close() };
+      using _listed = own
+        ? undefined
+        : this.#options.consumers?.attach({ ...consumer, position: () => stream.state, at: () => stream.at });
       this.#options.log.info('dump started', { client: this.name, from: describe(start) });
       for (;;) {
         for await (const events of stream.events()) {
-          if (events.length > 0) await writer.push(events);
-          else await beat(stream);
+          if (events.length === 0) await beat(stream);
+          else await (own ? writer.push(events) : writer.pushRuns(events));
+          if (!own && (events.length === 0 || writer.takeWritten(OUTSIDE_READ_BYTES))) await this.#shared.takeTurn();
         }
         await flush();
         if ((flags & DUMP_NON_BLOCK) !== 0) {
@@ -427,6 +535,21 @@ export class DumpSession {
       this.#wake = null;
     }
   }
+}
+
+/** @throws PhxError MYSQL_PROTOCOL, GTID_INVALID */
+function parseDump(command: Buffer): Readonly<{ start: DumpStart }> & Pick<BinlogDump, 'serverId' | 'flags'> {
+  if (command[0] === COMMAND.BINLOG_DUMP) {
+    const { file, position, serverId, flags } = parseBinlogDump(command);
+    // MySQL reads the name as a C string, and some clients end it with a NUL.
+    return { start: { kind: 'file', name: file.split('\0')[0] ?? '', position }, serverId, flags };
+  }
+  const { gtidSet, serverId, flags } = parseBinlogDumpGtid(command);
+  return {
+    start: { kind: 'gtid', has: gtidSet.length === 0 ? GtidSet.EMPTY : GtidSet.decode(gtidSet) },
+    serverId,
+    flags,
+  };
 }
 
 /** Returns 20 bytes without NUL or '$', as mysqld does, because some clients treat the nonce as a string. */

@@ -12,6 +12,9 @@ export const DUMP_CLIENTS_MAX = 64;
  */
 const OWN_MAX = 2;
 
+/** The most sessions of MySQL accounts that run SQL at once. */
+export const RELAYED_MAX = 256;
+
 type Client = Readonly<{ address: string; close: () => void }>;
 
 /**
@@ -24,6 +27,8 @@ type Client = Readonly<{ address: string; close: () => void }>;
 export class DumpSlots<T extends Client> {
   readonly #unauthenticated = new ConnectionsBySubnet<T>();
   readonly #loggedIn = new ConnectionsBySubnet<T>();
+  /** These may be reading a snapshot for hours, so none is closed to make room. */
+  readonly #relayed = new Set<T>();
   /** The clients that are dumping, each with the name that identifies it. */
   readonly #dumping = new Map<T, string>();
 
@@ -34,6 +39,19 @@ export class DumpSlots<T extends Client> {
   loggedIn(client: T): void {
     this.#unauthenticated.delete(client);
     enter(this.#loggedIn, client);
+  }
+
+  /** Notes the login of a MySQL account. Returns false if there are too many such sessions. */
+  relays(client: T): boolean {
+    if (this.#relayed.size >= RELAYED_MAX) return false;
+    this.#unauthenticated.delete(client);
+    this.#relayed.add(client);
+    return true;
+  }
+
+  /** The clients that have a dump slot. */
+  get dumping(): readonly T[] {
+    return [...this.#dumping.keys()];
   }
 
   /**
@@ -49,16 +67,18 @@ export class DumpSlots<T extends Client> {
     }
     if (this.#dumping.size >= DUMP_CLIENTS_MAX + (own ? OWN_MAX : 0)) return false;
     this.#loggedIn.delete(client);
+    this.#relayed.delete(client);
     this.#dumping.set(client, name);
     return true;
   }
 
   leave(client: T): void {
-    for (const clients of [this.#unauthenticated, this.#loggedIn, this.#dumping]) clients.delete(client);
+    for (const clients of [this.#unauthenticated, this.#loggedIn, this.#relayed, this.#dumping]) clients.delete(client);
   }
 
   closeAll(): void {
-    for (const client of [...this.#unauthenticated, ...this.#loggedIn, ...this.#dumping.keys()]) client.close();
+    for (const client of [...this.#unauthenticated, ...this.#loggedIn, ...this.#relayed, ...this.dumping])
+      client.close();
   }
 }
 

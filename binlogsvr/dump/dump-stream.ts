@@ -13,17 +13,23 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { LogSource } from '../log/log-source.ts';
 import { apply } from '../state/state-machine.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
-import type { AppendItem, AppendValue } from '../state/values.ts';
+import type { AppendItem, AppendValue, LogValue } from '../state/values.ts';
 import { EventSplitter } from './event-splitter.ts';
 import { COUNTED_BYTES_MIN, type RowTotals } from './row-totals.ts';
 
 /** The most log bytes that one dump holds at a time. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
-/** Where a replica wants to start: after the GTIDs it has (auto-position), or at a position in a file (older tools). */
+/** Streams that are at most this far from the end of the log share their work. */
+const SHARED_INSTANCES = 1024;
+
+/**
+ * Where a replica wants to start: after the GTIDs it has (auto-position), or at a position in a file (older tools).
+ * `from` is a state before that position, which saves reading the log from its start.
+ */
 export type DumpStart =
   | Readonly<{ kind: 'gtid'; has: GtidSet }>
-  | Readonly<{ kind: 'file'; name: string; position: number }>;
+  | Readonly<{ kind: 'file'; name: string; position: number; from?: ReplicatedState }>;
 
 export type DumpStreamOptions = Readonly<{
   serverId: number;
@@ -34,10 +40,18 @@ export type DumpStreamOptions = Readonly<{
   crc: boolean;
   /** Counts the rows of the large transactions that are sent, for tracking the local mysqld's progress. */
   totals?: RowTotals;
+  /** The most log bytes that are read and worked through at once. */
+  readBytes?: number;
+  /** Lets the streams of one node run the state machine only once over the values that the log keeps in memory. */
+  judged?: JudgedAppends;
 }>;
 
+/** The state after an append, and whether the append was accepted. */
+type Judged = Readonly<{ state: ReplicatedState; accepted: boolean }>;
+export type JudgedAppends = WeakMap<AppendValue, Judged>;
+
 /** MySQL's error message for a file that was purged. */
-const NO_SUCH_FILE = 'Could not find first log file name in binary log index file';
+export const NO_SUCH_FILE = 'Could not find first log file name in binary log index file';
 
 /** Returns the text of MySQL's ER_SOURCE_HAS_PURGED_REQUIRED_GTIDS, so that tools find it in a replica's status. */
 function purgedRequired(has: GtidSet, missing: GtidSet): string {
@@ -49,31 +63,13 @@ function purgedRequired(has: GtidSet, missing: GtidSet): string {
 }
 
 /** Compares dump file names, which consist of the epoch and the master's own numbered file name. */
-function isBefore(start: Readonly<{ name: string }>, epoch: number, file: string): boolean {
+export function isBefore(start: Readonly<{ name: string }>, epoch: number, file: string): boolean {
   const dash = start.name.indexOf('-');
   const asked = Number(start.name.slice(0, dash));
   const name = start.name.slice(dash + 1);
   // binlog.999999 is followed by binlog.1000000.
   const isLower = name.length === file.length ? name < file : name.length < file.length;
   return asked < epoch || (asked === epoch && isLower);
-}
-
-/**
- * Returns the position after the last transaction, as SHOW BINARY LOG STATUS does. A client that starts there gets what
- * comes next. If the position is unknown, returns 4, which is the start of the file.
- */
-export async function endPosition(
-  source: LogSource,
-  { lastTransactionIndex: last, file }: ReplicatedState,
-): Promise<number> {
-  const isEmpty = file === null || last < file.instance;
-  const [entry] = isEmpty ? [] : await source.readLog(last, 1).catch(() => []);
-  if (entry?.value.kind !== 'append') return 4;
-  const item = entry.value.items.at(-1);
-  // The last chunk of a large transaction may start in the middle of an event.
-  if (item?.kind !== 'part' || !item.first) return 4;
-  const event = new EventSplitter().push(item.events).at(-1);
-  return event === undefined ? 4 : parseEventHeader(event, 0).logPos;
 }
 
 /** Returns the GTIDs that the log cannot supply. `begin` is the state at the start of the retained log. */
@@ -103,18 +99,18 @@ export class DumpStream {
   /** The transactions that the replica already has. They are skipped. */
   #has: GtidSet;
   /** The file in whose middle the retained log starts, or ''. A position in that file may already be purged. */
-  #cutFile: string;
+  #cutFile = '';
   #began = false;
   #file = '';
   #position = 4;
+  /** The requested offset in the current file, until the stream has reached it. */
+  #seeks: number | null = null;
 
   private constructor(source: LogSource, start: DumpStart, options: DumpStreamOptions, state: ReplicatedState) {
     this.#source = source;
     this.#start = start;
     this.#options = options;
     this.#state = state;
-    const { file } = state;
-    this.#cutFile = start.kind === 'file' && file !== null ? dumpFileName(file.epoch, file.name) : '';
     this.#has = start.kind === 'gtid' ? start.has : GtidSet.EMPTY;
   }
 
@@ -125,7 +121,11 @@ export class DumpStream {
       const { file } = begin;
       const purged = file !== null && start.name !== '' && isBefore(start, file.epoch, file.name);
       if (purged) throw new PhxError('PURGED', NO_SUCH_FILE);
-      return new DumpStream(source, start, options, begin);
+      const { from = begin } = start;
+      if (from.appliedIndex > begin.appliedIndex) return new DumpStream(source, start, options, from);
+      const stream = new DumpStream(source, start, options, begin);
+      if (file !== null) stream.#cutFile = dumpFileName(file.epoch, file.name);
+      return stream;
     }
     const gone = purgedOf(source, begin);
     if (!gone.isSubsetOf(start.has)) throw new PhxError('PURGED', purgedRequired(start.has, gone.subtract(start.has)));
@@ -136,6 +136,11 @@ export class DumpStream {
   /** The stream's position, which heartbeats report. The file name is empty if nothing has been sent yet. */
   get at(): Readonly<{ file: string; position: number }> {
     return { file: this.#file, position: this.#position };
+  }
+
+  /** The state of the log up to which the stream has read. */
+  get state(): ReplicatedState {
+    return this.#state;
   }
 
   get caughtUp(): boolean {
@@ -150,22 +155,64 @@ export class DumpStream {
   /**
    * Yields the events of the applied log in pieces, and returns at its end. An empty piece means that there is nothing
    * to send for the moment, and always lies between two transactions.
+   *
+   * `inRuns` is asked before the pieces of each read of the log. If it returns true, a piece may hold many
+   * transactions, each in a single buffer. That is much faster for a caller that does not look at the events.
    */
-  async *events(): AsyncGenerator<Buffer[]> {
+  async *events(inRuns: () => boolean = () => false): AsyncGenerator<Buffer[]> {
     if (!this.#began && this.#state.file !== null && this.#fileWanted(this.#state.file.epoch, this.#state.file.name)) {
       yield this.#begin(await this.#source.formatDescriptionOf(this.#state.file), true);
     }
     while (!this.caughtUp) {
-      const entries = await this.#source.readLog(instanceId(this.#state.appliedIndex + 1), READ_BYTES_MAX);
+      const entries = await this.#source.readLog(instanceId(this.#state.appliedIndex + 1), this.#readBytes);
       if (entries.length === 0) return;
+      const mayJoin = inRuns();
+      if (!this.#has.isEmpty && this.#has.isSubsetOf(this.#state.gtidSet)) this.#has = GtidSet.EMPTY;
+      let runs: Buffer[] = [];
       for (const { instance, value } of entries) {
         const before = this.#state;
-        const { state, applied } = apply(before, instance, value);
+        const { state, accepted } = this.#judge(instance, value);
         this.#state = state;
-        if (value.kind === 'append' && applied.accepted) yield* this.#append(value, before);
+        if (value.kind !== 'append' || !accepted || (mayJoin && this.#addRuns(value, runs))) continue;
+        if (runs.length > 0) yield runs;
+        runs = [];
+        yield* this.#append(value, before);
       }
+      if (runs.length > 0) yield runs;
       yield [];
     }
+  }
+
+  #judge(instance: InstanceId, value: LogValue): Judged {
+    const { judged } = this.#options;
+    const known = value.kind === 'append' ? judged?.get(value) : undefined;
+    if (known?.state.appliedIndex === instance) return known;
+    const { state, applied } = apply(this.#state, instance, value);
+    const result = { state, accepted: applied.accepted };
+    // Older values are decoded anew for each stream, so no other stream would find them.
+    if (value.kind === 'append' && this.#source.state.appliedIndex - instance < SHARED_INSTANCES)
+      judged?.set(value, result);
+    return result;
+  }
+
+  /** Adds the transactions of `value` to `runs` if all of them are whole and wanted. Returns false otherwise. */
+  #addRuns({ items }: AppendValue, runs: Buffer[]): boolean {
+    if (!this.#began || this.#seeks !== null) return false;
+    const isWanted = (gtid: string): boolean => this.#has.isEmpty || !this.#has.contains(gtid);
+    if (!items.every((item) => item.kind === 'part' && item.first && item.last && isWanted(item.gtid))) return false;
+    for (const item of items) {
+      if (item.kind === 'part') runs.push(Buffer.from(item.events.buffer, item.events.byteOffset, item.events.length));
+    }
+    const last = runs.at(-1);
+    if (last !== undefined && items.length > 0) {
+      const { logPos, size } = parseEventHeader(last, 0);
+      this.#position = endOfEvent(this.#position, logPos - size + last.length);
+    }
+    return true;
+  }
+
+  get #readBytes(): number {
+    return this.#options.readBytes ?? READ_BYTES_MAX;
   }
 
   async *#append(value: AppendValue, before: ReplicatedState): AsyncGenerator<Buffer[]> {
@@ -173,6 +220,8 @@ export class DumpStream {
     for (const item of value.items) {
       if (item.kind === 'file') {
         const name = dumpFileName(value.epoch, item.name);
+        // A file starts again when sync has reconnected. A Rotate event would set a client's position back to 4.
+        if (this.#began && this.#start.kind === 'file' && name === this.#file) continue;
         if (this.#began || this.#fileWanted(value.epoch, item.name)) {
           this.#file = name;
           yield this.#begin(item.formatDescription, false);
@@ -180,7 +229,8 @@ export class DumpStream {
         continue;
       }
       if (item.first && item.last) {
-        if (this.#wanted(item)) yield this.#whole(item);
+        const events = this.#wanted(item) ? this.#whole(item) : [];
+        if (events.length > 0) yield events;
         chunk = null;
       } else if (item.last) {
         invariant(chunk !== null, `last chunk of ${item.gtid} without a first`);
@@ -201,7 +251,7 @@ export class DumpStream {
     // Refused appends (duplicates, closed epochs) may lie in between. Each accepted append follows the previous one.
     let follows: number | null = null;
     for (let next: number = from; next <= to; ) {
-      const entries = await this.#source.readLog(instanceId(next), READ_BYTES_MAX);
+      const entries = await this.#source.readLog(instanceId(next), this.#readBytes);
       invariant(entries.length > 0, `log entry ${next} of an applied transaction is gone`);
       for (const { instance, value } of entries) {
         next = instance + 1;
@@ -210,13 +260,14 @@ export class DumpStream {
         follows = value.follows + 1;
         for (const item of value.items) {
           if (item.kind !== 'part' || item.gtid !== last.gtid || (item.first && instance !== from)) continue;
-          if (item.first && !this.#wanted(item)) return;
+          if (item.first) this.#checkNotPurged(item.events);
           begun ||= item.first;
           if (!begun) continue;
           const events = splitter.push(item.events);
           counter?.push(events);
           if (item.last) counter?.done();
-          if (events.length > 0) yield this.#transaction(item.gtid, events);
+          const wanted = events.length > 0 ? this.#transaction(item.gtid, events) : [];
+          if (wanted.length > 0) yield wanted;
           if (item.last) return;
         }
       }
@@ -236,26 +287,40 @@ export class DumpStream {
   #transaction(gtid: string, events: Buffer[]): Buffer[] {
     const lastEvent = events.at(-1);
     invariant(lastEvent !== undefined, `transaction ${gtid} holds no event`);
-    this.#position = endOfEvent(this.#position, parseEventHeader(lastEvent, 0).logPos);
-    return events;
+    const end = endOfEvent(this.#position, parseEventHeader(lastEvent, 0).logPos);
+    if (this.#seeks === null) {
+      this.#position = end;
+      return events;
+    }
+    const { logPos, size } = parseEventHeader(events[0] as Buffer, 0);
+    // Like MySQL, the stream may start at any event, also in the middle of a transaction.
+    let offset = logPos - size;
+    let skipped = 0;
+    for (; skipped < events.length && offset < this.#seeks; skipped += 1) offset += (events[skipped] as Buffer).length;
+    if (skipped > 0 && offset > this.#seeks) {
+      throw new PhxError('PURGED', `bogus data in log event: no event of ${this.#file} starts at ${this.#seeks}`);
+    }
+    if (skipped === events.length) return [];
+    this.#seeks = null;
+    this.#position = logPos - size + events.reduce((sum, event) => sum + event.length, 0);
+    return events.slice(skipped);
   }
 
-  /**
-   * Returns whether to send the transaction that starts with `part`. It is not sent if the replica has it or if it lies
-   * before the requested position.
-   */
-  #wanted(part: Readonly<{ gtid: string; events: Uint8Array }>): boolean {
-    if (!this.#began || this.#has.contains(part.gtid)) return false;
-    if (this.#start.kind === 'gtid' || this.#start.name !== this.#file) return true;
-    const { logPos, size } = parseEventHeader(
-      Buffer.from(part.events.buffer, part.events.byteOffset, part.events.length),
-      0,
-    );
-    const position = logPos - size;
-    if (this.#cutFile === this.#start.name && position > this.#start.position)
-      throw new PhxError('PURGED', NO_SUCH_FILE);
+  /** Returns false if the replica has the whole transaction in `part`, or if it lies before the requested position. */
+  #wanted({ gtid, events }: Readonly<{ gtid: string; events: Uint8Array }>): boolean {
+    if (!this.#began || this.#has.contains(gtid)) return false;
+    if (this.#seeks === null) return true;
+    this.#checkNotPurged(events);
+    const { logPos, size } = parseEventHeader(events, 0);
+    return logPos - size + events.length > this.#seeks;
+  }
+
+  /** Throws PURGED if the first retained transaction, which begins with `events`, lies after the requested position. */
+  #checkNotPurged(events: Uint8Array): void {
+    if (this.#seeks === null || this.#cutFile !== this.#file) return;
+    const { logPos, size } = parseEventHeader(events, 0);
+    if (logPos - size > this.#seeks) throw new PhxError('PURGED', NO_SUCH_FILE);
     this.#cutFile = '';
-    return position >= this.#start.position;
   }
 
   /** A dump by GTID starts with whichever file the log is in. A dump by file name waits for that file. */
@@ -268,12 +333,16 @@ export class DumpStream {
 
   #begin(formatDescription: Uint8Array, midFile: boolean): Buffer[] {
     const { serverId, crc } = this.#options;
-    const rotate = encodeRotate({ file: this.#file, position: 4, serverId, crc: crc || this.#began });
+    const start = this.#start;
+    this.#seeks = start.kind === 'file' && start.name === this.#file ? start.position : null;
+    // Clients take their position from the Rotate event, and would resume there.
+    const position = Math.max(4, this.#seeks ?? 4);
+    const rotate = encodeRotate({ file: this.#file, position, serverId, crc: crc || this.#began });
     this.#began = true;
-    const description = formatDescriptionForDump(Buffer.from(formatDescription), { midFile });
+    const description = formatDescriptionForDump(Buffer.from(formatDescription), { midFile: midFile || position > 4 });
     // A replica stops at a heartbeat whose position is behind what it was sent. A format description that is resent in
     // the middle of a file has position 0.
-    this.#position = Math.max(4, parseEventHeader(description, 0).logPos);
+    this.#position = Math.max(position, parseEventHeader(description, 0).logPos);
     return [rotate, description];
   }
 }

@@ -45,3 +45,11 @@ function sizeOf(bytes: Uint8Array): number | null {
   if (size < HEADER_BYTES) throw new PhxError('STORE_CORRUPT', `read binlog event: size ${size}`);
   return size;
 }
+
+/** The size of the event at `at` in a buffer of whole events. @throws PhxError STORE_CORRUPT if it is invalid */
+export function eventSizeAt(events: Buffer, at: number): number {
+  const size = events.length - at < HEADER_BYTES ? 0 : events.readUInt32LE(at + SIZE_OFFSET);
+  if (size < HEADER_BYTES || size > events.length - at)
+    throw new PhxError('STORE_CORRUPT', `read binlog event: size ${size}`);
+  return size;
+}

@@ -1,6 +1,7 @@
 // Frames binlog events as MySQL packets and writes them to a binlog client.
 
 import { PACKET_PAYLOAD_MAX } from '../../mysql/protocol/packet.ts';
+import { eventSizeAt } from './event-splitter.ts';
 
 /** The marker for a packet that holds an event, as opposed to an error or the end of the dump. */
 const OK = Buffer.from([0]);
@@ -37,6 +38,9 @@ export const GATHER_BYTES = 64 * 1024;
 /** A larger event is passed to the socket as it is, because copying it would cost more than an extra write. */
 const COPIED_BYTES_MAX = 8 * 1024;
 
+/** The header of a packet, and the marker. */
+const FRAME_BYTES = 5;
+
 /** The part of a socket that is used. drained() resolves when it has room again, and rejects if the client is gone. */
 export type EventSocket = Readonly<{
   /** Returns false if the socket has no room for more. */
@@ -56,6 +60,7 @@ export class EventWriter {
   #sequence: number;
   #pieces: Buffer[] = [];
   #bytes = 0;
+  #written = 0;
 
   /** `sequence` is the sequence number of the first packet. */
   constructor(socket: EventSocket, sequence: number) {
@@ -72,6 +77,13 @@ export class EventWriter {
     return this.#pieces.length > 0;
   }
 
+  /** Returns true once for each time that `bytes` more have been written. */
+  takeWritten(bytes: number): boolean {
+    if (this.#written < bytes) return false;
+    this.#written = 0;
+    return true;
+  }
+
   /** Gathers events, and writes them at GATHER_BYTES. Rejects if the client disconnects while the socket is full. */
   async push(events: readonly Buffer[]): Promise<void> {
     for (const event of events) {
@@ -83,11 +95,50 @@ export class EventWriter {
     }
   }
 
+  /** Does the same for buffers that each hold one or more whole events, without making an object for each event. */
+  async pushRuns(runs: readonly Buffer[]): Promise<void> {
+    let out = Buffer.alloc(0);
+    let used = 0;
+    const gather = (): void => {
+      if (used > 0) this.#pieces.push(out.subarray(0, used));
+      this.#bytes += used;
+      out = out.subarray(used);
+      used = 0;
+    };
+    let left = runs.reduce((sum, run) => sum + run.length, 0);
+    for (const run of runs) {
+      for (let at = 0; at < run.length; ) {
+        const size = eventSizeAt(run, at);
+        if (size > COPIED_BYTES_MAX) {
+          gather();
+          await this.push([run.subarray(at, at + size)]);
+        } else {
+          if (used + FRAME_BYTES + size > out.length) {
+            gather();
+            if (this.#bytes >= GATHER_BYTES) await this.flush();
+            // The frames add at most a quarter to the smallest events.
+            out = Buffer.allocUnsafe(Math.min(GATHER_BYTES, FRAME_BYTES + Math.ceil(left * 1.25)));
+          }
+          out.writeUInt32LE((size + OK.length + (this.#sequence << 24)) >>> 0, used);
+          out[used + 4] = 0;
+          run.copy(out, used + FRAME_BYTES, at, at + size);
+          used += FRAME_BYTES + size;
+          this.#sequence = (this.#sequence + 1) & 0xff;
+        }
+        at += size;
+        left -= size;
+      }
+    }
+    gather();
+    if (this.#bytes >= GATHER_BYTES) await this.flush();
+  }
+
   /** Writes what was gathered. */
   async flush(): Promise<void> {
     if (this.#pieces.length === 0) return;
     const pieces = this.#pieces;
     this.#pieces = [];
+    this.#written += this.#bytes;
     this.#bytes = 0;
     this.#socket.cork();
     let room = true;

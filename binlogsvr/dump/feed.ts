@@ -41,7 +41,7 @@ export class LoadGauge {
   }
 }
 
-/** Under load the log is read for the node's own mysqld at this interval, instead of after every append. */
+/** Under load the log is read at this interval, instead of after every append. */
 export const FEED_EVERY_MS = 25;
 
 /**
@@ -60,6 +60,11 @@ export type FeedOptions = DumpStreamOptions &
     repaired?: RepairedTables;
     /** True if the client is a MySQL replica outside the cluster, where no agent closes holes in gtid_executed. */
     outsideReplica?: boolean;
+    /**
+     * True if the client is not the node's own mysqld. A buffer in a piece may then hold several events, and under load
+     * the log is read only every FEED_EVERY_MS, so that a commit does not pay for waking each client.
+     */
+    consumer?: boolean;
     clock: Clock;
     log: Logger;
   }>;
@@ -114,13 +119,28 @@ export class DumpFeed {
     return at.file === '' || this.#batcher.holds || this.#seed.holds ? null : at;
   }
 
+  /** The state of the log up to which the feed has read. */
+  get state(): DumpStream['state'] {
+    return this.#stream.state;
+  }
+
   /** Yields the events to send now, in pieces. An empty piece lies between two transactions, where a heartbeat fits. */
   async *events(): AsyncGenerator<Buffer[]> {
-    const { batches, clock } = this.#options;
+    const { batches, consumer = false, clock } = this.#options;
     const waiting = batches?.waiting();
     const joins = waiting !== undefined && waiting !== 'readers' && this.#allMembersKnowBatches;
     let arrived = 0;
-    for await (const piece of this.#stream.events()) {
+    let unchanged = false;
+    const inRuns = (): boolean => {
+      unchanged = consumer && this.#seed.isDone && this.#source.state.skipped === '';
+      return unchanged;
+    };
+    for await (const piece of this.#stream.events(inRuns)) {
+      if (unchanged) {
+        arrived += piece.length;
+        yield piece;
+        continue;
+      }
       if (piece.length > 0) arrived += 1;
       for (const kept of this.#skipped.push(piece, this.#source.state.skipped)) {
         for (const seeded of kept.length === 0 ? [kept] : this.#seed.push(kept)) {
@@ -131,7 +151,8 @@ export class DumpFeed {
         }
       }
     }
-    this.#underLoad = joins && this.#gauge.update(arrived, clock.now()) && waiting === 'nobody';
+    this.#underLoad =
+      (joins || consumer) && this.#gauge.update(arrived, clock.now()) && (consumer || waiting === 'nobody');
     const rest = this.#underLoad ? this.#batcher.endBatch() : this.#batcher.flush();
     if (rest.length > 0) yield rest;
   }

@@ -5,6 +5,7 @@ import type { ChangeUser } from '../../../mysql/protocol/change-user.ts';
 import { type Compression, compressionOf, ZSTD_LEVEL_MAX } from '../../../mysql/protocol/compressed.ts';
 import {
   encodeHandshake,
+  type HandshakeResponse,
   isSslRequest,
   parseHandshakeResponse,
   SCRAMBLE_BYTES,
@@ -103,45 +104,63 @@ export function greet(
       payload = await exchange.read();
     }
     const response = parseHandshakeResponse(payload);
-    const capabilities = (response.capabilities & offered) >>> 0;
-    const compression = compressionOf(capabilities, response.zstdLevel ?? 0);
-    if (compression?.algorithm === 'zstd' && (compression.level < 1 || compression.level > ZSTD_LEVEL_MAX)) {
-      const why = `zstd compression of level ${compression.level}, not 1 to ${ZSTD_LEVEL_MAX}`;
-      throw exchange.refusal(LOGIN_ERROR.MALFORMED_PACKET, 'HY000', why);
-    }
-    if (host.requireTls && !channel.secure) {
-      throw exchange.refusal(
-        LOGIN_ERROR.INSECURE_TRANSPORT,
-        'HY000',
-        'this port requires TLS (see [split] require_tls)',
-      );
-    }
-    const canSwitch = hasCapability(capabilities, CAPABILITY.PLUGIN_AUTH);
-    const { credentials, last } = await authenticate(exchange, host, {
-      ...response,
-      plugin: canSwitch ? response.plugin : AUTH_PLUGIN.NATIVE,
-      canSwitch,
-      nonce,
-      address: client.address,
-      secure: channel.secure,
-      server: server.target,
-    });
-    return {
-      identity: {
-        client,
-        sessionId,
-        credentials,
-        capabilities: serverCapabilities(capabilities),
-        charset: response.charset,
-        attributes: attributesFor(response.attributes ?? {}, client, sessionId),
-      },
-      capabilities,
-      database: response.database ?? '',
-      compression,
-      last,
-      sequence: exchange.sequence,
-    };
+    return identify(exchange, { channel, server, host, client }, { response, offered, nonce, sessionId });
   });
+}
+
+/** The greeting that a client got, and its answer. */
+type Introduction = Readonly<{ response: HandshakeResponse; offered: number; nonce: Buffer; sessionId: number }>;
+type Parties = Readonly<{ channel: ClientChannel; server: BackendSession; host: SplitHost; client: HeaderSource }>;
+
+/** Does the same for a client that the dump port has greeted. `sequence` is that of the next packet to the client. */
+export function continueGreeting(
+  parties: Parties,
+  introduction: Introduction & Readonly<{ sequence: number }>,
+): Promise<Greeted | null> {
+  return LoginExchange.run(parties.channel, introduction.sequence, (exchange) =>
+    identify(exchange, parties, introduction),
+  );
+}
+
+async function identify(
+  exchange: LoginExchange,
+  { channel, server, host, client }: Parties,
+  { response, offered, nonce, sessionId }: Introduction,
+): Promise<Greeted> {
+  const capabilities = (response.capabilities & offered) >>> 0;
+  const compression = compressionOf(capabilities, response.zstdLevel ?? 0);
+  if (compression?.algorithm === 'zstd' && (compression.level < 1 || compression.level > ZSTD_LEVEL_MAX)) {
+    const why = `zstd compression of level ${compression.level}, not 1 to ${ZSTD_LEVEL_MAX}`;
+    throw exchange.refusal(LOGIN_ERROR.MALFORMED_PACKET, 'HY000', why);
+  }
+  if (host.requireTls && !channel.secure) {
+    throw exchange.refusal(LOGIN_ERROR.INSECURE_TRANSPORT, 'HY000', 'this port requires TLS (see [split] require_tls)');
+  }
+  const canSwitch = hasCapability(capabilities, CAPABILITY.PLUGIN_AUTH);
+  const { credentials, last } = await authenticate(exchange, host, {
+    ...response,
+    plugin: canSwitch ? response.plugin : AUTH_PLUGIN.NATIVE,
+    canSwitch,
+    nonce,
+    address: client.address,
+    secure: channel.secure,
+    server: server.target,
+  });
+  return {
+    identity: {
+      client,
+      sessionId,
+      credentials,
+      capabilities: serverCapabilities(capabilities),
+      charset: response.charset,
+      attributes: attributesFor(response.attributes ?? {}, client, sessionId),
+    },
+    capabilities,
+    database: response.database ?? '',
+    compression,
+    last,
+    sequence: exchange.sequence,
+  };
 }
 
 /** Does the same for COM_CHANGE_USER. */

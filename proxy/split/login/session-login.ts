@@ -11,6 +11,7 @@ import type { SplitHost } from '../host.ts';
 import { type Servers, SessionOver } from '../servers.ts';
 import { firstServer, RETRY_MS } from './first-server.ts';
 import type { Greeted } from './greet.ts';
+import type { Guest } from './guest.ts';
 import { LOGIN_ERROR, LoginRefused, portError } from './login-errors.ts';
 import { tlsRefusal } from './tls-requirement.ts';
 
@@ -61,12 +62,13 @@ export async function logInAtServer(
   servers: Servers,
   greeted: Greeted,
   first: BackendSession,
+  guest: Pick<Guest, 'refusal'> | null = null,
 ): Promise<Buffer | null> {
   const { credentials, client } = greeted.identity;
   const deadline = host.clock.now() + host.limits.writeWaitMs;
   let server: BackendSession | null = first;
   while (server !== null) {
-    const err = await tryServer(host, servers, server);
+    const err = await tryServer(host, servers, server, guest);
     if (err === null) {
       host.passwords.remember(credentials);
       host.savedLogins.accepted(credentials);
@@ -91,10 +93,17 @@ export async function logInAtServer(
 }
 
 /** Returns null if the session is open, and otherwise an ERR that says why it is not. */
-async function tryServer(host: SplitHost, servers: Servers, server: BackendSession): Promise<Buffer | null> {
+async function tryServer(
+  host: SplitHost,
+  servers: Servers,
+  server: BackendSession,
+  guest: Pick<Guest, 'refusal'> | null,
+): Promise<Buffer | null> {
   const { credentials, client } = servers.identity;
   try {
-    return (await servers.logIn(server)) ?? (await tlsRefusal(server, credentials, client.address, host.accounts));
+    const refused =
+      (await servers.logIn(server)) ?? (await tlsRefusal(server, credentials, client.address, host.accounts));
+    return refused ?? (await guest?.refusal(server)) ?? null;
   } catch (error) {
     if (error instanceof ServerRefused) return error.err;
     if (!(error instanceof PhxError || error instanceof SessionOver)) throw error;

@@ -2,7 +2,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { epochOf } from '../../../../base/brands.ts';
-import { type DumpStart, DumpStream, endPosition } from '../../../../binlogsvr/dump/dump-stream.ts';
+import { type DumpStart, DumpStream } from '../../../../binlogsvr/dump/dump-stream.ts';
+import { LogFiles } from '../../../../binlogsvr/dump/files/log-files.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import { decodeValue } from '../../../../binlogsvr/state/value-codec.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
@@ -82,7 +83,7 @@ test('a tool that asks by file and position gets all behind it or an error, neve
 
 test('one that begins where the log says it is now gets what comes next, though the file began before the log does', async () => {
   const log = PurgedLog.make();
-  const position = await endPosition(log, log.state);
+  const { position } = await new LogFiles(log).positionOf(log.state);
   expect(position).toBe(700);
   expect(await transactions(file('1-binlog.000002', position))).toBe(0);
 });

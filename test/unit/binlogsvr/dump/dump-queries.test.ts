@@ -6,8 +6,7 @@ const facts: DumpFacts = {
   serverId: 7,
   serverUuid: 'uuid',
   serverVersion: '9.7.4',
-  file: '3-binlog.000002',
-  position: 4,
+  newUuid: 'new',
   gtidSet: GtidSet.parse('3e11fa47-71ca-11e1-9e33-c80aa9429562:1-5'),
   purged: GtidSet.parse('3e11fa47-71ca-11e1-9e33-c80aa9429562:1-3'),
   settings: { binlog_row_image: 'minimal', lower_case_table_names: '1', read_only: '0' },
@@ -38,7 +37,9 @@ test('what a 9.7 replica asks its source (docs/SCHEDULES.md 9.12)', () => {
 test('what CDC clients ask', () => {
   expect(rows("SHOW GLOBAL VARIABLES LIKE 'binlog_format'")).toEqual([['binlog_format', 'ROW']]);
   expect(rows('show variables where variable_name = "gtid_mode";')).toEqual([['gtid_mode', 'ON']]);
-  expect(rows('SHOW MASTER STATUS')).toEqual([['3-binlog.000002', '4', '', '', facts.gtidSet.toString()]]);
+  expect(rows("SHOW VARIABLES LIKE 'log_bin'")).toEqual([['log_bin', 'ON']]);
+  expect(rows('SELECT @@global.server_id, @@global.binlog_format')).toEqual([['7', 'ROW']]);
+  expect(rows('SELECT @@log_bin')).toEqual([['1']]);
   expect(rows('SELECT @@version AS v, 1')).toEqual([['9.7.4', '1']]);
 });
 
@@ -47,6 +48,12 @@ test("answers are those of the node's mysqld and of its log", () => {
     rows('SELECT @@global.binlog_row_image, @@lower_case_table_names, @@binlog_row_metadata, @@read_only'),
   ).toEqual([['MINIMAL', '1', 'MINIMAL', '1']]);
   expect(rows("SHOW VARIABLES LIKE 'gtid_purged'")).toEqual([['gtid_purged', facts.purged.toString()]]);
+});
+
+test('a client that names itself with UUID() gets a new UUID, and not that text', () => {
+  const variables = new Map<string, string>();
+  rows('SET @slave_uuid=uuid()', variables);
+  expect(variables.get('slave_uuid')).toBe('new');
 });
 
 test('anything else is refused, by name', () => {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { Prng } from '../../../../base/prng.ts';
 import { type EventSocket, EventWriter, frameEvent, GATHER_BYTES } from '../../../../binlogsvr/dump/event-writer.ts';
 
 /** A socket that records what is written to it, and has room unless the test says otherwise. */
@@ -82,4 +83,29 @@ describe('what a replica is sent', () => {
     socket.drain.reject(new Error('the replica left'));
     await expect(second).rejects.toThrow('the replica left');
   });
+});
+
+test('events that come in runs are framed like single ones, whatever their sizes', async () => {
+  const random = new Prng(7);
+  const sizes = [19, 31, 80, 300, 8192, 8193, GATHER_BYTES + 1];
+  for (let round = 0; round < 40; round += 1) {
+    const runs = Array.from({ length: 1 + random.below(60) }, () =>
+      Array.from({ length: 1 + random.below(6) }, () => {
+        const each = event(sizes[random.below(round % 2 === 0 ? 2 : sizes.length)] as number, random.below(256));
+        each.writeUInt32LE(each.length, 9);
+        return each;
+      }),
+    );
+    const socket = new FakeSocket();
+    const writer = writerOn(socket);
+    await writer.pushRuns(runs.map((run) => Buffer.concat(run)));
+    await writer.flush();
+    expect(Buffer.concat(socket.written).equals(framed(runs.flat()))).toBe(true);
+  }
+});
+
+test('a run that ends within an event is refused', async () => {
+  const cut = event(40, 0);
+  cut.writeUInt32LE(41, 9);
+  await expect(writerOn(new FakeSocket()).pushRuns([cut])).rejects.toMatchObject({ code: 'STORE_CORRUPT' });
 });

@@ -1,0 +1,106 @@
+// Connects the dump port to the proxy's relay, so that it serves SQL and snapshots to MySQL accounts.
+
+import { PhxError } from '../../base/errors.ts';
+import { hasOtherCandidate } from '../../base/other-candidate.ts';
+import type { Logger } from '../../base/ports.ts';
+import { DUMP_SERVER_ID } from '../../base/server-ids.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import { rpcAddress } from '../../base/topology.ts';
+import type { DumpServerOptions } from '../../binlogsvr/dump/dump-session.ts';
+import { CATCH_UP_MS } from '../../binlogsvr/dump/dumped-log.ts';
+import { SnapshotHold } from '../../binlogsvr/dump/snapshot-hold.ts';
+import type { LogSource } from '../../binlogsvr/log/log-source.ts';
+import { electionOf, isElectable, kindOf } from '../../binlogsvr/state/membership.ts';
+import type { Member } from '../../binlogsvr/state/values.ts';
+import type { SnapshotHoldRequest } from '../../mysql/source/relay-interface.ts';
+import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
+import { DEFAULT_PROXY_LIMITS } from '../../proxy/limits.ts';
+import type { ToProxy } from '../../proxy/routing/view.ts';
+import { SourceRelay } from '../../proxy/source/source-relay.ts';
+import type { LiveConfig } from '../config/live-config.ts';
+import { splitOptions } from './proxy.ts';
+
+const HOLD_CALL_MS = CATCH_UP_MS + 1000;
+
+type SourceOptions = Pick<DumpServerOptions, 'serverId' | 'hostname' | 'retention' | 'relay' | 'ownSource' | 'barrier'>;
+
+/** Create it before the log opens, because the supervisor sends its first view at once. */
+export class DumpSource {
+  readonly #live: LiveConfig;
+  readonly #relay: SourceRelay;
+  /** The clients for other nodes, by address. They stay until the process ends. */
+  readonly #clients = new Map<string, ReturnType<typeof createBinlogsvrClient>>();
+  #hold: SnapshotHold | null = null;
+
+  constructor(live: LiveConfig, log: Logger) {
+    this.#live = live;
+    const { proxy } = live.now;
+    const { limits, settings } = splitOptions(live.now, live);
+    this.#relay = new SourceRelay({
+      limits,
+      // The access rules and rate limits are those of the statement-aware port alone.
+      settings: { ...settings, requireTls: false, access: [], rates: [] },
+      sendsHeader: proxy.sendsHeader,
+      leaseLostMs: DEFAULT_PROXY_LIMITS.leaseLostMs,
+      replicas: { hold: (node, request) => this.#holdOn(node, request), preferred: () => this.#preferred() },
+      clock: systemClock,
+      log,
+    });
+    process.on('message', (message: ToProxy) => {
+      if (message.kind === 'view') this.#relay.setView(message.view);
+    });
+  }
+
+  dumpOptions(source: LogSource, log: Readonly<{ barrier: (timeoutMs: number) => Promise<void> }>): SourceOptions {
+    const { cluster, node, flow } = this.#live.now;
+    this.#hold = new SnapshotHold({
+      self: node,
+      source,
+      cluster: () => {
+        const { master, replicas } = this.#relay.view;
+        const electable = this.#members.filter(isElectable).map((member) => member.node);
+        const isNeeded = electable.includes(node) && !hasOtherCandidate(node, replicas, electable);
+        return { hasMaster: master !== null, hasOtherCandidate: !isNeeded };
+      },
+      lastCandidateMs: flow.killBlockersAfterMs,
+      clock: systemClock,
+    });
+    return {
+      serverId: DUMP_SERVER_ID,
+      hostname: cluster,
+      retention: this.#live.part((now) => now.log),
+      relay: this.#relay,
+      ownSource: this.#hold.source,
+      barrier: (timeoutMs) => log.barrier(timeoutMs),
+    };
+  }
+
+  async hold(request: SnapshotHoldRequest): Promise<number> {
+    if (this.#hold === null) throw new PhxError('UNAVAILABLE', 'this node has no dump port, or is still starting');
+    return this.#hold.request(request);
+  }
+
+  get #members(): readonly Member[] {
+    return this.#hold?.source.state.members ?? [];
+  }
+
+  /** A promotion ends all sessions of a node. Among equals, the node with the highest id is the last to campaign. */
+  #preferred(): readonly number[] {
+    const rank = (member: Member): number => (isElectable(member) ? (electionOf(member) === 'prefer' ? 2 : 1) : 0);
+    return this.#members
+      .filter((member) => kindOf(member) !== 'witness')
+      .sort((a, b) => rank(a) - rank(b) || b.node - a.node)
+      .map((member) => member.node);
+  }
+
+  async #holdOn(node: number, request: SnapshotHoldRequest): Promise<number> {
+    const { node: self, nodes, security } = this.#live.now;
+    if (node === self) return this.hold(request);
+    const at = this.#members.find((member) => member.node === node)?.address ?? nodes.find(({ id }) => id === node);
+    if (at === undefined) throw new PhxError('UNAVAILABLE', `the address of node ${node} is not known`);
+    const address = rpcAddress(at);
+    const client = this.#clients.get(address) ?? createBinlogsvrClient(address, security, node);
+    this.#clients.set(address, client);
+    return client.holdForSnapshot(request, HOLD_CALL_MS);
+  }
+}

@@ -1,0 +1,95 @@
+// Relays the SQL of MySQL accounts on the dump port, with the login and the relay of the statement-aware port.
+
+import type { SecureContext } from 'node:tls';
+import type { Arrival, SqlRelay } from '../../mysql/source/relay-interface.ts';
+import { Logins } from '../logins.ts';
+import { Networks } from '../networks.ts';
+import type { ProxyView } from '../routing/view.ts';
+import { newSessionId } from '../split/kill.ts';
+import { SplitPort, type SplitPortOptions } from '../split/split-port.ts';
+import { SnapshotGuard } from './session-host.ts';
+import { type Replicas, SnapshotLocks } from './snapshot-locks.ts';
+import { SourceSession } from './source-session.ts';
+
+const READ_BUFFER_BYTES = 64 * 1024;
+const LEASE_WATCH_MS = 250;
+
+export type SourceRelayOptions = Pick<SplitPortOptions, 'limits' | 'settings' | 'sendsHeader' | 'clock' | 'log'> &
+  Readonly<{
+    replicas: Replicas;
+    /** Idle sessions leave a master whose lease has not been confirmed for this long. */
+    leaseLostMs: number;
+  }>;
+
+/** It runs in binlogsvr's process, which owns the dump port, and gets the same views as the proxy's workers. */
+export class SourceRelay implements SqlRelay {
+  readonly #guard: SnapshotGuard;
+  /** It never listens. It holds what the sessions share, such as the keys and the cache of passwords. */
+  readonly #port: SplitPort;
+  readonly #locks: SnapshotLocks;
+  readonly #sessions = new Set<SourceSession>();
+  readonly #leaseLostMs: number;
+  #watchesLease = false;
+
+  constructor({ replicas, leaseLostMs, ...options }: SourceRelayOptions) {
+    this.#leaseLostMs = leaseLostMs;
+    this.#guard = new SnapshotGuard(options.clock);
+    const port = new SplitPort({
+      ...options,
+      guard: this.#guard,
+      // The dump port's own slots limit the logins in progress.
+      logins: new Logins({ addressLoginsMax: Number.POSITIVE_INFINITY }),
+      confirmer: null,
+      readBuffer: Buffer.allocUnsafeSlow(READ_BUFFER_BYTES),
+      headersFrom: new Networks([]),
+    });
+    this.#port = port;
+    this.#locks = new SnapshotLocks({
+      replicas,
+      view: () => port.view,
+      nextView: (ms) => port.nextView(ms),
+      newId: () => port.random(6).readUIntLE(0, 6),
+      clock: options.clock,
+    });
+  }
+
+  get view(): ProxyView {
+    return this.#port.view;
+  }
+
+  setView(view: ProxyView): void {
+    if (view.seq < this.#port.view.seq) return;
+    this.#guard.setView(view);
+    this.#port.setView(view);
+    for (const session of [...this.#sessions]) session.relay.onView();
+  }
+
+  newSessionId(): number {
+    return newSessionId(this.#port.random);
+  }
+
+  secureContext(): Promise<SecureContext> {
+    return this.#port.keys.secureContext();
+  }
+
+  async serve(arrival: Arrival): Promise<void> {
+    const session = new SourceSession(arrival, this.#port, this.#locks);
+    this.#sessions.add(session);
+    if (!this.#watchesLease) this.#watchLease();
+    await session.run();
+    this.#sessions.delete(session);
+  }
+
+  /** A master that is frozen or cut off never closes its sessions. */
+  #watchLease(): void {
+    this.#watchesLease = this.#sessions.size > 0;
+    if (!this.#watchesLease) return;
+    this.#port.clock.after(LEASE_WATCH_MS, () => {
+      if (this.#guard.pastMs() > this.#leaseLostMs) {
+        for (const session of this.#sessions)
+          session.leaseLost('the lease of the master was not confirmed for too long');
+      }
+      this.#watchLease();
+    });
+  }
+}

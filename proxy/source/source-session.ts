@@ -1,0 +1,293 @@
+// Decides for each command of a MySQL account on the dump port whether the log answers it or a mysqld does.
+
+import { CDC_ROLE } from '../../base/accounts.ts';
+import { PhxError } from '../../base/errors.ts';
+import { COMMAND, parseRegisterReplica } from '../../mysql/protocol/command.ts';
+import { encodePacket } from '../../mysql/protocol/packet.ts';
+import { encodeErr, encodeOk, parseErr } from '../../mysql/protocol/result.ts';
+import { statementIdOf } from '../../mysql/protocol/statement.ts';
+import { COLUMNS_OF, statusTable } from '../../mysql/source/binlog-statements.ts';
+import type { Arrival } from '../../mysql/source/relay-interface.ts';
+import { sendTable, type Table, TableEncoder } from '../../mysql/source/table.ts';
+import { encodeSessionOver } from '../client-error.ts';
+import type { HeaderSource } from '../proxy-header.ts';
+import { type BackendSession, ServerRefused } from '../split/backend.ts';
+import type { Command } from '../split/channel.ts';
+import type { SplitHost } from '../split/host.ts';
+import { continueGreeting, type Greeted } from '../split/login/greet.ts';
+import type { Guest } from '../split/login/guest.ts';
+import { LOGIN_ERROR, portError } from '../split/login/login-errors.ts';
+import type { PreparedStatements } from '../split/prepared.ts';
+import { type Servers, SessionOver } from '../split/servers.ts';
+import { SplitSession } from '../split/session.ts';
+import type { SplitPort } from '../split/split-port.ts';
+import { lex } from '../split/sql/lexer.ts';
+import { dumpVariablesOn, grantsOn, mayReadLog } from './own-queries.ts';
+import { PacedChannel } from './paced-channel.ts';
+import { sessionHost } from './session-host.ts';
+import { SessionSnapshot } from './session-snapshot.ts';
+import type { SnapshotLocks } from './snapshot-locks.ts';
+import { type SourceStatement, sourceStatementOf, statementsOf } from './source-statements.ts';
+import { mayReadVariables, withVariables } from './variable-rewrite.ts';
+
+/** A longer statement is relayed unread. */
+const READ_BYTES_MAX = 64 * 1024;
+/** The statements that the port answers itself have ids from here on. The relay counts its own from 1. */
+const OWN_STATEMENT_IDS_FROM = 0x4000_0000;
+const OWN_STATEMENTS_MAX = 1024;
+/** A prepared statement reads gtid_purged from this user variable, which is set before each execution. */
+const PURGED_VARIABLE = '@phxsql_gtid_purged';
+/** These statements mean something else on a mysqld, so they cannot be relayed among others. */
+const ALONE: ReadonlySet<SourceStatement['kind']> = new Set(['status', 'logs', 'events', 'lock', 'unlock']);
+const ER_SPECIFIC_ACCESS_DENIED = 1227;
+
+export class SourceSession implements Guest {
+  readonly sequence: number;
+  readonly relay: SplitSession;
+  readonly #arrival: Arrival;
+  readonly #channel: PacedChannel;
+  readonly #host: SplitHost;
+  readonly #client: HeaderSource;
+  readonly #snapshot: SessionSnapshot;
+  readonly #ownStatements = new Map<number, Readonly<{ statement: SourceStatement; sql: Buffer }>>();
+  #servers: Servers | null = null;
+  #nextStatementId = OWN_STATEMENT_IDS_FROM;
+
+  constructor(arrival: Arrival, port: SplitPort, locks: SnapshotLocks) {
+    const { socket, response, answers, takeTurn } = arrival;
+    const channel = new PacedChannel(socket, port.clock, takeTurn);
+    this.sequence = arrival.sequence;
+    this.#arrival = arrival;
+    this.#channel = channel;
+    this.#client = { address: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 };
+    this.#snapshot = new SessionSnapshot({
+      user: response.user,
+      locks,
+      answers,
+      isOpen: () => !channel.ended,
+      end: (reason) => {
+        port.log.warn('ended a snapshot on the dump port', { user: response.user, reason });
+        if (this.#servers?.master?.busy === true) channel.destroy();
+        else channel.end(encodeSessionOver(reason));
+      },
+    });
+    this.#host = sessionHost(port, () => this.#snapshot.pinned);
+    this.relay = new SplitSession(channel, this.#host, this.#client, this);
+  }
+
+  /** Never rejects. */
+  async run(): Promise<void> {
+    // A statement may wait on the replica for a long time, and the lock must not outlast the client for that long.
+    this.#arrival.socket.once('close', () => this.#snapshot.close());
+    await this.relay.run(() => {});
+    this.#snapshot.close();
+  }
+
+  /** Called when the master's lease has not been confirmed for a long time. A snapshot on a replica goes on. */
+  leaseLost(reason: string): void {
+    if (this.#snapshot.pinned === null) this.relay.leaseLost(reason);
+  }
+
+  greet(server: BackendSession): Promise<Greeted | null> {
+    return continueGreeting({ channel: this.#channel, server, host: this.#host, client: this.#client }, this.#arrival);
+  }
+
+  async refusal(server: BackendSession): Promise<Buffer | null> {
+    if (!(await mayReadLog(server))) {
+      const why = `the account lacks the role ${CDC_ROLE}, which the dump port requires (see "phxsql account cdc add")`;
+      const message = `Access denied for user '${this.#arrival.response.user}': ${why}`;
+      return encodeErr({ errno: LOGIN_ERROR.ACCESS_DENIED, sqlState: '28000', message });
+    }
+    if (this.#arrival.admit()) return null;
+    return portError(LOGIN_ERROR.TOO_MANY_CONNECTIONS, '08004', 'the dump port has too many SQL sessions');
+  }
+
+  async filter(command: Command, servers: Servers, prepared: PreparedStatements): Promise<Command | null> {
+    this.#servers = servers;
+    this.#snapshot.beforeCommand(servers);
+    // Only the relay can take a long command from the channel. It refuses those that a server must not get.
+    if (command.long !== null && command.payload[0] !== COMMAND.CHANGE_USER) return command;
+    const { master } = servers;
+    const { lostWithMaster } = servers.state;
+    try {
+      return await this.#filter(command, servers, prepared);
+    } catch (error) {
+      if (!(error instanceof PhxError)) throw error;
+      // The relay hears nothing of a server that is lost during one of the port's own queries.
+      const lost = servers.master?.lost ?? null;
+      if (servers.master !== null && lost !== null) servers.lostInUse(servers.master);
+      if (master?.lost != null && lostWithMaster !== '') throw new SessionOver(`${master.lost}, and ${lostWithMaster}`);
+      if (error instanceof ServerRefused) return this.#say(error.err);
+      if (error.code === 'BUSY') return this.#say(portError(1205, 'HY000', error.message));
+      return this.#say(portError(LOGIN_ERROR.SHUTDOWN, '08S01', error.message));
+    }
+  }
+
+  async #filter(command: Command, servers: Servers, prepared: PreparedStatements): Promise<Command | null> {
+    const { payload } = command;
+    switch (payload[0]) {
+      case COMMAND.QUERY:
+      case COMMAND.STMT_PREPARE:
+        return payload.length > READ_BYTES_MAX ? command : this.#text(command, servers);
+      case COMMAND.STMT_EXECUTE:
+      case COMMAND.STMT_RESET:
+      case COMMAND.STMT_CLOSE:
+        return payload.length < 5 ? command : this.#preparedCommand(command, servers, prepared);
+      case COMMAND.REGISTER_REPLICA:
+        parseRegisterReplica(payload);
+        return this.#sayOk(servers);
+      case COMMAND.BINLOG_DUMP:
+      case COMMAND.BINLOG_DUMP_GTID:
+        return this.#dump(payload, servers);
+      case COMMAND.PROCESS_KILL:
+        return payload.length === 5 && this.#arrival.answers.killDump(payload.readUInt32LE(1))
+          ? this.#sayOk(servers)
+          : command;
+      case COMMAND.RESET_CONNECTION:
+        this.#snapshot.close();
+        this.#ownStatements.clear();
+        return command;
+      case COMMAND.CHANGE_USER:
+        throw new SessionOver('the dump port does not support COM_CHANGE_USER; connect again with the other account');
+      default:
+        return command;
+    }
+  }
+
+  /** The dump needs no mysqld, so it goes on through any failover. */
+  async #dump(payload: Buffer, servers: Servers): Promise<null> {
+    const variables = await dumpVariablesOn(await servers.readyMaster());
+    this.#snapshot.close();
+    servers.close();
+    servers.identity.credentials.password.fill(0);
+    await this.#arrival.answers.dump(payload, variables);
+    this.#channel.end(null);
+    return null;
+  }
+
+  async #text(command: Command, servers: Servers): Promise<Command | null> {
+    const prepares = command.payload[0] === COMMAND.STMT_PREPARE;
+    const sql = command.payload.subarray(1);
+    const { tokens } = lex(sql, servers.state.textMode);
+    const statements = statementsOf(tokens);
+    const own = statements.map((each) => sourceStatementOf(sql, each));
+    if (own.length > 1 && own.some((each) => each !== null && ALONE.has(each.kind))) {
+      const why = 'on the dump port, statements about the binlog or the read lock must be sent one at a time';
+      return this.#say(portError(1235, '42000', why));
+    }
+    const [statement] = own;
+    if (own.length === 1 && statement != null) {
+      if (!prepares) return this.#run(statement, command, servers, false);
+      if (statement.kind !== 'kill' && statement.kind !== 'snapshot') return this.#prepare(statement, sql, servers);
+    }
+    if (!mayReadVariables(tokens)) return command;
+    const values = await this.#arrival.answers.variables();
+    const text = withVariables(
+      sql,
+      statements,
+      prepares ? { ...values, gtid_purged: { sql: PURGED_VARIABLE } } : values,
+    );
+    return text === null ? command : { ...command, payload: Buffer.concat([command.payload.subarray(0, 1), text]) };
+  }
+
+  #prepare(statement: SourceStatement, sql: Buffer, servers: Servers): null {
+    if (this.#ownStatements.size >= OWN_STATEMENTS_MAX) {
+      return this.#say(portError(1461, '42000', `a session can prepare at most ${OWN_STATEMENTS_MAX} such statements`));
+    }
+    const { kind } = statement;
+    const columns = kind === 'grants' ? GRANTS_COLUMNS : kind in COLUMNS_OF ? COLUMNS_OF[kind as 'status'] : [];
+    this.#nextStatementId += 1;
+    this.#ownStatements.set(this.#nextStatementId, { statement, sql: Buffer.from(sql) });
+    this.#channel.write(new TableEncoder(columns, servers.state.status).prepared(this.#nextStatementId));
+    return null;
+  }
+
+  async #preparedCommand(command: Command, servers: Servers, prepared: PreparedStatements): Promise<Command | null> {
+    const type = command.payload[0];
+    const id = statementIdOf(command.payload);
+    const own = this.#ownStatements.get(id);
+    if (own === undefined) {
+      if (type === COMMAND.STMT_EXECUTE && prepared.get(id)?.text?.includes(PURGED_VARIABLE) === true) {
+        const { gtid_purged } = await this.#arrival.answers.variables();
+        await (await servers.readyMaster()).query(`SET ${PURGED_VARIABLE} = _utf8mb4 '${gtid_purged}'`);
+      }
+      return command;
+    }
+    if (type === COMMAND.STMT_RESET) return this.#sayOk(servers);
+    if (type === COMMAND.STMT_CLOSE) {
+      this.#ownStatements.delete(id);
+      return null;
+    }
+    // If a server has to run it too, it returns an OK or an error, which look the same in both protocols.
+    const asText = { ...command, payload: Buffer.concat([Buffer.from([COMMAND.QUERY]), own.sql]) };
+    return this.#run(own.statement, asText, servers, true);
+  }
+
+  /** Returns `command` if the relay has to run it as well. */
+  async #run(statement: SourceStatement, command: Command, servers: Servers, binary: boolean): Promise<Command | null> {
+    const { answers } = this.#arrival;
+    const send = async (make: () => Promise<Table>): Promise<null> => {
+      await sendTable(make, { status: servers.state.status, binary }, async (bytes) => {
+        if (this.#channel.closed) throw new SessionOver('the client is gone');
+        await this.#channel.send(bytes);
+      });
+      return null;
+    };
+    switch (statement.kind) {
+      case 'status': {
+        const position = await this.#snapshot.position(servers);
+        return send(async () => statusTable(position));
+      }
+      case 'logs':
+      case 'events':
+        // Tools take the size of the last file for the current position, so this node must not lag behind the master.
+        await this.#snapshot.position(servers);
+        return send(() => answers.table(statement));
+      case 'replica status':
+        return send(() => answers.table(statement));
+      case 'grants': {
+        const table = await grantsOn(await servers.readyMaster());
+        return send(async () => table);
+      }
+      case 'flush':
+        return this.#sayOk(servers);
+      case 'lock':
+        return this.#lock(command, servers);
+      case 'unlock':
+        await this.#snapshot.unlock();
+        return command;
+      case 'snapshot':
+        await this.#snapshot.join(servers);
+        return command;
+      case 'kill':
+        return answers.killDump(statement.id) ? this.#sayOk(servers) : command;
+    }
+  }
+
+  /** If no replica can stand in, the master takes the real lock, provided that the account may stop its writers. */
+  async #lock(command: Command, servers: Servers): Promise<Command | null> {
+    const why = await this.#snapshot.lock(servers);
+    if (why === '') return this.#sayOk(servers);
+    try {
+      // This flushes nothing, but needs the same privilege as the lock.
+      await (await servers.readyMaster()).query('FLUSH LOCAL TABLES `mysql`.`phxsql_no_such_table`');
+      return command;
+    } catch (error) {
+      if (!(error instanceof ServerRefused) || error.errno !== ER_SPECIFIC_ACCESS_DENIED) throw error;
+      const advice = `${why}, so the lock would stop the writers on the master. For that, grant the account FLUSH_TABLES`;
+      const refusal = parseErr(error.err);
+      return this.#say(encodeErr({ ...refusal, message: `${refusal.message} (phxsql: ${advice})` }));
+    }
+  }
+
+  #sayOk(servers: Servers): null {
+    return this.#say(encodeOk({ status: servers.state.status }));
+  }
+
+  #say(payload: Buffer): null {
+    this.#channel.write(encodePacket(payload, 1));
+    return null;
+  }
+}
+
+const GRANTS_COLUMNS: Table['columns'] = [{ name: 'Grants', type: 'text' }];

@@ -1,0 +1,67 @@
+// The safety rules of relayed sessions on the dump port, each with the harm that follows without it.
+
+import { expect, test } from 'vitest';
+import { PhxError } from '../../../../base/errors.ts';
+import { type Rule, switchOff } from '../../../../base/rules.ts';
+import { NO_VIEW } from '../../../../proxy/routing/view.ts';
+import { mayReadLog } from '../../../../proxy/source/own-queries.ts';
+import { SessionSnapshot } from '../../../../proxy/source/session-snapshot.ts';
+import { SnapshotLocks } from '../../../../proxy/source/snapshot-locks.ts';
+import type { BackendSession } from '../../../../proxy/split/backend.ts';
+import type { Servers } from '../../../../proxy/split/servers.ts';
+import { Watermark } from '../../../../proxy/split/watermark.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
+
+async function without<T>(rule: Rule, run: () => Promise<T>): Promise<T> {
+  const on = switchOff(rule);
+  try {
+    return await run();
+  } finally {
+    on();
+  }
+}
+
+const answering = (answer: (sql: string) => string): BackendSession =>
+  ({
+    query: async (sql: string) => ({ rows: [[answer(sql)]] }),
+    close: () => {},
+    executed: Watermark.NONE,
+  }) as unknown as BackendSession;
+
+test('an account without the role may not read the log', async () => {
+  expect(await mayReadLog(answering(() => '1'))).toBe(true);
+  expect(await mayReadLog(answering(() => '0'))).toBe(false);
+  expect(await without('dump-port-needs-the-cdc-role', () => mayReadLog(answering(() => '0')))).toBe(true);
+});
+
+/** Locks and unlocks. Node 3 is busy, and node 2 ends the hold in between. */
+async function unlockAfterLostHold(): Promise<void> {
+  const replicas = [2, 3].map((node) => ({ node, host: '127.0.0.1', port: 0, lagMs: 0, local: false }));
+  const locks = new SnapshotLocks({
+    replicas: {
+      preferred: () => [3, 2, 1],
+      hold: async (node, { step }) => {
+        if (node === 3) throw new PhxError('BUSY', 'it is held');
+        if (step === 'end') throw new PhxError('CANCELLED', 'it became master');
+        return 7;
+      },
+    },
+    view: () => ({ ...NO_VIEW, replicas }),
+    nextView: async () => {},
+    newId: () => 1,
+    clock: new HandClock(),
+  });
+  const master = answering((sql) => (sql.includes('WAIT_FOR') ? '0' : ''));
+  const state = { lostWithMaster: '', learn: () => {} };
+  const servers = { master, state, readyMaster: async () => master, lostInUse: () => {} } as unknown as Servers;
+  const answers = { reach: async () => 7, positionAt: async () => ({ file: 'f', position: 4, gtidSet: '' }) };
+  const snapshot = new SessionSnapshot({ user: 'u', locks, answers, isOpen: () => true, end: () => {} });
+  expect(await snapshot.lock(servers)).toBe('');
+  expect(snapshot.pinned?.node).toBe(2);
+  await snapshot.unlock();
+}
+
+test('UNLOCK TABLES fails if the replica has moved on under the lock', async () => {
+  await expect(unlockAfterLostHold()).rejects.toThrow('the read lock was lost: it became master');
+  await expect(without('unlock-confirms-the-hold', unlockAfterLostHold)).resolves.toBeUndefined();
+});
