@@ -96,6 +96,7 @@ export class DumpStream {
   readonly #start: DumpStart;
   readonly #options: DumpStreamOptions;
   #state: ReplicatedState;
+  #taken: ReplicatedState;
   /** The transactions that the replica already has. They are skipped. */
   #has: GtidSet;
   /** The file in whose middle the retained log starts, or ''. A position in that file may already be purged. */
@@ -111,6 +112,7 @@ export class DumpStream {
     this.#start = start;
     this.#options = options;
     this.#state = state;
+    this.#taken = state;
     this.#has = start.kind === 'gtid' ? start.has : GtidSet.EMPTY;
   }
 
@@ -138,9 +140,9 @@ export class DumpStream {
     return { file: this.#file, position: this.#position };
   }
 
-  /** The state of the log up to which the stream has read. */
+  /** The state of the log up to which the caller has taken all events. */
   get state(): ReplicatedState {
-    return this.#state;
+    return this.#taken;
   }
 
   get caughtUp(): boolean {
@@ -179,6 +181,7 @@ export class DumpStream {
         yield* this.#append(value, before);
       }
       if (runs.length > 0) yield runs;
+      this.#taken = this.#state;
       yield [];
     }
   }

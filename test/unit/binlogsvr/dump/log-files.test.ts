@@ -128,7 +128,7 @@ test('a consumer gets the same bytes in runs as a replica gets event by event, a
   await log.commit(40);
   for (const start of [at(1, endOf(log, 1)), { kind: 'gtid', has: GtidSet.parse(`${UUID}:1-2:5:9`) } as const]) {
     const read = async (consumer: boolean): Promise<unknown> => {
-      const options = { ...OPTIONS, consumer, judged: new WeakMap(), clock: log.clock, log: silentLogger };
+      const options = { ...OPTIONS, consumer, judged: dumped(log).judged, clock: log.clock, log: silentLogger };
       const feed = await DumpFeed.open(log, start, options);
       return [Buffer.concat((await Array.fromAsync(feed.events())).flat()).toString('hex'), feed.at];
     };
