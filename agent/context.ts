@@ -42,6 +42,8 @@ export type AgentOptions = Readonly<{
   durations?: Durations;
   /** A session that blocks the applier for this long is killed. Absent or 0: sessions are never killed. */
   killBlockersAfterMs?: number;
+  /** The replicas that serve reads, with their lag. Without it, snapshots are killed like any other blocker. */
+  healthyReplicas?: () => readonly Readonly<{ node: number; lagMs: number }>[];
   /** The master syncs its binlog and its redo log at each commit. By default only the replicated log is synced. */
   syncMaster?: boolean;
   /** The node's mysqld asks the dump server for batches. Absent: no. */

@@ -169,6 +169,11 @@ export const RULES = {
   'tls-is-required-of-the-client':
     "REQUIRE SSL and require_secure_transport apply to the client's connection, not to the port's connection to a server",
   'saved-password-is-checked': 'the port does not log in for a client with a password that the server would refuse',
+  // MySQL accounts on the dump port.
+  'dump-port-needs-the-cdc-role': 'only an account with the role phxsql_cdc may log in at the dump port',
+  'read-lock-holds-the-replica': "under the dump port's read lock, the replica is sent nothing beyond the position",
+  'unlock-confirms-the-hold': 'UNLOCK TABLES fails on the dump port unless the replica has stood still since the lock',
+  'snapshot-yields-to-the-last-candidate': 'a snapshot that blocks the last node that could become master is ended',
 } as const satisfies Readonly<Record<string, string>>;
 
 export type Rule = keyof typeof RULES;

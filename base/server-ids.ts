@@ -7,4 +7,5 @@ import type { NodeId } from './brands.ts';
 export const mysqldServerId = (node: NodeId): number => 1000 + node;
 /** The ids of sync and the dump server lie far above those of the mysqlds. */
 export const syncServerId = (node: NodeId): number => 0x7f00_0000 + node;
-export const dumpServerId = (node: NodeId): number => 0x7f00_0100 + node;
+/** All dump ports have the same id, so that a client can move between them. */
+export const DUMP_SERVER_ID = 0x7f00_0100;

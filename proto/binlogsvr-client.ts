@@ -19,6 +19,7 @@ import type {
   NodeStatus,
   NodeToolClient,
   Outcome,
+  SnapshotHoldRequest,
   SwitchoverOutcome,
   TailReply,
   TailTransaction,
@@ -172,6 +173,10 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   async endHold(id: number, timeoutMs: number): Promise<boolean> {
     return (await this.#call<{ held: boolean }>(this.#admin, 'endHold', { id }, timeoutMs)).held;
+  }
+
+  async holdForSnapshot(request: SnapshotHoldRequest, timeoutMs: number): Promise<number> {
+    return (await this.#call<{ instance: number }>(this.#admin, 'holdForSnapshot', request, timeoutMs)).instance;
   }
 
   async noteVerify(text: string, facts: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<void> {

@@ -210,6 +210,8 @@ export type HoldRequest = Readonly<
   { ms: number } & ({ what: 'appends' } | ({ what: 'dump' } & Pick<HoldReply, 'epoch' | 'index' | 'appendSeq'>))
 >;
 
+export type SnapshotHoldRequest = Message<Wire.SnapshotHoldRequest>;
+
 /** The operator tools that every node offers, whatever its role. */
 export interface NodeToolClient {
   /** Holds the node for at most `ms`. @throws PhxError BUSY, WRONG_EPOCH, TIMEOUT, UNAVAILABLE */
@@ -218,6 +220,8 @@ export interface NodeToolClient {
   endHold(id: number, timeoutMs: number): Promise<boolean>;
   /** Ends the dumps of an account at the node's dump port, and returns their number. */
   disconnectConsumer(user: string, timeoutMs: number): Promise<number>;
+  /** Returns the instance at which the node's MySQL is held. @throws PhxError BUSY, CANCELLED, UNAVAILABLE */
+  holdForSnapshot(request: SnapshotHoldRequest, timeoutMs: number): Promise<number>;
   /** Writes a result of phxsql verify to the node's journal. */
   noteVerify(text: string, facts: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<void>;
   /** Makes this node stop counting the permanently lost stores. Returns the reason for a refusal, or '' on success. */

@@ -667,6 +667,16 @@ export interface SkipRequest {
   'epoch': (number);
 }
 
+export interface SnapshotHoldReply {
+  'instance': (number);
+}
+
+export interface SnapshotHoldRequest {
+  'step': (string);
+  'id': (number);
+  'instance': (number);
+}
+
 export interface StandRequest {
   'gtidExecuted': (string);
   'basedOnEpoch': (number);

@@ -9,6 +9,7 @@ import { CONNECTIONS_SQL, Connections } from './connections.ts';
 import { EventKeeper } from './event-keeper.ts';
 import { SLOW_TABLES_SQL, slowTablesIn } from './keyless-tables.ts';
 import { RUNNING_DDL_SQL, runningDdlIn, SHOW_STAGES_SQL } from './running-ddl.ts';
+import { SnapshotReaders } from './snapshot-readers.ts';
 import { UNLOGGED_SQL, UnloggedWrites } from './unlogged.ts';
 
 /** An applier that lags by this much is checked every APPLIER_EVERY_MS for its progress and for blockers. */
@@ -36,6 +37,7 @@ const DATA_BYTES_SQL = 'SELECT SUM(FILE_SIZE) AS bytes FROM information_schema.I
 /** Background work on a running mysqld that no guarantee depends on. */
 export class Housekeeping {
   readonly #context: TaskContext;
+  readonly #snapshots = new SnapshotReaders();
   readonly #guard: ApplierGuard;
   #applierAt = Number.NEGATIVE_INFINITY;
   #applying: Applying | null = null;
@@ -208,7 +210,7 @@ export class Housekeeping {
     this.#ddl = runningDdlIn(ddl);
     this.#applying = applyingIn(progress);
     if (!this.#guarded) return;
-    const inTheWay = this.#guard.look(blockersIn(blockers), clock.now());
+    const inTheWay = this.#guard.look(await this.#snapshots.without(this.#context, blockersIn(blockers)), clock.now());
     await endSessions(this.#context, inTheWay, 'killing a session that blocks the replication applier');
   }
 

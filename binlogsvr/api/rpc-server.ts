@@ -25,6 +25,7 @@ import type {
   LeaseReply,
   LogsRequest,
   MemberChange,
+  SnapshotHoldRequest,
   TailTransaction,
   View,
 } from '../../proto/binlogsvr-types.ts';
@@ -107,6 +108,7 @@ export type NodeTools = Readonly<{
   forceQuorum: (lost: readonly StoreName[]) => void;
   hold: (request: HoldRequest) => Promise<HoldReply>;
   endHold: (id: number) => boolean;
+  holdForSnapshot?: (request: SnapshotHoldRequest) => Promise<number>;
   noteVerify: (text: string, facts: Readonly<Record<string, unknown>>) => void;
 }>;
 
@@ -225,6 +227,11 @@ export function registerRpc(
     }),
     hold: unary('administrators', (request: HoldRequest) => toolsOf(tools).hold(request)),
     endHold: unary('administrators', ({ id }: { id: number }) => ({ held: toolsOf(tools).endHold(id) })),
+    holdForSnapshot: unary('nodes', async (request: SnapshotHoldRequest) => {
+      const { holdForSnapshot } = toolsOf(tools);
+      if (holdForSnapshot === undefined) throw new PhxError('UNAVAILABLE', 'this node has no dump port');
+      return { instance: await holdForSnapshot(request) };
+    }),
     noteVerify: unary('administrators', ({ text, factsJson }: { text: string; factsJson: string }) => {
       toolsOf(tools).noteVerify(text, JSON.parse(factsJson) as Record<string, unknown>);
       return {};

@@ -18,6 +18,7 @@ import { readMysqlInstall } from '../node-dir.ts';
 import { STOP_MS } from '../process/stop-times.ts';
 import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 import { ConfiguredMysqld } from './configured-mysqld.ts';
+import { followHealthyReplicas } from './healthy-replicas.ts';
 
 /** The agent controls the node's mysqld, which runs as a child of the supervisor. */
 export async function runAgent(): Promise<void> {
@@ -62,6 +63,7 @@ export async function runAgent(): Promise<void> {
     security,
     lease,
     killBlockersAfterMs: config.flow.killBlockersAfterMs,
+    healthyReplicas: followHealthyReplicas(),
     batchApply: config.replication.batchApply,
     logReplicaUpdates: config.replication.logReplicaUpdates,
     syncMaster: config.replication.syncMaster || !mayRunUnsynced(mysqlInstall.version),

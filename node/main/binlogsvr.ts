@@ -6,7 +6,7 @@ import { normaliseSettingName } from '../../agent/mysqld/mysql-settings.ts';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { ToBinlogsvr } from '../../base/ipc.ts';
-import { dumpServerId, mysqldServerId, syncServerId } from '../../base/server-ids.ts';
+import { mysqldServerId, syncServerId } from '../../base/server-ids.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { systemRandom } from '../../base/system/system-random.ts';
 import { startBinlogsvr } from '../../binlogsvr/binlogsvr.ts';
@@ -33,6 +33,7 @@ import { DIED_OF } from '../process/child.ts';
 import { STOP_MS } from '../process/stop-times.ts';
 import { watchCertificates } from './certificate-watch.ts';
 import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './component.ts';
+import { DumpSource } from './dump-source.ts';
 import { SingleNodeBootstrap } from './lone-bootstrap.ts';
 import { readLostVoters, writeLostVoters } from './lost-voters.ts';
 import { sendSettingsToSupervisor } from './settings-messages.ts';
@@ -73,6 +74,7 @@ export async function runBinlogsvr(): Promise<void> {
   watchSupervisor(questions, clock, log);
   const witness = config.join?.kind === 'witness';
   let holds: VerifyHolds | null = null;
+  const source = new DumpSource(live, log);
   const binlogsvr = await startBinlogsvr({
     cluster,
     self,
@@ -103,6 +105,7 @@ export async function runBinlogsvr(): Promise<void> {
         return holds.hold(request);
       },
       endHold: (id) => holds?.end(id) ?? false,
+      holdForSnapshot: (request) => source.hold(request),
       noteVerify: (text, facts) => log.event('verify', text, facts),
       forceQuorum: (lost) => {
         writeLostVoters(dataDir, lost);
@@ -172,9 +175,9 @@ export async function runBinlogsvr(): Promise<void> {
     : await startDumpServer({
         host: listen,
         port: self.dump,
-        serverId: dumpServerId(node),
+        ...source.dumpOptions(held, replicatedLog),
         ownServerId: mysqldServerId(node),
-        serverUuid: uuidOf(`${cluster} dump ${node}`),
+        serverUuid: uuidOf(`${cluster} dump`),
         serverVersion: readMysqlInstall(config).version,
         settings: live.part(({ mysqld, clusterWide }) =>
           Object.fromEntries(
@@ -196,6 +199,7 @@ export async function runBinlogsvr(): Promise<void> {
         totals: binlogsvr.rowTotals,
         repaired: binlogsvr.repairedTables,
         waiting: binlogsvr.waiting,
+        consumers: replicatedLog.retention.consumers,
         clock,
         log,
       });

@@ -69,7 +69,7 @@ function fallbackOptions(config: NodeConfig, live: LiveConfig): NonNullable<Prox
 }
 
 /** Returns the options of the statement-aware port. Its certificates are reloaded while it runs. */
-function splitOptions(
+export function splitOptions(
   { split, proxy, security }: NodeConfig,
   live: LiveConfig,
 ): NonNullable<ProxyWorkerOptions['split']> {

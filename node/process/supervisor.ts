@@ -124,6 +124,7 @@ export class Supervisor {
       if (this.#lastView !== null) child.send({ kind: 'view', view: this.#lastView });
     };
     this.#binlogsvr = component('binlogsvr', options.binlogsvr, {
+      up: lastView,
       message: (message) => {
         if (isLevelMessage(message)) this.#setLevel(message);
         if (isClusterSettingsMessage(message)) options.onClusterSettings?.(message.settings);
@@ -149,7 +150,7 @@ export class Supervisor {
     this.#feed = this.#options.startFeed((view) => {
       this.#lastView = view;
       for (const proxy of this.#proxies) proxy.send({ kind: 'view', view });
-      this.#monitor.send({ kind: 'view', view });
+      for (const child of [this.#monitor, this.#binlogsvr, this.#agent]) child?.send({ kind: 'view', view });
     });
     if (this.#agent === null) this.#beginMonitor();
     else this.#options.clock.after(MONITOR_LATEST_MS, () => this.#beginMonitor());

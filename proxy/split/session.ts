@@ -21,6 +21,7 @@ import { Exchange, type Outgoing } from './exchange.ts';
 import type { SplitHost } from './host.ts';
 import { firstServer } from './login/first-server.ts';
 import { type Greeted, greet, greetAgain, serverCapabilities } from './login/greet.ts';
+import type { Guest } from './login/guest.ts';
 import { LoginRefused } from './login/login-errors.ts';
 import { inLoginSlot, logInAtServer } from './login/session-login.ts';
 import { type Home, PreparedStatements } from './prepared.ts';
@@ -75,6 +76,7 @@ export class SplitSession {
   readonly #channel: ClientChannel;
   readonly #host: SplitHost;
   readonly #client: HeaderSource;
+  readonly #guest: Guest | null;
   #prepared = new PreparedStatements();
   #servers: Servers | null = null;
   /** The same servers, but already set while the login at the first one is in progress. */
@@ -88,7 +90,8 @@ export class SplitSession {
   #lastNode = 0;
   #stopped = false;
 
-  constructor(channel: ClientChannel, host: SplitHost, client: HeaderSource) {
+  constructor(channel: ClientChannel, host: SplitHost, client: HeaderSource, guest: Guest | null = null) {
+    this.#guest = guest;
     this.#channel = channel;
     this.#host = host;
     this.#client = client;
@@ -156,7 +159,8 @@ export class SplitSession {
       this.#idle = false;
       const allowed =
         !this.#host.readOnly || (await passesReadOnlyGate(command, this.#attributes, this.#servers!, this.#runner!));
-      if (allowed) await this.#serve(command);
+      const passed = this.#guest === null ? command : await this.#guest.filter(command, this.#servers!, this.#prepared);
+      if (allowed && passed !== null) await this.#serve(passed);
       this.#idle = true;
       this.#runner?.endIfDue();
     }
@@ -191,11 +195,11 @@ export class SplitSession {
   // --- login
 
   async #meet(): Promise<boolean> {
-    const server = await firstServer(this.#channel, this.#host, this.#client, 0);
+    const server = await firstServer(this.#channel, this.#host, this.#client, this.#guest?.sequence ?? 0);
     if (server === null) return false;
     let greeted: Greeted | null = null;
     try {
-      greeted = await greet(this.#channel, server, this.#host, this.#client);
+      greeted = await (this.#guest?.greet(server) ?? greet(this.#channel, server, this.#host, this.#client));
     } finally {
       if (greeted === null) server.close();
     }
@@ -213,7 +217,7 @@ export class SplitSession {
       over: (reason, farewell) => this.#over(reason, farewell),
     });
     this.#entered = servers;
-    const welcome = await logInAtServer(this.#channel, this.#host, servers, greeted, first);
+    const welcome = await logInAtServer(this.#channel, this.#host, servers, greeted, first, this.#guest);
     if (welcome === null) return false;
     this.#servers = servers;
     this.#capabilities = greeted.capabilities;
