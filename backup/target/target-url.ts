@@ -21,10 +21,16 @@ export function parseTargetUrl(text: string, baseDir = '.'): TargetLocation {
   const refuse = (why: string, hint = FORMS): PhxError =>
     new PhxError('CONFIG_INVALID', `The backup target is not valid: ${why}.`, { hint });
   if (text.trim() === '') throw refuse('it is empty');
-  const scheme = /^([a-z][a-z0-9+.-]*):\//i.exec(text)?.[1]?.toLowerCase();
+  const scheme = /^(s3(?=:)|[a-z][a-z0-9+.-]*(?=:\/))/i.exec(text)?.[1]?.toLowerCase();
   if (scheme === undefined) return { kind: 'directory', path: resolve(baseDir, text) };
-  if (scheme === 'file' && /^file:\/\/\//i.test(text)) return { kind: 'directory', path: resolve(fileURLToPath(text)) };
-  if (scheme !== 's3' && scheme !== 'file') throw refuse(`${scheme}:// is not supported`);
+  if (scheme === 'file') {
+    try {
+      return { kind: 'directory', path: resolve(fileURLToPath(text)) };
+    } catch {
+      throw refuse('it names no path');
+    }
+  }
+  if (scheme !== 's3') throw refuse(`${scheme}:// is not supported`);
   const [, bucket = '', path = '', query = ''] = /^s3:\/\/([^/?]*)([^?]*)\??(.*)$/is.exec(text) ?? [];
   if (/[:@]/.test(bucket)) {
     throw refuse(
@@ -32,7 +38,7 @@ export function parseTargetUrl(text: string, baseDir = '.'): TargetLocation {
       `${FORMS} Credentials come from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from the AWS configuration files.`,
     );
   }
-  if (!/^[\w][\w.-]{1,254}$/.test(bucket)) throw refuse(scheme === 's3' ? 'it names no bucket' : 'it names no path');
+  if (!/^[\w][\w.-]{1,254}$/.test(bucket)) throw refuse('it names no bucket');
   const folders = path.split('/').filter((folder) => folder !== '');
   if (folders.some((folder) => folder === '.' || folder === '..')) throw refuse('its prefix contains . or ..');
   const settings = new URLSearchParams(query);
