@@ -1,0 +1,56 @@
+/** Lists the backups in a target. This needs no key. */
+import { PhxError } from '../base/errors.ts';
+import { BACKUPS, folderOf, isBackupId, MANIFEST, type Manifest, parseManifest } from './manifest.ts';
+import { inParallel } from './parallel.ts';
+import { readIfThere, type StoredObject, type Target } from './target/target.ts';
+
+const MANIFESTS_AT_ONCE = 8;
+
+/**
+ * One backup's folder. It is `unfinished` while it has no manifest, and `damaged` if the manifest or the size of the
+ * files is wrong. Only `phxsql backup verify` finds other damage. A later release has written one of `newer-format`.
+ */
+export type BackupEntry = Readonly<{ id: string; objects: readonly StoredObject[] }> &
+  (
+    | Readonly<{ state: 'complete'; manifest: Manifest; problem: null }>
+    | Readonly<{ state: 'unfinished' | 'damaged' | 'newer-format'; manifest: Manifest | null; problem: string }>
+  );
+
+/** Both lists begin with the oldest backup. */
+export type Catalog = Readonly<{ entries: readonly BackupEntry[]; complete: readonly Manifest[] }>;
+
+export async function listBackups(target: Target, signal?: AbortSignal): Promise<Catalog> {
+  const byId = Map.groupBy(await target.list(BACKUPS, signal), ({ name }) => name.split('/')[1] ?? '');
+  const folders = [...byId].filter(([id]) => isBackupId(id));
+  const entries: BackupEntry[] = [];
+  await inParallel(folders, MANIFESTS_AT_ONCE, async ([id, objects], index) => {
+    entries[index] = await entryOf(target, id, objects, signal);
+  });
+  return { entries, complete: entries.flatMap((entry) => (entry.state === 'complete' ? [entry.manifest] : [])) };
+}
+
+async function entryOf(
+  target: Target,
+  id: string,
+  objects: readonly StoredObject[],
+  signal: AbortSignal | undefined,
+): Promise<BackupEntry> {
+  const name = folderOf(id) + MANIFEST;
+  const text = objects.some((object) => object.name === name) ? await readIfThere(target, name, signal) : null;
+  if (text === null) {
+    const problem = `Backup ${id} has no manifest. It is still running, or it was interrupted.`;
+    return { id, objects, state: 'unfinished', manifest: null, problem };
+  }
+  try {
+    const manifest = parseManifest(text.toString(), id, `${target.url}/${name}`);
+    const packed = objects.filter((object) => /\.zst(\.enc)?$/.test(object.name));
+    const bytes = packed.reduce((sum, object) => sum + object.bytes, 0);
+    if (bytes === manifest.storedBytes) return { id, objects, state: 'complete', manifest, problem: null };
+    const problem = `The files of backup ${id} have ${bytes} bytes instead of ${manifest.storedBytes}.`;
+    return { id, objects, state: 'damaged', manifest, problem };
+  } catch (error) {
+    if (!(error instanceof PhxError)) throw error;
+    const state = error.code === 'STORE_FORMAT' ? 'newer-format' : 'damaged';
+    return { id, objects, state, manifest: null, problem: error.message };
+  }
+}

@@ -1,0 +1,155 @@
+/** Has a node's running mysqld CLONE its own or a replica's data into a scratch directory. */
+import { readdir, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { AdminConnection } from '../../agent/host/admin-connection.ts';
+import { cloneAddress } from '../../agent/host/clone-address.ts';
+import { progressOf } from '../../agent/host/datadir/local-clone.ts';
+import { nodePaths } from '../../agent/host/node-paths.ts';
+import type { Row } from '../../agent/mysqld/mysqld-admin.ts';
+import { sqlText } from '../../agent/mysqld/sql-text.ts';
+import type { Donor } from '../../agent/recovery/clone-donor.ts';
+import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
+import { delay } from '../../base/async.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import { freeDiskBytes } from '../../base/system/disk-space.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import type { NodeConfig } from '../../node/config/config.ts';
+import type { Manifest } from '../manifest.ts';
+import { sizeText, type Watched } from '../progress.ts';
+
+const STATEMENT_MS_MAX = 30_000;
+/** In effect there is no limit. A clone that hangs is noticed by its lack of progress. */
+const CLONE_MS_MAX = 7 * 86_400_000;
+const STALLED_MS_MAX = 600_000;
+const POLL_MS = 500;
+const KILL_POLL_MS = 50;
+/** The copy may share a disk with the node, which must not run out of space because of a backup. */
+const RESERVE_BYTES = 1024 * 1024 * 1024;
+
+const SETTINGS_SQL = `SELECT @@lower_case_table_names AS names, @@innodb_page_size AS page,
+  @@innodb_data_file_path AS files, @@clone_max_data_bandwidth AS bandwidth`;
+const PROGRESS_SQL = `SELECT STAGE AS stage, STATE AS state, ESTIMATE AS estimate, DATA AS data
+  FROM performance_schema.clone_progress`;
+/** The agent's own CLONE replaces the node's data, so it names no directory. */
+const COPIES_SQL = `SELECT PROCESSLIST_ID AS id FROM performance_schema.threads
+  WHERE PROCESSLIST_USER = '${INTERNAL_ACCOUNTS.agent}' AND PROCESSLIST_INFO LIKE 'CLONE %DATA DIRECTORY%'`;
+
+export type CloneOptions = Watched &
+  Readonly<{ config: NodeConfig; donor: Donor; datadir: string; maxMiBPerS?: number | undefined }>;
+
+/**
+ * Returns the settings that are needed to open the copy. The caller holds the node's backup lock, so a copy that is
+ * still running or lies at `datadir` was left by a command that was killed, and is removed.
+ */
+export async function cloneData(options: CloneOptions): Promise<Manifest['settings']> {
+  const { config, datadir, maxMiBPerS = 0, signal } = options;
+  const login = {
+    socket: nodePaths(config.dataDir).socket,
+    user: INTERNAL_ACCOUNTS.agent,
+    password: internalPassword(config.security.clusterSecret, 'agent'),
+    others: otherPasswords(config.security, 'agent'),
+  };
+  const work = new AdminConnection(login, systemClock);
+  const watch = new AdminConnection(login, systemClock);
+  const ask: Ask = async (sql) => (await watch.run([sql], STATEMENT_MS_MAX))[0] ?? [];
+  let before: Row | undefined;
+  try {
+    await endCopies(ask);
+    await rm(datadir, { recursive: true, force: true });
+    const dataBytes = await tablespaceBytes(nodePaths(config.dataDir).datadir);
+    await requireRoom(datadir, dataBytes);
+    [before] = await ask(SETTINGS_SQL);
+    await ask(`SET GLOBAL clone_max_data_bandwidth = ${Math.ceil(maxMiBPerS)}`);
+    await work.connect(STATEMENT_MS_MAX);
+    signal?.throwIfAborted();
+    await follow(runClone(work, options), ask, dataBytes, options);
+    return {
+      lower_case_table_names: String(before?.['names']),
+      innodb_page_size: String(before?.['page']),
+      innodb_data_file_path: String(before?.['files']),
+    };
+  } catch (error) {
+    await endCopies(ask).catch(() => {});
+    if (signal?.aborted || (error instanceof PhxError && error.code === 'DISK_TOO_SMALL')) throw error;
+    // The cause is left out, because it holds the statement and so the password.
+    throw new PhxError('MYSQL_DOWN', `Cannot copy the data of node ${options.donor.node}: ${reasonOf(error)}`, {
+      hint: 'A restart, a change of role or another CLONE of that node ends a backup. Check `phxsql status`, and try again.',
+    });
+  } finally {
+    if (before !== undefined) {
+      await ask(`SET GLOBAL clone_max_data_bandwidth = ${Number(before['bandwidth'])}`).catch(() => {});
+    }
+    work.destroy();
+    watch.destroy();
+  }
+}
+
+type Ask = (sql: string) => Promise<readonly Row[]>;
+
+async function runClone(work: AdminConnection, { config, donor, datadir }: CloneOptions): Promise<void> {
+  const into = `DATA DIRECTORY = ${sqlText(datadir)}`;
+  if (donor.node === config.node) {
+    await work.run([`CLONE LOCAL ${into}`], CLONE_MS_MAX);
+    return;
+  }
+  await using address = await cloneAddress(donor);
+  const { tls, clusterSecret } = config.security;
+  const settings = [
+    `SET GLOBAL clone_valid_donor_list = ${sqlText(`${address.host}:${address.port}`)}`,
+    ...(tls === null || tls.mysql === null ? [] : [`SET GLOBAL clone_ssl_ca = ${sqlText(tls.mysqlCa)}`]),
+  ];
+  await work.run(settings, STATEMENT_MS_MAX);
+  const from = `${sqlText(INTERNAL_ACCOUNTS.clone)}@${sqlText(address.host)}:${address.port}`;
+  const password = sqlText(internalPassword(clusterSecret, 'clone'));
+  const require = tls === null ? 'REQUIRE NO SSL' : 'REQUIRE SSL';
+  await work.run([`CLONE INSTANCE FROM ${from} IDENTIFIED BY ${password} ${into} ${require}`], CLONE_MS_MAX);
+}
+
+/** Reports the progress until `clone` ends. Throws if it has to be ended. */
+async function follow(clone: Promise<void>, ask: Ask, dataBytes: number, options: CloneOptions): Promise<void> {
+  const { donor, datadir, signal, onProgress } = options;
+  const ended = clone.then(() => true);
+  const stage = `copying node ${donor.node}`;
+  let last = { doneBytes: 0, at: systemClock.now() };
+  onProgress?.({ stage, doneBytes: 0, totalBytes: dataBytes });
+  while (!(await Promise.race([ended, delay(systemClock, POLL_MS, signal)]))) {
+    const { doneBytes = 0, estimateBytes = 0 } = progressOf(await ask(PROGRESS_SQL)) ?? {};
+    onProgress?.({ stage, doneBytes, totalBytes: Math.max(estimateBytes || dataBytes, doneBytes) });
+    if (doneBytes !== last.doneBytes) last = { doneBytes, at: systemClock.now() };
+    if (systemClock.now() - last.at > STALLED_MS_MAX) {
+      throw new PhxError('TIMEOUT', `CLONE has made no progress for ${STALLED_MS_MAX / 60_000} minutes.`);
+    }
+    await requireRoom(datadir, 0);
+  }
+}
+
+/** A CLONE goes on after its client has gone, so it has to be killed. */
+async function endCopies(ask: Ask): Promise<void> {
+  const deadline = systemClock.now() + STATEMENT_MS_MAX;
+  for (let copies = await ask(COPIES_SQL); copies.length > 0; copies = await ask(COPIES_SQL)) {
+    if (systemClock.now() > deadline) throw new PhxError('TIMEOUT', 'The CLONE of an earlier backup does not end.');
+    // The session may have ended by itself meanwhile.
+    for (const { id } of copies) await ask(`KILL ${Number(id)}`).catch(() => {});
+    await delay(systemClock, KILL_POLL_MS);
+  }
+}
+
+async function requireRoom(datadir: string, copyBytes: number): Promise<void> {
+  const free = await freeDiskBytes(datadir);
+  if (free >= copyBytes + RESERVE_BYTES) return;
+  const needs = `${copyBytes === 0 ? '' : `needs ${sizeText(copyBytes)} and `}must leave ${sizeText(RESERVE_BYTES)} free`;
+  throw new PhxError('DISK_TOO_SMALL', `The copy in ${datadir} ${needs}, but the disk has ${sizeText(free)} left.`, {
+    hint: 'Name a directory on a larger disk with --scratch.',
+  });
+}
+
+/** The size of what CLONE copies, which is everything except the logs. */
+async function tablespaceBytes(datadir: string): Promise<number> {
+  let bytes = 0;
+  for (const name of await readdir(datadir, { recursive: true })) {
+    if (!/\.ib[du]$|^(ibdata|undo_)\d+$/.test(name)) continue;
+    // A table may be dropped meanwhile.
+    bytes += (await stat(join(datadir, name)).catch(() => null))?.size ?? 0;
+  }
+  return bytes;
+}

@@ -1,0 +1,54 @@
+/** Removes old backups, and the part of the archive that only they needed. */
+import { PhxError } from '../base/errors.ts';
+import { systemClock } from '../base/system/system-clock.ts';
+import { pruneArchive } from './archive/prune.ts';
+import { listBackups } from './catalog.ts';
+import { folderOf, MANIFEST } from './manifest.ts';
+import { ABANDONED_AFTER_MS, expiredBackups, type Retention } from './retention.ts';
+import { type BackupKey, requireKey } from './target/encryption.ts';
+import type { Target } from './target/target.ts';
+
+/** `removed` and `kept` are the ids of backups. `bytes` includes the archive's files. */
+export type Pruned = Readonly<{
+  removed: readonly string[];
+  kept: readonly string[];
+  archiveFiles: number;
+  bytes: number;
+}>;
+
+/** A run that was interrupted leaves no backup that looks complete and is not, and the next run finishes its work. */
+export async function pruneBackups(
+  target: Target,
+  key: BackupKey | null,
+  options: Retention & Readonly<{ dryRun?: boolean | undefined }>,
+): Promise<Pruned> {
+  const { dryRun = false } = options;
+  const { entries, complete } = await listBackups(target);
+  const newer = entries.find(({ state }) => state === 'newer-format');
+  if (newer !== undefined) {
+    throw new PhxError('STORE_FORMAT', `${newer.problem} Nothing was removed.`, {
+      hint: 'Prune with the release of phxsql that wrote it, or a later one.',
+    });
+  }
+  const newest = complete.at(-1);
+  if (newest?.keyId != null) requireKey(`Backup ${newest.id}`, newest.keyId, key);
+  const now = systemClock.wall();
+  const expired = expiredBackups(entries, options, now);
+  const kept = complete.filter(({ id }) => !expired.some((entry) => entry.id === id));
+  if (!dryRun) {
+    for (const { id, objects } of expired) {
+      await target.remove([folderOf(id) + MANIFEST]);
+      await target.remove(objects.map(({ name }) => name));
+    }
+    await target.removeUnfinished('', now - ABANDONED_AFTER_MS);
+  }
+  const gtidSets = kept.map(({ gtidSet }) => gtidSet);
+  const archive =
+    kept.length === 0 ? { files: 0, bytes: 0 } : await pruneArchive({ target, key }, gtidSets, { dryRun });
+  return {
+    removed: expired.map(({ id }) => id),
+    kept: kept.map(({ id }) => id),
+    archiveFiles: archive.files,
+    bytes: expired.flatMap(({ objects }) => objects).reduce((sum, { bytes }) => sum + bytes, archive.bytes),
+  };
+}

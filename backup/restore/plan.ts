@@ -1,0 +1,79 @@
+/** Decides what a restore will read, and refuses what cannot work. It writes nothing. */
+import { versionFault } from '../../agent/recovery/adoption.ts';
+import { PhxError } from '../../base/errors.ts';
+import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { planReplay, type ReplayPlan } from '../archive/plan.ts';
+import type { StopPoint } from '../archive/stop-point.ts';
+import { type BackupEntry, listBackups } from '../catalog.ts';
+import { type OpenBackup, openBackup } from '../download.ts';
+import type { Manifest } from '../manifest.ts';
+import type { Watched } from '../progress.ts';
+import { type BackupKey, requireKey } from '../target/encryption.ts';
+import type { Target } from '../target/target.ts';
+
+export type RestoreRequest = Readonly<{
+  target: Target;
+  key: BackupKey | null;
+  stop: StopPoint;
+  /** Without it, the newest backup from before the stop point is used. */
+  backupId?: string | undefined;
+}>;
+
+export type RestorePlan = Readonly<{ backup: OpenBackup; replay: ReplayPlan<Manifest> }>;
+
+export async function planRestore(request: RestoreRequest, { signal, say }: Watched = {}): Promise<RestorePlan> {
+  const { target, key, stop, backupId } = request;
+  const entries = candidates((await listBackups(target, signal)).entries, request);
+  const manifests = entries.flatMap(({ manifest }) => manifest ?? []);
+  const newest = manifests.at(-1);
+  if (newest === undefined) throw unreadable(entries.at(-1) as BackupEntry);
+  if (newest.keyId !== null) requireKey(`Backup ${newest.id}`, newest.keyId, key);
+  say?.('Checking the archive.');
+  const replay = await planReplay({ target, key }, manifests, stop, { signal });
+  // An older backup could silently lack what only a newer one has.
+  const passedOver = entries.find(({ id, manifest }) => manifest === null && id > replay.backup.id);
+  if (passedOver !== undefined) throw unreadable(passedOver);
+  try {
+    return { backup: await openBackup(target, key, replay.backup, signal), replay };
+  } catch (error) {
+    throw backupId === undefined ? withOtherBackupHint(error) : error;
+  }
+}
+
+/** @throws PhxError MYSQL_UNSUITABLE */
+export function requireMysqlFor({ id, mysqlVersion }: Manifest, { version }: MysqlInstall): void {
+  if (versionFault(mysqlVersion, version) === null) return;
+  throw new PhxError(
+    'MYSQL_UNSUITABLE',
+    `Backup ${id} is of MySQL ${mysqlVersion}, but the mysqld here is ${version}.`,
+    {
+      hint: `Set PHXSQL_MYSQLD to MySQL ${mysqlVersion} or a later version of that series. Upgrade after the restore.`,
+    },
+  );
+}
+
+const OTHER_BACKUP = 'Choose another backup with --backup ID. `phxsql backup list` shows them.';
+
+export function withOtherBackupHint(error: unknown): unknown {
+  if (!(error instanceof PhxError) || error.code !== 'STORE_CORRUPT') return error;
+  return new PhxError(error.code, error.message, { cause: error, hint: OTHER_BACKUP });
+}
+
+/** Returns at least one entry. */
+function candidates(entries: readonly BackupEntry[], { target, backupId }: RestoreRequest): readonly BackupEntry[] {
+  const found = entries.filter(({ id, state }) => (backupId === undefined ? state !== 'unfinished' : id === backupId));
+  if (found.length > 0) return found;
+  if (backupId !== undefined) {
+    throw new PhxError('CONFIG_INVALID', `There is no backup ${backupId} in ${target.url}.`, { hint: OTHER_BACKUP });
+  }
+  const unfinished = entries.map(({ problem }) => ` ${problem}`).join('');
+  throw new PhxError('CONFIG_INVALID', `There is no complete backup in ${target.url}.${unfinished}`, {
+    hint: 'Name the directory or S3 prefix that was given to `phxsql backup create --to`.',
+  });
+}
+
+function unreadable({ state, problem }: BackupEntry): PhxError {
+  return new PhxError(state === 'newer-format' ? 'STORE_FORMAT' : 'STORE_CORRUPT', problem ?? '', {
+    hint: OTHER_BACKUP,
+  });
+}

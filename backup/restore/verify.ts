@@ -1,0 +1,67 @@
+/** Proves a backup by restoring it into a scratch directory and checking every table. */
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import type { OfflineServer } from '../../agent/host/offline-server.ts';
+import { sqlErrno } from '../../agent/mysqld/mysqld-admin.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { countOf } from '../../base/wording.ts';
+import type { Replayed } from '../archive/replay.ts';
+import type { Watched } from '../progress.ts';
+import { startScratchServer } from '../scratch-server.ts';
+import type { RestorePlan } from './plan.ts';
+import { rebuildData } from './rebuild.ts';
+
+export type TableProblem = Readonly<{ table: string; problem: string }>;
+export type Verified = Readonly<{ replayed: Replayed; tables: number; problems: readonly TableProblem[] }>;
+
+/** CLONE copies only InnoDB tables, and the cluster allows no others outside MySQL's own schemas. */
+const TABLES_SQL = `SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t FROM information_schema.TABLES
+  WHERE TABLE_TYPE = 'BASE TABLE' AND ENGINE = 'InnoDB' ORDER BY 1, 2`;
+
+export async function verifyBackup(
+  plan: RestorePlan,
+  install: MysqlInstall,
+  scratchDir: string,
+  watched: Watched,
+): Promise<Verified> {
+  const scratch = await mkdir(scratchDir, { recursive: true })
+    .then(() => mkdtemp(resolve(scratchDir, 'phxsql-verify-')))
+    .catch((cause: unknown) => {
+      throw new PhxError('STORE_IO', `Cannot use the scratch directory ${scratchDir}: ${reasonOf(cause)}`, { cause });
+    });
+  try {
+    const datadir = join(scratch, 'data');
+    const replayed = await rebuildData(plan, install, datadir, watched);
+    const { settings } = plan.backup.manifest;
+    await using server = await startScratchServer({ install, datadir, settings }, 'unlogged');
+    return { replayed, ...(await checkTables(server, watched)) };
+  } finally {
+    await rm(scratch, { recursive: true, force: true });
+  }
+}
+
+/** CHECK TABLE reads every page of every index, and compares the number of entries in the indexes. */
+async function checkTables(server: OfflineServer, { signal, say }: Watched): Promise<Omit<Verified, 'replayed'>> {
+  const quoted = (name: unknown): string => `\`${String(name).replaceAll('`', '``')}\``;
+  const tables = (await server.query(TABLES_SQL)).map(({ s, t }) => `${quoted(s)}.${quoted(t)}`);
+  say?.(`Checking ${countOf(tables.length, 'table')}.`);
+  const problems: TableProblem[] = [];
+  for (const [index, table] of tables.entries()) {
+    signal?.throwIfAborted();
+    try {
+      const rows = await server.query(`CHECK TABLE ${table}`);
+      if (rows.at(-1)?.['Msg_text'] === 'OK' && !rows.some((row) => /^error$/i.test(String(row['Msg_type'])))) continue;
+      problems.push({ table, problem: rows.map((row) => row['Msg_text']).join('; ') });
+    } catch (error) {
+      if (sqlErrno(error) !== null) {
+        problems.push({ table, problem: reasonOf(error) });
+        continue;
+      }
+      // InnoDB ends the server when it reads a damaged page.
+      problems.push({ table, problem: 'mysqld crashed while it read this table, so later tables were not checked' });
+      return { tables: index + 1, problems };
+    }
+  }
+  return { tables: tables.length, problems };
+}

@@ -1,0 +1,49 @@
+/** Starts a private mysqld on the copy that a backup or a restore works on. */
+import { readdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { initialiseArgs } from '../agent/host/datadir/datadir.ts';
+import { OfflineServer } from '../agent/host/offline-server.ts';
+import type { MysqlInstall } from '../base/mysql-install.ts';
+import { systemClock } from '../base/system/system-clock.ts';
+import type { Manifest } from './manifest.ts';
+
+export type DataCopy = Readonly<{ install: MysqlInstall; datadir: string; settings: Manifest['settings'] }>;
+
+/** The names of its binlog and relay log begin with this. */
+const OWN_LOGS = 'phxsql_scratch';
+
+/** With `logged`, its changes get GTIDs. */
+export function startScratchServer(copy: DataCopy, logged: 'logged' | 'unlogged'): Promise<OfflineServer> {
+  const { install, datadir, settings } = copy;
+  const args = [
+    logged === 'logged' ? `--log-bin=${OWN_LOGS}_binlog` : '--skip-log-bin',
+    `--relay-log=${OWN_LOGS}_relay`,
+    '--server-id=1',
+    '--gtid-mode=ON',
+    '--enforce-gtid-consistency=ON',
+    '--partial-revokes=ON',
+    '--event-scheduler=OFF',
+    // The remaining options shorten the start, and keep private keys out of the directory.
+    '--performance-schema=OFF',
+    '--innodb-buffer-pool-load-at-startup=OFF',
+    '--innodb-buffer-pool-dump-at-shutdown=OFF',
+    '--loose-innodb-redo-log-capacity=16M',
+    '--auto-generate-certs=OFF',
+    '--loose-caching-sha2-password-auto-generate-rsa-keys=OFF',
+    '--loose-sha256-password-auto-generate-rsa-keys=OFF',
+    ...initialiseArgs(settings),
+  ];
+  return OfflineServer.start({ install, datadir, clock: systemClock, args });
+}
+
+/** Removes the logs of a scratch server that has stopped. */
+export async function removeScratchLogs(datadir: string): Promise<void> {
+  for (const name of await readdir(datadir)) {
+    if (name.startsWith(`${OWN_LOGS}_`) && /\.(\d+|index)$/.test(name)) await rm(join(datadir, name));
+  }
+}
+
+export async function gtidExecutedOf(server: OfflineServer): Promise<string> {
+  const [row] = await server.query('SELECT @@GLOBAL.gtid_executed AS gtids');
+  return String(row?.['gtids'] ?? '').replaceAll('\n', '');
+}

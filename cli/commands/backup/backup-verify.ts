@@ -1,0 +1,35 @@
+/** Runs `phxsql backup verify`. */
+import { planRestore } from '../../../backup/restore/plan.ts';
+import { verifyBackup } from '../../../backup/restore/verify.ts';
+import { oneLine } from '../../../base/one-line.ts';
+import { countOf } from '../../../base/wording.ts';
+import { findMysqld } from '../../../node/install/mysql-provision.ts';
+import { print, printJson, say } from '../../output.ts';
+import { openChosenTarget, type TargetFlags } from './chosen-target.ts';
+import { watching } from './watched.ts';
+
+export type BackupVerifyFlags = TargetFlags & Readonly<{ backup?: string; scratch?: string; json?: true }>;
+
+/** Exits with 1 if a table is damaged. */
+export async function backupVerify(flags: BackupVerifyFlags): Promise<void> {
+  using chosen = await openChosenTarget(flags, 'from');
+  // /tmp is often held in memory.
+  const scratch = flags.scratch ?? (process.env.TMPDIR || '/var/tmp');
+  const { id, replayed, tables, problems } = await watching('The check was interrupted.', async (watched) => {
+    const plan = await planRestore({ ...chosen, stop: { kind: 'end' }, backupId: flags.backup }, watched);
+    const install = await findMysqld({ env: process.env, progress: say });
+    return { id: plan.backup.manifest.id, ...(await verifyBackup(plan, install, scratch, watched)) };
+  });
+  const { transactions, gtidSet } = replayed;
+  const restored = `Backup ${id} and ${countOf(transactions, 'archived transaction')} were restored`;
+  const lines =
+    problems.length === 0
+      ? [`${restored}, and all ${tables} tables are intact.`]
+      : [
+          `${restored}, but ${countOf(problems.length, 'table is', 'tables are')} damaged:`,
+          ...problems.map(({ table, problem }) => `  ${oneLine(`${table}: ${problem}`)}`),
+        ];
+  if (flags.json) await printJson({ backup: id, transactions, gtidSet, tables, problems });
+  else await print(lines.join('\n'));
+  if (problems.length > 0) process.exitCode = 1;
+}

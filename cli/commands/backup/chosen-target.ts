@@ -1,0 +1,22 @@
+/** Opens the target that a command's flags name. */
+import { type BackupKey, readKeyFile } from '../../../backup/target/encryption.ts';
+import { openTarget } from '../../../backup/target/open-target.ts';
+import type { Target } from '../../../backup/target/target.ts';
+import { PhxError } from '../../../base/errors.ts';
+
+export type TargetFlags = Readonly<{ to?: string; from?: string; keyFile?: string; dir?: string; config?: string }>;
+
+export type ChosenTarget = Disposable & Readonly<{ target: Target; key: BackupKey | null }>;
+
+/** `flag` is the one that names the target in this command. */
+export async function openChosenTarget(flags: TargetFlags, flag: 'to' | 'from'): Promise<ChosenTarget> {
+  const url = flags[flag];
+  if (url === undefined) {
+    throw new PhxError('CONFIG_INVALID', 'No backup target is named.', {
+      hint: `Give --${flag} with a directory or s3://BUCKET/PREFIX.`,
+    });
+  }
+  const key = flags.keyFile === undefined ? null : await readKeyFile(flags.keyFile);
+  const target = await openTarget(url);
+  return { target, key, [Symbol.dispose]: () => target.close() };
+}

@@ -1,0 +1,170 @@
+/** A data directory is written as a backup and read back. Nothing incomplete or damaged passes for a backup. */
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import fc from 'fast-check';
+import { afterAll, describe, expect, it } from 'vitest';
+import { listBackups } from '../../../backup/catalog.ts';
+import { downloadBackup, openBackup } from '../../../backup/download.ts';
+import { BACKUP_FORMAT, contentsSchema, type Manifest, manifestText, parseManifest } from '../../../backup/manifest.ts';
+import { spansOfPieces } from '../../../backup/pieces.ts';
+import { pruneBackups } from '../../../backup/prune.ts';
+import { planRestore } from '../../../backup/restore/plan.ts';
+import { DirectoryTarget } from '../../../backup/target/directory-target.ts';
+import type { BackupKey } from '../../../backup/target/encryption.ts';
+import type { Target } from '../../../backup/target/target.ts';
+import { uploadBackup } from '../../../backup/upload.ts';
+import { PhxError } from '../../../base/errors.ts';
+import {
+  fixtureOf,
+  readTree,
+  SAMPLE_FACTS,
+  SAMPLE_KEY,
+  SAMPLE_TREE,
+  type Tree,
+  writeTree,
+} from '../../support/fixtures/sample-backup.ts';
+
+const root = mkdtempSync(join(tmpdir(), 'phxsql-format-'));
+afterAll(() => rmSync(root, { recursive: true, force: true }));
+let made = 0;
+const fresh = (): string => join(root, String(made++));
+const datadir = fresh();
+writeTree(datadir, SAMPLE_TREE);
+const FOLDER = `backups/${SAMPLE_FACTS.id}`;
+const LATER = '20260201T140000Z-0000';
+
+const upload = (target: Target, id = SAMPLE_FACTS.id): Promise<Manifest> =>
+  uploadBackup({ target, key: null, datadir, facts: { ...SAMPLE_FACTS, id }, pieceBytes: 3000 });
+
+async function restored(target: Target, key: BackupKey | null = null, backupId?: string): Promise<Tree> {
+  const { backup } = await planRestore({ target, key, stop: { kind: 'end' }, backupId });
+  const dir = fresh();
+  await downloadBackup(backup, dir);
+  return readTree(dir);
+}
+
+function copyOfFixture(): Target {
+  const target = new DirectoryTarget(fresh());
+  cpSync(join(fixtureOf(1), 'plain'), target.url, { recursive: true });
+  return target;
+}
+
+const states = async (target: Target): Promise<string[]> =>
+  (await listBackups(target)).entries.map(({ state }) => state);
+
+describe.each(Array.from({ length: BACKUP_FORMAT }, (_, i) => i + 1))('the fixture of format %i', (format) => {
+  it.each([
+    ['plain', null],
+    ['encrypted', SAMPLE_KEY],
+  ])('opens whole when it is %s', async (name, key) => {
+    const target = new DirectoryTarget(join(fixtureOf(format), name));
+    expect((await listBackups(target)).complete).toMatchObject([{ ...SAMPLE_FACTS, format, dataBytes: 5200 }]);
+    expect(await restored(target, key)).toEqual(SAMPLE_TREE);
+  });
+});
+
+it('reads back what it has written', async () => {
+  const target = new DirectoryTarget(fresh());
+  await upload(target);
+  expect(await restored(target)).toEqual(SAMPLE_TREE);
+});
+
+it('puts every byte into exactly one piece, and fills all pieces but the last', () => {
+  const property = fc.property(fc.array(fc.nat(40)), fc.integer({ min: 1, max: 30 }), (sizes, pieceBytes) => {
+    const files = sizes.map((bytes, i) => ({ path: String(i), bytes }));
+    const bytesOf = (path: string, offset: number, length: number): string[] =>
+      Array.from({ length }, (_, i) => `${path}@${offset + i}`);
+    const pieces = spansOfPieces(files, pieceBytes).map((spans) =>
+      spans.flatMap(({ path, offset, bytes }) => bytesOf(path, offset, bytes)),
+    );
+    expect(pieces.flat()).toEqual(files.flatMap(({ path, bytes }) => bytesOf(path, 0, bytes)));
+    expect(pieces.slice(0, -1).every(({ length }) => length === pieceBytes)).toBe(true);
+  });
+  fc.assert(property, { seed: 1, numRuns: 50 });
+});
+
+it.each([0, 1, 2, 3])('is no backup if the target fails from write %i on', async (failing) => {
+  const target = new DirectoryTarget(fresh());
+  const gone = (): Promise<never> => Promise.reject(new PhxError('UNAVAILABLE', 'The target is gone.'));
+  let writes = 0;
+  const put: Target['put'] = (...args) => (writes++ < failing ? target.put(...args) : gone());
+  await expect(upload(Object.assign(new DirectoryTarget(target.url), { put, remove: gone }))).rejects.toThrow(
+    'is gone',
+  );
+  expect(await states(target)).toEqual(failing === 0 ? [] : ['unfinished']);
+  await expect(restored(target)).rejects.toThrow('There is no complete backup');
+});
+
+describe('a restore names the file', () => {
+  it.each(['data-000001.zst', 'contents.json.zst'])('%s, if it is missing, short or changed', async (name) => {
+    const target = copyOfFixture();
+    const file = join(target.url, FOLDER, name);
+    const bytes = readFileSync(file);
+    writeFileSync(file, bytes.with(12, (bytes[12] as number) ^ 1));
+    await expect(restored(target)).rejects.toThrow(`${file} is damaged`);
+    truncateSync(file, 10);
+    await expect(restored(target)).rejects.toThrow(`${file} is damaged`);
+    rmSync(file);
+    await expect(restored(target)).rejects.toThrow(`${file} is missing`);
+    expect(await states(target)).toEqual(['damaged']);
+  });
+
+  it('of a damaged manifest, and uses an older backup only if it is told to', async () => {
+    const target = copyOfFixture();
+    await upload(target, LATER);
+    const file = join(target.url, 'backups', LATER, 'manifest.json');
+    writeFileSync(file, readFileSync(file, 'utf8').replace('42-57', '42-56'));
+    await expect(restored(target)).rejects.toThrow(`${file} is damaged: its checksum is wrong.`);
+    expect(await restored(target, null, SAMPLE_FACTS.id)).toEqual(SAMPLE_TREE);
+  });
+});
+
+describe('a manifest', () => {
+  const text = readFileSync(join(fixtureOf(1), 'plain', FOLDER, 'manifest.json'), 'utf8');
+  const manifest = parseManifest(text, SAMPLE_FACTS.id, 'm');
+
+  it('is refused after any change that alters its meaning', () => {
+    const property = fc.property(fc.nat(text.length - 1), fc.string({ maxLength: 2 }), (at, typed) => {
+      let parsed: unknown;
+      try {
+        parsed = parseManifest(text.slice(0, at) + typed + text.slice(at + 1), SAMPLE_FACTS.id, 'm');
+      } catch (error) {
+        return error instanceof PhxError && error.code === 'STORE_CORRUPT';
+      }
+      return JSON.stringify(parsed) === JSON.stringify(manifest);
+    });
+    fc.assert(property, { seed: 1, numRuns: 300 });
+  });
+
+  it('may gain fields, but a newer format is neither restored nor pruned', async () => {
+    expect(parseManifest(manifestText({ ...manifest, later: 1 } as Manifest), manifest.id, 'm')).toEqual(manifest);
+    const target = copyOfFixture();
+    await upload(target, LATER);
+    const newer = { ...manifest, format: BACKUP_FORMAT + 1 } as unknown as Manifest;
+    await target.put(`${FOLDER}/manifest.json`, Buffer.from(manifestText(newer)));
+    await expect(restored(target, null, manifest.id)).rejects.toMatchObject({ code: 'STORE_FORMAT' });
+    await expect(pruneBackups(target, null, { keep: 1 })).rejects.toThrow('Nothing was removed.');
+    expect(await states(target)).toEqual(['newer-format', 'complete']);
+  });
+
+  it('that is encrypted needs its key', async () => {
+    const target = new DirectoryTarget(join(fixtureOf(1), 'encrypted'));
+    const [encrypted] = (await listBackups(target)).complete;
+    await expect(openBackup(target, null, encrypted as Manifest)).rejects.toThrow('no key was given');
+  });
+});
+
+it.each(['../outside', '/etc/outside', 'a/../../b', ''])('refuses the path "%s" in a list of contents', (path) => {
+  const contents = { folders: [], pieceBytes: 1, pieces: [] };
+  expect(contentsSchema.safeParse({ ...contents, files: [{ path: 'a/b', bytes: 0 }] }).success).toBe(true);
+  expect(contentsSchema.safeParse({ ...contents, files: [{ path, bytes: 0 }] }).success).toBe(false);
+});
+
+it('prunes a backup with its folder', async () => {
+  const target = copyOfFixture();
+  await upload(target, LATER);
+  expect(await pruneBackups(target, null, { keep: 1 })).toMatchObject({ removed: [SAMPLE_FACTS.id], kept: [LATER] });
+  expect(existsSync(join(target.url, FOLDER))).toBe(false);
+  expect(await restored(target)).toEqual(SAMPLE_TREE);
+});
