@@ -161,6 +161,11 @@ export const RULES = {
     'a mysqld that does not start with new settings is started with its last good ones before its data is doubted',
   'cut-no-less': 'a binlog truncation removes every transaction that is not in the log',
   'cut-no-more': 'a binlog truncation removes no transaction that is in the log',
+  // Backups.
+  'backup-holds-only-the-log': 'a copy that holds a transaction which the log lacks does not become a backup',
+  'backup-lists-all-it-holds':
+    "a backup's GTID set has no holes from batches or XA, or a restore would apply them twice",
+  'only-whole-backups-count': 'pruning never removes a complete backup in favour of an unfinished or damaged one',
   // The log archive.
   'a-target-has-one-cluster': "a cluster never writes into a target that holds another cluster's backups",
   'replay-has-no-gap': 'a restore is refused if the archive lacks a transaction between the backup and the stop point',

@@ -1,5 +1,6 @@
 import { Command } from 'commander';
 import { version } from '../node/entry.ts';
+import { addBackupCommands } from './commands/backup/program-backup.ts';
 import type { StartOptions } from './commands/cluster/cluster-start.ts';
 import { addChaosCommand } from './commands/cluster/program-chaos.ts';
 import { addConfigCommands } from './commands/cluster/program-config.ts';
@@ -90,6 +91,7 @@ Colours are used only on a terminal. NO_COLOR turns them off.
   addAccountCommands(program);
   addSecretCommands(program);
   addVerifyCommand(program);
+  addBackupCommands(program);
   addShardsCommands(program);
   addCompletionCommand(program);
   addChaosCommand(program);
