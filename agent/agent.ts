@@ -30,6 +30,7 @@ import { move } from './roles/roles.ts';
 import { stopMysqld } from './roles/shutdown.ts';
 import { handOver } from './roles/switchover.ts';
 import { TakeOver } from './roles/take-over.ts';
+import { Follower } from './standby/follower.ts';
 import { storeSetOf } from './store-set.ts';
 import { SuspendDetector } from './suspend-detector.ts';
 import { TaskRunner } from './tasks/task-runner.ts';
@@ -100,6 +101,7 @@ class AgentRunner implements Agent {
   readonly #recloner: Recloner | null;
   readonly #tasks: TaskRunner;
   readonly #applierStop: ApplierStop;
+  readonly #follower: Follower;
   readonly #cascadeRepair = new CascadeRepair();
   #role: AgentRole = 'stopped';
   #reason = 'starts';
@@ -158,6 +160,7 @@ class AgentRunner implements Agent {
     };
     this.#tasks = new TaskRunner(this.#context);
     this.#applierStop = new ApplierStop(log);
+    this.#follower = new Follower(this.#context);
     this.#disk = new DiskProbe(
       () => server.probeDisk(),
       clock,
@@ -228,9 +231,10 @@ class AgentRunner implements Agent {
       turns: this.#context.timeline.accounts,
       mysqlVersion: this.#recloner?.mysqlVersion ?? '',
       cloneBase: copyBase,
-      warnings: [...this.#tasks.housekeeping.warnings, ...(settings?.warnings ?? [])],
+      warnings: [...this.#follower.warnings, ...this.#tasks.housekeeping.warnings, ...(settings?.warnings ?? [])],
       settings: settings?.report ?? null,
       applying: this.#tasks.housekeeping.applying,
+      following: this.#follower.report,
       ddl: this.#tasks.housekeeping.ddl,
       applierError: this.#applierStop.error,
       repairDeletes: this.#cascadeRepair.request,
@@ -328,6 +332,7 @@ class AgentRunner implements Agent {
       blockedAt: this.#applierStop.blockedAt,
       mayRepairDeletes: this.#cascadeRepair.mayHelp(watch.channel),
       newSkips: hasNewSkips(this.#context),
+      followerIsDue: this.#follower.isDue,
       ...(this.#recloner === null ? {} : { reprovision: this.#recloner.facts(now) }),
       trustedMs: Math.max(0, this.#trustedUntil - now),
       attachedMs: now - this.#attachedAt,
@@ -369,7 +374,11 @@ class AgentRunner implements Agent {
         this.#leave();
         return this.#become('stopped', action.reason);
       case 'baseline':
-        return heed(log, 'found the cluster', await client.baseline(action.gtidSet, RPC_MS_MAX));
+        return heed(
+          log,
+          'found the cluster',
+          await client.baseline(action.gtidSet, RPC_MS_MAX, this.#options.bootstrapSource),
+        );
       case 'fence':
         context.timeline.next.mark('expired');
         log.info('fencing', { epoch: action.epoch, reason: action.reason });
@@ -393,6 +402,8 @@ class AgentRunner implements Agent {
         this.#become('master', `master of epoch ${action.epoch}`);
         await this.#expose({ attachEpoch: action.epoch });
         return await openForWrites(context, action.epoch, this.#action.signal);
+      case 'followSource':
+        return await this.#follower.step(this.#action.signal);
       case 'demote':
         this.#suspend.forget();
         await demote(context, action.epoch, action.release, action.reason);

@@ -1,7 +1,7 @@
 import type { SettingsReport } from '../base/cluster-settings.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
 import type { LeaseTimes, NodeAddress, Security } from '../base/topology.ts';
-import type { AgentReport, AgentRole, BinlogsvrClient } from '../proto/binlogsvr-types.ts';
+import type { AgentReport, AgentRole, BinlogsvrClient, MembershipClient } from '../proto/binlogsvr-types.ts';
 import type { MysqldAdmin } from './mysqld/mysqld-admin.ts';
 import type { MysqldServer } from './mysqld/mysqld-server.ts';
 import type { MysqldWatch } from './mysqld/mysqld-watch.ts';
@@ -22,13 +22,16 @@ export type AgentStore = Pick<
   | 'prefixHoles'
   | 'report'
   | 'subscribe'
->;
+> &
+  Partial<Pick<MembershipClient, 'keepSource'>>;
 
 export type AgentOptions = Readonly<{
   self: NodeAddress;
   nodes: readonly NodeAddress[];
   /** The GTIDs that a cluster founded by this node starts with. Only an adopted server has any. */
   bootstrapSet?: string;
+  /** What a cluster founded by this node follows as a standby (standby/source.ts). */
+  bootstrapSource?: string;
   client: AgentStore;
   server: MysqldServer;
   security: Security;

@@ -7,7 +7,9 @@ import type { Remedy } from './errors.ts';
 import type { Channel, Probe } from './mysqld/mysqld-admin.ts';
 import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
 import type { RecloneFacts, RecloneKind } from './recovery/reclone-plan.ts';
-import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict, xaUnlogged } from './roles/xa.ts';
+import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict } from './roles/xa.ts';
+import { unloggedAsMaster } from './standby/candidate.ts';
+import { SOURCE_CHANNEL } from './standby/source-channel.ts';
 
 /**
  * Decides the agent's next action. `decide(observation)` is a pure function of binlogsvr's view of the log, the probes
@@ -66,6 +68,8 @@ export type Observation = Readonly<{
   mayRepairDeletes?: boolean;
   /** An operator has skipped a transaction, and this node has not followed that yet (applier/skips.ts). */
   newSkips?: boolean;
+  /** The master of a standby cluster has to look after its source (standby/follower.ts). */
+  followerIsDue?: boolean;
   /** Absent: this agent does not replace its node's data. */
   reprovision?: RecloneFacts;
   /**
@@ -111,6 +115,8 @@ export type Action =
   | Readonly<{ do: 'release'; epoch: number; reason: string }>
   /** The adopted mysqld goes on as the master it still is. */
   | Readonly<{ do: 'resume'; epoch: number }>
+  /** Take the next step as the master of a standby cluster. */
+  | Readonly<{ do: 'followSource' }>
   /** Stop being master: with SQL if no commit waits, otherwise with SIGKILL. `release` also closes the epoch. */
   | Readonly<{ do: 'demote'; epoch: number; release: boolean; reason: string }>
   /** A planned switchover: mysqld is closed, `to` is made master. */
@@ -242,7 +248,7 @@ function decideReplica(o: Observation): Action {
   if (!view.baseline) return decideBaseline(o, mysqld.probe, view);
 
   const obstacle = electable(o, mysqld, view);
-  const unlogged = ruleHolds('stand-logs-xa') ? xaUnlogged(mysqld.probe, view) : null;
+  const unlogged = unloggedAsMaster(mysqld.probe, view);
   if (view.open) {
     if (!view.takeoverDue) return decideFollower(o, mysqld.probe, view, obstacle === null ? unlogged : null);
     if (obstacle !== null) return wait(`the lease of node ${view.master} is over; ${obstacle}`);
@@ -258,14 +264,14 @@ function decideReplica(o: Observation): Action {
     const why = lock === '' ? '' : ` (${lock})`;
     return { do: 'closeReaders', reason: `no master, and nothing executed for ${seconds(stalledMs)}${why}` };
   }
-  if (unlogged !== null) return restartForXa(o, unlogged, XA_TURN_MS, 'before it stands for election');
+  if (unlogged !== null) return restartToLog(o, unlogged, XA_TURN_MS, 'before it stands for election');
   return { do: 'stand', epoch: view.epoch, gtidExecuted: mysqld.probe.gtidExecuted };
 }
 
-/** Another node is master and holds its lease. `unlogged` is set if only XA keeps this node from taking over. */
+/** Another node is master and holds its lease. `unlogged` is set if this node must restart before it can take over. */
 function decideFollower(o: Observation, probe: Probe, view: View, unlogged: string | null): Action {
   const asked = (view.membership?.takesOver ?? 0) !== 0;
-  if (asked && unlogged !== null) return restartForXa(o, unlogged, XA_ASKED_TURN_MS, 'before it takes over');
+  if (asked && unlogged !== null) return restartToLog(o, unlogged, XA_ASKED_TURN_MS, 'before it takes over');
   if (!asked && probe.logsReplicated === true && !o.logReplicaUpdates) {
     return kill(`node ${view.master} is master: mysqld no longer needs to log what it replicates`);
   }
@@ -279,9 +285,10 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
 
 /**
  * When a replica's mysqld is killed, it forgets its prepared XA transactions and their GTIDs. The log sends them again,
- * and with log_replica_updates=ON their commits will be logged (docs/SCHEDULES.md 1). One restart is enough.
+ * and with log_replica_updates=ON their commits will be logged (docs/SCHEDULES.md 1). One restart is enough. The
+ * master of a standby cluster needs the same setting for its source's transactions.
  */
-function restartForXa(o: Observation, why: string, turnMs: number, when: string): Action {
+function restartToLog(o: Observation, why: string, turnMs: number, when: string): Action {
   const leftMs = (o.turn ?? 0) * turnMs - (o.wantedMs ?? 0);
   if (leftMs > 0) return wait(`${why}: waiting ${seconds(leftMs)} for another node to restart its mysqld instead`);
   const reason = `${why}: restarting mysqld once with log_replica_updates=ON ${when}`;
@@ -396,7 +403,8 @@ function decideMaster(o: Observation): Action {
   if (diverged !== null) return { do: 'fail', reason: diverged, cure: 'reprovision' };
   // What a master replicates reaches neither its binlog nor the log (docs/SCHEDULES.md 9.17).
   const inbound = mysqld.channel;
-  if (inbound?.foreign) return kill(`a replication channel '${inbound.foreign}' that is not ours`);
+  const isSource = mysqld.standby === true && inbound?.foreign === SOURCE_CHANNEL;
+  if (inbound?.foreign && !isSource) return kill(`a replication channel '${inbound.foreign}' that is not ours`);
   if (inbound && (inbound.receiver !== 'OFF' || inbound.applier))
     return kill('a replication channel is running on the master');
   if (mysqld.silentMs > o.lease.leaseMs) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
@@ -412,6 +420,7 @@ function decideMaster(o: Observation): Action {
   const { handOverTo: to = 0, handOverId: id = 0 } = view?.membership ?? {};
   if (probe?.superReadOnly) return { do: 'demote', epoch, release: true, reason: 'super_read_only was switched on' };
   if (to !== 0 && id !== o.handOverDone && o.unhealthy === null) return { do: 'handOver', id, epoch, to };
+  if (o.followerIsDue && o.unhealthy === null) return { do: 'followSource' };
   if (o.unhealthy !== null) return wait(`master of epoch ${epoch}; does not renew: ${o.unhealthy.reason}`);
   if (view === null) return wait(`master of epoch ${epoch}; binlogsvr does not answer`);
   // Without a majority no node could do better, and with one another node takes over. The log will show which.

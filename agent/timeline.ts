@@ -28,6 +28,8 @@ export const noDurations = (): Durations => ({
  *            asked ─► closing ─► closed ─► drained ─► transferred            (switchover; or undone)
  *   next     released | last renewal ─► expired ─► fenced ─► (restarts for XA ─►) caught up ─► elected ─► detached ─► synced ─► promoted ─► first write
  *            asked ─► elected ─► …                                           (switchover)
+ *
+ * The candidate of a standby cluster has "restarts to follow" in place of "restarts for XA".
  */
 export class Timeline {
   /** Of this node as the master that was, and as the one that comes. */

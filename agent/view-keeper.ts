@@ -111,6 +111,7 @@ export class ViewKeeper {
       before.open !== view.open ||
       before.takeoverDue !== view.takeoverDue ||
       before.baseline !== view.baseline ||
+      before.source !== view.source ||
       before.membership?.takesOver !== view.membership?.takesOver ||
       before.membership?.handOverId !== view.membership?.handOverId ||
       before.sync?.state !== view.sync?.state;

@@ -14,7 +14,7 @@ import { renderMyCnf, type UserSettings } from '../mysqld/my-cnf.ts';
 import type { MysqldAdmin } from '../mysqld/mysqld-admin.ts';
 import { mysqldCommand, mysqldEnv } from '../mysqld/mysqld-command.ts';
 import type { MysqldHost, MysqldProcess } from '../mysqld/mysqld-host.ts';
-import type { LocalBinlog, MysqldProcesses, MysqldServer, StartOptions } from '../mysqld/mysqld-server.ts';
+import type { LocalBinlog, MysqldProcesses, MysqldServer, StandbyHost, StartOptions } from '../mysqld/mysqld-server.ts';
 import { ignoredSettings } from '../mysqld/persisted-settings.ts';
 import { NO_SERVER_SETTINGS, type ServerSettings } from '../mysqld/server-objects.ts';
 import { placeholderFor } from '../tasks/binlog-numbers.ts';
@@ -33,6 +33,7 @@ import { type NodePaths, nodePaths } from './node-paths.ts';
 import { readOpenedMark, removeOpenedMark, writeOpenedMark } from './opened-mark.ts';
 import { prepareSocketPath } from './socket-path.ts';
 import { SqlMysqldAdmin } from './sql-admin.ts';
+import { localStandby } from './standby/local-standby.ts';
 
 const PROBE_BLOCK_BYTES = 4096;
 /** At its start mysqld creates a temporary tablespace (12 MiB) and a binlog file. With less space it soon dies. */
@@ -67,6 +68,7 @@ export class LocalMysqld implements MysqldServer {
   readonly binlog: LocalBinlog;
   readonly skipped: SkippedFile;
   readonly startup: LocalStartup;
+  readonly standby: StandbyHost;
   readonly #options: LocalMysqldOptions;
   readonly #paths: NodePaths;
 
@@ -97,6 +99,7 @@ export class LocalMysqld implements MysqldServer {
       kill,
       lockHolders: () => lockHolders(paths.ibdata),
     };
+    this.standby = localStandby(paths.fromLog, security);
     this.skipped = new SkippedFile(paths.skipped);
     this.unlogged = {
       file: paths.unlogged,

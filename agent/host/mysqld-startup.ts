@@ -35,6 +35,7 @@ export class LocalStartup implements MysqldStartup {
   readonly #options: StartupOptions;
   /** Whether the next start, or else the last one, runs the script of grant-tables.ts. */
   #rescue: 'no' | 'next' | 'last' = 'no';
+  #isStandby = false;
 
   constructor(options: StartupOptions) {
     this.#options = options;
@@ -53,15 +54,17 @@ export class LocalStartup implements MysqldStartup {
     this.#rescue = this.#rescue === 'next' ? 'last' : 'no';
     if (this.#rescue === 'no') return null;
     const file = join(this.#options.runDir, 'rescue.sql');
-    await writeDurably(file, rescueScript(this.#options.security));
+    await writeDurably(file, rescueScript(this.#options.security, this.#isStandby));
     return file;
   }
 
-  loginFailed(error: unknown): void {
+  loginFailed(error: unknown, isStandby = false): void {
+    this.#isStandby = isStandby;
     if (error instanceof PhxError && ACCOUNT_ERRORS.has(sqlErrno(error.cause))) this.#startAgain(error.message);
   }
 
-  async finish(): Promise<void> {
+  async finish(isStandby = false): Promise<void> {
+    this.#isStandby = isStandby;
     if (await this.#accountsAreDamaged()) this.#startAgain('the grant tables are damaged');
     const { admin, settings, version, log } = this.#options;
     const found = await admin.work(SERVER_OBJECTS_SQL, STATEMENT_MS_MAX).catch(refusedAs(null));
@@ -86,11 +89,12 @@ export class LocalStartup implements MysqldStartup {
   /** The agent can log in, but sync or information_schema may still lack an account. */
   async #accountsAreDamaged(): Promise<boolean> {
     const { admin, security } = this.#options;
-    const statements = [`SHOW CREATE PROCEDURE mysql.${WILDCARD_MARKER}`, ...GRANT_ROWS_SQL];
+    const marker = this.#isStandby ? [] : [`SHOW CREATE PROCEDURE mysql.${WILDCARD_MARKER}`];
+    const statements = [...marker, ...GRANT_ROWS_SQL];
     const answers = await admin.work(statements, STATEMENT_MS_MAX).catch(refusedAs(null));
     if (answers === null) return false;
     // The master repairs the accounts that only other nodes use, and a new cluster may not have them yet.
-    return new GrantTableCheck(security).damaged(answers.slice(1)).some(({ host }) => host === 'localhost');
+    return new GrantTableCheck(security).damaged(answers.slice(marker.length)).some(({ host }) => host === 'localhost');
   }
 
   #startAgain(reason: string): void {

@@ -94,6 +94,13 @@ export class OfflineServer implements AsyncDisposable {
     return Array.isArray(rows) ? (rows as Row[]) : [];
   }
 
+  /** Runs a statement on a connection of its own, while `query` is busy. */
+  async queryAside(statement: string): Promise<readonly Row[]> {
+    const connection = await createConnection({ socketPath: join(this.#work, 's'), user: 'root' });
+    const [rows] = await connection.query(statement).finally(() => connection.destroy());
+    return rows as Row[];
+  }
+
   /** Shuts down cleanly, so that the data files are complete. Throws MYSQL_UNSUITABLE if that fails. */
   async stop(): Promise<void> {
     if (this.#stopped) return;

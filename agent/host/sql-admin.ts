@@ -5,6 +5,7 @@ import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { xidOfRow } from '../../mysql/binlog/xa.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
+import { kindOfApplierError, parseApplierError } from '../applier/applier-errors.ts';
 import { PINNED_PROBE_SQL, pinnedDeviations, SEMI_SYNC } from '../mysqld/mysql-settings.ts';
 import {
   type Channel,
@@ -15,8 +16,8 @@ import {
   sqlErrno,
   type Waiter,
 } from '../mysqld/mysqld-admin.ts';
+import { SOURCE_CHANNEL } from '../standby/source-channel.ts';
 import { AdminConnection, isAtConnectionLimit, type MysqlLogin } from './admin-connection.ts';
-import { kindOfApplierError, parseApplierError } from './applier-errors.ts';
 
 /** A probe answers within a few ms; one that takes this long counts as no answer. */
 const PROBE_MS_MAX = 800;
@@ -55,6 +56,9 @@ const STATUS_SQL = `SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM p
   .map((name) => `'${name}'`)
   .join(', ')})`;
 
+/** standby/source-channel.ts reads the errors of that channel. They say nothing about this node's data. */
+const HAS_FAILED = `LAST_ERROR_NUMBER <> 0 AND CHANNEL_NAME <> '${SOURCE_CHANNEL}'`;
+
 const CHANNEL_SQL = [
   `SELECT CHANNEL_NAME AS channel, SERVICE_STATE AS state, LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message, USER AS user
      FROM performance_schema.replication_connection_status
@@ -63,9 +67,9 @@ const CHANNEL_SQL = [
   // Several workers can fail at once. The earliest transaction comes first, so that all replicas name the same one.
   `SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message, 0 AS coordinator,
           APPLYING_TRANSACTION_IMMEDIATE_COMMIT_TIMESTAMP AS committed
-     FROM performance_schema.replication_applier_status_by_worker WHERE LAST_ERROR_NUMBER <> 0
+     FROM performance_schema.replication_applier_status_by_worker WHERE ${HAS_FAILED}
    UNION ALL SELECT LAST_ERROR_NUMBER, LAST_ERROR_MESSAGE, 1, NULL
-     FROM performance_schema.replication_applier_status_by_coordinator WHERE LAST_ERROR_NUMBER <> 0
+     FROM performance_schema.replication_applier_status_by_coordinator WHERE ${HAS_FAILED}
     ORDER BY coordinator, committed LIMIT 64`,
   // This finds metadata, global read, commit and backup locks. A wait for a row lock has no state of its own.
   `SELECT PROCESSLIST_STATE AS state FROM performance_schema.threads
@@ -185,7 +189,9 @@ export class SqlMysqldAdmin implements MysqldAdmin {
       PROBE_MS_MAX,
     );
     this.#logComplaints(errors);
-    const foreign = connections.find((row) => row['channel'] !== '');
+    const named = connections.filter((row) => row['channel'] !== '');
+    // A standby's master may have the source's channel, which must not hide another.
+    const foreign = named.find((row) => row['channel'] !== SOURCE_CHANNEL) ?? named[0];
     const connection = connections.find((row) => row['channel'] === '');
     if (connection === undefined && foreign === undefined) return null;
     const applier = appliers.find((row) => row['channel'] === '');

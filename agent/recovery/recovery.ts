@@ -13,6 +13,7 @@ import { relate } from '../mysqld/mysqld-watch.ts';
 import { attachStatements } from '../mysqld/replica-channel.ts';
 import { startOptions } from '../roles/logging-replica.ts';
 import { xaDifference } from '../roles/xa.ts';
+import { withOrigins } from '../standby/source-tail.ts';
 import { storeSetOf } from '../store-set.ts';
 import { planCut, type Tail } from './binlog-truncation.ts';
 import { killAndReap } from './kill-and-reap.ts';
@@ -63,12 +64,13 @@ export async function recover(
   logsReplicated = false,
 ): Promise<void> {
   const { server, watch, timeline } = context;
-  if (logsReplicated) timeline.next.mark('restarts for XA');
+  if (logsReplicated) timeline.next.mark(isStandby(context) ? 'restarts to follow' : 'restarts for XA');
   if (suspects) await nameWaiters(context);
   await takeDown(context, reason);
   await server.ensureDatadir(() => context.say('initializing a new data directory'));
   // The comparison comes first: it notes what mysqld must not have committed, and only the binlog can tell that.
   await cutTail(context);
+  await server.standby?.forgetFromLog();
   await discardUnsyncedBinlog(context);
   const mysqld = await startMysqld(context, logsReplicated);
   watch.begin(mysqld.pid, 0);
@@ -131,10 +133,11 @@ async function cutTail(context: AgentContext): Promise<void> {
   const { binlog } = context.server;
   await binlog.finishCut();
   context.say('comparing the local binlog with the log');
+  const fromLog = (await context.server.standby?.fromLog()) ?? null;
   let settledAt = 0;
   const store = {
     compareTail: async (transactions: Iterable<TailTransaction>): Promise<TailReply> => {
-      const reply = await options.client.compareTail(transactions, COMPARE_MS_MAX);
+      const reply = await options.client.compareTail(withOrigins(transactions, fromLog), COMPARE_MS_MAX);
       if (reply.appliedIndex < settledAt && ruleHolds('cut-by-the-settled-log')) {
         throw new RetryLaterError(
           `binlogsvr is at ${reply.appliedIndex} again and was at ${settledAt}: it was restarted`,
@@ -205,13 +208,15 @@ export async function startMysqld(context: AgentContext, logsReplicated = false)
   try {
     const mysqld = await server.start();
     await untilItAnswers(context, mysqld, exits);
-    await server.startup?.finish();
+    await server.startup?.finish(isStandby(context));
     log.info('mysqld answers', { mysqld: mysqld.pid, tookMs: Math.round(clock.now() - began) });
     return mysqld;
   } finally {
     noMore();
   }
 }
+
+const isStandby = ({ views }: AgentContext): boolean => (views.view?.source ?? '') !== '';
 
 async function untilItAnswers(context: AgentContext, { pid }: MysqldProcess, exits: MysqldExit[]): Promise<void> {
   const { server, admin, clock } = context;
@@ -226,7 +231,7 @@ async function untilItAnswers(context: AgentContext, { pid }: MysqldProcess, exi
       return await admin.connect();
     } catch (error) {
       admin.reset();
-      server.startup?.loginFailed(error);
+      server.startup?.loginFailed(error, isStandby(context));
       if (error instanceof PhxError && error.code === 'MYSQL_AUTH') {
         throw new NeedsRepairError(`${error.message}: is this the data directory of another cluster?`, 'reprovision');
       }

@@ -9,6 +9,7 @@ import { relate } from '../mysqld/mysqld-watch.ts';
 import { FRESH_FILE } from '../mysqld/replica-channel.ts';
 import { asDoubt, attach } from '../recovery/recovery.ts';
 import { resumeSyncing } from '../recovery/unsynced-master.ts';
+import { STOP_FOLLOWING } from '../standby/source-channel.ts';
 
 const SESSIONS_MS_MAX = 1_000;
 const READ_ONLY_MS_MAX = 1_500;
@@ -46,6 +47,7 @@ export async function follow(context: AgentContext): Promise<void> {
   else await admin.work(FRESH_FILE, FRESH_FILE_MS_MAX).catch(asDoubt('begin a binlog file'));
   await server.forgetOpened();
   watch.opened(0);
+  watch.setStandby(false);
   const probe = await probeOf(context);
   const view = await views.refresh().catch(asDoubt("compare mysqld's transactions with the log"));
   const { relation, extra } = relate(probe.gtidExecuted, view.gtidSet);
@@ -66,9 +68,11 @@ export async function quiesce(
   drainMs: number,
   readOnlyMs = READ_ONLY_MS_MAX + drainMs,
 ): Promise<Probe> {
-  const { admin, clock } = context;
+  const { admin, clock, watch } = context;
   if (drainMs === 0 && (await probeOf(context)).semiSync.waiting > 0)
     throw new MysqldUnsafeError('commits are waiting that can no longer reach the log');
+  // An applier writes in spite of super_read_only.
+  if (watch.standby) await admin.work([STOP_FOLLOWING], readOnlyMs).catch(asDoubt('stop following the source'));
   // Events write too. Also, MySQL 9.7.4 loses ten seconds if a SHUTDOWN finds the scheduler running here.
   await killSessions(
     context,

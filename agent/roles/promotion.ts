@@ -20,11 +20,21 @@ const STATEMENT_MS_MAX = 5_000;
 const ATTACH_MS_MAX = 10_000;
 const ATTACH_POLL_MS = 20;
 const RELEASE_MS_MAX = 3_000;
-/** Writes are enabled first, and clients are let in last. */
-export const OPEN_STATEMENTS = {
-  writes: ['SET GLOBAL super_read_only = OFF', 'SET GLOBAL read_only = OFF'],
-  clients: ['SET GLOBAL event_scheduler = ON', 'SET GLOBAL offline_mode = OFF'],
-} as const;
+
+/**
+ * Writes are enabled first, and clients are let in last. On the master of a standby cluster only the agent and the
+ * applier may write, so it keeps read_only and the applier's settings, and runs no events.
+ */
+export function openStatements(
+  isStandby: boolean,
+  masterSettings: readonly string[] = [],
+): Readonly<Record<'writes' | 'clients', readonly string[]>> {
+  const unlessStandby = (...statements: readonly string[]): readonly string[] => (isStandby ? [] : statements);
+  return {
+    writes: ['SET GLOBAL super_read_only = OFF', ...unlessStandby('SET GLOBAL read_only = OFF')],
+    clients: [...unlessStandby(...masterSettings, 'SET GLOBAL event_scheduler = ON'), 'SET GLOBAL offline_mode = OFF'],
+  };
+}
 
 /** The epoch was released, and mysqld is still read-only. */
 export class GivenUp extends Error {
@@ -57,7 +67,8 @@ export async function promote(
   }
   void context.expose({ attachEpoch: epoch });
   try {
-    const marked = markUnsynced(context);
+    // A standby's master syncs: the check for a crash during a rotation knows only a master's own transactions.
+    const marked = views.view?.source ? Promise.resolve(false) : markUnsynced(context);
     const fresh = watch.openedFor === 0 ? [] : FRESH_FILE;
     await admin
       .work(['SET GLOBAL offline_mode = ON', ...DETACH_STATEMENTS, ...fresh], STATEMENT_MS_MAX)
@@ -116,6 +127,7 @@ export async function openForWrites(context: AgentContext, epoch: number, signal
   }
   await server.markOpened(pid, epoch);
   watch.opened(epoch);
+  watch.setStandby((view.source ?? '') !== '');
   context.say(`making mysqld writable for epoch ${epoch}`);
   try {
     // Creating accounts waits for acks, which never come once the epoch is over.
@@ -133,9 +145,8 @@ export async function openForWrites(context: AgentContext, epoch: number, signal
   timeline.promoted(views.view?.appendSeq ?? view.appendSeq);
 }
 
-async function open({ admin, server, options, log }: AgentContext): Promise<void> {
-  const { writes } = OPEN_STATEMENTS;
-  const clients = [...(server.startup?.masterSettings ?? []), ...OPEN_STATEMENTS.clients];
+async function open({ admin, server, options, watch, log }: AgentContext): Promise<void> {
+  const { writes, clients } = openStatements(watch.standby, server.startup?.masterSettings);
   const missing = await missingAccounts(server);
   if (missing.length === 0) {
     await admin.work([...writes, ...clients], STATEMENT_MS_MAX);

@@ -6,7 +6,7 @@ import { MysqldUnsafeError } from '../errors.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { follow, probeOf, quiesce, releaseEpoch, within } from './demotion.ts';
-import { OPEN_STATEMENTS } from './promotion.ts';
+import { openStatements } from './promotion.ts';
 
 /** The proxies of all nodes need about this long to stop sending new sessions here. Open sessions keep writing. */
 const PROXIES_MS = 100;
@@ -105,7 +105,7 @@ async function undo(context: AgentContext, { epoch, to, id }: SwitchoverOrder, r
     return '';
   }
   try {
-    const { writes, clients } = OPEN_STATEMENTS;
+    const { writes, clients } = openStatements(watch.standby);
     await admin.work(['SET SESSION lock_wait_timeout = DEFAULT', ...writes, ...clients], OPEN_MS_MAX);
   } catch (error) {
     throw new MysqldUnsafeError(`open mysqld again: ${reasonOf(error)}`, error);

@@ -1,6 +1,5 @@
-import { ruleHolds } from '../../base/rules.ts';
 import { electable, type Observation, troubleOfReplica } from '../decide.ts';
-import { xaUnlogged } from './xa.ts';
+import { unloggedAsMaster } from '../standby/candidate.ts';
 
 /** Returns why the local mysqld cannot take over from the master that asks, or null. */
 export function objectionToTakeOver(o: Observation): string | null {
@@ -15,7 +14,7 @@ export function objectionToTakeOver(o: Observation): string | null {
   // Under load this passes in a moment, so any other reason is reported first.
   if (mysqld.relation === 'extra' || mysqld.relation === 'unknown')
     return 'its transactions are being compared with the log';
-  return ruleHolds('stand-logs-xa') ? xaUnlogged(mysqld.probe, view) : null;
+  return unloggedAsMaster(mysqld.probe, view);
 }
 
 /**

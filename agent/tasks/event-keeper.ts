@@ -40,7 +40,8 @@ export class EventKeeper {
   due(): (() => Promise<void>) | null {
     const epoch = openEpoch(this.#context);
     const now = this.#context.clock.now();
-    if (epoch === 0) return null;
+    // In a standby cluster the events run on the source.
+    if (epoch === 0 || this.#context.watch.standby) return null;
     if (epoch !== this.#restoredIn) return now >= this.#restoreDue ? () => this.#restore(epoch) : null;
     return now >= this.#compareDue ? () => this.#compare(epoch) : null;
   }

@@ -1,6 +1,7 @@
 import { reasonOf } from '../../base/errors.ts';
 import type { TaskContext } from '../context.ts';
 import { UnsyncedUpkeep } from '../recovery/unsynced-upkeep.ts';
+import { StandbyUpkeep } from '../standby/standby-upkeep.ts';
 import { BatchedApply } from './batched-apply.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { SafetyChecks } from './safety-checks.ts';
@@ -14,6 +15,7 @@ export class TaskRunner {
   readonly batchedApply: BatchedApply;
   readonly #safetyChecks: SafetyChecks;
   readonly #unsynced: UnsyncedUpkeep;
+  readonly #standby: StandbyUpkeep;
   readonly #log: TaskContext['log'];
   readonly #watch: TaskContext['watch'];
   #busy = false;
@@ -23,6 +25,7 @@ export class TaskRunner {
   constructor(context: TaskContext) {
     this.#safetyChecks = new SafetyChecks(context);
     this.#unsynced = new UnsyncedUpkeep(context);
+    this.#standby = new StandbyUpkeep(context);
     this.housekeeping = new Housekeeping(context);
     this.batchedApply = new BatchedApply(context);
     this.#log = context.log;
@@ -51,7 +54,7 @@ export class TaskRunner {
   }
 
   #startNext(): void {
-    const guard = this.#safetyChecks.due();
+    const guard = this.#safetyChecks.due() ?? this.#standby.due();
     const work = guard ?? this.housekeeping.due() ?? this.#unsynced.due();
     if (work === null) return;
     this.#busy = true;

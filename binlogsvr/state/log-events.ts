@@ -58,6 +58,8 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
       ];
       return member(`the cluster-wide settings changed: ${changes.join(', ')}`, 0);
     }
+    case 'changeSource':
+      return member(value.to === '' ? 'the standby cluster was promoted' : "the standby's source was updated", 0);
     case 'noop':
     case 'setHolds':
     case 'append':

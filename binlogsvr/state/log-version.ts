@@ -31,6 +31,7 @@ export const LOG_VERSION_OF = {
   skip: 2,
   changeSettings: 2,
   setHolds: 2,
+  changeSource: 2,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
 /** The newest log version that this build knows. */

@@ -14,6 +14,7 @@ import { judgeMembership, unelectable } from './membership.ts';
 import { NamedHoldsJson, NO_NAMED_HOLDS } from './named-holds.ts';
 import { judgeSettings } from './settings-rule.ts';
 import { judgeSkip } from './skip.ts';
+import { judgeSource } from './source-rule.ts';
 import {
   type Accepted,
   type Applied,
@@ -66,6 +67,7 @@ export function initialState(): ReplicatedState {
     xa: NO_XA,
     settings: NO_CLUSTER_SETTINGS,
     holds: NO_NAMED_HOLDS,
+    source: '',
   };
 }
 
@@ -124,6 +126,8 @@ function judge(state: ReplicatedState, instance: InstanceId, value: LogValue): V
       return value.version === state.holds.version
         ? { change: { holds: { version: value.version + 1, list: value.list } } }
         : refuse('NOT_SUCCESSOR', `the holds are at version ${state.holds.version}, not ${value.version}`);
+    case 'changeSource':
+      return judgeSource(state, value);
     case 'finalizeUpgrade':
       return judgeFinalize(state, value.mysqlSeries);
     default:
@@ -138,8 +142,10 @@ function judgeBaseline(state: ReplicatedState, value: Extract<LogValue, { kind: 
   const gtidSet = gtidsOf(() => GtidSet.parse(value.gtidSet));
   if ('code' in gtidSet) return gtidSet;
   const baseline = { node: value.node, gtidSet: value.gtidSet };
-  const logVersion = Math.max(state.logVersion, value.logVersion ?? 0);
-  return { change: { baseline, gtidSet, members: value.members, configVersion: 1, logVersion } };
+  const { source = '' } = value;
+  // An older build would not see the source, and would accept writes.
+  const logVersion = Math.max(state.logVersion, value.logVersion ?? 0, source === '' ? 0 : LOG_VERSION_OF.changeSource);
+  return { change: { baseline, gtidSet, members: value.members, configVersion: 1, logVersion, source } };
 }
 
 function judgeAppend(state: ReplicatedState, instance: InstanceId, value: AppendValue): Verdict {
@@ -370,6 +376,7 @@ const StateJson = z.object({
   mysqlSeries: z.string().default(''),
   disabledEvents: z.array(z.string()).default([]),
   skipped: z.string().default(''),
+  source: z.string().default(''),
   xa: UnresolvedXaJson.optional(),
   settings: z
     .object({ version: count, values: z.array(z.object({ name: z.string(), value: z.string() })) })
@@ -409,6 +416,8 @@ function toSave(
       return state.mysqlSeries === '' ? undefined : state.mysqlSeries;
     case 'skipped':
       return state.skipped === '' ? undefined : state.skipped;
+    case 'source':
+      return state.source === '' ? undefined : state.source;
     case 'disabledEvents':
       return state.disabledEvents.length === 0 ? undefined : state.disabledEvents;
     case 'settings':

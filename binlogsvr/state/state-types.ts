@@ -54,6 +54,8 @@ export type ReplicatedState = Readonly<{
   settings: ClusterSettings;
   /** The readers for which every node keeps the log. */
   holds: NamedHolds;
+  /** What a standby cluster follows, or '' in an ordinary cluster (source-rule.ts). */
+  source: string;
 }>;
 
 export type Refusal = Readonly<{ code: ErrorCode; reason: string }>;

@@ -29,6 +29,7 @@ type ValuePlain = Readonly<{
     gtidSet: string;
     members: readonly PlainMember[];
     logVersion?: number;
+    source?: string;
   }> | null;
   append?: Readonly<{ epoch: number; follows: number; items: readonly ItemPlain[] }> | null;
   elect?: Readonly<{ node: number; basedOnEpoch: number; executedUpTo: number; incarnation?: number }> | null;
@@ -44,6 +45,7 @@ type ValuePlain = Readonly<{
   setMaintenance?: Readonly<{ node: number; on: boolean; configVersion: number }> | null;
   changeSettings?: SettingsChange | null;
   setHolds?: Readonly<{ version: number; list: readonly PlainHold[] }> | null;
+  changeSource?: Readonly<{ from: string; to: string }> | null;
   finalizeUpgrade?: Readonly<{ mysqlSeries: string }> | null;
 }>;
 
@@ -138,6 +140,8 @@ function toPlain(value: LogValue): ValuePlain {
       return { changeSettings: value };
     case 'setHolds':
       return { setHolds: value };
+    case 'changeSource':
+      return { changeSource: value };
     case 'finalizeUpgrade':
       return { finalizeUpgrade: value };
     default:
@@ -191,13 +195,14 @@ function fromPlain(plain: ValuePlain, length: number): LogValue {
     };
   }
   if (plain.baseline) {
-    const { node, gtidSet, members, logVersion = 0 } = plain.baseline;
+    const { node, gtidSet, members, logVersion = 0, source = '' } = plain.baseline;
     return {
       kind: 'baseline',
       node: nodeId(node),
       gtidSet,
       members: members.map(memberFromPlain),
       ...(logVersion === 0 ? {} : { logVersion }),
+      ...(source === '' ? {} : { source }),
     };
   }
   if (plain.replaceStore) {
@@ -213,6 +218,7 @@ function fromPlain(plain: ValuePlain, length: number): LogValue {
     const list = holdsFromPlain(plain.setHolds.list, (n) => instanceId(count(n)));
     return { kind: 'setHolds', version: count(plain.setHolds.version), list };
   }
+  if (plain.changeSource) return { kind: 'changeSource', from: plain.changeSource.from, to: plain.changeSource.to };
   if (plain.noop) return { kind: 'noop' };
   if (plain.skip) return { kind: 'skip', epoch: epochOf(count(plain.skip.epoch)), gtids: plain.skip.gtids };
   if (plain.allowBatches) return { kind: 'allowBatches' };

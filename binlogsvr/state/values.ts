@@ -12,7 +12,15 @@ import type { NamedHolds } from './named-holds.ts';
 export type LogValue =
   | Readonly<{ kind: 'noop' }>
   /** `logVersion` is the version that all founding members know (log-version.ts). Absent: 0. */
-  | Readonly<{ kind: 'baseline'; node: NodeId; gtidSet: string; members: readonly Member[]; logVersion?: number }>
+  | Readonly<{
+      kind: 'baseline';
+      node: NodeId;
+      gtidSet: string;
+      members: readonly Member[];
+      logVersion?: number;
+      /** Only a standby cluster has a source. */
+      source?: string;
+    }>
   | AppendValue
   | Readonly<{ kind: 'elect'; node: NodeId; basedOnEpoch: Epoch; executedUpTo: InstanceId; incarnation?: number }>
   /**
@@ -35,6 +43,8 @@ export type LogValue =
   | (Readonly<{ kind: 'changeSettings' }> & SettingsChange)
   /** Replaces the named holds, if they are still at `version`. */
   | (Readonly<{ kind: 'setHolds' }> & NamedHolds)
+  /** Replaces the source of a standby cluster. With `to` = '' the cluster stops being a standby (source-rule.ts). */
+  | Readonly<{ kind: 'changeSource'; from: string; to: string }>
   | MembershipValue;
 
 /**

@@ -28,7 +28,7 @@ const CLONE_MS_MAX = 7 * 86_400_000;
 const ER_RESTART_SERVER_FAILED = 3707;
 
 /** In the order of the stages. */
-const PROGRESS_SQL =
+export const PROGRESS_SQL =
   'SELECT STAGE AS stage, STATE AS state, ESTIMATE AS estimate, DATA AS data FROM performance_schema.clone_progress';
 
 export type LocalCloneOptions = Readonly<{

@@ -1,8 +1,10 @@
-/** `phxsql init --adopt`: makes an existing MySQL server the first node of a cluster. */
+/** `phxsql init --adopt`: makes an existing MySQL server the first node of a cluster. `--follow` does so with a copy. */
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
-import { join, resolve } from 'node:path';
-import { adoptDatadir } from '../../../agent/host/datadir/adopt-datadir.ts';
+import { rmdir } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { type AdoptOptions, adoptDatadir } from '../../../agent/host/datadir/adopt-datadir.ts';
 import type { Adopted } from '../../../agent/host/datadir/adopted-file.ts';
+import { copyDirOf } from '../../../agent/host/standby/copy-source.ts';
 import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
@@ -10,6 +12,7 @@ import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { shellWord } from '../../../base/wording.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
+import type { Settings } from '../../../node/config/input/lenient-toml.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { readMysqlInstall } from '../../../node/node-dir.ts';
 import { provideAuthority } from '../../../node/pki/certificates.ts';
@@ -32,32 +35,52 @@ import {
   writeSecrets,
 } from '../../local/cluster-dir.ts';
 import { managerOf } from '../../local/manager.ts';
+import { readGivenSettings, SETTINGS_FILE, writeSettings } from '../../local/shared-settings.ts';
 import { report, say } from '../../output.ts';
 
-export type InitOptions = Readonly<{
-  datadir: string;
-  binlogIndex?: string;
-  dir: string;
-  config?: string;
-  portOffset?: number;
-  json?: true;
+/** These flags say where the first node is. */
+export type NodeFlags = Readonly<{ dir: string; config?: string; portOffset?: number; json?: true }>;
+export type InitOptions = NodeFlags & Readonly<{ datadir: string; binlogIndex?: string }>;
+
+export type FirstNode = Omit<AdoptOptions, 'datadir' | 'binlogIndex'> & Readonly<{ clusterSecret: string }>;
+
+/** Where the first node's data comes from. */
+export type FirstData = Readonly<{
+  /** It completes the words "Cannot …" in messages. */
+  action: string;
+  /** What a one-machine cluster must be configured with for this data. */
+  settings?: Settings;
+  /** Puts the data into the node's directory. */
+  provide: (node: FirstNode) => Promise<Adopted>;
+  summary: (adopted: Adopted) => string;
 }>;
 
 /** The server keeps its data directory, so no dump is needed. */
-export async function init(flags: InitOptions): Promise<void> {
-  if (flags.config === undefined) await adoptHere(flags);
-  else await adoptRemote(flags, flags.config);
+export function init(flags: InitOptions): Promise<void> {
+  const binlogIndex = flags.binlogIndex === undefined ? null : resolve(flags.binlogIndex);
+  return initFirstNode(flags, {
+    action: `adopt ${flags.datadir}`,
+    provide: (node) => adoptDatadir({ ...node, datadir: absoluteDir(flags.datadir), binlogIndex }),
+    summary: ({ gtidSet, serverUuid, version }) =>
+      `adopted MySQL ${version}, server ${serverUuid}; the cluster begins with ${gtidSet}`,
+  });
+}
+
+export async function initFirstNode(flags: NodeFlags, data: FirstData): Promise<void> {
+  if (flags.config === undefined) await adoptHere(flags, data);
+  else await adoptRemote(flags, data, flags.config);
 }
 
 /** Adopts the server into the directory of a one-machine cluster. */
-async function adoptHere(flags: InitOptions): Promise<void> {
+async function adoptHere(flags: NodeFlags, data: FirstData): Promise<void> {
   const isNew = !existsSync(flags.dir);
   const adoptedBefore = join(nodeDirOf(absoluteDir(flags.dir), 1), 'adopted.json');
-  const begun = existsSync(adoptedBefore) ? new Set([...BEGUN, 'node-1']) : BEGUN;
+  const wasInterrupted = existsSync(adoptedBefore) || existsSync(copyDirOf(dirname(adoptedBefore)));
+  const begun = wasInterrupted ? new Set([...BEGUN, 'node-1']) : BEGUN;
   if (readCluster(absoluteDir(flags.dir), begun) !== null) {
     throw new PhxError(
       'DIR_FOREIGN',
-      `Cannot adopt ${flags.datadir}: there is a cluster in ${absoluteDir(flags.dir)} already.`,
+      `Cannot ${data.action}: there is a cluster in ${absoluteDir(flags.dir)} already.`,
       {
         hint: 'The server becomes node 1 of a new cluster, so name another directory with --dir.',
       },
@@ -73,28 +96,33 @@ async function adoptHere(flags: InitOptions): Promise<void> {
     const given = process.env.PHXSQL_ROOT_PASSWORD;
     const secret = writeSecrets(dir, given === undefined || given === '' ? undefined : given, 'keep');
     writeMysqlInstall(dir, install);
-    const adopted = await adopt(flags, nodeDirOf(dir, 1), install, secret, {});
+    const hasSettings = Object.keys(data.settings ?? {}).length > 0;
+    if (hasSettings) writeSettings(dir, data.settings ?? {});
+    const settings = hasSettings ? readGivenSettings(join(dir, SETTINGS_FILE)).mysqld : {};
+    const adopted = await data.provide(firstNode(nodeDirOf(dir, 1), install, secret, settings));
     await provideAuthority(caDirOf(dir), cluster.name, systemClock.wall());
     await provideClusterCertificates(dir, cluster, systemClock.wall());
     ensureNodes(dir, cluster);
     readNodeConfig(configFileOf(dir, 1));
     writeCluster(dir, cluster);
-    await tell(flags, adopted, [
+    await tell(flags, data, adopted, [
       `If it has no account root@'%', the cluster creates one with the password in ${passwordFileOf(dir)}`,
       `Next, run \`phxsql cluster start --detach --dir ${shellWord(dir)}\`, and then \`phxsql member add --dir ${shellWord(dir)}\` twice.`,
     ]);
   } catch (error) {
     // A refused adoption leaves nothing behind. An interrupted one continues at the next attempt.
     if (isNew && !existsSync(adoptedBefore)) rmSync(dir, { recursive: true, force: true });
+    // An empty node directory would keep the next attempt from using DIR.
+    else await rmdir(nodeDirOf(dir, 1)).catch(() => {});
     throw error;
   }
 }
 
 /** Adopts the server into the data_dir of a node's configuration. */
-async function adoptRemote(flags: InitOptions, file: string): Promise<void> {
+async function adoptRemote(flags: NodeFlags, data: FirstData, file: string): Promise<void> {
   const config = readNodeConfig(file);
   if (config.join !== null || config.nodes.length > 1) {
-    throw new PhxError('CONFIG_INVALID', `Cannot adopt ${flags.datadir}: ${config.file} lists other nodes.`, {
+    throw new PhxError('CONFIG_INVALID', `Cannot ${data.action}: ${config.file} lists other nodes.`, {
       hint: 'List only this node in [[nodes]], and remove [join]. An adopted server starts the cluster alone, and the others join it.',
     });
   }
@@ -102,48 +130,31 @@ async function adoptRemote(flags: InitOptions, file: string): Promise<void> {
   await using _lock = await DirLock.take(config.dataDir, () => readLivePids(config.dataDir).supervisor);
   const install =
     config.mysqlInstallFile === null ? await findMysqld({ env: process.env, progress: say }) : readMysqlInstall(config);
-  const adopted = await adopt(
-    flags,
-    config.dataDir,
-    install,
-    config.security.clusterSecret,
-    config.mysqld,
-    config.server.partialRevokes,
+  const adopted = await data.provide(
+    firstNode(config.dataDir, install, config.security.clusterSecret, config.mysqld, config.server.partialRevokes),
   );
-  await tell(flags, adopted, [
+  await tell(flags, data, adopted, [
     `If it has no account root@'%', the cluster creates one with the password in ${config.rootPasswordFile}`,
     `Next, run \`phxsql node --config ${shellWord(config.file)}\`, and then \`phxsql member add --config FILE\` on each further host.`,
   ]);
 }
 
-function adopt(
-  flags: InitOptions,
+function firstNode(
   nodeDir: string,
   install: MysqlInstall,
   clusterSecret: string,
   settings: UserSettings,
   partialRevokes = false,
-): Promise<Adopted> {
-  const account = (name: 'agent' | 'sync') => ({
+): FirstNode {
+  const account = (name: 'agent' | 'sync'): FirstNode['agentAccount'] => ({
     user: INTERNAL_ACCOUNTS[name],
     password: internalPassword(clusterSecret, name),
   });
-  return adoptDatadir({
-    install,
-    datadir: absoluteDir(flags.datadir),
-    nodeDir,
-    binlogIndex: flags.binlogIndex === undefined ? null : resolve(flags.binlogIndex),
-    agentAccount: account('agent'),
-    syncAccount: account('sync'),
-    settings,
-    partialRevokes,
-    clock: systemClock,
-    say,
-  });
+  const accounts = { agentAccount: account('agent'), syncAccount: account('sync') };
+  return { install, nodeDir, clusterSecret, ...accounts, settings, partialRevokes, clock: systemClock, say };
 }
 
-async function tell({ json }: InitOptions, adopted: Adopted, lines: readonly string[]): Promise<void> {
+async function tell({ json }: NodeFlags, data: FirstData, adopted: Adopted, lines: readonly string[]): Promise<void> {
   const { gtidSet, serverUuid, version } = adopted;
-  const what = `adopted MySQL ${version}, server ${serverUuid}; the cluster begins with ${gtidSet}`;
-  await report(json, { version, serverUuid, gtidSet }, [what, ...lines].join('\n'));
+  await report(json, { version, serverUuid, gtidSet }, [data.summary(adopted), ...lines].join('\n'));
 }

@@ -7,14 +7,21 @@ import type { HostsOptions } from './init-hosts.ts';
 
 type Flags = Omit<InitOptions, 'datadir'> &
   Omit<HostsOptions, 'hosts' | 'out'> &
-  Readonly<{ adopt?: true; datadir?: string; hosts?: readonly string[]; out?: string }>;
+  Readonly<{
+    adopt?: true;
+    datadir?: string;
+    hosts?: readonly string[];
+    out?: string;
+    follow?: string;
+    passwordFile?: string;
+  }>;
 
 const collect = (name: string, names: readonly string[]): readonly string[] => [...names, ...parseHostList(name)];
 
 export function addInitCommand(program: Command): void {
   program
     .command('init')
-    .description('prepare a cluster on several hosts, or make an existing MySQL server its first node')
+    .description('prepare a cluster on several hosts, or begin one with the data of an existing MySQL server')
     .option(
       '--hosts <list>',
       'write a directory for each of these hosts (names or IP addresses, separated by commas)',
@@ -34,9 +41,11 @@ export function addInitCommand(program: Command): void {
     .option('--adopt', 'make an existing MySQL server node 1 of a new cluster, with its data, without a dump')
     .option('--datadir <dir>', 'with --adopt: the data directory of the server, which must be stopped')
     .option('--binlog-index <file>', 'with --adopt: the index of its binlogs, if that is not in the data directory')
-    .option('--dir <dir>', 'with --adopt: the cluster, on this machine', DEFAULT_DIR)
-    .option('--port-offset <n>', 'with --adopt: added to every port of a cluster in DIR', portOffset)
-    .option('--config <file>', 'with --adopt: or the configuration of the node it becomes')
+    .option('--follow <url>', 'copy a running server or cluster, and make a standby cluster that follows it')
+    .option('--password-file <file>', "with --follow: a file with the account's password, or a PhxSQL source's secret")
+    .option('--dir <dir>', 'with --adopt or --follow: the cluster, on this machine', DEFAULT_DIR)
+    .option('--port-offset <n>', 'with --adopt or --follow: added to every port of a cluster in DIR', portOffset)
+    .option('--config <file>', 'with --adopt or --follow: or the configuration of the first node')
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
@@ -51,20 +60,30 @@ shut down cleanly, is a replica, or is of another MySQL series, and one with gti
 encrypted binlogs or prepared XA transactions. It revokes privileges that would bypass the log, such as SUPER, SHUTDOWN and
 writes to the schema mysql. Further nodes join with phxsql member add.
 
+--follow takes mysql://USER@HOST[:PORT], or phxsql://HOST1,HOST2,HOST3 with the read-write ports if they are not the usual
+ones. Both may end in ?ssl-mode=MODE&ssl-ca=FILE. The source keeps serving. The standby serves reads only, until
+phxsql promote. Further nodes join with phxsql member add.
+
 Examples:
   phxsql init --hosts db1,db2,db3 --out ./prod --service-name db.example.com
   phxsql init --adopt --datadir /var/lib/mysql --dir /var/lib/phxsql
   phxsql init --adopt --datadir /var/lib/mysql --config /etc/phxsql/node.toml
+  phxsql init --follow mysql://mover@old.example.com --password-file mover.password
 `,
     )
     .action(async (flags: Flags, command: Command) => {
-      const { adopt, datadir, hosts, out } = flags;
-      if (hosts !== undefined && adopt === undefined) {
+      const { adopt, datadir, hosts, out, follow, passwordFile } = flags;
+      if (follow !== undefined) {
+        if (hosts !== undefined || adopt !== undefined)
+          command.error('error: give only one of --hosts, --adopt and --follow');
+        else if (passwordFile === undefined) command.error('error: --follow needs --password-file <file>');
+        else await (await import('../standby/init-follow.ts')).initFollow({ ...flags, follow, passwordFile });
+      } else if (hosts !== undefined && adopt === undefined) {
         if (out === undefined || hosts.length === 0) command.error('error: --hosts needs hosts and --out <dir>');
         else await (await import('./init-hosts.ts')).initHosts({ ...flags, hosts, out });
       } else if (adopt !== undefined && hosts === undefined) {
         if (datadir === undefined) command.error('error: --adopt needs --datadir <dir>');
         else await (await import('./init.ts')).init({ ...flags, datadir });
-      } else command.error('error: give --hosts or --adopt');
+      } else command.error('error: give --hosts or --adopt or --follow');
     });
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { kindOfApplierError } from '../../../agent/applier/applier-errors.ts';
 import { type Action, decide, type Observation, REFUSALS_MAX } from '../../../agent/decide.ts';
-import { kindOfApplierError } from '../../../agent/host/applier-errors.ts';
 import { attach } from '../../../agent/recovery/recovery.ts';
 import { composeReport } from '../../../agent/report.ts';
 import { DEFAULT_LEASE } from '../../../base/topology.ts';

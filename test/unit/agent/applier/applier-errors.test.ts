@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { kindOfApplierError, parseApplierError } from '../../../../agent/host/applier-errors.ts';
+import { kindOfApplierError, parseApplierError } from '../../../../agent/applier/applier-errors.ts';
 import { describeApplierError } from '../../../../base/applier-text.ts';
 import { Prng } from '../../../../base/prng.ts';
 

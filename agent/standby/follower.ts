@@ -1,0 +1,221 @@
+import { unlessAborted } from '../../base/async.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import { InvariantError, invariant } from '../../base/invariant.ts';
+import { addressText } from '../../base/wording.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { Following, Outcome } from '../../proto/binlogsvr-types.ts';
+import type { AgentContext } from '../context.ts';
+import { MysqldUnsafeError } from '../errors.ts';
+import type { Query } from '../mysqld/accounts.ts';
+import type { StandbyHost } from '../mysqld/mysqld-server.ts';
+import { FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
+import { asDoubt } from '../recovery/recovery.ts';
+import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
+import { probeOf } from '../roles/demotion.ts';
+import { openStatements } from '../roles/promotion.ts';
+import { encodeSource, type Source, sourceIn, sourceName } from './source.ts';
+import {
+  connectStatements,
+  SOURCE_CHANNEL_SQL,
+  type SourceChannel,
+  STOP_FOLLOWING,
+  sourceChannelIn,
+} from './source-channel.ts';
+import { StandbyAccounts } from './standby-accounts.ts';
+
+const LOOK_EVERY_MS = 500;
+const LOOK_MS_MAX = 2_000;
+const STATEMENT_MS_MAX = 5_000;
+/** Stopping a receiver that is connecting to a silent host takes up to replica_net_timeout. */
+const STOP_MS_MAX = 15_000;
+/** A source with several addresses is tried at the next one after this time without a connection. */
+const NEXT_ADDRESS_MS = 3_000;
+/** A channel that an error has stopped is started again after this time. */
+const RETRY_MS = 10_000;
+
+/**
+ * Makes the master of a standby cluster follow the source, and opens it for writes when the cluster is promoted.
+ *
+ * That mysqld is an ordinary replica of the source, and an ordinary master of this cluster: it logs what it applies,
+ * and each commit waits for sync's ack. read_only keeps clients from writing. The steps run in the agent's loop, so
+ * that none of them overlaps a change of role.
+ */
+export class Follower {
+  readonly #context: AgentContext;
+  readonly #accounts: StandbyAccounts;
+  #lookDue = Number.NEGATIVE_INFINITY;
+  /** The source as the log had it at the last step. A change is acted on at once. */
+  #seen = '';
+  /** The source that the channel was last pointed at. */
+  #connectedTo = '';
+  #address = 0;
+  /** When the channel was last started or seen working. */
+  #workedAt = Number.NEGATIVE_INFINITY;
+  #channel: SourceChannel | null = null;
+  /** These outlive the channel, which forgets them when it is started again. */
+  #received = GtidSet.EMPTY;
+  #heardAt = 0;
+  #error = '';
+
+  constructor(context: AgentContext) {
+    this.#context = context;
+    this.#accounts = new StandbyAccounts(context.options.security, context.log);
+  }
+
+  get isDue(): boolean {
+    const { clock, views, watch } = this.#context;
+    const { view } = views;
+    return watch.standby && view !== null && (clock.now() >= this.#lookDue || (view.source ?? '') !== this.#seen);
+  }
+
+  /** Returns null unless this node is the master of a standby, and so refuses writes. */
+  get report(): Following | null {
+    const { views, watch } = this.#context;
+    if (!watch.standby) return null;
+    const source = sourceIn(views.view ?? { source: this.#seen });
+    return {
+      source: source === null ? '' : sourceName(source),
+      state: this.#stateOf(source),
+      error: this.#error,
+      received: this.#received.toString(),
+      heardAt: this.#heardAt,
+      lagMs: this.#channel?.lagMs ?? 0,
+    };
+  }
+
+  get warnings(): readonly string[] {
+    const { error = '', source = '' } = this.report ?? {};
+    return error === '' ? [] : [`the standby does not follow ${source}: ${error}`];
+  }
+
+  /** A step that fails is repeated. @throws MysqldUnsafeError if mysqld has to be killed */
+  async step(signal: AbortSignal): Promise<void> {
+    const { clock, log, views, watch } = this.#context;
+    const { view } = views;
+    if (view === null) return;
+    this.#seen = view.source ?? '';
+    const source = sourceIn(view);
+    try {
+      if (source === null) await this.#openForWrites(signal);
+      else if (source.promoting) await this.#endStandby(signal);
+      else await this.#follow(source, signal);
+    } catch (error) {
+      if (error instanceof MysqldUnsafeError || error instanceof InvariantError) throw error;
+      // A statement may still be running, and only a restart makes sure that it does not start the channel later.
+      if (signal.aborted) throw new MysqldUnsafeError(`follow the source: ${reasonOf(error)}`, error);
+      if (watch.standby) this.#setError(reasonOf(error));
+      else log.warn('this master keeps syncing each commit', { reason: reasonOf(error) });
+    }
+    this.#lookDue = clock.now() + LOOK_EVERY_MS;
+  }
+
+  #stateOf(source: Source | null): Following['state'] {
+    if (source?.promoting !== false) return 'promoting';
+    const channel = this.#channel;
+    if (channel === null) return 'connecting';
+    if (!channel.applier || channel.receiver === 'OFF') return 'stopped';
+    return channel.receiver === 'ON' && this.#error === '' ? 'following' : 'connecting';
+  }
+
+  async #follow(source: Source, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#context;
+    const channel = sourceChannelIn(await this.#run(SOURCE_CHANNEL_SQL, LOOK_MS_MAX, signal));
+    const before = this.#channel;
+    this.#channel = channel;
+    if (channel === null || this.#connectedTo !== this.#seen) return await this.#connect(source, 0, signal);
+    this.#received = this.#received.union(channel.received);
+    this.#heardAt = Math.max(this.#heardAt, channel.heardAt);
+    const waitedMs = clock.now() - this.#workedAt;
+    if (works(channel)) {
+      // A retry works for a moment before it fails again.
+      if (works(before)) this.#setError('');
+      this.#workedAt = clock.now();
+      return;
+    }
+    const error = channel.applierError || channel.receiverError;
+    if (error !== '') this.#setError(error);
+    if (channel.applierError !== '' && waitedMs < RETRY_MS) {
+      // The relay log would grow without a limit.
+      if (channel.receiver !== 'OFF') await this.#run([STOP_FOLLOWING], STOP_MS_MAX, signal);
+      return;
+    }
+    const hasOthers = source.addresses.length > 1;
+    const isStopped = !channel.applier || channel.receiver === 'OFF';
+    // A switchover that was undone leaves the channel stopped without an error.
+    if (isStopped && (error === '' || waitedMs >= RETRY_MS)) await this.#connect(source, error === '' ? 0 : 1, signal);
+    else if (hasOthers && waitedMs >= NEXT_ADDRESS_MS) await this.#connect(source, 1, signal);
+  }
+
+  /** `skip` is the number of addresses to move on by. */
+  async #connect(source: Source, skip: number, signal: AbortSignal): Promise<void> {
+    const { clock, log, options, watch } = this.#context;
+    const probe = await probeOf(this.#context);
+    if (probe.logsReplicated !== true || watch.unsynced) {
+      throw new MysqldUnsafeError('mysqld would not log and sync what the source sends');
+    }
+    const host = this.#host;
+    const { password, isCurrent } = host.unseal(source.sealedPassword);
+    if (!isCurrent) {
+      // The cluster's secret is being replaced. The changed source is connected to at the next step.
+      const resealed = encodeSource({ ...source, sealedPassword: host.seal(password) });
+      return accepted(await options.client.keepSource?.(this.#seen, resealed, STATEMENT_MS_MAX));
+    }
+    if ((await host.fromLog()) === null) await host.noteFromLog(probe.gtidExecuted);
+    this.#address = (this.#address + skip) % source.addresses.length;
+    const address = source.addresses[this.#address] as Source['addresses'][number];
+    this.#workedAt = clock.now();
+    await this.#run(connectStatements(source, address, password, this.#channel !== null), STOP_MS_MAX, signal);
+    this.#connectedTo = this.#seen;
+    log.info('connecting to the source', { address: addressText(address) });
+  }
+
+  /** Whoever is master when the log records the end finds accounts that are fit for an ordinary cluster. */
+  async #endStandby(signal: AbortSignal): Promise<void> {
+    const { options, views } = this.#context;
+    const query: Query = async (sql) => (await this.#run([sql], STATEMENT_MS_MAX, signal))[0] ?? [];
+    await this.#run([STOP_FOLLOWING, FORGET_CHANNEL], STOP_MS_MAX, signal);
+    await this.#accounts.restorePasswords(query);
+    await this.#accounts.revokePrivileges(query);
+    accepted(await options.client.keepSource?.(this.#seen, '', STATEMENT_MS_MAX));
+    await views.push();
+  }
+
+  /** The log records the end only after #endStandby, so the channel is gone, or this master never had one. */
+  async #openForWrites(signal: AbortSignal): Promise<void> {
+    const context = this.#context;
+    const { log, server, views, watch } = context;
+    // The last probe must not show the channel any more, because it counts as foreign from here on.
+    if (watch.channel !== null) await probeOf(context);
+    const { writes, clients } = openStatements(false, server.startup?.masterSettings);
+    await this.#run([...writes, ...clients], STATEMENT_MS_MAX, signal).catch(asDoubt('open mysqld for writes'));
+    watch.setStandby(false);
+    log.event('role', 'the standby cluster accepts writes now', {});
+    void views.push();
+    // From a fresh binlog file on, this master is like any other, and need not sync. Clients do not wait for that.
+    await this.#run(FRESH_FILE, STOP_MS_MAX, signal);
+    if (await markUnsynced(context)) await stopSyncing(context);
+  }
+
+  get #host(): StandbyHost {
+    const { standby } = this.#context.server;
+    invariant(standby !== undefined, 'this server cannot follow a source');
+    return standby;
+  }
+
+  #run(statements: readonly string[], ms: number, signal: AbortSignal): ReturnType<AgentContext['admin']['work']> {
+    return unlessAborted(signal, 'the epoch ended, or mysqld did', this.#context.admin.work(statements, ms));
+  }
+
+  #setError(error: string): void {
+    const { log } = this.#context;
+    if (error === '' && this.#error !== '') log.event('mysqld', 'the standby follows its source again', {});
+    if (error !== '' && this.#error === '') log.event('mysqld', 'the standby does not follow its source', { error });
+    this.#error = error;
+  }
+}
+
+const works = (channel: SourceChannel | null): boolean => channel?.receiver === 'ON' && channel.applier;
+
+function accepted(outcome: Outcome | undefined): void {
+  if (outcome?.accepted !== true) throw new PhxError('UNAVAILABLE', `change the source: ${outcome?.reason}`);
+}

@@ -1,0 +1,30 @@
+/** `phxsql follow`: gives a standby cluster another address, account or password for its source. */
+import { cannotFollow } from '../../../agent/host/standby/copy-source.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { report } from '../../output.ts';
+import type { Where } from '../../status-source.ts';
+import { GivenSource } from './given-source.ts';
+import { newerVersionFaults, positionFaults } from './source-faults.ts';
+import { notAStandby, StandbyClient } from './standby-client.ts';
+
+export type FollowFlags = Where & Readonly<{ passwordFile: string; json?: true }>;
+
+export async function follow(url: string, flags: FollowFlags): Promise<void> {
+  await using cluster = await StandbyClient.open(flags);
+  const given = await GivenSource.examine(url, flags.passwordFile);
+  const { executed, purged } = await given.position();
+  const state = await cluster.look();
+  if (state.source === null) throw notAStandby();
+  if (state.source.promoting) throw new PhxError('MEMBER_REFUSED', 'Nothing was changed: a promotion is under way.');
+  const faults = [
+    ...newerVersionFaults(given.facts.variables['version'] ?? '', state.view.agent?.mysqlVersion ?? ''),
+    ...given.binlogFaults,
+    ...positionFaults(state.logged, executed, purged),
+  ];
+  if (faults.length > 0) throw cannotFollow(given.name, faults);
+  if (!(await cluster.change(state, given.encode(cluster.security.clusterSecret)))) {
+    throw new PhxError('UNAVAILABLE', 'The cluster did not confirm the change.', { hint: 'Run the command again.' });
+  }
+  await report(flags.json, { source: given.name }, `The standby follows ${given.name} from now on.`);
+  process.exit(0);
+}

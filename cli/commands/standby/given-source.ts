@@ -1,0 +1,125 @@
+/** Logs in to the source that an operator has named, and reads what `init --follow` and `follow` need to know. */
+import type { Donor } from '../../../agent/host/standby/copy-source.ts';
+import { sealPassword } from '../../../agent/host/standby/sealed-password.ts';
+import { type Fault, FOREIGN_TABLES_SQL } from '../../../agent/recovery/adoption.ts';
+import { encodeSource, sourceName } from '../../../agent/standby/source.ts';
+import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { parsePassword } from '../../../base/secret-text.ts';
+import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { parseSecret, readSecret } from '../../../node/config/secret-file.ts';
+import { binlogFaults, hasPrivilege, type SourceFacts } from './source-faults.ts';
+import { type Login, SourceSession } from './source-session.ts';
+import { parseSourceUrl, type SourceUrl } from './source-url.ts';
+
+const EQUAL_FOR_CLONE = ['character_set_server', 'collation_server', 'character_set_filesystem'];
+
+export class GivenSource {
+  readonly name: string;
+  readonly facts: SourceFacts;
+  readonly donor: Donor;
+  readonly #url: SourceUrl;
+  /** The account that reads the binlog. */
+  readonly #login: Login & Pick<Donor, 'sslMode'>;
+
+  private constructor(url: SourceUrl, login: Login & Pick<Donor, 'sslMode'>, donor: Donor, facts: SourceFacts) {
+    this.name = sourceName(url);
+    this.facts = facts;
+    this.donor = donor;
+    this.#url = url;
+    this.#login = login;
+  }
+
+  /** @throws PhxError CONFIG_INVALID, MYSQL_AUTH, MYSQL_DOWN */
+  static async examine(text: string, passwordFile: string): Promise<GivenSource> {
+    const url = parseSourceUrl(text);
+    const { copies, reads } = loginsOf(url, passwordFile);
+    using sql = await SourceSession.open(url.sqlAddresses, copies).catch(withHint(url));
+    using binlog = await SourceSession.open(url.addresses, reads).catch(withHint(url));
+    const facts = await factsOf(sql);
+    const { variables, plugins } = facts;
+    // A read-write port leads to the master. A replica's copy could have gaps in its GTIDs.
+    const master = { host: variables['report_host'] ?? '', port: Number(variables['port']) };
+    const donor: Donor = {
+      ...copies,
+      ...(url.kind === 'phxsql' ? master : sql.address),
+      sslMode: sql.sslMode,
+      variables: Object.fromEntries(EQUAL_FOR_CLONE.map((name) => [name, variables[name] ?? ''])),
+      plugins,
+    };
+    return new GivenSource(url, { ...reads, sslMode: binlog.sslMode }, donor, facts);
+  }
+
+  get binlogFaults(): readonly Fault[] {
+    return this.#url.kind === 'phxsql' ? [] : binlogFaults(this.facts, this.#login.password);
+  }
+
+  /** This opens a new connection, because a copy takes longer than the source may keep an idle one. */
+  async position(): Promise<Readonly<{ executed: GtidSet; purged: GtidSet }>> {
+    using session = await SourceSession.open(this.#url.addresses, this.#login);
+    return { purged: await session.gtids('purged'), executed: await session.gtids('executed') };
+  }
+
+  /** Returns the source as the log of the cluster with this secret holds it. */
+  encode(clusterSecret: string): string {
+    const { kind, addresses } = this.#url;
+    const { user, password, sslMode, sslCa } = this.#login;
+    const sealedPassword = sealPassword(password, clusterSecret);
+    return encodeSource({ kind, addresses, user, sealedPassword, sslMode, sslCa, promoting: false });
+  }
+}
+
+/** The secret of a PhxSQL source is used for deriving two passwords, and is not kept. */
+function loginsOf(url: SourceUrl, passwordFile: string): Readonly<Record<'copies' | 'reads', Login>> {
+  const { user, sslMode, sslCa } = url;
+  const text = readSecret(passwordFile);
+  if (url.kind === 'mysql') {
+    const login = { user, password: parsePassword(text, passwordFile), sslMode, sslCa };
+    return { copies: login, reads: login };
+  }
+  const { clusterSecret } = parseSecret(text, passwordFile, true);
+  const as = (account: 'clone' | 'replica'): Login => ({
+    user: INTERNAL_ACCOUNTS[account],
+    password: internalPassword(clusterSecret, account),
+    sslMode,
+    sslCa,
+  });
+  return { copies: as('clone'), reads: as('replica') };
+}
+
+function withHint({ kind }: SourceUrl): (error: unknown) => never {
+  return (error) => {
+    if (!(error instanceof PhxError) || error.hint !== undefined) throw error;
+    const password = kind === 'mysql' ? "the account's password" : 'the secret of the source cluster';
+    const hint =
+      error.code === 'MYSQL_AUTH'
+        ? `--password-file must hold ${password}.`
+        : 'Check the host and the port, and that the source accepts connections from this machine.';
+    throw new PhxError(error.code, error.message, { hint });
+  };
+}
+
+async function factsOf(session: SourceSession): Promise<SourceFacts> {
+  const firstColumn = async (sql: string): Promise<readonly string[]> =>
+    (await session.query(sql)).map((row) => String(Object.values(row)[0]));
+  const shown = await session.query('SHOW GLOBAL VARIABLES');
+  const variables = Object.fromEntries(shown.map((row) => [String(row['Variable_name']), String(row['Value'])]));
+  const [account = ''] = await firstColumn('SELECT CURRENT_USER()');
+  const grants = await firstColumn('SHOW GRANTS');
+  const plugins = await firstColumn(`SELECT DISTINCT PLUGIN_LIBRARY FROM information_schema.PLUGINS
+    WHERE PLUGIN_STATUS = 'ACTIVE' AND PLUGIN_LIBRARY IS NOT NULL`);
+  const tables = await session.query(FOREIGN_TABLES_SQL);
+  // A server that is too old for these statements is refused for its version.
+  const status = async (sql: string): ReturnType<SourceSession['query']> =>
+    hasPrivilege({ grants }, 'REPLICATION CLIENT') ? await session.query(sql).catch(() => []) : [];
+  const [binlog] = [...(await status('SHOW BINARY LOG STATUS')), ...(await status('SHOW MASTER STATUS'))];
+  return {
+    variables,
+    account: account.replace(/^(.*)@(.*)$/, "'$1'@'$2'"),
+    grants,
+    plugins,
+    foreignTables: tables.map((row) => ({ name: String(row['name']), engine: String(row['engine']) })),
+    filtersBinlog: Boolean(binlog?.['Binlog_Do_DB'] || binlog?.['Binlog_Ignore_DB']),
+    isReplica: (await status('SHOW REPLICA STATUS')).length > 0,
+  };
+}

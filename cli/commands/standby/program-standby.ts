@@ -1,0 +1,47 @@
+/** Declares `phxsql promote` and `phxsql follow`, the commands for a standby cluster. */
+import { type Command, Option } from 'commander';
+import { atLeastOne, withWhere } from '../../program-flags.ts';
+import type { FollowFlags } from './follow.ts';
+import type { PromoteOptions } from './promote.ts';
+
+export function addStandbyCommands(program: Command): void {
+  withWhere(program.command('promote'))
+    .description('make a standby cluster stop following its source and accept writes')
+    .option('--stop-source-writes', 'set super_read_only on a MySQL source once the standby is close behind')
+    .addOption(
+      new Option(
+        '--force',
+        'promote even if the source is gone or still takes writes, and say what may be missing',
+      ).conflicts('stopSourceWrites'),
+    )
+    .option('--timeout <seconds>', 'how long to wait until the standby has everything', atLeastOne, 60)
+    .option('--json', 'print the result as JSON')
+    .addHelpText(
+      'after',
+      `
+The command waits until the source is read-only or has committed nothing for a second, and until the standby has all of
+its transactions. If that does not happen in time, nothing is changed. A promotion cannot be undone. The exit code is 3 if
+the cluster was promoted without --force, but the source committed more in the last moment or could no longer be asked.
+
+Examples:
+  phxsql promote --stop-source-writes
+  phxsql promote --force
+`,
+    )
+    .action(async (flags: PromoteOptions) => (await import('./promote.ts')).promote(flags));
+  withWhere(program.command('follow'))
+    .description("give a standby cluster its source's new address or password")
+    .argument('<url>', 'the source, as for init --follow')
+    .requiredOption('--password-file <file>', "a file with the account's password, or with a PhxSQL source's secret")
+    .option('--json', 'print the result as JSON')
+    .addHelpText(
+      'after',
+      `
+Nothing is copied, so the server must have the history of the former source. phxsql init --follow makes a standby.
+
+Example:
+  phxsql follow mysql://mover@db2.example.com --password-file mover.password
+`,
+    )
+    .action(async (url: string, flags: FollowFlags) => (await import('./follow.ts')).follow(url, flags));
+}

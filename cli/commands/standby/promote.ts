@@ -1,0 +1,143 @@
+/** `phxsql promote`: makes a standby cluster stop following its source and accept writes. */
+import { encodeSource, type Source, sourceName } from '../../../agent/standby/source.ts';
+import { delay } from '../../../base/async.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { countOf, timeText } from '../../../base/wording.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import type { Following } from '../../../proto/binlogsvr-types.ts';
+import { print, printJson, say } from '../../output.ts';
+import type { Where } from '../../status-source.ts';
+import { CatchUp } from './catch-up.ts';
+import { type Position, SourceWatch } from './source-watch.ts';
+import { notAStandby, StandbyClient, type StandbyState } from './standby-client.ts';
+
+export type PromoteOptions = Where & Readonly<{ force?: true; stopSourceWrites?: true; timeout: number; json?: true }>;
+
+const POLL_MS = 10;
+/** This allows for a failover in the middle of the promotion. */
+const OPEN_MS_MAX = 120_000;
+
+export async function promote(flags: PromoteOptions): Promise<void> {
+  await using cluster = await StandbyClient.open(flags);
+  const { source } = await cluster.look();
+  if (source === null) throw notAStandby();
+  if (flags.stopSourceWrites && source.kind === 'phxsql') {
+    throw new PhxError('CONFIG_INVALID', '--stop-source-writes works only with a MySQL source.', {
+      hint: 'Stop the applications of the source cluster, and run the command without it.',
+    });
+  }
+  // An earlier run may have begun the promotion, which cannot be taken back.
+  const needsSource = flags.force === undefined && !source.promoting;
+  using watch = await SourceWatch.open(source, cluster.security).catch((error: unknown) => {
+    if (!(error instanceof PhxError)) throw error;
+    if (needsSource) {
+      throw new PhxError(error.code, `Nothing was promoted. ${error.message}`, {
+        hint: 'If the source is gone for good, use --force. If it has a new address or password, use `phxsql follow`.',
+      });
+    }
+    say(`warning: ${error.message}`);
+    return null;
+  });
+  if (!source.promoting) await catchUp(cluster, watch, flags);
+  const { following } = await cluster.look();
+  const end = await openForWrites(cluster);
+  const position = (await watch?.position().catch(() => null)) ?? null;
+  const outcome = outcomeOf(source, end, following, position);
+  if (flags.json) await printJson(outcome);
+  else await print(outcomeText(outcome));
+  process.exit(outcome.missing !== '' && flags.force === undefined ? 3 : 0);
+}
+
+async function catchUp(cluster: StandbyClient, watch: SourceWatch | null, flags: PromoteOptions): Promise<void> {
+  const waits = new CatchUp({ look: () => cluster.look(), clock: systemClock, timeoutMs: flags.timeout * 1000, say });
+  if (watch === null || flags.force) return await waits.asFarAsPossible((await watch?.position())?.executed ?? null);
+  try {
+    if (flags.stopSourceWrites) {
+      await waits.untilClose(watch);
+      await watch.stopWrites();
+      say('the source has super_read_only = ON now');
+    }
+    await waits.untilComplete(watch);
+  } catch (error) {
+    await watch.resumeWrites().then(
+      (resumed) => resumed && say('the source accepts writes again'),
+      (failure: unknown) => say(`warning: the source is still read-only. ${reasonOf(failure)}`),
+    );
+    throw error;
+  }
+}
+
+/** Once the log has the request, every master finishes the promotion by itself. */
+async function openForWrites(cluster: StandbyClient): Promise<StandbyState> {
+  const deadline = systemClock.now() + OPEN_MS_MAX;
+  for (let why = ''; ; await delay(systemClock, POLL_MS)) {
+    try {
+      const state = await cluster.look();
+      const { source, following } = state;
+      if (source === null && following === null) return state;
+      why = following?.error || 'the master has not opened yet';
+      if (source?.promoting === false) await cluster.change(state, encodeSource({ ...source, promoting: true }));
+    } catch (error) {
+      if (!(error instanceof PhxError) || error.code !== 'NO_MASTER') throw error;
+      why = 'the cluster has no master';
+    }
+    if (systemClock.now() < deadline) continue;
+    throw new PhxError('TIMEOUT', `The promotion has not finished: ${why}.`, {
+      hint: 'It may still finish by itself, so keep writes away from the source. Run the command again.',
+    });
+  }
+}
+
+export type Outcome = Readonly<{
+  master: number;
+  source: string;
+  /** The transactions in the cluster's log. */
+  gtidSet: string;
+  /** The source's transactions that the cluster lacks, or null if the source could not be asked. */
+  missing: string | null;
+  /** Those that the master had received but could not apply. */
+  unapplied: string;
+  /** When the source last sent anything. It is null if the present master has never heard from it. */
+  lastContact: string | null;
+  sourceIsReadOnly: boolean;
+}>;
+
+function outcomeOf(source: Source, end: StandbyState, last: Following | null, position: Position | null): Outcome {
+  const { view, logged } = end;
+  return {
+    master: view.node,
+    source: sourceName(source),
+    gtidSet: logged.toString(),
+    missing: position?.executed.subtract(logged).toString() ?? null,
+    unapplied: GtidSet.parse(last?.received ?? '')
+      .subtract(logged)
+      .toString(),
+    lastContact: last === null || last.heardAt === 0 ? null : new Date(last.heardAt).toISOString(),
+    sourceIsReadOnly: position?.isFinal === true,
+  };
+}
+
+export function outcomeText(outcome: Outcome): string {
+  const { master, source, missing, sourceIsReadOnly } = outcome;
+  const done = `The cluster accepts writes now, with node ${master} as the master. It no longer follows ${source}.`;
+  if (missing === null) return [done, ...unknownLossText(outcome)].join('\n');
+  return [
+    done,
+    missing === '' ? 'It has every transaction of the source.' : `It lacks ${transactionsText(missing)}`,
+    ...(sourceIsReadOnly ? [] : ['The source can still take writes, and they will not reach this cluster.']),
+  ].join('\n');
+}
+
+function unknownLossText({ gtidSet, unapplied, lastContact }: Outcome): readonly string[] {
+  const contact = lastContact === null ? '' : ` Its last message came at ${timeText(Date.parse(lastContact))}.`;
+  return [
+    `The source could not be asked, so its last transactions may be missing.${contact}`,
+    ...(unapplied === '' ? [] : [`The cluster received but could not apply ${transactionsText(unapplied)}`]),
+    'If the source comes back, keep applications away from it. This query there lists what is missing here:',
+    `  SELECT GTID_SUBTRACT(@@GLOBAL.gtid_executed, '${gtidSet}');`,
+  ];
+}
+
+const transactionsText = (gtids: string): string =>
+  `${countOf(GtidSet.parse(gtids).count(), 'transaction')} of the source: ${gtids}`;

@@ -1,0 +1,82 @@
+/** A connection from a command to the source of a standby cluster. */
+import { type Connection, createConnection } from 'mysql2/promise';
+import { type Row, sqlErrno } from '../../../agent/mysqld/mysqld-admin.ts';
+import type { Source } from '../../../agent/standby/source.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { addressText } from '../../../base/wording.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { readText } from '../../../node/config/secret-file.ts';
+import type { Address, SourceUrl } from './source-url.ts';
+
+const CONNECT_MS_MAX = 3_000;
+const QUERY_MS_MAX = 10_000;
+
+export type Login = Pick<SourceUrl, 'user' | 'sslMode' | 'sslCa'> & Readonly<{ password: string }>;
+
+export class SourceSession implements Disposable {
+  readonly address: Address;
+  /** The mode that this connection really has. */
+  readonly sslMode: Source['sslMode'];
+  readonly #connection: Connection;
+
+  private constructor(address: Address, sslMode: Source['sslMode'], connection: Connection) {
+    this.address = address;
+    this.sslMode = sslMode;
+    this.#connection = connection.on('error', () => {});
+  }
+
+  /** Returns a session to each address that takes the login, in their order. @throws PhxError if none does */
+  static async openAll(addresses: readonly Address[], login: Login): Promise<[SourceSession, ...SourceSession[]]> {
+    const ca = login.sslCa === '' ? null : readText(login.sslCa);
+    const tries = await Promise.allSettled(addresses.map((address) => SourceSession.#open(address, login, ca)));
+    const [first, ...others] = tries.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
+    if (first !== undefined) return [first, ...others];
+    const errors = tries.map((each): unknown => (each as PromiseRejectedResult).reason);
+    const reasons = errors.map((error, i) => `${addressText(addresses[i] as Address)}: ${reasonOf(error)}`);
+    const code = errors.some((error) => sqlErrno(error) === 1045) ? 'MYSQL_AUTH' : 'MYSQL_DOWN';
+    throw new PhxError(code, `Cannot log in to the source at ${reasons.join('; ')}`);
+  }
+
+  /** Returns a session to the first address that takes the login. */
+  static async open(addresses: readonly Address[], login: Login): Promise<SourceSession> {
+    const [first, ...others] = await SourceSession.openAll(addresses, login);
+    for (const other of others) other[Symbol.dispose]();
+    return first;
+  }
+
+  static async #open(address: Address, login: Login, ca: string | null): Promise<SourceSession> {
+    const { user, password } = login;
+    const sslMode = login.sslMode === 'PREFERRED' ? 'REQUIRED' : login.sslMode;
+    const ssl = ca === null ? { rejectUnauthorized: false } : { ca, verifyIdentity: sslMode === 'VERIFY_IDENTITY' };
+    try {
+      const options = { ...address, user, password, connectTimeout: CONNECT_MS_MAX };
+      const connection = await createConnection(sslMode === 'DISABLED' ? options : { ...options, ssl });
+      return new SourceSession(address, sslMode, connection);
+    } catch (error) {
+      const offersNoTls = (error as { code?: unknown }).code === 'HANDSHAKE_NO_SSL_SUPPORT';
+      if (!offersNoTls || login.sslMode !== 'PREFERRED') throw error;
+      return await SourceSession.#open(address, { ...login, sslMode: 'DISABLED' }, null);
+    }
+  }
+
+  /** @throws PhxError MYSQL_DOWN, with the server's error as its cause */
+  async query(sql: string): Promise<readonly Row[]> {
+    try {
+      const [rows] = await this.#connection.query({ sql, timeout: QUERY_MS_MAX });
+      return Array.isArray(rows) ? (rows as Row[]) : [];
+    } catch (error) {
+      const message = `The source at ${addressText(this.address)} failed at ${sql.slice(0, 40)}: ${reasonOf(error)}`;
+      throw new PhxError('MYSQL_DOWN', message, { cause: error });
+    }
+  }
+
+  /** The dump port of a PhxSQL cluster answers this too. */
+  async gtids(which: 'executed' | 'purged'): Promise<GtidSet> {
+    const [row] = await this.query(`SELECT @@GLOBAL.gtid_${which} AS gtids`);
+    return GtidSet.parse(String(row?.['gtids'] ?? '').replaceAll(/\s/g, ''));
+  }
+
+  [Symbol.dispose](): void {
+    this.#connection.destroy();
+  }
+}

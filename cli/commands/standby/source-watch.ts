@@ -1,0 +1,77 @@
+/** What `phxsql promote` asks of the source: how far it is, and whether it can still take writes. */
+import { unsealPassword } from '../../../agent/host/standby/sealed-password.ts';
+import { sqlErrno } from '../../../agent/mysqld/mysqld-admin.ts';
+import type { Source } from '../../../agent/standby/source.ts';
+import { PhxError } from '../../../base/errors.ts';
+import type { Security } from '../../../base/topology.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { SourceSession } from './source-session.ts';
+
+const ER_SPECIFIC_ACCESS_DENIED = 1227;
+/** New writes on the source wait while super_read_only waits for running ones, so that wait is kept short. */
+const LOCK_WAIT_SECONDS = 3;
+
+/** `isFinal` is true if the source cannot commit anything more. */
+export type Position = Readonly<{ executed: GtidSet; isFinal: boolean }>;
+
+/** It asks all addresses that answer, because one of them may lag. */
+export class SourceWatch implements Disposable {
+  readonly #kind: Source['kind'];
+  readonly #sessions: readonly SourceSession[];
+  readonly #undo: (() => Promise<unknown>)[] = [];
+
+  private constructor(kind: Source['kind'], sessions: readonly SourceSession[]) {
+    this.#kind = kind;
+    this.#sessions = sessions;
+  }
+
+  /** @throws PhxError MYSQL_AUTH, MYSQL_DOWN, CONFIG_INVALID */
+  static async open(source: Source, security: Security): Promise<SourceWatch> {
+    const { password } = unsealPassword(source.sealedPassword, security);
+    return new SourceWatch(source.kind, await SourceSession.openAll(source.addresses, { ...source, password }));
+  }
+
+  async position(): Promise<Position> {
+    // The GTIDs are read second, so that they include whatever was committed before the source became read-only.
+    const finals = await Promise.all(this.#sessions.map((session) => this.#isFinal(session)));
+    const sets = await Promise.all(this.#sessions.map((session) => session.gtids('executed')));
+    return { executed: sets.reduce((all, set) => all.union(set), GtidSet.EMPTY), isFinal: !finals.includes(false) };
+  }
+
+  async stopWrites(): Promise<void> {
+    for (const session of this.#sessions) {
+      const [was] = await session.query('SELECT @@GLOBAL.read_only AS plain, @@GLOBAL.super_read_only AS super');
+      if (Number(was?.['super']) === 1) continue;
+      await session.query(`SET SESSION lock_wait_timeout = ${LOCK_WAIT_SECONDS}`);
+      await session.query('SET GLOBAL super_read_only = ON').catch((error: unknown) => {
+        if (!(error instanceof PhxError)) throw error;
+        const hint =
+          sqlErrno(error.cause) === ER_SPECIFIC_ACCESS_DENIED
+            ? 'Grant SYSTEM_VARIABLES_ADMIN to the account on the source, or run that statement there yourself.'
+            : 'A long write may be running on the source. Try again when it has ended.';
+        throw new PhxError(error.code, error.message, { hint });
+      });
+      const variable = Number(was?.['plain']) === 1 ? 'super_read_only' : 'read_only';
+      this.#undo.push(() => session.query(`SET GLOBAL ${variable} = OFF`));
+    }
+  }
+
+  /** Undoes stopWrites, and returns true if that had changed anything. */
+  async resumeWrites(): Promise<boolean> {
+    const steps = this.#undo.splice(0);
+    for (const step of steps) await step();
+    return steps.length > 0;
+  }
+
+  /** A dump port always calls itself read-only, and a read-only replica still applies what its own source sends. */
+  async #isFinal(session: SourceSession): Promise<boolean> {
+    if (this.#kind === 'phxsql') return false;
+    const [row] = await session.query('SELECT @@GLOBAL.super_read_only AS super');
+    if (Number(row?.['super']) !== 1) return false;
+    return (await session.query('SHOW REPLICA STATUS')).every((channel) => channel['Replica_SQL_Running'] === 'No');
+  }
+
+  [Symbol.dispose](): void {
+    for (const session of this.#sessions) session[Symbol.dispose]();
+  }
+}

@@ -1,0 +1,47 @@
+/** What the status says about a standby cluster. */
+import { sourceIn, sourceName } from '../../agent/standby/source.ts';
+import { durationText } from '../../base/wording.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { Following, View } from '../../proto/binlogsvr-types.ts';
+
+export type StandbyStatus = Readonly<{
+  source: string;
+  state: Following['state'];
+  /** Why it does not follow, or null. */
+  error: string | null;
+  /** The number of transactions that the master has received and the log does not have yet. Null without a master. */
+  pending: number | null;
+  /** How long ago the source committed the transaction that is being applied. Null unless it follows. */
+  lagMs: number | null;
+  /** When the source last sent anything. */
+  lastContact: string | null;
+}>;
+
+/** `newest` is the most recent view, and `master` that of the master. Returns null for an ordinary cluster. */
+export function standbyStatusOf(newest: View | null, master: View | undefined): StandbyStatus | null {
+  const following = master?.agentAlive ? (master.agent?.following ?? null) : null;
+  const source = newest === null ? null : sourceIn(newest);
+  if (source === null) return null;
+  const logged = GtidSet.parse(newest?.gtidSet ?? '');
+  return {
+    source: sourceName(source),
+    state: following?.state ?? (source.promoting ? 'promoting' : 'connecting'),
+    error: following?.error || null,
+    pending: following === null ? null : GtidSet.parse(following.received).subtract(logged).count(),
+    lagMs: following?.state === 'following' ? following.lagMs : null,
+    lastContact: following?.heardAt ? new Date(following.heardAt).toISOString() : null,
+  };
+}
+
+/** Returns one line for a standby, and none for an ordinary cluster. */
+export function standbyText(standby: StandbyStatus | undefined): readonly string[] {
+  if (standby === undefined) return [];
+  const { source, state, lagMs } = standby;
+  const doing: Readonly<Record<typeof state, string>> = {
+    following: `It follows ${source}, and lags ${durationText(lagMs ?? 0)}.`,
+    connecting: `It is connecting to ${source}.`,
+    stopped: `It has stopped following ${source}.`,
+    promoting: 'It is being promoted.',
+  };
+  return [`The cluster is a standby and serves reads only. ${doing[state]}`];
+}

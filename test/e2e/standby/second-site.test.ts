@@ -1,0 +1,75 @@
+/** A standby at a second site follows another PhxSQL cluster. */
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { TestCluster } from '../../support/cluster.ts';
+import { FULL } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
+import { Writers } from '../../support/workloads/writers.ts';
+import { initStandby, statusOf, untilItHas } from './site.ts';
+
+describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
+  let home = '';
+  let url = '';
+  let source: TestCluster;
+  let standby: TestCluster;
+  let writers: Writers;
+
+  beforeAll(async () => {
+    home = mkdtempSync(join(tmpdir(), 'phx-e2e-second-site-'));
+    source = await TestCluster.start();
+    const ports = (await source.healthy()).nodes.map(({ rw }) => rw);
+    url = `phxsql://${ports.map(({ host, port }) => `${host}:${port}`).join(',')}`;
+    writers = await Writers.start(source, 2, ports, 'shop.orders', 50);
+  });
+  afterAll(async () => {
+    await writers?.stop();
+    await source?.destroy();
+    await standby?.destroy();
+    if (process.env['PHXSQL_TEST_KEEP'] !== '1') rmSync(home, { recursive: true, force: true });
+  });
+
+  const caughtUp = async (): Promise<void> => await untilItHas(standby, (await source.status()).gtid);
+  const secretOf = (cluster: TestCluster): string => join(cluster.dir, 'cluster.secret');
+
+  test('it copies the cluster under load, and has service accounts of its own', async () => {
+    standby = await initStandby(join(home, 'standby'), url, secretOf(source));
+    await standby.resume();
+    await caughtUp();
+    // The other nodes would clone with this account. Its password comes from the standby's secret.
+    await eventually('the password of phxsql_clone differs from that of the source', 30_000, async () => {
+      const sql = "SELECT HEX(authentication_string) AS hash FROM mysql.user WHERE User = 'phxsql_clone'";
+      expect(await standby.adminQuery(1, sql)).not.toEqual(await source.adminQuery(1, sql));
+      return true;
+    });
+  });
+
+  test('it turns to another node of the source when the first one stops', async () => {
+    await source.cli(['node', 'stop', '1']);
+    await writers.firstAckAfter(Date.now(), 60_000);
+    await caughtUp();
+  });
+
+  test("it keeps its accounts when the source's are given new passwords, and its source when its secret changes", async () => {
+    const { id } = await source.master();
+    await source.adminQuery(id, "ALTER USER phxsql_verify IDENTIFIED BY 'new'");
+    await caughtUp();
+    await eventually('verify can log in', 60_000, () => standby.cli(['verify']));
+    await standby.cli(['secret', 'rotate']);
+    await writers.firstAckAfter(Date.now(), 60_000);
+    await caughtUp();
+  });
+
+  test('promote waits until the writes have ended, and the cluster then has every row', async () => {
+    const promoted = standby.cli(['promote', '--json']);
+    await writers.firstAckAfter(Date.now(), 60_000);
+    await writers.stop();
+    expect(JSON.parse(await promoted)).toMatchObject({ master: 1, missing: '', sourceIsReadOnly: false });
+    const rows = await standby.adminQuery<{ id: string }>(1, "SELECT CONCAT(w, ':', n) AS id FROM shop.orders");
+    const present = new Set(rows.map(({ id }) => id));
+    expect([...writers.acked].filter((row) => !present.has(row))).toEqual([]);
+    await standby.sql((await standby.master()).rw, "INSERT INTO shop.orders VALUES (-1, 0, '')");
+    expect((await statusOf(standby)).standby).toBeUndefined();
+  });
+});
