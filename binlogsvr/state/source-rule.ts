@@ -1,6 +1,8 @@
-/** The apply rule for a change of what a standby cluster follows. The log does not know what the text means. */
+/** The apply rules of a standby cluster. The log does not know what the text that names the source means. */
 import { ruleHolds } from '../../base/rules.ts';
-import { type ReplicatedState, refuse, type Verdict } from './state-types.ts';
+import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
+import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { type Refusal, type ReplicatedState, refuse, type Verdict } from './state-types.ts';
 import type { LogValue } from './values.ts';
 
 /** The source is part of every saved state and every view, so its size is bounded. */
@@ -12,4 +14,14 @@ export function judgeSource({ source }: ReplicatedState, value: Extract<LogValue
   if (value.from !== source) return refuse('NOT_SUCCESSOR', 'the source was changed in the meantime');
   if (value.to.length <= SOURCE_CHARS_MAX) return { change: { source: value.to } };
   return refuse('TOO_LARGE', `a source may have at most ${SOURCE_CHARS_MAX} characters`);
+}
+
+/**
+ * A cluster's own masters number their transactions without gaps, but a source need not. A replica would take a gap
+ * with the shape of a batch for transactions that it holds already, and would skip them when they come. So the log of a
+ * standby takes no transaction that opens, changes or fills such a gap.
+ */
+export function judgeSourceGtid(before: GtidSet, after: GtidSet, gtid: string): Refusal | null {
+  if (batchHoles(before).equals(batchHoles(after)) || !ruleHolds('source-leaves-no-batch-holes')) return null;
+  return refuse('GTID_INVALID', `the source's transaction ${gtid} is out of order, in a way that looks like a batch`);
 }

@@ -14,7 +14,7 @@ import { judgeMembership, unelectable } from './membership.ts';
 import { NamedHoldsJson, NO_NAMED_HOLDS } from './named-holds.ts';
 import { judgeSettings } from './settings-rule.ts';
 import { judgeSkip } from './skip.ts';
-import { judgeSource } from './source-rule.ts';
+import { judgeSource, judgeSourceGtid } from './source-rule.ts';
 import {
   type Accepted,
   type Applied,
@@ -167,6 +167,7 @@ class AppendDraft {
   readonly #instance: InstanceId;
   readonly #epoch: Epoch;
   readonly #appendSeq: number;
+  readonly #isStandby: boolean;
   readonly #transactions: Transaction[] = [];
   #gtidSet: GtidSet;
   #file: ReplicatedState['file'];
@@ -179,6 +180,7 @@ class AppendDraft {
     this.#instance = instance;
     this.#epoch = epoch;
     this.#appendSeq = state.appendSeq + 1;
+    this.#isStandby = state.source !== '';
     this.#gtidSet = state.gtidSet;
     this.#file = state.file;
     this.#chunk = state.chunk;
@@ -233,7 +235,10 @@ class AppendDraft {
     if (crc !== part.crc) {
       return refuse('NOT_SUCCESSOR', `transaction ${gtid} has checksum ${crc}, its last chunk says ${part.crc}`);
     }
-    this.#gtidSet = this.#gtidSet.add(parsed);
+    const gtidSet = this.#gtidSet.add(parsed);
+    const outOfOrder = this.#isStandby ? judgeSourceGtid(this.#gtidSet, gtidSet, gtid) : null;
+    if (outOfOrder !== null) return outOfOrder;
+    this.#gtidSet = gtidSet;
     this.#chunk = null;
     this.#lastTransactionIndex = this.#instance;
     this.#xa = afterXaStep(this.#xa, part.xa, gtid, before.firstInstance);

@@ -68,7 +68,7 @@ Examples:
   phxsql init --hosts db1,db2,db3 --out ./prod --service-name db.example.com
   phxsql init --adopt --datadir /var/lib/mysql --dir /var/lib/phxsql
   phxsql init --adopt --datadir /var/lib/mysql --config /etc/phxsql/node.toml
-  phxsql init --follow mysql://mover@old.example.com --password-file mover.password
+  phxsql init --follow mysql://mover@old --password-file mover.password
 `,
     )
     .action(async (flags: Flags, command: Command) => {

@@ -40,7 +40,7 @@ Examples:
 Nothing is copied, so the server must have the history of the former source. phxsql init --follow makes a standby.
 
 Example:
-  phxsql follow mysql://mover@db2.example.com --password-file mover.password
+  phxsql follow mysql://mover@old --password-file mover.password
 `,
     )
     .action(async (url: string, flags: FollowFlags) => (await import('./follow.ts')).follow(url, flags));

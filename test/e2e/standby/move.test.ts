@@ -43,7 +43,10 @@ describe.runIf(FULL)('a stock server moves into a cluster under load', () => {
     standby = await initStandby(join(home, 'standby'), source.url, source.passwordFile);
     await standby.resume();
     await caughtUp();
-    const { rw } = await standby.master();
+    const { rw, http } = await standby.master();
+    await eventually('the metric', 30_000, async () =>
+      /^phxsql_standby_following\S* 1$/m.test(await (await fetch(`http://${http.host}:${http.port}/metrics`)).text()),
+    );
     const [row] = await standby.sql<{ n: number }>(rw, 'SELECT COUNT(*) AS n FROM shop.orders');
     expect(row?.n).toBeGreaterThan(0);
     await expect(standby.sql(rw, 'INSERT INTO shop.orders VALUES (-1, 0)')).rejects.toMatchObject({ errno: 1290 });

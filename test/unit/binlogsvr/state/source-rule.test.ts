@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { instanceId, nodeId } from '../../../../base/brands.ts';
+import { epochOf, instanceId, nodeId } from '../../../../base/brands.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import { SOURCE_CHARS_MAX } from '../../../../binlogsvr/state/source-rule.ts';
 import { apply, initialState, stateFromJson, stateToJson } from '../../../../binlogsvr/state/state-machine.ts';
@@ -33,6 +33,28 @@ test('a promoted cluster never follows again', () => {
   expect(after(...values).source).toBe('');
   onTestFinished(switchOff('promotion-is-final'));
   expect(after(...values).source).toBe('a');
+});
+
+test("a standby's log takes gaps in the source's GTIDs, but none that a replica would take for a batch", () => {
+  const uuid = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
+  const takes = (numbers: string, gno: number, source = 'a'): boolean => {
+    const part = {
+      kind: 'part',
+      gtid: `${uuid}:${gno}`,
+      first: true,
+      last: true,
+      crc: 0,
+      events: new Uint8Array(),
+    } as const;
+    const open = { ...after({ ...BASELINE, gtidSet: `${uuid}:${numbers}`, source }), epoch: epochOf(1), open: true };
+    return apply(open, instanceId(2), { kind: 'append', epoch: epochOf(1), follows: 0, items: [part] }).applied
+      .accepted;
+  };
+  expect([takes('1-17', 18), takes('1-17', 35), takes('1-17:34', 35), takes('1-17', 34, '')]).not.toContain(false);
+  const batchLike = (): boolean[] => [takes('1-17', 34), takes('1-16:34', 17), takes('1-17:34', 18)];
+  expect(batchLike()).toEqual([false, false, false]);
+  onTestFinished(switchOff('source-leaves-no-batch-holes'));
+  expect(batchLike()).toEqual([true, true, true]);
 });
 
 test.each([
