@@ -170,6 +170,11 @@ export const RULES = {
   'a-target-has-one-cluster': "a cluster never writes into a target that holds another cluster's backups",
   'replay-has-no-gap': 'a restore is refused if the archive lacks a transaction between the backup and the stop point',
   'replay-starts-where-the-backup-ends': 'a backup is never combined with the archive of another history',
+  // A standby cluster.
+  'standby-logs-its-source': 'only a mysqld that logs what it replicates becomes the master of a standby cluster',
+  'source-tail-is-compared': "what a standby's master took from its source is compared with the log by checksum",
+  'source-leaves-no-batch-holes': "a standby's log refuses a gap in the source's GTIDs that looks like a batch",
+  'promotion-is-final': 'a cluster that is not a standby never begins to follow a source',
   // Logins on the statement-aware port.
   'tls-is-required-of-the-client':
     "REQUIRE SSL and require_secure_transport apply to the client's connection, not to the port's connection to a server",

@@ -22,6 +22,7 @@ import { addAccountCommands } from './commands/security/program-account.ts';
 import { addCaCommands } from './commands/security/program-ca.ts';
 import { addSecretCommands } from './commands/security/program-secret.ts';
 import { addShardsCommands } from './commands/shards/program-shards.ts';
+import { addStandbyCommands } from './commands/standby/program-standby.ts';
 import { setVerbose } from './output.ts';
 import { addCompletionCommand } from './program-completion.ts';
 import { DEFAULT_DIR, integer, portOffset } from './program-flags.ts';
@@ -87,6 +88,7 @@ Colours are used only on a terminal. NO_COLOR turns them off.
   addConfigCommands(program);
   addUpgradeCommand(program);
   addInitCommand(program);
+  addStandbyCommands(program);
   addCaCommands(program);
   addAccountCommands(program);
   addSecretCommands(program);

@@ -1,6 +1,7 @@
 import { oneLine } from '../base/one-line.ts';
 import { addressText, durationText, timeText } from '../base/wording.ts';
 import { readerTable } from '../node/status/consumer-status.ts';
+import { standbyText } from '../node/status/standby-status.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';
 import { type Problem, problemsOf, problemText, type Verdict, verdictOf } from '../node/status/verdict.ts';
 import { type Colour, colourOf, isVerbose, type Paint, plain, worded } from './output.ts';
@@ -34,6 +35,7 @@ export function statusLines(status: ClusterStatus, where = ''): readonly StatusL
   const problems = problemsOf(status, where).slice(status.master === null ? 1 : 0);
   const summary = [
     ...(status.master === null ? [verdict.next] : []),
+    ...standbyText(status.standby),
     ...mastershipText(status),
     ...failoverText(status),
     ...(isVerbose() ? [protocolText(status)] : []),

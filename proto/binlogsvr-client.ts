@@ -82,8 +82,16 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     this.#requests = new RequestStream(address, () => ask.call(binlogsvr, this.#metadata));
   }
 
-  baseline(gtidSet: string, timeoutMs: number): Promise<Outcome> {
-    return this.#call(this.#binlogsvr, 'baseline', { gtidSet }, timeoutMs);
+  baseline(gtidSet: string, timeoutMs: number, source = ''): Promise<Outcome> {
+    return this.#call(this.#binlogsvr, 'baseline', { gtidSet, source }, timeoutMs);
+  }
+
+  changeSource(from: string, to: string, timeoutMs: number): Promise<Outcome> {
+    return this.#call(this.#admin, 'changeSource', { from, to }, timeoutMs);
+  }
+
+  keepSource(from: string, to: string, timeoutMs: number): Promise<Outcome> {
+    return this.#call(this.#binlogsvr, 'keepSource', { from, to }, timeoutMs);
   }
 
   stand(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome> {

@@ -105,12 +105,15 @@ export type AgentReport = Message<
     role: AgentRole;
     turns?: readonly TurnAccount[];
     applying?: Applying | null;
+    following?: Following | null;
     settings?: SettingsReport | null;
     ddl?: RunningDdl | null;
     applierError?: ApplierError | null;
     repairDeletes?: Readonly<{ children: readonly Readonly<{ table: string; ancestors: readonly string[] }>[] }> | null;
   }
 >;
+
+export type Following = Message<Wire.Following, never, { state: 'connecting' | 'following' | 'stopped' | 'promoting' }>;
 
 export type RunningDdl = Message<Wire.RunningDdl>;
 
@@ -134,7 +137,7 @@ export type Applying = Message<Wire.Applying>;
 
 export type View = Message<
   Wire.View,
-  'configVersion' | 'purged' | 'disabledEvents' | 'skipped' | 'logVersion',
+  'configVersion' | 'purged' | 'disabledEvents' | 'skipped' | 'logVersion' | 'source',
   {
     membership?: MembershipView | null;
     members?: readonly MemberStatus[];
@@ -246,6 +249,9 @@ export interface NodeToolClient {
 
 /** Administers the cluster's membership and its master. */
 export interface MembershipClient {
+  /** Both replace the source of a standby cluster. The first is for administrators, and the second for the agent. */
+  changeSource(from: string, to: string, timeoutMs: number): Promise<Outcome>;
+  keepSource(from: string, to: string, timeoutMs: number): Promise<Outcome>;
   /** Skips transactions that no replica can apply, after the master of `epoch` was lost. */
   skipTransactions(gtids: string, epoch: number, timeoutMs: number): Promise<Outcome>;
   /**
@@ -273,7 +279,7 @@ export interface MembershipClient {
 /** The typed client of one node's binlogsvr. A call that gets no answer within `timeoutMs` rejects with PhxError. */
 export interface BinlogsvrClient extends AsyncDisposable {
   readonly address: string;
-  baseline(gtidSet: string, timeoutMs: number): Promise<Outcome>;
+  baseline(gtidSet: string, timeoutMs: number, source?: string): Promise<Outcome>;
   /** Campaigns to become master. It is refused with NOT_EXECUTED unless `gtidExecuted` is exactly the store's set. */
   stand(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome>;
   renew(epoch: number, timeoutMs: number): Promise<Outcome>;

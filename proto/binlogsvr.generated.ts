@@ -93,6 +93,10 @@ export interface AgentReport {
    */
   'dataBytes': (number);
   'settings': (SettingsReport | null);
+  /**
+   * Only the master of a standby cluster has this, for as long as it refuses writes.
+   */
+  'following': (Following | null);
 }
 
 export interface Answer {
@@ -142,6 +146,7 @@ export interface BarrierRequest {
 
 export interface BaselineRequest {
   'gtidSet': (string);
+  'source': (string);
 }
 
 export interface CascadeChild {
@@ -268,6 +273,30 @@ export interface Flow {
    * The time until that node would take writes if this whole node died now. It is -1 without a candidate or estimate.
    */
   'predictedFailoverMs': (number);
+}
+
+export interface Following {
+  /**
+   * Its kind and addresses, for people.
+   */
+  'source': (string);
+  /**
+   * connecting|following|stopped|promoting
+   */
+  'state': (string);
+  'error': (string);
+  /**
+   * The GTIDs that this master has received from the source, whether it has applied them or not.
+   */
+  'received': (string);
+  /**
+   * When the source last sent anything, in wall-clock milliseconds, or 0 if this master has never heard from it.
+   */
+  'heardAt': (number);
+  /**
+   * How long ago the source committed the transaction that is being applied, or 0 if none is.
+   */
+  'lagMs': (number);
 }
 
 export interface ForceQuorumReply {
@@ -677,6 +706,11 @@ export interface SnapshotHoldRequest {
   'instance': (number);
 }
 
+export interface SourceChange {
+  'from': (string);
+  'to': (string);
+}
+
 export interface StandRequest {
   'gtidExecuted': (string);
   'basedOnEpoch': (number);
@@ -881,6 +915,10 @@ export interface View {
    * The version that the log has reached. Older builds omit this.
    */
   'logVersion': (number);
+  /**
+   * What a standby cluster follows (agent/standby/source.ts), or '' in an ordinary cluster.
+   */
+  'source': (string);
 }
 
 export interface Xa {

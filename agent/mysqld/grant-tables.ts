@@ -148,11 +148,12 @@ export function repairStatements(damaged: readonly ServiceAccount[], { clusterSe
  * An init file for a mysqld whose grant tables shut the agent out, because it was stopped before the master's repair.
  * It puts the service accounts into the server's memory, and then gives the tables their rows back. So the data stays
  * as the log left it, and the logged repair applies to it as on every other node. mysqld stops reading the file at
- * the first error, so the CALL keeps it from touching data without the marker.
+ * the first error, so the CALL keeps it from touching data without the marker. A standby cluster needs no marker,
+ * because its source can change the accounts whatever partial_revokes is.
  */
-export function rescueScript({ clusterSecret }: Security): string {
+export function rescueScript({ clusterSecret }: Security, isStandby = false): string {
   const statements = [
-    `CALL mysql.${WILDCARD_MARKER}()`,
+    ...(isStandby ? [] : [`CALL mysql.${WILDCARD_MARKER}()`]),
     'SET SESSION sql_log_bin = OFF, sql_require_primary_key = OFF /*!80030 , sql_generate_invisible_primary_key = OFF */',
     ...WRITTEN_TABLES.map(
       (table) => `CREATE TEMPORARY TABLE mysql.saved_${table} SELECT * FROM mysql.${table} WHERE ${IS_SERVICE_ACCOUNT}`,

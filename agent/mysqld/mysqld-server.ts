@@ -46,16 +46,27 @@ export interface SkippedNote {
   save(gtids: string): Promise<void>;
 }
 
+/** What the master of a standby cluster needs (standby/follower.ts). */
+export interface StandbyHost {
+  seal(password: string): string;
+  /** `isCurrent` is false if it was sealed with a secret that is being replaced. Throws CONFIG_INVALID. */
+  unseal(sealed: string): Readonly<{ password: string; isCurrent: boolean }>;
+  /** The durable note of what mysqld had executed before it began to follow the source (standby/source-tail.ts). */
+  fromLog(): Promise<GtidSet | null>;
+  noteFromLog(gtids: string): Promise<void>;
+  forgetFromLog(): Promise<void>;
+}
+
 /** What has to happen between the start of mysqld and its first use (host/mysqld-startup.ts). */
 export interface MysqldStartup {
   /** A new cluster is to run with partial_revokes ON. */
   readonly partialRevokes: boolean;
   /** The statements that undo a replica's settings when it is promoted. */
   readonly masterSettings: readonly string[];
-  /** Throws RetryLaterError if another start may let the agent in. */
-  loginFailed(error: unknown): void;
+  /** Throws RetryLaterError if another start may let the agent in. A standby's source may have changed its account. */
+  loginFailed(error: unknown, isStandby?: boolean): void;
   /** Sets up components and resource groups. Throws RetryLaterError if mysqld has to be started again. */
-  finish(): Promise<void>;
+  finish(isStandby?: boolean): Promise<void>;
   /** How the running mysqld differs from the [server] section. */
   warnings(): Promise<readonly string[]>;
 }
@@ -69,6 +80,8 @@ export interface MysqldServer {
   readonly processes: MysqldProcesses;
   readonly binlog: LocalBinlog;
   readonly startup?: MysqldStartup;
+  /** Absent: this server cannot be the master of a standby cluster. */
+  readonly standby?: StandbyHost;
   /** Where clients of this host (sync, proxy) reach mysqld. */
   readonly socket: string;
   /** The path of mysqld's error log, for messages. */

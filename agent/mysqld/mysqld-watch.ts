@@ -46,6 +46,8 @@ export type MysqldFacts =
       xa?: XaVerdict;
       /** Epoch this process was opened for writes in, by the mark on disk; 0 = none. */
       openedFor: number;
+      /** It was opened as the master of a standby cluster; absent: no. */
+      standby?: boolean;
     }>;
 
 const PROBE_EVERY_MS = 200;
@@ -79,6 +81,7 @@ type Watched = {
   shuttingDown: boolean;
   openedFor: number;
   unsynced: boolean;
+  standby: boolean;
   /** When it last answered a probe. `lastHeard` includes pings. */
   lastAnswer: MonoMs;
   lastHeard: MonoMs;
@@ -131,6 +134,7 @@ export class MysqldWatch {
       shuttingDown: false,
       openedFor,
       unsynced: false,
+      standby: false,
       lastAnswer: now,
       lastHeard: now,
       probe: null,
@@ -208,6 +212,15 @@ export class MysqldWatch {
     return this.#watched?.unsynced ?? false;
   }
 
+  setStandby(standby: boolean): void {
+    if (this.#watched !== null) this.#watched.standby = standby;
+  }
+
+  /** The mysqld that runs was opened as the master of a standby cluster, so its clients cannot write. */
+  get standby(): boolean {
+    return this.#watched?.standby ?? false;
+  }
+
   tune(mode: WatchMode): void {
     const hurry = (mode.hurried && !this.#mode.hurried) || (this.#mode.calm && !mode.calm);
     this.#mode = mode;
@@ -272,6 +285,7 @@ export class MysqldWatch {
       waitingMs: watched.waitingSince === null ? 0 : Math.max(1, now - watched.waitingSince),
       loginBlockedMs: watched.loginBlockedSince === null ? 0 : now - watched.loginBlockedSince,
       openedFor: watched.openedFor,
+      standby: watched.standby,
       lost: watched.lost,
       refusals: this.refusals,
       stalledMs: relation === 'behind' ? now - watched.advancedAt : 0,

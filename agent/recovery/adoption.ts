@@ -25,6 +25,18 @@ export const GTID_TODO =
   'turn GTIDs on while it runs: enforce_gtid_consistency=ON; gtid_mode=OFF_PERMISSIVE, ON_PERMISSIVE, ON, one after the other; ' +
   'FLUSH BINARY LOGS; then one write, and stop it again';
 
+export const FOREIGN_TABLES_SQL = `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS name, ENGINE AS engine
+  FROM information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE' AND ENGINE <> 'InnoDB'
+   AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema') ORDER BY 1`;
+
+export function foreignTableFaults(tables: ServerFacts['foreignTables']): readonly Fault[] {
+  if (tables.length === 0) return [];
+  const named = tables.slice(0, NAMED_MAX).map(({ name, engine }) => `${name} (${engine})`);
+  const more = tables.length > NAMED_MAX ? ` and ${tables.length - NAMED_MAX} more` : '';
+  const what = `tables that are not InnoDB: ${named.join(', ')}${more}`;
+  return [{ what, todo: 'ALTER TABLE … ENGINE=InnoDB each of them, or drop them' }];
+}
+
 export function serverFaults(facts: ServerFacts): readonly Fault[] {
   const faults: Fault[] = [];
   if (facts.gtidExecuted === '') faults.push({ what: 'gtid_mode was OFF: no transaction has a GTID', todo: GTID_TODO });
@@ -34,14 +46,7 @@ export function serverFaults(facts: ServerFacts): readonly Fault[] {
       todo: 'start it with its own configuration, shut it down cleanly, and try again',
     });
   }
-  if (facts.foreignTables.length > 0) {
-    const named = facts.foreignTables.slice(0, NAMED_MAX).map(({ name, engine }) => `${name} (${engine})`);
-    const more = facts.foreignTables.length > NAMED_MAX ? ` and ${facts.foreignTables.length - NAMED_MAX} more` : '';
-    faults.push({
-      what: `tables that are not InnoDB: ${named.join(', ')}${more}`,
-      todo: 'ALTER TABLE … ENGINE=InnoDB each of them, or drop them',
-    });
-  }
+  faults.push(...foreignTableFaults(facts.foreignTables));
   if (facts.preparedXa > 0) {
     faults.push({
       what: `${facts.preparedXa} prepared XA transactions`,

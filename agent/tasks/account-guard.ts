@@ -105,7 +105,9 @@ export class AccountGuard {
     if (this.#damagedSince === null) this.#unrepaired = '';
     if (this.#damagedSince === null || since === null) return;
     const [restoring] = await this.#query(RESTORING_SQL);
-    if (Number(restoring?.['sessions']) > 0 && clock.now() - since < RESTORE_MS_MAX) return;
+    // The source of a standby may repair the same damage, and its rows would then collide with ours.
+    const mayHeal = Number(restoring?.['sessions']) > 0 || this.#context.watch.standby;
+    if (mayHeal && clock.now() - since < RESTORE_MS_MAX) return;
     try {
       await this.#repair(damaged);
       this.#damagedSince = null;

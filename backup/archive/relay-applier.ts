@@ -2,7 +2,7 @@
 
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parseApplierError } from '../../agent/host/applier-errors.ts';
+import { parseApplierError } from '../../agent/applier/applier-errors.ts';
 import type { OfflineServer } from '../../agent/host/offline-server.ts';
 import { APPLIER_SETTINGS } from '../../agent/mysqld/applier-settings.ts';
 import { sqlText } from '../../agent/mysqld/sql-text.ts';

@@ -152,7 +152,10 @@ export function registerRpc(
   const subscribe = service['Subscribe'] as MethodDefinition<unknown, View>;
   const views = { ...subscribe, responseSerialize: cacheLast(subscribe.responseSerialize) };
   server.addService({ ...service, Subscribe: views } as ServiceDefinition, {
-    baseline: unary('own node', ({ gtidSet }: { gtidSet: string }, ms) => lease.baseline(gtidSet, ms)),
+    baseline: unary('own node', ({ gtidSet, source }: { gtidSet: string; source: string }, ms) =>
+      lease.baseline(gtidSet, ms, source),
+    ),
+    keepSource: unary('own node', ({ from, to }: { from: string; to: string }, ms) => lease.changeSource(from, to, ms)),
     stand: unary('own node', ({ gtidExecuted, basedOnEpoch }: { gtidExecuted: string; basedOnEpoch: number }, ms) =>
       lease.stand(gtidExecuted, basedOnEpoch, ms),
     ),
@@ -238,6 +241,9 @@ export function registerRpc(
     }),
     skipTransactions: unary('administrators', ({ gtids, epoch }: { gtids: string; epoch: number }, ms) =>
       services.lease.skip(gtids, epoch, ms),
+    ),
+    changeSource: unary('administrators', ({ from, to }: { from: string; to: string }, ms) =>
+      lease.changeSource(from, to, ms),
     ),
     changeSettings: unary('administrators', (change: SettingsChange, ms) =>
       replicatedLog.membership.changeSettings(change, ms),

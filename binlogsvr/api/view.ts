@@ -69,6 +69,7 @@ export function buildView(facts: ViewFacts): View {
     xa: xaOf(state.xa),
     disabledEvents: state.disabledEvents,
     skipped: state.skipped,
+    source: state.source,
     logVersion: state.logVersion,
   };
 }
@@ -83,6 +84,7 @@ export function differsUrgently(a: View, b: View): boolean {
     a.master !== b.master ||
     a.open !== b.open ||
     a.baseline !== b.baseline ||
+    a.source !== b.source ||
     a.voting !== b.voting ||
     a.votingReason !== b.votingReason ||
     a.takeoverDue !== b.takeoverDue ||

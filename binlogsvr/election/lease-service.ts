@@ -30,7 +30,7 @@ export class LeaseService {
     this.#wantedMs = wantedMs;
   }
 
-  baseline(gtidSet: string, timeoutMs: number): Promise<Outcome> {
+  baseline(gtidSet: string, timeoutMs: number, source = ''): Promise<Outcome> {
     return this.#decide(timeoutMs, async (left) => {
       const set = GtidSet.parse(gtidSet).toString();
       const replicatedLog = this.#replicatedLog;
@@ -41,7 +41,8 @@ export class LeaseService {
         throw new PhxError('NOT_SUCCESSOR', 'the log has its baseline already');
       const { founders: members, membership } = replicatedLog;
       const all = logVersionObjection(LOG_VERSION, this.#self, members, membership.connected) === null;
-      return { kind: 'baseline', node: this.#self, gtidSet: set, members, ...(all ? { logVersion: LOG_VERSION } : {}) };
+      const more = { ...(all ? { logVersion: LOG_VERSION } : {}), ...(source === '' ? {} : { source }) };
+      return { kind: 'baseline', node: this.#self, gtidSet: set, members, ...more };
     });
   }
 
@@ -168,6 +169,17 @@ export class LeaseService {
       }
       await replicatedLog.lead(left());
       return { kind: 'skip', epoch: epochOf(epoch), gtids: GtidSet.parse(gtids).toString() };
+    });
+  }
+
+  /** The log of a standby cluster has had log version 2 from its baseline on, so every member knows this value. */
+  changeSource(from: string, to: string, timeoutMs: number): Promise<Outcome> {
+    return this.#decide(timeoutMs, async (left) => {
+      const replicatedLog = this.#replicatedLog;
+      if (replicatedLog.state.source === '') throw new PhxError('MEMBER_REFUSED', 'the cluster is not a standby');
+      this.#assertMaster(replicatedLog.state.epoch);
+      await replicatedLog.lead(left());
+      return { kind: 'changeSource', from, to };
     });
   }
 

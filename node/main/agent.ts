@@ -56,6 +56,7 @@ export async function runAgent(): Promise<void> {
     self,
     nodes,
     bootstrapSet: adopted?.gtidSet ?? '',
+    bootstrapSource: adopted?.source ?? '',
     client,
     dumpHost: local,
     server,

@@ -3,6 +3,7 @@ import { primary, replica } from '../monitor/health.ts';
 import { residentBytes } from '../process/processes.ts';
 import { flag, type Sample } from './measures.ts';
 import { applierSamples } from './of-applier.ts';
+import { standbySamples } from './of-standby.ts';
 
 // This file provides the metrics of the node as a whole.
 
@@ -32,6 +33,7 @@ export function nodeSamples(facts: NodeFacts): readonly Sample[] {
     { name: 'phxsql_is_master', value: flag(primary(facts).passed) },
     { name: 'phxsql_is_replica', value: flag(replica(facts, Number.POSITIVE_INFINITY).passed) },
     { name: 'phxsql_has_master', value: flag((view?.master ?? null) !== null) },
+    ...standbySamples(typeof status === 'string' ? null : status.view.agent),
     ...applierSamples(typeof status === 'string' ? null : status.view.agent),
     ...disks.flatMap(diskSamples),
     ...Object.entries(certificatesExpireAt).map(

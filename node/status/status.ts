@@ -14,6 +14,7 @@ import { applierWarnings, describeDdl } from './applier-status.ts';
 import { type Readers, readersOf } from './consumer-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import type { Reply } from './reply.ts';
+import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
 
 /**
  * The state of the cluster, merged from the nodes' replies, as `phxsql status --json` prints it. Scripts depend on the
@@ -39,6 +40,8 @@ export type ClusterStatus = Readonly<{
   chosenIndex: number;
   /** Null without a master that answers. */
   flow: FlowState | null;
+  /** Only a standby cluster has this. Its master serves reads only. */
+  standby?: StandbyStatus;
   /** Risks that do not stop the cluster from serving. `phxsql doctor` and the verdict include all of them. */
   warnings: readonly string[];
   nodes: readonly NodeState[];
@@ -130,6 +133,7 @@ export function mergeStatus(
   const master = newest === null ? null : servingMaster(voters, newest, views);
   const kindOf = (id: number): MemberKind => members.find(({ node }) => node === id)?.kind ?? 'voter';
   const holder = newest === null ? undefined : [...views.values()].find((view) => holdsLease(view, newest));
+  const standby = standbyStatusOf(newest, views.get(newest?.master as NodeId));
   return {
     cluster: cluster.cluster,
     epoch: newest?.epoch ?? 0,
@@ -141,6 +145,7 @@ export function mergeStatus(
     gtid: newest?.gtidSet ?? '',
     chosenIndex: Math.max(0, ...[...views.values()].map((view) => view.chosenIndex)),
     flow: newest === null ? null : flowOf(replies.get(newest.master as NodeId)),
+    ...(standby === null ? {} : { standby }),
     warnings: [
       ...applierWarnings([...views.values()]),
       ...[...views.values()].flatMap(warningsOf),

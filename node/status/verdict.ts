@@ -46,12 +46,12 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
   const doctor = `Run \`phxsql doctor${where}\` for details.`;
   const out = status.nodes.filter((node) => !node.serving).map(({ id }) => id);
   if (out.length === 0) {
-    const text = `The cluster accepts writes, but has ${countOf(problems.length, 'warning')}.`;
+    const text = `The ${status.standby ? 'standby serves reads' : 'cluster accepts writes'}, but has ${countOf(problems.length, 'warning')}.`;
     return { severity: 'warning', text, next: problems.length === 1 && worst.next !== '' ? worst.next : doctor };
   }
   const { reachable, total } = status.voters;
   const risk = total > 1 && (reachable - 1) * 2 <= total ? ', and one more failure would stop them' : '';
-  const text = `Writes work, but ${nodeList(out)} ${out.length === 1 ? 'is' : 'are'} out of service${risk}.`;
+  const text = `${status.standby ? 'Reads' : 'Writes'} work, but ${nodeList(out)} ${out.length === 1 ? 'is' : 'are'} out of service${risk}.`;
   return { severity: 'warning', text, next: out.length === 1 ? worst.next : doctor };
 }
 

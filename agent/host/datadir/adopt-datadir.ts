@@ -11,6 +11,7 @@ import { HAS_PARTIAL_REVOKES } from '../../mysqld/partial-revokes.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import {
   type Fault,
+  FOREIGN_TABLES_SQL,
   findCurbs,
   GTID_TODO,
   type ServerFacts,
@@ -207,7 +208,7 @@ async function loggedGtids(index: Index, datadir: string): Promise<GtidSet> {
   return set.union(scanner.previousGtids ?? GtidSet.EMPTY);
 }
 
-function startArgs({ datadir, settings }: AdoptOptions): readonly string[] {
+export function startArgs({ datadir, settings }: Pick<AdoptOptions, 'datadir' | 'settings'>): readonly string[] {
   return [
     `--log-bin=${join(datadir, OWN_BINLOG)}`,
     '--server-id=1',
@@ -218,14 +219,10 @@ function startArgs({ datadir, settings }: AdoptOptions): readonly string[] {
   ];
 }
 
-async function factsOf(server: OfflineServer, logged: GtidSet): Promise<ServerFacts> {
+export async function factsOf(server: OfflineServer, logged: GtidSet): Promise<ServerFacts> {
   const [set] = await server.query('SELECT @@GLOBAL.gtid_executed AS gtids');
   const gtidExecuted = String(set?.['gtids'] ?? '').replaceAll('\n', '');
-  const tables = await server.query(
-    `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS name, ENGINE AS engine FROM information_schema.TABLES
-      WHERE TABLE_TYPE = 'BASE TABLE' AND ENGINE <> 'InnoDB'
-        AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema') ORDER BY 1`,
-  );
+  const tables = await server.query(FOREIGN_TABLES_SQL);
   const xa = await server.query('XA RECOVER');
   const channels = await server.query(
     'SELECT CHANNEL_NAME AS name FROM performance_schema.replication_connection_configuration',
@@ -240,7 +237,10 @@ async function factsOf(server: OfflineServer, logged: GtidSet): Promise<ServerFa
 }
 
 /** Creates the cluster's accounts, and revokes from all others the privileges that could bypass the log. */
-async function changeAccounts(server: OfflineServer, options: AdoptOptions): Promise<Adopted> {
+export async function changeAccounts(
+  server: OfflineServer,
+  options: Omit<AdoptOptions, 'datadir' | 'binlogIndex'>,
+): Promise<Adopted> {
   const { agentAccount, syncAccount, install, say } = options;
   await server.query('FLUSH PRIVILEGES');
   const [found] = await server.query(`SELECT ${HAS_PARTIAL_REVOKES} AS restricted`);
@@ -267,7 +267,7 @@ async function changeAccounts(server: OfflineServer, options: AdoptOptions): Pro
   return { gtidSet, serverUuid: String(end?.['uuid']), version: install.version };
 }
 
-async function removeOwnBinlog(datadir: string): Promise<void> {
+export async function removeOwnBinlog(datadir: string): Promise<void> {
   const names = await readdir(datadir).catch(() => []);
   for (const name of names.filter((each) => each.startsWith(`${OWN_BINLOG}.`)))
     await rm(join(datadir, name), { force: true });

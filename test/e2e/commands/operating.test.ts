@@ -43,6 +43,8 @@ const ELSEWHERE: Readonly<Record<string, readonly [string, RegExp]>> = {
   'backup prune': ['test/e2e/backup/restore.test.ts', /'backup', 'prune'/],
   restore: ['test/e2e/backup/restore.test.ts', /'restore', /],
   'log search': ['test/e2e/backup/restore.test.ts', /'log',\s+'search'/],
+  promote: ['test/e2e/standby/move.test.ts', /'promote', '--stop-source-writes'/],
+  follow: ['test/e2e/standby/lost-source.test.ts', /'follow', source\.url/],
   init: ['test/e2e/cluster/adopt.test.ts', /'init', '--adopt'/],
   verify: ['test/e2e/commands/verify.test.ts', /'verify', '--json'/],
   'shards config': ['test/e2e/commands/shards.test.ts', /'shards', 'config'/],
