@@ -1,0 +1,36 @@
+/** Reads a dump that is in memory, as `phxsql import` does. */
+import { Readable } from 'node:stream';
+import { type Existing, Planner } from '../../../../cli/import/planner.ts';
+import { Report } from '../../../../cli/import/report.ts';
+import { statementsOf } from '../../../../cli/import/statements.ts';
+
+const NOTHING: Existing = { hasAccount: () => false, hasTable: () => false };
+
+type Options = Readonly<{ chunkSizes?: readonly number[]; existing?: Existing; replace?: boolean; bytesMax?: number }>;
+
+/** Each character of `text` and of the statements is one byte. */
+function* chunksOf(text: string, sizes: readonly number[]): Generator<Buffer> {
+  const bytes = Buffer.from(text, 'latin1');
+  for (let at = 0, i = 0; at < bytes.length; i += 1) {
+    const size = sizes[i % sizes.length] ?? bytes.length;
+    yield bytes.subarray(at, at + size);
+    at += size;
+  }
+}
+
+export async function planned(
+  text: string,
+  { chunkSizes = [], existing = NOTHING, replace = false, bytesMax = 1 << 20 }: Options = {},
+): Promise<Readonly<{ statements: string[]; lines: number[]; report: Report; planner: Planner }>> {
+  const report = new Report();
+  const planner = new Planner({ database: 'shop', existing, replace, report });
+  const result = { statements: [] as string[], lines: [] as number[], report, planner };
+  const chunks = Readable.from(chunksOf(text, chunkSizes));
+  for await (const statement of statementsOf(chunks, { mode: () => planner.mode, statementBytesMax: bytesMax })) {
+    const sql = planner.plan(statement);
+    if (sql === null) continue;
+    result.statements.push(sql.toString('latin1'));
+    result.lines.push(statement.line);
+  }
+  return result;
+}
