@@ -31,7 +31,7 @@ export const CLIENTS: readonly Client[] = [
   { name: 'mysql2', install: async () => [process.execPath, source('node/client.ts')] },
 ];
 
-const source = (path: string): string => join(import.meta.dirname, path);
+export const source = (path: string): string => join(import.meta.dirname, path);
 
 async function run(cwd: string, program: string, ...args: readonly string[]): Promise<void> {
   await promisify(execFile)(program, args, { cwd, timeout: INSTALL_MS_MAX }).catch((error) => {
@@ -59,28 +59,28 @@ async function php(extension: 'mysqli' | 'pdo'): Promise<readonly string[]> {
   return [...PHP, source('php/client.php'), extension];
 }
 
-async function java(): Promise<readonly string[]> {
-  const dir = await cached('java', ['java/pom.xml'], (dir) =>
-    run(
-      dir,
-      'mvn',
-      '-B',
-      '-q',
-      '-f',
-      source('java/pom.xml'),
-      'dependency:copy-dependencies',
-      `-DoutputDirectory=${dir}`,
-    ),
+/** Downloads the dependencies that `pom` names, and returns their class path. */
+export async function jars(name: string, pom: string): Promise<string> {
+  const dir = await cached(name, [pom], (dir) =>
+    run(dir, 'mvn', '-B', '-q', '-f', source(pom), 'dependency:copy-dependencies', `-DoutputDirectory=${dir}`),
   );
-  return ['java', '-XX:TieredStopAtLevel=1', '-cp', join(dir, '*'), source('java/Client.java')];
+  return join(dir, '*');
+}
+
+/** Installs the packages that `requirements` names, and returns the command line of a Python that has them. */
+export async function pythonWith(name: string, requirements: string): Promise<readonly string[]> {
+  const dir = await cached(name, [requirements], (dir) =>
+    run(dir, 'python3', '-m', 'pip', 'install', '--no-compile', '--target', dir, '-r', source(requirements)),
+  );
+  return ['env', `PYTHONPATH=${dir}`, 'python3'];
+}
+
+async function java(): Promise<readonly string[]> {
+  return ['java', '-XX:TieredStopAtLevel=1', '-cp', await jars('java', 'java/pom.xml'), source('java/Client.java')];
 }
 
 async function python(dialect: 'pymysql' | 'mysqldb'): Promise<readonly string[]> {
-  const requirements = `python/requirements-${dialect}.txt`;
-  const dir = await cached(dialect, [requirements], (dir) =>
-    run(dir, 'python3', '-m', 'pip', 'install', '--no-compile', '--target', dir, '-r', source(requirements)),
-  );
-  return ['env', `PYTHONPATH=${dir}`, 'python3', source('python/client.py'), dialect];
+  return [...(await pythonWith(dialect, `python/requirements-${dialect}.txt`)), source('python/client.py'), dialect];
 }
 
 async function go(): Promise<readonly string[]> {
