@@ -31,6 +31,7 @@ const UNREADABLE: readonly (readonly [magic: RegExp, what: string, hint: string]
     'UTF-16 text',
     "PowerShell's > writes that, and it damages binary data. Dump again with mysqldump --result-file=FILE.",
   ],
+  [/^2d2d((?!0a)..)*0d(?!0a)../, 'text whose lines end with CR alone', 'Use the file as mysqldump wrote it.'],
 ];
 
 export class DumpFile {

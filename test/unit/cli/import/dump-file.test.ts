@@ -29,13 +29,14 @@ describe('reading a dump file', () => {
     });
   });
 
-  it('skips a byte order mark', async () => {
-    expect(await read(Buffer.from(`\ufeff${SQL}`))).toBe(SQL);
+  it('skips a byte order mark, and keeps the line ends of Windows', async () => {
+    expect(await read(Buffer.from('\ufeff--\r\nDO 1;\r\n'))).toBe('--\r\nDO 1;\r\n');
   });
 
   it.each([
     ['UTF-16 text', Buffer.from(`\ufeff${SQL}`, 'utf16le')],
     ['UTF-16 text', gzipSync(Buffer.from(SQL, 'utf16le'))],
+    ['text whose lines end with CR alone', Buffer.from('-- MySQL dump 10.13\r--\rDO 1;\r')],
     ['a zip archive', Buffer.from('PK\x03\x04')],
     ['a tar archive', gzipSync(`${'x'.repeat(257)}ustar`)],
   ])('names %s as the reason why it cannot read a file', async (what, bytes) => {
