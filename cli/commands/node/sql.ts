@@ -70,7 +70,7 @@ export async function runSql(clientArgs: readonly string[], flags: SqlOptions): 
   process.exit(code ?? 128 + constants.signals[signal]);
 }
 
-function filesOf(flags: Where): Readonly<{ rootPassword: string; mysqlInstall: string }> {
+export function filesOf(flags: Where): Readonly<{ rootPassword: string; mysqlInstall: string }> {
   if (flags.config === undefined) {
     const dir = absoluteDir(flags.dir);
     return { rootPassword: passwordFileOf(dir), mysqlInstall: mysqlInstallFileOf(dir) };

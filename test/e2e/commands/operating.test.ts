@@ -49,6 +49,7 @@ const ELSEWHERE: Readonly<Record<string, readonly [string, RegExp]>> = {
   verify: ['test/e2e/commands/verify.test.ts', /'verify', '--json'/],
   'shards config': ['test/e2e/commands/shards.test.ts', /'shards', 'config'/],
   'shards status': ['test/e2e/commands/shards.test.ts', /'shards', 'status'/],
+  import: ['test/e2e/commands/import.test.ts', /'import', /],
   'secret rotate': ['test/e2e/commands/security.test.ts', /'secret', 'rotate'/],
   'ca rotate': ['test/e2e/commands/security.test.ts', /'ca', 'rotate'/],
   'ca issue': ['test/e2e/cluster/members.test.ts', /'ca', 'issue'/],

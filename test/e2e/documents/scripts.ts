@@ -87,6 +87,8 @@ export const EXAMPLES: readonly Step[] = [
     phxsql account wildcards enable
     phxsql account wildcards enable --yes`),
   typing('phxsql sql', 'SELECT 1'),
+  aside("echo 'CREATE DATABASE imported; USE imported; CREATE TABLE t (a INT) ENGINE=MyISAM;' | gzip > all.sql.gz"),
+  { command: 'phxsql import all.sql.gz' },
   until('phxsql logs --follow', /node 1/),
   // It is refused, because there is a master.
   { command: 'phxsql skip-transaction 3e11fa47-71ca-11e1-9e33-c80aa9429562:23 --discard-its-changes', codes: [1] },
