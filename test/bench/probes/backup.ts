@@ -1,0 +1,112 @@
+/**
+ * Compares `phxsql backup create` with a plain CLONE to a local directory followed by `tar | zstd -T0`, and measures
+ * the memory of the backup and of the restore.
+ *
+ *   node test/bench/probes/backup.ts [--mib 1024[,10240]] [--rounds 3]
+ *
+ * Both copy the same replica of an idle cluster, and both sync what they write. The data grows from one size to the
+ * next. It needs eight times the largest size of disk, and tar and zstd.
+ */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempDisposableSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { parseArgs } from 'node:util';
+import { setup } from '../../support/build.ts';
+import { runToEnd, TestCluster } from '../../support/cluster.ts';
+import { median } from '../../support/workloads/writers.ts';
+import { positive, positives } from '../flags.ts';
+import { table } from '../table.ts';
+
+const MIB = 1024 * 1024;
+const ROWS_AT_ONCE = 4000;
+const STEP_MS_MAX = 3_600_000;
+const SAMPLE_MS = 20;
+const SETTINGS = '[mysqld]\ninnodb_redo_log_capacity = "1G"\nbinlog_expire_logs_seconds = 60\n[log]\nkeep_gib = 1\n';
+/** Half of each row is random hexadecimal text, so the data compresses to about a quarter. */
+const INSERT = `INSERT /*+ SET_VAR(cte_max_recursion_depth = ${ROWS_AT_ONCE}) */ INTO b.t (k, body)
+  WITH RECURSIVE s (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < ${ROWS_AT_ONCE})
+  SELECT n, CONCAT(HEX(RANDOM_BYTES(250)), REPEAT(MD5(n), 15)) FROM s`;
+
+const { values: flags } = parseArgs({
+  options: { mib: { type: 'string', default: '1024' }, rounds: { type: 'string', default: '3' } },
+});
+const sizes = positives('mib', flags.mib).toSorted((a, b) => a - b);
+const rounds = positive('rounds', flags.rounds);
+
+type Cost = Readonly<{ seconds: number; peakMib: number }>;
+
+/** Runs the built program. Its memory does not include that of mysqld. */
+async function measured(...args: readonly string[]): Promise<Cost> {
+  const began = performance.now();
+  const child = spawn(process.execPath, [process.env['PHXSQL_TEST_PROGRAM'] as string, ...args], { stdio: 'pipe' });
+  let said = '';
+  let peakMib = 0;
+  child.stderr.on('data', (text: Buffer) => (said += text));
+  const sampler = setInterval(() => {
+    const kib = /^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))?.[1] ?? 0;
+    peakMib = Math.max(peakMib, Number(kib) / 1024);
+  }, SAMPLE_MS);
+  const [code] = await once(child, 'exit');
+  clearInterval(sampler);
+  if (code !== 0) throw new Error(`phxsql ${args.join(' ')} failed: ${said}`);
+  return { seconds: (performance.now() - began) / 1000, peakMib };
+}
+
+setup();
+using work = mkdtempDisposableSync(join(tmpdir(), 'phx-bench-backup-'));
+await using cluster = await TestCluster.start({
+  config: SETTINGS,
+  program: process.env['PHXSQL_TEST_PROGRAM'] as string,
+});
+const master = await cluster.master();
+const replica = (await cluster.replicas())[0]?.id as number;
+await cluster.sql(
+  master.rw,
+  'CREATE DATABASE b; CREATE TABLE b.t (id BIGINT PRIMARY KEY AUTO_INCREMENT, k INT, body TEXT)',
+);
+const [target, copy, restored] = ['target', 'copy', 'restored'].map((name) => join(work.path, name)) as [
+  string,
+  string,
+  string,
+];
+const remove = (...paths: readonly string[]): void => {
+  for (const path of paths) rmSync(path, { recursive: true, force: true });
+};
+
+async function plainSeconds(): Promise<number> {
+  const began = performance.now();
+  await cluster.adminQuery(replica, `CLONE LOCAL DATA DIRECTORY = '${copy}'`);
+  const pack = 'tar -C "$0" -cf - . | zstd -q -3 -T0 -o "$0.zst" && sync "$0.zst" && rm -r "$0"';
+  await runToEnd('bash', ['-o', 'pipefail', '-c', pack, copy], STEP_MS_MAX);
+  const seconds = (performance.now() - began) / 1000;
+  remove(`${copy}.zst`);
+  return seconds;
+}
+
+const row = table('data MiB', 'CLONE + zstd s', 'backup s', 'ratio', 's per GiB', 'peak MiB', 'restore s', 'peak MiB');
+for (const mib of sizes) {
+  const tableMib = (): number => statSync(join(cluster.nodeDir(master.id), 'mysql', 'b', 't.ibd')).size / MIB;
+  while (tableMib() < mib) await cluster.sql(master.rw, INSERT);
+  await cluster.converged(STEP_MS_MAX);
+  // The first copy also flushes what the load has left dirty.
+  await plainSeconds();
+  const plain: number[] = [];
+  const ours: Cost[] = [];
+  for (let round = 0; round < rounds; round++) {
+    remove(target);
+    plain.push(await plainSeconds());
+    ours.push(await measured('backup', 'create', '--to', target, '--dir', cluster.dir, '--node', String(replica)));
+  }
+  const ports = ['--port-offset', String(TestCluster.nextOffset())];
+  const restore = await measured('restore', '--from', target, '--dir', restored, ...ports);
+  remove(target, restored);
+  const [theirs, seconds] = [median(plain), median(ours.map((cost) => cost.seconds))];
+  const peakMib = Math.max(...ours.map((cost) => cost.peakMib));
+  row(
+    ...[Math.round(tableMib()), theirs.toFixed(1), seconds.toFixed(1), (seconds / theirs).toFixed(2)],
+    ...[((seconds * 1024) / tableMib()).toFixed(1), Math.round(peakMib)],
+    ...[restore.seconds.toFixed(1), Math.round(restore.peakMib)],
+  );
+}
