@@ -79,10 +79,14 @@ export class Consumers {
     };
   }
 
-  /** Ends the dumps of an account, and returns their number. */
+  /** Ends the dumps of an account, and returns their number. A new account of that name inherits no position. */
   disconnect(user: string): number {
     const sessions = [...this.#sessions].filter(({ dump }) => dump.user === user);
-    for (const { dump } of sessions) dump.close();
+    for (const session of sessions) {
+      this.#sessions.delete(session);
+      session.dump.close();
+    }
+    this.#left.delete(user);
     return sessions.length;
   }
 

@@ -119,7 +119,7 @@ describe.runIf(FULL)('CDC accounts', () => {
     expect(await refused('add', 'app', ...password)).toContain('an account of that name exists');
     expect(await refused('add', 'x', ...password, '--databases', 'a,,b')).toContain('is not the name of a database');
     // The escaped name is too long for MySQL, so the GRANT fails after the account was created.
-    expect(await refused('add', 'x', ...password, '--databases', '_'.repeat(40))).toContain('Incorrect database name');
+    expect(await refused('add', 'x', ...password, '--databases', '_'.repeat(40))).toContain('is too long');
     expect(await refused('remove', 'root')).toContain('There is no CDC account named root');
     expect(await refused('hold', 'app')).toContain('There is no CDC account named app');
     expect(await refused('release', 'every')).toContain('The log is not held for every');

@@ -205,5 +205,6 @@ describe('a consumer', () => {
     expect(lagging?.lagMs).toSatisfy((ms) => ms >= 6000 && ms <= 8000);
     expect([consumers.disconnect('other'), consumers.disconnect('tool')]).toEqual([0, 1]);
     expect(consumers.status()).toEqual([]);
+    expect(consumers.needsOf('tool')).toEqual([]);
   });
 });
