@@ -101,6 +101,7 @@ export class DumpStream {
   #has: GtidSet;
   /** The file in whose middle the retained log starts, or ''. A position in that file may already be purged. */
   #cutFile = '';
+  #cutHadTransactions = false;
   #began = false;
   #file = '';
   #position = 4;
@@ -127,6 +128,7 @@ export class DumpStream {
       if (from.appliedIndex > begin.appliedIndex) return new DumpStream(source, start, options, from);
       const stream = new DumpStream(source, start, options, begin);
       if (file !== null) stream.#cutFile = dumpFileName(file.epoch, file.name);
+      stream.#cutHadTransactions = file !== null && begin.lastTransactionIndex >= file.instance;
       return stream;
     }
     const gone = purgedOf(source, begin);
@@ -225,6 +227,10 @@ export class DumpStream {
         const name = dumpFileName(value.epoch, item.name);
         // A file starts again when sync has reconnected. A Rotate event would set a client's position back to 4.
         if (this.#began && this.#start.kind === 'file' && name === this.#file) continue;
+        // No retained transaction has shown that nothing was purged between the requested position and the file's end.
+        if (this.#seeks !== null && this.#cutFile === this.#file && this.#cutHadTransactions) {
+          throw new PhxError('PURGED', NO_SUCH_FILE);
+        }
         if (this.#began || this.#fileWanted(value.epoch, item.name)) {
           this.#file = name;
           yield this.#begin(item.formatDescription, false);

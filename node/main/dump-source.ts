@@ -1,5 +1,9 @@
 // Connects the dump port to the proxy's relay, so that it serves SQL and snapshots to MySQL accounts.
 
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { createSecureContext, type SecureContext } from 'node:tls';
+import { nodePaths } from '../../agent/host/node-paths.ts';
 import { PhxError } from '../../base/errors.ts';
 import { hasOtherCandidate } from '../../base/other-candidate.ts';
 import type { Logger } from '../../base/ports.ts';
@@ -34,12 +38,18 @@ export class DumpSource {
 
   constructor(live: LiveConfig, log: Logger) {
     this.#live = live;
-    const { proxy } = live.now;
+    const { proxy, dataDir } = live.now;
     const { limits, settings } = splitOptions(live.now, live);
     this.#relay = new SourceRelay({
       limits,
       // The access rules and rate limits are those of the statement-aware port alone.
-      settings: { ...settings, requireTls: false, access: [], rates: [] },
+      settings: {
+        ...settings,
+        certificate: settings.certificate ?? mysqldCertificate(dataDir),
+        requireTls: false,
+        access: [],
+        rates: [],
+      },
       sendsHeader: proxy.sendsHeader,
       leaseLostMs: DEFAULT_PROXY_LIMITS.leaseLostMs,
       replicas: { hold: (node, request) => this.#holdOn(node, request), preferred: () => this.#preferred() },
@@ -103,4 +113,21 @@ export class DumpSource {
     this.#clients.set(address, client);
     return client.holdForSnapshot(request, HOLD_CALL_MS);
   }
+}
+
+/**
+ * Returns the self-signed certificate that the node's mysqld has made, or null while there is none. Making another one
+ * means loading a large library, and commits would wait for that.
+ */
+function mysqldCertificate(dataDir: string): () => SecureContext | null {
+  const read = (name: string): Buffer => readFileSync(join(nodePaths(dataDir).datadir, name));
+  let context: SecureContext | null = null;
+  return () => {
+    try {
+      context ??= createSecureContext({ key: read('server-key.pem'), cert: read('server-cert.pem') });
+      return context;
+    } catch {
+      return null;
+    }
+  };
 }

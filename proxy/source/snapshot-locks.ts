@@ -9,7 +9,7 @@ import type { Backend, ProxyView } from '../routing/view.ts';
 const LAG_MS_MAX = 10_000;
 /** How long a lock waits for a replica to become healthy. */
 const REPLICA_WAIT_MS = 5000;
-/** How long a lock waits while other locks hold all replicas. */
+/** How long a lock waits for another lock to be released. */
 const BUSY_WAIT_MS = 30_000;
 const RETRY_MS = 100;
 const RENEW_MS = SNAPSHOT_HOLD_MS / 5;
@@ -99,7 +99,7 @@ export class SnapshotLocks {
 
   /**
    * Holds a replica at `instance` or later. Returns null if no replica can be held.
-   * @throws PhxError BUSY if other locks hold all replicas for too long; CANCELLED if `isWanted` returns false
+   * @throws PhxError BUSY if another lock lasts too long; CANCELLED if `isWanted` returns false
    */
   async take(user: string, instance: number, isWanted: () => boolean): Promise<SnapshotLock | null> {
     const { replicas, view, nextView, newId, clock } = this.#port;
@@ -118,12 +118,14 @@ export class SnapshotLocks {
           return lock;
         } catch (error) {
           if (!(error instanceof PhxError)) throw error;
-          busy ||= error.code === 'BUSY';
+          // A second held replica could be the last one that can become master, so this lock waits for the first.
+          busy = error.code === 'BUSY';
+          if (busy) break;
         }
       }
       const waitedMs = clock.now() - began;
       if (!busy && (nodes.length <= 1 || waitedMs > REPLICA_WAIT_MS)) return null;
-      if (waitedMs > BUSY_WAIT_MS) throw new PhxError('BUSY', 'other sessions hold the read lock on every replica');
+      if (waitedMs > BUSY_WAIT_MS) throw new PhxError('BUSY', 'another session has held the read lock for too long');
       await nextView(RETRY_MS);
     }
     throw new PhxError('CANCELLED', 'the client has left');

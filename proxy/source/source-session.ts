@@ -40,6 +40,8 @@ const PURGED_VARIABLE = '@phxsql_gtid_purged';
 /** These statements mean something else on a mysqld, so they cannot be relayed among others. */
 const ALONE: ReadonlySet<SourceStatement['kind']> = new Set(['status', 'logs', 'events', 'lock', 'unlock']);
 const ER_SPECIFIC_ACCESS_DENIED = 1227;
+const ROLE_REVOKED = portError(ER_SPECIFIC_ACCESS_DENIED, '42000', `the account no longer has the role ${CDC_ROLE}`);
+const GRANTS_COLUMNS: Table['columns'] = [{ name: 'Grants', type: 'text' }];
 
 export class SourceSession implements Guest {
   readonly sequence: number;
@@ -156,7 +158,9 @@ export class SourceSession implements Guest {
 
   /** The dump needs no mysqld, so it goes on through any failover. */
   async #dump(payload: Buffer, servers: Servers): Promise<null> {
-    const variables = await dumpVariablesOn(await servers.readyMaster());
+    const server = await servers.readyMaster();
+    const variables = await dumpVariablesOn(server);
+    if (!(await mayReadLog(server))) return this.#say(ROLE_REVOKED);
     this.#snapshot.close();
     servers.close();
     servers.identity.credentials.password.fill(0);
@@ -240,6 +244,8 @@ export class SourceSession implements Guest {
       }
       case 'logs':
       case 'events':
+        if (statement.kind === 'events' && !(await mayReadLog(await servers.readyMaster())))
+          return this.#say(ROLE_REVOKED);
         // Tools take the size of the last file for the current position, so this node must not lag behind the master.
         await this.#snapshot.position(servers);
         return send(() => answers.table(statement));
@@ -289,5 +295,3 @@ export class SourceSession implements Guest {
     return null;
   }
 }
-
-const GRANTS_COLUMNS: Table['columns'] = [{ name: 'Grants', type: 'text' }];

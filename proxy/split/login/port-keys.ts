@@ -5,8 +5,8 @@ import { makeSelfSigned } from './self-signed.ts';
 
 // This file provides the TLS certificate and the RSA key of the statement-aware port.
 
-/** Returns the current certificate and key of the port. They may be rotated while it runs. */
-export type PortCertificate = () => SecureContext;
+/** Returns the current certificate and key of the port. They may be rotated while it runs. Null means none yet. */
+export type PortCertificate = () => SecureContext | null;
 
 /**
  * The keys that protect clients' passwords: the TLS certificate, and an RSA key for clients without TLS. A key that is

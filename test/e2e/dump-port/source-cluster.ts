@@ -5,6 +5,7 @@ import { CDC_ROLE } from '../../../base/accounts.ts';
 import { EVENT_TYPE, parseEventHeader, parseRotate } from '../../../mysql/binlog/binlog-event.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { BINLOG_DUMP_NON_BLOCK, encodeBinlogDump, encodeBinlogDumpGtid } from '../../../mysql/protocol/command.ts';
+import { parseHandshake } from '../../../mysql/protocol/handshake.ts';
 import { isEof, isErr, parseErr } from '../../../mysql/protocol/result.ts';
 import { type HostPort, TestCluster } from '../../support/cluster.ts';
 import { RawMysql } from '../../support/raw-mysql.ts';
@@ -79,10 +80,13 @@ export class BinlogReader {
   readonly types: number[] = [];
   /** Where a client that goes by file and position would resume. */
   readonly at = { file: '', position: 0 };
+  readonly connectionId: number;
   readonly #raw: RawMysql;
 
   private constructor(raw: RawMysql) {
     this.#raw = raw;
+    const { server } = raw.cut();
+    this.connectionId = parseHandshake(server.subarray(4, 4 + server.readUIntLE(0, 3))).connectionId;
   }
 
   /** With `follows`, the dump does not end at the end of the log. */

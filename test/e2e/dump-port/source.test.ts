@@ -6,7 +6,10 @@ import { type Connection, createConnection } from 'mysql2/promise';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { CDC_ROLE, INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { EVENT_TYPE } from '../../../mysql/binlog/binlog-event.ts';
+import { encodeBinlogDump } from '../../../mysql/protocol/command.ts';
+import { parseErr } from '../../../mysql/protocol/result.ts';
 import type { NodeStatus, TestCluster } from '../../support/cluster.ts';
+import { RawMysql } from '../../support/raw-mysql.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { BinlogReader, CDC, readToEnd, rowsOf, type Status, startSourceCluster, statusOf } from './source-cluster.ts';
@@ -193,6 +196,26 @@ describe.runIf(FULL)('the dump port as a source', () => {
         });
       }
     }
+  });
+
+  test('a session cannot start a dump after its account has lost the role', async () => {
+    const gone = { user: 'gone', password: 'password of gone' };
+    await cluster.sql(master.rw, `CREATE USER gone IDENTIFIED BY '${gone.password}'; GRANT ${CDC_ROLE} TO gone`);
+    const connection = await connect(replica, gone);
+    const raw = await RawMysql.open(replica.dump, gone.user, gone.password);
+    await cluster.sql(master.rw, 'DROP USER gone');
+    await expect(connection.query('SHOW BINLOG EVENTS LIMIT 1')).rejects.toMatchObject({ errno: 1227 });
+    raw.send(encodeBinlogDump({ flags: 0, serverId: 5, file: '', position: 4 }));
+    expect(parseErr(await raw.next())).toMatchObject({ errno: 1227 });
+    raw.close();
+  });
+
+  test('KILL with the id from its greeting ends a dump of the same account', async () => {
+    const { File: file, Position: position } = await statusOf(await connect(replica));
+    using reader = await BinlogReader.open(cluster, replica.dump, { file, position }, { follows: true });
+    await reader.read(() => reader.types.length === 2);
+    await (await connect(replica)).query(`KILL CONNECTION ${reader.connectionId}`);
+    await expect(reader.read()).rejects.toThrow('closed the connection');
   });
 
   test('two readers and an idle SQL session go on through a switchover', async () => {

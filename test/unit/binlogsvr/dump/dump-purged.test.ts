@@ -34,7 +34,7 @@ const formatDescription = recorded.subarray(4, 4 + recorded.readUInt32LE(13));
 class PurgedLog extends MemoryLog {
   #base: ReplicatedState = this.state;
 
-  static make(): PurgedLog {
+  static make(lastPurged = 7): PurgedLog {
     const log = new PurgedLog();
     for (const bytes of MemoryLog.elected().values) log.apply(decodeValue(bytes));
     let gno = 0;
@@ -52,7 +52,7 @@ class PurgedLog extends MemoryLog {
           events,
         } as const;
         log.apply({ kind: 'append', epoch: epochOf(1), follows: gno - 1, items: i === 0 ? [file, part] : [part] });
-        if (gno === 7) log.#base = log.state;
+        if (gno === lastPurged) log.#base = log.state;
       }
     }
     return log;
@@ -63,8 +63,8 @@ class PurgedLog extends MemoryLog {
   }
 }
 
-async function transactions(start: DumpStart): Promise<number> {
-  const stream = await DumpStream.open(PurgedLog.make(), start, { serverId: 9, crc: true });
+async function transactions(start: DumpStart, lastPurged?: number): Promise<number> {
+  const stream = await DumpStream.open(PurgedLog.make(lastPurged), start, { serverId: 9, crc: true });
   let count = 0;
   for await (const events of stream.events()) if (events[0]?.length === EVENT_BYTES) count += 1;
   return count;
@@ -79,6 +79,11 @@ test('a tool that asks by file and position gets all behind it or an error, neve
   await expect(transactions(file('1-binlog.000002', 300))).rejects.toMatchObject(GONE);
   await expect(transactions(file('1-binlog.000002', 4))).rejects.toMatchObject(GONE);
   await expect(transactions(file('1-binlog.000001', 4))).rejects.toMatchObject(GONE);
+});
+
+test('a position in a file whose last transactions are purged gets an error, and not the next file', async () => {
+  await expect(transactions(file('1-binlog.000001', 300), 5)).rejects.toMatchObject(GONE);
+  expect(await transactions(file('1-binlog.000002', 4), 5)).toBe(5);
 });
 
 test('one that begins where the log says it is now gets what comes next, though the file began before the log does', async () => {

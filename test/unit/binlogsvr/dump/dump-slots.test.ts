@@ -8,7 +8,7 @@ import { PhxError } from '../../../../base/errors.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { systemClock } from '../../../../base/system/system-clock.ts';
 import { type DumpServer, startDumpServer } from '../../../../binlogsvr/dump/dump-server.ts';
-import { DUMP_CLIENTS_MAX } from '../../../../binlogsvr/dump/dump-slots.ts';
+import { DUMP_CLIENTS_MAX, DumpSlots, RELAYED_MAX } from '../../../../binlogsvr/dump/dump-slots.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { encodeBinlogDumpGtid } from '../../../../mysql/protocol/command.ts';
 import { encodePacket } from '../../../../mysql/protocol/packet.ts';
@@ -138,4 +138,20 @@ describe('the dump port', () => {
     for (let i = 0; i < DUMP_CLIENTS_MAX; i += 1) await logIn();
     expect(await dump(await logIn(), OWN)).toBe(0);
   });
+});
+
+test("SQL sessions are limited, are never closed to make room, and do not lock out the node's own mysqld", () => {
+  const slots = new DumpSlots();
+  const close = vi.fn();
+  const arrive = (): { address: string; close: () => void } => {
+    const client = { address: '127.0.0.1', close };
+    slots.come(client);
+    return client;
+  };
+  for (let i = 0; i < RELAYED_MAX; i += 1) expect(slots.relays(arrive())).toBe(true);
+  expect(slots.relays(arrive())).toBe(false);
+  const own = arrive();
+  slots.loggedIn(own);
+  expect(slots.dump(own, true, 'own')).toBe(true);
+  expect(close).not.toHaveBeenCalled();
 });

@@ -34,14 +34,14 @@ test('an account without the role may not read the log', async () => {
   expect(await without('dump-port-needs-the-cdc-role', () => mayReadLog(answering(() => '0')))).toBe(true);
 });
 
-/** Locks and unlocks. Node 3 is busy, and node 2 ends the hold in between. */
+/** Locks and unlocks. Node 3 does not answer, and node 2 ends the hold in between. */
 async function unlockAfterLostHold(): Promise<void> {
   const replicas = [2, 3].map((node) => ({ node, host: '127.0.0.1', port: 0, lagMs: 0, local: false }));
   const locks = new SnapshotLocks({
     replicas: {
       preferred: () => [3, 2, 1],
       hold: async (node, { step }) => {
-        if (node === 3) throw new PhxError('BUSY', 'it is held');
+        if (node === 3) throw new PhxError('UNAVAILABLE', 'it does not answer');
         if (step === 'end') throw new PhxError('CANCELLED', 'it became master');
         return 7;
       },
