@@ -4,12 +4,13 @@ import { archiveLog } from '../../../backup/archive/archive-log.ts';
 import { countOf } from '../../../base/wording.ts';
 import { report, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
-import { nodeWithTheLog, openArchive } from './archive-access.ts';
+import { openChosenTarget } from './chosen-target.ts';
+import { nodeWithTheLog } from './node-with-log.ts';
 
-export type ArchiveFlags = Where & Readonly<{ to: string; keyFile?: string; json?: true }>;
+export type ArchiveFlags = Where & Readonly<{ to?: string; keyFile?: string; json?: true }>;
 
 export async function archiveOnce(flags: ArchiveFlags): Promise<void> {
-  using archive = await openArchive(flags.to, flags.keyFile);
+  using archive = await openChosenTarget(flags, 'to');
   const { files, transactions, bytes, lost, head } = await archiveLog(archive, await nodeWithTheLog(flags));
   const { url } = archive.target;
   await report(

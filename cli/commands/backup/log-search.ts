@@ -15,7 +15,8 @@ import { oneLine } from '../../../base/one-line.ts';
 import { countOf } from '../../../base/wording.ts';
 import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
-import { nodeWithTheLog, openArchive } from './archive-access.ts';
+import { openChosenTarget } from './chosen-target.ts';
+import { nodeWithTheLog } from './node-with-log.ts';
 
 export type SearchFlags = Where &
   Readonly<{
@@ -68,7 +69,7 @@ function momentOf(text: string | undefined): number | undefined {
 
 async function* search(flags: SearchFlags, criteria: Criteria): AsyncGenerator<Found> {
   if (flags.from === undefined) return yield* searchLog(await nodeWithTheLog(flags), criteria);
-  using archive = await openArchive(flags.from, flags.keyFile);
+  using archive = await openChosenTarget(flags, 'from');
   if ((await readHead(archive)) === null) throw new PhxError('CONFIG_INVALID', `${archive.target.url} has no archive.`);
   yield* searchArchive(archive, criteria);
 }

@@ -22,7 +22,7 @@ function rowCount(text: string): number {
 
 export function addArchiveCommand(backup: Command): void {
   withWhere(backup.command('archive').description('copy the log that the archive lacks into a target, once'))
-    .requiredOption('--to <target>', 'a directory, or s3://BUCKET/PREFIX')
+    .option('--to <target>', 'a directory or s3://BUCKET/PREFIX (default: target in [backup])')
     .option('--key-file <file>', 'encrypt the archive with this key')
     .option('--json', 'print the result as JSON')
     .addHelpText(

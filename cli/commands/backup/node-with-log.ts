@@ -1,9 +1,6 @@
-// Opens the archive and the log that a command's flags name.
+// Chooses the node from which a command reads the log.
 
 import type { LogOfNode } from '../../../backup/archive/archive-log.ts';
-import type { Archive } from '../../../backup/archive/files.ts';
-import { readKeyFile } from '../../../backup/target/encryption.ts';
-import { openTarget } from '../../../backup/target/open-target.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
@@ -11,12 +8,6 @@ import { NodeClients } from '../../../node/status/node-clients.ts';
 import { sourceOf, type Where, whereFlag } from '../../status-source.ts';
 
 const ASK_MS = 5000;
-
-export async function openArchive(url: string, keyFile: string | undefined): Promise<Archive & Disposable> {
-  const key = keyFile === undefined ? null : await readKeyFile(keyFile);
-  const target = await openTarget(url);
-  return { target, key, [Symbol.dispose]: () => target.close() };
-}
 
 /**
  * Returns a node whose log holds every commit that has been acknowledged so far, if there is one. Among such nodes it

@@ -1,0 +1,213 @@
+/**
+ * Keeps the archive close to the end of the log. Every node with MySQL runs an archiver, and they need no agreement:
+ * each one archives when its log has held an unarchived transaction for longer than its patience. The first replica
+ * has the least patience, so it normally does all the work. If it is down or cannot reach the target, the next node's
+ * patience runs out within the allowed lag. If two work at once, their files overlap, which does no harm.
+ */
+import { isDeepStrictEqual } from 'node:util';
+import { delay, LinkedAbort, unlessAborted } from '../../base/async.ts';
+import { adviceOf, PhxError } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { View } from '../../proto/binlogsvr-types.ts';
+import type { Archived, ArchiveOptions } from './archive-log.ts';
+import { type Head, storesOf } from './head.ts';
+
+/** The patience of the first node, what each later one adds, and the most, as shares of the allowed lag. */
+const PATIENCE = { first: 0.35, step: 0.2, max: 0.8 } as const;
+const TICK_MS_MAX = 500;
+/** Even a quiet cluster checks this often that the target can be reached. */
+const CHECK_EVERY_MS = 30_000;
+const RETRY_MS = 2000;
+/** An attempt is given up after this long without progress. */
+const HEAD_MS_MAX = 15_000;
+const STALL_MS_MAX = 120_000;
+const HOLD_EVERY_MS = 10_000;
+const SAMPLES_MAX = 1024;
+
+export type ArchiverPort = Readonly<{
+  clock: Clock;
+  log: Logger;
+  maxLagMs: number;
+  /** Asks this node's binlogsvr. `held` says whether the log has the archive's hold. */
+  status: () => Promise<Readonly<{ view: View; held: boolean }>>;
+  head: (view: View, signal: AbortSignal) => Promise<Head>;
+  archive: (view: View, options: ArchiveOptions) => Promise<Archived>;
+  /** Keeps every node from purging the transactions that are not in `gtidSet`. */
+  hold: (view: View, gtidSet: string) => Promise<void>;
+}>;
+
+/** Returns 0 for the node that should do the work. The master comes last, so that its commits are not disturbed. */
+export function rankOf({ node, master, members = [] }: Pick<View, 'node' | 'master' | 'members'>): number {
+  const order = members
+    .filter(({ kind }) => kind !== 'witness')
+    .map((member) => member.node)
+    .toSorted((a, b) => Number(a === master) - Number(b === master) || a - b);
+  return order.includes(node) ? order.indexOf(node) : order.length;
+}
+
+export class Archiver {
+  readonly #port: ArchiverPort;
+  #view: View | null = null;
+  #head: Head | null = null;
+  /** When this node first saw its log at each position that is not archived yet, oldest first. */
+  #waiting: Readonly<{ position: number; at: number }>[] = [];
+  #archived = 0;
+  #checkedAt = Number.NEGATIVE_INFINITY;
+  #pausedUntil = 0;
+  #error = '';
+  #held = true;
+  #holdIsBehind = false;
+
+  constructor(port: ArchiverPort) {
+    this.#port = port;
+  }
+
+  get view(): View | null {
+    return this.#view;
+  }
+
+  get head(): Head | null {
+    return this.#head;
+  }
+
+  get error(): string {
+    return this.#error;
+  }
+
+  get lagMs(): number {
+    const [oldest] = this.#waiting;
+    return oldest === undefined ? 0 : this.#port.clock.now() - oldest.at;
+  }
+
+  /** Runs until `signal` fires. The loops are separate, so that a target that hangs stops only one of them. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log, maxLagMs } = this.#port;
+    const repeat = async (ms: number, step: () => Promise<void>): Promise<void> => {
+      while (!signal.aborted) {
+        await step().catch((error: unknown) => log.debug('a step failed', { reason: adviceOf(error) }));
+        await delay(clock, ms, signal).catch(() => {});
+      }
+    };
+    const tickMs = Math.min(TICK_MS_MAX, maxLagMs / 20);
+    await Promise.all([
+      repeat(tickMs, () => this.#look().then(() => {})),
+      repeat(tickMs / 2, () => this.#work(signal)),
+      repeat(Math.min(HOLD_EVERY_MS, maxLagMs), () => this.#hold()),
+    ]);
+  }
+
+  /** Archives what is left, for a node that stops. */
+  async finish(signal: AbortSignal): Promise<void> {
+    const view = await this.#look();
+    if (this.#waiting.length > 0) await this.#archive(view, signal);
+  }
+
+  async #look(): Promise<View> {
+    const { view, held } = await this.#port.status();
+    this.#view = view;
+    this.#held = held;
+    const position = GtidSet.parse(view.gtidSet).count();
+    if (position <= Math.max(this.#archived, this.#waiting.at(-1)?.position ?? 0)) return view;
+    this.#waiting.push({ position, at: this.#port.clock.now() });
+    if (this.#waiting.length >= SAMPLES_MAX) {
+      // Two neighbours become one with the earlier time, so the lag is never understated.
+      this.#waiting = this.#waiting.flatMap((sample, i, all) =>
+        i % 2 === 0 ? [{ at: sample.at, position: (all[i + 1] ?? sample).position }] : [],
+      );
+    }
+    return view;
+  }
+
+  async #work(signal: AbortSignal): Promise<void> {
+    const { clock, maxLagMs } = this.#port;
+    const view = this.#view;
+    if (view === null || !view.baseline || clock.now() < this.#pausedUntil) return;
+    const patienceMs = maxLagMs * Math.min(PATIENCE.max, PATIENCE.first + PATIENCE.step * rankOf(view));
+    const checkIsDue = this.#error !== '' || clock.now() - this.#checkedAt >= CHECK_EVERY_MS;
+    if (this.lagMs < patienceMs && !checkIsDue) return;
+    try {
+      const before = this.#head === null ? null : this.#archived;
+      const head = await this.#watched(HEAD_MS_MAX, signal, (inner) => this.#port.head(view, inner));
+      this.#learn(head);
+      this.#checkedAt = clock.now();
+      const isLate = this.lagMs >= patienceMs;
+      // If another node is working through a backlog, a second one would only repeat its work.
+      const othersWork = before !== null && this.#archived > before && rankOf(view) > 0;
+      if (isLate && othersWork) this.#pausedUntil = clock.now() + patienceMs;
+      else if (isLate || isOutdated(head, view)) await this.#archive(await this.#look(), signal);
+      this.#report('');
+    } catch (error) {
+      if (signal.aborted) return;
+      this.#report(adviceOf(error));
+      this.#pausedUntil = clock.now() + RETRY_MS;
+    }
+  }
+
+  async #archive(view: View, signal: AbortSignal): Promise<void> {
+    const onHead = (head: Head): void => {
+      this.#learn(head);
+      this.#holdIsBehind = true;
+    };
+    const { lost, head } = await this.#watched(STALL_MS_MAX, signal, (inner, onActivity) =>
+      this.#port.archive(view, { signal: inner, onHead, onActivity }),
+    );
+    this.#learn(head);
+    if (lost.isEmpty) return;
+    const message = 'the archive has a gap, because the log was purged before it was archived';
+    this.#port.log.event('backup', message, { gtids: lost.toString() });
+  }
+
+  /** Runs `job`, and gives up on it if it does not call `onActivity` for `ms`. */
+  async #watched<T>(
+    ms: number,
+    signal: AbortSignal,
+    job: (signal: AbortSignal, onActivity: () => void) => Promise<T>,
+  ): Promise<T> {
+    const { clock } = this.#port;
+    using stalled = new LinkedAbort(signal);
+    let cancel = (): void => {};
+    const onActivity = (): void => {
+      cancel();
+      cancel = clock.after(ms, () => stalled.abort());
+    };
+    onActivity();
+    try {
+      return await unlessAborted(stalled.signal, 'stopped', job(stalled.signal, onActivity));
+    } catch (error) {
+      throw stalled.signal.aborted ? new PhxError('TIMEOUT', `There was no progress for ${ms / 1000} s.`) : error;
+    } finally {
+      cancel();
+    }
+  }
+
+  #learn(head: Head): void {
+    // The hold may have been created before any node knew how far the archive reaches.
+    this.#holdIsBehind ||= this.#head === null;
+    this.#head = head;
+    this.#archived = GtidSet.parse(head.gtidSet).count();
+    this.#waiting = this.#waiting.filter(({ position }) => position > this.#archived);
+  }
+
+  /** The node that has archived moves the hold. Any node creates it, even if it has never reached the target. */
+  async #hold(): Promise<void> {
+    const view = this.#view;
+    if (view === null || (this.#held && !this.#holdIsBehind)) return;
+    const head = this.#head;
+    await this.#port.hold(view, head?.gtidSet ?? '');
+    this.#holdIsBehind = head?.gtidSet !== this.#head?.gtidSet;
+  }
+
+  #report(error: string): void {
+    const { log } = this.#port;
+    if (error !== '' && this.#error === '') log.event('backup', 'cannot archive the log', { reason: error });
+    if (error === '' && this.#error !== '') log.event('backup', 'the log can be archived again');
+    this.#error = error;
+  }
+}
+
+/** The head must follow the members and the skipped transactions even while nothing is written. */
+function isOutdated(head: Head, view: View): boolean {
+  const knowsSkips = GtidSet.parse(view.skipped ?? '').isSubsetOf(GtidSet.parse(head.skipped));
+  return view.quorum && !(knowsSkips && isDeepStrictEqual(head.stores, storesOf(view)));
+}

@@ -1,0 +1,148 @@
+/**
+ * Takes the backups that [backup] schedules, and prunes the target after each. The nodes take turns in the same order
+ * as for the archive. The one that takes a backup keeps renewing a small file in the target, so that the others wait.
+ */
+import { delay, LinkedAbort } from '../../base/async.ts';
+import { adviceOf } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { View } from '../../proto/binlogsvr-types.ts';
+import { readIfThere, type Target } from '../target/target.ts';
+import { rankOf } from './archiver.ts';
+import { ARCHIVE_FOLDER } from './files.ts';
+import type { Head } from './head.ts';
+import { lastDue, type Schedule } from './schedule.ts';
+
+const CLAIM = `${ARCHIVE_FOLDER}backup-running`;
+const TICK_MS = 1000;
+const LIST_EVERY_MS = 60_000;
+/** Each node waits this much longer than the one before it. */
+const TURN_MS = 20_000;
+const RENEW_MS = 15_000;
+/** A claim that has not changed for this long was left by a node that has died. */
+const CLAIM_MS = 60_000;
+const RETRY_MS = 600_000;
+const TARGET_MS_MAX = 60_000;
+
+export type BackupSummary = Readonly<{ id: string; gtidSet: string; finishedAt: string }>;
+
+export type ScheduledBackupsPort = Readonly<{
+  clock: Clock;
+  log: Logger;
+  schedule: Schedule | null;
+  target: Target;
+  /** What the node's archiver knows. */
+  archiver: Readonly<{ view: View | null; head: Head | null }>;
+  newestBackup: (signal: AbortSignal) => Promise<BackupSummary | null>;
+  createBackup: (signal: AbortSignal) => Promise<BackupSummary>;
+  prune: () => Promise<Readonly<{ removed: readonly string[]; archiveFiles: number }>>;
+}>;
+
+export class ScheduledBackups {
+  readonly #port: ScheduledBackupsPort;
+  /** It is undefined until the target has been listed. */
+  newest: BackupSummary | null | undefined;
+  running = false;
+  error = '';
+  #listedAt = Number.NEGATIVE_INFINITY;
+  #dueSince: number | null = null;
+  #pausedUntil = 0;
+  #claim: Readonly<{ text: string; seenAt: number }> | null = null;
+
+  constructor(port: ScheduledBackupsPort) {
+    this.#port = port;
+  }
+
+  /** Whether the archive lacks transactions that follow the newest backup. */
+  get gapAfterBackup(): boolean {
+    return (
+      this.newest != null && GtidSet.parse(this.newest.gtidSet).count() < (this.#port.archiver.head?.resumedAt ?? 0)
+    );
+  }
+
+  /** Runs until `signal` fires. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, log } = this.#port;
+    while (!signal.aborted) {
+      // The archiver reports a target that cannot be reached.
+      await this.#step(signal).catch((error: unknown) => log.debug('cannot list backups', { reason: adviceOf(error) }));
+      await delay(clock, TICK_MS, signal).catch(() => {});
+    }
+  }
+
+  async #step(signal: AbortSignal): Promise<void> {
+    const { clock, archiver } = this.#port;
+    const { view, head } = archiver;
+    // Without a head, the target may belong to another cluster.
+    if (view === null || head === null) return;
+    using limit = new LinkedAbort(signal);
+    const cancel = clock.after(TARGET_MS_MAX, () => limit.abort());
+    try {
+      const listEveryMs = this.#dueSince === null ? LIST_EVERY_MS : RENEW_MS;
+      if (clock.now() - this.#listedAt >= listEveryMs) await this.#list(limit.signal);
+      const canBackUp = view.open && view.quorum && (view.agent?.servingReads || view.agent?.servingWrites);
+      this.#dueSince = this.#isDue() && canBackUp ? (this.#dueSince ?? clock.now()) : null;
+      if (this.#dueSince === null) return;
+      if (clock.now() < Math.max(this.#pausedUntil, this.#dueSince + rankOf(view) * TURN_MS)) return;
+      this.#pausedUntil = clock.now() + RENEW_MS;
+      if (await this.#isClaimed(limit.signal)) return;
+      await this.#list(limit.signal);
+    } finally {
+      cancel();
+    }
+    if (this.#isDue()) await this.#backUp(view.node, signal);
+  }
+
+  async #list(signal: AbortSignal): Promise<void> {
+    this.#listedAt = this.#port.clock.now();
+    const newest = await this.#port.newestBackup(signal);
+    if (newest?.id !== this.newest?.id) this.error = '';
+    this.newest = newest;
+  }
+
+  #isDue(): boolean {
+    const { schedule, clock } = this.#port;
+    if (schedule === null || this.newest === undefined) return false;
+    if (this.newest === null || this.gapAfterBackup) return true;
+    return Date.parse(this.newest.finishedAt) < lastDue(schedule, clock.wall());
+  }
+
+  /** Only this node's clock is used, so the clocks of the nodes need not agree. */
+  async #isClaimed(signal: AbortSignal): Promise<boolean> {
+    const { clock, target } = this.#port;
+    const text = (await readIfThere(target, CLAIM, signal))?.toString();
+    if (text === undefined) return false;
+    if (text !== this.#claim?.text) this.#claim = { text, seenAt: clock.now() };
+    return clock.now() - this.#claim.seenAt < CLAIM_MS;
+  }
+
+  async #backUp(node: number, signal: AbortSignal): Promise<void> {
+    const { clock, log, target, createBackup, prune } = this.#port;
+    using done = new LinkedAbort(signal);
+    const renewing = (async (): Promise<void> => {
+      while (!done.signal.aborted) {
+        const text = `node ${node} at ${new Date(clock.wall()).toISOString()}\n`;
+        await target.put(CLAIM, Buffer.from(text), done.signal).catch(() => {});
+        await delay(clock, RENEW_MS, done.signal).catch(() => {});
+      }
+    })();
+    this.running = true;
+    try {
+      this.newest = await createBackup(signal);
+      this.error = '';
+      log.event('backup', 'a scheduled backup is complete', { id: this.newest.id });
+      const { removed, archiveFiles } = await prune();
+      if (removed.length + archiveFiles > 0) log.event('backup', 'old backups were removed', { removed, archiveFiles });
+    } catch (error) {
+      if (signal.aborted) return;
+      this.error = adviceOf(error);
+      this.#pausedUntil = clock.now() + RETRY_MS;
+      log.event('backup', 'a scheduled backup, or the pruning after it, failed', { reason: this.error });
+    } finally {
+      this.running = false;
+      done.abort();
+      await renewing;
+      await target.remove([CLAIM]).catch(() => {});
+    }
+  }
+}

@@ -1,0 +1,27 @@
+/** What a node's archiver reports about backups. It goes through the supervisor to binlogsvr, for the status. */
+
+export type BackupReport = Readonly<{
+  target: string;
+  /** How long the oldest transaction that the archive lacks has been in this node's log, and the limit for that. */
+  archiveLagMs: number;
+  maxLagMs: number;
+  /** Why the last attempt to use the target failed, or '' if it succeeded. */
+  archiveError: string;
+  /** False until the target's backups have been listed. */
+  listed: boolean;
+  /** The wall-clock time at which the newest complete backup was finished, or null if there is none. */
+  lastBackupAtMs: number | null;
+  /** The time between two scheduled backups, or null without a schedule. */
+  backupEveryMs: number | null;
+  /** The archive has a gap after the newest backup, so a restore cannot reach the present. */
+  gapAfterBackup: boolean;
+  backupRunning: boolean;
+  /** Why this node's last scheduled backup failed. It is '' once there is a newer backup. */
+  backupError: string;
+}>;
+
+/** `report` is null when backups are turned off or the archiver has ended. */
+export type BackupMessage = Readonly<{ kind: 'backup'; report: BackupReport | null }>;
+
+export const isBackupMessage = (message: unknown): message is BackupMessage =>
+  typeof message === 'object' && message !== null && (message as { kind?: unknown }).kind === 'backup';

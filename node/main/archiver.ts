@@ -1,0 +1,158 @@
+// The entry point of the archiver process, which a node runs only while [backup] names a target.
+
+import { rm, writeFile } from 'node:fs/promises';
+import { isDeepStrictEqual } from 'node:util';
+import { archiveLog } from '../../backup/archive/archive-log.ts';
+import { Archiver } from '../../backup/archive/archiver.ts';
+import type { Archive } from '../../backup/archive/files.ts';
+import { claimTarget } from '../../backup/archive/head.ts';
+import { ScheduledBackups } from '../../backup/archive/scheduled-backups.ts';
+import { listBackups } from '../../backup/catalog.ts';
+import { readKeyFile } from '../../backup/target/encryption.ts';
+import { openTarget } from '../../backup/target/open-target.ts';
+import { delay } from '../../base/async.ts';
+import type { BackupMessage, BackupReport } from '../../base/backup-report.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/ports.ts';
+import { systemClock as clock } from '../../base/system/system-clock.ts';
+import { rpcAddress } from '../../base/topology.ts';
+import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
+import type { View } from '../../proto/binlogsvr-types.ts';
+import type { BackupConfig } from '../config/backup-schema.ts';
+import type { NodeConfig } from '../config/config.ts';
+import { givenConfig, LiveConfig } from '../config/live-config.ts';
+import { JournalFile } from '../journal/journal-file.ts';
+import { createLogger } from '../logger.ts';
+import { archiverSamples } from '../metrics/of-archiver.ts';
+import { eventSamples } from '../metrics/of-journal.ts';
+import { holdMarkerOf } from '../process/needs-archiver.ts';
+import { STOP_MS } from '../process/stop-times.ts';
+import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
+
+const HOLD_NAME = 'archive';
+const ASK_MS = 5000;
+const REPORT_EVERY_MS = 500;
+
+/** The work for one [backup] section. It is replaced when that section changes. */
+type Work = Readonly<{ report: () => BackupReport; stop: (lastMs: number) => Promise<void> }>;
+
+export async function runArchiver(): Promise<void> {
+  dieWithSupervisor();
+  let work: Work | null = null;
+  let journal: JournalFile | null = null;
+  answerSupervisor('archiver', () => [
+    ...archiverSamples(work?.report() ?? null),
+    ...(journal === null ? [] : eventSamples('archiver', journal)),
+  ]);
+  const live = new LiveConfig(await givenConfig());
+  journal = new JournalFile(live.now.dataDir, 'archiver', live.now.node, clock);
+  const log = createLogger('archiver', live.now.node, 1, journal);
+  onStop(STOP_MS.archiver, log, async () => work?.stop(STOP_MS.archiver - 1000));
+  for (let settings: BackupConfig | null | undefined; ; await delay(clock, REPORT_EVERY_MS)) {
+    if (!isDeepStrictEqual(settings, live.now.backup)) {
+      settings = live.now.backup;
+      await work?.stop(0);
+      work = settings === null ? null : await startWork(live, settings, log);
+    }
+    if (work === null) {
+      await releaseHold(live.now).catch((error: unknown) => log.debug('the hold stays', { reason: reasonOf(error) }));
+    }
+    // The supervisor stops this process when backups are turned off and the hold is released.
+    const message: BackupMessage = { kind: 'backup', report: work?.report() ?? null };
+    process.send?.(message, undefined, undefined, () => {});
+  }
+}
+
+function ownClient({ local, self, security }: NodeConfig): ReturnType<typeof createBinlogsvrClient> {
+  return createBinlogsvrClient(rpcAddress({ host: local, rpc: self.rpc }), security, self.id);
+}
+
+async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger): Promise<Work> {
+  const { local, self, security } = live.now;
+  const { keyFile, schedule, maxLagMs, maxMiBPerS, retentionDays } = settings;
+  const own = ownClient(live.now);
+  const target = await openTarget(settings.target);
+  // The key is read at each use, so that a missing file is reported in the status and can be put right.
+  const archive = async (): Promise<Archive> => ({ target, key: keyFile === null ? null : await readKeyFile(keyFile) });
+  const archiver = new Archiver({
+    clock,
+    log,
+    maxLagMs,
+    status: async () => {
+      const { view, holds = [] } = await own.status(ASK_MS);
+      return { view, held: holds.some(({ name }) => name === HOLD_NAME) };
+    },
+    head: async (view, signal) => claimTarget(await archive(), view, signal),
+    archive: async (view, options) =>
+      archiveLog(await archive(), { host: local, port: self.dump, security, view }, options),
+    hold: async (view, gtidSet) => {
+      await writeFile(holdMarkerOf(live.now), '');
+      await changeHold(live.now, view, { gtidSet, release: false });
+    },
+  });
+  const backups = new ScheduledBackups({
+    clock,
+    log,
+    schedule,
+    target,
+    archiver,
+    newestBackup: async (signal) => (await listBackups(target, signal)).complete.at(-1) ?? null,
+    createBackup: async (signal) => {
+      const { createBackup } = await import('../../backup/create/create.ts');
+      return createBackup({ config: live.now, ...(await archive()), maxMiBPerS, signal });
+    },
+    prune: async () => {
+      const { pruneBackups } = await import('../../backup/prune.ts');
+      return pruneBackups(target, (await archive()).key, { keepDays: retentionDays });
+    },
+  });
+  const stopped = new AbortController();
+  const [archiving, backingUp] = [archiver.run(stopped.signal), backups.run(stopped.signal)];
+  log.info('archiving the log', { target: target.url });
+  return {
+    report: () => ({
+      target: target.url,
+      archiveLagMs: archiver.lagMs,
+      maxLagMs,
+      archiveError: archiver.error,
+      listed: backups.newest !== undefined,
+      lastBackupAtMs: backups.newest == null ? null : Date.parse(backups.newest.finishedAt),
+      backupEveryMs: schedule?.everyMs ?? null,
+      gapAfterBackup: backups.gapAfterBackup,
+      backupRunning: backups.running,
+      backupError: backups.error,
+    }),
+    stop: async (lastMs) => {
+      stopped.abort();
+      await archiving;
+      if (lastMs > 0) {
+        await archiver
+          .finish(AbortSignal.timeout(lastMs))
+          .catch((error: unknown) => log.warn('the end of the log is not archived', { reason: reasonOf(error) }));
+      }
+      await Promise.race([backingUp, delay(clock, ASK_MS)]);
+      target.close();
+      await own[Symbol.asyncDispose]();
+    },
+  };
+}
+
+/** A hold is a value in the log, so the request goes to the master's node. */
+async function changeHold(
+  { nodes, security }: NodeConfig,
+  { master, members = [] }: View,
+  change: Readonly<{ gtidSet: string; release: boolean }>,
+): Promise<void> {
+  const address = members.find(({ node, rpc }) => node === master && rpc > 0) ?? nodes.find(({ id }) => id === master);
+  if (address === undefined) throw new PhxError('NO_MASTER', 'there is no master');
+  await using client = createBinlogsvrClient(rpcAddress(address), security, master);
+  const { accepted, reason } = await client.holdLog({ name: HOLD_NAME, ...change }, ASK_MS);
+  if (!accepted) throw new PhxError('MEMBER_REFUSED', reason);
+}
+
+/** A node that still has [backup] creates the hold again. */
+async function releaseHold(config: NodeConfig): Promise<void> {
+  await using own = ownClient(config);
+  await changeHold(config, (await own.status(ASK_MS)).view, { gtidSet: '', release: true });
+  await rm(holdMarkerOf(config), { force: true });
+}
