@@ -1,0 +1,52 @@
+import { describe, expect, it } from 'vitest';
+import type { BackupReport } from '../../../../base/backup-report.ts';
+import { type BackupStatus, backupStatusOf, backupText } from '../../../../node/status/backup-status.ts';
+import { up } from '../../../support/fakes/status-replies.ts';
+
+const HOUR_MS = 3_600_000;
+const NOW = Date.parse('2026-01-31T14:00:00Z');
+const WELL: BackupReport = {
+  target: '/mnt/backup',
+  archiveLagMs: 0,
+  maxLagMs: 10_000,
+  archiveError: '',
+  listed: true,
+  lastBackupAtMs: NOW - 12 * HOUR_MS,
+  backupEveryMs: 24 * HOUR_MS,
+  gapAfterBackup: false,
+  backupRunning: false,
+  backupError: '',
+};
+
+function statusOf(...reports: readonly (Partial<BackupReport> & { quorum?: boolean })[]): BackupStatus {
+  const replies = reports.map(({ quorum = true, ...report }, i) => {
+    const more = { wallMs: NOW, backupJson: JSON.stringify({ ...WELL, ...report }) };
+    return [i + 1, up(i + 1, { quorum }, {}, more)] as const;
+  });
+  return backupStatusOf(new Map(replies)) as BackupStatus;
+}
+
+describe('the backup status', () => {
+  it('is absent without [backup]', () => {
+    expect(backupStatusOf(new Map([[1, up(1)]]))).toBeNull();
+  });
+
+  it('takes the least lag and the newest backup that any node knows of', () => {
+    const status = statusOf({ archiveLagMs: 5000, listed: false, lastBackupAtMs: null }, { archiveLagMs: 1500 });
+    expect([backupText(status), status.warnings]).toEqual([
+      'The last backup in /mnt/backup is 12 h 0 min old (2026-01-31 02:00:00Z), and the archive is 1.5 s behind.',
+      [],
+    ]);
+  });
+
+  it.each<[string, Parameters<typeof statusOf>]>([
+    ['the archive is 1 min 0 s behind', [{ archiveLagMs: 60_000 }, { quorum: false }]],
+    ['nodes 1 and 3 cannot archive the log: denied', [{ archiveError: 'denied' }, {}, { archiveError: 'denied' }]],
+    ['the scheduled backup failed on node 2: no room', [{}, { backupError: 'no room' }]],
+    ['the last backup is 2 d 1 h old', [{ lastBackupAtMs: NOW - 49 * HOUR_MS }]],
+    ['holds no backup', [{ lastBackupAtMs: null, backupEveryMs: null }]],
+    ['has a gap after the last backup', [{ gapAfterBackup: true }]],
+  ])('warns that %s', (warning, reports) => {
+    expect(statusOf(...reports).warnings).toEqual([expect.stringContaining(warning)]);
+  });
+});
