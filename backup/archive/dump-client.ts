@@ -6,7 +6,7 @@ import { connect, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectTls } from 'node:tls';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { isLoopback, type Security, type TlsFiles } from '../../base/topology.ts';
+import type { Security, TlsFiles } from '../../base/topology.ts';
 import { addressText } from '../../base/wording.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { AUTH_PLUGIN, scrambleCachingSha2 } from '../../mysql/protocol/auth.ts';
@@ -67,9 +67,11 @@ class DumpConnection {
   }
 
   async logIn(): Promise<void> {
-    const { host, security } = this.#port;
-    const tls = isLoopback(host) ? null : security.tls;
+    const { security } = this.#port;
     const { scramble } = parseHandshake(await this.next());
+    // The dump port offers TLS only with [tls] mysql. A connection within one machine needs none.
+    const isLocal = this.#socket.localAddress === this.#socket.remoteAddress;
+    const tls = isLocal || security.tls?.mysql == null ? null : security.tls;
     const response = encodeHandshakeResponse({
       user: INTERNAL_ACCOUNTS.replica,
       authResponse: scrambleCachingSha2(internalPassword(security.clusterSecret, 'replica'), scramble),

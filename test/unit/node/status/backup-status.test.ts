@@ -18,7 +18,9 @@ const WELL: BackupReport = {
   backupError: '',
 };
 
-function statusOf(...reports: readonly (Partial<BackupReport> & { quorum?: boolean })[]): BackupStatus {
+type OfNode = Partial<BackupReport> & { quorum?: boolean };
+
+function statusOf(...reports: OfNode[]): BackupStatus {
   const replies = reports.map(({ quorum = true, ...report }, i) => {
     const more = { wallMs: NOW, backupJson: JSON.stringify({ ...WELL, ...report }) };
     return [i + 1, up(i + 1, { quorum }, {}, more)] as const;
@@ -39,7 +41,7 @@ describe('the backup status', () => {
     ]);
   });
 
-  it.each<[string, Parameters<typeof statusOf>]>([
+  it.each<[string, OfNode[]]>([
     ['the archive is 1 min 0 s behind', [{ archiveLagMs: 60_000 }, { quorum: false }]],
     ['nodes 1 and 3 cannot archive the log: denied', [{ archiveError: 'denied' }, {}, { archiveError: 'denied' }]],
     ['the scheduled backup failed on node 2: no room', [{}, { backupError: 'no room' }]],
