@@ -1,4 +1,5 @@
 /** Messages between a node's supervisor and its children over Node's IPC channel. */
+import type { BackupMessage } from './backup-report.ts';
 
 /**
  * From the supervisor to the agent. mysqld is a child of the supervisor, so that it survives a restart of the agent and
@@ -19,8 +20,8 @@ export type FromAgent =
   | Readonly<{ kind: 'startMysqld'; file: string; args: readonly string[]; cwd: string; logFile: string }>
   | Readonly<{ kind: 'signalMysqld'; pid: number; signal: 'SIGKILL' | 'SIGTERM' }>;
 
-/** From the supervisor to binlogsvr: the process ids that the status shows. */
-export type ToBinlogsvr = Readonly<{ kind: 'pids'; pids: NodePids }>;
+/** From the supervisor to binlogsvr: the process ids and the archiver's report, which the status shows. */
+export type ToBinlogsvr = Readonly<{ kind: 'pids'; pids: NodePids }> | BackupMessage;
 
 export type NodePids = Readonly<{
   supervisor: number | null;

@@ -17,6 +17,7 @@ export const EVENT_KINDS = [
   'node', // a node started, was asked to stop, or reloaded its configuration
   'hook',
   'verify',
+  'backup', // a scheduled backup ended, or the log could not be archived
 ] as const;
 export type EventKind = (typeof EVENT_KINDS)[number];
 

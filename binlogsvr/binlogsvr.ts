@@ -79,6 +79,8 @@ export type Binlogsvr = Readonly<{
   setSyncStatus: (status: SyncStatus) => void;
   /** Takes a NodePids (base/ipc.ts) as JSON. */
   setPids: (json: string) => void;
+  /** Sets the archiver's report for the status. */
+  setBackup: (json: string) => void;
   onReport: (listener: (report: AgentReport) => void) => () => void;
   view: () => View;
   /** Returns the lag of the least-lagged node that could take over from this master, or null if there is none. */
@@ -156,6 +158,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
     agentReport: () => services.agentReport,
     setSyncStatus: (status) => services.setSyncStatus(status),
     setPids: (json) => services.setPids(json),
+    setBackup: (json) => services.setBackup(json),
     onReport: (listener) => services.onReport(listener),
     view: () => services.view(),
     candidateLagMs: () => services.candidateLagMs,

@@ -91,6 +91,7 @@ export class NodeServices {
   #sync: SyncStatus | null = null;
   #turns: NonNullable<AgentReport['turns']> = [];
   #pidsJson = '';
+  #backupJson = '';
 
   private constructor(replicatedLog: ReplicatedLog, options: Metered, process: ProcessFacts, startedAt: number) {
     const { clock, self, transport, log, meters } = options;
@@ -280,6 +281,7 @@ export class NodeServices {
       peers: this.replicatedLog.peers(),
       pid: this.#process.pid,
       pidsJson: this.#pidsJson,
+      backupJson: this.#backupJson,
       version: this.#process.version,
       uptimeMs: this.#clock.now() - this.#startedAt,
       purge: this.replicatedLog.retention.purger.status(),
@@ -406,6 +408,10 @@ export class NodeServices {
   /** Takes a NodePids (base/ipc.ts) as JSON. */
   setPids(json: string): void {
     this.#pidsJson = json;
+  }
+
+  setBackup(json: string): void {
+    this.#backupJson = json;
   }
 
   /** Stops the services and saves the applied state. The caller must close the transport and the store. */

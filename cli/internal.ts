@@ -10,6 +10,7 @@ const PROCESSES: Readonly<Record<string, (of: string) => Promise<void>>> = {
   binlogsvr: async () => (await import('../node/main/binlogsvr.ts')).runBinlogsvr(),
   agent: async () => (await import('../node/main/agent.ts')).runAgent(),
   monitor: async () => (await import('../node/main/monitor.ts')).runMonitor(),
+  archiver: async () => (await import('../node/main/archiver.ts')).runArchiver(),
   proxy: async () => (await import('../node/main/proxy.ts')).runProxy(),
   manager: async (dir) => (await import('./local/manager-main.ts')).runManager(dir),
 };

@@ -1,5 +1,6 @@
 import { oneLine } from '../base/one-line.ts';
 import { addressText, durationText, timeText } from '../base/wording.ts';
+import { backupText } from '../node/status/backup-status.ts';
 import { readerTable } from '../node/status/consumer-status.ts';
 import { standbyText } from '../node/status/standby-status.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';
@@ -38,6 +39,7 @@ export function statusLines(status: ClusterStatus, where = ''): readonly StatusL
     ...standbyText(status.standby),
     ...mastershipText(status),
     ...failoverText(status),
+    ...(status.backup === undefined ? [] : [backupText(status.backup)]),
     ...(isVerbose() ? [protocolText(status)] : []),
   ];
   const [titles = '', ...rows] = columns(nodeTable(status));

@@ -171,7 +171,7 @@ export type FlowStatus = Message<Wire.Flow>;
 
 export type NodeStatus = Message<
   Wire.NodeStatus,
-  'configVersion' | 'badValues' | 'wallMs' | 'configChecksum' | 'preparedXaMore',
+  'configVersion' | 'badValues' | 'wallMs' | 'configChecksum' | 'preparedXaMore' | 'backupJson',
   {
     view: View;
     members?: readonly MemberStatus[];

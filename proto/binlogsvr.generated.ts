@@ -560,6 +560,10 @@ export interface NodeStatus {
    */
   'consumers': (Consumer)[];
   'holds': (LogHold)[];
+  /**
+   * A BackupReport (base/backup-report.ts) as JSON, or '' if the node has no [backup].
+   */
+  'backupJson': (string);
 }
 
 export interface NoteVerifyReply {

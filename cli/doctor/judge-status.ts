@@ -1,5 +1,6 @@
 import { keyRemedy } from '../../agent/tasks/keyless-tables.ts';
 import type { NodeId } from '../../base/brands.ts';
+import { backupText } from '../../node/status/backup-status.ts';
 import type { Reply } from '../../node/status/reply.ts';
 import type { ClusterStatus } from '../../node/status/status.ts';
 import { problemsOf } from '../../node/status/verdict.ts';
@@ -26,6 +27,7 @@ export function judgeStatus(
     ...problems,
     ...(status.master === null ? [] : [ok('master', status.master, 'is the master and accepts writes')]),
     ...status.nodes.filter(({ serving }) => serving).map(({ id }) => ok('service', id, 'is in service')),
+    ...(status.backup === undefined ? [] : [ok('backup', 0, backupText(status.backup))]),
   ];
 }
 

@@ -71,6 +71,8 @@ const EXAMPLES: Readonly<Record<string, string>> = {
   'nodes.split': '54323',
   'split.tls_cert': '"/etc/phxsql/mysql.pem"',
   'split.tls_key': '"/etc/phxsql/mysql.pem"',
+  'backup.target': '"s3://backups/prod"',
+  'backup.key_file': '"/etc/phxsql/backup.key"',
   'lease.lease_ms': '3000',
   'lease.renew_ms': '500',
   'lease.takeover_ms': '3400',

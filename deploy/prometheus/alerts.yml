@@ -145,6 +145,38 @@ groups:
         annotations:
           summary: "log that {{ $labels.hold }} of cluster {{ $labels.cluster }} has not read was purged"
           description: "Run phxsql status to see on which nodes. If no node has that log, a consumer needs a new snapshot."
+      - alert: PhxsqlArchiveBehind
+        expr: min by (cluster) (phxsql_archive_lag_seconds and phxsql_paxos_quorum == 1) > 2 * max by (cluster) (phxsql_archive_max_lag_seconds)
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "the log archive of cluster {{ $labels.cluster }} is {{ $value | humanizeDuration }} behind"
+          description: "A restore would lack the newest commits. Run phxsql status to see why."
+      - alert: PhxsqlArchiveFailing
+        expr: phxsql_archive_failing == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the backup target"
+          description: "Run phxsql status to see why."
+      - alert: PhxsqlArchiveGap
+        expr: min by (cluster) (phxsql_archive_gap) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "the log archive of cluster {{ $labels.cluster }} has a gap after the last backup"
+          description: "A restore cannot reach the present until there is a new backup. Run phxsql backup create unless one is running."
+      - alert: PhxsqlBackupOverdue
+        expr: time() - max by (cluster) (phxsql_backup_last_timestamp_seconds) > 2 * max by (cluster) (phxsql_backup_interval_seconds > 0)
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "cluster {{ $labels.cluster }} has no recent backup"
+          description: "Run phxsql events --kind backup to see why the scheduled backups fail."
       - alert: PhxsqlCertificateExpires
         expr: phxsql_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels:

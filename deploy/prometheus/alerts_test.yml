@@ -295,6 +295,47 @@ tests:
             exp_annotations:
               summary: "log that cdc:cut of cluster c has not read was purged"
               description: "Run phxsql status to see on which nodes. If no node has that log, a consumer needs a new snapshot."
+  - name: an archive that is behind and has a gap, a target that fails, and an old backup
+    interval: 1m
+    input_series:
+      - {series: 'phxsql_paxos_quorum{cluster="c", instance="a"}', values: "1x90"}
+      - {series: 'phxsql_archive_lag_seconds{cluster="c", instance="a"}', values: "5x10 60x80"}
+      - {series: 'phxsql_archive_max_lag_seconds{cluster="c", instance="a"}', values: "10x90"}
+      - {series: 'phxsql_archive_failing{cluster="c", instance="a"}', values: "0x10 1x80"}
+      - {series: 'phxsql_archive_gap{cluster="c", instance="a"}', values: "0x10 1x80"}
+      - {series: 'phxsql_backup_last_timestamp_seconds{cluster="c", instance="a"}', values: "60x90"}
+      - {series: 'phxsql_backup_interval_seconds{cluster="c", instance="a"}', values: "600x90"}
+    alert_rule_test:
+      - {eval_time: 10m, alertname: PhxsqlArchiveBehind}
+      - {eval_time: 70m, alertname: PhxsqlBackupOverdue}
+      - eval_time: 20m
+        alertname: PhxsqlArchiveBehind
+        exp_alerts:
+          - exp_labels: {cluster: c, severity: critical}
+            exp_annotations:
+              summary: "the log archive of cluster c is 1m 0s behind"
+              description: "A restore would lack the newest commits. Run phxsql status to see why."
+      - eval_time: 20m
+        alertname: PhxsqlArchiveFailing
+        exp_alerts:
+          - exp_labels: {cluster: c, instance: a, severity: warning}
+            exp_annotations:
+              summary: "a cannot use the backup target"
+              description: "Run phxsql status to see why."
+      - eval_time: 20m
+        alertname: PhxsqlArchiveGap
+        exp_alerts:
+          - exp_labels: {cluster: c, severity: critical}
+            exp_annotations:
+              summary: "the log archive of cluster c has a gap after the last backup"
+              description: "A restore cannot reach the present until there is a new backup. Run phxsql backup create unless one is running."
+      - eval_time: 85m
+        alertname: PhxsqlBackupOverdue
+        exp_alerts:
+          - exp_labels: {cluster: c, severity: warning}
+            exp_annotations:
+              summary: "cluster c has no recent backup"
+              description: "Run phxsql events --kind backup to see why the scheduled backups fail."
   - name: processes that are started again and again; three times within an hour may be
     interval: 1m
     input_series:

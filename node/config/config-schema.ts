@@ -7,6 +7,7 @@ import { DEFAULT_PROXY_LIMITS } from '../../proxy/limits.ts';
 import { networkFault } from '../../proxy/networks.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../proxy/split/host.ts';
 import { DEFAULT_GROUP_COMMIT_MS } from '../../sync/group-commit.ts';
+import { backupSchema } from './backup-schema.ts';
 import { serverSchema } from './server-schema.ts';
 
 /**
@@ -488,6 +489,7 @@ export const fileSchema = z.strictObject({
     .describe(
       'How much of the replicated log this node keeps beyond what the members need. A node that was away longer must be cloned.',
     ),
+  backup: backupSchema.prefault({}).describe('Scheduled backups and the log archive. Give all nodes the same values.'),
   proxy: proxySchema.prefault({}).describe('The ports that clients connect to.'),
   split: splitSchema.prefault({}).describe('The statement-aware port.'),
   recovery: recoverySchema.prefault({}).describe('How a node with unusable data is re-cloned.'),
@@ -519,6 +521,7 @@ const TABLES: Readonly<Record<string, z.ZodObject>> = {
   join: joinSchema,
   lease: leaseSchema,
   log: logSchema,
+  backup: backupSchema,
   proxy: proxySchema,
   split: splitSchema,
   recovery: recoverySchema,

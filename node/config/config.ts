@@ -21,6 +21,7 @@ import type { ElectionRule, MemberKind } from '../../proto/binlogsvr-types.ts';
 import type { ProxyLimits } from '../../proxy/limits.ts';
 import type { SplitLimits } from '../../proxy/split/host.ts';
 import type { SplitSettings } from '../../proxy/split/split-port.ts';
+import { type BackupConfig, backupConfigOf } from './backup-schema.ts';
 import { type DerivedConfig, takeoverMsMin, withDerived } from './config-derived.ts';
 import { withEnvironment } from './config-env.ts';
 import { type ConfigFile, fileSchema, GiB, HOUR_MS } from './config-schema.ts';
@@ -63,6 +64,8 @@ export type NodeConfig = Readonly<{
     syncMaster: boolean;
   }>;
   log: PurgePolicy;
+  /** Null if [backup] names no target. */
+  backup: BackupConfig | null;
   proxy: ProxyConfig;
   split: SplitConfig;
   recovery: ReclonePolicy;
@@ -222,6 +225,7 @@ export function nodeConfigOf(
       keepBytes: Math.round(raw.log.keep_gib * GiB),
       capBytes: Math.round(raw.log.cap_gib * GiB),
     },
+    backup: backupConfigOf(raw.backup, base),
     proxy: proxyConfig(raw),
     split: splitConfig(raw, at, files),
     recovery: {

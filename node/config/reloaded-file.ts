@@ -18,6 +18,8 @@ export const RELOADED: ReadonlySet<string> = new Set([
   ...['split.max_connections', 'split.slave_wait_ms', 'split.max_slave_lag_ms'],
   ...['recovery.reprovision', 'recovery.diverged_data', 'recovery.clone_max_mib_per_s'],
   ...['hooks.on_promote', 'hooks.on_demote', 'hooks.on_failover', 'hooks.on_node_down', 'hooks.timeout_ms'],
+  ...['backup.target', 'backup.key_file', 'backup.schedule', 'backup.retention_days'],
+  ...['backup.max_lag_ms', 'backup.max_mib_per_s'],
   'chaos.allow',
 ]);
 

@@ -122,6 +122,7 @@ export async function runBinlogsvr(): Promise<void> {
   binlogsvr.replicatedLog.events.onChange(() => founder.look(binlogsvr.replicatedLog.state.baseline !== null));
   process.on('message', (message: ToBinlogsvr) => {
     if (message.kind === 'pids') binlogsvr.setPids(JSON.stringify(message.pids));
+    if (message.kind === 'backup') binlogsvr.setBackup(message.report === null ? '' : JSON.stringify(message.report));
   });
 
   sendSettingsToSupervisor(binlogsvr.replicatedLog);

@@ -129,6 +129,15 @@ export const METRICS = {
     'Lag of the most up-to-date replica that could become master (master only); -1 if there is none',
   ),
 
+  // backups and the log archive, on nodes with [backup]
+  phxsql_archive_lag_seconds: gauge('Age of the oldest commit that this node does not know to be archived'),
+  phxsql_archive_max_lag_seconds: gauge('The lag that max_lag_ms in [backup] allows'),
+  phxsql_archive_failing: gauge('1 while this node cannot use the backup target'),
+  phxsql_archive_gap: gauge('1 if the archive lacks transactions that follow the last backup'),
+  phxsql_backup_last_timestamp_seconds: gauge('Time at which the last complete backup was finished; 0 without one'),
+  phxsql_backup_interval_seconds: gauge('Time between two scheduled backups; 0 without a schedule'),
+  phxsql_backup_running: gauge('1 while this node takes a scheduled backup'),
+
   // mysqld
   phxsql_mysqld_up: gauge('1 while the mysqld of this node runs'),
   phxsql_mysqld_starts_total: counter('Starts of mysqld since the supervisor started'),

@@ -4,6 +4,8 @@ export const STOP_MS = {
   agent: 20_000,
   proxy: 3000,
   binlogsvr: 5000,
+  /** Covers archiving the end of the log. */
+  archiver: 5000,
   /** Longer than the time that hooks get at shutdown (monitor/hook-runner.ts). */
   monitor: 8000,
 } as const;

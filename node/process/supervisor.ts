@@ -1,5 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { isBackupMessage } from '../../base/backup-report.ts';
 import { type ClusterSettings, isClusterSettingsMessage } from '../../base/cluster-settings.ts';
 import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -15,6 +16,7 @@ import type { Command } from './launcher.ts';
 import { Launcher } from './launcher.ts';
 import { COMPONENT_PATIENCE, PROXY_PATIENCE } from './liveness.ts';
 import { MysqldChild } from './mysqld-child.ts';
+import { needsArchiver } from './needs-archiver.ts';
 import { allPids, writePids } from './pids-file.ts';
 import { STOP_MS } from './stop-times.ts';
 
@@ -26,6 +28,7 @@ import { STOP_MS } from './stop-times.ts';
  *                ├─ agent                         restarted; mysqld stays (a witness has neither)
  *                ├─ proxy worker × N              restarted, gets the last view
  *                ├─ monitor                       restarted, gets the last view; collects the others' metrics
+ *                ├─ archiver                      only with [backup]; restarted
  *                └─ mysqld                        started and stopped only at the agent's request
  *
  * A component that runs but stops answering is killed and restarted (liveness.ts).
@@ -40,6 +43,8 @@ export type SupervisorOptions = Readonly<{
   proxies: readonly Command[];
   /** Started once it has something to do (monitor/hooks.ts). */
   monitor: Command;
+  /** Runs only while needs-archiver.ts says so. */
+  archiver?: Command;
   /** Follows the cluster's views for the proxy workers; called once, `deliver` with each new view. */
   startFeed: (deliver: (view: object) => void) => ProxyFeed;
   /** Called with the cluster-wide settings when binlogsvr starts and when they change. */
@@ -65,6 +70,7 @@ export const MONITOR_LATEST_MS = 5000;
 /** Extra work when a component has started or sends a message. */
 type ChildHandlers = Readonly<{
   up?: (child: Child) => unknown;
+  down?: () => unknown;
   message?: (message: unknown, child: Child) => unknown;
 }>;
 
@@ -75,6 +81,8 @@ export class Supervisor {
   readonly #proxies: readonly Child[];
   readonly #monitor: Child;
   readonly #mysqld: MysqldChild;
+  readonly #newArchiver: (command: Command) => Child;
+  #archiver: Child | null = null;
   readonly #measures = new ProcessMeasures('supervisor');
   #config: NodeConfig;
   #feed: ProxyFeed | null = null;
@@ -114,7 +122,10 @@ export class Supervisor {
             for (const level of this.#levels.values()) child.send(level);
             handlers.up?.(child);
           },
-          down: () => this.#pidsChanged(),
+          down: () => {
+            this.#pidsChanged();
+            handlers.down?.();
+          },
           message: (message) => void (this.#forwardMetrics(message) || handlers.message?.(message, child)),
         },
       });
@@ -141,6 +152,11 @@ export class Supervisor {
     });
     const fromMonitor = (message: unknown): void => this.#fromMonitor(message);
     this.#monitor = component('monitor', options.monitor, { up: lastView, message: fromMonitor });
+    const ofArchiver: ChildHandlers = {
+      message: (message, child) => this.#fromArchiver(message, child),
+      down: () => this.#binlogsvr.send({ kind: 'backup', report: null } satisfies ToBinlogsvr),
+    };
+    this.#newArchiver = (command) => component('archiver', command, ofArchiver);
   }
 
   start(): void {
@@ -158,9 +174,27 @@ export class Supervisor {
 
   /** Starts the monitor once. After that it is restarted like the other components. */
   #beginMonitor(): void {
+    this.#beginArchiver();
     if (this.#monitorBegun || !needsMonitor(this.#config)) return;
     this.#monitorBegun = true;
     this.#monitor.start();
+  }
+
+  /** The archiver starts as late as the monitor, and for the same reason. */
+  #beginArchiver(): void {
+    const command = this.#options.archiver;
+    if (command === undefined || this.#archiver !== null || this.#stopping !== undefined) return;
+    if (!needsArchiver(this.#config)) return;
+    this.#archiver = this.#newArchiver(command);
+    this.#archiver.start();
+  }
+
+  #fromArchiver(message: unknown, archiver: Child): void {
+    if (!isBackupMessage(message)) return;
+    this.#binlogsvr.send(message);
+    if (message.report !== null || archiver !== this.#archiver || needsArchiver(this.#config)) return;
+    this.#archiver = null;
+    void archiver.stop(STOP_MS.archiver);
   }
 
   pids(): NodePids {
@@ -204,13 +238,14 @@ export class Supervisor {
     if (this.#mysqld.pid !== null) log.warn('mysqld outlived the agent: killed', { child: this.#mysqld.pid });
     await this.#mysqld.kill();
     await Promise.all(this.#proxies.map((proxy) => proxy.stop(STOP_MS.proxy)));
+    await this.#archiver?.stop(STOP_MS.archiver);
     await this.#feed?.[Symbol.asyncDispose]();
     await Promise.all([this.#binlogsvr.stop(STOP_MS.binlogsvr), this.#monitor.stop(STOP_MS.monitor)]);
     log.info('stopped');
   }
 
   #components(): readonly Child[] {
-    const all = [this.#binlogsvr, this.#agent, ...this.#proxies, this.#monitor];
+    const all = [this.#binlogsvr, this.#agent, ...this.#proxies, this.#monitor, this.#archiver];
     return all.filter((child) => child !== null);
   }
 

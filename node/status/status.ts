@@ -11,6 +11,7 @@ import type {
 } from '../../proto/binlogsvr-types.ts';
 import { NO_PIDS } from '../process/pids-file.ts';
 import { applierWarnings, describeDdl } from './applier-status.ts';
+import { type BackupStatus, backupStatusOf } from './backup-status.ts';
 import { type Readers, readersOf } from './consumer-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import type { Reply } from './reply.ts';
@@ -42,6 +43,8 @@ export type ClusterStatus = Readonly<{
   flow: FlowState | null;
   /** Only a standby cluster has this. Its master serves reads only. */
   standby?: StandbyStatus;
+  /** Absent if no node that answers has [backup]. */
+  backup?: BackupStatus;
   /** Risks that do not stop the cluster from serving. `phxsql doctor` and the verdict include all of them. */
   warnings: readonly string[];
   nodes: readonly NodeState[];
@@ -134,6 +137,7 @@ export function mergeStatus(
   const kindOf = (id: number): MemberKind => members.find(({ node }) => node === id)?.kind ?? 'voter';
   const holder = newest === null ? undefined : [...views.values()].find((view) => holdsLease(view, newest));
   const standby = standbyStatusOf(newest, views.get(newest?.master as NodeId));
+  const backup = backupStatusOf(replies);
   return {
     cluster: cluster.cluster,
     epoch: newest?.epoch ?? 0,
@@ -146,7 +150,9 @@ export function mergeStatus(
     chosenIndex: Math.max(0, ...[...views.values()].map((view) => view.chosenIndex)),
     flow: newest === null ? null : flowOf(replies.get(newest.master as NodeId)),
     ...(standby === null ? {} : { standby }),
+    ...(backup === null ? {} : { backup }),
     warnings: [
+      ...(backup?.warnings ?? []),
       ...applierWarnings([...views.values()]),
       ...[...views.values()].flatMap(warningsOf),
       ...[...replies].flatMap(certificateWarnings),

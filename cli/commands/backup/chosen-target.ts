@@ -3,6 +3,7 @@ import { type BackupKey, readKeyFile } from '../../../backup/target/encryption.t
 import { openTarget } from '../../../backup/target/open-target.ts';
 import type { Target } from '../../../backup/target/target.ts';
 import { PhxError } from '../../../base/errors.ts';
+import { configuredBackup } from './configured-backup.ts';
 
 export type TargetFlags = Readonly<{ to?: string; from?: string; keyFile?: string; dir?: string; config?: string }>;
 
@@ -10,13 +11,15 @@ export type ChosenTarget = Disposable & Readonly<{ target: Target; key: BackupKe
 
 /** `flag` is the one that names the target in this command. */
 export async function openChosenTarget(flags: TargetFlags, flag: 'to' | 'from'): Promise<ChosenTarget> {
-  const url = flags[flag];
+  const configured = flags[flag] === undefined ? configuredBackup(flags) : null;
+  const url = flags[flag] ?? configured?.target;
+  const keyFile = flags.keyFile ?? configured?.keyFile ?? null;
   if (url === undefined) {
     throw new PhxError('CONFIG_INVALID', 'No backup target is named.', {
-      hint: `Give --${flag} with a directory or s3://BUCKET/PREFIX.`,
+      hint: `Give --${flag} with a directory or s3://BUCKET/PREFIX, or set target in [backup].`,
     });
   }
-  const key = flags.keyFile === undefined ? null : await readKeyFile(flags.keyFile);
+  const key = keyFile === null ? null : await readKeyFile(keyFile);
   const target = await openTarget(url);
   return { target, key, [Symbol.dispose]: () => target.close() };
 }

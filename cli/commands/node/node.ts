@@ -84,6 +84,7 @@ export async function runNode(file: string): Promise<void> {
     agent: witness ? null : componentOf('agent', config),
     proxies: proxyCommands(componentOf('proxy', config), config, log),
     monitor: componentOf('monitor', config),
+    archiver: componentOf('archiver', config),
     startFeed: (deliver) => startFeed(config, log, deliver),
     clock: systemClock,
     log,

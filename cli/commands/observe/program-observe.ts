@@ -10,8 +10,8 @@ import type { QuorumOptions } from './quorum-read.ts';
 import type { WatchOptions } from './watch.ts';
 
 function processOf(text: string): string {
-  if (/^(mysqld|binlogsvr|agent|proxy(-\d+)?|monitor|supervisor)$/.test(text)) return text;
-  throw new InvalidArgumentError('Give one of mysqld, binlogsvr, agent, proxy, monitor, supervisor.');
+  if (/^(mysqld|binlogsvr|agent|proxy(-\d+)?|monitor|archiver|supervisor)$/.test(text)) return text;
+  throw new InvalidArgumentError('Give one of mysqld, binlogsvr, agent, proxy, monitor, archiver, supervisor.');
 }
 
 function levelOf(text: string): LogLevel {
@@ -51,7 +51,7 @@ Examples:
     .action(async (flags: EventsOptions) => (await import('./events.ts')).showEvents(flags));
   withWhere(program.command('logs').description("print the logs of the nodes' processes, mysqld included"))
     .option('--node <id>', 'show only this node', nodeNumber)
-    .option('--process <name>', 'show only mysqld, binlogsvr, agent, proxy, monitor or supervisor', processOf)
+    .option('--process <name>', 'show only mysqld, binlogsvr, agent, proxy, monitor, archiver or supervisor', processOf)
     .option('-n, --lines <n>', 'how many of the newest lines to show', integer, 100)
     .option('-f, --follow', 'keep printing new lines until Ctrl-C')
     .option('--json', 'print one JSON object per line')
@@ -123,7 +123,7 @@ Examples:
       .argument('<level>', LOG_LEVELS.join(', '), levelOf),
   )
     .option('--node <id>', 'change only this node', nodeNumber)
-    .option('--process <name>', 'change only binlogsvr, agent, proxy, monitor or supervisor')
+    .option('--process <name>', 'change only binlogsvr, agent, proxy, monitor, archiver or supervisor')
     .option('--json', "print each node's answer as JSON")
     .addHelpText(
       'after',
