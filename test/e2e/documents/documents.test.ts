@@ -9,6 +9,7 @@ import { Hosts } from '../../support/hosts.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
 import { FULL } from '../../support/tier.ts';
+import { BACKUPS } from './backup-script.ts';
 import {
   aside,
   CONTAINERS,
@@ -39,7 +40,7 @@ const BY_CI = [
 ];
 
 const steps: readonly Step[] = [
-  ...[...FIRST_CLUSTER, ...EXAMPLES, ...EXISTING_SERVER, ...CONTAINERS, ...DEVELOPERS],
+  ...[...FIRST_CLUSTER, ...EXAMPLES, ...BACKUPS, ...EXISTING_SERVER, ...CONTAINERS, ...DEVELOPERS],
   ...SEVERAL_HOSTS.flatMap(([, typed]) => typed),
 ];
 
@@ -141,6 +142,11 @@ describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () =
     const folder = checkout();
     await type('here', folder, FIRST_CLUSTER);
     await type('here', folder, EXAMPLES);
+  });
+
+  test('docs/BACKUP.md: backups, and a restore to a point in time', async () => {
+    await startHosts('here');
+    await type('here', checkout(), BACKUPS);
   });
 
   test('docs/INSTALL.md: from an existing server', async () => {

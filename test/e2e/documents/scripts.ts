@@ -192,75 +192,10 @@ const HOST_PASSWORD = '-u root -p"$(cat /etc/phxsql/root.password)"';
 const bring = (host: string, node: number): Step =>
   aside(`scp -r prod/node-${node} ${host}:/etc/phxsql && scp phxsql-0.1.0.tgz deploy/phxsql@.service ${host}:`);
 
-const REPLICA_PASSWORD = '"$(phxsql account replica show --json | jq -r .password)"';
-const AT_MASTER = `mysql -h db2 -P 54321 ${HOST_PASSWORD}`;
-const sql = (text: string): Step => aside(`${AT_MASTER} -e "${text}"`);
-/** Until the only row of `query` is `row`. */
-const shows = (client: string, query: string, row: string): Step =>
-  aside(`until ${client} -Ne "${query}" | tee /dev/stderr | grep -qx '${row}'; do sleep 0.5; done`);
-
-/** docs/BACKUP.md: all of it comes back where none of it is left. */
-const BACKUP: readonly Step[] = [
-  sql(
-    "CREATE ROLE reader; CREATE USER app@'%' IDENTIFIED BY 'secret' DEFAULT ROLE reader; GRANT SELECT ON shop.* TO reader",
-  ),
-  sql(
-    'CREATE PROCEDURE shop.p() SELECT 1; CREATE EVENT shop.e ON SCHEDULE EVERY 1 DAY DO DELETE FROM shop.orders WHERE id < 0',
-  ),
-  // What is dumped has to be at the slave.
-  shows(
-    `mysql -h db2 -P 54322 ${HOST_PASSWORD}`,
-    "SELECT COUNT(*) FROM information_schema.events WHERE event_name = 'e'",
-    '1',
-  ),
-  ...plain(`
-    mysqldump --single-transaction --routines -h db2 -P 54322 ${HOST_PASSWORD} --databases shop > shop.sql
-    mysqldump --events --no-create-db --no-create-info --no-data --skip-triggers --set-gtid-purged=OFF -h db2 -P 54321 ${HOST_PASSWORD} --databases shop > events.sql`),
-  {
-    command: `for show in 'CREATE USER' 'GRANTS FOR'; do
-${AT_MASTER} -Nre "SELECT CONCAT('SHOW $show ', QUOTE(user), '@', QUOTE(host), ';') FROM mysql.user WHERE user NOT RLIKE '^(root$|mysql[.]|phxsql_)' ORDER BY account_locked DESC" |
-${AT_MASTER} -Nr --init-command='SET print_identified_with_as_hex = ON' | sed 's/$/;/'
-done > accounts.sql`,
-  },
-  sql("DROP DATABASE shop; DROP USER app@'%'; DROP ROLE reader"),
-  {
-    command: `sed '/^SET @@GLOBAL.GTID_PURGED.*;$/d; /^SET @@GLOBAL.GTID_PURGED/,/;$/d; /^SET @.*LOG_BIN/d' accounts.sql shop.sql events.sql | ${AT_MASTER}`,
-  },
-  shows('mysql -h db2 -P 54321 -u app -psecret', 'SELECT COUNT(*) FROM shop.orders', '3'),
-  shows(AT_MASTER, 'SELECT status FROM information_schema.events', 'ENABLED'),
-  aside(`${AT_MASTER} -e 'CALL shop.p()'`),
-  // It goes on until somebody ends it, here once it has come to the file of another master.
-  aside(`(until compgen -G '[2-9]-binlog.??????'; do sleep 0.1; done; pkill -f stop-neve[r]) > /dev/null 2>&1 &`),
-  {
-    command: `mysqlbinlog --read-from-remote-server --raw --stop-never -h db2 -P 6000 -u phxsql_repl -p${REPLICA_PASSWORD} ''`,
-    codes: [143, -1],
-  },
-];
-
-const DROPS = `mysqlbinlog --read-from-remote-source=BINLOG-DUMP-GTIDS --to-last-log -h db2 -P 6000 -u phxsql_repl -p${REPLICA_PASSWORD} '' | grep -iE '^(SET @@SESSION.GTID_NEXT|DROP )' | grep -i -B 1 '^DROP '`;
-const BESIDE = 'mysql -S /var/lib/rescue.sock -u root';
-
-/** docs/BACKUP.md "Restore to a point in time": with what was written after the dump. */
-const RESCUE: readonly Step[] = [
-  sql("INSERT INTO shop.orders (customer) VALUES (4), (5); CREATE USER later@'%'; GRANT SELECT ON shop.* TO later@'%'"),
-  sql('DROP TABLE shop.orders'),
-  { command: DROPS },
-  // No mysqld is in the PATH of a host whose MySQL was unpacked into the cache.
-  aside('export PHXSQL_CONFIG=/etc/phxsql/node.toml PATH=$HOSTS_DIR/bin/server:$PATH'),
-  ...plain(`
-    mysqld --no-defaults --user=root --datadir=/var/lib/rescue --initialize-insecure
-    mysqld --no-defaults --user=root --datadir=/var/lib/rescue --socket=/var/lib/rescue.sock --skip-networking --mysqlx=OFF --secure-file-priv=NULL --gtid-mode=ON --enforce-gtid-consistency=ON --replicate-wild-do-table=shop.% &`),
-  CONFIG,
-  shows(BESIDE, 'SELECT 1', '1'),
-  { command: `${BESIDE} < shop.sql` },
-  aside(`${BESIDE} -e "CHANGE REPLICATION SOURCE TO SOURCE_HOST = 'db2', SOURCE_PORT = 6000, SOURCE_USER = 'phxsql_repl',
-    SOURCE_PASSWORD = '$(phxsql account replica show --json | jq -r .password)', SOURCE_AUTO_POSITION = 1, SOURCE_SSL = 1;
-    START REPLICA UNTIL SQL_BEFORE_GTIDS = '$(${DROPS} | tail -2 | cut -d "'" -f 2 | head -1)'"`),
-  shows(BESIDE, 'SELECT service_state FROM performance_schema.replication_applier_status', 'OFF'),
-  { command: `mysqldump -S /var/lib/rescue.sock -u root --set-gtid-purged=OFF shop orders | ${AT_MASTER} shop` },
-  shows(AT_MASTER, 'SELECT COUNT(*) FROM shop.orders', '5'),
-  aside(`${BESIDE} -e SHUTDOWN`),
-];
+/** docs/BACKUP.md "Logical dumps". backup-script.ts has the rest of that page. */
+const DUMPS = plain(`
+  mysqldump --single-transaction --routines -h db2 -P 54322 ${HOST_PASSWORD} --databases shop > shop.sql
+  mysqldump --events --no-create-db --no-create-info --no-data --skip-triggers --set-gtid-purged=OFF -h db2 -P 54321 ${HOST_PASSWORD} --databases shop > events.sql`);
 
 /** The life of a cluster on several hosts as the manual describes it, and the examples with --config. */
 export const SEVERAL_HOSTS: Places = [
@@ -298,8 +233,7 @@ export const SEVERAL_HOSTS: Places = [
         phxsql config show --config /etc/phxsql/node.toml --json
         phxsql config set log.keep_hours=7d --config /etc/phxsql/node.toml
         phxsql verify`),
-      ...BACKUP,
-      ...RESCUE,
+      ...DUMPS,
     ],
   ],
   [FIRST_THREE, [CONFIG, ...plain('phxsql config apply')]],
