@@ -26,7 +26,8 @@ import type { Throttle } from './throttle.ts';
 const TRAILER_START = Buffer.from('502a4d1820000000', 'hex');
 const TRAILER_BYTES = TRAILER_START.length + 32;
 const CHUNK_BYTES = 256 * 1024;
-const ZSTD_LEVEL = 3;
+/** Packing runs on a node that serves, so the fastest regular level is used rather than zstd's default of 3. */
+const ZSTD_LEVEL = 1;
 
 /** `bytes` is the size in the target, and `sha256` is the checksum in the trailer. */
 export type Packed = Readonly<{ name: string; bytes: number; rawBytes: number; sha256: string }>;

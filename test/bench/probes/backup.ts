@@ -5,7 +5,8 @@
  *   node test/bench/probes/backup.ts [--mib 1024[,10240]] [--rounds 3]
  *
  * Both copy the same replica of an idle cluster, and both sync what they write. The data grows from one size to the
- * next. It needs eight times the largest size of disk, and tar and zstd.
+ * next. zstd runs at its default level and the backup at level 1, so the last two columns give the sizes.
+ * It needs eight times the largest size of disk, and tar and zstd.
  */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -13,6 +14,8 @@ import { mkdtempDisposableSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import { listBackups } from '../../../backup/catalog.ts';
+import { openTarget } from '../../../backup/target/open-target.ts';
 import { setup } from '../../support/build.ts';
 import { runToEnd, TestCluster } from '../../support/cluster.ts';
 import { median } from '../../support/workloads/writers.ts';
@@ -20,14 +23,13 @@ import { positive, positives } from '../flags.ts';
 import { table } from '../table.ts';
 
 const MIB = 1024 * 1024;
-const ROWS_AT_ONCE = 4000;
 const STEP_MS_MAX = 3_600_000;
 const SAMPLE_MS = 20;
 const SETTINGS = '[mysqld]\ninnodb_redo_log_capacity = "1G"\nbinlog_expire_logs_seconds = 60\n[log]\nkeep_gib = 1\n';
 /** Half of each row is random hexadecimal text, so the data compresses to about a quarter. */
-const INSERT = `INSERT /*+ SET_VAR(cte_max_recursion_depth = ${ROWS_AT_ONCE}) */ INTO b.t (k, body)
-  WITH RECURSIVE s (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < ${ROWS_AT_ONCE})
-  SELECT n, CONCAT(HEX(RANDOM_BYTES(250)), REPEAT(MD5(n), 15)) FROM s`;
+const INSERT = `INSERT INTO b.t (k, body) WITH RECURSIVE s (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 64)
+  SELECT x.n * y.n, CONCAT(HEX(RANDOM_BYTES(250)), REPEAT(CONCAT('customer ', x.n + 10, ' item ', y.n + 10, ' '), 24))
+  FROM s AS x, s AS y`;
 
 const { values: flags } = parseArgs({
   options: { mib: { type: 'string', default: '1024' }, rounds: { type: 'string', default: '3' } },
@@ -75,17 +77,31 @@ const remove = (...paths: readonly string[]): void => {
   for (const path of paths) rmSync(path, { recursive: true, force: true });
 };
 
+let plainMib = 0;
+
 async function plainSeconds(): Promise<number> {
   const began = performance.now();
   await cluster.adminQuery(replica, `CLONE LOCAL DATA DIRECTORY = '${copy}'`);
   const pack = 'tar -C "$0" -cf - . | zstd -q -3 -T0 -o "$0.zst" && sync "$0.zst" && rm -r "$0"';
   await runToEnd('bash', ['-o', 'pipefail', '-c', pack, copy], STEP_MS_MAX);
   const seconds = (performance.now() - began) / 1000;
+  plainMib = statSync(`${copy}.zst`).size / MIB;
   remove(`${copy}.zst`);
   return seconds;
 }
 
-const row = table('data MiB', 'CLONE + zstd s', 'backup s', 'ratio', 's per GiB', 'peak MiB', 'restore s', 'peak MiB');
+const row = table(
+  'data MiB',
+  'CLONE + zstd s',
+  'backup s',
+  'ratio',
+  's per GiB',
+  'peak MiB',
+  'restore s',
+  'peak MiB',
+  'zstd MiB',
+  'backup MiB',
+);
 for (const mib of sizes) {
   const tableMib = (): number => statSync(join(cluster.nodeDir(master.id), 'mysql', 'b', 't.ibd')).size / MIB;
   while (tableMib() < mib) await cluster.sql(master.rw, INSERT);
@@ -101,6 +117,7 @@ for (const mib of sizes) {
   }
   const ports = ['--port-offset', String(TestCluster.nextOffset())];
   const restore = await measured('restore', '--from', target, '--dir', restored, ...ports);
+  const { complete } = await listBackups(await openTarget(target));
   remove(target, restored);
   const [theirs, seconds] = [median(plain), median(ours.map((cost) => cost.seconds))];
   const peakMib = Math.max(...ours.map((cost) => cost.peakMib));
@@ -108,5 +125,6 @@ for (const mib of sizes) {
     ...[Math.round(tableMib()), theirs.toFixed(1), seconds.toFixed(1), (seconds / theirs).toFixed(2)],
     ...[((seconds * 1024) / tableMib()).toFixed(1), Math.round(peakMib)],
     ...[restore.seconds.toFixed(1), Math.round(restore.peakMib)],
+    ...[plainMib, (complete[0]?.storedBytes ?? 0) / MIB].map(Math.round),
   );
 }
