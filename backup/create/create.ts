@@ -122,9 +122,11 @@ async function makeScratchFolder({ dataDir, cluster, self }: NodeConfig, within:
   const folder =
     within === undefined ? join(dataDir, 'backup-copy') : resolve(within, `phxsql-backup-${cluster}-${self.rpc}`);
   try {
-    await mkdir(folder, { recursive: true, mode: 0o700 });
+    const first = (await mkdir(folder, { recursive: true, mode: 0o700 })) ?? folder;
     const { uid, gid } = await stat(dataDir);
-    if (process.getuid?.() === 0) await chown(folder, uid, gid);
+    if (process.getuid?.() === 0) {
+      for (let made = folder; made.length >= first.length; made = dirname(made)) await chown(made, uid, gid);
+    }
     return folder;
   } catch (cause) {
     throw new PhxError('STORE_IO', `Cannot create the scratch directory ${folder}: ${reasonOf(cause)}`, { cause });

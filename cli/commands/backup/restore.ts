@@ -6,7 +6,7 @@ import { parseStopPoint, type StopFlags } from '../../../backup/archive/stop-poi
 import type { Watched } from '../../../backup/progress.ts';
 import { planRestore, type RestorePlan, requireMysqlFor } from '../../../backup/restore/plan.ts';
 import { requireEmptyNode, restoreNode, settingsNeeded } from '../../../backup/restore/restore.ts';
-import { PhxError } from '../../../base/errors.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { parsePassword } from '../../../base/secret-text.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { countOf, shellWord } from '../../../base/wording.ts';
@@ -160,7 +160,11 @@ async function asConfigured(file: string): Promise<Destination> {
 /** Creates `dir` if necessary. If `work` fails, what it has added there is removed, unless the directory is another's. */
 async function removingAfterFailure<T>(dir: string, work: () => Promise<T>): Promise<T> {
   const before = existsSync(dir) ? readdirSync(dir) : null;
-  mkdirSync(dir, { recursive: true, mode: 0o700 });
+  try {
+    mkdirSync(dir, { recursive: true, mode: 0o700 });
+  } catch (cause) {
+    throw new PhxError('STORE_IO', `Cannot create ${dir}: ${reasonOf(cause)}`, { cause });
+  }
   try {
     return await work();
   } catch (error) {

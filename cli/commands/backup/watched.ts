@@ -49,6 +49,8 @@ export async function watching<T>(undone: string, work: (watched: Watched) => Pr
       abort.abort();
     },
     () => process.exit(EXIT_INTERRUPTED),
+    // Under nohup the work goes on when the terminal is closed.
+    () => {},
   );
   try {
     return await work({ signal: abort.signal, say: sayLine, onProgress });
