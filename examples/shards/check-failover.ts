@@ -6,8 +6,8 @@ import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { allPids } from '../../node/process/pids-file.ts';
 import type { NodeState } from '../../node/status/status.ts';
-import { type LocalShards, WAIT_MS } from './local-shards.ts';
-import { until } from './poll.ts';
+import type { LocalShards } from './local-shards.ts';
+import { until, WAIT_MS } from './poll.ts';
 import { ACCOUNTS, DATABASE, FIRST_BALANCE, type Placement } from './shop.ts';
 import { type Row, sql } from './sql.ts';
 import { Transfers } from './transfers.ts';
@@ -27,20 +27,16 @@ export async function checkFailover(local: LocalShards, hit: Placement, victim: 
   const pair = (): number => 2 * randomInt(SHARED_ACCOUNTS / 2);
   const across = new Transfers(local.login, CLIENTS, () => [pair() + 1, pair() + 2]);
   const within = new Transfers(local.login, 1, () => [elsewhere, elsewhere + 2]);
-  const goOn = (): Promise<void> => {
-    const goal = across.acknowledged.size + STEADY;
-    return until('transfers between the shards are acknowledged', WAIT_MS, () => across.acknowledged.size >= goal);
-  };
   let beforeKill = 0;
   try {
-    await goOn();
+    await across.untilMore(STEADY);
     beforeKill = across.acknowledged.size - 1;
     const epoch = await killMaster(local, hit, victim);
     await until(`shard ${hit.name} has a new master`, WAIT_MS, async () => {
       const status = await local.status(hit);
       return status.epoch > epoch && status.master !== null;
     });
-    await goOn();
+    await across.untilMore(STEADY);
   } finally {
     await Promise.all([across.stop(), within.stop()]);
   }

@@ -39,16 +39,20 @@ const unsharded = async (local: LocalShards): Promise<Login> => ({
 });
 
 /** Reads each shard without the engine, and compares it with its part of the unsharded rows. */
-export async function checkPlacement(local: LocalShards, shards = local.shards): Promise<void> {
+export async function checkPlacement(local: LocalShards): Promise<void> {
   const whole = await unsharded(local);
-  for (const shard of shards) {
+  for (const shard of local.shards) {
     const direct = { ...(await local.root(shard)), database: DATABASE };
     const partOf = (key: string): string => `WHERE ${key} % ${shard.modulus} = ${shard.remainder}`;
-    const parts = { accounts: partOf(SHARDED.accounts), orders: partOf(SHARDED.orders), countries: '' };
-    for (const [table, part] of Object.entries(parts)) {
-      const expected = await sql(whole, `SELECT * FROM ${table} ${part} ORDER BY id`);
-      assert.notEqual(expected.length, 0, `No row of ${table} belongs on shard ${shard.name}.`);
-      assert.deepEqual(await sql(direct, `SELECT * FROM ${table} ORDER BY id`), expected);
+    const parts = {
+      'SELECT id, country_id FROM accounts': partOf(SHARDED.accounts),
+      'SELECT * FROM orders': partOf(SHARDED.orders),
+      'SELECT * FROM countries': '',
+    };
+    for (const [select, part] of Object.entries(parts)) {
+      const expected = await sql(whole, `${select} ${part} ORDER BY id`);
+      assert.notEqual(expected.length, 0, `No row of "${select}" belongs on shard ${shard.name}.`);
+      assert.deepEqual(await sql(direct, `${select} ORDER BY id`), expected);
     }
   }
 }

@@ -10,7 +10,7 @@ import { sourceOf } from '../../cli/status-source.ts';
 import type { ClusterStatus } from '../../node/status/status.ts';
 import { StatusCollector } from '../../node/status/status-collector.ts';
 import { type Engine, installEngine, startEngine } from './engine.ts';
-import { until } from './poll.ts';
+import { until, WAIT_MS } from './poll.ts';
 import { DATABASE, type Placement, ROWS, shardsToml, TABLES } from './shop.ts';
 import { type Login, sql } from './sql.ts';
 
@@ -19,7 +19,6 @@ const ENGINE_PORT = 3307;
 /** The ports of one cluster are this far above those of the one before. */
 const CLUSTER_STEP = 100;
 const STATUS_MS = 5000;
-export const WAIT_MS = 120_000;
 
 export async function phxsql(...args: readonly string[]): Promise<string> {
   const { code, stdout, stderr } = await runCommand([process.execPath, PHXSQL, ...args]);
@@ -31,7 +30,8 @@ export async function phxsql(...args: readonly string[]): Promise<string> {
 export class LocalShards implements AsyncDisposable {
   readonly home = mkdtempSync(join(tmpdir(), 'phxsql-shards-'));
   readonly file = join(this.home, 'shards.toml');
-  readonly shards: readonly Placement[];
+  /** The shards that the engine was last started with. */
+  shards: readonly Placement[];
   /** The login for the engine. The same account exists on each shard. */
   readonly login: Login;
   readonly #portOffset: number;
@@ -51,18 +51,27 @@ export class LocalShards implements AsyncDisposable {
     await installEngine();
     writeFileSync(join(this.home, 'settings.toml'), '[replication]\nlog_replica_updates = true\n');
     writeFileSync(join(this.home, 'shop.password'), this.login.password, { mode: 0o600 });
-    await Promise.all(this.shards.map((shard, i) => this.#startShard(shard, this.#portOffset + i * CLUSTER_STEP)));
+    await Promise.all(this.shards.map((shard, i) => this.#startShard(shard, i)));
     const engine = await this.restartEngine(this.shards, options.optimise);
     await sql(this.login, ...TABLES, 'BEGIN', ...ROWS, 'COMMIT');
     await this.caughtUp();
     return engine;
   }
 
-  async #startShard(shard: Placement, portOffset: number): Promise<void> {
-    const flags = ['--dir', shard.dir, '--port-offset', String(portOffset), '--settings', `${this.home}/settings.toml`];
-    const started = phxsql('cluster', 'start', '--detach', ...flags);
-    this.#starts.set(shard.dir, started);
+  /** Returns the flag that gives cluster number `index` its own ports. */
+  portFlag(index: number): readonly string[] {
+    return ['--port-offset', String(this.#portOffset + index * CLUSTER_STEP)];
+  }
+
+  /** Starts a cluster that is destroyed at the end. */
+  async startCluster(dir: string, ...flags: readonly string[]): Promise<void> {
+    const started = phxsql('cluster', 'start', '--detach', '--dir', dir, ...flags);
+    this.#starts.set(dir, started);
     await started;
+  }
+
+  async #startShard(shard: Placement, index: number): Promise<void> {
+    await this.startCluster(shard.dir, ...this.portFlag(index), '--settings', join(this.home, 'settings.toml'));
     await sql(
       await this.root(shard),
       `CREATE DATABASE ${DATABASE}`,
@@ -76,6 +85,7 @@ export class LocalShards implements AsyncDisposable {
   /** Writes the engine's configuration for `shards`, and starts the engine in place of one that runs. */
   async restartEngine(shards: readonly Placement[], optimise = false): Promise<Engine> {
     await this.stopEngine();
+    this.shards = shards;
     writeFileSync(this.file, shardsToml(shards));
     const home = join(this.home, 'engine');
     await phxsql('shards', 'config', this.file, '--out', join(home, 'conf'), '--engine-name', 'example');

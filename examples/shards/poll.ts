@@ -4,6 +4,8 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { reasonOf } from '../../base/errors.ts';
 
 const EVERY_MS = 100;
+/** This is enough for any step on a slow machine. */
+export const WAIT_MS = 120_000;
 
 /** Polls until `holds` returns true. An error counts as "not yet", and the last one is reported at the deadline. */
 export async function until(what: string, timeoutMs: number, holds: () => Promise<boolean> | boolean): Promise<void> {

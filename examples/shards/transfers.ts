@@ -3,6 +3,7 @@
 import { randomInt } from 'node:crypto';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Connection } from 'mysql2/promise';
+import { until, WAIT_MS } from './poll.ts';
 import { connect, type Login } from './sql.ts';
 
 const RECONNECT_MS = 50;
@@ -31,6 +32,12 @@ export class Transfers {
   /** Each client takes the two accounts of its next transfer from `pick`. */
   constructor(login: Login, clients: number, pick: () => readonly [from: number, to: number]) {
     this.#clients = Array.from({ length: clients }, () => this.#run(login, pick));
+  }
+
+  /** Waits until `count` more transfers have been acknowledged. */
+  async untilMore(count: number): Promise<void> {
+    const goal = this.acknowledged.size + count;
+    await until('more transfers are acknowledged', WAIT_MS, () => this.acknowledged.size >= goal);
   }
 
   async stop(): Promise<void> {

@@ -27,6 +27,12 @@ const JDBC_DEFAULTS = {
   sslMode: 'PREFERRED',
   connectTimeout: 2000,
   socketFactory: ANY_NODE_CLASS,
+  // Without these, values change on their way through the engine: fractions of a second are dropped, a TIMESTAMP is
+  // shifted by the engine's time zone, and a YEAR becomes a date.
+  treatMysqlDatetimeAsTimestamp: true,
+  preserveInstants: false,
+  yearIsDateType: false,
+  tinyInt1isBit: false,
 } as const;
 
 /** A JSON string is also a YAML string. */
@@ -76,12 +82,19 @@ function databaseLines(input: EngineInput): readonly string[] {
 }
 
 function dataSources({ file, password }: EngineInput, { name, rw, ro }: ShardPorts): readonly string[] {
+  // The socket factory ignores the URL's host and port. Both must differ between shards, because Connector/J takes
+  // connections that share either one for the same resource, and the engine would then recover only one of the shards.
+  const number = file.shards.findIndex((shard) => shard.name === name) + 1;
+  const label = `shard-${number}.invalid:${number}`;
   const url = (nodes: readonly HostPort[]): string => {
-    const addresses = nodes.map(addressText);
-    const options = Object.entries({ ...JDBC_DEFAULTS, ...file.jdbc, [NODES_PROPERTY]: addresses.join(',') })
+    const options = Object.entries({
+      ...JDBC_DEFAULTS,
+      ...file.jdbc,
+      [NODES_PROPERTY]: nodes.map(addressText).join(','),
+    })
       .map(([key, value]) => `${urlText(key)}=${urlText(value)}`)
       .join('&');
-    return quoted(`jdbc:mysql://${addresses[0]}/${file.database}?${options}`);
+    return quoted(`jdbc:mysql://${label}/${file.database}?${options}`);
   };
   const master = [
     `url: ${url(rw)}`,
@@ -108,7 +121,8 @@ function shardingRule({ tables, copied, shards, owners }: ShardsFile): readonly 
       `databaseStrategy: {standard: {shardingColumn: ${quoted(key)}, shardingAlgorithmName: by_${key}}}`,
     ]);
   const algorithm = (key: string): readonly string[] => {
-    const remainder = `new BigInteger(delegate['${key}'].toString()).mod(${owners.length}G).intValue()`;
+    // Some clients send every parameter as a DOUBLE or as text.
+    const remainder = `new BigDecimal(delegate['${key}'].toString()).toBigInteger().mod(${owners.length}G).intValue()`;
     const expression = `\${[${owners.map((owner) => `'${owner}'`).join(',')}][${remainder}]}`;
     return block(`by_${key}`, [
       'type: INLINE',
