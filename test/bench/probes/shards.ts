@@ -58,6 +58,7 @@ async function run(logins: Logins, operation: Operation, clients: number): Promi
 }
 
 await using local = new LocalShards(['a', 'b'], TestCluster.nextOffset());
+console.error(`Starting two clusters and the engine in ${local.home}.`);
 const engine = await local.start({ optimise: true });
 const statuses = await Promise.all(local.shards.map((shard) => local.status(shard)));
 const groups: readonly (readonly number[])[] = [

@@ -42,6 +42,7 @@ async function gapOfOneKill(cluster: TestCluster, writers: XaWriters): Promise<n
 /** Returns the median gap. */
 async function series(logReplicaUpdates: boolean): Promise<number> {
   const setting = `log_replica_updates = ${logReplicaUpdates}`;
+  console.log(`${setting}: killing the master's mysqld ${flags.kills} times`);
   await using cluster = await TestCluster.start({ config: `[replication]\n${setting}\n` });
   const writers = await XaWriters.start(cluster, Number(flags.clients), HOLD_MS);
   const gaps: number[] = [];
