@@ -41,7 +41,7 @@ describe.runIf(FULL)('a standby whose source has faults, and is lost in the end'
 
   test('init names every fault of the source at once, before it copies anything', async () => {
     expect(await refused()).toMatch(/Cannot log in to the source at 127\.0\.0\.1:\d+/);
-    await source.start(['--binlog-format=STATEMENT']);
+    await source.start(['--gtid-mode=OFF', '--binlog-format=STATEMENT']);
     await source.populate();
     await source.server.query('CREATE TABLE shop.old (id INT) ENGINE=MyISAM', 'GRANT SELECT ON shop.* TO mover');
     expect(await refused(secretFile(home, 'wrong', 'wrong'))).toMatch(/Access denied[\s\S]*--password-file must hold/);
