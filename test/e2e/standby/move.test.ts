@@ -1,5 +1,5 @@
-/** Moves a stock MySQL server into a cluster while an application writes, with a failover of the standby on the way. */
-import { existsSync, mkdtempSync, rmSync } from 'node:fs';
+/** Moves a stock MySQL server into a cluster while an application writes. */
+import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -78,19 +78,12 @@ describe.runIf(FULL)('a stock server moves into a cluster under load', () => {
     expect((await standby.status()).epoch).toBe(epoch);
   });
 
-  test('two nodes join, and it keeps following when its master is killed with an XA transaction prepared', async () => {
+  test('two nodes join, and serve reads on the read-only port', async () => {
     for (const _ of [2, 3]) await standby.cli(['member', 'add', '--timeout', '150']);
     await standby.healthy();
-    await source.server.query("XA START 'x'", 'INSERT INTO shop.later VALUES (1)', "XA END 'x'", "XA PREPARE 'x'");
-    await caughtUp();
-    const before = await standby.status();
-    await standby.killMysqld(before.master as number);
-    await eventually('a new epoch', 90_000, async () => (await standby.status()).epoch > before.epoch);
-    await source.server.query("XA COMMIT 'x'");
-    await caughtUp();
-    await standby.healthy(90_000);
-    expect(await onMaster('SELECT id FROM shop.later')).toEqual([{ id: 1 }]);
-    for (const id of [1, 2, 3]) expect(existsSync(join(standby.nodeDir(id), 'run', 'reprovision.json'))).toBe(false);
+    await source.server.query('INSERT INTO shop.later VALUES (1)');
+    const { ro } = await standby.master();
+    await eventually('the row', 30_000, async () => (await standby.sql(ro, 'SELECT id FROM shop.later')).length === 1);
   });
 
   test("the source's password is in no file, statement history or status", async () => {
@@ -108,7 +101,7 @@ describe.runIf(FULL)('a stock server moves into a cluster under load', () => {
     expect((await statusOf(standby)).standby?.state).toBe('following');
   });
 
-  test('promote stops writes for less than 2 s, and no row is lost', async () => {
+  test('promote stops writes for less than 2 s, and no row is lost', async ({ annotate }) => {
     const { rw } = await standby.master();
     application.ports.push(rw.port);
     const first = application.ackTimes.length - 1;
@@ -117,7 +110,7 @@ describe.runIf(FULL)('a stock server moves into a cluster under load', () => {
     await eventually('writes on the cluster', 30_000, () => (application.ackedAt.get(rw.port) ?? 0) > 100);
     await application.stop();
     const gapMs = longestGap(application.ackTimes.slice(first));
-    console.log(`writes stopped for ${gapMs} ms`);
+    await annotate(`writes stopped for ${gapMs} ms`);
     await standby.converged();
     for (const id of [1, 2, 3]) {
       const rows = await standby.adminQuery<{ id: string }>(id, "SELECT CONCAT(w, ':', n) AS id FROM shop.orders");

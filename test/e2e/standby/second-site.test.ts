@@ -37,6 +37,8 @@ describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
     standby = await initStandby(join(home, 'standby'), url, secretOf(source));
     await standby.resume();
     await caughtUp();
+    // Node 1 of both clusters has the same server id.
+    expect((await statusOf(source)).consumers).toMatchObject([{ node: 1 }]);
     // The other nodes would clone with this account. Its password comes from the standby's secret.
     await eventually('the password of phxsql_clone differs from that of the source', 30_000, async () => {
       const sql = "SELECT HEX(authentication_string) AS hash FROM mysql.user WHERE User = 'phxsql_clone'";
