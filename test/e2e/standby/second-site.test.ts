@@ -1,8 +1,9 @@
 /** A standby at a second site follows another PhxSQL cluster. */
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { internalPassword } from '../../../base/accounts.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -57,7 +58,12 @@ describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
     const { id } = await source.master();
     await source.adminQuery(id, "ALTER USER phxsql_verify IDENTIFIED BY 'new'");
     await caughtUp();
-    await eventually('verify can log in', 60_000, () => standby.cli(['verify']));
+    const password = internalPassword(readFileSync(secretOf(standby), 'utf8').trim(), 'verify');
+    await eventually("the account has the standby's password again", 30_000, async () => {
+      const { mysql } = await standby.master();
+      (await standby.connect(mysql, undefined, { user: 'phxsql_verify', password })).destroy();
+      return true;
+    });
     await standby.cli(['secret', 'rotate']);
     await writers.firstAckAfter(Date.now(), 60_000);
     await caughtUp();
