@@ -71,6 +71,7 @@ export class LocalMysqld implements MysqldServer {
   readonly standby: StandbyHost;
   readonly #options: LocalMysqldOptions;
   readonly #paths: NodePaths;
+  #lastStart: StartOptions = { logsReplicated: false };
 
   constructor(options: LocalMysqldOptions) {
     const { host, security, clock, log } = options;
@@ -163,7 +164,11 @@ export class LocalMysqld implements MysqldServer {
     });
   }
 
-  async configure({ logsReplicated, serverUuid }: StartOptions = { logsReplicated: false }): Promise<void> {
+  async configure(wanted: StartOptions = { logsReplicated: false }): Promise<void> {
+    // A candidate that lost its logging in the repeated start would restart for it again, and so on for ever.
+    const repeats = this.startup.repeatsStart && this.#lastStart.logsReplicated;
+    this.#lastStart = repeats ? this.#lastStart : wanted;
+    const { logsReplicated, serverUuid } = this.#lastStart;
     const { self, listen, security, mysqlInstall, userMysqldSettings, log } = this.#options;
     const paths = this.#paths;
     // mysqld does not wait for this. If the disk is too full for it until then, recovery tries again.

@@ -49,6 +49,11 @@ export class LocalStartup implements MysqldStartup {
     return masterSettings(this.#options.userMysqldSettings);
   }
 
+  /** The next start repeats the last one, in which the grant tables shut the agent out. */
+  get repeatsStart(): boolean {
+    return this.#rescue === 'next';
+  }
+
   /** The init file for the start that is being prepared. Usually there is none. */
   async initFile(): Promise<string | null> {
     this.#rescue = this.#rescue === 'next' ? 'last' : 'no';

@@ -103,7 +103,10 @@ export class Follower {
       if (error instanceof MysqldUnsafeError || error instanceof InvariantError) throw error;
       // A statement may still be running, and only a restart makes sure that it does not start the channel later.
       if (signal.aborted) throw new MysqldUnsafeError(`follow the source: ${reasonOf(error)}`, error);
-      if (watch.standby) this.#setError(reasonOf(error));
+      // The agent's loop deals with a mysqld that has died.
+      if (error instanceof PhxError && error.code === 'MYSQL_DOWN')
+        log.debug('mysqld is down', { reason: error.message });
+      else if (watch.standby) this.#setError(reasonOf(error));
       else log.warn('this master keeps syncing each commit', { reason: reasonOf(error) });
     }
     this.#lookDue = clock.now() + LOOK_EVERY_MS;

@@ -1,5 +1,5 @@
 /** A standby at a second site follows another PhxSQL cluster. */
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
@@ -54,19 +54,31 @@ describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
     await caughtUp();
   });
 
-  test("it keeps its accounts when the source's are given new passwords, and its source when its secret changes", async () => {
+  const untilPasswordFollowsFrom = (secret: string): Promise<boolean> =>
+    eventually("the account has the standby's password", 30_000, async () => {
+      const login = { user: 'phxsql_verify', password: internalPassword(secret, 'verify') };
+      (await standby.connect((await standby.master()).mysql, undefined, login)).destroy();
+      return true;
+    });
+
+  test("it keeps its accounts when the source's are given new passwords", async () => {
     const { id } = await source.master();
     await source.adminQuery(id, "ALTER USER phxsql_verify IDENTIFIED BY 'new'");
     await caughtUp();
-    const password = internalPassword(readFileSync(secretOf(standby), 'utf8').trim(), 'verify');
-    await eventually("the account has the standby's password again", 30_000, async () => {
-      const { mysql } = await standby.master();
-      (await standby.connect(mysql, undefined, { user: 'phxsql_verify', password })).destroy();
-      return true;
-    });
-    await standby.cli(['secret', 'rotate']);
-    await writers.firstAckAfter(Date.now(), 60_000);
-    await caughtUp();
+    await untilPasswordFollowsFrom(readFileSync(secretOf(standby), 'utf8').trim());
+  });
+
+  test("it can still read the source's password after its own secret was replaced", async () => {
+    const next = 'n'.repeat(64);
+    // `secret rotate` needs three nodes, so these are its last two steps by hand.
+    for (const text of [`${next}\n${readFileSync(secretOf(standby), 'utf8')}`, `${next}\n`]) {
+      await standby.cli(['cluster', 'stop']);
+      writeFileSync(secretOf(standby), text);
+      await standby.resume();
+      await untilPasswordFollowsFrom(next);
+      await writers.firstAckAfter(Date.now(), 60_000);
+      await caughtUp();
+    }
   });
 
   test('promote waits until the writes have ended, and the cluster then has every row', async () => {
