@@ -149,6 +149,8 @@ export class DumpSession {
   #inputMax = LOGIN_INPUT_BYTES_MAX;
   #user = '';
   #relayed = false;
+  /** The replication channel that a MySQL replica names. The node's own mysqld uses the one without a name. */
+  #channel = '';
 
   constructor(socket: Socket, id: number, options: DumpServerOptions, shared: Shared) {
     this.#socket = socket;
@@ -250,6 +252,7 @@ export class DumpSession {
     }
     const response = parseHandshakeResponse(packet.payload);
     this.#user = response.user;
+    this.#channel = response.attributes?.['_client_replication_channel_name'] ?? '';
     return { nonce, offered, response, sequence: packet.sequence + 1 };
   }
 
@@ -389,7 +392,8 @@ export class DumpSession {
 
   async #dump(command: Buffer): Promise<void> {
     const { start: asked, serverId, flags } = parseDump(command);
-    const own = !this.#relayed && serverId === this.#options.ownServerId;
+    // The master of a standby cluster may have the same server id.
+    const own = !this.#relayed && this.#channel === '' && serverId === this.#options.ownServerId;
     // A replica made from a copy of this node's files has the same UUID as its mysqld, so the prefix separates them.
     // It also keeps a MySQL account from ending the dumps of other accounts.
     const prefix = own ? 'own ' : this.#relayed ? `${this.#user}\0` : '';

@@ -17,6 +17,7 @@ import {
   EXAMPLES,
   EXISTING_SERVER,
   FIRST_CLUSTER,
+  MOVING_IN,
   SEVERAL_HOSTS,
   type Step,
 } from './scripts.ts';
@@ -40,7 +41,7 @@ const BY_CI = [
 ];
 
 const steps: readonly Step[] = [
-  ...[...FIRST_CLUSTER, ...EXAMPLES, ...BACKUPS, ...EXISTING_SERVER, ...CONTAINERS, ...DEVELOPERS],
+  ...[...FIRST_CLUSTER, ...EXAMPLES, ...BACKUPS, ...EXISTING_SERVER, ...MOVING_IN, ...CONTAINERS, ...DEVELOPERS],
   ...SEVERAL_HOSTS.flatMap(([, typed]) => typed),
 ];
 
@@ -159,6 +160,25 @@ describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () =
     cpSync(checkout(), hosts.at('old', '/var/lib/checkout'), { recursive: true });
     const prepared = aside('mv /var/lib/made/data /var/lib/stopped-server');
     await type('old', '/var/lib/checkout', [prepared, ...EXISTING_SERVER]);
+  });
+
+  test('docs/MIGRATE.md: moving a running server', async () => {
+    await startHosts('old');
+    const server = await PlainServer.make(hosts.at('old', '/var/lib/made'));
+    await server.start(['--gtid-mode=ON', '--enforce-gtid-consistency=ON']);
+    await server.query(
+      "INSTALL PLUGIN clone SONAME 'mysql_clone.so'",
+      "CREATE USER mover IDENTIFIED BY 'moves'",
+      'GRANT REPLICATION SLAVE, REPLICATION CLIENT, BACKUP_ADMIN, SYSTEM_VARIABLES_ADMIN ON *.* TO mover',
+    );
+    await server.stop();
+    const options =
+      '--user=root --datadir=/var/lib/made/data --socket=/var/lib/made/s --mysqlx=OFF --secure-file-priv=NULL';
+    const gtids = '--gtid-mode=ON --enforce-gtid-consistency=ON';
+    const started = aside(`"$HOSTS_DIR/bin/server/mysqld" --no-defaults ${options} ${gtids}`, {
+      meanwhile: /ready for connections/,
+    });
+    await type('old', checkout(), [started, ...MOVING_IN]);
   });
 
   test('docs/OPERATIONS.md: from three hosts to one that is left', async () => {

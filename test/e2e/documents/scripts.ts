@@ -322,6 +322,20 @@ export const EXISTING_SERVER: readonly Step[] = [
   until('phxsql node --config node.toml', /node starts/),
 ];
 
+/** docs/MIGRATE.md, beside a running server on the host `old`. */
+export const MOVING_IN: readonly Step[] = [
+  aside('npm ci'),
+  LINKED,
+  aside('umask 077 && echo moves > mover.password'),
+  ...plain(`
+    phxsql init --follow mysql://mover@old --password-file mover.password
+    phxsql cluster start --detach && phxsql member add && phxsql member add
+    phxsql follow mysql://mover@old --password-file mover.password
+    phxsql promote --stop-source-writes`),
+  // It is refused, because the cluster is no standby any more.
+  { command: 'phxsql promote --force', codes: [1] },
+];
+
 /** docs/INSTALL.md "In containers" and docs/UPGRADE.md: root, Docker. */
 export const CONTAINERS: readonly Step[] = [
   aside('npm ci'),
