@@ -150,6 +150,8 @@ class Replay {
       const children = [...repaired, []].find((each) => !tried.has(keyOf(each)));
       if (children === undefined) throw failure(error);
       tried.add(keyOf(children));
+      if (children.length > 0)
+        this.#options.say?.(`Repairing a DELETE on ${error.table} whose rows a cascade removes.`);
       error = await this.#attempt({ children });
     }
   }

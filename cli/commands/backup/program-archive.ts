@@ -32,7 +32,7 @@ A new archive begins with the oldest transaction that the log still has. With [b
 nodes archive continuously, and keep the log until it is archived. Exit status: 1 if the archive now has a gap.
 
 Example:
-  phxsql backup archive --to /mnt/backups/shop
+  phxsql backup archive --to ./backups
 `,
     )
     .action(async (flags: ArchiveFlags) => (await import('./backup-archive.ts')).archiveOnce(flags));
@@ -61,7 +61,7 @@ GRANT. For INSERT, UPDATE and DELETE the log has only rows, which are counted.
 
 Examples:
   phxsql log search --since 2h --table shop.orders --kind ddl
-  phxsql log search --from /mnt/backups/shop --since 'yesterday 14:00' --kind delete --min-rows 1000
+  phxsql log search --from ./backups --since 'yesterday 14:00' --kind delete --min-rows 1000
 `,
     )
     .action(async (flags: SearchFlags) => (await import('./log-search.ts')).searchTransactions(flags));
