@@ -197,11 +197,11 @@ export function cutsOf(
       return { cuts: half.flatMap((a) => rest.flatMap((b) => both(a, b))), detail: `only node ${node} sees all` };
     }
     case 'ring': {
-      // Each node receives only from its predecessor. With five or more nodes, it receives from both neighbours.
+      // Each node receives only from its predecessor. With four or more nodes, it receives from both neighbours.
       const ring = [node, ...others];
       const near = (a: number, b: number): boolean => {
         const distance = (ring.indexOf(b) - ring.indexOf(a) + ring.length) % ring.length;
-        return ring.length < 5 ? distance === 1 : distance === 1 || distance === ring.length - 1;
+        return ring.length < 4 ? distance === 1 : distance === 1 || distance === ring.length - 1;
       };
       const cuts = ring.flatMap((a) => ring.filter((b) => b !== a && !near(a, b)).map((b): Cut => [a, b]));
       return { cuts, detail: `a ring ${ring.join(' > ')}` };

@@ -94,11 +94,12 @@ describe('a partition', () => {
     expect(cuts).toHaveLength(2);
     expect(new Set(cuts.map(([from]) => from === 1)).size).toBe(1);
   });
-  it('in a ring: of three each hears one, of five two', () => {
+  it('in a ring: of three each hears one, of four or five two', () => {
     const hears = (cuts: readonly Cut[], ids: readonly number[], to: number): number =>
       ids.filter((from) => from !== to && !cuts.some(([a, b]) => a === from && b === to)).length;
     for (const [ids, count] of [
       [[1, 2, 3], 1],
+      [[1, 2, 3, 4], 2],
       [[1, 2, 3, 4, 5], 2],
     ] as const) {
       const { cuts } = cutsOf('ring', 1, ids.slice(1), random);

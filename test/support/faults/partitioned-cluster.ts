@@ -1,0 +1,97 @@
+// Runs a real cluster with one network namespace for each node, and cuts links between the nodes.
+
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { Cut } from '../../../chaos/run/target.ts';
+import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
+import { BIN } from '../cluster.ts';
+import { Hosts, type RunOptions } from '../hosts.ts';
+import { eventually } from '../wait.ts';
+
+const WRITER = fileURLToPath(new URL('../workloads/timed-writer.ts', import.meta.url));
+const PHXSQL = `${process.execPath} ${process.env['PHXSQL_TEST_PROGRAM'] ?? BIN}`;
+const CLIENT = 'client';
+
+/** An acknowledged write: when it was acknowledged, through which node's port, and on which master. */
+export type Write = Readonly<{ at: number; through: number; master: number }>;
+
+/** A client that reaches every node writes through each of them all the time. This needs root and iptables. */
+export class PartitionedCluster implements Disposable {
+  readonly ids: readonly number[];
+  readonly #hosts: Hosts;
+  readonly #record: string;
+
+  private constructor(ids: readonly number[], hosts: Hosts) {
+    this.ids = ids;
+    this.#hosts = hosts;
+    this.#record = join(hosts.dir, 'writes');
+  }
+
+  static async start(size: number): Promise<PartitionedCluster> {
+    const ids = Array.from({ length: size }, (_, i) => i + 1);
+    const addresses = Object.fromEntries(ids.map((id) => [hostOf(id), addressOf(id)]));
+    const cluster = new PartitionedCluster(ids, await Hosts.start({ ...addresses, [CLIENT]: addressOf(100) }));
+    try {
+      await cluster.#launch();
+      return cluster;
+    } catch (error) {
+      cluster[Symbol.dispose]();
+      throw error;
+    }
+  }
+
+  async #launch(): Promise<void> {
+    const names = this.ids.map(hostOf);
+    await this.#run(CLIENT, `${PHXSQL} init --hosts ${names.join(',')} --out prod`);
+    for (const id of this.ids) {
+      await this.#run(hostOf(id), `(${PHXSQL} node --config prod/node-${id}/node.toml > node-${id}.log 2>&1 &)`);
+    }
+    writeFileSync(this.#record, '');
+    const writer = `${process.execPath} ${WRITER} ${this.#record} prod/node-1/root.password ${names.join(' ')}`;
+    await this.#run(CLIENT, writer, { leaveAfter: /writing/ });
+    await eventually('a write', 200_000, () => this.writesSince(0).length > 0, 500);
+  }
+
+  /** Waits until every node is master or replica. A former master first has to restart its mysqld. */
+  async healthy(): Promise<void> {
+    const status = `${PHXSQL} status --json --config prod/node-1/node.toml`;
+    const serving = async (): Promise<boolean> => {
+      const states = (await this.#run(hostOf(1), status)).match(/"state": ?"(master|slave)"/g);
+      return states?.length === this.ids.length;
+    };
+    await eventually('all nodes', 100_000, serving, 1000);
+  }
+
+  /** Drops the packets of exactly these links from now on, in the direction that each one names. */
+  async cut(cuts: readonly Cut[]): Promise<void> {
+    await Promise.all(
+      this.ids.map((id) => {
+        const drops = cuts.filter(([, to]) => to === id).map(([from]) => `-A INPUT -s ${addressOf(from)} -j DROP`);
+        return this.#run(hostOf(id), 'iptables-restore -w', { input: ['*filter', ...drops, 'COMMIT', ''].join('\n') });
+      }),
+    );
+  }
+
+  writesSince(time: number): readonly Write[] {
+    const lines = [...readFileSync(this.#record, 'utf8').matchAll(/^(\d+) db(\d+) db(\d+)\n/gm)];
+    return lines
+      .map(([, at, through, master]) => ({ at: Number(at), through: Number(through), master: Number(master) }))
+      .filter(({ at }) => at >= time);
+  }
+
+  async #run(host: string, command: string, options: Partial<RunOptions> = {}): Promise<string> {
+    // The hosts have homes of their own, and would each download MySQL.
+    const env = { PHXSQL_CACHE: defaultCacheDir(process.env) };
+    const said = await this.#hosts.run(host, this.#hosts.dir, command, { timeoutMs: 60_000, env, ...options });
+    if (said.code) throw new Error(`${host}: ${command}: ${said.output}`);
+    return said.output;
+  }
+
+  [Symbol.dispose](): void {
+    this.#hosts[Symbol.dispose]();
+  }
+}
+
+const hostOf = (id: number): string => `db${id}`;
+const addressOf = (id: number): string => `10.0.0.${id}`;
