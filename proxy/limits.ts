@@ -31,6 +31,8 @@ export type ProxyLimits = AdmissionLimits &
     leaseLostMs: number;
     /** The read-only port chooses a replica by the client's address instead of by the fewest connections. */
     replicaByAddress?: boolean;
+    /** No two mysqlds give clients the same connection id (connection-ids.ts). */
+    distinctIds?: boolean;
   }>;
 
 export const DEFAULT_PROXY_LIMITS: ProxyLimits = {

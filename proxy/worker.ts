@@ -1,5 +1,6 @@
 import type { Clock, Logger } from '../base/ports.ts';
 import type { NodeAddress } from '../base/topology.ts';
+import { ConnectionIds } from './connection-ids.ts';
 import type { ProxyLimits } from './limits.ts';
 import { Logins } from './logins.ts';
 import { Networks } from './networks.ts';
@@ -44,6 +45,7 @@ export type ProxyStats = Readonly<{ view: ProxyView; rw: PortStats; ro: PortStat
 export class ProxyWorker implements AsyncDisposable {
   readonly #guard: LeaseGuard;
   readonly #confirmer: ReadConfirmer | null;
+  readonly #ids: ConnectionIds;
   readonly #rw: ProxyPort;
   readonly #ro: ProxyPort;
   readonly #split: SplitPort | null;
@@ -63,7 +65,9 @@ export class ProxyWorker implements AsyncDisposable {
     this.#confirmer = confirm === undefined ? null : new ReadConfirmer(clock, confirm);
     this.#limits = limits;
     this.#clock = clock;
+    this.#ids = new ConnectionIds(clock, log);
     const common = {
+      ids: this.#ids,
       guard: this.#guard,
       logins: new Logins(limits),
       confirmer: this.#confirmer,
@@ -109,6 +113,7 @@ export class ProxyWorker implements AsyncDisposable {
     if (view.seq < this.#view.seq) return;
     this.#view = view;
     this.#guard.setView(view);
+    this.#ids.step = this.#limits.distinctIds === true ? (view.idStep ?? 1) : 1;
     this.#rw.setView(view);
     this.#fallback?.setView(view);
     this.#ro.setView(view);

@@ -8,7 +8,9 @@
  *   CALL mysql.phxsql_set_session('innodb_strict_mode', 'OFF')
  *   CALL mysql.phxsql_set_global('slow_query_log', 'ON')      on this mysqld only, until it restarts
  */
+import { STORED_LOCKS_FUNCTION } from '../../mysql/stored-locks.ts';
 import { callerMay } from './kill-procedures.ts';
+import { lockFunctionStatements } from './lock-function.ts';
 
 /** Raise it with any change of a body, so that the next master of an existing cluster replaces the procedures. */
 export const ADMIN_VERSION = '(version 1)';
@@ -87,7 +89,7 @@ const PROCEDURES = [
   },
 ] as const;
 
-export const ADMIN_PROCEDURES: readonly string[] = PROCEDURES.map(({ name }) => name);
+export const ADMIN_PROCEDURES: readonly string[] = [...PROCEDURES.map(({ name }) => name), STORED_LOCKS_FUNCTION];
 
 export const ADMIN_PROCEDURE_STATEMENTS: readonly string[] = PROCEDURES.flatMap(
   ({ name, parameters, comment, body }) => [
@@ -101,4 +103,4 @@ export const ADMIN_PROCEDURE_STATEMENTS: readonly string[] = PROCEDURES.flatMap(
        ${body}
      END`,
   ],
-);
+).concat(lockFunctionStatements(ADMIN_VERSION));

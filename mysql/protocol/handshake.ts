@@ -95,6 +95,15 @@ export function parseHandshake(payload: Uint8Array): Handshake {
   return { serverVersion, connectionId, scramble, authPlugin, capabilities, charset, status };
 }
 
+/** Returns the connection id in a server's first bytes, or null if they are no greeting, such as a refusal. */
+export function connectionIdInGreeting(packet: Buffer): number | null {
+  const payloadAt = 4;
+  const idAt = packet.indexOf(0, payloadAt) + 1;
+  return packet[payloadAt] === PROTOCOL_VERSION && idAt > 0 && idAt + 4 <= packet.length
+    ? packet.readUInt32LE(idAt)
+    : null;
+}
+
 /** Says whether a packet asks for TLS. Such a packet is only the fixed head of a response, with the SSL flag. */
 export function isSslRequest(payload: Uint8Array): boolean {
   if (payload.length !== SSL_REQUEST_BYTES) return false;

@@ -2,8 +2,10 @@ import { connect } from 'node:net';
 import type { MonoMs } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { Clock } from '../../base/ports.ts';
+import { connectionIdInGreeting } from '../../mysql/protocol/handshake.ts';
 import type { Admitted } from '../admission.ts';
 import { encodeRefusal, type RefusalCode } from '../client-error.ts';
+import type { ConnectionIds } from '../connection-ids.ts';
 import type { ProxyLimits } from '../limits.ts';
 import type { Logins } from '../logins.ts';
 import { lookup } from '../lookup.ts';
@@ -54,6 +56,7 @@ export interface ConnectionHost {
   readonly limits: ProxyLimits;
   readonly guard: LeaseGuard;
   readonly logins: Logins;
+  readonly ids: ConnectionIds;
   /** Set if the master's answers are held back until a majority has confirmed its epoch. */
   readonly confirmer: ReadConfirmer | null;
   /** Servers get the client's address in a PROXY header. */
@@ -81,6 +84,9 @@ export class ProxyConnection implements WireOwner {
   readonly #acceptedAt: MonoMs;
   #state: ConnectionState = 'waiting';
   #backend: Wire | null = null;
+  /** The connection to the target that is being skipped for its id, and how many have been. */
+  #skipping: Wire | null = null;
+  #skipped = 0;
   #target: Backend | null = null;
   #epoch = 0;
   #guarded = false;
@@ -267,12 +273,16 @@ export class ProxyConnection implements WireOwner {
   }
 
   #open({ target, epoch, guarded }: Extract<Route, { kind: 'target' }>): void {
-    const { clock, limits, readBuffer, kind, sendsHeader } = this.#host;
     this.#target = target;
     this.#epoch = epoch;
     this.#guarded = guarded;
-    this.#connected = false;
     this.#move('opening');
+    this.#dial(target);
+  }
+
+  #dial(target: Backend): void {
+    const { clock, limits, readBuffer, kind, sendsHeader } = this.#host;
+    this.#connected = false;
     const socket = connect({
       host: target.host,
       port: target.port,
@@ -365,7 +375,27 @@ export class ProxyConnection implements WireOwner {
   onBytes(wire: Wire, length: number): void {
     const { readBuffer } = this.#host;
     if (wire === this.#client) this.#keepEarly(Buffer.from(readBuffer.subarray(0, length)));
-    else if (wire === this.#backend && this.#state === 'opening') this.#begin(wire).onBytes(wire, length);
+    else if (wire === this.#backend && this.#state === 'opening') {
+      const id = connectionIdInGreeting(readBuffer.subarray(0, length));
+      if (id !== null && this.#host.ids.mustSkip(this.node, id, this.#skipped)) void this.#skip(wire, this.#target!);
+      else this.#begin(wire).onBytes(wire, length);
+    }
+  }
+
+  /** Gives up a connection whose id belongs to another node, and opens the next one. */
+  async #skip(wire: Wire, target: Backend): Promise<void> {
+    this.#cancelTimer();
+    this.#backend = null;
+    this.#skipping = wire;
+    this.#skipped += 1;
+    await this.#host.ids.skip(target.node, async (bytes) => {
+      await new Promise<void>((resolve) => {
+        wire.owner = { onBytes() {}, onReadEnd: () => resolve(), onDrained() {} };
+        wire.write(bytes);
+      });
+      wire.destroy();
+    });
+    if (this.#skipping === wire && this.#state === 'opening') this.#dial(target);
   }
 
   #keepEarly(bytes: Buffer): void {
@@ -430,6 +460,7 @@ export class ProxyConnection implements WireOwner {
   #dropBackend(): void {
     const backend = this.#backend;
     this.#backend = null;
+    this.#skipping = null;
     backend?.destroy();
     this.#endLogin();
   }

@@ -3,6 +3,7 @@ import { Histogram, type HistogramCounts, SECONDS } from '../../base/histogram.t
 import type { Clock, Logger } from '../../base/ports.ts';
 import { Admission, type Admitted } from '../admission.ts';
 import { encodeSessionOver } from '../client-error.ts';
+import type { ConnectionIds } from '../connection-ids.ts';
 import type { ProxyLimits } from '../limits.ts';
 import type { Logins } from '../logins.ts';
 import type { Networks } from '../networks.ts';
@@ -51,6 +52,7 @@ export type PortOptions = Readonly<{
   guard: LeaseGuard;
   /** Shared by all ports of the worker. */
   logins: Logins;
+  ids: ConnectionIds;
   confirmer: ReadConfirmer | null;
   readBuffer: Buffer;
   limits: ProxyLimits;
@@ -71,6 +73,7 @@ export class ProxyPort implements ConnectionHost {
   readonly limits: ProxyLimits;
   readonly guard: LeaseGuard;
   readonly logins: Logins;
+  readonly ids: ConnectionIds;
   readonly confirmer: ReadConfirmer | null;
   readonly readBuffer: Buffer;
   readonly sendsHeader: boolean;
@@ -102,6 +105,7 @@ export class ProxyPort implements ConnectionHost {
     this.limits = options.limits;
     this.guard = options.guard;
     this.logins = options.logins;
+    this.ids = options.ids;
     this.confirmer = options.confirmer;
     this.readBuffer = options.readBuffer;
     this.sendsHeader = options.sendsHeader;

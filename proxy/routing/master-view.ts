@@ -5,6 +5,7 @@ import { ruleHolds } from '../../base/rules.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import type { LeaseReply, View } from '../../proto/binlogsvr-types.ts';
 import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
+import { idStepOf } from '../connection-ids.ts';
 import type { ClusterKnown, MasterViewTimes, NodeKnown } from './cluster-knowledge.ts';
 import { isFresh, lostReplicasOf, replicasOf, servesReads } from './replica-health.ts';
 import type { ProxyView } from './view.ts';
@@ -168,6 +169,7 @@ export function proxyViewOf(known: ClusterKnown, now: MonoMs, wall: number): Omi
     readUntilWall: lease?.untilWall ?? 0,
     replicas: replicasOf(known, now),
     lostReplicas: lostReplicasOf(known, now),
+    idStep: idStepOf(known.nodes.filter(({ address }) => address.mysql !== 0).map(({ address }) => address.id)),
   };
 }
 
@@ -203,6 +205,7 @@ export function sameView(a: Omit<ProxyView, 'seq'>, b: Omit<ProxyView, 'seq'>): 
     a.closedEpoch === b.closedEpoch &&
     a.master?.node === b.master?.node &&
     a.reason === b.reason &&
+    a.idStep === b.idStep &&
     a.lostReplicas.length === b.lostReplicas.length &&
     a.lostReplicas.every(({ node }, i) => node === b.lostReplicas[i]?.node) &&
     a.replicas.length === b.replicas.length &&

@@ -39,6 +39,8 @@ export type ProxyView = Readonly<{
   replicas: readonly ReplicaBackend[];
   /** Replicas that have been unhealthy for a while. Read-only sessions on them must end. */
   lostReplicas: readonly LostReplica[];
+  /** The distance between the connection ids that clients get on one mysqld (connection-ids.ts). */
+  idStep?: number;
   /** Set if this node routes no client anywhere. It gives the reason. */
   closed?: string;
 }>;

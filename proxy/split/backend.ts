@@ -11,6 +11,7 @@ import { isErr, parseErr } from '../../mysql/protocol/result.ts';
 import { type QueryResult, ResultReader } from '../../mysql/protocol/result-reader.ts';
 import { parseTrackedOk, type TrackedOk } from '../../mysql/protocol/session-track.ts';
 import { encodeQueryFor } from '../../mysql/protocol/statement.ts';
+import type { ConnectionIds } from '../connection-ids.ts';
 import { lookup } from '../lookup.ts';
 import { type HeaderSource, headerFor } from '../proxy-header.ts';
 import { copyOf, tryWriteTo } from '../relay/direct-io.ts';
@@ -51,6 +52,7 @@ type Opened = Readonly<{
 export type BackendHost = Readonly<{
   clock: Clock;
   guard: LeaseGuard;
+  ids: ConnectionIds;
   /**
    * With fresh_reads = "quorum", the master's answers are held until a majority has confirmed its epoch. Null if the
    * lease is enough.
@@ -110,6 +112,8 @@ export class BackendSession implements ReadHolder {
   /** The session needs a COM_RESET_CONNECTION before its next use. */
   needsReset = false;
   usedAt = 0;
+  /** The last id of a prepared statement that the server is known to have used up. */
+  lastStatementId = 0;
   /** The session's max_allowed_packet. Null until askPacketLimit() has run. */
   packetLimit: number | null = null;
   /** Called if the session ends while it is idle. `farewell` is an ERR packet that the server sent unasked. */
@@ -145,6 +149,23 @@ export class BackendSession implements ReadHolder {
     this.secure = options.secure;
     this.#socket = options.socket;
     this.#host = options.host;
+  }
+
+  /** Dials for a client's account, whose sessions a KILL from another port could hit. Rejects as `dial` does. */
+  static async dialForClient(
+    target: Backend,
+    epoch: number,
+    host: BackendHost,
+    client: HeaderSource,
+  ): Promise<BackendSession> {
+    for (let skipped = 0; ; skipped += 1) {
+      const session = await BackendSession.dial(target, epoch, host, client);
+      if (!host.ids.mustSkip(target.node, session.greeting.connectionId, skipped)) return session;
+      await host.ids.skip(target.node, (bytes) => {
+        session.#socket.write(bytes);
+        return session.whenClosed();
+      });
+    }
   }
 
   /**

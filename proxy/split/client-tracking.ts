@@ -18,6 +18,19 @@ export class ClientTracking {
   #transaction = NO_TRANSACTION;
   #shownTransaction = NO_TRANSACTION;
 
+  /** The client has negotiated CLIENT_SESSION_TRACK. */
+  listens = false;
+
+  /** The master has to report the GTIDs of the session's own commits, and not all that it has executed. */
+  get wantsOwnGtids(): boolean {
+    return this.listens && this.#defaults.ownGtids;
+  }
+
+  /** A replica always reports all GTIDs that it has executed, and none of them is a commit of this session. */
+  ofReplica(ok: TrackedOk): TrackedOk {
+    return this.wantsOwnGtids ? { ...ok, changes: ok.changes.filter(({ kind }) => kind !== 'gtids') } : ok;
+  }
+
   /** Takes the answer to TRACK_EVERYTHING. A tracker that was really off reports its state when it is switched on. */
   begin({ changes }: TrackedOk): void {
     const has = (kind: string): boolean => changes.some((change) => change.kind === kind);
@@ -108,22 +121,22 @@ const GOVERNED_BY: Readonly<Record<SessionChange['kind'], string>> = {
 const NO_TRANSACTION = '________';
 const KINDS = Object.keys(GOVERNED_BY);
 
-type Defaults = Readonly<{ variables: ReadonlySet<string>; kinds: ReadonlySet<string> }>;
+type Defaults = Readonly<{ variables: ReadonlySet<string>; kinds: ReadonlySet<string>; ownGtids: boolean }>;
 
 const DEFAULTS_QUERY = `SELECT ${['system_variables', 'schema', 'state_change', 'gtids', 'transaction_info']
   .map((name) => `CONVERT(@@GLOBAL.session_track_${name} USING binary)`)
   .join(', ')} LIMIT 1`;
 
-/** OWN_GTID shows nothing, because the port only learns the whole executed set. */
 function parseDefaults([variables, schema, state, gtids, transaction]: readonly (string | null)[]): Defaults {
   const shown = {
     schema: schema === '1',
     state: state === '1',
-    gtids: gtids === 'ALL_GTIDS',
+    gtids: gtids === 'ALL_GTIDS' || gtids === 'OWN_GTID',
     transaction: transaction === 'STATE' || transaction === 'CHARACTERISTICS',
     characteristics: transaction === 'CHARACTERISTICS',
   };
   return {
+    ownGtids: gtids === 'OWN_GTID',
     variables: new Set((variables ?? '').toLowerCase().split(/\s*,\s*/)),
     kinds: new Set(Object.entries(shown).flatMap(([kind, on]) => (on ? [kind] : []))),
   };

@@ -28,7 +28,7 @@ type Hooks = Readonly<{
 }>;
 
 /** These commands are no statements. Their OK packet repeats the warning count of the last statement. */
-const KEEP_WARNINGS: ReadonlySet<number> = new Set([COMMAND.PING, COMMAND.SET_OPTION, COMMAND.INIT_DB]);
+export const KEEP_WARNINGS: ReadonlySet<number> = new Set([COMMAND.PING, COMMAND.SET_OPTION, COMMAND.INIT_DB]);
 /** A shorter command is written in one piece, before the server can refuse it. */
 const LARGE_COMMAND_BYTES = 64 * 1024;
 /** How long a server gets to refuse a packet by its header. A packet of exactly the limit is sometimes accepted. */
@@ -58,6 +58,12 @@ export class Exchange {
 
   get hasWarnings(): boolean {
     return this.#warnings > 0;
+  }
+
+  /** The port itself has answered a command with an error. */
+  refused(): void {
+    this.#warnedBy = null;
+    this.#warnings = 1;
   }
 
   wasReset(): void {
@@ -130,6 +136,7 @@ export class Exchange {
     // The answer is complete, so a server that was paused for a slow client can be read again.
     backend.resume();
     if (reply.error !== null) told = false;
+    if (reply.error !== null && shape === 'prepared') backend.lastStatementId += 1;
     this.#servers.answered(backend, told);
     if (!keepsWarnings || reply.error !== null) {
       this.#warnedBy = backend;
@@ -158,7 +165,7 @@ export class Exchange {
       state.learn(meaning, ok, result);
       if (hasInsertId(ok.counts)) this.inserted = true;
     }
-    if (this.#client.tracks) state.tracking.note(ok);
+    if (this.#client.tracks) state.tracking.note(backend.epoch > 0 ? ok : state.tracking.ofReplica(ok));
     return backend.learn(ok);
   }
 

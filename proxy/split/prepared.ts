@@ -34,7 +34,10 @@ export type PreparedStatement = {
 /** The limit for the texts of all statements of one session. */
 export const STATEMENT_TEXT_BYTES_MAX = 16 * 1024 * 1024;
 
-/** The prepared statements of one client's session. */
+/**
+ * The prepared statements of one client's session. They get the ids that a single server would give them. MySQL also
+ * uses an id up when a prepare fails, for PREPARE in SQL, and when it prepares a statement again by itself.
+ */
 export class PreparedStatements {
   readonly #byId = new Map<number, PreparedStatement>();
   #nextId = 1;
@@ -42,6 +45,26 @@ export class PreparedStatements {
 
   get(id: number): PreparedStatement | undefined {
     return this.#byId.get(id);
+  }
+
+  /** Whether a statement with this id exists on `backend`. */
+  isIdOn(backend: BackendSession, id: number): boolean {
+    return this.#byId.values().some(({ homes }) => homes.get(backend)?.id === id);
+  }
+
+  /** The client has got an error for its COM_STMT_PREPARE. */
+  failed(): void {
+    this.#useIds(1);
+  }
+
+  #useIds(count: number): void {
+    this.#nextId = (this.#nextId + count) >>> 0 || 1;
+  }
+
+  /** A server has given out `id`. It has used those that it skipped for something that the client did. */
+  #noteId(backend: BackendSession, id: number): void {
+    this.#useIds(Math.max(0, id - backend.lastStatementId - 1));
+    backend.lastStatementId = id;
   }
 
   hasRoomFor(text: Buffer): boolean {
@@ -57,6 +80,7 @@ export class PreparedStatements {
     home: BackendSession,
   ): PreparedStatement {
     this.#textBytes += text?.length ?? 0;
+    this.#noteId(home, prepared.statementId);
     const statement: PreparedStatement = {
       id: this.#nextId,
       text: text === null ? null : Buffer.from(text),
@@ -70,7 +94,7 @@ export class PreparedStatements {
       homes: new Map([[home, { id: prepared.statementId, typesKnown: false }]]),
     };
     this.#byId.set(statement.id, statement);
-    this.#nextId = (this.#nextId + 1) >>> 0 || 1;
+    this.#useIds(1);
     return statement;
   }
 
@@ -126,6 +150,7 @@ export class PreparedStatements {
       }
     }
     const { id, refused } = made;
+    this.#noteId(backend, refused === null ? id : backend.lastStatementId + 1);
     if (refused !== null) throw new ServerRefused(`prepare on node ${backend.target.node}`, refused);
     const home: Home = { id, typesKnown: false };
     statement.homes.set(backend, home);

@@ -2,20 +2,23 @@ import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
-import { encodeErr, encodeOk } from '../../mysql/protocol/result.ts';
+import { encodeErr, encodeOk, parseErr } from '../../mysql/protocol/result.ts';
 import type { TrackedOk } from '../../mysql/protocol/session-track.ts';
 import type { parsePrepared } from '../../mysql/protocol/statement.ts';
 import { type BackendSession, QUERY_INTERRUPTED, ServerRefused } from './backend.ts';
 import { type ClientChannel, type Command, endsCommand } from './channel.ts';
-import type { Exchange, Outcome, Outgoing } from './exchange.ts';
+import { isRefusedForEngine } from './engine-substitution.ts';
+import { type Exchange, KEEP_WARNINGS, type Outcome, type Outgoing } from './exchange.ts';
 import { isSessionId, killSession, sessionIdOf } from './kill.ts';
 import { restrictionOf } from './login/restricted-session.ts';
 import { LostVariables } from './lost-variables.ts';
+import type { ProtocolError } from './protocol-errors.ts';
 import type { Reply, ReplyShape } from './reply.ts';
 import { type Servers, SessionOver } from './servers.ts';
 import { isSystemSchema, type Statement } from './sql/classify.ts';
 import type { KillRequest } from './sql/kill-statement.ts';
 import { REACH, type Reach, type Reader } from './views.ts';
+import { Watermark } from './watermark.ts';
 
 /** Chooses the server for each command of a session, and decides what happens if that server is lost. */
 
@@ -59,6 +62,8 @@ export class Runner {
   #lastLost = false;
   /** Where a statement has been prepared since then. Preparing replaces the warnings, but not the row counts. */
   #lastPrepared: BackendSession | null = null;
+  /** The port's own error for the last command, which no server lists in SHOW WARNINGS yet. */
+  #unlisted: Buffer | null = null;
   readonly #lostVariables = new LostVariables();
   /** The master that knew LAST_INSERT_ID() is gone. */
   #insertIdLost = false;
@@ -77,7 +82,10 @@ export class Runner {
       this.#lastLost = true;
     }
     if (this.#lastPrepared === backend) this.#lastPrepared = null;
-    if (backend.epoch > 0) this.#lostVariables.masterLost();
+    if (backend.epoch > 0) {
+      this.#lostVariables.masterLost();
+      this.#servers.locks.masterLost();
+    }
     if (backend.epoch > 0 && this.#exchange.inserted) {
       this.#exchange.inserted = false;
       this.#insertIdLost = true;
@@ -96,6 +104,10 @@ export class Runner {
   /** Runs a command on the right server and answers the client. Rejects with SessionOver. */
   run(meaning: Statement, shape: ReplyShape, job: Job): Promise<void> {
     const { state } = this.#servers;
+    const unlisted = this.#unlisted;
+    this.#unlisted = null;
+    if (unlisted !== null && (meaning.asksWarnings || keepsWarnings(job)))
+      return this.#list(unlisted).then(() => this.run(meaning, shape, job));
     if (this.#exchange.inserted) this.#insertIdLost = false;
     if (meaning.usesInsertId && this.#insertIdLost) {
       return this.sayError(1105, 'HY000', 'LAST_INSERT_ID() of this session was lost with its master', job.command);
@@ -108,7 +120,7 @@ export class Runner {
       if (last !== null && last.epoch === 0) {
         // Looking a view up now would replace the warnings and row counts that the statement asks for.
         const unknown = state.fragile === '' ? REACH.ROWS : REACH.SESSION;
-        const reach = this.#servers.views.known(meaning.tables, this.#reader) ?? unknown;
+        const reach = this.#servers.views.known(meaning.tables, { ...this.#reader, trusts: Watermark.NONE }) ?? unknown;
         if (meaning.route === 'follow' && !this.#needsMaster(meaning, reach)) return this.runOn(last, shape, job);
         const why =
           'this asks about the previous statement, which a replica ran, and also for something that only the master knows';
@@ -135,9 +147,40 @@ export class Runner {
     if (self && what === 'CONNECTION') this.#channel.end(null);
   }
 
+  /** The server that answers SHOW WARNINGS now, if there is one. */
+  get warningsAt(): BackendSession | null {
+    return this.#lastPrepared ?? this.#last ?? this.#servers.master;
+  }
+
+  /** Raises an error of the port's own on a server too, so that it is among the session's warnings there. */
+  async #list(err: Buffer): Promise<void> {
+    const backend = this.warningsAt ?? this.#servers.replica;
+    if (backend === null) return;
+    const { errno, sqlState, message } = parseErr(err);
+    const text = Buffer.from(message.slice(0, SIGNAL_TEXT_MAX)).toString('hex');
+    const signal = `SIGNAL SQLSTATE '${sqlState}' SET MYSQL_ERRNO = ${errno}, MESSAGE_TEXT = _utf8mb4 x'${text}'`;
+    this.#lastPrepared = null;
+    this.#last = backend;
+    await this.#servers
+      .visit(backend.target, (own) => own.query(signal))
+      .catch((error: unknown) => {
+        if (!(error instanceof PhxError)) throw error;
+      });
+  }
+
+  /**
+   * A session with variables or locks looks its views up for each read. Most sessions have an insert id, so for those a
+   * result is enough that is as new as their last statement on the master.
+   */
   get #reader(): Reader {
-    const { identity, state, now } = this.#servers;
-    return { user: identity.credentials.user, database: state.database, now };
+    const { identity, state, now, masterExecuted } = this.#servers;
+    const written = this.#exchange.inserted ? masterExecuted : Watermark.NONE;
+    return {
+      user: identity.credentials.user,
+      database: state.database,
+      now,
+      trusts: state.fragile === '' ? written : null,
+    };
   }
 
   /** Whether a read can reach state that only the master has, through its own functions or through views. */
@@ -210,6 +253,7 @@ export class Runner {
   }
 
   async #runOnMaster(meaning: Statement, shape: ReplyShape, job: Job): Promise<void> {
+    let substitutesEngine = false;
     for (;;) {
       let master: BackendSession | null = null;
       let outcome: Outcome;
@@ -217,11 +261,12 @@ export class Runner {
       try {
         this.endIfDue();
         master = this.#servers.master ?? (await this.#servers.readyMaster());
-        if (this.#servers.mustSettle(meaning)) await this.#servers.settle(master);
+        if (this.#servers.mustSettle(meaning)) await this.#servers.settle(master, keepsWarnings(job));
         if (meaning.tracking.length > 0) await this.#servers.handOverTracking(master, meaning.tracking);
         if (!meaning.follows && this.#lostVariables.concerns(meaning)) await this.#checkVariables(meaning, master);
         // A query of ours would clear the warnings or row counts that the statement asks for.
         if (!meaning.locksRows && !meaning.follows) await this.#servers.catchUpMaster(master, meaning);
+        if (substitutesEngine) await this.#servers.allowEngineSubstitution(master);
         outcome = await this.#send(master, shape, meaning, job);
       } catch (error) {
         if (master !== null && master.lost !== null) {
@@ -239,9 +284,15 @@ export class Runner {
       const { reply, lost } = outcome;
       if (outcome.oversized !== undefined) return this.#endOversized(reply, outcome.oversized);
       if (lost === null) {
+        if (!substitutesEngine && job.command.long === null && isRefusedForEngine(meaning, reply.error)) {
+          substitutesEngine = true;
+          continue;
+        }
         this.#leave(meaning, reply.error, master);
         if (reply.error !== null) this.#channel.write(reply.errorPacket(reply.error));
-        this.#done(master, shape, job, reply.error !== null);
+        const { warningsAt } = this;
+        if (reply.error !== null && keepsWarnings(job) && warningsAt?.epoch === 0) await this.#failOn(warningsAt, job);
+        else this.#done(master, shape, job, reply.error !== null);
         // Asking would clear the statement's warnings, so then it waits for the next command.
         if (this.#servers.state.collation === 'unknown' && !this.#exchange.hasWarnings && !meaning.follows) {
           await this.#ask(master, () => this.#servers.settle(master));
@@ -260,6 +311,15 @@ export class Runner {
         return this.sayError(1053, '08S01', `${lost}; ${again}`, job.command);
       }
     }
+  }
+
+  /** Repeats a failed command on the replica that has the session's warnings, so that its error is added to them. */
+  async #failOn(replica: BackendSession, { command }: Job): Promise<void> {
+    const refused = await replica.command(command.payload).then(
+      () => false,
+      (error: unknown) => error instanceof ServerRefused,
+    );
+    if (!refused) this.#servers.dropReplica();
   }
 
   async #checkVariables(meaning: Statement, master: BackendSession): Promise<void> {
@@ -299,6 +359,7 @@ export class Runner {
 
   /** Any connected server answers a ping. Without one the port answers itself, because the session is still alive. */
   async ping(command: Command): Promise<void> {
+    if (this.#servers.locks.suspect) await this.#servers.checkLocks();
     const backend = this.#servers.master ?? this.#servers.replica;
     if (backend === null) return this.sayOk();
     await this.runOn(backend, 'ok', this.asItIs(command));
@@ -311,7 +372,10 @@ export class Runner {
     this.#lastLost = false;
     this.#lastPrepared = null;
     this.#exchange.wasReset();
+    this.#unlisted = null;
     this.#lostVariables.reset();
+    this.#servers.locks.reset();
+    this.#servers.engines.reset();
     state.tracking.reset();
     const alone = (): void => {
       state.reset();
@@ -338,6 +402,7 @@ export class Runner {
     if (error !== null && !meaning.stepwise && NOTHING_DONE.has(error.readUInt16LE(1))) return;
     state.leave(meaning.pins, meaning.fragile);
     this.#lostVariables.ran(meaning);
+    this.#servers.locks.ran(meaning);
     if (error !== null && meaning.selfContained.includes(false)) state.unreported = true;
     if (meaning.redefines) views.invalidate(master.executed);
   }
@@ -376,12 +441,23 @@ export class Runner {
 
   async #sayRefusal(err: Buffer, command: Command): Promise<void> {
     const sequence = (await this.discard(command)) + 1;
+    this.#unlisted = err;
+    this.#exchange.refused();
     this.#channel.write(encodePacket(err, sequence & 0xff));
   }
 
-  sayUnknownStatement(command: Command): Promise<void> {
-    const message = `Unknown prepared statement handler (${command.payload.readUInt32LE(1)}) given to mysql_stmt_precheck`;
-    return this.sayError(1243, 'HY000', message, command, '');
+  /**
+   * Refuses a command that breaks the protocol. MySQL adds such an error to the last statement's warnings, so the server
+   * that has those gets `refusal.provokedBy`, and its error is the answer.
+   */
+  async refuse({ errno, sqlState, message, provokedBy }: ProtocolError, command: Command): Promise<void> {
+    if (this.#unlisted !== null && provokedBy !== null) await this.#list(this.#unlisted);
+    const backend = this.warningsAt;
+    if (backend === null || provokedBy === null || command.long !== null) {
+      return this.sayError(errno, sqlState, message, command, '');
+    }
+    this.#unlisted = null;
+    return this.runOn(backend, 'ok', { command, outgoing: () => provokedBy });
   }
 
   sayOk(): void {
@@ -407,7 +483,11 @@ export class Runner {
   }
 }
 
+const keepsWarnings = ({ command }: Job): boolean => KEEP_WARNINGS.has(command.payload[0]!);
+
 const REPLICAS_TRIED_MAX = 2;
+/** SIGNAL takes no longer message. */
+const SIGNAL_TEXT_MAX = 128;
 const INTERRUPTED = encodeErr({
   errno: QUERY_INTERRUPTED,
   sqlState: '70100',

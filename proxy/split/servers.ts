@@ -7,10 +7,12 @@ import type { HeaderSource } from '../proxy-header.ts';
 import type { Backend, ProxyView } from '../routing/view.ts';
 import { BackendSession, QUERY_INTERRUPTED, ServerRefused } from './backend.ts';
 import { CommitWatch } from './consistency/commit-watch.ts';
+import { EngineSubstitution } from './engine-substitution.ts';
 import type { SplitHost } from './host.ts';
 import { type Killer, SESSION_ATTRIBUTE } from './kill.ts';
 import type { Credentials } from './login/credentials.ts';
 import { restrictionOf } from './login/restricted-session.ts';
+import { LostLocks } from './lost-locks.ts';
 import { ReadOnlySession } from './read-only/master-session.ts';
 import { REPORT_COLLATION, type SessionState } from './session-state.ts';
 import { type Statement, UNKNOWN_STATEMENT } from './sql/classify.ts';
@@ -50,6 +52,8 @@ export class Servers implements Killer {
   readonly state: SessionState;
   readonly identity: Identity;
   readonly views: ViewCache;
+  readonly locks = new LostLocks();
+  readonly engines = new EngineSubstitution();
   readonly #host: SplitHost;
   /** Drops what the client's session keeps for a server session that is gone. */
   readonly #forget: (backend: BackendSession) => void;
@@ -146,6 +150,11 @@ export class Servers implements Killer {
 
   // --- the master
 
+  /** What the master had executed at the session's last statement there, or null if it has not said so. */
+  get masterExecuted(): Watermark | null {
+    return this.#unclear ? null : (this.master?.executed ?? null);
+  }
+
   /**
    * Returns the session on the master, and waits for a master to open one if needed. Rejects with NO_MASTER or
    * SessionOver.
@@ -176,8 +185,9 @@ export class Servers implements Killer {
   async #tryMaster(target: Parameters<typeof BackendSession.dial>[0], epoch: number): Promise<string> {
     let backend: BackendSession | null = null;
     try {
+      await this.#checkLocksOn(target, true);
       await this.#host.savedLogins.check(target, this.identity);
-      backend = await BackendSession.dial(target, epoch, this.#host.backend, this.identity.client);
+      backend = await BackendSession.dialForClient(target, epoch, this.#host.backend, this.identity.client);
       const refused = await this.#open(backend);
       if (refused !== null) throw new ServerRefused(`log in at node ${target.node}`, refused);
       if (this.#closedIn === epoch) throw new SessionOver(`node ${target.node} had ended the session`);
@@ -194,6 +204,27 @@ export class Servers implements Killer {
       if (error instanceof PhxError && !LASTING.has(error.code)) return error.message;
       throw new SessionOver((error as Error).message);
     }
+  }
+
+  /** Rejects with SessionOver if the session may have lost a lock, and otherwise as a query does. */
+  async #checkLocksOn(target: Backend, isMaster: boolean): Promise<void> {
+    const why = await this.locks.check(this.#host.accounts, target, isMaster);
+    if (why !== '') throw new SessionOver(why);
+  }
+
+  /** Rejects with SessionOver if the session may have lost a lock. Without a server to ask, that stays open. */
+  async checkLocks(): Promise<void> {
+    const master = this.#host.routeMaster();
+    const route = master.kind === 'target' ? master : this.#host.routeReplica();
+    if (route.kind === 'wait') return;
+    await this.#checkLocksOn(route.target, route === master).catch((error: unknown) => {
+      if (!(error instanceof PhxError)) throw error;
+    });
+  }
+
+  /** Makes the master substitute a disabled engine in the next statement, if the administrator wants that. */
+  allowEngineSubstitution(master: BackendSession): Promise<void> {
+    return this.engines.allow(master, (ok) => this.#learnOwn(ok));
   }
 
   #adoptMaster(backend: BackendSession): void {
@@ -267,13 +298,16 @@ export class Servers implements Killer {
   /** Whether the master has to report something before it runs `meaning`, whose answer would hide it. */
   mustSettle(meaning: Statement): boolean {
     const { unreported, collation } = this.state;
-    return !meaning.follows && (collation !== 'reported' || (unreported && meaning.selfContained[0] === true));
+    if (meaning.follows) return false;
+    return this.engines.pending || collation !== 'reported' || (unreported && meaning.selfContained[0] === true);
   }
 
-  /** Makes the master report what it has left out so far. This may clear the session's warnings. */
-  async settle(master: BackendSession): Promise<void> {
+  /** Makes the master report what it has left out so far. With `keepWarnings`, what would clear them waits. */
+  async settle(master: BackendSession, keepWarnings = false): Promise<void> {
     const { state } = this;
     if (state.unreported) this.#learnOwn((await master.command(Buffer.from([COMMAND.PING]))).ok);
+    if (keepWarnings) return;
+    if (this.engines.pending) await this.engines.restore(master);
     if (state.collation === 'reported') return;
     state.learn(null, (await master.query(REPORT_COLLATION)).ok);
     state.collation = 'reported';
@@ -299,6 +333,7 @@ export class Servers implements Killer {
     const { replica } = this;
     if (this.#closed || replica === null || replica.lost !== null || this.#mustAskMaster || this.#suspectsKill)
       return null;
+    if (this.locks.suspect) return null;
     if (!mayRead(replica, this.#host.view, this.#host.limits.lagMsMax) || !this.#isTold(replica)) return null;
     const floor = this.#host.floor.current();
     return floor !== null && replica.executed.covers(floor) && replica.executed.covers(this.#seen) ? replica : null;
@@ -310,7 +345,8 @@ export class Servers implements Killer {
    */
   async readyReplica(): Promise<BackendSession | null> {
     if (this.#suspectsKill) await this.#checkForKill();
-    if (this.#closed) return null;
+    if (this.locks.suspect) await this.checkLocks();
+    if (this.#closed || this.locks.suspect) return null;
     const replica = await this.#anyReplica();
     if (replica === null) return null;
     try {
@@ -372,7 +408,10 @@ export class Servers implements Killer {
     if (master === null) return false;
     master.usedAt = this.now;
     try {
-      this.#learnOwn((await master.query('SELECT 1')).ok);
+      const { wantsOwnGtids } = this.state.tracking;
+      const { rows, ok } = await master.query(wantsOwnGtids ? EXECUTED_QUERY : 'SELECT 1');
+      if (wantsOwnGtids) master.executed = master.executed.with(Watermark.of(rows[0]?.[0] ?? ''));
+      this.#learnOwn(ok);
       await this.settle(master);
       this.answered(master, true);
       return true;
@@ -404,7 +443,7 @@ export class Servers implements Killer {
     let backend: BackendSession | null = null;
     try {
       await this.#host.savedLogins.check(route.target, this.identity);
-      backend = await BackendSession.dial(route.target, 0, this.#host.backend, this.identity.client);
+      backend = await BackendSession.dialForClient(route.target, 0, this.#host.backend, this.identity.client);
       const refused = await this.#open(backend);
       if (refused !== null) throw new ServerRefused(`log in at node ${route.target.node}`, refused);
       await this.#restore(backend);
@@ -455,7 +494,7 @@ export class Servers implements Killer {
     const { credentials, capabilities, charset, client } = this.identity;
     const { [SESSION_ATTRIBUTE]: _, ...attributes } = this.identity.attributes;
     await this.#host.savedLogins.check(target, this.identity);
-    const backend = await BackendSession.dial(target, 0, this.#host.backend, client);
+    const backend = await BackendSession.dialForClient(target, 0, this.#host.backend, client);
     try {
       const refused = await this.#host.savedLogins.attempt(target.node, credentials, () =>
         backend.login({ credentials, capabilities, charset, attributes, database: '' }),
@@ -531,11 +570,13 @@ export class Servers implements Killer {
   /** Sets up a new or reset session. The first one tells how the client's session begins, and the others copy that. */
   async #track(backend: BackendSession): Promise<void> {
     const { state } = this;
+    if (!state.begun) await state.tracking.learnDefaults(backend, this.now);
+    const own = backend.epoch > 0 && state.tracking.wantsOwnGtids;
+    const everything = own ? `${TRACK_EVERYTHING}, session_track_gtids='OWN_GTID'` : TRACK_EVERYTHING;
     if (state.begun) {
-      await backend.query([backend.epoch > 0 ? TRACK_EVERYTHING : TRACK_GTIDS, ...state.initialSettings].join(', '));
+      await backend.query([backend.epoch > 0 ? everything : TRACK_GTIDS, ...state.initialSettings].join(', '));
     } else {
-      await state.tracking.learnDefaults(backend, this.now);
-      const { ok } = await backend.query(TRACK_EVERYTHING);
+      const { ok } = await backend.query(everything);
       state.begin(ok);
       // A deprecated character set or sql_mode causes warnings, which the client's SHOW WARNINGS must not find.
       if (ok.warnings > 0) await backend.query('SET SESSION autocommit=@@SESSION.autocommit');
@@ -598,6 +639,7 @@ export class Servers implements Killer {
   }
 }
 
+const EXECUTED_QUERY = 'SELECT CONVERT(@@GLOBAL.gtid_executed USING binary) LIMIT 1';
 const RETRY_MS = 100;
 const WAIT_SLICE_MS = 25;
 /** Views report a replica's lag only to this precision. */

@@ -25,6 +25,7 @@ import type { Guest } from './login/guest.ts';
 import { LoginRefused } from './login/login-errors.ts';
 import { inLoginSlot, logInAtServer } from './login/session-login.ts';
 import { type Home, PreparedStatements } from './prepared.ts';
+import { MALFORMED, noOpenCursor, UNKNOWN_COMMAND, unknownStatement } from './protocol-errors.ts';
 import { passesReadOnlyGate } from './read-only/gate.ts';
 import { type Job, Runner } from './runner.ts';
 import { Servers, SessionOver } from './servers.ts';
@@ -77,7 +78,9 @@ export class SplitSession {
   readonly #host: SplitHost;
   readonly #client: HeaderSource;
   readonly #guest: Guest | null;
-  #prepared = new PreparedStatements();
+  readonly #prepared = new PreparedStatements();
+  /** SQL on the master may have used ids of prepared statements up, which only the next prepare there can show. */
+  #masterUsedIds = false;
   #servers: Servers | null = null;
   /** The same servers, but already set while the login at the first one is in progress. */
   #entered: Servers | null = null;
@@ -216,6 +219,7 @@ export class SplitSession {
       },
       over: (reason, farewell) => this.#over(reason, farewell),
     });
+    servers.state.tracking.listens = hasCapability(greeted.capabilities, CAPABILITY.SESSION_TRACK);
     this.#entered = servers;
     const welcome = await logInAtServer(this.#channel, this.#host, servers, greeted, first, this.#guest);
     if (welcome === null) return false;
@@ -256,7 +260,13 @@ export class SplitSession {
   }
 
   #sayMalformed(command: Command): Promise<void> {
-    return this.#runner!.sayError(1835, 'HY000', 'Malformed communication packet.', command, '');
+    return this.#runner!.refuse(MALFORMED, command);
+  }
+
+  #sayUnknownStatement(command: Command): Promise<void> {
+    const id = statementIdOf(command.payload);
+    const backend = this.#runner!.warningsAt;
+    return this.#runner!.refuse(unknownStatement(id, backend !== null && !this.#prepared.isIdOn(backend, id)), command);
   }
 
   async #serveOther(type: number, command: Command): Promise<void> {
@@ -307,7 +317,7 @@ export class SplitSession {
       case COMMAND.SHUTDOWN:
         return runner.run(COMMAND_MEANING, 'ok', runner.asItIs(command));
       default:
-        if (!REFUSED_COMMANDS.has(type)) return runner.sayError(1047, '08S01', 'Unknown command', command, '');
+        if (!REFUSED_COMMANDS.has(type)) return runner.refuse(UNKNOWN_COMMAND, command);
         return runner.sayError(1227, '42000', 'replicas and CDC clients attach to the dump port of a node', command);
     }
   }
@@ -344,6 +354,7 @@ export class SplitSession {
     }
     const meaning = this.#meaningOf(text, command.long !== null);
     const runner = this.#runner!;
+    if (meaning.fragile !== '') this.#masterUsedIds = true;
     const { kill } = meaning;
     if (kill !== null && kill.id !== null) return runner.kill(kill.what, kill.id, meaning, runner.asItIs(command));
     return this.#limited(meaning, command) ?? runner.run(meaning, 'results', runner.asItIs(command));
@@ -363,19 +374,25 @@ export class SplitSession {
     // Preparing leaves no state in the session. A statement whose text is not kept has to run where it was prepared.
     const preparing: Statement = {
       ...COMMAND_MEANING,
-      route: kept !== null && meaning.route === 'read' ? 'read' : 'master',
+      route: kept !== null && meaning.route === 'read' && !this.#masterUsedIds ? 'read' : 'master',
       replayable: true,
     };
+    let added = false;
     await this.#runner!.run(preparing, 'prepared', {
       ...this.#runner!.asItIs(command),
-      statementId: (prepared, backend) => this.#prepared.add(kept, meaning, state.textContext, prepared, backend).id,
+      statementId: (prepared, backend) => {
+        added = true;
+        this.#masterUsedIds = false;
+        return this.#prepared.add(kept, meaning, state.textContext, prepared, backend).id;
+      },
     });
+    if (!added) this.#prepared.failed();
   }
 
   #execute(command: Command): Promise<void> {
     const runner = this.#runner!;
     const statement = this.#prepared.get(statementIdOf(command.payload));
-    if (statement === undefined) return runner.sayUnknownStatement(command);
+    if (statement === undefined) return this.#sayUnknownStatement(command);
     if (statement.longDataLost) {
       statement.longDataLost = false;
       return runner.sayError(
@@ -470,7 +487,7 @@ export class SplitSession {
   async #resetStatement(command: Command): Promise<void> {
     const statement = this.#prepared.get(statementIdOf(command.payload));
     const runner = this.#runner!;
-    if (statement === undefined) return runner.sayUnknownStatement(command);
+    if (statement === undefined) return this.#sayUnknownStatement(command);
     const backend = statement.longData ?? statement.cursor ?? [...statement.homes.keys()][0];
     statement.longData = null;
     statement.longDataLost = false;
@@ -483,11 +500,13 @@ export class SplitSession {
   async #fetch(command: Command): Promise<void> {
     const statement = this.#prepared.get(statementIdOf(command.payload));
     const runner = this.#runner!;
-    if (statement === undefined) return runner.sayUnknownStatement(command);
+    if (statement === undefined) return this.#sayUnknownStatement(command);
     const { cursor } = statement;
     const home = cursor === null ? undefined : statement.homes.get(cursor);
     if (cursor === null || home === undefined) {
-      return runner.sayError(1421, 'HY000', `The statement (${statement.id}) has no open cursor.`, command, '');
+      const backend = runner.warningsAt;
+      const sameId = backend !== null && statement.homes.get(backend)?.id === statement.id;
+      return runner.refuse(noOpenCursor(statement.id, sameId), command);
     }
     await runner.runOn(cursor, 'rows', {
       command,
@@ -508,7 +527,7 @@ export class SplitSession {
     });
     const server = greeted && (await firstServer(this.#channel, this.#host, this.#client, greeted.sequence));
     if (greeted === null || server === null) return this.#channel.destroy();
-    this.#prepared = new PreparedStatements();
+    this.#prepared.clear();
     this.#servers = null;
     const old = [before.master, before.replica];
     before.close();

@@ -1,4 +1,5 @@
 import type { MonoMs } from '../../base/brands.ts';
+import { ruleHolds } from '../../base/rules.ts';
 import type { BackendSession } from './backend.ts';
 import { classify, isSystemSchema, type KnownFunctions } from './sql/classify.ts';
 import { DEFAULT_TEXT_MODE } from './sql/lexer.ts';
@@ -10,12 +11,13 @@ import { Watermark } from './watermark.ts';
  * LAST_INSERT_ID() or a stored function that reads a user variable, and the statement's text shows none of it. So each
  * name is looked up in information_schema on the replica, and a view's definition is judged like a statement.
  *
- * One worker keeps the results for a few seconds, by account, because accounts differ in what they may see. DDL that
- * passes through the worker empties the cache at once.
+ * One worker keeps the results for a second, by account, because accounts differ in what they may see. DDL that passes
+ * through the worker empties the cache at once. Other DDL goes unnoticed, so a session with state asks for fresher
+ * results (`Reader.trusts`).
  */
 export class ViewCache {
   readonly #functions: KnownFunctions;
-  readonly #entries = new Map<string, Readonly<{ reach: Reach; at: MonoMs }>>();
+  readonly #entries = new Map<string, Readonly<{ reach: Reach; at: MonoMs; executed: Watermark }>>();
   /** A replica that has not executed this may show definitions from before the last DDL. */
   #afterDdl = Watermark.NONE;
 
@@ -51,7 +53,8 @@ export class ViewCache {
         // A name that does not exist is a common table expression, or the statement fails on any server.
         found = (await this.#follow({ schema, name: table.name }, replica, new Map())) ?? REACH.ROWS;
         if (this.#entries.size >= ENTRIES_MAX) this.#entries.clear();
-        if (executed.covers(this.#afterDdl)) this.#entries.set(keyOf(table, reader), { reach: found, at: reader.now });
+        if (executed.covers(this.#afterDdl))
+          this.#entries.set(keyOf(table, reader), { reach: found, at: reader.now, executed });
       }
       reach = furthest(reach, found);
     }
@@ -60,7 +63,9 @@ export class ViewCache {
 
   #cached(table: TableName, reader: Reader): Reach | null {
     const entry = this.#entries.get(keyOf(table, reader));
-    return entry !== undefined && reader.now - entry.at < CACHE_MS ? entry.reach : null;
+    if (entry === undefined || reader.now - entry.at >= CACHE_MS) return null;
+    const trusted = reader.trusts !== null && entry.executed.covers(reader.trusts);
+    return trusted || !ruleHolds('stateful-reads-look-views-up') ? entry.reach : null;
   }
 
   /**
@@ -114,10 +119,16 @@ export const REACH = {
 export type Reach = (typeof REACH)[keyof typeof REACH];
 
 /** The session that wants to read. */
-export type Reader = Readonly<{ user: string; database: string; now: MonoMs }>;
+export type Reader = Readonly<{
+  user: string;
+  database: string;
+  now: MonoMs;
+  /** It accepts a cached result only from a replica that had executed this. With null it accepts none. */
+  trusts: Watermark | null;
+}>;
 
 /** A view that is replaced through another worker or port is judged by its old definition for at most this long. */
-const CACHE_MS = 5000;
+const CACHE_MS = 1000;
 const ENTRIES_MAX = 50_000;
 const NESTED_TABLES_MAX = 200;
 

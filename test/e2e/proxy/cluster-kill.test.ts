@@ -40,7 +40,35 @@ it.runIf(FULL)('KILL QUERY ends a read on a replica through every port of a clus
     await victim.end();
     await killer.end();
   }
+  // Each node gives clients other ids, through whichever proxy they come.
+  for (const node of nodes) {
+    const connection = await cluster.connect(node.rw);
+    expect(connection.threadId % nodes.length).toBe(master! % nodes.length);
+    await connection.end();
+  }
   // Between hosts, only the port's own account can see the sessions of another node.
   const grants = await cluster.adminQuery(replicas[0]!.id, 'SHOW GRANTS FOR phxsql_proxy');
   expect(JSON.stringify(grants)).toContain('`performance_schema`.`session_connect_attrs`');
 });
+
+it.runIf(FULL)(
+  'a switchover ends a session whose trigger holds a lock, and no id from before it is found',
+  async () => {
+    const cluster = await TestCluster.start();
+    onTestFinished(() => cluster.destroy());
+    const { nodes } = await cluster.healthy();
+    const { rw, split } = nodes[0]!;
+    await cluster.sql(
+      rw,
+      `CREATE DATABASE d; CREATE TABLE d.t (a INT PRIMARY KEY);
+     CREATE TRIGGER d.t BEFORE INSERT ON d.t FOR EACH ROW DO GET_LOCK('hidden', 0)`,
+    );
+    const [holder, plain] = [await cluster.connect(split!, 'd'), await cluster.connect(rw)];
+    for (const connection of [holder, plain]) connection.on('error', () => {}); // The switchover ends both.
+    await holder.query('INSERT INTO t VALUES (1)');
+    await cluster.cli(['switchover']);
+    await expect(holder.query('DO 0')).rejects.toThrow('GET_LOCK()');
+    await expect(cluster.sql(rw, `KILL QUERY ${plain.threadId}`)).rejects.toMatchObject({ errno: 1094 });
+    expect((await cluster.connect(rw)).threadId % nodes.length).not.toBe(plain.threadId % nodes.length);
+  },
+);

@@ -46,13 +46,12 @@ export class PacketClient {
     await this.#untilEnd();
   }
 
-  /** Returns the statement's id, or null if it was refused. The id is each server's own choice and is not recorded. */
+  /** Returns the statement's id, or null if it was refused. */
   async prepare(sql: string): Promise<number | null> {
     this.#session.send(Buffer.concat([Buffer.from([COMMAND.STMT_PREPARE]), Buffer.from(sql)]));
     const first = await this.#next();
     if (first[0] === 0xff) return null;
     const { statementId, parameters, columns } = parsePrepared(first);
-    first.fill(0, 1, 5);
     for (const count of [parameters, columns]) {
       for (let left = count + Number(count > 0 && this.#eofPackets); left > 0; left -= 1) await this.#next();
     }
@@ -66,17 +65,6 @@ export class PacketClient {
     const type = this.#attributes ? [0xfd, 0, 0] : [0xfd, 0];
     const types = Buffer.from([...(this.#attributes ? [values.length] : []), 0, 1, ...values.flatMap(() => type)]);
     return this.command(Buffer.concat([...head, types, ...values.map((value) => encodeLenencBytes(value))]));
-  }
-
-  get failed(): boolean {
-    return this.#packets.at(-1)?.payload[0] === 0xff;
-  }
-
-  /** Replaces a statement's id in the text of the last error. */
-  hideId(id: number): void {
-    const last = this.#packets.at(-1)!;
-    if (last.payload[0] === 0xff)
-      last.payload = Buffer.from(last.payload.toString('latin1').replace(`(${id})`, '()'), 'latin1');
   }
 
   /** Reads one result and returns its status flags. */

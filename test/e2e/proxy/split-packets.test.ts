@@ -51,6 +51,7 @@ const STATEMENTS = [
   ...['SET sql_mode = DEFAULT', 'USE d', 'USE nowhere', 'SHOW WARNINGS', 'SHOW WARNINGS', 'SELECT @@warning_count'],
   ...['SELECT v FROM n; DO 0; SELECT 2, 3', "SET time_zone = '+01:00'; SELECT nothing", 'CALL results()'],
   ...['CREATE TEMPORARY TABLE IF NOT EXISTS tmp (a INT)', 'DROP TABLE IF EXISTS nothing'],
+  ...["PREPARE s FROM 'SELECT 1'", 'KILL QUERY 4000000000', 'SHOW ERRORS'],
   ...['SET session_track_state_change = ON', "SET session_track_transaction_info = 'CHARACTERISTICS'"],
   ...["SET session_track_system_variables = 'sql_mode'", 'SET session_track_schema = OFF'],
 ];
@@ -79,6 +80,15 @@ const COMMANDS: readonly (readonly number[])[] = [
 
 type Step = Readonly<{ name: string; run: (client: PacketClient) => Promise<void> }>;
 
+type Gtid = Readonly<{ uuid: string; number: number }>;
+
+/** Both runs commit on the same master, so the GTIDs in a packet are counted from the start of its run. */
+function relativeTo({ uuid, number }: Gtid, packet: string): string {
+  const digits = '(?:3\\d){6}';
+  const gtids = new RegExp(`(?<=${Buffer.from(`${uuid}:`).toString('hex')}(?:${digits}2d)?)${digits}`, 'g');
+  return packet.replace(gtids, (hex) => `(${Number(Buffer.from(hex, 'hex').toString()) - number})`);
+}
+
 function randomFrom(seed: number): (below: number) => number {
   let state = Math.imul(seed + 1, 0x9e37_79b9);
   return (below) => {
@@ -87,7 +97,8 @@ function randomFrom(seed: number): (below: number) => number {
   };
 }
 
-function stepFrom(random: (below: number) => number): Step {
+/** With `noisy`, every statement leaves a warning, and so do those that the port runs after a reset or for an error. */
+function stepFrom(random: (below: number) => number, noisy: boolean): Step {
   const pick = <T>(list: readonly T[]): T => list[random(list.length)]!;
   const kind = random(10);
   if (kind < 6) {
@@ -103,12 +114,12 @@ function stepFrom(random: (below: number) => number): Step {
   }
   if (kind < 8) {
     const bytes = pick(COMMANDS);
+    const asksWarnings = random(2) === 0 && !(noisy && bytes[0] === COMMAND.RESET_CONNECTION);
     return {
-      name: `command ${bytes}`,
+      name: `command ${bytes}, warnings ${asksWarnings}`,
       run: async (client) => {
         await client.command(Buffer.from(bytes));
-        // MySQL adds such an error to the last statement's warnings. The port does not.
-        if (client.failed) await client.query('DO 0');
+        if (asksWarnings) await client.query('SHOW WARNINGS');
       },
     };
   }
@@ -124,100 +135,118 @@ function stepFrom(random: (below: number) => number): Step {
       await client.execute(id, values, cursor);
       for (const rows of cursor ? [1, 9, 1] : []) {
         await client.rows(Buffer.concat([encodeStatementCommand(COMMAND.STMT_FETCH, id), u32le(rows)]));
-        client.hideId(id);
-        if (client.failed) await client.query('DO 0');
       }
+      if (cursor && !noisy) await client.query('SHOW WARNINGS');
       await client.command(encodeStatementCommand(COMMAND.STMT_RESET, id));
     },
   };
 }
 
-describe('the packets of the statement-aware port', () => {
-  let servers: TwoServers;
-  let proxy: TestWorker;
+describe.each(FULL ? ['OFF', 'OWN_GTID'] : ['OFF'])(
+  'the packets of the statement-aware port, with session_track_gtids %s',
+  (gtids) => {
+    let servers: TwoServers;
+    let proxy: TestWorker;
 
-  beforeAll(async () => {
-    servers = await TwoServers.start(['max_allowed_packet=20M']);
-    await servers.both(`
+    beforeAll(async () => {
+      servers = await TwoServers.start(['max_allowed_packet=20M', `session_track_gtids=${gtids}`]);
+      await servers.both(`
       CREATE TABLE d.n (id INT PRIMARY KEY, v VARCHAR(20)); INSERT INTO d.n VALUES (1,'a'), (2,'b'), (3,'c');
       CREATE TABLE d.w (id INT, v VARCHAR(20)); CREATE TABLE d.watched (a INT); CREATE VIEW d.plain AS SELECT v FROM d.n;
       CREATE TRIGGER d.remember BEFORE INSERT ON d.watched FOR EACH ROW SET @a = NEW.a;
       CREATE FUNCTION e.twice(a INT) RETURNS INT DETERMINISTIC RETURN 2 * a;
       CREATE PROCEDURE d.results() BEGIN SELECT 1 AS a; SELECT v FROM d.n; END;
-      CREATE PROCEDURE d.echo(IN n INT, OUT v TEXT) SET v = REPEAT('x', n)`);
-    proxy = await servers.proxy();
-  });
-  afterAll(async () => {
-    await proxy?.[Symbol.asyncDispose]();
-    await servers?.[Symbol.asyncDispose]();
-  });
-
-  const seeds = Array.from({ length: count(192, 16) }, (_, seed) => seed);
-
-  it.each(seeds)('are those of mysqld, seed %i', async (seed) => {
-    const random = randomFrom(seed);
-    const chosen = [...FRAMING.filter((_, bit) => (seed >> bit) & 1), ...OTHERS.filter(() => random(2) === 0)];
-    const flags = chosen.reduce((all, flag) => all | flag, 0);
-    // Most random steps soon keep a session on the master, so each run begins with a read that the replica answers.
-    const read: Step = { name: 'SELECT v FROM n', run: async (client) => void (await client.query('SELECT v FROM n')) };
-    const steps = [read, ...Array.from({ length: 30 }, () => stepFrom(random))];
-    const record = async (port: number): Promise<string[][]> => {
-      using session = await RawSession.open(port, user, flags);
-      const client = new PacketClient(session, flags);
-      const answers: string[][] = [];
-      for (const step of steps) {
-        // With NO_SCHEMA every statement leaves a deprecation warning, the port's own statements too.
-        if ((flags & CAPABILITY.NO_SCHEMA) !== 0) await client.query('DO 0');
-        await step.run(client);
-        answers.push(client.take());
-        // The replica keeps up, so that reads go there whenever the session allows it.
-        if (port !== servers.master.port && /INSERT|LOAD|COMMIT|DROP|transaction_info/.test(step.name))
-          await servers.replicate();
-      }
-      await client.query('ROLLBACK');
-      await servers.replicate();
-      return answers;
-    };
-    const wanted = await record(servers.master.port);
-    const got = await record(proxy.worker.ports.split);
-    steps.forEach((_, i) => {
-      const before = steps.slice(0, i + 1).map(({ name }) => name);
-      expect(got[i], `flags ${flags.toString(16)} after ${before.join(' | ')}`).toEqual(wanted[i]);
+      CREATE PROCEDURE d.echo(IN n INT, OUT v TEXT) SET v = REPEAT('x', n);
+      CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT ON *.* TO phxsql_proxy`);
+      const { uuid, number } = await lastGtid();
+      await servers.master.query(`SET GLOBAL gtid_purged = '+${uuid}:${number + 1}-100000'`);
+      proxy = await servers.proxy({ ownPasswords: () => ['own'] });
     });
-  });
+    afterAll(async () => {
+      await proxy?.[Symbol.asyncDispose]();
+      await servers?.[Symbol.asyncDispose]();
+    });
 
-  it('answer a read from the replica in these runs', async () => {
-    const [row] = await servers.replica.query<{ n: number }>(
-      "SELECT COUNT_FETCH AS n FROM performance_schema.table_io_waits_summary_by_table WHERE OBJECT_NAME = 'n'",
-    );
-    expect(Number(row?.n)).toBeGreaterThan(seeds.length);
-  });
-
-  it.runIf(FULL).each([20 * MIB + 5000, 30 * MIB, 70 * MIB])(
-    'give error 1153 for a statement of %i bytes every time, and then close',
-    async (bytes) => {
-      const statement = encodeQueryFor(`DO '${'x'.repeat(bytes)}'`, false);
-      for (let i = 0; i < 4; i += 1) {
-        using session = await RawSession.open(proxy.worker.ports.split, user);
-        session.send(statement);
-        const { payload, sequence } = await session.next();
-        expect([payload.readUInt16LE(1), sequence]).toEqual([1153, Math.ceil(bytes / (16 * MIB - 1))]);
-        await expect(session.next()).rejects.toThrow('closed');
-      }
-    },
-  );
-
-  it.runIf(FULL)('give error 1153 below 1 MiB too, also for a read on the replica', async () => {
-    await servers.both('SET GLOBAL max_allowed_packet = 102400');
-    try {
-      for (const verb of ['DO', 'SELECT']) {
-        using session = await RawSession.open(proxy.worker.ports.split, user);
-        const [answer] = await session.ask(encodeQueryFor(`${verb} '${'x'.repeat(1_000_000)}'`, false), 1);
-        expect(answer?.readUInt16LE(1)).toBe(1153);
-        await expect(session.next()).rejects.toThrow('closed');
-      }
-    } finally {
-      await servers.both(`SET GLOBAL max_allowed_packet = ${20 * MIB}`);
+    /** Returns the master's last GTID. All numbers have six digits, so that packets with a GTID have one length. */
+    async function lastGtid(): Promise<Gtid> {
+      const [row] = await servers.master.query<{ uuid: string; executed: string }>(
+        'SELECT @@server_uuid AS uuid, @@GLOBAL.gtid_executed AS executed',
+      );
+      return { uuid: row!.uuid, number: Number(row!.executed.match(`${row!.uuid}:1-(\\d+)`)?.[1]) };
     }
-  });
-});
+
+    const seeds = Array.from({ length: count(192, 16) }, (_, seed) => seed);
+
+    it.each(seeds)('are those of mysqld, seed %i', async (seed) => {
+      const random = randomFrom(seed);
+      const chosen = [...FRAMING.filter((_, bit) => (seed >> bit) & 1), ...OTHERS.filter(() => random(2) === 0)];
+      const flags = chosen.reduce((all, flag) => all | flag, 0);
+      // Most random steps soon keep a session on the master, so each run begins with a read that the replica answers.
+      const read: Step = {
+        name: 'SELECT v FROM n',
+        run: async (client) => void (await client.query('SELECT v FROM n')),
+      };
+      const noisy = (flags & CAPABILITY.NO_SCHEMA) !== 0;
+      const steps = [read, ...Array.from({ length: 30 }, () => stepFrom(random, noisy))];
+      const record = async (port: number): Promise<string[][]> => {
+        using session = await RawSession.open(port, user, flags);
+        const client = new PacketClient(session, flags);
+        const answers: string[][] = [];
+        const committed = await lastGtid();
+        for (const step of steps) {
+          // With NO_SCHEMA every statement leaves a deprecation warning, the port's own statements too.
+          if (noisy) await client.query('DO 0');
+          await step.run(client);
+          answers.push(client.take().map((packet) => relativeTo(committed, packet)));
+          // The replica keeps up, so that reads go there whenever the session allows it.
+          if (port !== servers.master.port && /INSERT|LOAD|COMMIT|DROP|transaction_info/.test(step.name))
+            await servers.replicate();
+        }
+        await client.query('ROLLBACK');
+        await servers.replicate();
+        return answers;
+      };
+      const wanted = await record(servers.master.port);
+      const got = await record(proxy.worker.ports.split);
+      steps.forEach((_, i) => {
+        const before = steps.slice(0, i + 1).map(({ name }) => name);
+        expect(got[i], `flags ${flags.toString(16)} after ${before.join(' | ')}`).toEqual(wanted[i]);
+      });
+    });
+
+    it('answer a read from the replica in these runs', async () => {
+      const [row] = await servers.replica.query<{ n: number }>(
+        "SELECT COUNT_FETCH AS n FROM performance_schema.table_io_waits_summary_by_table WHERE OBJECT_NAME = 'n'",
+      );
+      expect(Number(row?.n)).toBeGreaterThan(seeds.length);
+    });
+
+    it.runIf(FULL).each([20 * MIB + 5000, 30 * MIB, 70 * MIB])(
+      'give error 1153 for a statement of %i bytes every time, and then close',
+      async (bytes) => {
+        const statement = encodeQueryFor(`DO '${'x'.repeat(bytes)}'`, false);
+        for (let i = 0; i < 4; i += 1) {
+          using session = await RawSession.open(proxy.worker.ports.split, user);
+          session.send(statement);
+          const { payload, sequence } = await session.next();
+          expect([payload.readUInt16LE(1), sequence]).toEqual([1153, Math.ceil(bytes / (16 * MIB - 1))]);
+          await expect(session.next()).rejects.toThrow('closed');
+        }
+      },
+    );
+
+    it.runIf(FULL)('give error 1153 below 1 MiB too, also for a read on the replica', async () => {
+      await servers.both('SET GLOBAL max_allowed_packet = 102400');
+      try {
+        for (const verb of ['DO', 'SELECT']) {
+          using session = await RawSession.open(proxy.worker.ports.split, user);
+          const [answer] = await session.ask(encodeQueryFor(`${verb} '${'x'.repeat(1_000_000)}'`, false), 1);
+          expect(answer?.readUInt16LE(1)).toBe(1153);
+          await expect(session.next()).rejects.toThrow('closed');
+        }
+      } finally {
+        await servers.both(`SET GLOBAL max_allowed_packet = ${20 * MIB}`);
+      }
+    });
+  },
+);

@@ -1,7 +1,9 @@
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { lockFunctionStatements } from '../../../agent/mysqld/lock-function.ts';
 import { switchOff } from '../../../base/rules.ts';
 import { FULL } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
 import type { TestWorker } from '../../unit/proxy/fakes.ts';
 import { dial, TwoServers, who } from './two-servers.ts';
 
@@ -180,6 +182,85 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
     await connection.query('SET @last = 7');
     expect(await who(connection, 'SELECT name FROM changing')).toBe('7');
     await connection.end();
+  });
+
+  /** Returns what a session reads from a view that was replaced behind the worker's back, after it had read it. */
+  async function readReplaced(state: string, expression: string): Promise<string> {
+    await servers.both('CREATE OR REPLACE VIEW d.replaced AS SELECT name FROM d.who');
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy);
+    onTestFinished(() => connection.destroy());
+    expect(await who(connection, 'SELECT name FROM replaced')).toBe('slave');
+    await servers.both(`ALTER VIEW d.replaced AS SELECT ${expression} AS name`);
+    await write(connection, state);
+    return await who(connection, 'SELECT name FROM replaced');
+  }
+
+  it.each([
+    ['SET @last = 7', 'd.last() <=> 7'],
+    ["DO GET_LOCK('r', 10)", "IS_USED_LOCK('r') <=> CONNECTION_ID()"],
+    ["INSERT INTO t (v) VALUES ('')", 'LAST_INSERT_ID() > 0'],
+  ])('a view that is replaced through another node sees the session after %s', async (state, expression) => {
+    expect(await readReplaced(state, expression)).toBe('1');
+  });
+
+  it('without the rule, the replica answers for such a view', async () => {
+    onTestFinished(switchOff('stateful-reads-look-views-up'));
+    // The cached definition may expire before the second read of a slow run.
+    await eventually(
+      'a wrong answer',
+      30_000,
+      async () => (await readReplaced('SET @last = 7', 'd.last()')) === 'null',
+    );
+  });
+
+  describe('a lock that stored code has taken', () => {
+    const TRIGGER = 'CREATE TRIGGER locks.t BEFORE INSERT ON locks.t FOR EACH ROW';
+    const INSERT = 'INSERT INTO locks.t VALUES (1)';
+
+    beforeAll(() =>
+      servers.both(`${lockFunctionStatements('').join('; ')};
+        CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT ON mysql.user TO phxsql_proxy;
+        GRANT EXECUTE ON mysql.* TO phxsql_proxy`),
+    );
+
+    /** Returns a session that has run `statement` and has then lost its master. */
+    async function afterFailover(definitions: string, statement: string): Promise<Connection> {
+      await servers.both(`DROP DATABASE IF EXISTS locks; CREATE DATABASE locks; CREATE TABLE locks.t (a INT);
+        CREATE PROCEDURE locks.take() DO get_lock('hidden', 0); ${definitions}`);
+      const proxy = await servers.proxy({ ownPasswords: () => ['own'] });
+      const connection = await dial(proxy, { database: 'locks' });
+      connection.on('error', () => {}); // The next command gets the error.
+      onTestFinished(() => proxy[Symbol.asyncDispose]());
+      await write(connection, statement);
+      failOver(proxy);
+      proxy.replicas({ node: 1, port: servers.master.port });
+      return connection;
+    }
+
+    it.each([
+      ['a trigger', `${TRIGGER} DO GET_LOCK('hidden', 0)`, INSERT],
+      ['nested procedures', `CREATE PROCEDURE locks.wrap() CALL locks.TAKE(); ${TRIGGER} CALL wrap()`, INSERT],
+      ['a view', "CREATE VIEW locks.v AS SELECT GET_LOCK('hidden', 0) AS got", 'SELECT got FROM v'],
+    ])('ends the session at a failover: %s', async (_, definitions, statement) => {
+      for (const next of ['DO 0', 'SELECT 1', 'ping']) {
+        const connection = await afterFailover(definitions, statement);
+        await expect(next === 'ping' ? connection.ping() : connection.query(next), next).rejects.toThrow('GET_LOCK()');
+      }
+    });
+
+    it.each([
+      ['no trigger reaches the procedure that locks', `${TRIGGER} SET NEW.a = 2`, INSERT],
+      ['the session has run no stored code', `${TRIGGER} CALL take()`, 'SET NAMES utf8mb4'],
+    ])('is not suspected if %s', async (_, definitions, statement) => {
+      expect(await who(await afterFailover(definitions, statement), "SELECT 'alive' AS name")).toBe('alive');
+    });
+
+    it('is lost silently without the rule', async () => {
+      onTestFinished(switchOff('hidden-lock-ends-with-its-master'));
+      const connection = await afterFailover(`${TRIGGER} CALL take()`, INSERT);
+      expect(await who(connection, "SELECT IS_USED_LOCK('hidden') AS name")).toBe('null');
+    });
   });
 
   it('a function from read_functions runs on the replica only while the session has no variables', async () => {
