@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { Admission, type AdmissionStats, type Admitted } from '../admission.ts';
-import type { ConnectionIds } from '../connection-ids.ts';
+import { ConnectionIds } from '../connection-ids.ts';
 import type { Logins } from '../logins.ts';
 import type { Networks } from '../networks.ts';
 import type { LeaseGuard } from '../routing/lease-guard.ts';
@@ -72,7 +72,8 @@ export type SplitPortOptions = Readonly<{
   guard: LeaseGuard;
   /** Shared by all ports of the worker. */
   logins: Logins;
-  ids: ConnectionIds;
+  /** Without it, the port takes any connection id that a server gives it. */
+  ids?: ConnectionIds;
   confirmer: ReadConfirmer | null;
   readBuffer: Buffer;
   limits: SplitLimits;
@@ -130,7 +131,7 @@ export class SplitPort implements SplitHost {
     this.backend = {
       clock,
       guard: options.guard,
-      ids: options.ids,
+      ids: options.ids ?? new ConnectionIds(clock, options.log),
       confirmer: options.confirmer,
       readBuffer: options.readBuffer,
       connectMs: limits.backendConnectMs,
