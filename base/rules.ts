@@ -85,6 +85,10 @@ export const RULES = {
   'hidden-change-keeps-reads-on-master':
     'once a trigger or function may have changed a session, its reads stay on the master and it ends with that master',
   'views-are-judged-by-definition': 'a read goes to a replica only if no view in it can reach the state of the session',
+  'stateful-reads-look-views-up': 'a session with state does not trust what was learnt about a view before',
+  'hidden-lock-ends-with-its-master': 'a session for which a trigger or view may hold a lock ends with its master',
+  // KILL.
+  'connection-ids-are-distinct': 'no two servers give clients the same connection id',
   // Batched apply.
   'batches-need-every-member': "no batch is sent before the log says that every member's build supports them",
   'batch-waits-for-its-dependencies':

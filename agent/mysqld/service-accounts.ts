@@ -86,6 +86,8 @@ export const CLUSTER_ACCOUNTS: readonly ServiceAccount[] = [
   ours('clone', '%', { dynamic: ['BACKUP_ADMIN'] }),
   VERIFY_ACCOUNT,
   ours('proxy', '%', {
+    // It calls the function of lock-function.ts. The procedures there check their caller, and refuse it.
+    schemas: [['mysql', 'EXECUTE']],
     tables: [
       ['mysql', 'user', 'SELECT'],
       ['performance_schema', 'session_connect_attrs', 'SELECT'],

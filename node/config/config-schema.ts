@@ -115,6 +115,12 @@ export const proxySchema = z.strictObject({
     .describe(
       "How the read-only port chooses among other nodes' replicas. address: one replica for each client address, which KILL QUERY needs. connections: the one with the fewest connections.",
     ),
+  distinct_connection_ids: z
+    .boolean()
+    .default(true)
+    .describe(
+      "No two nodes give clients the same connection id, so a KILL never hits a session on another server. The proxy skips the other ids, which makes connecting slower and counts in MySQL's Aborted_connects.",
+    ),
   ro_fallback: z
     .enum(['master', 'refuse'])
     .optional()

@@ -307,6 +307,7 @@ function proxyConfig({ proxy }: DerivedConfig): ProxyConfig {
       writeWaitMs: proxy.rw_wait_ms,
       readWaitMs: proxy.ro_wait_ms,
       lagMsMax: proxy.ro_max_lag_ms,
+      distinctIds: proxy.distinct_connection_ids,
       replicaByAddress: proxy.ro_balance === 'address',
       handshakeMs: proxy.handshake_ms,
       allowFrom: proxy.allow_from,

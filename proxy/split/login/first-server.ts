@@ -31,7 +31,7 @@ export async function firstServer(
     if (route.kind === 'target') {
       const epoch = master.kind === 'target' ? route.epoch : 0;
       try {
-        return await BackendSession.dial(route.target, epoch, host.backend, client);
+        return await BackendSession.dialForClient(route.target, epoch, host.backend, client);
       } catch (error) {
         reason = reasonOf(error);
         if (master.kind !== 'target') host.pauseReplica(route.target.node);

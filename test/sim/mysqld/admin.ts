@@ -292,8 +292,14 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
       });
     },
   ],
-  [/^DROP PROCEDURE IF EXISTS mysql\.(\w+)$/, (mysqld, [, name = '']) => mysqld.write({ [procedureKey(name)]: 'N' })],
-  [/^CREATE PROCEDURE mysql\.(\w+) /, (mysqld, [, name = '']) => mysqld.write({ [procedureKey(name)]: 'Y' })],
+  [
+    /^DROP (?:PROCEDURE|FUNCTION) IF EXISTS mysql\.(\w+)$/,
+    (mysqld, [, name = '']) => mysqld.write({ [procedureKey(name)]: 'N' }),
+  ],
+  [
+    /^CREATE (?:PROCEDURE|FUNCTION) mysql\.(\w+) /,
+    (mysqld, [, name = '']) => mysqld.write({ [procedureKey(name)]: 'Y' }),
+  ],
   [/^SET GLOBAL (partial_revokes|innodb_strict_mode) |@@GLOBAL.partial_revokes AS/, () => []],
   [/^SELECT PRIVILEGE_TYPE AS name FROM information_schema/, () => []],
   [
