@@ -1,0 +1,25 @@
+<!-- Only the dependencies are used. Maxwell's own binlog library is too old for caching_sha2_password. -->
+<project>
+  <modelVersion>4.0.0</modelVersion>
+  <groupId>phxsql</groupId>
+  <artifactId>test-maxwell</artifactId>
+  <version>0</version>
+  <dependencies>
+    <dependency>
+      <groupId>com.zendesk</groupId>
+      <artifactId>maxwell</artifactId>
+      <version>1.22.6</version>
+      <exclusions>
+        <exclusion>
+          <groupId>*</groupId>
+          <artifactId>mysql-binlog-connector-java</artifactId>
+        </exclusion>
+      </exclusions>
+    </dependency>
+    <dependency>
+      <groupId>io.debezium</groupId>
+      <artifactId>mysql-binlog-connector-java</artifactId>
+      <version>0.41.5</version>
+    </dependency>
+  </dependencies>
+</project>
