@@ -130,7 +130,16 @@ async function prepare(options: CopyOptions, datadir: string): Promise<Adopted> 
   // A source that is itself a replica passes its channels on.
   await server.query('RESET REPLICA ALL');
   const facts = await factsOf(server, GtidSet.EMPTY);
-  const faults = [...serverFaults(facts), ...(await check(GtidSet.parse(facts.gtidExecuted)))];
+  // They belong to a coordinator that is still running, so nobody must resolve them by hand.
+  const ofXa = {
+    what: 'XA transactions were prepared when the copy ended',
+    todo: 'run the command again, with XA paused',
+  };
+  const faults = [
+    ...serverFaults({ ...facts, preparedXa: 0 }),
+    ...(facts.preparedXa > 0 ? [ofXa] : []),
+    ...(await check(GtidSet.parse(facts.gtidExecuted))),
+  ];
   if (faults.length > 0) throw cannotFollow(addressText(donor), faults);
   await server.query(`DELETE FROM mysql.plugin WHERE dl RLIKE '${OWN_PLUGINS}'`);
   const adopted = await changeAccounts(server, options);
