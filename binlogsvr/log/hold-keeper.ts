@@ -20,6 +20,7 @@ import { firstRetained, type LogStore } from '../store/store-port.ts';
 import type { UpkeepPace } from '../upkeep-pace.ts';
 import type { AppliedLog } from './applied-log.ts';
 import { type Consumers, nextAfter } from './consumers.ts';
+import type { Purger } from './purger.ts';
 
 /** The holds are part of every saved state, so their number and their names are bounded. */
 export const NAMED_HOLDS_MAX = 32;
@@ -42,7 +43,7 @@ export type HoldKeeperPort = Readonly<{
   consumers: Consumers;
   state: () => ReplicatedState;
   applied: () => AppliedLog;
-  capBytes: () => number;
+  purger: Pick<Purger, 'capBytes' | 'namedHolds'>;
   leading: () => boolean;
   propose: (value: LogValue, timeoutMs: number) => Promise<Applied>;
 }>;
@@ -103,9 +104,9 @@ export class HoldKeeper {
   /** The holds as they were measured within the last second. */
   status(): readonly LogHoldStatus[] {
     const measured = new Map(this.#status.map((hold) => [hold.name, hold]));
-    return this.#port
-      .state()
-      .holds.list.map(({ name }) => measured.get(name) ?? { name, behindBytes: 0, cutOff: false });
+    return this.#port.purger.namedHolds.map(
+      ({ name }) => measured.get(name) ?? { name, behindBytes: 0, cutOff: false },
+    );
   }
 
   tick(now: MonoMs): void {
@@ -137,10 +138,10 @@ export class HoldKeeper {
   }
 
   async #measure(): Promise<void> {
-    const { consumers, state, store, log } = this.#port;
+    const { consumers, purger, store, log } = this.#port;
     await consumers.measure();
     const measured: LogHoldStatus[] = [];
-    for (const { name, next } of state().holds.list) {
+    for (const { name, next } of purger.namedHolds) {
       const cutOff = next < firstRetained(store.base);
       measured.push({ name, behindBytes: await store.bytesFrom(next), cutOff });
       if (cutOff && this.#status.some((before) => before.name === name && !before.cutOff))
@@ -164,9 +165,9 @@ export class HoldKeeper {
 
   /** Extends a consumer's hold back over what may still be buffered. */
   async #withBuffered(hold: NamedHold): Promise<NamedHold> {
-    const { store, capBytes } = this.#port;
+    const { store, purger } = this.#port;
     if (cdcAccountOfHold(hold.name) === null) return hold;
-    const buffered = Math.min(BUFFERED_BYTES_MAX, capBytes() * BUFFERED_OF_CAP);
+    const buffered = Math.min(BUFFERED_BYTES_MAX, purger.capBytes * BUFFERED_OF_CAP);
     const wanted = (await store.bytesFrom(hold.next)) + buffered;
     let low: number = Math.min(firstRetained(store.base), hold.from);
     let high: number = hold.from;

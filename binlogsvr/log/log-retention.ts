@@ -92,7 +92,7 @@ export class LogRetention {
       formatDescriptionOf: (file) => applied().formatDescriptionOf(file, port.appliedIndex()),
     });
     this.consumers = new Consumers(port);
-    this.holds = new HoldKeeper({ ...port, pace, consumers: this.consumers, capBytes: () => this.purger.capBytes });
+    this.holds = new HoldKeeper({ ...port, pace, consumers: this.consumers, purger: this.purger });
   }
 
   /** Dispatches a peer's message. `storeId` identifies the sender's store. */

@@ -4,7 +4,8 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { PurgeStatus } from '../../proto/binlogsvr-types.ts';
 import type { Needs } from '../peers/peer-transport.ts';
-import { kindOf, votes } from '../state/membership.ts';
+import { kindOf, memberAt, votes } from '../state/membership.ts';
+import type { NamedHold } from '../state/named-holds.ts';
 import { stateFromJson } from '../state/state-machine.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import { oldestXa } from '../state/unresolved-xa.ts';
@@ -90,6 +91,12 @@ export class Purger {
   /** The first instance that has not been purged. */
   get firstRetained(): InstanceId {
     return firstRetained(this.#p.store.base);
+  }
+
+  /** The named holds that this node honours. A witness has no dump port and may have a small disk, so it has none. */
+  get namedHolds(): readonly NamedHold[] {
+    const state = this.#p.state();
+    return memberAt(state, this.#p.self)?.kind === 'witness' ? [] : state.holds.list;
   }
 
   /** The cap that applies now, which is lower than the configured one if the disk is too small for that. */
@@ -204,7 +211,7 @@ export class Purger {
       capped: this.#bytes > this.#capBytes ? await cut(has(this.#capBytes)) : NO_INSTANCE,
       needs: this.#needs(now),
       holds: [...this.#holds.values(), ...this.#heldByXa()],
-      named: this.#p.state().holds.list,
+      named: this.namedHolds,
     });
     const left = decision.leftBehind.filter((node) => !this.#decision.leftBehind.includes(node));
     if (left.length > 0) {

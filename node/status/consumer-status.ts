@@ -35,8 +35,10 @@ export function readersOf(replies: ReadonlyMap<NodeId, Reply>): Readers {
       lagMs: Math.round(each.lagMs),
     })),
   );
-  // A node whose log is behind may still list a hold that was released.
-  const [newest] = answers.toSorted((a, b) => b.view.appliedIndex - a.view.appliedIndex);
+  // A node whose log is behind may still list a hold that was released, and a witness lists none.
+  const [newest] = answers
+    .filter(({ view }) => view.membership?.kind !== 'witness')
+    .sort((a, b) => b.view.appliedIndex - a.view.appliedIndex);
   const holds = (newest?.holds ?? []).map(({ name }): HoldState => {
     const views = answers.flatMap(({ node, holds = [], purge }) =>
       holds.filter((hold) => hold.name === name).map((hold) => ({ node, ...hold, capBytes: purge?.capBytes ?? 0 })),

@@ -1,6 +1,6 @@
 /** Named holds and consumers, on three replicated logs with a virtual clock. */
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { instanceId } from '../../../../base/brands.ts';
+import { instanceId, nodeId } from '../../../../base/brands.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import { RESUME_MS } from '../../../../binlogsvr/log/consumers.ts';
 import { NAMED_HOLDS_MAX } from '../../../../binlogsvr/log/hold-keeper.ts';
@@ -115,6 +115,18 @@ describe('a named hold', () => {
     await pass(world);
     expect(holds.status()).toMatchObject([{ cutOff: false }]);
     expect(serve(world, reached)).toEqual([true, true, true]);
+  });
+
+  test('does not apply to a witness', async () => {
+    const world = await start();
+    await world.join(4);
+    await world.until('a learner', () => world.at(1).state.members.length === 4);
+    await world.done(world.at(1).membership.add(nodeId(4), 'witness', 'neutral', 5000));
+    const reached = await holdAtEnd(world, 'archive');
+    await append(world, 400);
+    await pass(world);
+    expect(serve(world, reached)).toEqual([true, true, true, false]);
+    expect(world.at(4).retention.holds.status()).toEqual([]);
   });
 
   test('is refused with a bad name, with a bad GTID set, and beyond the limit', async () => {
