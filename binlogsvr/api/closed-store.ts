@@ -72,6 +72,7 @@ class ClosedServer {
   reason = '';
   code: ErrorCode = 'STORE_IO';
   readonly #server = new Server(SERVER_OPTIONS);
+  #isClosed = false;
 
   /** @throws PhxError PORT_IN_USE */
   static async listen({ self, listen, security }: ClosedStoreOptions): Promise<ClosedServer> {
@@ -94,11 +95,14 @@ class ClosedServer {
       const refusal = toServiceError(objectionTo(call, security, 'members') ?? why);
       if (done === undefined) call.emit('error', refusal);
       else done(refusal);
+      // close() misses a client that is in its TLS handshake, which would then never reach the real server.
+      if (this.#isClosed) this.#server.tryShutdown(() => {});
     };
     this.#server.addService(definition, Object.fromEntries(Object.keys(definition).map((name) => [name, refuse])));
   }
 
   close(): void {
+    this.#isClosed = true;
     this.#server.forceShutdown();
   }
 }

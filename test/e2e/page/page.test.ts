@@ -241,6 +241,17 @@ describe.skipIf(CHROMIUM === null)(`the status page${CHROMIUM === null ? ' (no c
     await page.close();
   });
 
+  test('shows the consumers once there are any', async () => {
+    const { page, faults } = await open();
+    expect(await page.locator('#consumers').isVisible()).toBe(false);
+    const where = { node: 1, user: 'tool', address: '10.0.0.9', serverId: 7, file: '7-binlog.000002', position: 412 };
+    const lag = { lagTransactions: 3, lagBytes: 900, lagMs: 2500 };
+    status = { ...HEALTHY, consumers: [{ ...where, ...lag, connectedMs: 1, gtidSet: `${UUID}:1-100` }] };
+    await page.getByRole('row', { name: 'tool 1 10.0.0.9 7-binlog.000002:412 2.5 s (3 transactions)' }).waitFor();
+    expect(faults).toEqual([]);
+    await page.close();
+  });
+
   test('the graphs show the clock time and the values under the pointer', async () => {
     const { page } = await open({ ...DESKTOP, timezoneId: 'UTC' });
     const legend = (id: string) => page.locator(`#${id} .u-value`).allInnerTexts();
