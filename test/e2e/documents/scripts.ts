@@ -89,6 +89,14 @@ export const EXAMPLES: readonly Step[] = [
   typing('phxsql sql', 'SELECT 1'),
   aside("echo 'CREATE DATABASE imported; USE imported; CREATE TABLE t (a INT) ENGINE=MyISAM;' | gzip > all.sql.gz"),
   { command: 'phxsql import all.sql.gz' },
+  aside('umask 077 && echo reads > debezium.password && echo caches > cache.password'),
+  ...plain(`
+    phxsql account cdc add debezium --password-file debezium.password --hold-log
+    phxsql account cdc add cache --password-file - --databases shop billing < cache.password
+    phxsql account cdc list
+    phxsql account cdc release debezium
+    phxsql account cdc hold debezium
+    phxsql account cdc remove debezium`),
   until('phxsql logs --follow', /node 1/),
   // It is refused, because there is a master.
   { command: 'phxsql skip-transaction 3e11fa47-71ca-11e1-9e33-c80aa9429562:23 --discard-its-changes', codes: [1] },
