@@ -20,10 +20,11 @@ import { type Order, TOOLS, type Tool } from './cdc/tools.ts';
 
 const SHORT = process.env['PHXSQL_CLIENTS'] === 'short';
 const MIGRATES = !SHORT && GH_OST !== null;
+const NO_MIGRATION = SHORT ? 'this is the short form' : 'gh-ost is not on the PATH';
 const CDC = { user: 'cdc', password: 'cdc-password' };
 const APP = { user: 'app', password: 'app-password' };
-/** Some tools wait for a minute before they reconnect. */
-const WAIT_MS = 150_000;
+/** Debezium waits for up to two minutes before it reconnects. */
+const WAIT_MS = 200_000;
 /** Four writers with this pause commit often enough for batched apply. */
 const WRITER_PAUSE_MS = 10;
 /** gh-ost copies rows only while it has no changes to apply, and it applies them in one session. */
@@ -101,8 +102,13 @@ async function startMigration(): Promise<void> {
   historyWriters = await Writers.start(cluster, 1, [survivor.rw], 'shop.history', HISTORY_PAUSE_MS);
   cleanup.defer(() => historyWriters.stop());
   await eventually('rows to copy', WAIT_MS, () => historyWriters.acked.size >= 5);
-  ghOst = cleanup.use(new GhOst(dir, { table: 'history', alter: 'MODIFY pad TEXT', port: address.port, ...APP }));
+  const postpone = join(dir, 'gh-ost.postpone');
+  writeFileSync(postpone, '');
+  ghOst = runGhOst(`--postpone-cut-over-flag-file=${postpone}`);
 }
+
+const runGhOst = (...options: readonly string[]): GhOst =>
+  cleanup.use(new GhOst(dir, { port: address.port, ...APP }, options));
 
 /** Waits until `check` holds for every tool. A failure shows the logs of the tools that it does not hold for. */
 function everyTool(what: string, check: (tool: RunningTool) => boolean): Promise<true> {
@@ -147,6 +153,9 @@ async function leaveUncommittedRow(master: NodeStatus): Promise<void> {
   await eventually('the row in the binlog', WAIT_MS, () => refused || isInBinlog());
 }
 
+const padType = async (): Promise<string> =>
+  String((await cluster.sql(survivor.rw, "SHOW COLUMNS FROM shop.history LIKE 'pad'"))[0]?.['Type']);
+
 const generation = (): Promise<string | null> => cache.redis.hGet('products:state', 'generation');
 
 describe('under load', () => {
@@ -161,7 +170,7 @@ describe('under load', () => {
   });
 
   it('gh-ost copies the table', async ({ skip }) => {
-    skip(!MIGRATES, SHORT ? 'this is the short form' : 'gh-ost is not on the PATH');
+    skip(!MIGRATES, NO_MIGRATION);
     await expect.poll(() => ghOst.output, { timeout: WAIT_MS }).toMatch(/postponing cut-over|FATAL/);
     expect(ghOst.output).not.toMatch(/FATAL/);
   });
@@ -182,7 +191,8 @@ describe('under load', () => {
     const master = await makeMaster(doomed);
     const manager = cluster.managerPid;
     kill(manager, 'SIGSTOP'); // It would start the node again.
-    cleanup.defer(() => kill(manager, 'SIGCONT'));
+    // A cluster that is kept needs its manager to stop. Destroying one kills the manager as it is.
+    if (process.env['PHXSQL_TEST_KEEP']) cleanup.defer(() => kill(manager, 'SIGCONT'));
     try {
       await leaveUncommittedRow(master);
     } finally {
@@ -192,14 +202,21 @@ describe('under load', () => {
     await toolsFollow();
   });
 
-  it('gh-ost cuts over, and the new table has every row', async ({ skip }) => {
-    skip(!MIGRATES, SHORT ? 'this is the short form' : 'gh-ost is not on the PATH');
-    expect(await ghOst.cutOver(), ghOst.output).toBe(0);
+  it('gh-ost has given up, because its GET_LOCK did not survive, and has left the table alone', async ({ skip }) => {
+    skip(!MIGRATES, NO_MIGRATION);
+    await expect.poll(() => ghOst.output, { timeout: WAIT_MS }).toMatch(/FATAL migration lock .* connection lost/);
+    expect(await ghOst.exitStatus()).toBe(1);
+    expect(await padType()).toBe('varchar(100)');
+  });
+
+  it('gh-ost starts again and cuts over, and the new table has every row', async ({ skip }) => {
+    skip(!MIGRATES, NO_MIGRATION);
+    const again = runGhOst('--initially-drop-ghost-table', '--initially-drop-socket-file');
+    expect(await again.exitStatus(), again.output).toBe(0);
     await historyWriters.firstAckAfter(Date.now(), WAIT_MS);
     await historyWriters.stop();
     expect(await historyWriters.check((await cluster.master()).id)).toEqual({ lost: [], invented: [] });
-    const [pad] = await cluster.sql(survivor.rw, "SHOW COLUMNS FROM shop.history LIKE 'pad'");
-    expect(String(pad?.['Type'])).toBe('text');
+    expect(await padType()).toBe('text');
   });
 });
 

@@ -1,28 +1,26 @@
-/** Runs gh-ost with the options that docs/CDC.md gives. Its cut-over waits until the test allows it. */
+/** Runs gh-ost with the options that docs/CDC.md gives. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFileSync, rmSync, writeFileSync } from 'node:fs';
+import { appendFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { findProgram } from '../../../node/process/launcher.ts';
 
 export const GH_OST = findProgram('gh-ost');
 
-export type Migration = Readonly<{ table: string; alter: string; port: number; user: string; password: string }>;
+export type Login = Readonly<{ port: number; user: string; password: string }>;
 
 export class GhOst implements AsyncDisposable {
   output = '';
   readonly #child: ChildProcess;
-  readonly #postponeFile: string;
   readonly #exit: Promise<unknown[]>;
 
-  constructor(dir: string, { table, alter, port, user, password }: Migration) {
-    this.#postponeFile = join(dir, 'gh-ost.postpone');
-    writeFileSync(this.#postponeFile, '');
+  /** It changes the column `pad` of shop.history to TEXT. */
+  constructor(dir: string, { port, user, password }: Login, options: readonly string[]) {
     this.#child = spawn(GH_OST ?? 'gh-ost', [
       ...['--host=127.0.0.1', `--port=${port}`, `--user=${user}`, `--password=${password}`, '--allow-on-master'],
-      ...['--skip-port-validation', '--database=shop', `--table=${table}`, `--alter=${alter}`, '--execute'],
-      `--postpone-cut-over-flag-file=${this.#postponeFile}`,
+      ...['--skip-port-validation', '--database=shop', '--table=history', '--alter=MODIFY pad TEXT', '--execute'],
       `--serve-socket-file=${join(dir, 'gh-ost.sock')}`,
+      ...options,
     ]);
     const record = (text: Buffer): void => {
       this.output += text;
@@ -32,9 +30,7 @@ export class GhOst implements AsyncDisposable {
     this.#exit = once(this.#child, 'close');
   }
 
-  /** Returns gh-ost's exit status. */
-  async cutOver(): Promise<unknown> {
-    rmSync(this.#postponeFile);
+  async exitStatus(): Promise<unknown> {
     return (await this.#exit)[0];
   }
 
