@@ -25,7 +25,7 @@ const CDC = { user: 'cdc', password: 'cdc-password' };
 const APP = { user: 'app', password: 'app-password' };
 /** Debezium waits for up to two minutes before it reconnects. */
 const WAIT_MS = 200_000;
-/** Four writers with this pause commit often enough for batched apply. */
+/** With this pause, four writers can reach the rate at which replicas apply batches. */
 const WRITER_PAUSE_MS = 10;
 /** gh-ost copies rows only while it has no changes to apply, and it applies them in one session. */
 const HISTORY_PAUSE_MS = 200;
