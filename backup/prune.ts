@@ -1,9 +1,10 @@
 /** Removes old backups, and the part of the archive that only they needed. */
 import { PhxError } from '../base/errors.ts';
 import { systemClock } from '../base/system/system-clock.ts';
+import { ARCHIVE_FOLDER } from './archive/files.ts';
 import { pruneArchive } from './archive/prune.ts';
 import { listBackups } from './catalog.ts';
-import { folderOf, MANIFEST } from './manifest.ts';
+import { BACKUPS, folderOf, MANIFEST } from './manifest.ts';
 import { ABANDONED_AFTER_MS, expiredBackups, type Retention } from './retention.ts';
 import { type BackupKey, requireKey } from './target/encryption.ts';
 import type { Target } from './target/target.ts';
@@ -40,7 +41,8 @@ export async function pruneBackups(
       await target.remove([folderOf(id) + MANIFEST]);
       await target.remove(objects.map(({ name }) => name));
     }
-    await target.removeUnfinished('', now - ABANDONED_AFTER_MS);
+    // Other programs may use the same bucket or directory.
+    for (const folder of [BACKUPS, ARCHIVE_FOLDER]) await target.removeUnfinished(folder, now - ABANDONED_AFTER_MS);
   }
   const gtidSets = kept.map(({ gtidSet }) => gtidSet);
   const archive =

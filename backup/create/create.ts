@@ -60,7 +60,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
   const datadir = join(await makeScratchFolder(config, options.scratchDir), 'data');
   try {
     say?.(`Copying the data of node ${donor.node}${donor.master ? ', the master, because no replica can serve' : ''}.`);
-    const settings = await cloneData({ ...options, donor, datadir });
+    const { settings, fullText } = await cloneData({ ...options, donor, datadir });
     say?.('Reading the log position from the copy.');
     const held = await settleCopy(
       { install, datadir, settings },
@@ -86,6 +86,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
       gtidSet: held.toString(),
       disabledEvents: view.disabledEvents ?? [],
       settings,
+      fullText,
     };
     const throttle = maxMiBPerS > 0 ? new Throttle(systemClock, maxMiBPerS) : undefined;
     return await uploadBackup({ ...options, datadir, facts, throttle });

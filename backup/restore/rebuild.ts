@@ -4,6 +4,7 @@ import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { type Replayed, replayArchive } from '../archive/replay.ts';
 import { downloadBackup } from '../download.ts';
+import { fullTextArgs } from '../full-text-settings.ts';
 import { sizeText, type Watched } from '../progress.ts';
 import { type RestorePlan, requireMysqlFor, withOtherBackupHint } from './plan.ts';
 
@@ -24,6 +25,6 @@ export async function rebuildData(
   for (const note of replay.notes) say(note);
   say(`Unpacking backup ${manifest.id} (${sizeText(manifest.dataBytes)}).`);
   await downloadBackup(backup, datadir, watched).catch((error: unknown) => Promise.reject(withOtherBackupHint(error)));
-  const args = initialiseArgs(manifest.settings);
+  const args = [...initialiseArgs(manifest.settings), ...fullTextArgs(manifest.fullText)];
   return replayArchive(replay, { install, datadir, args, say, signal });
 }

@@ -30,13 +30,16 @@ describe.runIf(FULL)('a backup in S3', () => {
     work = mkdtempSync(join(tmpdir(), 'phx-backup-'));
     server = await startS3Server();
     url = server.url('prod');
-    await using cluster = await TestCluster.start({ config: '[mysqld]\nlower_case_table_names = 1\n' });
+    await using cluster = await TestCluster.start({
+      config: '[mysqld]\nlower_case_table_names = 1\ninnodb_ft_min_token_size = 1\n',
+    });
     const { rw } = await cluster.master();
     const insert = (id: number): string => `INSERT INTO shop.orders VALUES (${id}, ${id})`;
     await cluster.sql(
       rw,
       `CREATE DATABASE Shop; CREATE TABLE Shop.Orders (id INT PRIMARY KEY, k INT, KEY (k)); ${insert(1)}`,
     );
+    await cluster.sql(rw, 'CREATE TABLE shop.notes (id INT PRIMARY KEY, body TEXT, FULLTEXT (body))');
     await cluster.converged();
     manifest = await json<Manifest>(
       'backup',
@@ -53,6 +56,7 @@ describe.runIf(FULL)('a backup in S3', () => {
     stopAt = new Date(stopMs).toISOString().replace('T', ' ').replace('Z', '');
     await eventually('a later time', 1000, () => Date.now() > stopMs + 1);
     await cluster.sql(rw, insert(3));
+    await cluster.sql(rw, "INSERT INTO shop.notes VALUES (1, 'vitamin c'), (2, 'vitamin d')");
     await cluster.cli(['backup', 'archive', '--to', url]);
   });
   afterAll(async () => {
@@ -99,10 +103,16 @@ describe.runIf(FULL)('a backup in S3', () => {
 
   it('gives a cluster on this machine the settings that its data needs', async () => {
     const [dir, offset] = [join(work, 'local'), TestCluster.nextOffset()];
-    await json('restore', '--from', url, '--dir', dir, '--port-offset', String(offset));
+    const settings = join(work, 'settings.toml');
+    writeFileSync(settings, '[mysqld]\ninnodb_ft_min_token_size = 1\n');
+    await json('restore', '--from', url, '--dir', dir, '--port-offset', String(offset), '--settings', settings);
     await using cluster = TestCluster.at(dir, offset);
     await cluster.resume();
     expect(await cluster.adminQuery(1, 'SELECT COUNT(*) AS n FROM SHOP.ORDERS')).toEqual([{ n: 3 }]);
+    expect(manifest.fullText?.innodb_ft_min_token_size).toBe('1');
+    expect(await cluster.adminQuery(1, "SELECT id FROM shop.notes WHERE MATCH (body) AGAINST ('c')")).toEqual([
+      { id: 1 },
+    ]);
   });
 
   it('fails verification if a table was damaged before it was stored', async () => {

@@ -1,5 +1,15 @@
 /** A data directory is written as a backup and read back. Nothing incomplete or damaged passes for a backup. */
-import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync, truncateSync, writeFileSync } from 'node:fs';
+
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  truncateSync,
+  utimesSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
@@ -94,6 +104,17 @@ it.each([0, 1, 2, 3])('is no backup if the target fails from write %i on', async
   );
   expect(await states(target)).toEqual(failing === 0 ? [] : ['unfinished']);
   await expect(restored(target)).rejects.toThrow('There is no complete backup');
+});
+
+it('prunes its own abandoned files, and not those of other programs', async () => {
+  const target = copyOfFixture();
+  const files = [join(target.url, FOLDER, 'ours.unfinished'), join(target.url, 'theirs.unfinished')];
+  for (const file of files) {
+    writeFileSync(file, '');
+    utimesSync(file, 0, 0);
+  }
+  await pruneBackups(target, null, { keep: 1 });
+  expect(files.map((file) => existsSync(file))).toEqual([false, true]);
 });
 
 describe('a restore names the file', () => {
