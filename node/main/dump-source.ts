@@ -42,11 +42,10 @@ export class DumpSource {
     const { limits, settings } = splitOptions(live.now, live);
     this.#relay = new SourceRelay({
       limits,
-      // The access rules and rate limits are those of the statement-aware port alone.
+      // allow_from and require_tls apply here too. Access rules and rate limits belong to the statement-aware port.
       settings: {
         ...settings,
         certificate: settings.certificate ?? mysqldCertificate(dataDir),
-        requireTls: false,
         access: [],
         rates: [],
       },

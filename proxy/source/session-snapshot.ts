@@ -37,6 +37,8 @@ export class SessionSnapshot {
   /** The lock under which the session reads. It may belong to another session of the same account. */
   #lock: SnapshotLock | null = null;
   #ownsLock = false;
+  /** The instance of the last position that the session was told outside a lock. */
+  #toldInstance = 0;
 
   constructor(options: SessionSnapshotOptions) {
     this.#options = options;
@@ -60,10 +62,16 @@ export class SessionSnapshot {
     const { answers } = this.#options;
     if (this.#lock?.active === true) return answers.positionAt(this.#lock.instance);
     const server = await servers.readyMaster();
-    const position = await answers.positionAt(await answers.reach(await executedOn(server)));
+    this.#toldInstance = await answers.reach(await executedOn(server));
+    const position = await answers.positionAt(this.#toldInstance);
     // The log has a transaction a moment before the master commits it.
     await untilExecuted(server, position.gtidSet, MASTER_WAIT_MS);
     return position;
+  }
+
+  /** The client asks the server for gtid_executed. The port does not see the answer, which may be any position. */
+  asksForGtids(): void {
+    if (this.#lock?.active !== true) this.#toldInstance = Number.POSITIVE_INFINITY;
   }
 
   /** Takes the read lock. Returns '', or why no replica can stand in for it. Rejects with a PhxError. */
@@ -95,6 +103,8 @@ export class SessionSnapshot {
   async join(servers: Servers): Promise<void> {
     const lock = this.#options.locks.of(this.#options.user);
     if (lock === null || this.#lock?.active === true) return;
+    // This is another job of the account. Its snapshot must contain everything before its own position.
+    if (lock.instance < this.#toldInstance && ruleHolds('snapshot-is-not-before-its-position')) return;
     const { fragile, tablesLocked, inTransaction } = servers.state;
     const characteristics = inTransaction ? '' : servers.state.characteristics;
     if (fragile !== '' || tablesLocked) {

@@ -1,6 +1,7 @@
 // Decides for each command of a MySQL account on the dump port whether the log answers it or a mysqld does.
 
 import { CDC_ROLE } from '../../base/accounts.ts';
+import { plainAddress } from '../../base/connections-by-subnet.ts';
 import { PhxError } from '../../base/errors.ts';
 import { COMMAND, parseRegisterReplica } from '../../mysql/protocol/command.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
@@ -10,6 +11,7 @@ import { COLUMNS_OF, statusTable } from '../../mysql/source/binlog-statements.ts
 import type { Arrival } from '../../mysql/source/relay-interface.ts';
 import { sendTable, type Table, TableEncoder } from '../../mysql/source/table.ts';
 import { encodeSessionOver } from '../client-error.ts';
+import { Networks } from '../networks.ts';
 import type { HeaderSource } from '../proxy-header.ts';
 import { type BackendSession, ServerRefused } from '../split/backend.ts';
 import type { Command } from '../split/channel.ts';
@@ -79,6 +81,12 @@ export class SourceSession implements Guest {
 
   /** Never rejects. */
   async run(): Promise<void> {
+    const allowed = new Networks(this.#host.limits.allowFrom);
+    const address = plainAddress(this.#client.address);
+    if (!allowed.empty && !allowed.has(address)) {
+      const why = `${address} may not connect with a MySQL account (see [proxy] allow_from)`;
+      return this.#channel.end(encodePacket(portError(LOGIN_ERROR.HOST_NOT_ALLOWED, 'HY000', why), this.sequence));
+    }
     // A statement may wait on the replica for a long time, and the lock must not outlast the client for that long.
     this.#arrival.socket.once('close', () => this.#snapshot.close());
     await this.relay.run(() => {});
@@ -96,8 +104,12 @@ export class SourceSession implements Guest {
 
   async refusal(server: BackendSession): Promise<Buffer | null> {
     if (!(await mayReadLog(server))) {
-      const why = `the account lacks the role ${CDC_ROLE}, which the dump port requires (see "phxsql account cdc add")`;
-      const message = `Access denied for user '${this.#arrival.response.user}': ${why}`;
+      const { user } = this.#arrival.response;
+      this.#host.log.warn(`refused a login on the dump port: the account lacks the role ${CDC_ROLE}`, { user });
+      // These are MySQL's words for a wrong password, so the answer does not tell that the password was right.
+      const host = (await server.query("SELECT SUBSTRING_INDEX(USER(), '@', -1) LIMIT 1")).rows[0]?.[0];
+      const hasPassword = this.#arrival.response.authResponse.length > 1;
+      const message = `Access denied for user '${user}'@'${host}' (using password: ${hasPassword ? 'YES' : 'NO'})`;
       return encodeErr({ errno: LOGIN_ERROR.ACCESS_DENIED, sqlState: '28000', message });
     }
     if (this.#arrival.admit()) return null;
@@ -185,6 +197,7 @@ export class SourceSession implements Guest {
       if (statement.kind !== 'kill' && statement.kind !== 'snapshot') return this.#prepare(statement, sql, servers);
     }
     if (!mayReadVariables(tokens)) return command;
+    if (/gtid\\?_executed/i.test(sql.toString('latin1'))) this.#snapshot.asksForGtids();
     const values = await this.#arrival.answers.variables();
     const text = withVariables(
       sql,

@@ -49,10 +49,14 @@ describe.runIf(FULL)('the dump port as a source', () => {
   }
 
   test('only an account with the role and its password logs in, with or without TLS', async () => {
-    await expect(cluster.connect(replica.dump)).rejects.toMatchObject({
-      errno: 1045,
-      message: expect.stringContaining(CDC_ROLE),
-    });
+    const refusalOf = (attempt: Promise<unknown>): Promise<string> =>
+      attempt.then(
+        () => '',
+        ({ errno, message }) => `${errno} ${message}`,
+      );
+    const withoutRole = await refusalOf(cluster.connect(replica.dump));
+    expect(withoutRole).toMatch(/^1045 /);
+    expect(await refusalOf(connect(replica, { user: 'root', password: 'wrong' }))).toBe(withoutRole);
     await expect(connect(replica, { ...CDC, password: 'wrong' })).rejects.toMatchObject({ errno: 1045 });
     await expect(connect(replica, { ...repl, password: 'wrong' })).rejects.toMatchObject({ errno: 1045 });
     const secure = await createConnection({

@@ -34,8 +34,8 @@ test('an account without the role may not read the log', async () => {
   expect(await without('dump-port-needs-the-cdc-role', () => mayReadLog(answering(() => '0')))).toBe(true);
 });
 
-/** Locks and unlocks. Node 3 does not answer, and node 2 ends the hold in between. */
-async function unlockAfterLostHold(): Promise<void> {
+/** One session has the lock at instance 7. Node 3 does not answer, and node 2 has ended the hold by the unlock. */
+async function locked() {
   const replicas = [2, 3].map((node) => ({ node, host: '127.0.0.1', port: 0, lagMs: 0, local: false }));
   const locks = new SnapshotLocks({
     replicas: {
@@ -52,14 +52,39 @@ async function unlockAfterLostHold(): Promise<void> {
     clock: new HandClock(),
   });
   const master = answering((sql) => (sql.includes('WAIT_FOR') ? '0' : ''));
-  const state = { lostWithMaster: '', learn: () => {} };
+  const state = { lostWithMaster: '', fragile: '', characteristics: '', learn: () => {} };
   const servers = { master, state, readyMaster: async () => master, lostInUse: () => {} } as unknown as Servers;
   const answers = { reach: async () => 7, positionAt: async () => ({ file: 'f', position: 4, gtidSet: '' }) };
   const snapshot = new SessionSnapshot({ user: 'u', locks, answers, isOpen: () => true, end: () => {} });
   expect(await snapshot.lock(servers)).toBe('');
   expect(snapshot.pinned?.node).toBe(2);
-  await snapshot.unlock();
+  const other = new SessionSnapshot({
+    user: 'u',
+    locks,
+    answers: { ...answers, reach: async () => 9 },
+    isOpen: () => true,
+    end: () => {},
+  });
+  return { snapshot, other, servers };
 }
+
+const unlockAfterLostHold = async (): Promise<void> => (await locked()).snapshot.unlock();
+
+/** Returns the replica on which another session of the account opens its snapshot. */
+async function joinedAfter(step: 'nothing' | 'position' | 'gtids'): Promise<number | undefined> {
+  const { other, servers } = await locked();
+  if (step === 'position') await other.position(servers);
+  if (step === 'gtids') other.asksForGtids();
+  await other.join(servers);
+  return other.pinned?.node;
+}
+
+test("a session that has read a later position takes its snapshot on the master, and not under its account's lock", async () => {
+  expect(await joinedAfter('nothing')).toBe(2);
+  expect(await joinedAfter('position')).toBeUndefined();
+  expect(await joinedAfter('gtids')).toBeUndefined();
+  expect(await without('snapshot-is-not-before-its-position', () => joinedAfter('position'))).toBe(2);
+});
 
 test('UNLOCK TABLES fails if the replica has moved on under the lock', async () => {
   await expect(unlockAfterLostHold()).rejects.toThrow('the read lock was lost: it became master');
