@@ -186,6 +186,8 @@ export const RULES = {
   // MySQL accounts on the dump port.
   'dump-port-needs-the-cdc-role': 'only an account with the role phxsql_cdc may log in at the dump port',
   'read-lock-holds-the-replica': "under the dump port's read lock, the replica is sent nothing beyond the position",
+  'snapshot-is-not-before-its-position':
+    "a session does not join its account's read lock after it got a later position",
   'unlock-confirms-the-hold': 'UNLOCK TABLES fails on the dump port unless the replica has stood still since the lock',
   'snapshot-yields-to-the-last-candidate': 'a snapshot that blocks the last node that could become master is ended',
 } as const satisfies Readonly<Record<string, string>>;
