@@ -151,8 +151,10 @@ export class DumpFeed {
         }
       }
     }
-    this.#underLoad =
-      (joins || consumer) && this.#gauge.update(arrived, clock.now()) && (consumer || waiting === 'nobody');
+    // A consumer pauses after every read that found something, so a lone commit still reaches it at once.
+    this.#underLoad = consumer
+      ? arrived > 0
+      : joins && this.#gauge.update(arrived, clock.now()) && waiting === 'nobody';
     const rest = this.#underLoad ? this.#batcher.endBatch() : this.#batcher.flush();
     if (rest.length > 0) yield rest;
   }

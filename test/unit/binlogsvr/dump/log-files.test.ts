@@ -5,12 +5,12 @@ import { expect, test } from 'vitest';
 import { silentLogger } from '../../../../base/ports.ts';
 import { type DumpStart, DumpStream } from '../../../../binlogsvr/dump/dump-stream.ts';
 import { DumpedLog } from '../../../../binlogsvr/dump/dumped-log.ts';
-import { DumpFeed } from '../../../../binlogsvr/dump/feed.ts';
+import { DumpFeed, FEED_EVERY_MS } from '../../../../binlogsvr/dump/feed.ts';
 import { LogFiles } from '../../../../binlogsvr/dump/files/log-files.ts';
 import { EVENT_TYPE, encodeEvent, parseEventHeader, parseRotate } from '../../../../mysql/binlog/binlog-event.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { encodeFormatDescription } from '../../../sim/mysqld/binlog-bytes.ts';
-import { RowLog, UUID } from './row-log.ts';
+import { RowLog, UUID, unitsOf } from './row-log.ts';
 
 const OPTIONS = { serverId: 9, crc: true };
 const formatDescription = encodeFormatDescription(1, 0, 4);
@@ -134,4 +134,23 @@ test('a consumer gets the same bytes in runs as a replica gets event by event, a
     };
     expect(await read(true)).toEqual(await read(false));
   }
+});
+
+test('a consumer is woken at once by a lone commit, and only after a pause by the next one', async () => {
+  const log = await RowLog.make();
+  const feed = await log.feed('', { consumer: true });
+  const { signal } = new AbortController();
+  await unitsOf(feed);
+  await unitsOf(feed);
+  await Promise.all([feed.wait(signal), log.commit(1)]);
+  await Array.fromAsync(feed.events());
+  let woken = false;
+  const waited = feed.wait(signal).then(() => {
+    woken = true;
+  });
+  await log.commit(1);
+  await log.clock.pass(FEED_EVERY_MS - 1);
+  expect(woken).toBe(false);
+  await log.clock.pass(1);
+  await waited;
 });
