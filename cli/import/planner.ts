@@ -22,12 +22,15 @@ const STATEMENT_START = new RegExp(
 );
 const SERVER_COMMAND = /^((CHANGE|START|STOP) (MASTER|SLAVE|REPLICA|REPLICATION)|FLUSH|RESET|PURGE)\b/;
 const ACCOUNT_STATEMENT = /^((CREATE|ALTER|DROP|RENAME) (USER|ROLE)|GRANT|REVOKE|SET (PASSWORD|DEFAULT ROLE))\b/;
+const DESTROYS_SEVERAL = /^((DROP|RENAME) (TABLES?|VIEW)|TRUNCATE|DELETE|UPDATE)\b/;
+/** mysqldump writes this around the rows of each table. */
+const ONLY_KEYS = /^ALTER TABLE \S*( \. \S*)? (DISABLE|ENABLE) KEYS$/;
 const BYPASSING_VARIABLES = ['SQL_LOG_BIN', 'GTID_NEXT'];
 /** mysqldump writes no rows for these engines, so an InnoDB table would be empty without anybody noticing. */
 const ROWS_ARE_ELSEWHERE = /^(mrg_myisam|merge|federated)$/i;
 /** MySQL 5.7 has this mode by default, and writes it before each trigger and routine. */
 const REMOVED_SQL_MODE = 'NO_AUTO_CREATE_USER';
-const FILLER_WORDS = ['IF', 'NOT', 'EXISTS', 'IGNORE', 'DELAYED', 'INTO'];
+const FILLER_WORDS = ['IF', 'NOT', 'EXISTS', 'IGNORE', 'DELAYED', 'LOW_PRIORITY', 'INTO'];
 /** The kind and the name of what a statement is about are among this many tokens. */
 const HEAD_TOKENS = 16;
 
@@ -114,7 +117,9 @@ export class Planner {
       if (database.toLowerCase() === 'mysql') this.#readSchemaMysql(statement, verb, table);
       return /^(COMMIT|UNLOCK)\b/.test(words) ? sql : null;
     }
-    if (verb?.startsWith('DROP')) this.#refuseToDrop(line, database ?? '', table);
+    for (const [schema, name] of this.#tablesAtRisk(sql, head, words)) {
+      if (schema !== null) this.#refuseToDrop(line, schema, name);
+    }
     if (verb === 'CREATE TABLE') return this.#createTable(sql, shown(`${database}.${table}`));
     return /^(CREATE|ALTER)\b/.test(words) ? this.#fitDefiner(sql, head) : sql;
   }
@@ -124,6 +129,22 @@ export class Planner {
     const at = head.findIndex(({ key }, i) => i >= from && !FILLER_WORDS.includes(key));
     const first = textOf(sql, head[at], this.mode);
     return head[at + 1]?.key === '.' ? [first, textOf(sql, head[at + 2], this.mode)] : [this.#database, first];
+  }
+
+  /** Returns the tables and views whose rows or definition the statement may destroy. */
+  #tablesAtRisk(sql: Buffer, head: readonly Token[], words: string): readonly (readonly [string | null, string])[] {
+    if (/^REPLACE\b/.test(words)) return [this.#nameAt(sql, head, 1)];
+    if (/^ALTER TABLE\b/.test(words)) return ONLY_KEYS.test(words) ? [] : [this.#nameAt(sql, head, 2)];
+    const redefinesView = /^(CREATE OR REPLACE|ALTER (ALGORITHM|DEFINER|SQL|VIEW))\b/.test(words);
+    if (!redefinesView && !DESTROYS_SEVERAL.test(words)) return [];
+    const tokens = [...tokensOf(sql, this.mode)];
+    if (redefinesView) return [this.#nameAt(sql, tokens, tokens.findIndex(({ key }) => key === 'VIEW') + 1)];
+    // Every word counts as a table's name here. A column that is named like an existing table costs only --replace.
+    return tokens.flatMap(({ kind }, i) =>
+      (kind === 'word' || kind === 'name') && tokens[i - 1]?.key !== '.'
+        ? [this.#nameAt(sql, tokens.slice(i, i + 3), 0)]
+        : [],
+    );
   }
 
   #isSystem(database: string): boolean {
@@ -138,9 +159,13 @@ export class Planner {
   }
 
   #refuseToDrop(line: number, database: string, table?: string): void {
+    if (isSystemSchema(database)) {
+      throw new PhxError('CONFIG_INVALID', `Line ${line} of the dump would change the system schema ${database}.`);
+    }
     if (this.#options.replace || !this.#options.existing.hasTable(database, table)) return;
     const name = shown(table === undefined ? `the database ${database}` : `${database}.${table}`);
-    throw new PhxError('CONFIG_INVALID', `Line ${line} of the dump would drop ${name}, which exists in the cluster.`, {
+    const problem = `Line ${line} of the dump would drop ${name}, which exists in the cluster, or overwrite it.`;
+    throw new PhxError('CONFIG_INVALID', problem, {
       hint: 'Add --replace to let the dump replace the tables that it holds.',
     });
   }

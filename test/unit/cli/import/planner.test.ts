@@ -66,14 +66,45 @@ describe('planning the statements of a dump', () => {
     expect(report.toJSON().warnings).toEqual([expect.stringContaining('mysql.proc')]);
   });
 
-  it.each(['DROP TABLE IF EXISTS `t`;', '/*!50001 DROP VIEW IF EXISTS `t`*/;', 'DROP DATABASE `shop`;'])(
-    'runs %s against an existing table only with --replace',
-    async (sql) => {
-      const existing = { hasAccount: () => false, hasTable: (database: string) => database === 'shop' };
-      await expect(planned(sql, { existing })).rejects.toThrow(/would drop .*shop/);
-      expect((await planned(sql, { existing, replace: true })).statements).toHaveLength(1);
-    },
-  );
+  const existing = {
+    hasAccount: () => false,
+    hasTable: (database: string, table = 't') => database === 'shop' && table === 't',
+  };
+
+  it.each([
+    'DROP TABLE IF EXISTS `t`',
+    '/*!50001 DROP VIEW IF EXISTS `t`*/',
+    'DROP DATABASE `shop`',
+    `DROP TABLE ${'other, '.repeat(20)}t`,
+    'DROP TABLES other, `shop`.`t`',
+    'DROP VIEW other, t',
+    'TRUNCATE t',
+    'TRUNCATE TABLE shop.t',
+    'RENAME TABLE t TO other',
+    'CREATE OR REPLACE VIEW t AS SELECT 1',
+    'CREATE OR REPLACE ALGORITHM=MERGE DEFINER=`a`@`b` SQL SECURITY DEFINER VIEW `shop`.`t` AS SELECT 1',
+    'ALTER VIEW t AS SELECT 1',
+    'ALTER TABLE t DROP COLUMN a',
+    'DELETE FROM t',
+    'UPDATE other JOIN t SET a = 1',
+    'REPLACE INTO `t` VALUES (1)',
+  ])('runs %s against an existing table only with --replace', async (sql) => {
+    await expect(planned(`${sql};`, { existing })).rejects.toThrow(/would drop .*shop/);
+    expect((await planned(`${sql};`, { existing, replace: true })).statements).toEqual([sql]);
+  });
+
+  it.each([
+    'DROP TABLE other, elsewhere.t',
+    'CREATE OR REPLACE VIEW other AS SELECT * FROM t',
+    '/*!40000 ALTER TABLE `t` DISABLE KEYS */',
+    'INSERT INTO `t` VALUES (1)',
+  ])('runs %s without --replace, because it destroys nothing that exists', async (sql) => {
+    expect((await planned(`${sql};`, { existing })).statements).toEqual([sql]);
+  });
+
+  it.each(['DROP TABLE other, mysql.user;', 'TRUNCATE mysql.db;'])('refuses %s even with --replace', async (sql) => {
+    await expect(planned(sql, { replace: true })).rejects.toThrow('would change the system schema mysql');
+  });
 
   it('reads accounts from rows with a list of columns and values in hex', async () => {
     const { planner, report } = await planned(
