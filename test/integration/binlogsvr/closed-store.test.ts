@@ -4,7 +4,6 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
@@ -38,8 +37,9 @@ test('a client whose TLS handshake ends after the store has opened is disconnect
       await tell('migrating');
       const socket = connect(self.rpc, '127.0.0.1');
       await once(socket, 'connect');
-      await nextTurn(); // The server accepts the connection in the next turn at the latest.
-      await nextTurn();
+      // Connections are accepted in order, so an answer on a later one shows that this one was accepted.
+      await using later = createBinlogsvrClient(`127.0.0.1:${self.rpc}`, security);
+      await expect(later.status(20_000)).rejects.toThrow('migrating');
       return socket;
     },
     { self, security, clock: systemClock, log: silentLogger },
