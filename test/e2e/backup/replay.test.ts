@@ -29,6 +29,7 @@ describe.runIf(FULL)('replaying the archive', () => {
   let beforeDrop: unknown;
   let drop: string;
   let copies = 0;
+  const said: string[] = [];
 
   const executed = async (): Promise<string> =>
     GtidSet.parse(String((await master.query('SELECT @@gtid_executed AS g'))[0]?.['g'])).toString();
@@ -48,7 +49,13 @@ describe.runIf(FULL)('replaying the archive', () => {
     cpSync(join(home, 'backup'), datadir, { recursive: true });
     const install = testMysqlInstall();
     const plan = await planReplay(archive, [backup], parseStopPoint(flags).stop);
-    const replayed = await replayArchive(plan, { install, datadir, args: ARGS, relayBytes: 300_000 });
+    const replayed = await replayArchive(plan, {
+      install,
+      datadir,
+      args: ARGS,
+      relayBytes: 300_000,
+      say: (line) => said.push(line),
+    });
     expect(readdirSync(datadir).filter((name) => /replay|relay/.test(name))).toEqual([]);
     const args = [...ARGS, '--skip-log-bin'];
     await using server = await OfflineServer.start({ install, datadir, args, clock: systemClock });
@@ -93,7 +100,7 @@ describe.runIf(FULL)('replaying the archive', () => {
       'INSERT INTO shop.child VALUES (1, 1), (2, 2), (3, 3)',
       'CALL shop.fill(1000, 1100)',
       'USE shop',
-      'DELETE p, c FROM shop.parent p STRAIGHT_JOIN shop.child c ON c.p = p.id WHERE p.id < 3',
+      'DELETE p, c FROM parent p JOIN child c ON c.p = p.id WHERE p.id = 1',
       'CALL shop.fill(1100, 1200)',
       'SET SESSION binlog_transaction_compression = ON',
       'DELETE FROM shop.orders WHERE id BETWEEN 500 AND 599',
@@ -119,6 +126,7 @@ describe.runIf(FULL)('replaying the archive', () => {
     );
     expect(replayed).toMatchObject({ gtidSet: await executed(), preparedXa: [] });
     expect(sums).toEqual(await master.query(CHECKSUMS));
+    expect(said).toContain('Repairing a DELETE on shop.child whose rows a cascade removes.');
     expect([users, events]).toEqual([[{ db: 'shop' }], [{ s: 'DISABLED' }]]);
   });
 
