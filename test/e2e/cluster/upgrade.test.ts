@@ -140,6 +140,9 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     await wrote();
     await cluster.healthy();
     expect(await cluster.refused('account', 'wildcards', 'enable', '--yes')).toContain('not every node');
+    writeFileSync(join(home, 'given'), 'consumer password', { mode: 0o600 });
+    await cluster.cli(['account', 'cdc', 'add', 'tool', '--password-file', join(home, 'given')]);
+    expect(await cluster.refused('account', 'cdc', 'hold', 'tool')).toContain('not every node');
   });
 
   /** `phxsql maintenance on` of a replica, which has to fail; what it said, and that no binlogsvr ended over it. */
@@ -189,6 +192,12 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     await cluster.converged(120_000);
     for (const id of [1, 2, 3]) expect(await writers.check(id), `node ${id}`).toEqual({ lost: [], invented: [] });
     expect(new Set(await cluster.checksums('builds')).size).toBe(1);
+  });
+
+  test('a CDC account that was added during the upgrade logs in at every dump port, and can hold the log', async () => {
+    await cluster.cli(['account', 'cdc', 'hold', 'tool']);
+    for (const { dump } of (await cluster.status()).nodes)
+      (await cluster.connect(dump, undefined, { user: 'tool', password: 'consumer password' })).destroy();
   });
 
   test('the upgraded cluster keeps partial_revokes ON until the operator switches it', async () => {
