@@ -56,6 +56,8 @@ export class Follower {
   #received = GtidSet.EMPTY;
   #heardAt = 0;
   #error = '';
+  /** The promotion has opened this master for writes. */
+  #isOpen = false;
 
   constructor(context: AgentContext) {
     this.#context = context;
@@ -71,7 +73,7 @@ export class Follower {
   /** Returns null unless this node is the master of a standby, and so refuses writes. */
   get report(): Following | null {
     const { views, watch } = this.#context;
-    if (!watch.standby) return null;
+    if (!watch.standby || this.#isOpen) return null;
     const source = sourceIn(views.view ?? { source: this.#seen });
     return {
       source: source === null ? '' : sourceName(source),
@@ -176,25 +178,29 @@ export class Follower {
   async #endStandby(signal: AbortSignal): Promise<void> {
     const { options, views } = this.#context;
     const query: Query = async (sql) => (await this.#run([sql], STATEMENT_MS_MAX, signal))[0] ?? [];
-    await this.#run([STOP_FOLLOWING, FORGET_CHANNEL], STOP_MS_MAX, signal);
+    await this.#run([STOP_FOLLOWING], STOP_MS_MAX, signal);
     await this.#accounts.restorePasswords(query);
     await this.#accounts.revokePrivileges(query);
     accepted(await options.client.keepSource?.(this.#seen, '', STATEMENT_MS_MAX));
     await views.push();
   }
 
-  /** The log records the end only after #endStandby, so the channel is gone, or this master never had one. */
+  /** The log records the end only after #endStandby, so the channel has stopped, or this master never had one. */
   async #openForWrites(signal: AbortSignal): Promise<void> {
     const context = this.#context;
     const { log, server, views, watch } = context;
-    // The last probe must not show the channel any more, because it counts as foreign from here on.
-    if (watch.channel !== null) await probeOf(context);
     const { writes, clients } = openStatements(false, server.startup?.masterSettings);
     await this.#run([...writes, ...clients], STATEMENT_MS_MAX, signal).catch(asDoubt('open mysqld for writes'));
-    watch.setStandby(false);
+    this.#isOpen = true;
     log.event('role', 'the standby cluster accepts writes now', {});
     void views.push();
-    // From a fresh binlog file on, this master is like any other, and need not sync. Clients do not wait for that.
+    // Removing a channel can take a second, so clients do not wait for the rest.
+    await this.#run([FORGET_CHANNEL], STOP_MS_MAX, signal);
+    // The channel counts as foreign from here on. A probe that cannot read the channels keeps the last answer.
+    await probeOf(context);
+    if (watch.channel !== null) return;
+    watch.setStandby(false);
+    // From a fresh binlog file on, this master is like any other, and need not sync.
     await this.#run(FRESH_FILE, STOP_MS_MAX, signal);
     if (await markUnsynced(context)) await stopSyncing(context);
   }

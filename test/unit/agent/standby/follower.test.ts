@@ -1,0 +1,47 @@
+import { expect, test } from 'vitest';
+import type { AgentContext } from '../../../../agent/context.ts';
+import { Follower } from '../../../../agent/standby/follower.ts';
+import { encodeSource } from '../../../../agent/standby/source.ts';
+import { systemClock } from '../../../../base/system/system-clock.ts';
+import { probe } from '../decide-cases.ts';
+import { SOURCE } from './source-case.ts';
+
+test('a promotion stops the channel, records the end, opens writes, and only then removes the channel', async () => {
+  const steps: string[] = [];
+  const view = { source: encodeSource({ ...SOURCE, promoting: true }) };
+  const watch = {
+    standby: true,
+    channel: {} as object | null,
+    probeNow: async () => probe(),
+    setStandby: (standby: boolean) => Object.assign(watch, { standby }),
+  };
+  const work = async (statements: readonly string[]): Promise<never[]> => {
+    steps.push(...statements.filter((sql) => /REPLICA|GLOBAL read_only|BINARY LOGS/.test(sql)));
+    return [];
+  };
+  const keepSource = async (_: string, to: string): Promise<object> => {
+    steps.push('the log records the end');
+    view.source = to;
+    return { accepted: true };
+  };
+  const follower = new Follower({
+    admin: { work },
+    clock: systemClock,
+    log: { event: () => {} },
+    options: { client: { keepSource }, security: { clusterSecret: 'secret' }, syncMaster: true },
+    server: {},
+    views: { view, push: async () => {} },
+    watch,
+  } as unknown as AgentContext);
+  const step = (): Promise<void> => follower.step(new AbortController().signal);
+
+  await step();
+  expect([follower.report?.state, follower.isDue]).toEqual(['promoting', true]);
+  await step();
+  expect(steps).toEqual(['STOP REPLICA', 'the log records the end', 'SET GLOBAL read_only = OFF', 'RESET REPLICA ALL']);
+  // The last probe still shows the channel, which would get an ordinary master killed.
+  expect([follower.report, watch.standby]).toEqual([null, true]);
+  watch.channel = null;
+  await step();
+  expect([steps.at(-1), watch.standby]).toEqual(['FLUSH LOCAL BINARY LOGS', false]);
+});
