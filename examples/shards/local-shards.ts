@@ -106,14 +106,13 @@ export class LocalShards implements AsyncDisposable {
 
   /** Returns root's login on the read-write port of a shard, without the engine. */
   async root(shard: Placement): Promise<Login> {
-    const { nodes, master } = await this.status(shard);
-    const node = nodes.find(({ id }) => id === master);
-    if (node === undefined) throw new Error(`Shard ${shard.name} has no master.`);
-    return {
-      port: node.rw.port,
-      user: 'root',
-      password: readFileSync(join(shard.dir, 'root.password'), 'utf8').trim(),
-    };
+    let port = 0;
+    await until(`shard ${shard.name} has a master`, WAIT_MS, async () => {
+      const { nodes, master } = await this.status(shard);
+      port = nodes.find(({ id }) => id === master)?.rw.port ?? 0;
+      return port !== 0;
+    });
+    return { port, user: 'root', password: readFileSync(join(shard.dir, 'root.password'), 'utf8').trim() };
   }
 
   /** The engine reads from replicas, so a check waits until they have all that was written. */
