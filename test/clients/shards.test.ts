@@ -1,6 +1,7 @@
 // Runs the shards example, and the procedures of docs/SCALING.md, with the real engine. They need Java and Maven.
 
 import { randomInt } from 'node:crypto';
+import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { addressText } from '../../base/wording.ts';
@@ -98,6 +99,8 @@ describe.skipIf(SHORT)('two shards behind the engine', { timeout: TEST_MS_MAX },
     const source = `phxsql://${(await local.status(b)).nodes.map(({ rw }) => addressText(rw)).join(',')}`;
     const secret = join(b.dir, 'cluster.secret');
     await phxsql('init', '--follow', source, '--password-file', secret, '--dir', c.dir, ...local.portFlag(2));
+    // The copy has the accounts of its source, root included.
+    copyFileSync(join(b.dir, 'root.password'), join(c.dir, 'root.password'));
     const before = await duringTransfers(async (transfers) => {
       await local.startCluster(c.dir);
       await phxsql('member', 'add', '--dir', c.dir);
