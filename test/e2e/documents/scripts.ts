@@ -24,6 +24,8 @@ const plain = (text: string): readonly Step[] =>
 
 const SHOP = `CREATE DATABASE shop; CREATE TABLE shop.orders (id INT PRIMARY KEY AUTO_INCREMENT, customer INT);
   INSERT INTO shop.orders (customer) VALUES (1), (2), (3);`;
+const SHARDS = `database = "shop"\nuser = "shop"\npassword_file = "shop.password"\ntables.orders = "id"
+  shards = [{ name = "a", dir = ".phxsql", modulus = 1, remainder = 0 }]`;
 const UP = /cluster is up/;
 const ROOT_PASSWORD = '-u root -p"$(cat .phxsql/root.password)"';
 
@@ -150,6 +152,10 @@ export const EXAMPLES: readonly Step[] = [
     phxsql account replica show
     phxsql account replica show --json | jq -r .dump[0]
     phxsql secret rotate`),
+  aside(`umask 077; openssl rand -hex 16 > shop.password; echo '${SHARDS}' > shards.toml`),
+  ...plain(`
+    phxsql shards config shards.toml --out engine/conf
+    phxsql shards status shards.toml`),
   typing(`mysql -h 127.0.0.1 -P 54321 ${ROOT_PASSWORD}`, SHOP),
   ...plain(`
     phxsql verify
@@ -409,4 +415,9 @@ export const DEVELOPERS: readonly Step[] = [
   // The hosts of this test reach no mirror that would have it.
   until('node test/bench/probes/proxy.ts', /round 1|no MySQL Router on this machine/),
   until('node test/bench/probes/chaos-checkers.ts', /\d/),
+  until('node test/bench/probes/xa-failover.ts', /killing/),
+  // The hosts of this test cannot download the engine. test/clients/shards.test.ts runs the example to its end.
+  until('npm run example:shards', /Starting two clusters/),
+  until('npm run example:shards -- --check', /Starting two clusters/),
+  until('node test/bench/probes/shards.ts', /Starting two clusters/),
 ];
