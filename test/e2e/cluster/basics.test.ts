@@ -23,7 +23,7 @@ describe('a running cluster', () => {
     await cluster.converged();
     const status = await cluster.statusByCommand();
     expect(Object.keys(status).sort()).toEqual(
-      'chosenIndex cluster epoch flow gtid lease master mastership nodes verdict voters warnings writesStopped'.split(
+      'chosenIndex cluster consumers epoch flow gtid holds lease master mastership nodes verdict voters warnings writesStopped'.split(
         ' ',
       ),
     );
