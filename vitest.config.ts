@@ -4,6 +4,8 @@ import { defineConfig } from 'vitest/config';
 // This file divides the tests into projects and sets their time limits.
 
 const full = process.env['PHXSQL_TIER'] === 'full';
+/** Files with this ending have tests only in the full tier. Loading them all just to skip them would take a minute. */
+const FULL_ONLY = full ? [] : ['**/*.full.test.ts'];
 const e2e = {
   globalSetup: 'test/support/build.ts',
   testTimeout: full ? 3_600_000 : 300_000,
@@ -14,7 +16,7 @@ const e2e = {
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
   'test/e2e/{agent,mysqld,package,page}/**/*.test.ts',
-  'test/e2e/cluster/{adopt,members,reprovision,xa}.test.ts',
+  'test/e2e/cluster/{adopt,reprovision}.test.ts',
 ];
 
 /**
@@ -60,6 +62,7 @@ export default defineConfig({
           name: 'e2e',
           sequence: { groupOrder: 1 },
           include: SIDE_BY_SIDE,
+          exclude: FULL_ONLY,
           ...(full ? { fileParallelism: false } : { maxWorkers: 2 }),
         },
       },
@@ -69,7 +72,7 @@ export default defineConfig({
           name: 'e2e-timed',
           sequence: { groupOrder: 2 },
           include: ['test/e2e/**/*.test.ts'],
-          exclude: SIDE_BY_SIDE,
+          exclude: [...SIDE_BY_SIDE, ...FULL_ONLY],
           fileParallelism: false,
         },
       },
