@@ -32,6 +32,8 @@ const manifestSchema = z.object({
   finishedAt: z.iso.datetime(),
   /** Exactly the transactions that the copy holds. A restore takes all others from the archive. */
   gtidSet: z.string(),
+  /** The transactions that an operator had skipped when the copy began. */
+  skipped: z.string().optional(),
   /** The scheduled events that the administrator had disabled. A replica's data marks all events as disabled. */
   disabledEvents: z.array(z.string()).readonly(),
   /** The settings without which mysqld cannot open the data. */

@@ -17,7 +17,18 @@ import { exactTime } from './typed-time.ts';
  * `gtidSet` is exactly what the backup holds. It lacks the XA PREPAREs that were unresolved, because a copy loses them.
  * So the replay applies every archived transaction that is not in it.
  */
-export type BackupFacts = Readonly<{ gtidSet: string; finishedAt: string; disabledEvents?: DisabledEvents }>;
+export type BackupFacts = Readonly<{
+  gtidSet: string;
+  finishedAt: string;
+  disabledEvents?: DisabledEvents;
+  skipped?: string | undefined;
+}>;
+
+/** Whether the backup holds the changes of a transaction that an operator skipped after the copy began. */
+export function holdsSkippedChanges({ gtidSet, skipped = '' }: BackupFacts, head: Head | null): boolean {
+  const skippedLater = GtidSet.parse(head?.skipped ?? '').subtract(GtidSet.parse(skipped));
+  return !skippedLater.intersect(GtidSet.parse(gtidSet)).isEmpty;
+}
 
 export type ReplayPlan<Backup extends BackupFacts = BackupFacts> = Readonly<{
   archive: Archive;
@@ -49,12 +60,18 @@ export async function planReplay<Backup extends BackupFacts>(
   // The head is read first, so that every file which it names is in the list.
   const head = await readHead(archive, signal);
   const files = withoutDuplicates(await listFiles(archive));
-  for (const backup of backups.toReversed()) {
+  const usable = backups.filter((backup) => !holdsSkippedChanges(backup, head));
+  for (const backup of usable.toReversed()) {
     if (isClearlyAfter(backup, stop)) continue;
     const plan = await new Planner(archive, head, backup, stop).plan(files, signal);
     if (plan !== null) return plan;
   }
-  const [oldest] = backups;
+  if (usable.length === 0 && backups.length > 0) {
+    throw new PhxError('DIVERGED', `The backup holds changes that were skipped later, among ${head?.skipped}.`, {
+      hint: 'Use a backup from before those transactions, or one that was taken after the skip.',
+    });
+  }
+  const [oldest] = usable;
   throw new PhxError('CONFIG_INVALID', `No backup is old enough for a restore that stops ${stopText(stop)}.`, {
     hint:
       oldest === undefined

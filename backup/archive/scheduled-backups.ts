@@ -11,6 +11,7 @@ import { readIfThere, type Target } from '../target/target.ts';
 import { rankOf } from './archiver.ts';
 import { ARCHIVE_FOLDER } from './files.ts';
 import type { Head } from './head.ts';
+import { holdsSkippedChanges } from './plan.ts';
 import { lastDue, type Schedule } from './schedule.ts';
 
 const CLAIM = `${ARCHIVE_FOLDER}backup-running`;
@@ -24,7 +25,7 @@ const CLAIM_MS = 60_000;
 const RETRY_MS = 600_000;
 const TARGET_MS_MAX = 60_000;
 
-export type BackupSummary = Readonly<{ id: string; gtidSet: string; finishedAt: string }>;
+export type BackupSummary = Readonly<{ id: string; gtidSet: string; finishedAt: string; skipped?: string | undefined }>;
 
 export type ScheduledBackupsPort = Readonly<{
   clock: Clock;
@@ -104,6 +105,7 @@ export class ScheduledBackups {
     const { schedule, clock } = this.#port;
     if (schedule === null || this.newest === undefined) return false;
     if (this.newest === null || this.gapAfterBackup) return true;
+    if (holdsSkippedChanges(this.newest, this.#port.archiver.head)) return true;
     return Date.parse(this.newest.finishedAt) < lastDue(schedule, clock.wall());
   }
 

@@ -56,7 +56,8 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
   );
   const look = async (): Promise<View> => (await client.status(ASK_MS)).view;
   await using _lock = await lockBackups(config);
-  await claimTarget({ target, key }, await look());
+  const before = await look();
+  await claimTarget({ target, key }, before);
   const datadir = join(await makeScratchFolder(config, options.scratchDir), 'data');
   try {
     say?.(`Copying the data of node ${donor.node}${donor.master ? ', the master, because no replica can serve' : ''}.`);
@@ -84,6 +85,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
       mysqlVersion: install.version,
       startedAt: new Date(startedMs).toISOString(),
       gtidSet: held.toString(),
+      skipped: before.skipped ?? '',
       disabledEvents: view.disabledEvents ?? [],
       settings,
       fullText,

@@ -108,6 +108,16 @@ describe('archiving', () => {
 });
 
 describe('planning a replay', () => {
+  it('passes over a backup that holds the changes of a transaction that was skipped later', async () => {
+    const archive = await archiveUpTo(6);
+    const skipped = `${UUID}:4`;
+    await archiveBinlogs(archive, [BINLOG], logFacts(upTo(13), { skipped }));
+    expect((await plan(archive, [upTo(2), upTo(5)])).backup.gtidSet).toBe(upTo(2));
+    await expect(plan(archive, [upTo(5)])).rejects.toThrow('skipped later');
+    const afterTheSkip = { ...backupOf(upTo(5)), skipped };
+    expect((await planReplay(archive, [afterTheSkip], { kind: 'end' })).transactions).toBe(8);
+  });
+
   it('counts each transaction once when two nodes have archived it', async () => {
     const archive = await archiveUpTo(3);
     const head = await readHead(archive);
