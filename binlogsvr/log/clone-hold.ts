@@ -6,7 +6,7 @@ import type { PurgeHold, Purger } from './purger.ts';
 /**
  * Prevents purging while this node is re-cloned. CLONE copies no binlog, so the node must keep the log from the point
  * at which the copy began. Each report from the agent renews the hold, and a report without a clone ends it once MySQL
- * has caught up. If the agent stops reporting, the hold expires after HOLD_MS_MAX.
+ * has caught up. If the agent stops reporting, the hold expires after HOLD_EXPIRY_MS.
  */
 export class CloneHold {
   readonly #purger: Pick<Purger, 'hold' | 'firstRetained'>;

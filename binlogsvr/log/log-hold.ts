@@ -1,3 +1,4 @@
+import { unlessAborted } from '../../base/async.ts';
 import type { InstanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -93,7 +94,8 @@ export class LogHold implements LogSource {
   }
 
   async waitApplied(beyond: InstanceId, signal: AbortSignal): Promise<void> {
-    while (this.#hold !== null && beyond >= this.#hold.at) await unless(signal, this.#hold.ended);
+    while (this.#hold !== null && beyond >= this.#hold.at)
+      await unlessAborted(signal, 'wait cancelled', this.#hold.ended);
     return this.#options.source.waitApplied(beyond, signal);
   }
 
@@ -108,16 +110,4 @@ export class LogHold implements LogSource {
   sampleWhile(holds: (state: ReplicatedState) => boolean): Promise<ReplicatedState | null> {
     return this.#options.source.sampleWhile(holds);
   }
-}
-
-function unless(signal: AbortSignal, work: Promise<void>): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(new PhxError('CANCELLED', 'wait cancelled'));
-    if (signal.aborted) return onAbort();
-    signal.addEventListener('abort', onAbort, { once: true });
-    void work.then(() => {
-      signal.removeEventListener('abort', onAbort);
-      resolve();
-    });
-  });
 }

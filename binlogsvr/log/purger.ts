@@ -18,7 +18,7 @@ const SLICE_MS = 200;
 /** The most holds that can be active at once. Further ones are refused. */
 export const HOLDS_MAX = 16;
 /** A hold that is not renewed expires after this time. */
-export const HOLD_MS_MAX = 3_600_000;
+export const HOLD_EXPIRY_MS = 3_600_000;
 
 export type PurgerPort = Readonly<{
   self: NodeId;
@@ -40,7 +40,7 @@ export type PurgerPort = Readonly<{
   failed: (error: unknown) => void;
 }>;
 
-/** Protects the log from `from` on against purging, until it is released or goes HOLD_MS_MAX without a renewal. */
+/** Protects the log from `from` on against purging, until it is released or goes HOLD_EXPIRY_MS without a renewal. */
 export type PurgeHold = Readonly<{ renew(): void; release(): void }>;
 
 /**
@@ -117,7 +117,7 @@ export class Purger {
       throw new PhxError('BUSY', `hold log for ${name}: ${HOLDS_MAX} other holds are active`);
     const key = {};
     const renew = (): void => {
-      this.#holds.set(key, { name, from, until: clock.now() + HOLD_MS_MAX });
+      this.#holds.set(key, { name, from, until: clock.now() + HOLD_EXPIRY_MS });
     };
     renew();
     return { renew, release: () => void this.#holds.delete(key) };
