@@ -186,6 +186,8 @@ test("what this node's own components say, nobody else may; what changes the clu
       changeMember: await outcome(client.changeMember(CHANGE, 500)),
       changeSettings: await outcome(client.changeSettings({ version: 99, set: [], unset: [] }, 500)),
       changeSource: await outcome(client.changeSource('', '', 500)),
+      keepSource: await outcome(client.keepSource('', '', 500)),
+      disconnectConsumer: await outcome(client.disconnectConsumer('nobody', 15_000)),
       finalize: await outcome(client.finalizeUpgrade(500)),
       hold: await outcome(client.hold({ what: 'appends', ms: 1 }, 15_000)),
       endHold: await outcome(client.endHold(1, 15_000)),
@@ -196,13 +198,14 @@ test("what this node's own components say, nobody else may; what changes the clu
     };
   };
   const refused = 'PEER_REFUSED';
-  const own = ['renew', 'fence', 'stand', 'report', 'compareTail'];
+  const own = ['renew', 'fence', 'stand', 'report', 'compareTail', 'keepSource'];
   const admin = [
     ...[
       'switchover',
       'changeMember',
       'changeSettings',
       'changeSource',
+      'disconnectConsumer',
       'finalize',
       'hold',
       'endHold',
