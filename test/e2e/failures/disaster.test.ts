@@ -139,7 +139,7 @@ describe('losing more than one node may', () => {
     cpSync(data, `${data}.older`, { recursive: true });
     await cluster.resume();
     // Make the same node master again, so that what it misses later are transactions of its own.
-    if ((await cluster.converged()).master !== old.id) await cluster.cli(['switchover', '--to', String(old.id)]);
+    if ((await cluster.converged()).master !== old.id) await cluster.cli(['switchover', String(old.id)]);
     expect((await cluster.converged()).master).toBe(old.id);
     const at = (await cluster.master()).rw;
     await cluster.sql(at, 'CREATE DATABASE own; CREATE TABLE own.t (id INT PRIMARY KEY)');
