@@ -114,14 +114,21 @@ describe.skipIf(SHORT)('two shards behind the engine', { timeout: TEST_MS_MAX },
     await sql(await local.root(c), `DROP TABLE IF EXISTS ${local.login.database}.kinds`);
     await local.restartEngine([a, b, c]);
 
-    // Statements that name a key are right from now on. Others see the rows of the old shard twice.
+    // A statement that names one key is right from now on. Others see the rows of the old shard twice, because the
+    // engine sends a list of keys whole to each shard that has one of them.
     await local.caughtUp();
-    expect(await sql(local.login, 'SELECT id FROM accounts WHERE id IN (1, 2, 3) ORDER BY id')).toHaveLength(3);
+    for (const id of [1, 2, 3]) {
+      expect(await sql(local.login, `SELECT id FROM accounts WHERE id = ${id}`)).toEqual([{ id }]);
+    }
+    const several = 'SELECT id FROM accounts WHERE id IN (1, 2, 3) ORDER BY id';
+    expect(await sql(local.login, several)).toHaveLength(5);
     expect(await sql(local.login, 'SELECT COUNT(*) AS n FROM accounts')).toEqual([{ n: ACCOUNTS * 1.5 }]);
     const after = await duringTransfers(async () => {
       for (const shard of [b, c]) await deleteOtherHalf(shard);
     });
     expect(after.errors).toEqual([]);
+    await local.caughtUp();
+    expect(await sql(local.login, several)).toHaveLength(3);
 
     await checkAccounts(local, [...before.acknowledged.keys(), ...after.acknowledged.keys()]);
     await checkPlacement(local);
