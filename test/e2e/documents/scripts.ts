@@ -407,6 +407,10 @@ export const DEVELOPERS: readonly Step[] = [
   until('npm run bench:store', /\d/),
   until('node test/bench/probes/purge-stall.ts 128', /\d/),
   until('node test/bench/probes/catch-up.ts', /MB in appends/),
+  // It exits with 1 when a target is missed.
+  { command: 'node test/bench/probes/consumers.ts --transactions 30000 --seconds 6', codes: [0, 1] },
+  until('node test/bench/probes/backup.ts', /data MiB/),
+  until('node test/bench/probes/archive-replay.ts', /times as fast/),
   until('node test/bench/probes/scale.ts', /commits\/s/),
   until('node test/bench/probes/fan-out.ts', /voters and \d+ learners/),
   ...plain(`
