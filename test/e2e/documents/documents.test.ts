@@ -175,7 +175,7 @@ describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () =
     const options =
       '--user=root --datadir=/var/lib/made/data --socket=/var/lib/made/s --mysqlx=OFF --secure-file-priv=NULL';
     const gtids = '--gtid-mode=ON --enforce-gtid-consistency=ON';
-    const started = aside(`"$HOSTS_DIR/bin/server/mysqld" --no-defaults ${options} ${gtids}`, {
+    const started = aside(`"$HOSTS_DIR/bin/server/mysqld" --no-defaults ${options} ${gtids} 2>&1`, {
       meanwhile: /ready for connections/,
     });
     await type('old', checkout(), [started, ...MOVING_IN]);
