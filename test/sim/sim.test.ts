@@ -4,7 +4,6 @@ import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
 import { expect, it } from 'vitest';
-import { count } from '../support/tier.ts';
 import { CANARIES, hunt, isCaught } from './canaries.ts';
 import { commitNow } from './commit.ts';
 import { DEAF_MASTER } from './plans/mysql-faults.ts';
@@ -14,7 +13,7 @@ import { shrink } from './shrink.ts';
 import { Tally } from './tally.ts';
 
 /** The evidence tier runs more seeds. */
-const SEEDS = count(2_000, 500);
+const SEEDS = 2_000;
 const ONCE_MORE = 6;
 const TRACE_TAIL = 80;
 /** Each of these must happen many times across the seeds. Otherwise the run says nothing about it. */
