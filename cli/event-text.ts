@@ -1,6 +1,6 @@
 import type { EventKind } from '../base/journal.ts';
-import { oneLine } from '../base/one-line.ts';
-import { durationText } from '../base/wording.ts';
+import { oneLine } from '../base/text/one-line.ts';
+import { durationText } from '../base/text/wording.ts';
 import type { MergedEntry } from '../node/journal/merge.ts';
 import { isVerbose, type Paint, worded } from './output.ts';
 

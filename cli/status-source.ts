@@ -1,6 +1,6 @@
 import type { NodeId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
-import { nodeList, shellWord } from '../base/wording.ts';
+import { nodeList, shellWord } from '../base/text/wording.ts';
 import { readNodeConfig } from '../node/config/config.ts';
 import type { StatusSource } from '../node/status/status-collector.ts';
 import { absoluteDir, existingCluster, statusSourceOf } from './local/cluster-dir.ts';

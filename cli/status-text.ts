@@ -1,5 +1,5 @@
-import { oneLine } from '../base/one-line.ts';
-import { addressText, durationText, timeText } from '../base/wording.ts';
+import { oneLine } from '../base/text/one-line.ts';
+import { addressText, durationText, timeText } from '../base/text/wording.ts';
 import { backupText } from '../node/status/backup-status.ts';
 import { readerTable } from '../node/status/consumer-status.ts';
 import { standbyText } from '../node/status/standby-status.ts';

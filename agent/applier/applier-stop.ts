@@ -1,5 +1,5 @@
-import { describeApplierError } from '../../base/applier-text.ts';
 import type { Logger } from '../../base/ports.ts';
+import { describeApplierError } from '../../base/text/applier-text.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import type { Channel, Probe } from '../mysqld/mysqld-admin.ts';

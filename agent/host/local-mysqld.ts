@@ -5,10 +5,10 @@ import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { decodeText, parsePassword } from '../../base/secret-text.ts';
 import { mysqldServerId } from '../../base/server-ids.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { dyingWithUs, runCommand } from '../../base/system/run-command.ts';
+import { decodeText, parsePassword } from '../../base/text/secret-text.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
 import { renderMyCnf, type UserSettings } from '../mysqld/my-cnf.ts';
 import type { MysqldAdmin } from '../mysqld/mysqld-admin.ts';

@@ -1,8 +1,8 @@
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
-import { describeApplierError } from '../../base/applier-text.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { describeApplierError } from '../../base/text/applier-text.ts';
 import { xidOfRow } from '../../mysql/binlog/xa.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import { kindOfApplierError, parseApplierError } from '../applier/applier-errors.ts';

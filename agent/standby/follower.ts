@@ -1,7 +1,7 @@
 import { unlessAborted } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { InvariantError, invariant } from '../../base/invariant.ts';
-import { addressText } from '../../base/wording.ts';
+import { addressText } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Following, Outcome } from '../../proto/binlogsvr-types.ts';
 import type { AgentContext } from '../context.ts';

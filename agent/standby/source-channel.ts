@@ -1,5 +1,5 @@
 /** The SQL for the replication channel through which the master of a standby cluster follows its source. */
-import { describeApplierError } from '../../base/applier-text.ts';
+import { describeApplierError } from '../../base/text/applier-text.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { parseApplierError } from '../applier/applier-errors.ts';
 import type { Row } from '../mysqld/mysqld-admin.ts';

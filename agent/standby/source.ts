@@ -5,7 +5,7 @@
  *   following ──phxsql promote──► promoting ──the master has stopped following──► '' (for good)
  */
 import { z } from 'zod';
-import { addressText } from '../../base/wording.ts';
+import { addressText } from '../../base/text/wording.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 
 /** These have the meaning of the mysql client's --ssl-mode. */

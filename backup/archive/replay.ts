@@ -17,7 +17,7 @@ import {
 import { PhxError } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
-import { countOf, durationText } from '../../base/wording.ts';
+import { countOf, durationText } from '../../base/text/wording.ts';
 import { RepairedTables } from '../../binlogsvr/dump/delete-repair.ts';
 import type { CascadeChild } from '../../mysql/binlog/cascaded-deletes.ts';
 import { xidOfRow } from '../../mysql/binlog/xa.ts';

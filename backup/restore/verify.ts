@@ -5,7 +5,7 @@ import type { OfflineServer } from '../../agent/host/offline-server.ts';
 import { sqlErrno } from '../../agent/mysqld/mysqld-admin.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
-import { countOf } from '../../base/wording.ts';
+import { countOf } from '../../base/text/wording.ts';
 import type { Replayed } from '../archive/replay.ts';
 import type { Watched } from '../progress.ts';
 import { startScratchServer } from '../scratch-server.ts';

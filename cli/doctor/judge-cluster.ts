@@ -1,4 +1,4 @@
-import { countOf, durationText } from '../../base/wording.ts';
+import { countOf, durationText } from '../../base/text/wording.ts';
 import type { MemberStatus, NodeStatus } from '../../proto/binlogsvr-types.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
 

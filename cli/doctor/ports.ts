@@ -1,5 +1,5 @@
 import { connect } from 'node:net';
-import { addressText } from '../../base/wording.ts';
+import { addressText } from '../../base/text/wording.ts';
 import type { MemberKind } from '../../proto/binlogsvr-types.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
 

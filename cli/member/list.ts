@@ -1,5 +1,5 @@
-import { oneLine } from '../../base/one-line.ts';
-import { addressText, countOf } from '../../base/wording.ts';
+import { oneLine } from '../../base/text/one-line.ts';
+import { addressText, countOf } from '../../base/text/wording.ts';
 import type { MemberStatus } from '../../proto/binlogsvr-types.ts';
 import { isVerbose, worded } from '../output.ts';
 import { columns } from '../status-text.ts';

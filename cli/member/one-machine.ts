@@ -6,7 +6,7 @@ import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { FileLock } from '../../base/system/file-lock.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
-import { nodeList, shellWord } from '../../base/wording.ts';
+import { nodeList, shellWord } from '../../base/text/wording.ts';
 import { type JoinConfig, readNodeConfig } from '../../node/config/config.ts';
 import { checkDisk, checkPorts, portsOf } from '../../node/process/host-checks.ts';
 import { provideClusterCertificates } from '../local/cluster-certificates.ts';

@@ -2,7 +2,7 @@
 import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
-import { parsePassword } from '../../base/secret-text.ts';
+import { parsePassword } from '../../base/text/secret-text.ts';
 import type { NodeConfig } from './config.ts';
 import { HOOK_NAMES } from './hook-names.ts';
 import { fileErrorText, parseSecret, readSecret, readText } from './secret-file.ts';

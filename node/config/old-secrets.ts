@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { possiblePasswords } from '../../base/secret-text.ts';
+import { possiblePasswords } from '../../base/text/secret-text.ts';
 import { writeAtomically } from '../files.ts';
 import { commentsOnceSecret, readPasswords, secretLines } from './secret-file.ts';
 

@@ -1,7 +1,7 @@
 /** The optional password of binlog clients at the dump port. */
 import { existsSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { parsePassword } from '../../base/secret-text.ts';
+import { parsePassword } from '../../base/text/secret-text.ts';
 import { readSecret } from './secret-file.ts';
 
 /** The file is next to root's password file. */

@@ -1,9 +1,9 @@
 /** Reads the files that hold the cluster's secret, tokens and passwords. */
 import { readFileSync, statSync } from 'node:fs';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { decodeText, filledLines, type NumberedLine, possiblePasswords } from '../../base/secret-text.ts';
+import { decodeText, filledLines, type NumberedLine, possiblePasswords } from '../../base/text/secret-text.ts';
+import { shellWord } from '../../base/text/wording.ts';
 import type { Security } from '../../base/topology.ts';
-import { shellWord } from '../../base/wording.ts';
 
 /** A shorter secret could be guessed. `openssl rand -hex 32` prints 64 characters. */
 export const SECRET_LENGTH_MIN = 32;

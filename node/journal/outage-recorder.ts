@@ -3,7 +3,7 @@ import { utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import { durationText } from '../../base/wording.ts';
+import { durationText } from '../../base/text/wording.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { StatusCollector } from '../status/status-collector.ts';
 import { decodeEntry } from './entry.ts';

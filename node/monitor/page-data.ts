@@ -1,6 +1,6 @@
 // What the status page shows, in the words that `phxsql status` uses. The page only lays it out.
 import { dirname } from 'node:path';
-import { sentence, shellWord } from '../../base/wording.ts';
+import { sentence, shellWord } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { MergedEntry } from '../journal/merge.ts';

@@ -1,5 +1,5 @@
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { sentence } from '../../base/wording.ts';
+import { sentence } from '../../base/text/wording.ts';
 import { plainWords } from '../status/plain-words.ts';
 import { bearerToken, isSameToken, requireTls } from './access.ts';
 import { type HttpRequest, type HttpResponse, json } from './answer.ts';

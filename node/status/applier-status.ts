@@ -1,5 +1,5 @@
 /** What `status` and `doctor` say about running DDL statements and about appliers that have stopped. */
-import { describeApplierError } from '../../base/applier-text.ts';
+import { describeApplierError } from '../../base/text/applier-text.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { ApplierError, RunningDdl, View } from '../../proto/binlogsvr-types.ts';
 

@@ -1,7 +1,7 @@
 // Merges the archivers' reports into the backup status of the cluster, and words it for people.
 
 import type { BackupReport } from '../../base/backup-report.ts';
-import { durationText, nodeList, timeText } from '../../base/wording.ts';
+import { durationText, nodeList, timeText } from '../../base/text/wording.ts';
 import type { Reply } from './reply.ts';
 
 /** As `phxsql status --json` prints it. */

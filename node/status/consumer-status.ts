@@ -1,7 +1,7 @@
 /** Merges what the nodes say about their consumers and the named holds, and words it for people. */
 import { cdcAccountOfHold } from '../../base/accounts.ts';
 import type { NodeId } from '../../base/brands.ts';
-import { countOf, durationText, nodeList } from '../../base/wording.ts';
+import { countOf, durationText, nodeList } from '../../base/text/wording.ts';
 import type { ConsumerStatus } from '../../proto/binlogsvr-types.ts';
 import type { Reply } from './reply.ts';
 

@@ -1,5 +1,5 @@
 import type { NodeId } from '../../base/brands.ts';
-import { oneLine } from '../../base/one-line.ts';
+import { oneLine } from '../../base/text/one-line.ts';
 import type { TurnAccount } from '../../proto/binlogsvr-types.ts';
 import type { Reply } from './reply.ts';
 

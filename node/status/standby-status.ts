@@ -1,6 +1,6 @@
 /** What the status says about a standby cluster. */
 import { sourceIn, sourceName } from '../../agent/standby/source.ts';
-import { durationText } from '../../base/wording.ts';
+import { durationText } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Following, View } from '../../proto/binlogsvr-types.ts';
 

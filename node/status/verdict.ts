@@ -1,5 +1,5 @@
+import { addressText, countOf, durationText, nodeList, sentence } from '../../base/text/wording.ts';
 import { isLoopback } from '../../base/topology.ts';
-import { addressText, countOf, durationText, nodeList, sentence } from '../../base/wording.ts';
 import { holdWarnings } from './consumer-status.ts';
 import { callFailureOf, plainWords } from './plain-words.ts';
 import type { ClusterStatus, NodeNote, NodeState } from './status.ts';

@@ -4,7 +4,7 @@ import { randomInt } from 'node:crypto';
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { addressText } from '../../base/wording.ts';
+import { addressText } from '../../base/text/wording.ts';
 import { checkAccounts } from '../../examples/shards/check-failover.ts';
 import { checkPlacement, checkQueries, loadUnsharded } from '../../examples/shards/check-queries.ts';
 import { LocalShards, phxsql } from '../../examples/shards/local-shards.ts';

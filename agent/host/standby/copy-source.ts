@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { delay } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { Logger } from '../../../base/ports.ts';
-import { addressText } from '../../../base/wording.ts';
+import { addressText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { type Fault, serverFaults } from '../../recovery/adoption.ts';

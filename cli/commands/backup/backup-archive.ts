@@ -1,7 +1,7 @@
 // `phxsql backup archive`: archives the log once.
 
 import { archiveLog } from '../../../backup/archive/archive-log.ts';
-import { countOf } from '../../../base/wording.ts';
+import { countOf } from '../../../base/text/wording.ts';
 import { report, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
 import { openChosenTarget } from './chosen-target.ts';

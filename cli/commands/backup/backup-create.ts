@@ -4,7 +4,7 @@ import { chooseBackupNode, looksOf } from '../../../backup/create/donor.ts';
 import { sizeText } from '../../../backup/progress.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { durationText } from '../../../base/wording.ts';
+import { durationText } from '../../../base/text/wording.ts';
 import { type NodeConfig, readNodeConfig } from '../../../node/config/config.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';

@@ -2,7 +2,7 @@
 import { type BackupEntry, listBackups } from '../../../backup/catalog.ts';
 import { sizeText } from '../../../backup/progress.ts';
 import { pruneBackups } from '../../../backup/prune.ts';
-import { countOf, timeText } from '../../../base/wording.ts';
+import { countOf, timeText } from '../../../base/text/wording.ts';
 import { print, printJson, report, say } from '../../output.ts';
 import { columns } from '../../status-text.ts';
 import { openChosenTarget, type TargetFlags } from './chosen-target.ts';

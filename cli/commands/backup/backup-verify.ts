@@ -1,8 +1,8 @@
 /** Runs `phxsql backup verify`. */
 import { planRestore } from '../../../backup/restore/plan.ts';
 import { verifyBackup } from '../../../backup/restore/verify.ts';
-import { oneLine } from '../../../base/one-line.ts';
-import { countOf } from '../../../base/wording.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
+import { countOf } from '../../../base/text/wording.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { print, printJson, say } from '../../output.ts';
 import { openChosenTarget, type TargetFlags } from './chosen-target.ts';

@@ -11,8 +11,8 @@ import {
 } from '../../../backup/archive/search.ts';
 import { exactTime, parseTime } from '../../../backup/archive/typed-time.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { oneLine } from '../../../base/one-line.ts';
-import { countOf } from '../../../base/wording.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
+import { countOf } from '../../../base/text/wording.ts';
 import { print, printJson, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
 import { openChosenTarget } from './chosen-target.ts';

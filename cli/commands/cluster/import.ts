@@ -1,7 +1,7 @@
 /** `phxsql import`: connects to the master as root, loads a dump, and prints progress and a report. */
 import type { ConnectionOptions } from 'mysql2/promise';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { countOf, durationText } from '../../../base/wording.ts';
+import { countOf, durationText } from '../../../base/text/wording.ts';
 import { readPasswords } from '../../../node/config/secret-file.ts';
 import { mysqlTls } from '../../../node/status/mysql-tls.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';

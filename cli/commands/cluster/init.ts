@@ -10,7 +10,7 @@ import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { shellWord } from '../../../base/wording.ts';
+import { shellWord } from '../../../base/text/wording.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import type { Settings } from '../../../node/config/input/lenient-toml.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';

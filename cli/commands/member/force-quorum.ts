@@ -2,7 +2,7 @@ import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { nodeList } from '../../../base/wording.ts';
+import { nodeList } from '../../../base/text/wording.ts';
 import { SURVIVORS_MAX } from '../../../binlogsvr/members/force-quorum.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { Reply } from '../../../node/status/reply.ts';

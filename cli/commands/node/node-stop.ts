@@ -2,7 +2,7 @@
 import type { NodeId } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { shellWord } from '../../../base/wording.ts';
+import { shellWord } from '../../../base/text/wording.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { markOf, unitOf } from '../../../node/process/processes.ts';

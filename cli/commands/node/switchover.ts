@@ -1,6 +1,6 @@
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { durationText } from '../../../base/wording.ts';
+import { durationText } from '../../../base/text/wording.ts';
 import { lastFailoverText } from '../../../node/status/last-failover.ts';
 import { requestSwitchover, type SwitchoverResult } from '../../../node/status/request-switchover.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';

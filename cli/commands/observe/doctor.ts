@@ -1,7 +1,7 @@
-import { oneLine } from '../../../base/one-line.ts';
 import { disksUnder } from '../../../base/system/disk-space.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { countOf } from '../../../base/wording.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
+import { countOf } from '../../../base/text/wording.ts';
 import { readLivePids } from '../../../node/process/pids-file.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { Reply } from '../../../node/status/reply.ts';

@@ -1,8 +1,8 @@
 import { delay } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import type { EventKind } from '../../../base/journal.ts';
-import { oneLine } from '../../../base/one-line.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
 import { decodeEntry, type JournalEntry } from '../../../node/journal/entry.ts';
 import { readJournal } from '../../../node/journal/journal-file.ts';
 import { isSameEvent, type MergedEntry, mergeJournals } from '../../../node/journal/merge.ts';

@@ -1,8 +1,8 @@
 import { delay } from '../../../base/async.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { reasonOf } from '../../../base/errors.ts';
-import { oneLine } from '../../../base/one-line.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
 import type { LogLine } from '../../../node/log-reader.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import { factText } from '../../event-text.ts';

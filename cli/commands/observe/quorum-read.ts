@@ -1,6 +1,6 @@
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { addressText } from '../../../base/wording.ts';
+import { addressText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { NodeStatus, View } from '../../../proto/binlogsvr-types.ts';

@@ -1,8 +1,8 @@
 /** Runs `phxsql verify` and prints its result. */
 import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
-import { oneLine } from '../../../base/one-line.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { absoluteDir } from '../../local/cluster-dir.ts';

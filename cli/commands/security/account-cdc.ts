@@ -7,8 +7,8 @@ import { GRANT_MODE_SQL, grantModeIn } from '../../../agent/mysqld/partial-revok
 import { AGENT_SQL_MODE, sqlText } from '../../../agent/mysqld/sql-text.ts';
 import { CDC_ROLE, holdOfCdcAccount } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { oneLine } from '../../../base/one-line.ts';
-import { addressText, nodeList } from '../../../base/wording.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
+import { addressText, nodeList } from '../../../base/text/wording.ts';
 import { LOG_VERSION_OF } from '../../../binlogsvr/state/log-version.ts';
 import { print, printJson, report } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';

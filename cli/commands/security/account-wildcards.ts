@@ -11,7 +11,7 @@ import {
 } from '../../../agent/mysqld/partial-revokes.ts';
 import { accountName, grantStatements, VERIFY_ACCOUNT } from '../../../agent/mysqld/service-accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { oneLine } from '../../../base/one-line.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
 import { grantText, patternGrants } from '../../doctor/wildcard-grants.ts';
 import { report } from '../../output.ts';
 import { sourceOf, type Where } from '../../status-source.ts';

@@ -4,7 +4,7 @@ import { join, resolve } from 'node:path';
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { nodeList } from '../../../base/wording.ts';
+import { nodeList } from '../../../base/text/wording.ts';
 import { writeAtomically } from '../../../node/files.ts';
 import { DAY_MS } from '../../../node/pki/authority.ts';
 import { adminRequest, issueInto, mysqlRequest, nodeRequest, readAuthority } from '../../../node/pki/certificates.ts';

@@ -1,6 +1,6 @@
 // Renders the configuration of Apache ShardingSphere-Proxy for a set of shards.
 
-import { addressText } from '../../../base/wording.ts';
+import { addressText } from '../../../base/text/wording.ts';
 import type { HostPort } from '../../../node/status/status.ts';
 import { ANY_NODE_CLASS, ANY_NODE_SOURCE, NODES_PROPERTY } from './any-node.ts';
 import type { ShardsFile } from './shards-file.ts';

@@ -1,6 +1,6 @@
 // Shows the state of all shards in one table.
 
-import { countOf, durationText } from '../../../base/wording.ts';
+import { countOf, durationText } from '../../../base/text/wording.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import type { Verdict } from '../../../node/status/verdict.ts';
 import { columns } from '../../status-text.ts';

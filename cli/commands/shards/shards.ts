@@ -5,7 +5,7 @@ import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { addressText, countOf } from '../../../base/wording.ts';
+import { addressText, countOf } from '../../../base/text/wording.ts';
 import { fileErrorText, readPasswords } from '../../../node/config/secret-file.ts';
 import { writeAtomically } from '../../../node/files.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';

@@ -2,7 +2,7 @@
 import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { Clock } from '../../../base/ports.ts';
-import { countOf } from '../../../base/wording.ts';
+import { countOf } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { SourceWatch } from './source-watch.ts';
 import type { StandbyState } from './standby-client.ts';

@@ -5,7 +5,7 @@ import { type Fault, FOREIGN_TABLES_SQL } from '../../../agent/recovery/adoption
 import { encodeSource, sourceName } from '../../../agent/standby/source.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { parsePassword } from '../../../base/secret-text.ts';
+import { parsePassword } from '../../../base/text/secret-text.ts';
 import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { parseSecret, readSecret } from '../../../node/config/secret-file.ts';
 import { binlogFaults, hasPrivilege, type SourceFacts } from './source-faults.ts';

@@ -3,7 +3,7 @@ import { encodeSource, type Source, sourceName } from '../../../agent/standby/so
 import { delay } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { countOf, timeText } from '../../../base/wording.ts';
+import { countOf, timeText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { Following } from '../../../proto/binlogsvr-types.ts';
 import { print, printJson, say } from '../../output.ts';

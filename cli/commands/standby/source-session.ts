@@ -3,7 +3,7 @@ import { type Connection, createConnection } from 'mysql2/promise';
 import { type Row, sqlErrno } from '../../../agent/mysqld/mysqld-admin.ts';
 import type { Source } from '../../../agent/standby/source.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
-import { addressText } from '../../../base/wording.ts';
+import { addressText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { readText } from '../../../node/config/secret-file.ts';
 import type { Address, SourceUrl } from './source-url.ts';

@@ -16,7 +16,7 @@ import { planReplay } from '../../../backup/archive/plan.ts';
 import { APPLIER_OPTIONS } from '../../../backup/archive/relay-applier.ts';
 import { replayInto } from '../../../backup/archive/replay.ts';
 import { openTarget } from '../../../backup/target/open-target.ts';
-import { shellWord } from '../../../base/wording.ts';
+import { shellWord } from '../../../base/text/wording.ts';
 import { archiveBinlogs, binlogsIn, LIKE_A_MASTER, logFacts } from '../../support/fixtures/archive-binlogs.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';

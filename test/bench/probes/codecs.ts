@@ -20,7 +20,7 @@ import { parseGtid } from '../../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { encodePacket, PacketReader } from '../../../mysql/protocol/packet.ts';
 import { encodeAck, parseDumpPacket } from '../../../mysql/protocol/semi-sync.ts';
-import { encodeFormatDescription, encodeTransaction } from '../../sim/mysqld/binlog-bytes.ts';
+import { encodeFormatDescription, encodeTransaction } from '../../sim/mysqld/storage/binlog-bytes.ts';
 
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const BATCH = 24;

@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { CDC_ROLE, MAY_READ_LOG_SQL } from '../../../base/accounts.ts';
-import { addressText } from '../../../base/wording.ts';
+import { addressText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { encodeBinlogDumpGtid } from '../../../mysql/protocol/command.ts';
 import { parseErr } from '../../../mysql/protocol/result.ts';

@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { reasonOf } from '../../../base/errors.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { FullWorld } from '../full-world.ts';
-import type { Engine } from '../mysqld/engine.ts';
+import type { Engine } from '../mysqld/storage/engine.ts';
 import type { SimNode } from '../node.ts';
 import { type Checker, noticedBy } from './check.ts';
 import { CLIENT_KEY } from './history.ts';

@@ -9,10 +9,10 @@ import type { SourceConnection } from '../../../sync/source-connection.ts';
 import { MemoryLog } from '../../support/fakes/memory-log.ts';
 import { Kernel } from '../machine/kernel.ts';
 import { Machine, SimProcess } from '../machine/process.ts';
-import { decodeTransaction } from './binlog-bytes.ts';
 import type { ClientSession } from './client.ts';
 import { MysqldNode } from './node.ts';
 import { SimMysqldServer } from './server.ts';
+import { decodeTransaction } from './storage/binlog-bytes.ts';
 import type { MysqldTimes } from './times.ts';
 
 export const ATTACH = `SET @rpl_semi_sync_replica=1, @source_heartbeat_period=${250e6}, @replica_uuid='sync'`;

@@ -1,7 +1,7 @@
 import type { SimProcess } from '../machine/process.ts';
-import type { Writes } from './binlog-bytes.ts';
 import { Connection } from './connection.ts';
 import type { ScriptedMysqld } from './mysqld.ts';
+import type { Writes } from './storage/binlog-bytes.ts';
 
 /** The connection broke, so the outcome of the running statement is unknown. */
 export class LostConnection extends Error {

@@ -1,9 +1,9 @@
 import type { BinlogPosition } from '../../../sync/dump-reader.ts';
 import type { SimProcess } from '../machine/process.ts';
-import type { Writes } from './binlog-bytes.ts';
-import type { BinlogLog } from './binlog-log.ts';
-import type { MysqldDisk } from './disk.ts';
-import { SemiSync } from './semi-sync.ts';
+import { SemiSync } from './replication/semi-sync.ts';
+import type { Writes } from './storage/binlog-bytes.ts';
+import type { BinlogLog } from './storage/binlog-log.ts';
+import type { MysqldDisk } from './storage/disk.ts';
 import type { MysqldTimes } from './times.ts';
 
 type Commit = { readonly writes: Writes; readonly committed: () => void; gtid: string };

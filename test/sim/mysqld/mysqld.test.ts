@@ -5,7 +5,7 @@ import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { ATTACH, Bench, Stream } from './bench.ts';
 import { LostConnection } from './client.ts';
-import { reaches } from './semi-sync.ts';
+import { reaches } from './replication/semi-sync.ts';
 
 // Tests that the scripted mysqld behaves like a real one. Numbers in titles refer to docs/SCHEDULES.md.
 describe('commits', () => {

@@ -4,12 +4,12 @@ import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { Kernel } from '../machine/kernel.ts';
 import type { SimProcess } from '../machine/process.ts';
-import type { Writes } from './binlog-bytes.ts';
-import { BinlogLog } from './binlog-log.ts';
 import { CommitPipeline } from './commit.ts';
-import type { MysqldDisk } from './disk.ts';
-import { ReplicaThreads } from './replica-threads.ts';
+import { ReplicaThreads } from './replication/replica-threads.ts';
 import { ER_LOCK_WAIT_TIMEOUT, ER_READ_ONLY, SqlError } from './sql-error.ts';
+import type { Writes } from './storage/binlog-bytes.ts';
+import { BinlogLog } from './storage/binlog-log.ts';
+import type { MysqldDisk } from './storage/disk.ts';
 import type { MysqldTimes } from './times.ts';
 
 export type MysqldOptions = Readonly<{

@@ -8,13 +8,13 @@ import { uuidFromBytes } from '../../../mysql/gtid/gtid.ts';
 import type { ConnectSource } from '../../../sync/source-connection.ts';
 import type { Kernel } from '../machine/kernel.ts';
 import type { SimProcess } from '../machine/process.ts';
-import type { CutTransaction } from './binlog-bytes.ts';
 import { ClientSession } from './client.ts';
 import { Connection } from './connection.ts';
-import { MysqldDisk } from './disk.ts';
 import { ScriptedMysqld } from './mysqld.ts';
-import { SimSource } from './source.ts';
+import { SimSource } from './replication/source.ts';
 import { SqlError } from './sql-error.ts';
+import type { CutTransaction } from './storage/binlog-bytes.ts';
+import { MysqldDisk } from './storage/disk.ts';
 import { type MysqldTimes, usualTimes } from './times.ts';
 
 export type MysqldNodeOptions = Readonly<{

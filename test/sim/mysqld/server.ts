@@ -13,9 +13,9 @@ import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { SimProcess } from '../machine/process.ts';
 import { SimAdmin } from './admin.ts';
-import { type CutTransaction, decodeTransaction } from './binlog-bytes.ts';
-import { type MysqldDisk, nameOf } from './disk.ts';
 import type { MysqldNode } from './node.ts';
+import { type CutTransaction, decodeTransaction } from './storage/binlog-bytes.ts';
+import { type MysqldDisk, nameOf } from './storage/disk.ts';
 
 const DATADIR = '/sim/mysql';
 const FLAGS_OFFSET = 4 + 17;

@@ -3,9 +3,9 @@
 import type { Prng } from '../../../base/prng.ts';
 import type { Kernel } from '../machine/kernel.ts';
 import { SimProcess } from '../machine/process.ts';
-import { INSERTED_KEY } from '../mysqld/binlog-bytes.ts';
-import type { DatadirSnapshot } from '../mysqld/disk.ts';
 import type { MysqlSide } from '../mysqld/mysql-side.ts';
+import { INSERTED_KEY } from '../mysqld/storage/binlog-bytes.ts';
+import type { DatadirSnapshot } from '../mysqld/storage/disk.ts';
 import type { SimNode } from '../node.ts';
 import type { Tally } from '../tally.ts';
 import type { ExtraFault, Faults } from './faults.ts';

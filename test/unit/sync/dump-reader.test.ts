@@ -3,7 +3,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { encodeHeartbeat, encodeRotate, eventCrc, parseEventHeader } from '../../../mysql/binlog/binlog-event.ts';
 import { DumpReader } from '../../../sync/dump-reader.ts';
 import { SyncMeters } from '../../../sync/meters.ts';
-import { encodeFormatDescription, encodeTransaction } from '../../sim/mysqld/binlog-bytes.ts';
+import { encodeFormatDescription, encodeTransaction } from '../../sim/mysqld/storage/binlog-bytes.ts';
 
 const packet = (event: Buffer): Buffer => Buffer.concat([Buffer.from([0, 0xef, 0]), event]);
 

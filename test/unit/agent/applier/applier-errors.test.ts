@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { kindOfApplierError, parseApplierError } from '../../../../agent/applier/applier-errors.ts';
-import { describeApplierError } from '../../../../base/applier-text.ts';
 import { Prng } from '../../../../base/prng.ts';
+import { describeApplierError } from '../../../../base/text/applier-text.ts';
 
 const GTID = '3e11fa47-71ca-11e1-9e33-c80aa9429562:23';
 const failed = (rest: string): string =>

@@ -6,7 +6,7 @@ import type { AppendItem } from '../../../../binlogsvr/state/values.ts';
 import { BINLOG_FILE_BYTES_MAX } from '../../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { without } from '../../../script/steps.ts';
-import { encodeTransaction } from '../../../sim/mysqld/binlog-bytes.ts';
+import { encodeTransaction } from '../../../sim/mysqld/storage/binlog-bytes.ts';
 import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 
 const UUID = 'aaaaaaaa-0000-0000-0000-000000000001';

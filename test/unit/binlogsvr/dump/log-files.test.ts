@@ -9,7 +9,7 @@ import { DumpFeed, FEED_EVERY_MS } from '../../../../binlogsvr/dump/feed.ts';
 import { LogFiles } from '../../../../binlogsvr/dump/files/log-files.ts';
 import { EVENT_TYPE, encodeEvent, parseEventHeader, parseRotate } from '../../../../mysql/binlog/binlog-event.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
-import { encodeFormatDescription } from '../../../sim/mysqld/binlog-bytes.ts';
+import { encodeFormatDescription } from '../../../sim/mysqld/storage/binlog-bytes.ts';
 import { RowLog, UUID, unitsOf } from './row-log.ts';
 
 const OPTIONS = { serverId: 9, crc: true };

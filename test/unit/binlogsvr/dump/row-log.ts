@@ -12,7 +12,7 @@ import {
 import { uuidToBytes } from '../../../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { encodeLenenc, u16le, u32le, u64le } from '../../../../mysql/lenenc.ts';
-import { encodeFormatDescription, placed } from '../../../sim/mysqld/binlog-bytes.ts';
+import { encodeFormatDescription, placed } from '../../../sim/mysqld/storage/binlog-bytes.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 import { MemoryLog } from '../../../support/fakes/memory-log.ts';
 

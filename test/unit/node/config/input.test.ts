@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { PhxError } from '../../../../base/errors.ts';
-import { parsePassword } from '../../../../base/secret-text.ts';
+import { parsePassword } from '../../../../base/text/secret-text.ts';
 import { type NodeConfig, readNodeConfig } from '../../../../node/config/config.ts';
 import { faultsOfFiles } from '../../../../node/config/config-files.ts';
 import { parseSettingsFile, readSettingsFile } from '../../../../node/config/input/settings-file.ts';

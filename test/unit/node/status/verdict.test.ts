@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import { durationText, shellWord } from '../../../../base/wording.ts';
+import { durationText, shellWord } from '../../../../base/text/wording.ts';
 import { setVerbose } from '../../../../cli/output.ts';
 import { statusText } from '../../../../cli/status-text.ts';
 import { plainWords } from '../../../../node/status/plain-words.ts';

@@ -9,9 +9,9 @@ import {
   eventCrc,
   parseEventHeader,
   parseGtidEvent,
-} from '../../../mysql/binlog/binlog-event.ts';
-import { formatGtid, uuidToBytes } from '../../../mysql/gtid/gtid.ts';
-import { encodeLenenc, u16le, u32le, u64le } from '../../../mysql/lenenc.ts';
+} from '../../../../mysql/binlog/binlog-event.ts';
+import { formatGtid, uuidToBytes } from '../../../../mysql/gtid/gtid.ts';
+import { encodeLenenc, u16le, u32le, u64le } from '../../../../mysql/lenenc.ts';
 
 /** The values that a simulated transaction writes, by key. */
 export type Writes = Readonly<Record<string, string>>;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
-import { DETACH_STATEMENTS } from '../../../agent/mysqld/replica-channel.ts';
-import { PhxError } from '../../../base/errors.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { DumpReader } from '../../../sync/dump-reader.ts';
-import { ATTACH, Bench } from './bench.ts';
+import { DETACH_STATEMENTS } from '../../../../agent/mysqld/replica-channel.ts';
+import { PhxError } from '../../../../base/errors.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import { DumpReader } from '../../../../sync/dump-reader.ts';
+import { ATTACH, Bench } from '../bench.ts';
 
 // Tests the replication threads of the scripted mysqld. Numbers in titles refer to docs/SCHEDULES.md.
 describe('a replica', () => {

@@ -1,8 +1,8 @@
 // The simulated disk of a mysqld and its agent.
 
-import type { CutPlan } from '../../../agent/recovery/binlog-truncation.ts';
-import type { Random } from '../../../base/ports.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import type { CutPlan } from '../../../../agent/recovery/binlog-truncation.ts';
+import type { Random } from '../../../../base/ports.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { Engine } from './engine.ts';
 
 /** One binlog file: its bytes, and how many of them an fsync has covered. */

@@ -1,6 +1,6 @@
 // The scripted mysqld as a replication source: sync's connection and the dump thread that serves it.
 
-import { PhxError } from '../../../base/errors.ts';
+import { PhxError } from '../../../../base/errors.ts';
 import {
   EVENT_TYPE,
   encodeHeartbeat,
@@ -9,13 +9,13 @@ import {
   isGtidEvent,
   parseEventHeader,
   parseGtidEvent,
-} from '../../../mysql/binlog/binlog-event.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { encodeErr } from '../../../mysql/protocol/result.ts';
-import { parseAck } from '../../../mysql/protocol/semi-sync.ts';
-import type { DumpRequest, SourceConnection } from '../../../sync/source-connection.ts';
-import type { Connection } from './connection.ts';
-import type { ScriptedMysqld } from './mysqld.ts';
+} from '../../../../mysql/binlog/binlog-event.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import { encodeErr } from '../../../../mysql/protocol/result.ts';
+import { parseAck } from '../../../../mysql/protocol/semi-sync.ts';
+import type { DumpRequest, SourceConnection } from '../../../../sync/source-connection.ts';
+import type { Connection } from '../connection.ts';
+import type { ScriptedMysqld } from '../mysqld.ts';
 
 const MAGIC_BYTES = 4;
 const PLAIN = Buffer.from([0, 0xef, 0]);

@@ -1,5 +1,5 @@
 /** Reads secrets and passwords from files as people write them: with comments, blank lines and a byte order mark. */
-import { PhxError } from './errors.ts';
+import { PhxError } from '../errors.ts';
 
 /** Decodes UTF-8, or UTF-16 with a byte order mark as Windows PowerShell writes it. The mark is dropped. */
 export function decodeText(bytes: Uint8Array): string {

@@ -1,8 +1,13 @@
-import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
-import { EVENT_FLAG_IN_USE, EVENT_TYPE, encodeEvent, encodePreviousGtids } from '../../../mysql/binlog/binlog-event.ts';
-import { BINLOG_MAGIC, BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { u64le } from '../../../mysql/lenenc.ts';
+import { EventSplitter } from '../../../../binlogsvr/dump/event-splitter.ts';
+import {
+  EVENT_FLAG_IN_USE,
+  EVENT_TYPE,
+  encodeEvent,
+  encodePreviousGtids,
+} from '../../../../mysql/binlog/binlog-event.ts';
+import { BINLOG_MAGIC, BinlogFileScanner } from '../../../../mysql/binlog/binlog-file.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import { u64le } from '../../../../mysql/lenenc.ts';
 import {
   decodeTransaction,
   encodeFormatDescription,

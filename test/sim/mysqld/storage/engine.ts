@@ -1,6 +1,6 @@
 // A model of InnoDB's durability.
 
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { LoggedTransaction, Writes } from './binlog-bytes.ts';
 
 /** InnoDB flushes the redo log at least this often, by itself. */

@@ -1,6 +1,6 @@
 // The scripted mysqld's wait for semi-sync acks.
 
-import type { BinlogPosition } from '../../../sync/dump-reader.ts';
+import type { BinlogPosition } from '../../../../sync/dump-reader.ts';
 
 /** Compares as the server does: first the file names as strings, then the positions (docs/SCHEDULES.md 9.9). */
 export function reaches(acked: BinlogPosition | null, wanted: BinlogPosition): boolean {

@@ -1,19 +1,19 @@
 // The receiver and applier threads of the scripted mysqld.
 
-import { LinkedAbort } from '../../../base/async.ts';
-import { reasonOf } from '../../../base/errors.ts';
-import { silentLogger } from '../../../base/ports.ts';
-import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
-import { DumpFeed, type Waiting } from '../../../binlogsvr/dump/feed.ts';
-import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
-import { TransactionAssembler } from '../../../mysql/binlog/transaction-stream.ts';
-import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { Kernel } from '../machine/kernel.ts';
-import type { SimProcess } from '../machine/process.ts';
-import { decodeTransaction, INSERTED_KEY, type LoggedTransaction } from './binlog-bytes.ts';
-import type { CommitPipeline } from './commit.ts';
-import type { MysqldDisk } from './disk.ts';
-import type { MysqldTimes } from './times.ts';
+import { LinkedAbort } from '../../../../base/async.ts';
+import { reasonOf } from '../../../../base/errors.ts';
+import { silentLogger } from '../../../../base/ports.ts';
+import { EventSplitter } from '../../../../binlogsvr/dump/event-splitter.ts';
+import { DumpFeed, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
+import type { LogSource } from '../../../../binlogsvr/log/log-source.ts';
+import { TransactionAssembler } from '../../../../mysql/binlog/transaction-stream.ts';
+import type { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
+import type { Kernel } from '../../machine/kernel.ts';
+import type { SimProcess } from '../../machine/process.ts';
+import type { CommitPipeline } from '../commit.ts';
+import { decodeTransaction, INSERTED_KEY, type LoggedTransaction } from '../storage/binlog-bytes.ts';
+import type { MysqldDisk } from '../storage/disk.ts';
+import type { MysqldTimes } from '../times.ts';
 
 const CONNECT_RETRY_MS = 1_000;
 /** How often the receiver checks that its source is alive. A real one relies on heartbeats and socket errors. */
