@@ -11,16 +11,16 @@ export class EventSplitter {
   /** Returns the events that `bytes` completes. @throws PhxError STORE_CORRUPT if an event's size is invalid */
   push(bytes: Uint8Array): Buffer[] {
     const events: Buffer[] = [];
-    let piece = this.#held === 0 ? bytes : this.#join(bytes);
-    if (piece === null) return events;
-    for (;;) {
-      const size = sizeOf(piece);
-      if (size === null || piece.length < size) break;
-      events.push(Buffer.from(piece.buffer, piece.byteOffset, size));
-      piece = piece.subarray(size);
+    const joined = this.#held === 0 ? bytes : this.#join(bytes);
+    if (joined === null) return events;
+    const piece = Buffer.from(joined.buffer, joined.byteOffset, joined.length);
+    let at = 0;
+    for (let size = sizeAt(piece, at); size !== null && at + size <= piece.length; size = sizeAt(piece, at)) {
+      events.push(piece.subarray(at, at + size));
+      at += size;
     }
-    this.#parts = piece.length === 0 ? [] : [piece];
-    this.#held = piece.length;
+    this.#parts = at === piece.length ? [] : [piece.subarray(at)];
+    this.#held = piece.length - at;
     return events;
   }
 
@@ -32,16 +32,15 @@ export class EventSplitter {
   #join(bytes: Uint8Array): Uint8Array | null {
     this.#parts.push(bytes);
     this.#held += bytes.length;
-    const size = sizeOf(this.#parts[0] as Uint8Array);
+    const size = sizeAt(this.#parts[0] as Buffer, 0);
     if (size !== null && this.#held < size) return null;
     return Buffer.concat(this.#parts, this.#held);
   }
 }
 
-function sizeOf(bytes: Uint8Array): number | null {
-  if (bytes.length < HEADER_BYTES) return null;
-  const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
-  const size = view.getUint32(SIZE_OFFSET, true);
+function sizeAt(bytes: Buffer, at: number): number | null {
+  if (bytes.length - at < HEADER_BYTES) return null;
+  const size = bytes.readUInt32LE(at + SIZE_OFFSET);
   if (size < HEADER_BYTES) throw new PhxError('STORE_CORRUPT', `read binlog event: size ${size}`);
   return size;
 }

@@ -37,6 +37,8 @@ export function frameEvent(event: Buffer, sequence: number): { packets: Buffer[]
 export const GATHER_BYTES = 64 * 1024;
 /** A larger event is passed to the socket as it is, because copying it would cost more than an extra write. */
 const COPIED_BYTES_MAX = 8 * 1024;
+/** A larger run is split into its events, so that large ones are not copied. */
+const COPIED_RUN_BYTES_MAX = GATHER_BYTES;
 
 /** The header of a packet, and the marker. */
 const FRAME_BYTES = 5;
@@ -107,30 +109,41 @@ export class EventWriter {
     };
     let left = runs.reduce((sum, run) => sum + run.length, 0);
     for (const run of runs) {
-      for (let at = 0; at < run.length; ) {
-        const size = eventSizeAt(run, at);
-        if (size > COPIED_BYTES_MAX) {
+      if (run.length > COPIED_RUN_BYTES_MAX) {
+        gather();
+        await this.push(eventsOf(run));
+      } else {
+        const bytes = run.length + FRAME_BYTES * countEvents(run);
+        if (used + bytes > out.length) {
           gather();
-          await this.push([run.subarray(at, at + size)]);
-        } else {
-          if (used + FRAME_BYTES + size > out.length) {
-            gather();
-            if (this.#bytes >= GATHER_BYTES) await this.flush();
-            // The frames add at most a quarter to the smallest events.
-            out = Buffer.allocUnsafe(Math.min(GATHER_BYTES, FRAME_BYTES + Math.ceil(left * 1.25)));
-          }
-          out.writeUInt32LE((size + OK.length + (this.#sequence << 24)) >>> 0, used);
-          out[used + 4] = 0;
-          run.copy(out, used + FRAME_BYTES, at, at + size);
-          used += FRAME_BYTES + size;
-          this.#sequence = (this.#sequence + 1) & 0xff;
+          if (this.#bytes >= GATHER_BYTES / 2) await this.flush();
+          // The frames add at most a quarter to the smallest events.
+          out = Buffer.allocUnsafe(Math.max(bytes, Math.min(GATHER_BYTES, Math.ceil(left * 1.25))));
         }
-        at += size;
-        left -= size;
+        this.#frameRun(run, out, used, used + bytes);
+        used += bytes;
       }
+      left -= run.length;
     }
     gather();
     if (this.#bytes >= GATHER_BYTES) await this.flush();
+  }
+
+  /**
+   * Fills `out` from `start` to `end` with the packets of a run. The run is copied to the end of that room, and each
+   * event is then moved forward behind its frame, because moving costs far less than a copy between two buffers.
+   */
+  #frameRun(run: Buffer, out: Buffer, start: number, end: number): void {
+    out.set(run, end - run.length);
+    for (let to = start, from = end - run.length; from < end; ) {
+      const size = eventSizeAt(out, from);
+      out.writeUInt32LE((size + OK.length + (this.#sequence << 24)) >>> 0, to);
+      out[to + 4] = 0;
+      out.copyWithin(to + FRAME_BYTES, from, from + size);
+      to += FRAME_BYTES + size;
+      from += size;
+      this.#sequence = (this.#sequence + 1) & 0xff;
+    }
   }
 
   /** Writes what was gathered. */
@@ -146,6 +159,20 @@ export class EventWriter {
     this.#socket.uncork();
     if (!room) await this.#socket.drained();
   }
+}
+
+function eventsOf(run: Buffer): Buffer[] {
+  const events: Buffer[] = [];
+  for (let at = 0; at < run.length; at += (events.at(-1) as Buffer).length) {
+    events.push(run.subarray(at, at + eventSizeAt(run, at)));
+  }
+  return events;
+}
+
+function countEvents(run: Buffer): number {
+  let count = 0;
+  for (let at = 0; at < run.length; at += eventSizeAt(run, at)) count += 1;
+  return count;
 }
 
 /** Joins each run of small pieces into one buffer, and keeps the order. */
