@@ -1,7 +1,7 @@
 /**
  * Compares the replay of the log archive with `mysqlbinlog | mysql`, on the same binlog and the same data.
  *
- *   node test/bench/probes/archive-replay.ts [--mib 1024[,10240]] [--workload oltp|inserts]
+ *   node test/bench/probes/archive-replay.ts [--mib 1024[,10240]] [--workload oltp|inserts|documents]
  *
  * Both servers have the same settings, with no binlog and no flush at commit, which is the best case for the pipe. Our
  * time includes checking and unpacking the archive. Neither time includes the start of mysqld.
@@ -25,8 +25,12 @@ import { known, positives } from '../flags.ts';
 const MiB = 1024 * 1024;
 const SESSIONS = 16;
 const ROWS = 100_000;
+const DOCUMENTS = 20_000;
 const SETTINGS = ['--innodb-buffer-pool-size=1G', '--innodb-redo-log-capacity=1G'];
-const CHECKSUM = 'CHECKSUM TABLE b.t';
+const CHECKSUM = 'CHECKSUM TABLE b.t, b.documents';
+/** About 6 kB of text, which compresses to a quarter. */
+const DOCUMENT =
+  "CONCAT(HEX(RANDOM_BYTES(1000)), HEX(RANDOM_BYTES(500)), REPEAT(CONCAT('item ', i + 100000, ' '), 250))";
 const FILLER = 'RANDOM_BYTES(60), REPEAT(CHAR(97 + i % 26), 120)';
 
 /** One transaction. `oltp` has the shape of sysbench's oltp_write_only, and `i` is a row of the session's own. */
@@ -35,6 +39,7 @@ const WORKLOADS = {
     UPDATE b.t SET c = RANDOM_BYTES(60) WHERE id = i; SET i = (i + ${SESSIONS * 1009}) % ${ROWS};
     DELETE FROM b.t WHERE id = i; INSERT INTO b.t VALUES (i, i, ${FILLER}); COMMIT`,
   inserts: `INSERT INTO b.t VALUES (NULL, i, ${FILLER})`,
+  documents: `UPDATE b.documents SET body = ${DOCUMENT} WHERE id = i % ${DOCUMENTS}`,
 } as const;
 type Workload = keyof typeof WORKLOADS;
 
@@ -54,6 +59,9 @@ async function createTable(server: PlainServer, workload: Workload): Promise<voi
     `SET cte_max_recursion_depth = ${ROWS}, sql_mode = 'NO_AUTO_VALUE_ON_ZERO'`,
     `INSERT INTO b.t WITH RECURSIVE n (i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM n WHERE i < ${ROWS - 1})
        SELECT i, i, ${FILLER} FROM n`,
+    'CREATE TABLE b.documents (id INT PRIMARY KEY, body TEXT)',
+    `INSERT INTO b.documents SELECT i, ${DOCUMENT} FROM (SELECT id AS i FROM b.t) AS n
+       WHERE i < ${workload === 'documents' ? DOCUMENTS : 0}`,
     `CREATE PROCEDURE b.work (session INT, n INT) BEGIN DECLARE i INT; WHILE n > 0 DO
        SET i = FLOOR(RAND() * ${ROWS / SESSIONS}) * ${SESSIONS} + session, n = n - 1; ${WORKLOADS[workload]};
      END WHILE; END`,
