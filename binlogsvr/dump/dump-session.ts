@@ -37,7 +37,7 @@ import type { LogSource } from '../log/log-source.ts';
 import type { RepairedTables } from './delete-repair.ts';
 import { answerQuery, bareStatement, type DumpFacts } from './dump-queries.ts';
 import type { DumpSlots } from './dump-slots.ts';
-import type { DumpStart } from './dump-stream.ts';
+import { type DumpStart, RUNS_BYTES } from './dump-stream.ts';
 import type { DumpedLog } from './dumped-log.ts';
 import { EventWriter } from './event-writer.ts';
 import { DumpFeed, type Waiting } from './feed.ts';
@@ -86,8 +86,8 @@ export type DumpAccount = Readonly<{ user: string; password: string; others?: re
 /** What the sessions of one dump port have in common. */
 export type Shared = Readonly<{ slots: DumpSlots<DumpSession>; log: DumpedLog; takeTurn: Arrival['takeTurn'] }>;
 
-/** Outside clients read the log in pieces of this size, and take turns between them. */
-const OUTSIDE_READ_BYTES = 256 * 1024;
+/** Outside clients read the log in pieces of this size. They take turns after every RUNS_BYTES that they send. */
+const OUTSIDE_READ_BYTES = 512 * 1024;
 /** A replica sends only short commands before its dump, so a longer one comes from something else. */
 const COMMAND_BYTES_MAX = 4 * 1024 * 1024;
 /** The most unprocessed input that is buffered for a client. The limit is much lower before login. */
@@ -464,7 +464,7 @@ export class DumpSession {
         for await (const events of stream.events()) {
           if (events.length === 0) await beat(stream);
           else await (own ? writer.push(events) : writer.pushRuns(events));
-          if (!own && (events.length === 0 || writer.takeWritten(OUTSIDE_READ_BYTES))) await this.#shared.takeTurn();
+          if (!own && (events.length === 0 || writer.takeWritten(RUNS_BYTES))) await this.#shared.takeTurn();
         }
         await flush();
         if ((flags & DUMP_NON_BLOCK) !== 0) {

@@ -20,6 +20,9 @@ import { COUNTED_BYTES_MIN, type RowTotals } from './row-totals.ts';
 /** The most log bytes that one dump holds at a time. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
 
+/** A piece of runs ends at this size. With their frames they then fit into a buffer that malloc reuses (128 KiB). */
+export const RUNS_BYTES = 96 * 1024;
+
 /** Streams that are at most this far from the end of the log share their work. */
 const SHARED_INSTANCES = 1024;
 
@@ -45,6 +48,8 @@ export type DumpStreamOptions = Readonly<{
   /** Lets the streams of one node run the state machine only once over the values that the log keeps in memory. */
   judged?: JudgedAppends;
 }>;
+
+type Entries = Awaited<ReturnType<LogSource['readLog']>>;
 
 /** The state after an append, and whether the append was accepted. */
 type Judged = Readonly<{ state: ReplicatedState; accepted: boolean }>;
@@ -167,25 +172,39 @@ export class DumpStream {
     if (!this.#began && this.#state.file !== null && this.#fileWanted(this.#state.file.epoch, this.#state.file.name)) {
       yield this.#begin(await this.#source.formatDescriptionOf(this.#state.file), true);
     }
+    let ahead: Promise<Entries> | null = null;
     while (!this.caughtUp) {
-      const entries = await this.#source.readLog(instanceId(this.#state.appliedIndex + 1), this.#readBytes);
-      if (entries.length === 0) return;
+      const entries: Entries = await (ahead ?? this.#readAfter(this.#state.appliedIndex));
+      const last = entries.at(-1);
+      if (last === undefined) return;
       const mayJoin = inRuns();
+      // Runs are sent about as fast as the store reads them, so the next read begins now.
+      ahead = mayJoin && last.instance < this.#source.state.appliedIndex ? this.#readAfter(last.instance) : null;
+      ahead?.catch(() => {}); // The error is thrown in the next round.
       if (!this.#has.isEmpty && this.#has.isSubsetOf(this.#state.gtidSet)) this.#has = GtidSet.EMPTY;
       let runs: Buffer[] = [];
+      let runBytes = 0;
       for (const { instance, value } of entries) {
         const before = this.#state;
         const { state, accepted } = this.#judge(instance, value);
         this.#state = state;
-        if (value.kind !== 'append' || !accepted || (mayJoin && this.#addRuns(value, runs))) continue;
+        if (value.kind !== 'append' || !accepted) continue;
+        const added = mayJoin ? this.#addRuns(value, runs) : null;
+        runBytes += added ?? 0;
+        if (added !== null && runBytes < RUNS_BYTES) continue;
         if (runs.length > 0) yield runs;
         runs = [];
-        yield* this.#append(value, before);
+        runBytes = 0;
+        if (added === null) yield* this.#append(value, before);
       }
       if (runs.length > 0) yield runs;
       this.#taken = this.#state;
       yield [];
     }
+  }
+
+  #readAfter(instance: InstanceId): Promise<Entries> {
+    return this.#source.readLog(instanceId(instance + 1), this.#readBytes);
   }
 
   #judge(instance: InstanceId, value: LogValue): Judged {
@@ -200,20 +219,23 @@ export class DumpStream {
     return result;
   }
 
-  /** Adds the transactions of `value` to `runs` if all of them are whole and wanted. Returns false otherwise. */
-  #addRuns({ items }: AppendValue, runs: Buffer[]): boolean {
-    if (!this.#began || this.#seeks !== null) return false;
+  /** Adds the transactions of `value` to `runs` if all of them are whole and wanted. Returns their size, or null. */
+  #addRuns({ items }: AppendValue, runs: Buffer[]): number | null {
+    if (!this.#began || this.#seeks !== null) return null;
     const isWanted = (gtid: string): boolean => this.#has.isEmpty || !this.#has.contains(gtid);
-    if (!items.every((item) => item.kind === 'part' && item.first && item.last && isWanted(item.gtid))) return false;
+    if (!items.every((item) => item.kind === 'part' && item.first && item.last && isWanted(item.gtid))) return null;
+    let bytes = 0;
     for (const item of items) {
-      if (item.kind === 'part') runs.push(Buffer.from(item.events.buffer, item.events.byteOffset, item.events.length));
+      if (item.kind !== 'part') continue;
+      runs.push(Buffer.from(item.events.buffer, item.events.byteOffset, item.events.length));
+      bytes += item.events.length;
     }
     const last = runs.at(-1);
     if (last !== undefined && items.length > 0) {
       const { logPos, size } = parseEventHeader(last, 0);
       this.#position = endOfEvent(this.#position, logPos - size + last.length);
     }
-    return true;
+    return bytes;
   }
 
   get #readBytes(): number {

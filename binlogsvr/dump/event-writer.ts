@@ -99,43 +99,34 @@ export class EventWriter {
 
   /** Does the same for buffers that each hold one or more whole events, without making an object for each event. */
   async pushRuns(runs: readonly Buffer[]): Promise<void> {
-    let out = Buffer.alloc(0);
-    let used = 0;
-    const gather = (): void => {
-      if (used > 0) this.#pieces.push(out.subarray(0, used));
-      this.#bytes += used;
-      out = out.subarray(used);
-      used = 0;
-    };
-    let left = runs.reduce((sum, run) => sum + run.length, 0);
+    let small: Buffer[] = [];
     for (const run of runs) {
-      if (run.length > COPIED_RUN_BYTES_MAX) {
-        gather();
-        await this.push(eventsOf(run));
-      } else {
-        const bytes = run.length + FRAME_BYTES * countEvents(run);
-        if (used + bytes > out.length) {
-          gather();
-          if (this.#bytes >= GATHER_BYTES / 2) await this.flush();
-          // The frames add at most a quarter to the smallest events.
-          out = Buffer.allocUnsafe(Math.max(bytes, Math.min(GATHER_BYTES, Math.ceil(left * 1.25))));
-        }
-        this.#frameRun(run, out, used, used + bytes);
-        used += bytes;
+      if (run.length <= COPIED_RUN_BYTES_MAX) {
+        small.push(run);
+        continue;
       }
-      left -= run.length;
+      this.#gatherRuns(small);
+      small = [];
+      await this.push(eventsOf(run));
     }
-    gather();
+    this.#gatherRuns(small);
     if (this.#bytes >= GATHER_BYTES) await this.flush();
   }
 
   /**
-   * Fills `out` from `start` to `end` with the packets of a run. The run is copied to the end of that room, and each
-   * event is then moved forward behind its frame, because moving costs far less than a copy between two buffers.
+   * The runs are copied to the end of one buffer, and each event is then moved forward behind its frame. Moving within a
+   * buffer costs far less than copying each event from another one.
    */
-  #frameRun(run: Buffer, out: Buffer, start: number, end: number): void {
-    out.set(run, end - run.length);
-    for (let to = start, from = end - run.length; from < end; ) {
+  #gatherRuns(runs: readonly Buffer[]): void {
+    if (runs.length === 0) return;
+    const frameBytes = FRAME_BYTES * runs.reduce((sum, run) => sum + countEvents(run), 0);
+    const out = Buffer.allocUnsafe(runs.reduce((sum, run) => sum + run.length, frameBytes));
+    let end = frameBytes;
+    for (const run of runs) {
+      out.set(run, end);
+      end += run.length;
+    }
+    for (let to = 0, from = frameBytes; from < end; ) {
       const size = eventSizeAt(out, from);
       out.writeUInt32LE((size + OK.length + (this.#sequence << 24)) >>> 0, to);
       out[to + 4] = 0;
@@ -144,6 +135,8 @@ export class EventWriter {
       from += size;
       this.#sequence = (this.#sequence + 1) & 0xff;
     }
+    this.#pieces.push(out);
+    this.#bytes += out.length;
   }
 
   /** Writes what was gathered. */

@@ -71,7 +71,8 @@ export async function readBytes(folder: string, segment: number, offset: number,
   } catch (error) {
     if (!isMissing(error)) throw storeIo(`read log ${path}`, error);
   } finally {
-    await file?.close();
+    // Nothing was written, so the reader need not wait for this.
+    file?.close().catch(() => {});
   }
   return bytes.subarray(0, filled);
 }

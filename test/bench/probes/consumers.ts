@@ -14,7 +14,7 @@ import { measure, prepare, runEvents } from '../sysbench.ts';
 
 const USAGE = `usage: node test/bench/probes/consumers.ts [options]
 
-1. A stock mysqld and a cluster each commit the same backlog of oltp_write_only. One client then reads it from each.
+1. A stock mysqld and a cluster each commit the same backlog of oltp_write_only. One client then reads it from each in turn.
 2. The cluster runs oltp_write_only without consumers and with consumers, which are spread over the three dump ports.
 The clients discard what they get, so the server sets the pace. The exit status is 1 if a target is missed.
 
@@ -23,6 +23,8 @@ The clients discard what they get, so the server sets the pace. The exit status 
 
 const BACKLOG_RATIO_MIN = 0.5;
 const WRITER_COST_MAX = 0.15;
+/** One read of the backlog takes less than a second, so a few would be mostly noise. */
+const BACKLOG_READS = 15;
 const THREADS = 16;
 const TABLES: Tables = { count: 4, rows: 5_000 };
 const FIRST_SERVER_ID = 5000;
@@ -79,26 +81,30 @@ function readTo(client: RawMysql, { before, mark }: Backlog, serverId: number): 
   return client.skipTo(mark);
 }
 
-/** Returns the median rate in transactions a second. */
+/** Returns the rate in transactions a second. */
 async function backlogRate(source: HostPort, account: Account, backlog: Backlog): Promise<number> {
-  const rates: number[] = [];
-  for (let round = 0; round < rounds; round += 1) {
-    const client = await connect(source, account);
-    const began = performance.now();
-    await readTo(client, backlog, FIRST_SERVER_ID + round);
-    rates.push((transactions * 1000) / (performance.now() - began));
-    client.close();
-  }
-  return median(rates);
+  const client = await connect(source, account);
+  const began = performance.now();
+  await readTo(client, backlog, FIRST_SERVER_ID);
+  const rate = (transactions * 1000) / (performance.now() - began);
+  client.close();
+  return rate;
 }
 
-async function stockBacklogRate(): Promise<number> {
+/** Returns the median rates of the dump port and of a stock mysqld. They take turns, because the machine's speed drifts. */
+async function backlogRates(oursRate: () => Promise<number>): Promise<Readonly<{ ours: number; stock: number }>> {
   // Syncs would only make the backlog slower to write.
   const server = await PeerMysqld.start(1, ['sync_binlog=0', 'innodb_flush_log_at_trx_commit=2'], {});
   try {
     await server.query(...ACCOUNT_STATEMENTS, `GRANT REPLICATION SLAVE ON *.* TO ${ACCOUNT.user}@'%'`);
     const endpoint = { host: server.host, port: server.port, ...ACCOUNT };
-    return await backlogRate(endpoint, ACCOUNT, await writeBacklog(endpoint));
+    const backlog = await writeBacklog(endpoint);
+    const [ours, stock]: [number[], number[]] = [[], []];
+    for (let read = 0; read < BACKLOG_READS; read += 1) {
+      stock.push(await backlogRate(endpoint, ACCOUNT, backlog));
+      ours.push(await oursRate());
+    }
+    return { ours: median(ours), stock: median(stock) };
   } finally {
     await server.remove();
   }
@@ -106,14 +112,14 @@ async function stockBacklogRate(): Promise<number> {
 
 const verdict = (isMet: boolean): string => (isMet ? 'met' : 'MISSED');
 
-const stock = await stockBacklogRate();
 const rig = await startOurs();
 try {
   const { cluster, endpoint } = rig;
   const account = JSON.parse(await cluster.cli(['account', 'replica', 'show', '--json'])) as Account;
   const backlog = await writeBacklog(endpoint);
   await rig.catchUp();
-  const ours = await backlogRate((await cluster.replicas())[0]!.dump, account, backlog);
+  const { dump } = (await cluster.replicas())[0]!;
+  const { ours, stock } = await backlogRates(() => backlogRate(dump, account, backlog));
   const isFast = ours / stock >= BACKLOG_RATIO_MIN;
   console.log(
     `backlog: ${Math.round(ours)} transactions/s from the dump port, ${Math.round(stock)} from a stock mysqld; ` +
