@@ -6,7 +6,7 @@ import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
-import { shellWord } from '../../../base/text/wording.ts';
+import { countOf, shellWord } from '../../../base/text/wording.ts';
 import { ENTRY } from '../../../node/entry.ts';
 import { openLog } from '../../../node/files.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
@@ -53,7 +53,7 @@ export async function clusterStart(flags: StartOptions): Promise<void> {
   const { dir, cluster, founded } = prepared;
   // Starting the cluster also starts the nodes that an operator stopped.
   if (cluster.stopped !== undefined) writeCluster(dir, { ...cluster, stopped: [] });
-  say(`Starting ${founded ? 'a new' : 'the'} cluster of ${cluster.nodes.length} nodes in ${dir}`);
+  say(`Starting ${founded ? 'a new' : 'the'} cluster of ${countOf(cluster.nodes.length, 'node')} in ${dir}`);
   warnAboutPassword(dir, founded);
   delete process.env.PHXSQL_ROOT_PASSWORD; // The password is in its file now, so child processes need not inherit it.
   if (flags.detach) await startDetached(prepared, flags.timeout, flags.json === true);
