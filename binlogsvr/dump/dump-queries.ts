@@ -133,3 +133,13 @@ function unsupported(sql: string): QueryAnswer {
     message: `this is the binlog store of a PhxSQL cluster. It answers only the queries of replicas for this account, not: ${sql.slice(0, 80)} (an account from "phxsql account cdc add" can run SQL here)`,
   };
 }
+
+const HEARTBEAT_DEFAULT_MS = 30_000;
+const HEARTBEAT_MIN_MS = 10;
+
+/** Returns the heartbeat period that a client has set. As in MySQL, 0 or a text turns heartbeats off (Infinity). */
+export function heartbeatMsOf(variables: ReadonlyMap<string, string>): number {
+  const asked = variables.get('source_heartbeat_period') ?? variables.get('master_heartbeat_period');
+  if (asked === undefined) return HEARTBEAT_DEFAULT_MS;
+  return Number(asked) > 0 ? Math.max(HEARTBEAT_MIN_MS, Number(asked) / 1e6) : Number.POSITIVE_INFINITY;
+}

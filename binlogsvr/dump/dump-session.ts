@@ -35,7 +35,7 @@ import { sendTable } from '../../mysql/source/table.ts';
 import type { Consumers } from '../log/consumers.ts';
 import type { LogSource } from '../log/log-source.ts';
 import type { RepairedTables } from './delete-repair.ts';
-import { answerQuery, bareStatement, type DumpFacts } from './dump-queries.ts';
+import { answerQuery, bareStatement, type DumpFacts, heartbeatMsOf } from './dump-queries.ts';
 import type { DumpSlots } from './dump-slots.ts';
 import { type DumpStart, RUNS_BYTES } from './dump-stream.ts';
 import type { DumpedLog } from './dumped-log.ts';
@@ -99,8 +99,8 @@ const LOGIN_TIMEOUT_MS = 10_000;
  * reset the connection and that reply could be lost.
  */
 const LINGER_MS = 1_000;
-const HEARTBEAT_DEFAULT_MS = 30_000;
-const HEARTBEAT_MIN_MS = 10;
+/** A heartbeat period can be longer than a timer can run. */
+const WAIT_MS_MAX = 3_600_000;
 const DUMP_NON_BLOCK = 0x01;
 
 const SERVER_CAPABILITIES =
@@ -427,7 +427,7 @@ export class DumpSession {
       await writer.flush();
       sentAt = this.#options.clock.now();
     };
-    const periodMs = this.#heartbeatMs();
+    const periodMs = heartbeatMsOf(this.#variables);
     const version = (flags & BINLOG_DUMP_HEARTBEAT_V2) === 0 ? 1 : 2;
     // Heartbeats are also due while the log grows with nothing to send, as when a large transaction is incomplete.
     const beat = async (stream: DumpFeed): Promise<void> => {
@@ -493,15 +493,10 @@ export class DumpSession {
     return uuid !== '' || serverId === 0 ? uuid : `server id ${serverId}`;
   }
 
-  #heartbeatMs(): number {
-    const asked = this.#variables.get('source_heartbeat_period') ?? this.#variables.get('master_heartbeat_period');
-    return Math.max(HEARTBEAT_MIN_MS, asked === undefined ? HEARTBEAT_DEFAULT_MS : Number(asked) / 1e6);
-  }
-
   /** Waits until something new is applied, for at most `ms`. */
   async #waitForLog(stream: DumpFeed, ms: number): Promise<void> {
     using timeout = new LinkedAbort(this.#gone.signal);
-    const cancel = this.#options.clock.after(Math.max(0, ms), () => timeout.abort());
+    const cancel = this.#options.clock.after(Math.min(Math.max(0, ms), WAIT_MS_MAX), () => timeout.abort());
     try {
       await stream.wait(timeout.signal);
     } catch (error) {

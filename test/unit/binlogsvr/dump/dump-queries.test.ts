@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { answerQuery, type DumpFacts } from '../../../../binlogsvr/dump/dump-queries.ts';
+import { answerQuery, type DumpFacts, heartbeatMsOf } from '../../../../binlogsvr/dump/dump-queries.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 
 const facts: DumpFacts = {
@@ -77,4 +77,13 @@ test.each([
   "SET @x = 'global y', @y = 1",
 ])('%s is what a replica says', (sql) => {
   expect(answerQuery(sql, new Map(), facts)).toMatchObject({ kind: 'ok' });
+});
+
+test.each([
+  ['500000000', 500],
+  ['1', 10],
+  ['0', Number.POSITIVE_INFINITY],
+  ['soon', Number.POSITIVE_INFINITY],
+])('a heartbeat period of %s ns gives %s ms', (asked, ms) => {
+  expect(heartbeatMsOf(new Map([['master_heartbeat_period', asked]]))).toBe(ms);
 });
