@@ -10,7 +10,7 @@
 import { createHash, randomBytes } from 'node:crypto';
 import { z } from 'zod';
 import { PhxError } from '../base/errors.ts';
-import { FullTextSettings } from './full-text-settings.ts';
+import { replaySettingsShape } from './replay-settings.ts';
 
 export const BACKUP_FORMAT = 1;
 export const BACKUPS = 'backups/';
@@ -42,7 +42,7 @@ const manifestSchema = z.object({
     innodb_page_size: z.string(),
     innodb_data_file_path: z.string(),
   }),
-  fullText: FullTextSettings.optional(),
+  ...replaySettingsShape,
   /** Null if the backup is not encrypted. */
   keyId: z.string().nullable(),
   dataBytes: size,

@@ -1,4 +1,5 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { randomBytes } from 'node:crypto';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Connection, createConnection } from 'mysql2/promise';
@@ -14,6 +15,8 @@ import { complaintsIn } from './mysqld-complaint.ts';
 /** Crash recovery of a large server takes minutes; one that was stopped in order opens in seconds. */
 const START_MS_MAX = 600_000;
 const POLL_MS = 50;
+/** The account for `withGrantTables`. It exists only while the server runs. */
+const USER = 'phxsql_offline';
 
 export type OfflineServerOptions = Readonly<{
   install: MysqlInstall;
@@ -21,30 +24,50 @@ export type OfflineServerOptions = Readonly<{
   /** More options, in addition to those for the socket and for keeping others out. */
   args: readonly string[];
   clock: Clock;
+  /** Only with its grant tables does mysqld know the functions of components, such as MD5(). The binlog must be off. */
+  withGrantTables?: boolean;
 }>;
 
+type Login = Readonly<{ socketPath: string; user: string; password?: string }>;
+
 /**
- * Runs a mysqld on an existing data directory, reachable only through a socket in a private folder. It skips the grant
- * tables until FLUSH PRIVILEGES. It dies with this process, and `stop` shuts it down cleanly.
+ * Runs a mysqld on an existing data directory, reachable only through a socket in a private folder. By default it skips
+ * the grant tables until FLUSH PRIVILEGES. It dies with this process, and `stop` shuts it down cleanly.
  */
 export class OfflineServer implements AsyncDisposable {
   readonly #work: string;
+  readonly #login: Login;
   readonly #connection: Connection;
   readonly #ended: Promise<CommandResult>;
   readonly #abort: AbortController;
   #stopped = false;
 
-  private constructor(work: string, connection: Connection, ended: Promise<CommandResult>, abort: AbortController) {
+  private constructor(
+    work: string,
+    login: Login,
+    connection: Connection,
+    ended: Promise<CommandResult>,
+    abort: AbortController,
+  ) {
     this.#work = work;
+    this.#login = login;
     this.#connection = connection;
     this.#ended = ended;
     this.#abort = abort;
   }
 
   /** Throws MYSQL_UNSUITABLE with what mysqld said. */
-  static async start({ install, datadir, args, clock }: OfflineServerOptions): Promise<OfflineServer> {
+  static async start({
+    install,
+    datadir,
+    args,
+    clock,
+    withGrantTables = false,
+  }: OfflineServerOptions): Promise<OfflineServer> {
     const work = await mkdtemp(join(tmpdir(), 'phxsql-offline-'));
     const socket = join(work, 's');
+    const initFile = join(work, 'init.sql');
+    const login = { socketPath: socket, ...(withGrantTables ? await writeAccount(initFile) : { user: 'root' }) };
     const abort = new AbortController();
     const argv = dyingWithUs([
       ...install.command,
@@ -55,7 +78,7 @@ export class OfflineServer implements AsyncDisposable {
       `--socket=${socket}`,
       `--pid-file=${join(work, 'pid')}`,
       '--skip-networking',
-      '--skip-grant-tables',
+      withGrantTables ? `--init-file=${initFile}` : '--skip-grant-tables',
       '--secure-file-priv=NULL',
       '--loose-mysqlx=OFF',
       '--skip-replica-start',
@@ -75,8 +98,8 @@ export class OfflineServer implements AsyncDisposable {
     const deadline = clock.now() + START_MS_MAX;
     try {
       for (;;) {
-        const connection = await createConnection({ socketPath: socket, user: 'root' }).catch(() => null);
-        if (connection !== null) return new OfflineServer(work, connection, ended, abort);
+        const connection = await createConnection(login).catch(() => null);
+        if (connection !== null) return new OfflineServer(work, login, connection, ended, abort);
         if (result !== null) throw refused(datadir, result);
         if (clock.now() > deadline) throw new PhxError('TIMEOUT', `open ${datadir}: mysqld does not answer`);
         await delay(clock, POLL_MS);
@@ -96,7 +119,7 @@ export class OfflineServer implements AsyncDisposable {
 
   /** Runs a statement on a connection of its own, while `query` is busy. */
   async queryAside(statement: string): Promise<readonly Row[]> {
-    const connection = await createConnection({ socketPath: join(this.#work, 's'), user: 'root' });
+    const connection = await createConnection(this.#login);
     const [rows] = await connection.query(statement).finally(() => connection.destroy());
     return rows as Row[];
   }
@@ -105,6 +128,8 @@ export class OfflineServer implements AsyncDisposable {
   async stop(): Promise<void> {
     if (this.#stopped) return;
     this.#stopped = true;
+    // A session keeps its global privileges when its account is dropped.
+    if (this.#login.user === USER) await this.#connection.query(`DROP USER ${USER}@localhost`);
     await this.#connection.query('SHUTDOWN');
     this.#connection.destroy();
     const { code, signal, stderr } = await this.#ended;
@@ -125,6 +150,18 @@ export class OfflineServer implements AsyncDisposable {
       await rm(this.#work, { recursive: true, force: true });
     });
   }
+}
+
+/** Writes the statements that create an account with all privileges, and returns its login. */
+async function writeAccount(initFile: string): Promise<Readonly<{ user: string; password: string }>> {
+  // The beginning satisfies the validate_password component, which the data may have installed.
+  const password = `Aa1-${randomBytes(24).toString('base64url')}`;
+  const statements = [
+    `CREATE USER ${USER}@localhost IDENTIFIED WITH caching_sha2_password BY '${password}';`,
+    `GRANT ALL ON *.* TO ${USER}@localhost;`,
+  ];
+  await writeFile(initFile, `${statements.join('\n')}\n`, { mode: 0o600 });
+  return { user: USER, password };
 }
 
 function refused(datadir: string, { code, signal, stderr }: CommandResult): PhxError {

@@ -62,6 +62,7 @@ export async function replayArchive(plan: ReplayPlan, options: ReplayOptions): P
     datadir,
     args: [...args, ...APPLIER_OPTIONS],
     clock: systemClock,
+    withGrantTables: true,
   });
   const replayed = await replayInto(server, plan, options);
   await server.stop();
@@ -75,8 +76,6 @@ export async function replayInto(
   plan: ReplayPlan,
   options: Omit<ReplayOptions, 'install' | 'args'>,
 ): Promise<Replayed> {
-  // Without the grant tables, the applier would refuse statements about accounts.
-  await server.query('FLUSH PRIVILEGES');
   const applier = new RelayApplier(server, options.datadir);
   await applier.markExecuted(GtidSet.parse(plan.backup.gtidSet));
   await new Replay(server, applier, plan, options).run();

@@ -14,9 +14,9 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { freeDiskBytes } from '../../base/system/disk-space.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import type { NodeConfig } from '../../node/config/config.ts';
-import { FULL_TEXT_COLUMNS, fullTextSettingsIn } from '../full-text-settings.ts';
 import type { Manifest } from '../manifest.ts';
 import { sizeText, type Watched } from '../progress.ts';
+import { REPLAY_COLUMNS, type ReplaySettings, replaySettingsIn } from '../replay-settings.ts';
 
 const STATEMENT_MS_MAX = 30_000;
 /** In effect there is no limit. A clone that hangs is noticed by its lack of progress. */
@@ -28,7 +28,7 @@ const KILL_POLL_MS = 50;
 const RESERVE_BYTES = 1024 * 1024 * 1024;
 
 const SETTINGS_SQL = `SELECT @@lower_case_table_names AS names, @@innodb_page_size AS page,
-  @@innodb_data_file_path AS files, @@clone_max_data_bandwidth AS bandwidth, ${FULL_TEXT_COLUMNS}`;
+  @@innodb_data_file_path AS files, @@clone_max_data_bandwidth AS bandwidth, ${REPLAY_COLUMNS}`;
 const PROGRESS_SQL = `SELECT STAGE AS stage, STATE AS state, ESTIMATE AS estimate, DATA AS data
   FROM performance_schema.clone_progress`;
 /** The agent's own CLONE replaces the node's data, so it names no directory. */
@@ -42,7 +42,7 @@ export type CloneOptions = Watched &
  * Returns the settings that are needed to open the copy. The caller holds the node's backup lock, so a copy that is
  * still running or lies at `datadir` was left by a command that was killed, and is removed.
  */
-export async function cloneData(options: CloneOptions): Promise<Pick<Manifest, 'settings' | 'fullText'>> {
+export async function cloneData(options: CloneOptions): Promise<Pick<Manifest, 'settings'> & ReplaySettings> {
   const { config, datadir, maxMiBPerS = 0, signal } = options;
   const login = {
     socket: nodePaths(config.dataDir).socket,
@@ -69,7 +69,7 @@ export async function cloneData(options: CloneOptions): Promise<Pick<Manifest, '
       innodb_page_size: String(before?.['page']),
       innodb_data_file_path: String(before?.['files']),
     };
-    return { settings, fullText: fullTextSettingsIn(before) };
+    return { settings, ...replaySettingsIn(before) };
   } catch (error) {
     await endCopies(ask).catch(() => {});
     if (signal?.aborted || (error instanceof PhxError && error.code === 'DISK_TOO_SMALL')) throw error;

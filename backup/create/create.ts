@@ -61,7 +61,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
   const datadir = join(await makeScratchFolder(config, options.scratchDir), 'data');
   try {
     say?.(`Copying the data of node ${donor.node}${donor.master ? ', the master, because no replica can serve' : ''}.`);
-    const { settings, fullText } = await cloneData({ ...options, donor, datadir });
+    const { settings, ...replaySettings } = await cloneData({ ...options, donor, datadir });
     say?.('Reading the log position from the copy.');
     const held = await settleCopy(
       { install, datadir, settings },
@@ -88,7 +88,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
       skipped: before.skipped ?? '',
       disabledEvents: view.disabledEvents ?? [],
       settings,
-      fullText,
+      ...replaySettings,
     };
     const throttle = maxMiBPerS > 0 ? new Throttle(systemClock, maxMiBPerS) : undefined;
     return await uploadBackup({ ...options, datadir, facts, throttle });

@@ -4,8 +4,8 @@ import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { type Replayed, replayArchive } from '../archive/replay.ts';
 import { downloadBackup } from '../download.ts';
-import { fullTextArgs } from '../full-text-settings.ts';
 import { sizeText, type Watched } from '../progress.ts';
+import { replayArgs } from '../replay-settings.ts';
 import { type RestorePlan, requireMysqlFor, withOtherBackupHint } from './plan.ts';
 
 /** Redo, undo and relay logs grow during the replay. */
@@ -25,6 +25,6 @@ export async function rebuildData(
   for (const note of replay.notes) say(note);
   say(`Unpacking backup ${manifest.id} (${sizeText(manifest.dataBytes)}).`);
   await downloadBackup(backup, datadir, watched).catch((error: unknown) => Promise.reject(withOtherBackupHint(error)));
-  const args = [...initialiseArgs(manifest.settings), ...fullTextArgs(manifest.fullText)];
+  const args = [...initialiseArgs(manifest.settings), ...replayArgs(manifest)];
   return replayArchive(replay, { install, datadir, args, say, signal });
 }

@@ -19,6 +19,9 @@ import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { json, PROGRAM, phxsql } from './commands.ts';
 
+const EXPRESSION_SETTINGS =
+  'default_week_format = 3\ndiv_precision_increment = 8\ninnodb_default_row_format = "compact"\n';
+
 describe.runIf(FULL)('a backup in S3', () => {
   let server: S3Server;
   let work: string;
@@ -31,7 +34,7 @@ describe.runIf(FULL)('a backup in S3', () => {
     server = await startS3Server();
     url = server.url('prod');
     await using cluster = await TestCluster.start({
-      config: '[mysqld]\nlower_case_table_names = 1\ninnodb_ft_min_token_size = 1\n',
+      config: `[mysqld]\nlower_case_table_names = 1\ninnodb_ft_min_token_size = 1\n${EXPRESSION_SETTINGS}`,
     });
     const { rw } = await cluster.master();
     const insert = (id: number): string => `INSERT INTO shop.orders VALUES (${id}, ${id})`;
@@ -57,6 +60,12 @@ describe.runIf(FULL)('a backup in S3', () => {
     await eventually('a later time', 1000, () => Date.now() > stopMs + 1);
     await cluster.sql(rw, insert(3));
     await cluster.sql(rw, "INSERT INTO shop.notes VALUES (1, 'vitamin c'), (2, 'vitamin d')");
+    await cluster.sql(
+      rw,
+      `CREATE TABLE shop.days (d DATE PRIMARY KEY); INSERT INTO shop.days VALUES ('2021-01-01');
+       ALTER TABLE shop.days ADD week INT AS (WEEK(d)) STORED, ADD third CHAR(20) AS (DAY(d) / 3) STORED;
+       CREATE VIEW shop.hashed AS SELECT MD5(d) AS hash FROM shop.days`,
+    );
     await cluster.cli(['backup', 'archive', '--to', url]);
   });
   afterAll(async () => {
@@ -112,6 +121,13 @@ describe.runIf(FULL)('a backup in S3', () => {
     expect(manifest.fullText?.innodb_ft_min_token_size).toBe('1');
     expect(await cluster.adminQuery(1, "SELECT id FROM shop.notes WHERE MATCH (body) AGAINST ('c')")).toEqual([
       { id: 1 },
+    ]);
+    expect(await cluster.adminQuery(1, "SELECT user FROM mysql.user WHERE user = 'phxsql_offline'")).toEqual([]);
+    // The archived DDL was replayed under the old cluster's settings and with its components.
+    const days = `SELECT week, third, (SELECT LENGTH(hash) FROM shop.hashed) AS hashed,
+      (SELECT ROW_FORMAT FROM information_schema.TABLES WHERE TABLE_NAME = 'days') AS format FROM shop.days`;
+    expect(await cluster.adminQuery(1, days)).toEqual([
+      { week: 53, third: '0.33333333', hashed: 32, format: 'Compact' },
     ]);
   });
 
