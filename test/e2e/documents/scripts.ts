@@ -91,7 +91,7 @@ export const EXAMPLES: readonly Step[] = [
   typing('phxsql sql', 'SELECT 1'),
   aside("echo 'CREATE DATABASE imported; USE imported; CREATE TABLE t (a INT) ENGINE=MyISAM;' | gzip > all.sql.gz"),
   { command: 'phxsql import all.sql.gz' },
-  aside('umask 077 && echo reads > debezium.password && echo caches > cache.password'),
+  aside('umask 077 && openssl rand -hex 16 > debezium.password && openssl rand -hex 16 > cache.password'),
   ...plain(`
     phxsql account cdc add debezium --password-file debezium.password --hold-log
     phxsql account cdc add cache --password-file - --databases shop billing < cache.password
