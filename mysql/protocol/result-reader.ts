@@ -6,10 +6,10 @@ import {
   isOk,
   isResultEnd,
   type OkPacket,
-  parseColumnCount,
   parseColumnName,
   parseErr,
   parseOk,
+  parseResultStart,
   parseTextRow,
 } from './result.ts';
 
@@ -32,12 +32,14 @@ const COLUMNS_MAX = 4096;
  */
 export class ResultReader {
   readonly #deprecateEof: boolean;
+  readonly #optionalMetadata: boolean;
   #stage: 'start' | 'columns' | 'columnsEof' | 'rows' | 'done' = 'start';
   #columnCount = 0;
   readonly #columns: string[] = [];
   readonly #rows: (string | null)[][] = [];
 
-  constructor(options: Readonly<{ deprecateEof: boolean }>) {
+  constructor(options: Readonly<{ deprecateEof: boolean; optionalMetadata?: boolean }>) {
+    this.#optionalMetadata = options.optionalMetadata ?? false;
     this.#deprecateEof = options.deprecateEof;
   }
 
@@ -45,14 +47,17 @@ export class ResultReader {
   push(payload: Uint8Array): QueryResult | null {
     if (this.#stage !== 'columns' && isErr(payload)) return this.#finish({ kind: 'err', err: parseErr(payload) });
     switch (this.#stage) {
-      case 'start':
+      case 'start': {
         if (isOk(payload)) return this.#finish({ kind: 'ok', ok: parseOk(payload) });
-        this.#columnCount = parseColumnCount(payload);
-        if (this.#columnCount === 0 || this.#columnCount > COLUMNS_MAX) {
-          throw new PhxError('MYSQL_PROTOCOL', `read result: ${this.#columnCount} columns`);
+        const { columns, described } = parseResultStart(payload, this.#optionalMetadata);
+        if (columns === 0 || columns > COLUMNS_MAX) {
+          throw new PhxError('MYSQL_PROTOCOL', `read result: ${columns} columns`);
         }
-        this.#stage = 'columns';
+        this.#columnCount = columns;
+        if (described) this.#stage = 'columns';
+        else this.#stage = this.#deprecateEof ? 'rows' : 'columnsEof';
         return null;
+      }
       case 'columns':
         this.#columns.push(parseColumnName(payload));
         if (this.#columns.length === this.#columnCount) this.#stage = this.#deprecateEof ? 'rows' : 'columnsEof';

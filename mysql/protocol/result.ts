@@ -135,12 +135,19 @@ export function encodeResultSet(
   );
 }
 
-/** First packet of a result set. */
-export function parseColumnCount(payload: Uint8Array): number {
+/**
+ * Parses the first packet of a result set. With `optionalMetadata` (CLIENT_OPTIONAL_RESULTSET_METADATA), it also says
+ * whether the definitions of the columns follow.
+ */
+export function parseResultStart(
+  payload: Uint8Array,
+  optionalMetadata: boolean,
+): Readonly<{ columns: number; described: boolean }> {
   const reader = new ByteReader(payload, 'column count');
-  const count = reader.lenenc();
+  const columns = reader.lenenc();
+  const described = !optionalMetadata || reader.u8() !== 0;
   if (reader.remaining > 0) throw reader.bad('bytes after the column count');
-  return count;
+  return { columns, described };
 }
 
 export function parseColumnName(payload: Uint8Array): string {

@@ -54,6 +54,19 @@ export function parseTrackedOk(payload: Uint8Array): TrackedOk {
   return { marker, counts, status, warnings, info, changes };
 }
 
+const NO_COUNTS = Buffer.from([0, 0]);
+
+/** Reads an EOF packet as the OK packet that replaces it under DEPRECATE_EOF. It has no room for session changes. */
+export function parseEofAsOk(payload: Uint8Array): TrackedOk {
+  const reader = new ByteReader(payload, 'EOF packet');
+  const marker = reader.u8();
+  if (marker !== 0xfe) throw reader.bad(`begins with ${marker}`);
+  const warnings = reader.u16();
+  const status = reader.u16();
+  if (reader.remaining > 0) throw reader.bad(`${reader.remaining} bytes too many`);
+  return { marker, counts: NO_COUNTS, status, warnings, info: NO_INFO, changes: [] };
+}
+
 /** Skips a count of up to 64 bits. */
 function skipLenenc(reader: ByteReader): void {
   const first = reader.u8();

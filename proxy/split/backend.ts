@@ -9,7 +9,7 @@ import { type Handshake, parseHandshake, sslRequestOf } from '../../mysql/protoc
 import { encodePacket, PacketReader } from '../../mysql/protocol/packet.ts';
 import { isErr, parseErr } from '../../mysql/protocol/result.ts';
 import { type QueryResult, ResultReader } from '../../mysql/protocol/result-reader.ts';
-import { parseTrackedOk, type TrackedOk } from '../../mysql/protocol/session-track.ts';
+import { parseEofAsOk, parseTrackedOk, type TrackedOk } from '../../mysql/protocol/session-track.ts';
 import { encodeQueryFor } from '../../mysql/protocol/statement.ts';
 import type { ConnectionIds } from '../connection-ids.ts';
 import { lookup } from '../lookup.ts';
@@ -32,12 +32,13 @@ const KEEPALIVE_MS = 30_000;
 /** The largest packet that may answer one of the port's own queries. */
 const OWN_ANSWER_BYTES_MAX = 8 * 1024 * 1024;
 /** How many packets may arrive unasked. */
-const INBOX_MAX = 16;
+const INBOX_MAX = 32;
 /** The timeout of a login, and of the port's own queries beyond the time that they are meant to wait. */
 const OWN_ANSWER_MS = 10_000;
 /** How long a server has to close after COM_QUIT. */
 const CLOSE_MS = 1000;
-const NEEDED = CAPABILITY.SESSION_TRACK | CAPABILITY.DEPRECATE_EOF | CAPABILITY.PLUGIN_AUTH;
+const NEEDED = CAPABILITY.SESSION_TRACK | CAPABILITY.PLUGIN_AUTH;
+export const PING_PACKET = encodePacket(Buffer.from([COMMAND.PING]), 0);
 
 type Packet = Readonly<{ payload: Buffer; sequence: number }>;
 type Opened = Readonly<{
@@ -112,6 +113,13 @@ export class BackendSession implements ReadHolder {
   /** The session needs a COM_RESET_CONNECTION before its next use. */
   needsReset = false;
   usedAt = 0;
+  /** How the server frames its results. It is what the client has negotiated, so that packets can pass as they are. */
+  eofPackets = false;
+  optionalMetadata = false;
+  /** The server accepts several statements in one query. */
+  multiStatements = false;
+  /** A ping of ours has changed ROW_COUNT() from -1 to 0. */
+  rowCountCleared = false;
   /** The last id of a prepared statement that the server is known to have used up. */
   lastStatementId = 0;
   /** The session's max_allowed_packet. Null until askPacketLimit() has run. */
@@ -266,9 +274,12 @@ export class BackendSession implements ReadHolder {
   async #login(options: Omit<BackendLoginOptions, 'greeting' | 'secure'>): Promise<Buffer | null> {
     const capabilities = (options.capabilities & this.greeting.capabilities) >>> 0;
     if (!hasCapability(capabilities, NEEDED)) {
-      throw new PhxError('MYSQL_AUTH', `mysqld of node ${this.target.node} lacks SESSION_TRACK or DEPRECATE_EOF`);
+      throw new PhxError('MYSQL_AUTH', `mysqld of node ${this.target.node} lacks SESSION_TRACK or PLUGIN_AUTH`);
     }
     this.#attributes = hasCapability(capabilities, CAPABILITY.QUERY_ATTRIBUTES);
+    this.eofPackets = !hasCapability(capabilities, CAPABILITY.DEPRECATE_EOF);
+    this.optionalMetadata = hasCapability(capabilities, CAPABILITY.OPTIONAL_RESULTSET_METADATA);
+    this.multiStatements = hasCapability(capabilities, CAPABILITY.MULTI_STATEMENTS);
     this.secure ||= options.credentials.overTls === true && hasCapability(this.greeting.capabilities, CAPABILITY.SSL);
     let sequence = 1;
     const said = (this.secure ? capabilities | CAPABILITY.SSL : capabilities) >>> 0;
@@ -301,29 +312,56 @@ export class BackendSession implements ReadHolder {
 
   /** Runs a statement of ours, which may wait for `waitMs`. Rejects with ServerRefused or MYSQL_DOWN. */
   query(sql: string, waitMs = 0): Promise<OwnAnswer> {
-    return this.command(encodeQueryFor(sql, this.#attributes), sql, waitMs);
+    const pingsAhead = this.eofPackets && sql.startsWith('SELECT');
+    return this.#within(waitMs, () => this.#command(encodeQueryFor(sql, this.#attributes), sql, pingsAhead));
   }
 
   /** Any command that is answered like a query. */
-  command(payload: Buffer, what = 'command', waitMs = 0): Promise<OwnAnswer> {
-    return this.#within(waitMs, () => this.#command(payload, what));
+  command(payload: Buffer, what = 'command'): Promise<OwnAnswer> {
+    return this.#within(0, () => this.#command(payload, what, false));
   }
 
-  async #command(payload: Buffer, what: string): Promise<OwnAnswer> {
+  /** The session changes that an EOF packet has no room for come from a ping, as in reply.ts. */
+  async #command(payload: Buffer, what: string, pingsAhead: boolean): Promise<OwnAnswer> {
     this.#asking = true;
-    this.#send(payload, 0);
-    const reader = new ResultReader({ deprecateEof: true });
+    const packet = encodePacket(payload, 0);
+    void this.write(pingsAhead ? Buffer.concat([packet, PING_PACKET]) : packet);
+    const reader = new ResultReader({ deprecateEof: !this.eofPackets, optionalMetadata: this.optionalMetadata });
     let result: QueryResult | null = null;
     let last: Buffer = payload;
     while (result === null) {
       last = (await this.#next()).payload;
       result = reader.push(last);
     }
+    const endsWithEof = this.eofPackets && result.kind === 'rows';
+    if (endsWithEof && !pingsAhead) void this.write(PING_PACKET);
+    const pinged = endsWithEof || pingsAhead ? await this.#pinged() : null;
     this.#asking = false;
     if (result.kind === 'err') throw new ServerRefused(what.slice(0, 100), last);
-    const ok = parseTrackedOk(last);
+    const ok = endsWithEof ? { ...parseEofAsOk(last), changes: pinged!.changes } : parseTrackedOk(last);
     this.learn(ok);
     return { rows: result.kind === 'rows' ? result.rows : [], ok };
+  }
+
+  /** Only a server that is ending the session refuses a ping. */
+  async #pinged(): Promise<TrackedOk> {
+    const { payload } = await this.#next();
+    if (!isErr(payload)) return parseTrackedOk(payload);
+    this.#fail(parseErr(payload).message, true);
+    throw this.#lost;
+  }
+
+  /**
+   * Makes ROW_COUNT() -1 again, as it is after a result set or an error. COM_SET_OPTION does that and keeps the
+   * warnings. Rejects with MYSQL_DOWN.
+   */
+  restoreRowCount(): Promise<void> {
+    return this.#within(0, async () => {
+      this.#asking = true;
+      this.#send(Buffer.from([COMMAND.SET_OPTION, this.multiStatements ? 0 : 1, 0]), 0);
+      await this.#next();
+      this.#asking = false;
+    });
   }
 
   /** Rejects with MYSQL_DOWN. A session that may not ask counts as having no limit. */

@@ -4,9 +4,9 @@ import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
 import type { TrackedOk } from '../../mysql/protocol/session-track.ts';
 import type { parsePrepared } from '../../mysql/protocol/statement.ts';
-import type { BackendSession } from './backend.ts';
+import { type BackendSession, PING_PACKET } from './backend.ts';
 import { type ClientChannel, type Command, endOfFile, endsCommand } from './channel.ts';
-import { Reply, type ReplyShape } from './reply.ts';
+import { type Ping, Reply, type ReplyShape } from './reply.ts';
 import type { Servers } from './servers.ts';
 import type { Statement } from './sql/classify.ts';
 
@@ -39,7 +39,7 @@ const HEADER_BYTES = 4;
 export class Exchange {
   readonly #channel: ClientChannel;
   readonly #servers: Servers;
-  readonly #client: Readonly<{ eofPackets: boolean; tracks: boolean }>;
+  readonly #client: Readonly<{ tracks: boolean }>;
   #current: BackendSession | null = null;
   /** The server that ran the last statement, and how many warnings it reported. */
   #warnedBy: BackendSession | null = null;
@@ -49,7 +49,7 @@ export class Exchange {
 
   readonly #shown = (ok: TrackedOk): TrackedOk => (this.#client.tracks ? this.#servers.state.tracking.shown(ok) : ok);
 
-  constructor(channel: ClientChannel, servers: Servers, client: Readonly<{ eofPackets: boolean; tracks: boolean }>) {
+  constructor(channel: ClientChannel, servers: Servers, client: Readonly<{ tracks: boolean }>) {
     this.#channel = channel;
     this.#servers = servers;
     this.#client = client;
@@ -89,21 +89,32 @@ export class Exchange {
     const { state } = this.#servers;
     const type = command.payload[0]!;
     const keepsWarnings = KEEP_WARNINGS.has(type);
+    if (backend.rowCountCleared && shape !== 'prepared') {
+      // A stored routine may begin with ROW_COUNT(), which the text that calls it does not show.
+      const mayAsk = shape === 'results' && (meaning === null || meaning.follows || meaning.pins !== '');
+      if (mayAsk) await backend.restoreRowCount().catch(() => {}); // The relay below reports a lost server.
+      backend.rowCountCleared = false;
+    }
+    const short = Buffer.isBuffer(outgoing) && !large;
     let told = false;
     let results = 0;
     let oversized: number | undefined;
     let file: Promise<void> | null = null;
     const { statementId } = hooks;
+    // Only a read is sure not to ask for a file, and to have no row count that a ping would replace.
+    const reads = shape === 'rows' || (shape === 'results' && meaning?.cost === 'read' && !meaning.stepwise);
+    const ping = backend.eofPackets ? this.#pingFor(backend, meaning, short && reads) : undefined;
     const reply = new Reply({
       shape,
-      eofPackets: this.#client.eofPackets,
+      eofPackets: backend.eofPackets,
+      optionalMetadata: backend.optionalMetadata,
+      ping,
       tracks: this.#client.tracks,
       shown: this.#shown,
-      status: state.status,
       amend: (ok) => this.#amend(ok, backend, keepsWarnings),
-      mayHaveOutParameters: type === COMMAND.STMT_EXECUTE && meaning?.stepwise === true,
-      onOk: (ok) => {
+      onOk: (ok, complete) => {
         told = this.#learn(backend, meaning, ok, results);
+        if (!complete && backend.epoch > 0) state.unreported = true;
         this.#servers.beforeOk(backend, meaning, ok);
         results += 1;
         if (!keepsWarnings) this.#warnings = ok.warnings;
@@ -120,8 +131,10 @@ export class Exchange {
     });
     try {
       // A short command needs no wait for room, because nothing more is sent before its answer.
-      if (Buffer.isBuffer(outgoing) && !large) void backend.write(encodePacket(outgoing, 0));
-      else {
+      if (short) {
+        const packet = encodePacket(outgoing, 0);
+        void backend.write(ping?.sent === true ? Buffer.concat([packet, PING_PACKET]) : packet);
+      } else {
         answered.catch(() => {}); // It is awaited below, unless sending fails first.
         oversized = await this.#send(backend, command, outgoing, { reply, answered });
       }
@@ -129,7 +142,10 @@ export class Exchange {
       if (file !== null) await file;
     } catch (error) {
       if (backend.lost === null) throw error;
-      return { reply, lost: backend.lost };
+      if (reply.error === null) return { reply, lost: backend.lost };
+      // The server has closed after its error, and only the answer to the ping is missing.
+      backend.onLost(backend.lost, null, true);
+      return { reply, lost: null };
     } finally {
       this.#current = null;
     }
@@ -144,6 +160,19 @@ export class Exchange {
       else if (shape === 'prepared') this.#warnings = 0;
     }
     return { reply, lost: null, oversized };
+  }
+
+  /** With `ahead`, the caller sends the ping right behind the command, which saves a round trip. */
+  #pingFor(backend: BackendSession, meaning: Statement | null, ahead: boolean): Ping {
+    if (ahead) backend.rowCountCleared = true;
+    return {
+      sent: ahead,
+      send: () => {
+        backend.rowCountCleared = true;
+        void backend.write(PING_PACKET);
+      },
+      onUnused: (ok) => void this.#learn(backend, meaning, ok, 0),
+    };
   }
 
   /** Only the master knows the session's status flags, and only the last statement's server knows its warnings. */
@@ -232,8 +261,8 @@ export class Exchange {
   }
 
   /**
-   * Passes on the client's file for LOAD DATA LOCAL INFILE. Its packets are numbered anew, because the client's numbers
-   * count our EOF packets too, or compressed frames.
+   * Passes on the client's file for LOAD DATA LOCAL INFILE. Its packets are numbered anew, because a client that
+   * compresses counts frames instead.
    */
   async #passFile(backend: BackendSession, requestSequence: number): Promise<void> {
     let sequence = requestSequence;

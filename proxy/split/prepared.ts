@@ -177,7 +177,8 @@ async function prepareOn(backend: BackendSession, text: Buffer): Promise<{ id: n
   let id = 0;
   const reply = new Reply({
     shape: 'prepared',
-    eofPackets: false,
+    eofPackets: backend.eofPackets,
+    optionalMetadata: backend.optionalMetadata,
     tracks: false,
     shown: (ok) => ok,
     onOk: () => {},

@@ -1,80 +1,84 @@
 import { PhxError } from '../../base/errors.ts';
-import { ByteReader } from '../../mysql/byte-reader.ts';
-import { SERVER_STATUS, SESSION_STATUS_FLAGS } from '../../mysql/protocol/capabilities.ts';
+import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import { encodePacket, PACKET_PAYLOAD_MAX } from '../../mysql/protocol/packet.ts';
-import { encodeEof } from '../../mysql/protocol/result.ts';
-import { encodeTrackedOk, parseTrackedOk, type TrackedOk } from '../../mysql/protocol/session-track.ts';
+import { encodeEof, parseResultStart } from '../../mysql/protocol/result.ts';
+import { encodeTrackedOk, parseEofAsOk, parseTrackedOk, type TrackedOk } from '../../mysql/protocol/session-track.ts';
 import { parsePrepared } from '../../mysql/protocol/statement.ts';
 
-/** Converts a server's answer into the packets that the client expects. */
+/** Passes a server's answer on to the client, and learns from it what has changed in the session. */
 
 /** The form of an answer. 'rows' is for COM_STMT_FETCH and COM_FIELD_LIST, and 'text' is any single packet. */
 export type ReplyShape = 'results' | 'prepared' | 'rows' | 'ok' | 'text';
 
 export type ReplyOptions = Readonly<{
   shape: ReplyShape;
-  /** The client did not negotiate DEPRECATE_EOF. The connections to servers always do. */
+  /** Neither the client nor the connection to the server has negotiated DEPRECATE_EOF. */
   eofPackets: boolean;
+  /** Both have negotiated OPTIONAL_RESULTSET_METADATA. */
+  optionalMetadata?: boolean;
+  /** Without this, an answer that ends with an EOF packet reports no session changes. */
+  ping?: Ping | undefined;
   /** The client negotiated SESSION_TRACK, and gets the session changes that `shown` selects. */
   tracks: boolean;
   shown: (ok: TrackedOk) => TrackedOk;
-  /** The session's status flags before the command. */
-  status?: number;
   /** Corrects the status flags and warnings of an OK or EOF packet, where this server does not know the session's. */
   amend?: ((ok: TrackedOk) => TrackedOk) | undefined;
-  /** The command executes a prepared statement that may return OUT parameters. */
-  mayHaveOutParameters?: boolean;
-  /** Called with each OK packet and each end of a result, as the server sent it. */
-  onOk: (ok: TrackedOk) => void;
+  /** Called with each OK packet and each end of a result. If it is not `complete`, a later one has its changes. */
+  onOk: (ok: TrackedOk, complete: boolean) => void;
   /** For COM_STMT_PREPARE, returns the statement id that the client gets. */
   statementId?: ((prepared: ReturnType<typeof parsePrepared>) => number) | undefined;
 }>;
 
 /**
- * Packets pass unchanged, except for OK packets, statement ids, and the sequence numbers after an inserted EOF packet.
+ * An EOF packet has no room for GTIDs and other session changes. The server keeps them for its next OK packet, and
+ * COM_PING gets one without clearing the statement's warnings.
+ */
+export type Ping = Readonly<{
+  /** It was sent right behind the command, so its OK follows any answer. */
+  sent: boolean;
+  send: () => void;
+  /** Called with the ping's OK if the answer did not end with an EOF packet. */
+  onUnused: (ok: TrackedOk) => void;
+}>;
+
+/**
+ * Packets pass unchanged, except for statement ids, the session changes in OK packets, and what `amend` corrects.
  *
  *   results:  first ─OK─► (more? first : done)          first ─ERR─► done
- *             first ─count─► columns ─► rows ─end─► (more? first : done)
+ *             first ─count─► columns ─► [columnsEof] ─► rows ─end─► (more? first : [ping] ─► done)
  *             first ─request for a file─► first, after the file
- *   prepared: first ─OK─► columns (of parameters, then of the result) ─► done
+ *   prepared: first ─OK─► columns ─► [columnsEof], of the parameters and then of the result ─► done
  *
- * An ERR packet is not passed on but kept, because the caller may have a better answer.
- *
- * Some clients want an EOF packet after the columns. Its status flags are only known from the end of the result, so
- * rows wait behind it until the end comes or the server's first buffer is full. Longer results are never collected.
+ * An ERR packet is not passed on but kept, because the caller may have a better answer. The last EOF packet waits for
+ * the ping, so the port knows what a statement has read and committed before the client does.
  */
 export class Reply {
   readonly #options: ReplyOptions;
-  #stage: 'first' | 'columns' | 'rows' | 'done';
+  #stage: 'first' | 'columns' | 'columnsEof' | 'rows' | 'ping' | 'done';
   /** The column packets still to come. The answer to a prepare has two lists. */
   #columnsLeft = 0;
   #secondList = 0;
-  /** An EOF packet is due before the next packet, unless that one reports an open cursor. */
-  #eofDue = false;
+  /** False if the session has switched the definitions of columns off. */
+  #described = true;
+  /** The current result holds the OUT parameters of a prepared CALL. */
+  #outParameters = false;
   /** Bytes of the current packet that pass unread. */
   #bodyLeft = 0;
   /** The packet is continued by the next one. */
   #continued = false;
   /** The beginning of a packet that has to be read whole. */
   #partial: Buffer | null = null;
-  #shift = 0;
-  #lastStatus: number;
-  /** The warnings of a prepare, which its EOF packets repeat. */
-  #warnings = 0;
-  /** The EOF packet after the columns, while it waits for its status flags. */
-  #openEof: Buffer | null = null;
-  /** That packet and what follows it. */
+  /** The EOF packet that waits for the ping. */
+  #lastEof: Readonly<{ eof: TrackedOk; sequence: number }> | null = null;
+  /** What arrived together with that packet waits too, which saves a write to the client. */
   #held: Buffer[] = [];
-  /** The bytes and rows of the current result so far. */
-  #resultBytes = 0;
-  #rows = 0;
   #passed = false;
-  #error: Readonly<{ payload: Buffer; sequence: number }> | null = null;
+  #error: Buffer | null = null;
+  #lastSequence = 0;
   #wantsFile = false;
 
   constructor(options: ReplyOptions) {
     this.#options = options;
-    this.#lastStatus = options.status ?? SERVER_STATUS.AUTOCOMMIT;
     this.#stage = options.shape === 'rows' ? 'rows' : 'first';
   }
 
@@ -89,21 +93,19 @@ export class Reply {
 
   /** Whether an ERR packet of ours may follow: not within a packet, and not among the columns. */
   get atBoundary(): boolean {
-    return this.#bodyLeft === 0 && !this.#continued && this.#stage !== 'columns';
+    return this.#bodyLeft === 0 && !this.#continued && this.#stage !== 'columns' && this.#stage !== 'columnsEof';
   }
 
   /** The server's ERR packet, if that ended the answer. */
   get error(): Buffer | null {
-    return this.#error?.payload ?? null;
+    return this.#error;
   }
 
-  /** Frames an error for the client, after any held rows and a due EOF packet. Call it once. */
+  /** Frames an error for the client, after any held rows. Call it once. */
   errorPacket(payload: Uint8Array): Buffer {
-    const sequence = this.#error?.sequence ?? this.#lastSequence + 1;
-    const before = this.#eofDue ? [this.#eof(sequence)] : [];
-    return Buffer.concat([...this.#held.splice(0), ...before, encodePacket(payload, (sequence + this.#shift) & 0xff)]);
+    const sequence = this.#lastEof?.sequence ?? this.#lastSequence + (this.#error === null ? 1 : 0);
+    return Buffer.concat([...this.#held.splice(0), encodePacket(payload, sequence & 0xff)]);
   }
-  #lastSequence = 0;
 
   /** True, once, when the server waits for a file. */
   takeFileRequest(): boolean {
@@ -123,24 +125,13 @@ export class Reply {
    */
   push(received: Buffer): Buffer[] {
     const out = this.#scan(received);
-    if (this.#openEof !== null && !this.#mayHold) this.#openEof = null;
-    const from = this.#openEof === null ? out.length : out.indexOf(this.#openEof);
-    if (from < 0) {
-      for (const bytes of out) this.#held.push(bytes);
+    const ready = this.#held.length === 0 ? out : [...this.#held.splice(0), ...out];
+    if (this.#stage === 'ping') {
+      this.#held = ready;
       return [];
     }
-    const waiting = out.splice(from);
-    const ready = this.#held.length === 0 ? out : [...this.#held, ...out];
-    this.#held = waiting;
     if (ready.length > 0) this.#passed = true;
     return ready;
-  }
-
-  /** Clients recognise OUT parameters by a flag in the open EOF packet, so their one row may wait for longer. */
-  get #mayHold(): boolean {
-    if (this.#stage === 'done') return false;
-    const outParameters = this.#options.mayHaveOutParameters === true && this.#rows <= 1;
-    return this.#resultBytes < (outParameters ? OUT_PARAMETERS_BYTES_MAX : HELD_BYTES_MAX);
   }
 
   #scan(received: Buffer): Buffer[] {
@@ -166,7 +157,7 @@ export class Reply {
         const skipped = Math.min(this.#bodyLeft, chunk.length - at);
         this.#bodyLeft -= skipped;
         at += skipped;
-        if (this.#bodyLeft === 0 && !this.#continued) this.#bodyEnded(flush, out);
+        if (this.#bodyLeft === 0 && !this.#continued) this.#bodyEnded();
         continue;
       }
       if (chunk.length - at < HEADER_BYTES) return keep();
@@ -183,28 +174,20 @@ export class Reply {
         } else if (this.#mustBeWhole(length, marker)) {
           if (chunk.length - at < HEADER_BYTES + length) return keep();
           flush();
-          this.#lastSequence = sequence;
           const payload = chunk.subarray(at + HEADER_BYTES, at + HEADER_BYTES + length);
-          for (const bytes of this.#whole(payload, sequence)) out.push(bytes);
+          const packet = this.#stage === 'ping' ? this.#pinged(payload) : this.#whole(payload, sequence);
+          if (packet !== null) out.push(packet);
           at += HEADER_BYTES + length;
           from = at;
           continue;
         }
-        if (this.#eofDue) {
-          flush();
-          this.#openEof = this.#eof(sequence);
-          out.push(this.#openEof);
-        }
         if (this.#stage === 'columns') this.#columnsLeft -= 1;
-        else this.#rows += 1;
       }
-      this.#resultBytes += HEADER_BYTES + length;
       this.#lastSequence = sequence;
-      if (this.#shift !== 0) chunk[at + 3] = (sequence + this.#shift) & 0xff;
       this.#continued = length === PACKET_PAYLOAD_MAX;
       this.#bodyLeft = length;
       at += HEADER_BYTES;
-      if (length === 0 && !this.#continued) this.#bodyEnded(flush, out);
+      if (length === 0 && !this.#continued) this.#bodyEnded();
     }
     flush();
     return out;
@@ -216,113 +199,136 @@ export class Reply {
   }
 
   #mustBeWhole(length: number, marker: number): boolean {
-    if (this.#stage === 'first') {
-      if (length === PACKET_PAYLOAD_MAX) throw new PhxError('TOO_LARGE', 'relay answer: a first packet of 16 MiB');
-      return true;
-    }
     if (this.#stage === 'columns') return marker === 0xff;
-    return marker === 0xff || (marker === 0xfe && length < PACKET_PAYLOAD_MAX);
+    if (this.#stage === 'rows') return marker === 0xff || (marker === 0xfe && length < PACKET_PAYLOAD_MAX);
+    if (length === PACKET_PAYLOAD_MAX) throw new PhxError('TOO_LARGE', 'relay answer: 16 MiB where no row belongs');
+    return true;
   }
 
   /** Called at the end of a packet that passed unread. */
-  #bodyEnded(flush: () => void, out: Buffer[]): void {
-    if (this.#stage !== 'columns' || this.#columnsLeft > 0) return;
-    if (this.#options.shape === 'prepared') {
-      if (this.#options.eofPackets) {
-        flush();
-        out.push(this.#eof(this.#lastSequence + 1));
-      }
-      this.#columnsLeft = this.#secondList;
-      this.#secondList = 0;
-      if (this.#columnsLeft === 0) this.#stage = 'done';
-      return;
-    }
-    this.#stage = 'rows';
-    this.#eofDue = this.#options.eofPackets;
+  #bodyEnded(): void {
+    if (this.#stage === 'columns' && this.#columnsLeft === 0) this.#columnsEnded();
   }
 
-  /** Makes an EOF packet to insert before the server's packet `sequence`. */
-  #eof(sequence: number): Buffer {
-    // With autocommit off, reading a table has begun a transaction.
-    const begins = this.#options.shape === 'results' && (this.#lastStatus & SERVER_STATUS.AUTOCOMMIT) === 0;
-    const packet = encodePacket(
-      encodeEof(this.#lastStatus | (begins ? SERVER_STATUS.IN_TRANS : 0), this.#warnings),
-      (sequence + this.#shift) & 0xff,
-    );
-    this.#shift += 1;
-    this.#eofDue = false;
-    return packet;
+  #beginList(columns: number): void {
+    this.#stage = 'columns';
+    this.#columnsLeft = this.#described ? columns : 0;
+    if (!this.#described) this.#columnsEnded();
   }
 
-  #whole(payload: Buffer, sequence: number): Buffer[] {
+  #columnsEnded(): void {
+    if (this.#options.eofPackets) this.#stage = 'columnsEof';
+    else this.#listEnded();
+  }
+
+  #listEnded(): void {
+    const next = this.#secondList;
+    this.#secondList = 0;
+    if (next > 0) this.#beginList(next);
+    else this.#stage = this.#options.shape === 'prepared' ? 'done' : 'rows';
+  }
+
+  /** Returns the packet for the client, or null if there is none now. */
+  #whole(payload: Buffer, sequence: number): Buffer | null {
     const marker = payload[0];
-    const framed = (bytes: Uint8Array): Buffer => encodePacket(bytes, (sequence + this.#shift) & 0xff);
+    this.#lastSequence = sequence;
     if (marker === 0xff) {
-      this.#stage = 'done';
-      this.#error = { payload: Buffer.from(payload), sequence };
-      return [];
+      this.#error = Buffer.from(payload);
+      this.#answerEnded();
+      return null;
     }
-    const { shape, statementId } = this.#options;
+    const { shape, eofPackets, optionalMetadata = false } = this.#options;
     if (shape === 'text') {
       this.#stage = 'done';
-      return [framed(payload)];
+      return encodePacket(payload, sequence);
     }
-    if (this.#stage === 'first' && shape === 'prepared') {
-      const prepared = parsePrepared(payload);
-      if (payload.length >= 12) this.#warnings = payload.readUInt16LE(10);
-      const copy = Buffer.from(payload);
-      copy.writeUInt32LE(statementId?.(prepared) ?? prepared.statementId, 1);
-      this.#columnsLeft = prepared.parameters > 0 ? prepared.parameters : prepared.columns;
-      this.#secondList = prepared.parameters > 0 ? prepared.columns : 0;
-      this.#stage = this.#columnsLeft > 0 ? 'columns' : 'done';
-      return [framed(copy)];
-    }
+    if (this.#stage === 'columnsEof') return this.#columnsEof(parseEofAsOk(payload), sequence);
+    if (shape === 'prepared') return encodePacket(this.#prepared(payload), sequence);
     if (this.#stage === 'rows' || marker === 0x00 || (marker === 0xfe && shape === 'ok')) {
-      return this.#end(payload, sequence, framed);
+      if (marker === 0xfe && eofPackets) return this.#endEof(parseEofAsOk(payload), sequence);
+      return this.#endOk(parseOk(payload), sequence);
     }
     if (shape === 'ok') throw new PhxError('MYSQL_PROTOCOL', `relay answer: ${marker} where OK belongs`);
-    if (marker === 0xfb) {
-      this.#wantsFile = true;
-      return [framed(payload)];
+    if (marker === 0xfb) this.#wantsFile = true;
+    else {
+      const { columns, described } = parseResultStart(payload, optionalMetadata);
+      if (columns === 0) throw new PhxError('MYSQL_PROTOCOL', 'relay answer: a column count of 0');
+      this.#described = described;
+      this.#beginList(columns);
     }
-    const reader = new ByteReader(payload, 'column count');
-    this.#columnsLeft = reader.lenenc();
-    if (this.#columnsLeft === 0 || reader.remaining > 0) throw reader.bad('no column count');
-    this.#stage = 'columns';
-    return [framed(payload)];
+    return encodePacket(payload, sequence);
   }
 
-  /** Handles an OK packet, including the one that ends a result set. */
-  #end(payload: Buffer, sequence: number, framed: (bytes: Uint8Array) => Buffer): Buffer[] {
-    const received = parseOk(payload);
-    this.#options.onOk(received);
-    const ok = this.#options.amend?.(received) ?? received;
-    const out: Buffer[] = [];
-    if (this.#eofDue) {
-      // The columns of a cursor end with a single EOF packet.
-      if ((ok.status & SERVER_STATUS.CURSOR_EXISTS) !== 0) this.#eofDue = false;
-      else {
-        this.#openEof = this.#eof(sequence);
-        out.push(this.#openEof);
-      }
+  /** Handles the first packet of the answer to COM_STMT_PREPARE. */
+  #prepared(payload: Buffer): Buffer {
+    const prepared = parsePrepared(payload);
+    const { parameters, columns } = prepared;
+    const copy = Buffer.from(payload);
+    copy.writeUInt32LE(this.#options.statementId?.(prepared) ?? prepared.statementId, 1);
+    this.#described = this.#options.optionalMetadata !== true || payload[PREPARED_METADATA_AT] !== 0;
+    this.#secondList = columns;
+    if (parameters > 0) this.#beginList(parameters);
+    else this.#listEnded();
+    return copy;
+  }
+
+  #columnsEof(eof: TrackedOk, sequence: number): Buffer | null {
+    // The columns of a cursor end with a single EOF packet.
+    if (this.#options.shape === 'results' && (eof.status & SERVER_STATUS.CURSOR_EXISTS) !== 0) {
+      return this.#endEof(eof, sequence);
     }
-    this.#openEof?.writeUInt16LE(ok.status & ~SET_AT_THE_END, EOF_STATUS_AT);
-    const outParameters = (ok.status & SERVER_STATUS.PS_OUT_PARAMS) !== 0;
-    if (outParameters) this.#openEof?.writeUInt16LE(ok.warnings, EOF_STATUS_AT - 2);
-    this.#openEof = null;
-    this.#resultBytes = 0;
-    this.#rows = 0;
-    this.#lastStatus = ok.status & SESSION_STATUS_FLAGS;
-    const { eofPackets, tracks, shown } = this.#options;
-    const asEof = ok.marker === 0xfe && eofPackets;
+    this.#outParameters = (eof.status & SERVER_STATUS.PS_OUT_PARAMS) !== 0;
+    this.#listEnded();
+    return this.#eofPacket(eof, sequence);
+  }
+
+  /** Handles an EOF packet that ends a result. */
+  #endEof(eof: TrackedOk, sequence: number): Buffer | null {
+    const { shape, ping, onOk } = this.#options;
     // MySQL ends OUT parameters with a bare EOF packet, although an OK packet follows.
-    const bare = outParameters ? SERVER_STATUS.PS_OUT_PARAMS | SERVER_STATUS.MORE_RESULTS : 0;
-    const told = asEof
-      ? encodeEof(ok.status & ~(SERVER_STATUS.SESSION_STATE_CHANGED | bare), outParameters ? 0 : ok.warnings)
-      : encodeTrackedOk(shown(ok), tracks);
-    out.push(framed(told));
-    this.#stage = (ok.status & SERVER_STATUS.MORE_RESULTS) !== 0 ? 'first' : 'done';
-    return out;
+    const more = this.#outParameters || (eof.status & SERVER_STATUS.MORE_RESULTS) !== 0;
+    if (!more && ping !== undefined && shape !== 'ok') {
+      this.#lastEof = { eof, sequence };
+      this.#stage = 'ping';
+      if (!ping.sent) ping.send();
+      return null;
+    }
+    // COM_SET_OPTION and COM_DEBUG run no SQL, so they leave nothing to report.
+    onOk(eof, shape === 'ok');
+    this.#stage = more ? 'first' : 'done';
+    return this.#eofPacket(eof, sequence);
+  }
+
+  /** Handles an OK packet, including the one that ends a result set under DEPRECATE_EOF. */
+  #endOk(received: TrackedOk, sequence: number): Buffer {
+    const { onOk, amend, shown, tracks } = this.#options;
+    onOk(received, true);
+    const ok = amend?.(received) ?? received;
+    if ((ok.status & SERVER_STATUS.MORE_RESULTS) !== 0) this.#stage = 'first';
+    else this.#answerEnded();
+    return encodePacket(encodeTrackedOk(shown(ok), tracks), sequence);
+  }
+
+  #answerEnded(): void {
+    this.#stage = this.#options.ping?.sent === true ? 'ping' : 'done';
+  }
+
+  /** Handles the answer to the ping, and returns the EOF packet that has waited for it. */
+  #pinged(payload: Buffer): Buffer | null {
+    const ok = parseOk(payload);
+    this.#stage = 'done';
+    if (this.#lastEof === null) {
+      this.#options.ping?.onUnused(ok);
+      return null;
+    }
+    const { eof, sequence } = this.#lastEof;
+    this.#options.onOk({ ...eof, changes: ok.changes }, true);
+    return this.#eofPacket(eof, sequence);
+  }
+
+  #eofPacket(received: TrackedOk, sequence: number): Buffer {
+    const { status, warnings } = this.#options.amend?.(received) ?? received;
+    return encodePacket(encodeEof(status, warnings), sequence);
   }
 }
 
@@ -340,12 +346,7 @@ function parseOk(payload: Buffer): TrackedOk {
 }
 
 const HEADER_BYTES = 4;
-const EOF_STATUS_AT = HEADER_BYTES + 3;
-const SET_AT_THE_END = SERVER_STATUS.SESSION_STATE_CHANGED | SERVER_STATUS.QUERY_WAS_SLOW;
-/**
- * MySQL sends nothing of a result before its end or before 16 KiB (net_buffer_length), so holding less delays no row.
- */
-const HELD_BYTES_MAX = 16_000;
-const OUT_PARAMETERS_BYTES_MAX = 16 * 1024 * 1024;
+/** Where the answer to a prepare says whether the definitions of its columns follow. */
+const PREPARED_METADATA_AT = 12;
 /** Session changes can make an OK packet long, but not this long. */
 const WHOLE_BYTES_MAX = 4 * 1024 * 1024;

@@ -36,7 +36,7 @@ export class SessionState {
   begun = false;
   /** The client has sent COM_RESET_CONNECTION, which also undoes what the login had set. */
   wasReset = false;
-  /** The last statement failed. An ERR packet reports no changes: the master's next OK packet does. */
+  /** The last result ended with an ERR or EOF packet, which reports no changes. The master's next OK packet does. */
   unreported = false;
   /** SET NAMES and the like change the collation without reporting it. 'guessed': the statement's text gave it. */
   collation: 'reported' | 'guessed' | 'unknown' = 'reported';

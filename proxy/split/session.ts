@@ -226,7 +226,6 @@ export class SplitSession {
     this.#servers = servers;
     this.#capabilities = greeted.capabilities;
     const exchange = new Exchange(this.#channel, servers, {
-      eofPackets: !hasCapability(greeted.capabilities, CAPABILITY.DEPRECATE_EOF),
       tracks: hasCapability(greeted.capabilities, CAPABILITY.SESSION_TRACK),
     });
     this.#runner = new Runner(this.#channel, servers, exchange);
@@ -301,10 +300,11 @@ export class SplitSession {
       case COMMAND.SET_OPTION:
         return runner.run(COMMAND_MEANING, 'ok', {
           ...runner.asItIs(command),
-          onOk: () => {
+          onOk: (_, backend) => {
+            backend.multiStatements = command.payload[1] === 0;
             const { MULTI_STATEMENTS } = CAPABILITY;
             const others = this.#capabilities & ~MULTI_STATEMENTS;
-            this.#capabilities = (command.payload[1] === 0 ? others | MULTI_STATEMENTS : others) >>> 0;
+            this.#capabilities = (backend.multiStatements ? others | MULTI_STATEMENTS : others) >>> 0;
             servers.identity.capabilities = serverCapabilities(this.#capabilities);
           },
         });

@@ -10,7 +10,7 @@ import {
   parseHandshakeResponse,
 } from '../../mysql/protocol/handshake.ts';
 import { encodePackets } from '../../mysql/protocol/packet.ts';
-import { encodeErr, encodeOk } from '../../mysql/protocol/result.ts';
+import { encodeEof, encodeErr, encodeOk } from '../../mysql/protocol/result.ts';
 import { encodeTrackedOk, parseTrackedOk } from '../../mysql/protocol/session-track.ts';
 import {
   parseExecute,
@@ -94,9 +94,13 @@ const TEXTS = [
   "SET SESSION session_track_gtids = 'OFF', @c := LAST_INSERT_ID()",
 ].map((text) => Buffer.from(text));
 
-function reply(shape: ReplyShape, eofPackets: boolean): Reply {
-  return new Reply({ shape, eofPackets, tracks: true, shown: (ok) => ok, onOk: () => {}, statementId: () => 1 });
+function reply(shape: ReplyShape, { eofPackets = false, optionalMetadata = false }: Framing): Reply {
+  const ping = eofPackets && shape !== 'prepared' ? { sent: true, send: () => {}, onUnused: () => {} } : undefined;
+  const hooks = { shown: <T>(ok: T): T => ok, onOk: () => {}, statementId: () => 1 };
+  return new Reply({ shape, eofPackets, optionalMetadata, ping, tracks: true, ...hooks });
 }
+
+type Framing = Readonly<{ eofPackets?: boolean; optionalMetadata?: boolean }>;
 
 export function splitTargets(): readonly FuzzTarget[] {
   const target = (name: string, samples: readonly Uint8Array[], run: (bytes: Buffer) => void): FuzzTarget => ({
@@ -104,13 +108,19 @@ export function splitTargets(): readonly FuzzTarget[] {
     samples,
     run: (bytes) => run(Buffer.from(bytes)),
   });
-  const streams: readonly (readonly [ReplyShape, Buffer])[] = [
+  const [eof, eofs] = [encodeEof(), { eofPackets: true }];
+  const streams: readonly (readonly [ReplyShape, Buffer, Framing?])[] = [
     ['results', encodePackets([Buffer.from([1]), COLUMN, encodeLenencBytes('a'), END], 1)],
     ['results', encodePackets([TRACKED], 1)],
     ['results', encodePackets([encodeErr({ errno: 1, sqlState: 'HY000', message: 'm' })], 1)],
     ['prepared', encodePackets([PREPARED, COLUMN, COLUMN], 1)],
     ['rows', encodePackets([Buffer.from([0, 0, 1]), END], 1)],
     ['ok', encodePackets([encodeOk()], 1)],
+    ['results', encodePackets([Buffer.from([1]), COLUMN, eof, encodeLenencBytes('a'), eof, TRACKED], 1), eofs],
+    ['results', encodePackets([Buffer.from([1, 0]), eof, eof, TRACKED], 1), { ...eofs, optionalMetadata: true }],
+    ['results', encodePackets([encodeErr({ errno: 1, sqlState: 'HY000', message: 'm' }), TRACKED], 1), eofs],
+    ['prepared', encodePackets([PREPARED, COLUMN, eof, COLUMN, eof], 1), eofs],
+    ['rows', encodePackets([Buffer.from([0, 0, 1]), eof, TRACKED], 1), eofs],
   ];
   return [
     target('tracked OK', [TRACKED, END], (bytes) => void encodeTrackedOk(parseTrackedOk(bytes), true)),
@@ -163,17 +173,15 @@ export function splitTargets(): readonly FuzzTarget[] {
         if (step.kind === 'unable') throw new PhxError('MYSQL_AUTH', step.why);
       },
     ),
-    ...streams.flatMap(([shape, stream], i) =>
-      [false, true].map((eofPackets) =>
-        target(`answer ${i} ${shape}${eofPackets ? ' with EOF packets' : ''}`, [stream], (bytes) => {
-          for (const piece of [1, 5, 4096]) {
-            const relay = reply(shape, eofPackets);
-            for (let at = 0; at < bytes.length; at += piece) relay.push(Buffer.from(bytes.subarray(at, at + piece)));
-            // A session also treats a response that has not ended here as an error.
-            if (!relay.done) throw new PhxError('MYSQL_PROTOCOL', 'not done');
-          }
-        }),
-      ),
+    ...streams.map(([shape, stream, framing = {}], i) =>
+      target(`answer ${i} ${shape}`, [stream], (bytes) => {
+        for (const piece of [1, 5, 4096]) {
+          const relay = reply(shape, framing);
+          for (let at = 0; at < bytes.length; at += piece) relay.push(Buffer.from(bytes.subarray(at, at + piece)));
+          // A session also treats a response that has not ended here as an error.
+          if (!relay.done) throw new PhxError('MYSQL_PROTOCOL', 'not done');
+        }
+      }),
     ),
     target('statement', TEXTS, (bytes) => {
       for (const charset of ['utf8', 'single', 'other'] as const) {

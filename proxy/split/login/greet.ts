@@ -19,10 +19,7 @@ import type { Identity } from '../servers.ts';
 import { authenticate, LoginExchange } from './authenticate.ts';
 import { LOGIN_ERROR } from './login-errors.ts';
 
-/**
- * The capabilities of a server that clients are offered. Two are left out: the port cannot pass on a second factor, and
- * it cannot parse results without metadata.
- */
+/** The capabilities of a server that clients are offered. The port cannot pass on a second factor. */
 const OFFERED =
   (CAPABILITY.LONG_PASSWORD |
     CAPABILITY.FOUND_ROWS |
@@ -49,6 +46,7 @@ const OFFERED =
     CAPABILITY.CAN_HANDLE_EXPIRED_PASSWORDS |
     CAPABILITY.SESSION_TRACK |
     CAPABILITY.DEPRECATE_EOF |
+    CAPABILITY.OPTIONAL_RESULTSET_METADATA |
     CAPABILITY.ZSTD_COMPRESSION_ALGORITHM |
     CAPABILITY.QUERY_ATTRIBUTES) >>>
   0;
@@ -61,11 +59,9 @@ const PASSED_ON =
     CAPABILITY.COMPRESS |
     CAPABILITY.ZSTD_COMPRESSION_ALGORITHM |
     CAPABILITY.CONNECT_WITH_DB |
-    CAPABILITY.CONNECT_ATTRS |
-    CAPABILITY.SESSION_TRACK |
-    CAPABILITY.DEPRECATE_EOF
+    CAPABILITY.CONNECT_ATTRS
   );
-const NEEDED = CAPABILITY.SESSION_TRACK | CAPABILITY.DEPRECATE_EOF | CAPABILITY.PLUGIN_AUTH;
+const NEEDED = CAPABILITY.SESSION_TRACK | CAPABILITY.PLUGIN_AUTH;
 
 export type Greeted = Readonly<{
   identity: Identity;

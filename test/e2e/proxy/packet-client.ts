@@ -7,18 +7,18 @@ import type { RawSession } from './raw-session.ts';
 
 /** Sends commands over a raw session and records each packet of the answers, so that two servers can be compared. */
 
-const NO_INDEX_FLAGS = 0x30;
-
 export class PacketClient {
   readonly #session: RawSession;
   readonly #eofPackets: boolean;
   readonly #attributes: boolean;
+  readonly #optionalMetadata: boolean;
   readonly #compressed: boolean;
   #packets: { sequence: number; payload: Buffer }[] = [];
 
   constructor(session: RawSession, flags: number) {
     this.#session = session;
     this.#eofPackets = (flags & CAPABILITY.DEPRECATE_EOF) === 0;
+    this.#optionalMetadata = (flags & CAPABILITY.OPTIONAL_RESULTSET_METADATA) !== 0;
     this.#attributes = (flags & CAPABILITY.QUERY_ATTRIBUTES) !== 0;
     this.#compressed = (flags & (CAPABILITY.COMPRESS | CAPABILITY.ZSTD_COMPRESSION_ALGORITHM)) !== 0;
   }
@@ -53,7 +53,8 @@ export class PacketClient {
     if (first[0] === 0xff) return null;
     const { statementId, parameters, columns } = parsePrepared(first);
     for (const count of [parameters, columns]) {
-      for (let left = count + Number(count > 0 && this.#eofPackets); left > 0; left -= 1) await this.#next();
+      const definitions = this.#optionalMetadata && first[12] === 0 ? 0 : count;
+      for (let left = definitions + Number(count > 0 && this.#eofPackets); left > 0; left -= 1) await this.#next();
     }
     return statementId;
   }
@@ -77,20 +78,12 @@ export class PacketClient {
       return this.#result();
     }
     if (first[0] === 0 || first[0]! >= 0xfe) return this.#statusOf(first);
-    for (let left = first[0]!; left > 0; left -= 1) await this.#next();
+    for (let left = this.#optionalMetadata && first[1] === 0 ? 0 : first[0]!; left > 0; left -= 1) await this.#next();
     if (!this.#eofPackets) return this.#statusOf(await this.#untilEnd());
-    const from = this.#packets.length;
     const eof = await this.#next();
     if (eof[0] === 0xff || (this.#statusOf(eof) & SERVER_STATUS.CURSOR_EXISTS) !== 0) return 0;
     const end = await this.#untilEnd();
-    // The servers send the port no EOF packet after the columns. It cannot know how many of a statement's warnings came
-    // before the first row, nor the statement's own flags if the result is long or ends with an error.
-    const bytes = this.#packets.slice(from).reduce((sum, { payload }) => sum + payload.length, 0);
     const outParameters = (this.#statusOf(eof) & SERVER_STATUS.PS_OUT_PARAMS) !== 0;
-    const more = (this.#statusOf(end) & SERVER_STATUS.MORE_RESULTS) !== 0;
-    if (end[0] === 0xff || more || end.readUInt16LE(1) > 0) eof.fill(0, 1, 3);
-    if (end[0] === 0xff || (bytes > 15_000 && !outParameters))
-      eof[3]! &= ~(NO_INDEX_FLAGS | SERVER_STATUS.MORE_RESULTS);
     return this.#statusOf(end) | (outParameters ? SERVER_STATUS.MORE_RESULTS : 0);
   }
 

@@ -14,11 +14,12 @@ import { account, TwoServers } from './two-servers.ts';
 const user = { ...account, database: 'd' };
 const MIB = 2 ** 20;
 
-/** The seed's low bits choose among these, so that 64 seeds cover every combination. */
+/** The seed's low bits choose among these, so that 128 seeds cover every combination. */
 const FRAMING = [
   CAPABILITY.SESSION_TRACK,
   CAPABILITY.DEPRECATE_EOF,
   CAPABILITY.MULTI_STATEMENTS,
+  CAPABILITY.OPTIONAL_RESULTSET_METADATA,
   CAPABILITY.QUERY_ATTRIBUTES,
   CAPABILITY.COMPRESS,
   CAPABILITY.ZSTD_COMPRESSION_ALGORITHM,
@@ -54,6 +55,9 @@ const STATEMENTS = [
   ...["PREPARE s FROM 'SELECT 1'", 'KILL QUERY 4000000000', 'SHOW ERRORS'],
   ...['SET session_track_state_change = ON', "SET session_track_transaction_info = 'CHARACTERISTICS'"],
   ...["SET session_track_system_variables = 'sql_mode'", 'SET session_track_schema = OFF'],
+  // These have a warning before their first row, and flags that the end of the result does not show.
+  ...["SELECT BINARY 'deprecated', v + 1 FROM n", 'SELECT BINARY REPEAT(v, 9000) FROM n', 'SELECT 1 / 0; SELECT 2'],
+  ...['SET resultset_metadata = NONE', 'SET resultset_metadata = FULL'],
 ];
 
 const PREPARED: readonly (readonly [string, ...string[]])[] = [
@@ -156,6 +160,7 @@ describe.each(FULL ? ['OFF', 'OWN_GTID'] : ['OFF'])(
       CREATE TRIGGER d.remember BEFORE INSERT ON d.watched FOR EACH ROW SET @a = NEW.a;
       CREATE FUNCTION e.twice(a INT) RETURNS INT DETERMINISTIC RETURN 2 * a;
       CREATE PROCEDURE d.results() BEGIN SELECT 1 AS a; SELECT v FROM d.n; END;
+      CREATE PROCEDURE d.counted() SELECT ROW_COUNT();
       CREATE PROCEDURE d.echo(IN n INT, OUT v TEXT) SET v = REPEAT('x', n);
       CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT ON *.* TO phxsql_proxy`);
       const { uuid, number } = await lastGtid();
@@ -175,7 +180,7 @@ describe.each(FULL ? ['OFF', 'OWN_GTID'] : ['OFF'])(
       return { uuid: row!.uuid, number: Number(row!.executed.match(`${row!.uuid}:1-(\\d+)`)?.[1]) };
     }
 
-    const seeds = Array.from({ length: count(192, 16) }, (_, seed) => seed);
+    const seeds = Array.from({ length: count(256, 16) }, (_, seed) => seed);
 
     it.each(seeds)('are those of mysqld, seed %i', async (seed) => {
       const random = randomFrom(seed);
@@ -212,6 +217,27 @@ describe.each(FULL ? ['OFF', 'OWN_GTID'] : ['OFF'])(
         const before = steps.slice(0, i + 1).map(({ name }) => name);
         expect(got[i], `flags ${flags.toString(16)} after ${before.join(' | ')}`).toEqual(wanted[i]);
       });
+    });
+
+    it.runIf(FULL).each([0, CAPABILITY.DEPRECATE_EOF])('keep ROW_COUNT() and FOUND_ROWS(), flags %i', async (flags) => {
+      const before = ['SELECT v + 1 FROM n', 'SELECT v FROM n FOR UPDATE', 'SELECT nothing FROM n', 'SHOW TABLES'];
+      const record = async (port: number): Promise<string[]> => {
+        using session = await RawSession.open(port, user, flags);
+        const client = new PacketClient(session, flags);
+        for (const sql of [...before, "INSERT INTO w VALUES (1, 'a')"]) {
+          await client.query(sql);
+          await client.query('SELECT ROW_COUNT(), @@warning_count');
+          await servers.replicate();
+        }
+        await client.query('SELECT v FROM n');
+        await client.query('SELECT FOUND_ROWS()');
+        await client.query('SELECT v FROM n FOR UPDATE');
+        await client.query('CALL counted()');
+        // The option that the port sets to restore the row count is as the client left it.
+        await client.query('DO 1; DO 2');
+        return client.take();
+      };
+      expect(await record(proxy.worker.ports.split)).toEqual(await record(servers.master.port));
     });
 
     it('answer a read from the replica in these runs', async () => {

@@ -44,11 +44,11 @@ type Welcome = 'answered' | 'silent' | 'refused';
 /** The UUID of the one log that all servers execute. */
 const LOG = '00000000-0000-0000-0000-000000000001';
 
-/** The end of a result from a server that has executed the log up to `gno`. */
-function endTelling(gno: number): Buffer {
+/** An OK packet, or the end of a result, from a server that has executed the log up to `gno`. */
+function okTelling(marker: 0x00 | 0xfe, gno: number): Buffer {
   const gtids = Buffer.concat([Buffer.from([0]), encodeLenencBytes(`${LOG}:1-${gno}`)]);
   const entry = Buffer.concat([Buffer.from([3]), encodeLenencBytes(gtids)]);
-  return Buffer.concat([Buffer.from([0xfe, 0, 0, 2, 0x40, 0, 0]), encodeLenencBytes(''), encodeLenencBytes(entry)]);
+  return Buffer.concat([Buffer.from([marker, 0, 0, 2, 0x40, 0, 0]), encodeLenencBytes(''), encodeLenencBytes(entry)]);
 }
 
 /** A fake server that lets everybody in and answers each SELECT with its own name. */
@@ -109,6 +109,11 @@ export class FakeMysqld implements AsyncDisposable {
   #serve(socket: Socket, script: Script): void {
     const reader = new PacketReader();
     let attributes: boolean | null = null;
+    let deprecateEof = true;
+    /** What a result without room for GTIDs has left for the next ping to report. */
+    let unreported: number | null = null;
+    /** A ping that was sent behind a statement waits for that statement's answer. */
+    let answered: Promise<void> | null = null;
     socket.on('data', (chunk) => {
       reader.push(chunk);
       for (let packet = reader.next(); packet !== null; packet = reader.next()) {
@@ -127,16 +132,26 @@ export class FakeMysqld implements AsyncDisposable {
           const login = parseHandshakeResponse(payload);
           this.logins.push(login);
           attributes = (login.capabilities & CAPABILITY.QUERY_ATTRIBUTES) !== 0;
+          deprecateEof = (login.capabilities & CAPABILITY.DEPRECATE_EOF) !== 0;
           if (this.#welcome === 'answered') socket.write(encodePacket(ok(), sequence + 1));
           if (this.#welcome === 'refused') socket.end(encodePacket(DENIED, sequence + 1));
         } else if (payload[0] === COMMAND.QUERY) {
           const sql = payload.toString('utf8', queryTextAt(payload, attributes));
           this.statements.push(sql);
           const answer = script(sql, socket);
+          answered = answer === null && sql.includes('SELECT') ? Promise.withResolvers<void>().promise : null;
           if (answer === null) continue;
           if (answer !== undefined) socket.write(encodePacket(answer, 1));
-          else if (sql.includes('WAIT_FOR_EXECUTED')) this.#wait(sql, socket);
-          else socket.write(this.#answer(sql));
+          else if (sql.includes('WAIT_FOR_EXECUTED')) answered = this.#wait(sql, socket, deprecateEof);
+          else {
+            socket.write(this.#answer(sql, deprecateEof));
+            if (!deprecateEof && sql.includes('SELECT')) unreported = this.#executed;
+          }
+        } else if (payload[0] === COMMAND.PING) {
+          const pong = encodePacket(unreported === null ? ok() : okTelling(0x00, unreported), 1);
+          unreported = null;
+          if (answered === null) socket.write(pong);
+          else void answered.then(() => socket.write(pong));
         } else if (payload[0] === COMMAND.QUIT) socket.end();
         else if (payload[0] === COMMAND.STMT_PREPARE) socket.write(encodePacket(PREPARED, 1));
         else socket.write(encodePacket(ok(), 1));
@@ -144,12 +159,14 @@ export class FakeMysqld implements AsyncDisposable {
     });
   }
 
-  #wait(sql: string, socket: Socket): void {
+  #wait(sql: string, socket: Socket, deprecateEof: boolean): Promise<void> {
+    const answered = Promise.withResolvers<void>();
     const [, gno, seconds] = /:(\d+)', ([\d.]+)\)/.exec(sql) ?? [];
     const answer = (timedOut: string): void => {
       clearTimeout(timer);
       this.#waiting.delete(look);
-      socket.write(encodeResultSet(['w'], [[timedOut]], 1, { deprecateEof: true }));
+      socket.write(encodeResultSet(['w'], [[timedOut]], 1, { deprecateEof }));
+      answered.resolve();
     };
     const look = (): void => {
       if (this.#executed === null || this.#executed >= Number(gno)) answer('0');
@@ -157,13 +174,14 @@ export class FakeMysqld implements AsyncDisposable {
     const timer = setTimeout(() => answer('1'), Number(seconds) * 1000);
     this.#waiting.add(look);
     look();
+    return answered.promise;
   }
 
-  #answer(sql: string): Buffer {
+  #answer(sql: string, deprecateEof: boolean): Buffer {
     const session = /ATTR_VALUE = '(\d+)'/.exec(sql)?.[1];
     if (session !== undefined) {
       const at = this.logins.findIndex(({ attributes }) => attributes?.['phxsql_session'] === session);
-      return encodeResultSet(['id'], at < 0 ? [] : [[String(FIRST_ID + at)]], 1, { deprecateEof: true });
+      return encodeResultSet(['id'], at < 0 ? [] : [[String(FIRST_ID + at)]], 1, { deprecateEof });
     }
     if (sql.includes('sql_mode=@@SESSION')) {
       return encodePacket(
@@ -175,10 +193,10 @@ export class FakeMysqld implements AsyncDisposable {
       );
     }
     if (/SELECT/.test(sql)) {
-      const rows = encodeResultSet(['name'], [[this.name]], 1, { deprecateEof: true });
-      if (this.#executed === null) return rows;
+      const rows = encodeResultSet(['name'], [[this.name]], 1, { deprecateEof });
+      if (this.#executed === null || !deprecateEof) return rows;
       const end = encodePacket(encodeOk(), 4);
-      return Buffer.concat([rows.subarray(0, -end.length), encodePacket(endTelling(this.#executed), 4)]);
+      return Buffer.concat([rows.subarray(0, -end.length), encodePacket(okTelling(0xfe, this.#executed), 4)]);
     }
     if (this.name === 'slave' && /INSERT/.test(sql)) return encodePacket(READ_ONLY, 1);
     return encodePacket(ok(), 1);

@@ -79,7 +79,7 @@ describe('what servers and clients do at a bad moment', () => {
   });
 
   it('few answers are buffered for a client that sends without reading', async () => {
-    const answer = encodeResultSet(['v'], [['x'.repeat(60_000)]], 1, { deprecateEof: true });
+    const answer = encodeResultSet(['v'], [['x'.repeat(60_000)]], 1, { deprecateEof: false });
     await using first = await FakeMysqld.start('first', (sql, socket) => {
       if (sql !== 'DO 1') return undefined;
       socket.write(answer);

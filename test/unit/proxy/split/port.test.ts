@@ -4,8 +4,8 @@ import { type Connection, type ConnectionOptions, createConnection, type RowData
 import { describe, expect, it } from 'vitest';
 import { CAPABILITY } from '../../../../mysql/protocol/capabilities.ts';
 import { CompressedStream, FRAME_BYTES_MAX } from '../../../../mysql/protocol/compressed.ts';
-import { encodePacket } from '../../../../mysql/protocol/packet.ts';
-import { parseErr } from '../../../../mysql/protocol/result.ts';
+import { encodePacket, encodePackets } from '../../../../mysql/protocol/packet.ts';
+import { encodeEof, parseErr } from '../../../../mysql/protocol/result.ts';
 import { encodeQueryFor } from '../../../../mysql/protocol/statement.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
@@ -314,14 +314,14 @@ describe('clients that misbehave', () => {
     let written = 0;
     await using servers = await trio((sql, socket) => {
       if (sql !== MASTER_READ) return undefined;
-      socket.write(Buffer.concat([encodePacket(Buffer.from([1]), 1), encodePacket(Buffer.from('\x03def'), 2)]));
+      socket.write(encodePackets([Buffer.from([1]), Buffer.from('\x03def'), encodeEof()], 1));
       const more = (i: number): void => {
         if (i === rows) {
-          socket.write(encodePacket(Buffer.from([0xfe, 0, 0, 2, 0, 0, 0]), (3 + rows) & 0xff));
+          socket.write(encodePacket(encodeEof(), (4 + rows) & 0xff));
           return;
         }
         const value = Buffer.concat([Buffer.from([0xfd, 0, 0, 16]), Buffer.from(big)]);
-        socket.write(encodePacket(value, (3 + i) & 0xff), () => {
+        socket.write(encodePacket(value, (4 + i) & 0xff), () => {
           written += 1;
           more(i + 1);
         });

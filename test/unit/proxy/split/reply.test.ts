@@ -8,8 +8,10 @@ import { Reply, type ReplyShape } from '../../../../proxy/split/reply.ts';
 const COLUMN = Buffer.from('\x03def column');
 const OK = Buffer.from([0, 0, 0, 2, 0, 0, 0]);
 const END = Buffer.from([0xfe, 0, 0, 2, 0, 0, 0]);
+const EOF = encodeEof();
 const MORE = Buffer.from([0xfe, 0, 0, 10, 0, 0, 0]);
-const CURSOR = Buffer.from([0xfe, 0, 0, 0x42, 0, 0, 0]);
+/** The answer to a ping, which reports that the session has changed. */
+const PONG = encodePacket(Buffer.from([0, 0, 0, 2, 0x40, 0, 0, 0, 3, 2, 1, 0x31]), 1);
 const row = (text: string): Buffer => encodeLenencBytes(text);
 const ERR = encodeErr({ errno: 1146, sqlState: '42S02', message: 'no such table' });
 
@@ -17,14 +19,16 @@ function framed(...payloads: readonly Uint8Array[]): Buffer {
   return Buffer.concat(payloads.map((payload, i) => encodePacket(payload, (i + 1) & 0xff)));
 }
 
-type Options = Readonly<{ shape?: ReplyShape; eofPackets?: boolean; piece?: number }>;
+type Options = Readonly<{ shape?: ReplyShape; eofPackets?: boolean; piece?: number; ping?: 'ahead' | 'after' }>;
 
 /** What a client gets of `bytes`, given in pieces. */
-function relay(bytes: Buffer, { shape = 'results', eofPackets = false, piece = bytes.length }: Options = {}) {
+function relay(bytes: Buffer, { shape = 'results', eofPackets = false, piece = bytes.length, ping }: Options = {}) {
+  const pings = { sent: 0, unused: 0 };
   const oks: TrackedOk[] = [];
   const reply = new Reply({
     shape,
     eofPackets,
+    ping: ping && { sent: ping === 'ahead', send: () => pings.sent++, onUnused: () => pings.unused++ },
     tracks: true,
     shown: (ok) => ok,
     onOk: (ok) => oks.push(ok),
@@ -32,7 +36,7 @@ function relay(bytes: Buffer, { shape = 'results', eofPackets = false, piece = b
   });
   const out: Buffer[] = [];
   for (let at = 0; at < bytes.length; at += piece) out.push(...reply.push(Buffer.from(bytes.subarray(at, at + piece))));
-  return { reply, oks, out: Buffer.concat(out) };
+  return { reply, oks, pings, out: Buffer.concat(out) };
 }
 
 function packets(bytes: Buffer): { sequence: number; payload: Buffer }[] {
@@ -54,37 +58,44 @@ describe('an answer on its way to the client', () => {
     expect(oks).toHaveLength(1);
   });
 
-  it.each([1, 3, 1000])('gets EOF packets for who wants them, in pieces of %i bytes', (piece) => {
-    const { reply, out } = relay(RESULT, { eofPackets: true, piece });
-    const eof = encodeEof();
-    expect(out).toEqual(framed(Buffer.from([2]), COLUMN, COLUMN, eof, row('a'), row('b'), eof));
-    expect(reply.done).toBe(true);
+  it.each([1, 3, 1000])('keeps its EOF packets, and gets its changes from a ping, in pieces of %i bytes', (piece) => {
+    const result = framed(Buffer.from([1]), COLUMN, encodeEof(0x22, 1), row('a'), encodeEof(0x22, 3));
+    for (const ping of ['ahead', 'after'] as const) {
+      const { reply, out, oks, pings } = relay(result, { eofPackets: true, piece, ping });
+      expect([reply.done, oks, pings.sent]).toEqual([false, [], ping === 'after' ? 1 : 0]);
+      expect(out.length).toBeLessThanOrEqual(result.length - 9);
+      expect(Buffer.concat([out, ...reply.push(Buffer.from(PONG))])).toEqual(result);
+      expect(oks).toMatchObject([{ status: 0x22, warnings: 3, changes: [{ kind: 'state' }] }]);
+      expect(reply.done).toBe(true);
+    }
   });
 
-  it('without rows; several results; with a cursor', () => {
-    const eof = encodeEof();
-    const empty = framed(Buffer.from([1]), COLUMN, END);
-    expect(relay(empty, { eofPackets: true }).out).toEqual(framed(Buffer.from([1]), COLUMN, eof, eof));
+  it('several results, a cursor, and OUT parameters', () => {
     const two = framed(Buffer.from([1]), COLUMN, row('a'), MORE, Buffer.from([1]), COLUMN, row('b'), MORE, OK);
-    const { reply, oks, out } = relay(two, { eofPackets: true });
-    expect(oks).toHaveLength(3);
-    expect(reply.done).toBe(true);
-    expect(packets(out).map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11]);
-    expect(relay(two).out).toEqual(two);
-    const cursor = framed(Buffer.from([1]), COLUMN, CURSOR);
-    expect(relay(cursor, { eofPackets: true }).out).toEqual(framed(Buffer.from([1]), COLUMN, encodeEof(0x42)));
+    expect(relay(two)).toMatchObject({ out: two, oks: { length: 3 }, reply: { done: true } });
+    const one = [Buffer.from([1]), COLUMN];
+    for (const answer of [
+      framed(...one, encodeEof(10), row('a'), encodeEof(10), ...one, EOF, EOF),
+      framed(...one, encodeEof(0x42)),
+      framed(...one, encodeEof(0x100a), row('a'), EOF, OK),
+    ]) {
+      expect(relay(answer, { eofPackets: true })).toMatchObject({ out: answer, reply: { done: true } });
+    }
   });
 
-  it.each([1, 3, 1000])('gives the EOF after the columns the flags of the end, in pieces of %i bytes', (piece) => {
-    const end = Buffer.from([0xfe, 0, 0, 0x2b, 0x02, 3, 0]);
-    const { out } = relay(framed(Buffer.from([1]), COLUMN, row('a'), end), { eofPackets: true, piece });
-    expect(out).toEqual(framed(Buffer.from([1]), COLUMN, encodeEof(0x022b), row('a'), encodeEof(0x022b, 3)));
+  it('a ping that was sent ahead is awaited after an error too', () => {
+    const { reply, pings } = relay(framed(Buffer.from([1]), COLUMN, EOF, ERR), { eofPackets: true, ping: 'ahead' });
+    expect(reply.done).toBe(false);
+    const out = reply.push(Buffer.from(PONG));
+    expect([reply.done, pings.unused]).toEqual([true, 1]);
+    expect(Buffer.concat([...out, reply.errorPacket(ERR)])).toEqual(framed(Buffer.from([1]), COLUMN, EOF, ERR));
   });
 
-  it('holds no row once the server has filled a buffer', () => {
-    const rows = Array.from({ length: 17 }, () => row('x'.repeat(1000)));
-    const { out } = relay(framed(Buffer.from([1]), COLUMN, ...rows), { eofPackets: true, piece: 1460 });
-    expect(out).toEqual(framed(Buffer.from([1]), COLUMN, encodeEof(), ...rows));
+  it('an error of ours takes the place of the EOF packet whose ping is not answered', () => {
+    const start = [Buffer.from([1]), COLUMN, EOF, row('a')];
+    const { reply } = relay(framed(...start, EOF), { eofPackets: true, ping: 'ahead' });
+    expect([reply.passed, reply.atBoundary]).toEqual([false, true]);
+    expect(reply.errorPacket(ERR)).toEqual(framed(...start, ERR));
   });
 
   it('an error is kept, wherever it comes', () => {
@@ -92,20 +103,16 @@ describe('an answer on its way to the client', () => {
     expect(at.out).toHaveLength(0);
     expect(at.reply).toMatchObject({ done: true, passed: false, error: ERR });
     expect(at.reply.errorPacket(ERR)).toEqual(framed(ERR));
-    const late = relay(framed(Buffer.from([1]), COLUMN, row('a'), ERR), { eofPackets: true });
+    const late = relay(framed(Buffer.from([1]), COLUMN, EOF, row('a'), ERR), { eofPackets: true });
     expect(late.reply).toMatchObject({ done: true, passed: true, error: ERR });
     expect(Buffer.concat([late.out, late.reply.errorPacket(ERR)])).toEqual(
       framed(Buffer.from([1]), COLUMN, encodeEof(), row('a'), ERR),
     );
   });
 
-  it('an error before the first row, the server’s or ours, comes behind the EOF of the columns', () => {
+  it('an error before the first row, the server’s or ours, comes behind the columns', () => {
     const columns = framed(Buffer.from([2]), COLUMN, COLUMN);
     for (const bytes of [framed(Buffer.from([2]), COLUMN, COLUMN, ERR), columns]) {
-      const old = relay(bytes, { eofPackets: true });
-      expect(Buffer.concat([old.out, old.reply.errorPacket(ERR)])).toEqual(
-        framed(Buffer.from([2]), COLUMN, COLUMN, encodeEof(), ERR),
-      );
       const { out, reply } = relay(bytes);
       expect(Buffer.concat([out, reply.errorPacket(ERR)])).toEqual(framed(Buffer.from([2]), COLUMN, COLUMN, ERR));
     }
@@ -122,12 +129,16 @@ describe('an answer on its way to the client', () => {
       const { reply, out } = relay(both, { shape: 'prepared', piece });
       expect(out).toEqual(framed(ours(1, 2), COLUMN, COLUMN, COLUMN));
       expect(reply.done).toBe(true);
-      const old = relay(both, { shape: 'prepared', eofPackets: true, piece });
+      const old = relay(framed(prepared(1, 2), COLUMN, COLUMN, eof, COLUMN, eof), {
+        shape: 'prepared',
+        eofPackets: true,
+        piece,
+      });
       expect(old.out).toEqual(framed(ours(1, 2), COLUMN, COLUMN, eof, COLUMN, eof));
       expect(old.reply.done).toBe(true);
     }
     expect(relay(framed(prepared(0, 0)), { shape: 'prepared' }).reply.done).toBe(true);
-    const columns = relay(framed(prepared(1, 0), COLUMN), { shape: 'prepared', eofPackets: true });
+    const columns = relay(framed(prepared(1, 0), COLUMN, eof), { shape: 'prepared', eofPackets: true });
     expect(columns.out).toEqual(framed(ours(1, 0), COLUMN, eof));
     expect(columns.reply.done).toBe(true);
   });
@@ -146,7 +157,7 @@ describe('an answer on its way to the client', () => {
     const fetched = framed(Buffer.from([0, 0, 1]), END);
     expect(relay(fetched, { shape: 'rows' })).toMatchObject({ out: fetched, reply: { done: true } });
     expect(relay(framed(OK), { shape: 'ok' }).out).toEqual(framed(OK));
-    expect(relay(framed(END), { shape: 'ok', eofPackets: true }).out).toEqual(framed(encodeEof()));
+    expect(relay(framed(EOF), { shape: 'ok', eofPackets: true }).out).toEqual(framed(encodeEof()));
     const text = framed(Buffer.from('Uptime: 1'));
     expect(relay(text, { shape: 'text' })).toMatchObject({ out: text, reply: { done: true } });
   });
@@ -171,8 +182,9 @@ describe('an answer on its way to the client', () => {
     const last = Buffer.concat([
       encodePacket(Buffer.from([1]), 1),
       encodePacket(COLUMN, 2),
-      encodePacket(whole, 3),
-      encodePacket(END, 5),
+      encodePacket(EOF, 3),
+      encodePacket(whole, 4),
+      encodePacket(EOF, 6),
     ]);
     const eofs = relay(last, { piece: 65_536, eofPackets: true });
     expect(eofs.reply.done).toBe(true);
