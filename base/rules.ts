@@ -78,6 +78,8 @@ export const RULES = {
   'log-position-is-asked-after': 'a read uses only a position of the log that was requested after the read arrived',
   'write-is-shared-before-its-ok': 'a proxy worker tells the other workers of a write before it tells the client',
   'missed-writes-are-looked-up': 'a proxy worker that may have missed a write asks the log before a replica reads',
+  'unlisted-reads-are-looked-up':
+    'after a replica has answered without its GTIDs, no other server answers until it is known what that may have shown',
   'read-only-commands-are-listed': 'a read-only connection sends the master only commands that are known not to write',
   'read-only-is-set-before-each-statement':
     "the master's session of a read-only connection is made read-only again before each statement",
@@ -85,7 +87,7 @@ export const RULES = {
   'hidden-change-keeps-reads-on-master':
     'once a trigger or function may have changed a session, its reads stay on the master and it ends with that master',
   'views-are-judged-by-definition': 'a read goes to a replica only if no view in it can reach the state of the session',
-  'stateful-reads-look-views-up': 'a session with state does not trust what was learnt about a view before',
+  'stateful-reads-look-views-up': 'a session with state does not trust what was learnt about a name before',
   'hidden-lock-ends-with-its-master': 'a session for which a trigger or view may hold a lock ends with its master',
   // KILL.
   'connection-ids-are-distinct': 'no two servers give clients the same connection id',

@@ -32,13 +32,12 @@ const KEEPALIVE_MS = 30_000;
 /** The largest packet that may answer one of the port's own queries. */
 const OWN_ANSWER_BYTES_MAX = 8 * 1024 * 1024;
 /** How many packets may arrive unasked. */
-const INBOX_MAX = 32;
+const INBOX_MAX = 17;
 /** The timeout of a login, and of the port's own queries beyond the time that they are meant to wait. */
 const OWN_ANSWER_MS = 10_000;
 /** How long a server has to close after COM_QUIT. */
 const CLOSE_MS = 1000;
 const NEEDED = CAPABILITY.SESSION_TRACK | CAPABILITY.PLUGIN_AUTH;
-export const PING_PACKET = encodePacket(Buffer.from([COMMAND.PING]), 0);
 
 type Packet = Readonly<{ payload: Buffer; sequence: number }>;
 type Opened = Readonly<{
@@ -73,7 +72,7 @@ export type BackendHost = Readonly<{
   serverNames: boolean;
 }>;
 
-/** The answer to one of the port's own queries. `ok` is its last packet. */
+/** The answer to one of the port's own queries. `ok` is its last packet. See BackendSession.reportAfter. */
 export type OwnAnswer = Readonly<{ rows: readonly (readonly (string | null)[])[]; ok: TrackedOk }>;
 
 /** The server has refused one of the port's own queries. `err` is its ERR packet. */
@@ -118,7 +117,7 @@ export class BackendSession implements ReadHolder {
   optionalMetadata = false;
   /** The server accepts several statements in one query. */
   multiStatements = false;
-  /** A ping of ours has changed ROW_COUNT() from -1 to 0. */
+  /** A command of ours has changed ROW_COUNT() from -1 to 0. */
   rowCountCleared = false;
   /** The last id of a prepared statement that the server is known to have used up. */
   lastStatementId = 0;
@@ -312,20 +311,21 @@ export class BackendSession implements ReadHolder {
 
   /** Runs a statement of ours, which may wait for `waitMs`. Rejects with ServerRefused or MYSQL_DOWN. */
   query(sql: string, waitMs = 0): Promise<OwnAnswer> {
-    const pingsAhead = this.eofPackets && sql.startsWith('SELECT');
-    return this.#within(waitMs, () => this.#command(encodeQueryFor(sql, this.#attributes), sql, pingsAhead));
+    return this.command(this.encodeQuery(sql), sql, waitMs);
+  }
+
+  encodeQuery(sql: string): Buffer {
+    return encodeQueryFor(sql, this.#attributes);
   }
 
   /** Any command that is answered like a query. */
-  command(payload: Buffer, what = 'command'): Promise<OwnAnswer> {
-    return this.#within(0, () => this.#command(payload, what, false));
+  command(payload: Buffer, what = 'command', waitMs = 0): Promise<OwnAnswer> {
+    return this.#within(waitMs, () => this.#command(payload, what));
   }
 
-  /** The session changes that an EOF packet has no room for come from a ping, as in reply.ts. */
-  async #command(payload: Buffer, what: string, pingsAhead: boolean): Promise<OwnAnswer> {
+  async #command(payload: Buffer, what: string): Promise<OwnAnswer> {
     this.#asking = true;
-    const packet = encodePacket(payload, 0);
-    void this.write(pingsAhead ? Buffer.concat([packet, PING_PACKET]) : packet);
+    this.#send(payload, 0);
     const reader = new ResultReader({ deprecateEof: !this.eofPackets, optionalMetadata: this.optionalMetadata });
     let result: QueryResult | null = null;
     let last: Buffer = payload;
@@ -333,22 +333,21 @@ export class BackendSession implements ReadHolder {
       last = (await this.#next()).payload;
       result = reader.push(last);
     }
-    const endsWithEof = this.eofPackets && result.kind === 'rows';
-    if (endsWithEof && !pingsAhead) void this.write(PING_PACKET);
-    const pinged = endsWithEof || pingsAhead ? await this.#pinged() : null;
     this.#asking = false;
     if (result.kind === 'err') throw new ServerRefused(what.slice(0, 100), last);
-    const ok = endsWithEof ? { ...parseEofAsOk(last), changes: pinged!.changes } : parseTrackedOk(last);
+    const ok = this.eofPackets && result.kind === 'rows' ? parseEofAsOk(last) : parseTrackedOk(last);
     this.learn(ok);
     return { rows: result.kind === 'rows' ? result.rows : [], ok };
   }
 
-  /** Only a server that is ending the session refuses a ping. */
-  async #pinged(): Promise<TrackedOk> {
-    const { payload } = await this.#next();
-    if (!isErr(payload)) return parseTrackedOk(payload);
-    this.#fail(parseErr(payload).message, true);
-    throw this.#lost;
+  /** Returns an OK packet with the executed GTIDs and the session's changes. It clears the warnings. */
+  async report(): Promise<TrackedOk> {
+    return (await this.query('DO 0')).ok;
+  }
+
+  /** Does the same after a SELECT of ours, whose own end is enough unless it is an EOF packet. */
+  async reportAfter({ ok }: OwnAnswer): Promise<TrackedOk> {
+    return this.eofPackets ? this.report() : ok;
   }
 
   /**

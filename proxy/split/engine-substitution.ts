@@ -19,8 +19,9 @@ export class EngineSubstitution {
 
   /** `learn` gets the OK that may report what the refused statement has changed. Rejects as a query does. */
   async allow(master: BackendSession, learn: (ok: TrackedOk) => void): Promise<void> {
-    const { rows, ok } = await master.query(MODES_QUERY);
-    learn(ok);
+    const answer = await master.query(MODES_QUERY);
+    learn(await master.reportAfter(answer));
+    const { rows } = answer;
     const [global, mode] = [rows[0]?.[0] ?? '', rows[0]?.[1] ?? ''];
     if (global.split(',').some(forbids)) return;
     this.#owed = { master, mode };

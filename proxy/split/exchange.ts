@@ -4,9 +4,10 @@ import { COMMAND } from '../../mysql/protocol/command.ts';
 import { encodePacket } from '../../mysql/protocol/packet.ts';
 import type { TrackedOk } from '../../mysql/protocol/session-track.ts';
 import type { parsePrepared } from '../../mysql/protocol/statement.ts';
-import { type BackendSession, PING_PACKET } from './backend.ts';
+import type { BackendSession } from './backend.ts';
 import { type ClientChannel, type Command, endOfFile, endsCommand } from './channel.ts';
-import { type Ping, Reply, type ReplyShape } from './reply.ts';
+import { followUpPacket } from './follow-up.ts';
+import { type FollowUp, Reply, type ReplyShape } from './reply.ts';
 import type { Servers } from './servers.ts';
 import type { Statement } from './sql/classify.ts';
 
@@ -101,14 +102,15 @@ export class Exchange {
     let oversized: number | undefined;
     let file: Promise<void> | null = null;
     const { statementId } = hooks;
-    // Only a read is sure not to ask for a file, and to have no row count that a ping would replace.
+    // Only a read is sure not to ask for a file, and to have no row count that a follow-up would replace.
     const reads = shape === 'rows' || (shape === 'results' && meaning?.cost === 'read' && !meaning.stepwise);
-    const ping = backend.eofPackets ? this.#pingFor(backend, meaning, short && reads) : undefined;
+    const followsUp = backend.eofPackets && backend.epoch > 0;
+    const followUp = followsUp ? this.#followUp(backend, meaning, reads, short) : undefined;
     const reply = new Reply({
       shape,
       eofPackets: backend.eofPackets,
       optionalMetadata: backend.optionalMetadata,
-      ping,
+      followUp,
       tracks: this.#client.tracks,
       shown: this.#shown,
       amend: (ok) => this.#amend(ok, backend, keepsWarnings),
@@ -133,7 +135,7 @@ export class Exchange {
       // A short command needs no wait for room, because nothing more is sent before its answer.
       if (short) {
         const packet = encodePacket(outgoing, 0);
-        void backend.write(ping?.sent === true ? Buffer.concat([packet, PING_PACKET]) : packet);
+        void backend.write(followUp?.sent === true ? Buffer.concat([packet, followUp.packet()]) : packet);
       } else {
         answered.catch(() => {}); // It is awaited below, unless sending fails first.
         oversized = await this.#send(backend, command, outgoing, { reply, answered });
@@ -143,11 +145,12 @@ export class Exchange {
     } catch (error) {
       if (backend.lost === null) throw error;
       if (reply.error === null) return { reply, lost: backend.lost };
-      // The server has closed after its error, and only the answer to the ping is missing.
+      // The server has closed after its error, and only the answer to the follow-up is missing.
       backend.onLost(backend.lost, null, true);
       return { reply, lost: null };
     } finally {
       this.#current = null;
+      if (reply.passed && (shape === 'results' || shape === 'rows')) this.#servers.showed(backend);
     }
     // The answer is complete, so a server that was paused for a slow client can be read again.
     backend.resume();
@@ -155,23 +158,31 @@ export class Exchange {
     if (reply.error !== null && shape === 'prepared') backend.lastStatementId += 1;
     this.#servers.answered(backend, told);
     if (!keepsWarnings || reply.error !== null) {
-      this.#warnedBy = backend;
+      // GET DIAGNOSTICS keeps the warnings, but not the count that the next OK packet repeats.
+      this.#warnedBy = backend.rowCountCleared ? null : backend;
       if (reply.error !== null) this.#warnings = 1;
       else if (shape === 'prepared') this.#warnings = 0;
     }
     return { reply, lost: null, oversized };
   }
 
-  /** With `ahead`, the caller sends the ping right behind the command, which saves a round trip. */
-  #pingFor(backend: BackendSession, meaning: Statement | null, ahead: boolean): Ping {
-    if (ahead) backend.rowCountCleared = true;
+  /** The caller sends it right behind a short read, which saves a round trip. */
+  #followUp(
+    master: BackendSession,
+    meaning: Statement | null,
+    reads: boolean,
+    short: boolean,
+  ): FollowUp & { packet(): Buffer } {
+    const { inTransaction, autocommit } = this.#servers.state;
+    const packet = (): Buffer => {
+      master.rowCountCleared = true;
+      return followUpPacket(master, reads && (inTransaction || !autocommit));
+    };
     return {
-      sent: ahead,
-      send: () => {
-        backend.rowCountCleared = true;
-        void backend.write(PING_PACKET);
-      },
-      onUnused: (ok) => void this.#learn(backend, meaning, ok, 0),
+      packet,
+      sent: reads && short,
+      send: () => void master.write(packet()),
+      onUnused: (ok) => void this.#learn(master, meaning, ok, 0),
     };
   }
 

@@ -17,7 +17,7 @@ export type ReplyOptions = Readonly<{
   /** Both have negotiated OPTIONAL_RESULTSET_METADATA. */
   optionalMetadata?: boolean;
   /** Without this, an answer that ends with an EOF packet reports no session changes. */
-  ping?: Ping | undefined;
+  followUp?: FollowUp | undefined;
   /** The client negotiated SESSION_TRACK, and gets the session changes that `shown` selects. */
   tracks: boolean;
   shown: (ok: TrackedOk) => TrackedOk;
@@ -29,15 +29,12 @@ export type ReplyOptions = Readonly<{
   statementId?: ((prepared: ReturnType<typeof parsePrepared>) => number) | undefined;
 }>;
 
-/**
- * An EOF packet has no room for GTIDs and other session changes. The server keeps them for its next OK packet, and
- * COM_PING gets one without clearing the statement's warnings.
- */
-export type Ping = Readonly<{
+/** A command of ours whose OK packet reports what an EOF packet has no room for (follow-up.ts). */
+export type FollowUp = Readonly<{
   /** It was sent right behind the command, so its OK follows any answer. */
   sent: boolean;
   send: () => void;
-  /** Called with the ping's OK if the answer did not end with an EOF packet. */
+  /** Called with its OK if the answer did not end with an EOF packet. */
   onUnused: (ok: TrackedOk) => void;
 }>;
 
@@ -45,16 +42,16 @@ export type Ping = Readonly<{
  * Packets pass unchanged, except for statement ids, the session changes in OK packets, and what `amend` corrects.
  *
  *   results:  first ─OK─► (more? first : done)          first ─ERR─► done
- *             first ─count─► columns ─► [columnsEof] ─► rows ─end─► (more? first : [ping] ─► done)
+ *             first ─count─► columns ─► [columnsEof] ─► rows ─end─► (more? first : [followUp] ─► done)
  *             first ─request for a file─► first, after the file
  *   prepared: first ─OK─► columns ─► [columnsEof], of the parameters and then of the result ─► done
  *
  * An ERR packet is not passed on but kept, because the caller may have a better answer. The last EOF packet waits for
- * the ping, so the port knows what a statement has read and committed before the client does.
+ * the follow-up, so the port knows what a statement has read and committed before the client does.
  */
 export class Reply {
   readonly #options: ReplyOptions;
-  #stage: 'first' | 'columns' | 'columnsEof' | 'rows' | 'ping' | 'done';
+  #stage: 'first' | 'columns' | 'columnsEof' | 'rows' | 'followUp' | 'done';
   /** The column packets still to come. The answer to a prepare has two lists. */
   #columnsLeft = 0;
   #secondList = 0;
@@ -68,7 +65,7 @@ export class Reply {
   #continued = false;
   /** The beginning of a packet that has to be read whole. */
   #partial: Buffer | null = null;
-  /** The EOF packet that waits for the ping. */
+  /** The EOF packet that waits for the follow-up. */
   #lastEof: Readonly<{ eof: TrackedOk; sequence: number }> | null = null;
   /** What arrived together with that packet waits too, which saves a write to the client. */
   #held: Buffer[] = [];
@@ -126,7 +123,7 @@ export class Reply {
   push(received: Buffer): Buffer[] {
     const out = this.#scan(received);
     const ready = this.#held.length === 0 ? out : [...this.#held.splice(0), ...out];
-    if (this.#stage === 'ping') {
+    if (this.#stage === 'followUp') {
       this.#held = ready;
       return [];
     }
@@ -175,7 +172,7 @@ export class Reply {
           if (chunk.length - at < HEADER_BYTES + length) return keep();
           flush();
           const payload = chunk.subarray(at + HEADER_BYTES, at + HEADER_BYTES + length);
-          const packet = this.#stage === 'ping' ? this.#pinged(payload) : this.#whole(payload, sequence);
+          const packet = this.#stage === 'followUp' ? this.#followedUp(payload) : this.#whole(payload, sequence);
           if (packet !== null) out.push(packet);
           at += HEADER_BYTES + length;
           from = at;
@@ -284,13 +281,13 @@ export class Reply {
 
   /** Handles an EOF packet that ends a result. */
   #endEof(eof: TrackedOk, sequence: number): Buffer | null {
-    const { shape, ping, onOk } = this.#options;
+    const { shape, followUp, onOk } = this.#options;
     // MySQL ends OUT parameters with a bare EOF packet, although an OK packet follows.
     const more = this.#outParameters || (eof.status & SERVER_STATUS.MORE_RESULTS) !== 0;
-    if (!more && ping !== undefined && shape !== 'ok') {
+    if (!more && followUp !== undefined && shape !== 'ok') {
       this.#lastEof = { eof, sequence };
-      this.#stage = 'ping';
-      if (!ping.sent) ping.send();
+      this.#stage = 'followUp';
+      if (!followUp.sent) followUp.send();
       return null;
     }
     // COM_SET_OPTION and COM_DEBUG run no SQL, so they leave nothing to report.
@@ -310,19 +307,20 @@ export class Reply {
   }
 
   #answerEnded(): void {
-    this.#stage = this.#options.ping?.sent === true ? 'ping' : 'done';
+    this.#stage = this.#options.followUp?.sent === true ? 'followUp' : 'done';
   }
 
-  /** Handles the answer to the ping, and returns the EOF packet that has waited for it. */
-  #pinged(payload: Buffer): Buffer | null {
-    const ok = parseOk(payload);
+  /** Handles the answer to the follow-up, and returns the EOF packet that has waited for it. */
+  #followedUp(payload: Buffer): Buffer | null {
+    // It is refused if KILL QUERY hits it, or if the account has used up its queries.
+    const ok = payload[0] === 0xff ? null : parseOk(payload);
     this.#stage = 'done';
     if (this.#lastEof === null) {
-      this.#options.ping?.onUnused(ok);
+      if (ok !== null) this.#options.followUp?.onUnused(ok);
       return null;
     }
     const { eof, sequence } = this.#lastEof;
-    this.#options.onOk({ ...eof, changes: ok.changes }, true);
+    this.#options.onOk({ ...eof, changes: ok?.changes ?? [] }, ok !== null);
     return this.#eofPacket(eof, sequence);
   }
 

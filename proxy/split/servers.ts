@@ -1,5 +1,6 @@
 import type { MonoMs } from '../../base/brands.ts';
 import { type ErrorCode, PhxError } from '../../base/errors.ts';
+import { ruleHolds } from '../../base/rules.ts';
 import { CAPABILITY } from '../../mysql/protocol/capabilities.ts';
 import { COMMAND } from '../../mysql/protocol/command.ts';
 import { TRACK_EVERYTHING, TRACK_GTIDS, type TrackedOk } from '../../mysql/protocol/session-track.ts';
@@ -42,7 +43,8 @@ export class SessionOver extends Error {}
  *
  * Before a server answers a read, it must have executed `#seen`, the newest transactions that this client has written
  * or may have read, and the floor that `[split] consistency` sets. `#unclear` means that the master has answered
- * without listing its GTIDs, so it must be asked for them before a replica reads.
+ * without listing its GTIDs, so it must be asked for them before a replica reads. A replica's EOF packets list none
+ * either, so it is asked for them before another server answers.
  */
 export class Servers implements Killer {
   master: BackendSession | null = null;
@@ -64,6 +66,10 @@ export class Servers implements Killer {
   #ranTransaction = false;
   #seen = Watermark.NONE;
   #unclear = false;
+  /** The replica may have shown more than `#seen`. */
+  #replicaUnclear = false;
+  /** So may a replica that can no longer be asked. Only the end of the log is sure to cover that. */
+  #needsLogEnd = false;
   /** The epoch in which the master closed the session. If it is still master in that epoch, it did so on purpose. */
   #closedIn = 0;
   /** The master has closed the session, and nobody has checked yet whether KILL was the reason. */
@@ -99,11 +105,19 @@ export class Servers implements Killer {
     if (commit !== 'none') this.#host.floor.acknowledging(commit === 'listed' ? backend.executed : null);
   }
 
+  /** Called when a server's rows have gone to the client, even if the answer was cut off. */
+  showed(backend: BackendSession): void {
+    if (!backend.eofPackets || backend.epoch > 0 || !ruleHolds('unlisted-reads-are-looked-up')) return;
+    if (backend === this.replica) this.#replicaUnclear = true;
+    else this.#needsLogEnd = true;
+  }
+
   /** Called after each answer of a server. `told` says whether the answer listed the server's executed GTIDs. */
   answered(backend: BackendSession, told: boolean): void {
     if (told) {
       this.#seen = this.#seen.with(backend.executed);
       if (backend.epoch > 0) this.#unclear = false;
+      else if (backend === this.replica) this.#replicaUnclear = false;
     } else if (backend.epoch > 0) this.#unclear = true;
     if (this.#readOnly === null || backend.epoch === 0) return;
     this.#readOnly.used();
@@ -280,10 +294,12 @@ export class Servers implements Killer {
    * `global`, the whole log. Rejects with UNAVAILABLE.
    */
   async catchUpMaster(master: BackendSession, statement: Statement): Promise<void> {
+    if (this.#replicaUnclear) await this.#askReplica();
+    if (this.#needsLogEnd && !(await this.#learnLogEnd())) throw new PhxError('UNAVAILABLE', NO_LOG_END);
     let required = this.#seen;
     if (this.#host.floor.bindsMaster && statement.cost === 'read' && !this.state.inTransaction) {
       const floor = await this.#host.floor.fetch();
-      if (floor === null) throw new PhxError('UNAVAILABLE', 'no majority of the nodes confirms where the log ends');
+      if (floor === null) throw new PhxError('UNAVAILABLE', NO_LOG_END);
       required = required.with(floor);
     }
     if (master.executed.covers(required)) return;
@@ -293,6 +309,33 @@ export class Servers implements Killer {
       'UNAVAILABLE',
       `node ${master.target.node} has not committed within ${masterWaitMs} ms what a replica has shown or may show`,
     );
+  }
+
+  /** Learns how much the replica may have shown, or drops it. Rejects with ServerRefused if KILL QUERY hits that. */
+  async #askReplica(): Promise<void> {
+    const { replica } = this;
+    if (replica === null) return;
+    const cancel = this.#host.clock.after(this.#host.limits.backendConnectMs, () => replica.fail('it does not answer'));
+    try {
+      await replica.report();
+      this.#seen = this.#seen.with(replica.executed);
+      this.#replicaUnclear = false;
+    } catch (error) {
+      if (!(error instanceof PhxError) || (error instanceof ServerRefused && error.errno === QUERY_INTERRUPTED))
+        throw error;
+      this.dropReplica();
+    } finally {
+      cancel();
+    }
+  }
+
+  /** Returns false if no majority answers. */
+  async #learnLogEnd(): Promise<boolean> {
+    const end = await this.#host.floor.logEnd();
+    if (end === null) return false;
+    this.#seen = this.#seen.with(end);
+    this.#needsLogEnd = false;
+    return true;
   }
 
   /** Whether the master has to report something before it runs `meaning`, whose answer would hide it. */
@@ -333,7 +376,7 @@ export class Servers implements Killer {
     const { replica } = this;
     if (this.#closed || replica === null || replica.lost !== null || this.#mustAskMaster || this.#suspectsKill)
       return null;
-    if (this.locks.suspect) return null;
+    if (this.locks.suspect || this.#needsLogEnd) return null;
     if (!mayRead(replica, this.#host.view, this.#host.limits.lagMsMax) || !this.#isTold(replica)) return null;
     const floor = this.#host.floor.current();
     return floor !== null && replica.executed.covers(floor) && replica.executed.covers(this.#seen) ? replica : null;
@@ -368,6 +411,7 @@ export class Servers implements Killer {
   async #catchUpReplica(replica: BackendSession): Promise<boolean> {
     const host = this.#host;
     const { node } = replica.target;
+    if (this.#needsLogEnd && !(await this.#learnLogEnd())) return false;
     const paused = host.isPaused(node);
     const floor = paused ? host.floor.current() : await host.floor.fetch();
     // The view may have changed while the floor was fetched.
@@ -408,10 +452,11 @@ export class Servers implements Killer {
     if (master === null) return false;
     master.usedAt = this.now;
     try {
-      const { wantsOwnGtids } = this.state.tracking;
-      const { rows, ok } = await master.query(wantsOwnGtids ? EXECUTED_QUERY : 'SELECT 1');
-      if (wantsOwnGtids) master.executed = master.executed.with(Watermark.of(rows[0]?.[0] ?? ''));
-      this.#learnOwn(ok);
+      if (this.state.tracking.wantsOwnGtids) {
+        const answer = await master.query(EXECUTED_QUERY);
+        master.executed = master.executed.with(Watermark.of(answer.rows[0]?.[0] ?? ''));
+        this.#learnOwn(await master.reportAfter(answer));
+      } else this.#learnOwn(await master.report());
       await this.settle(master);
       this.answered(master, true);
       return true;
@@ -468,6 +513,8 @@ export class Servers implements Killer {
     const { replica } = this;
     if (replica === null) return;
     this.replica = null;
+    this.#needsLogEnd ||= this.#replicaUnclear;
+    this.#replicaUnclear = false;
     this.#forget(replica);
     replica.close();
   }
@@ -627,8 +674,9 @@ export class Servers implements Killer {
       const sliceMs = Math.max(1, backend.epoch > 0 ? leftMs : Math.min(leftMs, WAIT_SLICE_MS));
       const wait = `WAIT_FOR_EXECUTED_GTID_SET('${required.beyond(backend.executed)}', ${sliceMs / 1000})`;
       // The hint and LIMIT override the client's max_execution_time and sql_select_limit.
-      const { rows } = await backend.query(`SELECT /*+ MAX_EXECUTION_TIME(${WAIT_MS_MAX}) */ ${wait} LIMIT 1`, sliceMs);
-      if (rows[0]?.[0] === '0') backend.executed = backend.executed.with(required);
+      const answer = await backend.query(`SELECT /*+ MAX_EXECUTION_TIME(${WAIT_MS_MAX}) */ ${wait} LIMIT 1`, sliceMs);
+      if (answer.rows[0]?.[0] === '0') backend.executed = backend.executed.with(required);
+      else await backend.reportAfter(answer);
       if (backend.executed.covers(required)) return true;
     } while (this.now < deadline);
     return false;
@@ -640,6 +688,7 @@ export class Servers implements Killer {
 }
 
 const EXECUTED_QUERY = 'SELECT CONVERT(@@GLOBAL.gtid_executed USING binary) LIMIT 1';
+const NO_LOG_END = 'no majority of the nodes confirms where the log ends';
 const RETRY_MS = 100;
 const WAIT_SLICE_MS = 25;
 /** Views report a replica's lag only to this precision. */

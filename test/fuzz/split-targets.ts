@@ -95,9 +95,9 @@ const TEXTS = [
 ].map((text) => Buffer.from(text));
 
 function reply(shape: ReplyShape, { eofPackets = false, optionalMetadata = false }: Framing): Reply {
-  const ping = eofPackets && shape !== 'prepared' ? { sent: true, send: () => {}, onUnused: () => {} } : undefined;
+  const followUp = eofPackets && shape !== 'prepared' ? { sent: true, send: () => {}, onUnused: () => {} } : undefined;
   const hooks = { shown: <T>(ok: T): T => ok, onOk: () => {}, statementId: () => 1 };
-  return new Reply({ shape, eofPackets, optionalMetadata, ping, tracks: true, ...hooks });
+  return new Reply({ shape, eofPackets, optionalMetadata, followUp, tracks: true, ...hooks });
 }
 
 type Framing = Readonly<{ eofPackets?: boolean; optionalMetadata?: boolean }>;

@@ -19,6 +19,8 @@ export interface ReadFloor {
   current(): Watermark | null;
   /** Returns the floor for a read that has already arrived, or null if no majority answers. */
   fetch(): Promise<Watermark | null>;
+  /** Returns a position that covers whatever any replica has shown so far, or null if no majority answers. */
+  logEnd(): Promise<Watermark | null>;
   /**
    * Records a write. It must be called before the client gets the OK. `executed` is what the master had executed by
    * then, or null if the master did not say.
@@ -26,11 +28,12 @@ export interface ReadFloor {
   acknowledging(executed: Watermark | null): void;
 }
 
-/** With `session`, a read need not see what other connections wrote. */
+/** For ports that promise nothing about what a read sees of other connections, or after its replica was lost. */
 export const NO_FLOOR: ReadFloor = {
   bindsMaster: false,
   current: () => Watermark.NONE,
   fetch: () => Promise.resolve(Watermark.NONE),
+  logEnd: () => Promise.resolve(Watermark.NONE),
   acknowledging: () => {},
 };
 
@@ -40,7 +43,7 @@ export function readFloorFor(
   position: LogPosition,
   shared: SharedSlot | 'alone' | 'unavailable',
 ): ReadFloor {
-  if (consistency === 'session') return NO_FLOOR;
+  if (consistency === 'session') return { ...NO_FLOOR, logEnd: () => position.fetch() };
   if (consistency === 'node' && shared !== 'unavailable') {
     return new NodeFloor(position, shared === 'alone' ? null : new SharedWrites(shared));
   }
@@ -50,6 +53,7 @@ export function readFloorFor(
     bindsMaster: consistency === 'global',
     current: () => null,
     fetch: () => position.fetch(),
+    logEnd: () => position.fetch(),
     acknowledging: () => {},
   };
 }
@@ -91,6 +95,10 @@ class NodeFloor implements ReadFloor {
     this.#floor = this.#floor.with(end);
     this.#gapsClosed = Math.max(this.#gapsClosed, gaps);
     return this.#floor;
+  }
+
+  logEnd(): Promise<Watermark | null> {
+    return this.#position.fetch();
   }
 
   acknowledging(executed: Watermark | null): void {

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import { closeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
@@ -87,6 +88,18 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
     }
   });
 
+  it('a read on the master waits for what a replica has shown to a client with EOF packets', async () => {
+    const [worker] = await node('session');
+    const reader = await dial(worker);
+    const atMaster = (): Promise<string> => who(reader, '/*phxsql:master*/ SELECT name FROM who');
+    expect([await who(reader), await atMaster()]).toEqual(['slave', 'master']);
+    await servers.replica.query(`SET GLOBAL gtid_purged = '+${randomUUID()}:1'`);
+    expect(await who(reader)).toBe('slave');
+    await expect(atMaster()).rejects.toThrow('what a replica has shown');
+    await servers.replicate();
+    expect(await atMaster()).toBe('master');
+  });
+
   it('node: ordinary traffic needs no barrier', async () => {
     const [first, second] = await node('node');
     const [writer, reader] = [await dial(first), await dial(second)];
@@ -95,6 +108,8 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
         await writer.query(sql);
       }
       await writer.execute(INSERT);
+      await writer.query('SELECT LAST_INSERT_ID()');
+      await writer.query('SHOW TABLES');
       await writer.ping();
       await servers.replicate();
       expect(await who(reader)).toBe('slave');

@@ -42,7 +42,7 @@ export const ok = (changes: readonly (readonly [string, string])[] = [], status 
 type Welcome = 'answered' | 'silent' | 'refused';
 
 /** The UUID of the one log that all servers execute. */
-const LOG = '00000000-0000-0000-0000-000000000001';
+export const LOG = '00000000-0000-0000-0000-000000000001';
 
 /** An OK packet, or the end of a result, from a server that has executed the log up to `gno`. */
 function okTelling(marker: 0x00 | 0xfe, gno: number): Buffer {
@@ -110,10 +110,12 @@ export class FakeMysqld implements AsyncDisposable {
     const reader = new PacketReader();
     let attributes: boolean | null = null;
     let deprecateEof = true;
-    /** What a result without room for GTIDs has left for the next ping to report. */
-    let unreported: number | null = null;
-    /** A ping that was sent behind a statement waits for that statement's answer. */
+    /** A command that was sent behind a read waits for that read's answer. */
     let answered: Promise<void> | null = null;
+    const report = (bytes: Buffer): void => {
+      if (answered === null) socket.write(encodePacket(bytes, 1));
+      else void answered.then(() => socket.write(encodePacket(bytes, 1)));
+    };
     socket.on('data', (chunk) => {
       reader.push(chunk);
       for (let packet = reader.next(); packet !== null; packet = reader.next()) {
@@ -137,21 +139,19 @@ export class FakeMysqld implements AsyncDisposable {
           if (this.#welcome === 'refused') socket.end(encodePacket(DENIED, sequence + 1));
         } else if (payload[0] === COMMAND.QUERY) {
           const sql = payload.toString('utf8', queryTextAt(payload, attributes));
+          if (sql.startsWith('GET DIAGNOSTICS @phxsql_')) {
+            report(this.#telling);
+            continue;
+          }
           this.statements.push(sql);
           const answer = script(sql, socket);
           answered = answer === null && sql.includes('SELECT') ? Promise.withResolvers<void>().promise : null;
           if (answer === null) continue;
           if (answer !== undefined) socket.write(encodePacket(answer, 1));
           else if (sql.includes('WAIT_FOR_EXECUTED')) answered = this.#wait(sql, socket, deprecateEof);
-          else {
-            socket.write(this.#answer(sql, deprecateEof));
-            if (!deprecateEof && sql.includes('SELECT')) unreported = this.#executed;
-          }
+          else socket.write(this.#answer(sql, deprecateEof));
         } else if (payload[0] === COMMAND.PING) {
-          const pong = encodePacket(unreported === null ? ok() : okTelling(0x00, unreported), 1);
-          unreported = null;
-          if (answered === null) socket.write(pong);
-          else void answered.then(() => socket.write(pong));
+          report(ok());
         } else if (payload[0] === COMMAND.QUIT) socket.end();
         else if (payload[0] === COMMAND.STMT_PREPARE) socket.write(encodePacket(PREPARED, 1));
         else socket.write(encodePacket(ok(), 1));
@@ -177,7 +177,12 @@ export class FakeMysqld implements AsyncDisposable {
     return answered.promise;
   }
 
+  get #telling(): Buffer {
+    return this.#executed === null ? ok() : okTelling(0x00, this.#executed);
+  }
+
   #answer(sql: string, deprecateEof: boolean): Buffer {
+    if (sql === 'DO 0') return encodePacket(this.#telling, 1);
     const session = /ATTR_VALUE = '(\d+)'/.exec(sql)?.[1];
     if (session !== undefined) {
       const at = this.logins.findIndex(({ attributes }) => attributes?.['phxsql_session'] === session);

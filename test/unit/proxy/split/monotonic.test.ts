@@ -1,9 +1,12 @@
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished } from 'vitest';
+import { switchOff } from '../../../../base/rules.ts';
+import { NO_FLOOR } from '../../../../proxy/split/consistency/read-floor.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
+import { Watermark } from '../../../../proxy/split/watermark.ts';
 import { TestWorker, until } from '../fakes.ts';
-import { FakeMysqld } from './fake-mysqld.ts';
+import { FakeMysqld, LOG } from './fake-mysqld.ts';
 
 const READ = 'SELECT name';
 const MASTER_READ = '/*phxsql:master*/ SELECT name';
@@ -14,7 +17,15 @@ const LONG_MS = 60_000;
  * replica.
  */
 async function session([master, replica, other]: readonly [number, number, number], limits: Partial<SplitLimits> = {}) {
-  const servers = await Promise.all(['master', 'slave', 'other'].map((name) => FakeMysqld.start(name)));
+  const state = { majority: true, frozen: false, barriers: 0 };
+  const script = (): null | undefined => (state.frozen ? null : undefined);
+  const servers = await Promise.all(
+    ['master', 'slave', 'other'].map((name) => FakeMysqld.start(name, name === 'slave' ? script : undefined)),
+  );
+  const logEnd = async (): Promise<Watermark | null> => {
+    state.barriers += 1;
+    return state.majority ? Watermark.of(`${LOG}:${Math.max(master, replica, other)}`) : null;
+  };
   const [first, second, third] = servers as [FakeMysqld, FakeMysqld, FakeMysqld];
   first.executed = master;
   second.executed = replica;
@@ -22,6 +33,7 @@ async function session([master, replica, other]: readonly [number, number, numbe
   const split = {
     limits: { ...DEFAULT_SPLIT_LIMITS, replicaWaitMs: LONG_MS, masterWaitMs: LONG_MS, ...limits },
     settings: DEFAULT_SPLIT_SETTINGS,
+    floor: { ...NO_FLOOR, logEnd },
   };
   const proxy = await TestWorker.start({}, { split });
   proxy.master(1, first.port, 1);
@@ -38,6 +50,7 @@ async function session([master, replica, other]: readonly [number, number, numbe
     replica: second,
     other: third,
     proxy,
+    state,
     who,
     async [Symbol.asyncDispose]() {
       connection.destroy();
@@ -62,6 +75,31 @@ describe('a session never sees less than it has seen', () => {
     expect(await asked(at.master, MASTER_READ)).toEqual([expect.stringMatching(/WAIT_FOR_EXECUTED_GTID_SET\('.*:5'/)]);
     at.master.executed = 5;
     expect(await answer).toBe('master');
+    expect(at.state.barriers).toBe(0);
+  });
+
+  it('without the rule, the master does not wait', async () => {
+    onTestFinished(switchOff('unlisted-reads-are-looked-up'));
+    await using at = await session([4, 5, 5]);
+    expect(await at.who(MASTER_READ)).toBe('master');
+  });
+
+  it('at the master, if the replica cannot say how far it was: the end of the log counts', async () => {
+    await using at = await session([4, 5, 6], { backendConnectMs: 300 });
+    at.state.frozen = true;
+    const answer = at.who(MASTER_READ);
+    expect(await asked(at.master, MASTER_READ)).toEqual([expect.stringMatching(/WAIT_FOR_EXECUTED_GTID_SET\('.*:6'/)]);
+    at.master.executed = 6;
+    expect(await answer).toBe('master');
+  });
+
+  it('anywhere, if no majority can say it either: an error, until one can', async () => {
+    await using at = await session([5, 5, 5]);
+    at.state.majority = false;
+    at.proxy.replicas({ node: 3, port: at.other.port });
+    await expect(at.who(READ)).rejects.toThrow(/no majority/);
+    at.state.majority = true;
+    expect(await at.who(READ)).toBe('other');
   });
 
   it('at the master that never commits it: an error, not older rows', async () => {

@@ -28,7 +28,7 @@ function relay(bytes: Buffer, { shape = 'results', eofPackets = false, piece = b
   const reply = new Reply({
     shape,
     eofPackets,
-    ping: ping && { sent: ping === 'ahead', send: () => pings.sent++, onUnused: () => pings.unused++ },
+    followUp: ping && { sent: ping === 'ahead', send: () => pings.sent++, onUnused: () => pings.unused++ },
     tracks: true,
     shown: (ok) => ok,
     onOk: (ok) => oks.push(ok),
@@ -58,17 +58,20 @@ describe('an answer on its way to the client', () => {
     expect(oks).toHaveLength(1);
   });
 
-  it.each([1, 3, 1000])('keeps its EOF packets, and gets its changes from a ping, in pieces of %i bytes', (piece) => {
-    const result = framed(Buffer.from([1]), COLUMN, encodeEof(0x22, 1), row('a'), encodeEof(0x22, 3));
-    for (const ping of ['ahead', 'after'] as const) {
-      const { reply, out, oks, pings } = relay(result, { eofPackets: true, piece, ping });
-      expect([reply.done, oks, pings.sent]).toEqual([false, [], ping === 'after' ? 1 : 0]);
-      expect(out.length).toBeLessThanOrEqual(result.length - 9);
-      expect(Buffer.concat([out, ...reply.push(Buffer.from(PONG))])).toEqual(result);
-      expect(oks).toMatchObject([{ status: 0x22, warnings: 3, changes: [{ kind: 'state' }] }]);
-      expect(reply.done).toBe(true);
-    }
-  });
+  it.each([1, 3, 1000])(
+    'keeps its EOF packets, and gets its changes from a follow-up, in pieces of %i bytes',
+    (piece) => {
+      const result = framed(Buffer.from([1]), COLUMN, encodeEof(0x22, 1), row('a'), encodeEof(0x22, 3));
+      for (const ping of ['ahead', 'after'] as const) {
+        const { reply, out, oks, pings } = relay(result, { eofPackets: true, piece, ping });
+        expect([reply.done, oks, pings.sent]).toEqual([false, [], ping === 'after' ? 1 : 0]);
+        expect(out.length).toBeLessThanOrEqual(result.length - 9);
+        expect(Buffer.concat([out, ...reply.push(Buffer.from(PONG))])).toEqual(result);
+        expect(oks).toMatchObject([{ status: 0x22, warnings: 3, changes: [{ kind: 'state' }] }]);
+        expect(reply.done).toBe(true);
+      }
+    },
+  );
 
   it('several results, a cursor, and OUT parameters', () => {
     const two = framed(Buffer.from([1]), COLUMN, row('a'), MORE, Buffer.from([1]), COLUMN, row('b'), MORE, OK);
@@ -83,7 +86,7 @@ describe('an answer on its way to the client', () => {
     }
   });
 
-  it('a ping that was sent ahead is awaited after an error too', () => {
+  it('a follow-up that was sent ahead is awaited after an error too', () => {
     const { reply, pings } = relay(framed(Buffer.from([1]), COLUMN, EOF, ERR), { eofPackets: true, ping: 'ahead' });
     expect(reply.done).toBe(false);
     const out = reply.push(Buffer.from(PONG));
@@ -91,7 +94,7 @@ describe('an answer on its way to the client', () => {
     expect(Buffer.concat([...out, reply.errorPacket(ERR)])).toEqual(framed(Buffer.from([1]), COLUMN, EOF, ERR));
   });
 
-  it('an error of ours takes the place of the EOF packet whose ping is not answered', () => {
+  it('an error of ours takes the place of the EOF packet whose follow-up is not answered', () => {
     const start = [Buffer.from([1]), COLUMN, EOF, row('a')];
     const { reply } = relay(framed(...start, EOF), { eofPackets: true, ping: 'ahead' });
     expect([reply.passed, reply.atBoundary]).toEqual([false, true]);

@@ -104,7 +104,7 @@ describe('where a statement goes', () => {
     const readAfter = async (ms: number): Promise<void> => {
       now = monoMs(now + ms);
       expect(await at.who()).toBe('slave');
-      asked.push(at.master.statements.filter((sql) => sql === 'SELECT 1').length);
+      asked.push(at.master.statements.filter((sql) => sql === 'DO 0').length);
     };
     await readAfter(5000);
     await at.connection.query("SELECT GET_LOCK('a', 1)");
