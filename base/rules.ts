@@ -88,6 +88,7 @@ export const RULES = {
     'once a trigger or function may have changed a session, its reads stay on the master and it ends with that master',
   'views-are-judged-by-definition': 'a read goes to a replica only if no view in it can reach the state of the session',
   'stateful-reads-look-views-up': 'a session with state does not trust what was learnt about a name before',
+  'views-are-looked-up-for-each-read': 'no read goes to a replica by what was learnt about a view before',
   'hidden-lock-ends-with-its-master': 'a session for which a trigger or view may hold a lock ends with its master',
   // KILL.
   'connection-ids-are-distinct': 'no two servers give clients the same connection id',

@@ -169,7 +169,7 @@ export class Runner {
   }
 
   /**
-   * A session with variables or locks looks its views up for each read. Most sessions have an insert id, so for those a
+   * A session with variables or locks looks its tables up for each read. Most sessions have an insert id, so for those a
    * result is enough that is as new as their last statement on the master.
    */
   get #reader(): Reader {

@@ -1,7 +1,8 @@
+import { hash } from 'node:crypto';
 import type { MonoMs } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import type { BackendSession } from './backend.ts';
-import { classify, isSystemSchema, type KnownFunctions } from './sql/classify.ts';
+import { type BackendSession, QUERY_INTERRUPTED, ServerRefused } from './backend.ts';
+import { classify, isSystemSchema, type KnownFunctions, type Statement } from './sql/classify.ts';
 import { DEFAULT_TEXT_MODE } from './sql/lexer.ts';
 import type { TableName } from './sql/table-names.ts';
 import { Watermark } from './watermark.ts';
@@ -11,13 +12,17 @@ import { Watermark } from './watermark.ts';
  * LAST_INSERT_ID() or a stored function that reads a user variable, and the statement's text shows none of it. So each
  * name is looked up in information_schema on the replica, and a view's definition is judged like a statement.
  *
- * One worker keeps the results for a second, by account, because accounts differ in what they may see. DDL that passes
- * through the worker empties the cache at once. Other DDL goes unnoticed, so a session with state asks for fresher
- * results (`Reader.trusts`).
+ * A view is looked up for each read that a replica may run, because MySQL does not tell a session that it was replaced.
+ * One worker remembers for a second which names are base tables, and which views only the master can answer. It does so
+ * by account, because accounts differ in what they may see. DDL that passes through the worker empties the cache at
+ * once. A table can also give way to a view unnoticed, so a session with state asks for fresher results
+ * (`Reader.trusts`).
  */
 export class ViewCache {
   readonly #functions: KnownFunctions;
   readonly #entries = new Map<string, Readonly<{ reach: Reach; at: MonoMs; executed: Watermark }>>();
+  /** The definition that each view had last, and what SHOW CREATE VIEW gave just before it was read. */
+  readonly #views = new Map<string, Readonly<{ meaning: Statement; digest: string | null }>>();
   /** A replica that has not executed this may show definitions from before the last DDL. */
   #afterDdl = Watermark.NONE;
 
@@ -44,19 +49,12 @@ export class ViewCache {
 
   /** What the tables reach. Rejects with ServerRefused or MYSQL_DOWN. */
   async lookUp(tables: readonly TableName[], reader: Reader, replica: BackendSession): Promise<Reach> {
+    const search: Search = { reader, replica, visited: new Map() };
     let reach: Reach = REACH.ROWS;
     for (const table of tables) {
-      let found = this.#cached(table, reader);
-      if (found === null) {
-        const { executed } = replica;
-        const schema = table.schema || reader.database;
-        // A name that does not exist is a common table expression, or the statement fails on any server.
-        found = (await this.#follow({ schema, name: table.name }, replica, new Map())) ?? REACH.ROWS;
-        if (this.#entries.size >= ENTRIES_MAX) this.#entries.clear();
-        if (executed.covers(this.#afterDdl))
-          this.#entries.set(keyOf(table, reader), { reach: found, at: reader.now, executed });
-      }
-      reach = furthest(reach, found);
+      const named = { schema: table.schema || reader.database, name: table.name };
+      // A name that does not exist is a common table expression, or the statement fails on any server.
+      reach = furthest(reach, (await this.#follow(named, search)) ?? REACH.ROWS);
     }
     return reach;
   }
@@ -68,36 +66,64 @@ export class ViewCache {
     return trusted || !ruleHolds('stateful-reads-look-views-up') ? entry.reach : null;
   }
 
-  /**
-   * Null if the account sees no such table. `visited` has the tables of this search, so that each is asked for once.
-   */
-  async #follow(table: TableName, replica: BackendSession, visited: Map<string, Reach | null>): Promise<Reach | null> {
-    const key = `${table.schema}\0${table.name}`;
-    if (visited.has(key)) return visited.get(key) ?? null;
-    if (isSystemSchema(table.schema) || visited.size >= NESTED_TABLES_MAX) return REACH.SESSION;
+  /** Null if the account sees no such table. */
+  async #follow(table: TableName, search: Search): Promise<Reach | null> {
+    const { reader, replica, visited } = search;
+    if (table.schema === '') return null;
+    const key = keyOf(table, reader);
+    const known = visited.has(key) ? visited.get(key) : (this.#cached(table, reader) ?? undefined);
+    if (known !== undefined) return known;
+    if (isSystemSchema(table.schema) || visited.size >= TABLES_MAX) return REACH.SESSION;
     visited.set(key, REACH.SESSION);
-    const reach = await this.#judge(table, replica, visited);
+    const { executed } = replica;
+    const kind = await this.#kindOf(table, key, replica);
+    let reach: Reach | null = kind === null ? null : REACH.ROWS;
+    if (kind !== null && kind !== 'table') reach = await this.#judge(table, kind, search);
     visited.set(key, reach);
+    const lasts = kind === 'table' || reach === REACH.SESSION || !ruleHolds('views-are-looked-up-for-each-read');
+    if (reach !== null && lasts && executed.covers(this.#afterDdl)) {
+      if (this.#entries.size >= ENTRIES_MAX) this.#entries.clear();
+      this.#entries.set(key, { reach, at: reader.now, executed });
+    }
     return reach;
   }
 
-  async #judge(table: TableName, replica: BackendSession, visited: Map<string, Reach | null>): Promise<Reach | null> {
-    if (table.schema === '') return null;
-    const [type, definition] = (await replica.query(definitionQuery(table))).rows[0] ?? [];
-    if (type === undefined) return null;
-    if (type !== 'VIEW') return REACH.ROWS;
+  /**
+   * Returns the meaning of a view's definition, or null if the account sees no such table. information_schema is slow,
+   * so a known view is only looked up there if SHOW CREATE VIEW gives another text than before. That text cannot be
+   * judged itself, because it depends on the session's sql_mode, character set and database.
+   */
+  async #kindOf(table: TableName, key: string, replica: BackendSession): Promise<Statement | 'table' | null> {
+    const known = this.#views.get(key);
+    const digest = known === undefined ? null : await digestOfView(table, replica);
+    if (digest !== null && digest === known?.digest) return known.meaning;
+    const answer = await replica.query(definitionQuery(table));
+    // Nothing is cached until the replica is known to have the last DDL.
+    if (!replica.executed.covers(this.#afterDdl)) await replica.reportAfter(answer);
+    const [type, definition] = answer.rows[0] ?? [];
+    this.#views.delete(key);
+    if (type !== 'VIEW') return type === undefined ? null : 'table';
     // Without SHOW VIEW the definition is empty, and an empty statement is not routed as a read.
     const meaning = classify(Buffer.from(definition ?? ''), DEFAULT_TEXT_MODE, this.#functions);
+    if (this.#views.size >= VIEWS_MAX) this.#views.clear();
+    if (meaning.route === 'read') this.#views.set(key, { meaning, digest });
+    return meaning;
+  }
+
+  async #judge(view: TableName, meaning: Statement, search: Search): Promise<Reach> {
     if (meaning.route !== 'read') return REACH.SESSION;
     let reach: Reach = meaning.callsReadFunction ? REACH.READ_FUNCTIONS : REACH.ROWS;
     for (const inner of meaning.tables) {
-      const found = await this.#follow({ schema: inner.schema || table.schema, name: inner.name }, replica, visited);
+      const found = await this.#follow({ schema: inner.schema || view.schema, name: inner.name }, search);
       // MySQL stores the names of tables with their schema. One that the account cannot see may be any view.
       reach = furthest(reach, found ?? (inner.schema === '' ? REACH.ROWS : REACH.SESSION));
     }
     return reach;
   }
 }
+
+/** The lookups for one read. `visited` has their results, so that each name is asked for once. */
+type Search = Readonly<{ reader: Reader; replica: BackendSession; visited: Map<string, Reach | null> }>;
 
 const caches = new WeakMap<object, ViewCache>();
 
@@ -127,15 +153,28 @@ export type Reader = Readonly<{
   trusts: Watermark | null;
 }>;
 
-/** A view that is replaced through another worker or port is judged by its old definition for at most this long. */
+/** A table that gives way to a view through another worker or port counts as a table for at most this long. */
 const CACHE_MS = 1000;
 const ENTRIES_MAX = 50_000;
-const NESTED_TABLES_MAX = 200;
+const VIEWS_MAX = 5000;
+const TABLES_MAX = 200;
 
 const furthest = (a: Reach, b: Reach): Reach => (a > b ? a : b);
 
 const keyOf = ({ schema, name }: TableName, { user, database }: Reader): string =>
   `${user}\0${schema || database}\0${name}`;
+
+/** Null if the name is no longer a view that the account may see, or if it is not the same in all character sets. */
+async function digestOfView({ schema, name }: TableName, replica: BackendSession): Promise<string | null> {
+  if (!/^[\w$ -]+$/.test(schema + name)) return null;
+  try {
+    const text = (await replica.query(`SHOW CREATE VIEW \`${schema}\`.\`${name}\``)).rows[0]?.[1];
+    return typeof text === 'string' ? hash('sha256', text) : null;
+  } catch (error) {
+    if (!(error instanceof ServerRefused) || error.errno === QUERY_INTERRUPTED) throw error;
+    return null;
+  }
+}
 
 /** The query gives the same bytes whatever character sets, sql_mode and limits the client has set. */
 function definitionQuery({ schema, name }: TableName): string {

@@ -184,33 +184,67 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
     await connection.end();
   });
 
-  /** Returns what a session reads from a view that was replaced behind the worker's back, after it had read it. */
-  async function readReplaced(state: string, expression: string): Promise<string> {
-    await servers.both('CREATE OR REPLACE VIEW d.replaced AS SELECT name FROM d.who');
+  const PLAIN_VIEW = 'CREATE VIEW d.replaced AS SELECT name FROM d.who';
+  const TABLE = "CREATE TABLE d.replaced (name TEXT); INSERT INTO d.replaced VALUES ('slave')";
+  const READ = 'SELECT name FROM replaced';
+
+  /** Returns what a session reads under a name that became another view behind the worker's back, after it had read it. */
+  async function readReplaced(before: string, state: string, expression: string, sql = READ): Promise<string> {
+    await servers.both(before);
     await using proxy = await servers.proxy();
     const connection = await dial(proxy);
     onTestFinished(() => connection.destroy());
-    expect(await who(connection, 'SELECT name FROM replaced')).toBe('slave');
-    await servers.both(`ALTER VIEW d.replaced AS SELECT ${expression} AS name`);
-    await write(connection, state);
-    return await who(connection, 'SELECT name FROM replaced');
+    try {
+      // From the third read on, the port only checks whether a view has changed.
+      for (let i = 0; i < 3; i += 1) expect(await who(connection, sql)).toBe('slave');
+    } finally {
+      await servers.both(`DROP ${before === TABLE ? 'TABLE' : 'VIEW'} IF EXISTS d.replaced`);
+    }
+    await servers.both(`CREATE VIEW d.replaced AS SELECT ${expression} AS name`);
+    try {
+      await write(connection, state);
+      return await who(connection, sql);
+    } finally {
+      await servers.both('DROP VIEW d.replaced');
+    }
   }
 
   it.each([
     ['SET @last = 7', 'd.last() <=> 7'],
     ["DO GET_LOCK('r', 10)", "IS_USED_LOCK('r') <=> CONNECTION_ID()"],
     ["INSERT INTO t (v) VALUES ('')", 'LAST_INSERT_ID() > 0'],
-  ])('a view that is replaced through another node sees the session after %s', async (state, expression) => {
-    expect(await readReplaced(state, expression)).toBe('1');
+  ])('a view or table that is replaced through another node sees the session after %s', async (state, expression) => {
+    for (const before of [PLAIN_VIEW, TABLE]) expect(await readReplaced(before, state, expression)).toBe('1');
   });
 
-  it('without the rule, the replica answers for such a view', async () => {
-    onTestFinished(switchOff('stateful-reads-look-views-up'));
+  const WHO_RUNS_IT = '(SELECT name FROM d.who WHERE CONNECTION_ID() > 0)';
+
+  it.each([
+    [PLAIN_VIEW, READ],
+    [`${PLAIN_VIEW}; CREATE OR REPLACE VIEW d.around AS SELECT name FROM d.replaced`, 'SELECT name FROM around'],
+  ])('a view that is replaced through another node is judged anew for any session: %s', async (before, sql) => {
+    expect(await readReplaced(before, 'DO 0', WHO_RUNS_IT, sql)).toBe('master');
+  });
+
+  it('so is a view that did not exist a moment ago', async () => {
+    await using proxy = await servers.proxy();
+    const connection = await dial(proxy);
+    await expect(connection.query('SELECT name FROM later')).rejects.toMatchObject({ errno: 1146 });
+    await servers.both(`CREATE VIEW d.later AS SELECT ${WHO_RUNS_IT} AS name`);
+    expect(await who(connection, 'SELECT name FROM later')).toBe('master');
+    await connection.end();
+  });
+
+  it.each([
+    ['stateful-reads-look-views-up', TABLE, 'SET @last = 7'],
+    ['views-are-looked-up-for-each-read', PLAIN_VIEW, 'DO 0'],
+  ] as const)('without the rule %s, the replica answers for such a view', async (rule, before, state) => {
+    onTestFinished(switchOff(rule));
     // The cached definition may expire before the second read of a slow run.
     await eventually(
       'a wrong answer',
       30_000,
-      async () => (await readReplaced('SET @last = 7', 'd.last()')) === 'null',
+      async () => (await readReplaced(before, state, WHO_RUNS_IT)) === 'slave',
     );
   });
 
