@@ -92,6 +92,8 @@ export const RULES = {
   'hidden-lock-ends-with-its-master': 'a session for which a trigger or view may hold a lock ends with its master',
   // KILL.
   'connection-ids-are-distinct': 'no two servers give clients the same connection id',
+  'open-ids-are-not-given-again':
+    'after the members have changed, no client gets the id of a session that is still open on another server',
   // Batched apply.
   'batches-need-every-member': "no batch is sent before the log says that every member's build supports them",
   'batch-waits-for-its-dependencies':

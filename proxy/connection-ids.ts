@@ -8,11 +8,13 @@ import { encodePacket } from '../mysql/protocol/packet.ts';
  *
  * Every mysqld counts its ids up from 1, and no setting changes that. So the proxy gives a client only a connection
  * whose id equals the node's id modulo a step, as auto_increment_increment does for rows. It skips any other connection
- * after its greeting, and opens the next one.
+ * after its greeting, and opens the next one. id-survey.ts handles a change of the step.
  */
 export class ConnectionIds {
-  /** It comes with each view. With 1, nothing is skipped. */
-  step = 1;
+  /** The current step comes first. An id has to fit the former ones too, while other proxies may still use them. */
+  #steps: readonly number[] = [1];
+  /** For each node, the ids of its open sessions that belong to another node by the current step. */
+  readonly #strays = new Map<number, ReadonlySet<number>>();
   readonly #clock: Clock;
   readonly #log: Logger;
   /** For each node, how many skipped connections its mysqld should have closed by now. */
@@ -23,10 +25,33 @@ export class ConnectionIds {
     this.#log = log;
   }
 
+  /** With 1, nothing is skipped. */
+  get step(): number {
+    return this.#steps[0]!;
+  }
+
+  changeStep(step: number): void {
+    this.#steps = step === 1 ? [1] : [...new Set([step, ...this.#steps])];
+    if (step === 1) this.#strays.clear();
+  }
+
+  forgetFormerSteps(): void {
+    this.#steps = [this.step];
+  }
+
+  setStrays(node: number, ids: readonly number[]): void {
+    this.#strays.set(node, new Set(ids));
+  }
+
   /** Whether a connection with this id has to be skipped. `skipped` counts those before it for the same client. */
   mustSkip(node: number, id: number, skipped: number): boolean {
-    const foreign = id % this.step !== node % this.step && ruleHolds('connection-ids-are-distinct');
-    return foreign && skipped < SKIPS_MAX && !this.#overdue.get(node);
+    if (skipped >= SKIPS_MAX || this.#overdue.get(node)) return false;
+    if (this.#isStray(id) && ruleHolds('open-ids-are-not-given-again')) return true;
+    return this.#steps.some((step) => id % step !== node % step) && ruleHolds('connection-ids-are-distinct');
+  }
+
+  #isStray(id: number): boolean {
+    return this.#strays.values().some((ids) => ids.has(id));
   }
 
   /**
@@ -57,17 +82,18 @@ export class ConnectionIds {
   }
 }
 
-/** The smallest step that gives each of these nodes ids of its own, or STEP_MAX. */
+/** The smallest step that gives each of these nodes ids of its own. */
 export function idStepOf(nodes: readonly number[]): number {
   let step = 1;
-  while (step < STEP_MAX && new Set(nodes.map((node) => node % step)).size < nodes.length) step += 1;
+  while (new Set(nodes.map((node) => node % step)).size < new Set(nodes).size) step += 1;
   return step;
 }
 
-/** A client's connection costs this many connections to mysqld on average, so it is limited. */
-const STEP_MAX = 8;
-/** Concurrent clients take each other's ids. The chance of losing this often in a row is below 1 in 10¹¹. */
-const SKIPS_MAX = 200;
+/**
+ * Concurrent clients take each other's ids. With a step of 32, the chance of losing this often in a row is below 1 in
+ * 10²⁰. The limit only stops a loop at a server that does not count its ids up.
+ */
+const SKIPS_MAX = 2000;
 const CLOSE_MS = 1000;
 /** This is too short for a login, so mysqld closes the connection without looking at any account. */
 const NO_LOGIN = encodePacket(Buffer.from([0]), 1);

@@ -1,6 +1,7 @@
 import type { Clock, Logger } from '../base/ports.ts';
 import type { NodeAddress } from '../base/topology.ts';
 import { ConnectionIds } from './connection-ids.ts';
+import { IdSurvey } from './id-survey.ts';
 import type { ProxyLimits } from './limits.ts';
 import { Logins } from './logins.ts';
 import { Networks } from './networks.ts';
@@ -10,7 +11,14 @@ import { type Confirmation, ReadConfirmer } from './routing/read-confirmer.ts';
 import { NO_VIEW, type ProxyView } from './routing/view.ts';
 import type { ReadFloor } from './split/consistency/read-floor.ts';
 import type { SplitLimits } from './split/host.ts';
-import { SplitPort, type SplitSettings, type SplitStats } from './split/split-port.ts';
+import { AccountLookup } from './split/login/account-lookup.ts';
+import {
+  backendHostOf,
+  type ServerAccess,
+  SplitPort,
+  type SplitSettings,
+  type SplitStats,
+} from './split/split-port.ts';
 
 // This file runs the client ports of one proxy worker process.
 
@@ -34,6 +42,8 @@ export type ProxyWorkerOptions = Readonly<{
   split?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
   /** If set, the master serves the read-only port while no replica is healthy, in connections that cannot write. */
   readOnlyFallback?: Readonly<{ limits: SplitLimits; settings: SplitSettings }>;
+  /** For the worker's own queries. The default is that of the statement-aware port. */
+  serverAccess?: ServerAccess;
   /** This is fastClock in production, because it is read for every chunk. */
   clock: Clock;
   log: Logger;
@@ -45,7 +55,7 @@ export type ProxyStats = Readonly<{ view: ProxyView; rw: PortStats; ro: PortStat
 export class ProxyWorker implements AsyncDisposable {
   readonly #guard: LeaseGuard;
   readonly #confirmer: ReadConfirmer | null;
-  readonly #ids: ConnectionIds;
+  readonly #survey: IdSurvey;
   readonly #rw: ProxyPort;
   readonly #ro: ProxyPort;
   readonly #split: SplitPort | null;
@@ -65,9 +75,8 @@ export class ProxyWorker implements AsyncDisposable {
     this.#confirmer = confirm === undefined ? null : new ReadConfirmer(clock, confirm);
     this.#limits = limits;
     this.#clock = clock;
-    this.#ids = new ConnectionIds(clock, log);
     const common = {
-      ids: this.#ids,
+      ids: new ConnectionIds(clock, log),
       guard: this.#guard,
       logins: new Logins(limits),
       confirmer: this.#confirmer,
@@ -79,7 +88,10 @@ export class ProxyWorker implements AsyncDisposable {
       clock,
       log,
     };
-    const { readOnlyFallback } = options;
+    const { readOnlyFallback, serverAccess = options.split?.settings } = options;
+    // It has a lookup of its own, so that a server which lacks the account so far does not pause those of logins.
+    const lookup = serverAccess && new AccountLookup(backendHostOf(common, serverAccess), serverAccess.ownPasswords);
+    this.#survey = new IdSurvey(common.ids, lookup ?? null, clock);
     this.#fallback =
       readOnlyFallback === undefined ? null : new SplitPort({ ...common, ...readOnlyFallback, readOnly: true });
     this.#rw = new ProxyPort({ kind: 'rw', ...common, fallback: null });
@@ -113,7 +125,8 @@ export class ProxyWorker implements AsyncDisposable {
     if (view.seq < this.#view.seq) return;
     this.#view = view;
     this.#guard.setView(view);
-    this.#ids.step = this.#limits.distinctIds === true ? (view.idStep ?? 1) : 1;
+    const step = this.#limits.distinctIds === true ? (view.idStep ?? 1) : 1;
+    this.#survey.update(step, view.master === null ? view.replicas : [view.master, ...view.replicas]);
     this.#rw.setView(view);
     this.#fallback?.setView(view);
     this.#ro.setView(view);
@@ -152,6 +165,7 @@ export class ProxyWorker implements AsyncDisposable {
 
   async #close(): Promise<void> {
     this.#cancelWatch();
+    this.#survey.close();
     this.#confirmer?.close();
     await Promise.all([this.#rw.close(), this.#ro.close(), this.#split?.close(), this.#fallback?.close()]);
   }

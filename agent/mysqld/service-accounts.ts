@@ -91,6 +91,7 @@ export const CLUSTER_ACCOUNTS: readonly ServiceAccount[] = [
     tables: [
       ['mysql', 'user', 'SELECT'],
       ['performance_schema', 'session_connect_attrs', 'SELECT'],
+      ['performance_schema', 'threads', 'SELECT'],
     ],
   }),
 ];

@@ -90,6 +90,19 @@ export type SplitPortOptions = Readonly<{
   log: Logger;
 }>;
 
+/** How a worker reaches and verifies servers, and logs in there with its own account. */
+export type ServerAccess = Pick<SplitSettings, 'serverCa' | 'serverNames' | 'ownPasswords'>;
+
+export function backendHostOf(
+  options: Omit<SplitPortOptions, 'limits' | 'settings'> & Readonly<{ limits: Pick<SplitLimits, 'backendConnectMs'> }>,
+  { serverCa, serverNames }: ServerAccess,
+): BackendHost {
+  const { clock, guard, confirmer, readBuffer, sendsHeader, limits } = options;
+  const ids = options.ids ?? new ConnectionIds(clock, options.log);
+  const connectMs = limits.backendConnectMs;
+  return { clock, guard, ids, confirmer, readBuffer, connectMs, sendsHeader, serverCa, serverNames };
+}
+
 /** The listener of the statement-aware port and its sessions. */
 export class SplitPort implements SplitHost {
   readonly clock: Clock;
@@ -128,17 +141,7 @@ export class SplitPort implements SplitHost {
     this.log = options.log;
     this.limits = limits;
     this.logins = options.logins;
-    this.backend = {
-      clock,
-      guard: options.guard,
-      ids: options.ids ?? new ConnectionIds(clock, options.log),
-      confirmer: options.confirmer,
-      readBuffer: options.readBuffer,
-      connectMs: limits.backendConnectMs,
-      sendsHeader: options.sendsHeader,
-      serverCa: settings.serverCa,
-      serverNames: settings.serverNames,
-    };
+    this.backend = backendHostOf(options, settings);
     this.keys = new PortKeys(settings.certificate, () => clock.wall());
     this.accounts = new AccountLookup(this.backend, settings.ownPasswords);
     this.savedLogins = new SavedLogins(this.accounts);

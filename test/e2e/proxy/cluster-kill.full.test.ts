@@ -49,6 +49,7 @@ it.runIf(FULL)('KILL QUERY ends a read on a replica through every port of a clus
   // Between hosts, only the port's own account can see the sessions of another node.
   const grants = await cluster.adminQuery(replicas[0]!.id, 'SHOW GRANTS FOR phxsql_proxy');
   expect(JSON.stringify(grants)).toContain('`performance_schema`.`session_connect_attrs`');
+  expect(JSON.stringify(grants)).toContain('`performance_schema`.`threads`');
 });
 
 it.runIf(FULL)(

@@ -8,7 +8,8 @@ it.each([
   [[1, 2, 3], 3],
   [[1, 2, 4], 4],
   [[1, 2, 3, 4, 5], 5],
-  [[1, 2, 3, 4, 5, 6, 7, 8, 9], 8],
+  [[1, 2, 3, 4, 5, 6, 7, 8, 9], 9],
+  [[1, 3, 9, 11], 7],
 ])('nodes %j get connection ids with a step of %i', (nodes, step) => {
   expect(idStepOf(nodes)).toBe(step);
 });

@@ -14,7 +14,7 @@ import { nodes } from './fakes.ts';
 const worker = await startProxyWorker({
   self: nodes(1)[0]!,
   listen: { host: process.argv[2] ?? '127.0.0.1', rw: 0, ro: 0 },
-  limits: { ...DEFAULT_PROXY_LIMITS, handshakeMs: 600_000 }, // what passes here begins with no login
+  limits: { ...DEFAULT_PROXY_LIMITS, distinctIds: true, handshakeMs: 600_000 }, // what passes here begins with no login
   split: { limits: DEFAULT_SPLIT_LIMITS, settings: DEFAULT_SPLIT_SETTINGS },
   clock: fastClock,
   log: silentLogger,
