@@ -18,8 +18,9 @@ import { machine } from '../machine.ts';
 import { median } from '../matrix.ts';
 
 const STEPS = [1, 3, 5];
-const ROUNDS = 5;
-const RUN_MS = 700;
+const ROUNDS = 21;
+/** Short runs in turn let other load on the machine affect all steps alike. */
+const RUN_MS = 150;
 const LEASE_MS = 3_600_000;
 
 await using server = await startTestMysqld({ name: 'connects' });
