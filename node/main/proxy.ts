@@ -42,6 +42,7 @@ export async function runProxy(): Promise<void> {
       : {}),
     ...(split === undefined ? {} : { split: { ...splitOptions(config, live), floor } }),
     ...(fallsBack ? { readOnlyFallback: fallbackOptions(config, live) } : {}),
+    serverAccess: splitOptions(config, live).settings,
     clock: fastClock,
     log,
   });
