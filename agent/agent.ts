@@ -107,6 +107,8 @@ class AgentRunner implements Agent {
   #reason = 'starts';
   #exposure: Exposure = { servingWrites: false, attachEpoch: 0, reachable: true };
   #failure = '';
+  /** Why mysqld did not start last time. The status keeps showing it during the next attempt. */
+  #startFailure = '';
   #cure: Remedy = 'person';
   #masterEpoch = 0;
   /** Until then a proxy may take this node for the master. */
@@ -218,7 +220,7 @@ class AgentRunner implements Agent {
     if (copyBase !== '') this.#reported.forget();
     const settings = this.#options.settings?.();
     return composeReport(this.#context, {
-      reason: this.#reason,
+      reason: this.#shownReason(),
       gtidExecuted: this.#reported.report(watch.probe?.gtidExecuted, watch.unsynced, clock.now()),
       epoch: this.#masterEpoch,
       exposure: this.#exposure,
@@ -242,6 +244,12 @@ class AgentRunner implements Agent {
       dataBytes: this.#tasks.housekeeping.dataBytes,
       readersWait: this.#tasks.batchedApply.readersWait,
     });
+  }
+
+  #shownReason(): string {
+    const failure = this.#startFailure;
+    if (failure === '' || this.#role !== 'recovering' || this.#reason === failure) return this.#reason;
+    return `${this.#reason}; last time, ${failure}`;
   }
 
   async shutdown(): Promise<void> {
@@ -300,10 +308,12 @@ class AgentRunner implements Agent {
       try {
         await this.#perform(action);
         this.#failures = 0;
+        this.#startFailure = '';
         await this.#rest.sleep(SETTLE_MS);
       } catch (error) {
         if (error instanceof InvariantError) throw error;
         const told = error instanceof EndedAtStart && (await this.#recloner?.startFailed(this.#context, error));
+        this.#startFailure = error instanceof EndedAtStart && !this.#stopping ? adviceOf(told || error) : '';
         await this.#onFailure(action, told || error);
       }
     }
@@ -416,6 +426,7 @@ class AgentRunner implements Agent {
       }
       case 'reprovision':
         this.#leave();
+        this.#startFailure = '';
         return await this.#recloner?.run(context, action.kind, action.reason, this.#applierStop.blockedAt);
       case 'repairDeletes':
         if (await this.#cascadeRepair.tryNext(context)) await this.#perform({ do: 'settle', reason: action.reason });

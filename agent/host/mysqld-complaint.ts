@@ -15,8 +15,9 @@ export function complaintIn(log: string): string {
       lines.findLastIndex((line) => BEGINNING.test(line)),
     ),
   );
-  const said = last.map((line) => ERROR_LINE.exec(line)?.[1]).find((text) => text !== undefined);
-  return said === undefined ? '' : said.trim().slice(0, TEXT_MAX);
+  const [first = '', second = ''] = last.flatMap((line) => ERROR_LINE.exec(line)?.[1]?.trim() ?? []);
+  // An error that ends in a colon continues on the next line.
+  return (first.endsWith(':') ? `${first} ${second}`.trim() : first).slice(0, TEXT_MAX);
 }
 
 /** Returns the first errors in the stderr of a mysqld that ran one command, or its last lines if there are none. */

@@ -23,7 +23,7 @@ import {
 } from './reclone-plan.ts';
 import { type EndedAtStart, startMysqld, takeDown } from './recovery.ts';
 import { ReplayOrClone } from './replay-or-clone.ts';
-import { refusesSetting, signatureOf } from './start-failure.ts';
+import { concernsRunFiles, refusesSetting, signatureOf } from './start-failure.ts';
 
 const BARRIER_MS_MAX = 3_000;
 /** The pause after a refusal that changed nothing. */
@@ -72,6 +72,11 @@ export class Recloner {
   /** The signatures of the failures since the node was last a replica. A restart of the node allows new attempts. */
   #seen: string[] = [];
   #copiedFromMaster = false;
+  /**
+   * Why mysqld did not start with the current copy; '' if it did. When InnoDB fails at the first start after a CLONE,
+   * MySQL rolls the clone back. The next start then succeeds, with the empty data directory from before.
+   */
+  #copyFailure = '';
   /** The recent copies that an applier error made necessary. */
   #afterErrors: readonly Readonly<{ signature: string; at: number }>[] = [];
   /** Not null while a node that began without data replays the log. */
@@ -117,11 +122,13 @@ export class Recloner {
     try {
       if (this.#journal === null) await this.#begin(context, kind, reason);
       else if (this.#journal.step === 'settle') {
-        const times = this.#timesSeen(reason);
-        if (times > 0 && (this.#copiedFromMaster || times + 1 >= UNFIT_COPIES_MAX)) {
+        const rolledBack = this.#copyFailure !== '' && reason.endsWith(this.#copyFailure);
+        const failure = rolledBack ? this.#copyFailure : reason;
+        const times = this.#timesSeen(failure);
+        if (times > 0 && (rolledBack || this.#copiedFromMaster || times + 1 >= UNFIT_COPIES_MAX)) {
           throw new RetryLaterError(`${reason}; ${NO_MORE_COPIES}`);
         }
-        this.#seen.push(signatureOf(reason));
+        this.#seen.push(signatureOf(failure));
         // Another copy from that donor may be no better, because no copy includes the GTIDs that its mysqld has only in
         // memory (agent/recovery/prefix-holes.ts).
         this.#failed(this.#journal.donor);
@@ -137,12 +144,16 @@ export class Recloner {
       this.#notBefore = clock.now() + pauseMs;
       const before = this.#said;
       this.#said = failed > 0 ? `copy ${failed} failed: ${text}` : text;
-      if (this.#said !== before)
+      const gaveUp = text.endsWith(NO_MORE_COPIES);
+      if (this.#said !== before && gaveUp) {
+        log.event('reprovision', NO_MORE_COPIES, { reason });
+      } else if (this.#said !== before) {
         log.event('reprovision', 'the re-clone has not finished and will be retried', {
           reason: text,
           failed,
           pauseMs,
         });
+      }
       throw error instanceof RetryLaterError || error instanceof CopyFailed ? new RetryLaterError(text) : error;
     }
   }
@@ -163,10 +174,11 @@ export class Recloner {
     // (agent/roles/xa.ts).
     const prepared = GtidSet.of(...(context.views.view?.xa?.prepared ?? []).map(({ gtid }) => gtid));
     if (!GtidSet.parse(journal.base).subtract(prepared).isSubsetOf(executed)) {
-      throw new NeedsRepairError(
-        `the copy from node ${journal.donor} lacks transactions that the donor had executed`,
-        'reprovision',
-      );
+      const fault =
+        this.#copyFailure === ''
+          ? 'lacks transactions that the donor had executed'
+          : `was rolled back, because ${this.#copyFailure}`;
+      throw new NeedsRepairError(`the copy from node ${journal.donor} ${fault}`, 'reprovision');
     }
     await this.#host.removeJournal();
     this.#journal = null;
@@ -211,8 +223,12 @@ export class Recloner {
   async startFailed(context: AgentContext, error: EndedAtStart): Promise<Error> {
     const journal = this.#journal;
     if (context.stopping() || (journal === null && !error.byItself)) return error;
+    if (journal?.step === 'settle' && error.byItself) this.#copyFailure = error.message;
     if (refusesSetting(error.complaint) && ruleHolds('refused-setting-is-not-damage')) {
       return new RetryLaterError(`${error.message}; mysqld refuses a setting, so the data is kept: correct [mysqld]`);
+    }
+    if (concernsRunFiles(error.complaint)) {
+      return new RetryLaterError(`${error.message}; this is no fault of the data, so the data is kept`);
     }
     this.#starts += 1;
     if (this.#starts % STARTS_MAX === 0) {
@@ -361,6 +377,7 @@ export class Recloner {
       server.admin.reset();
     }
     this.#starts = 0;
+    this.#copyFailure = '';
     // The copy holds all these GTIDs, but its mysqld will not list the XA PREPAREs that the donor had only in memory.
     await server.note?.(donor.gtidExecuted);
     await server.skipped?.save(donor.skipped);

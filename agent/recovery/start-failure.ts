@@ -24,6 +24,13 @@ const ABOUT_A_SETTING = new RegExp(
 export const refusesSetting = (complaint: string): boolean => ABOUT_A_SETTING.test(complaint);
 
 /**
+ * A message about the PID file or the socket. The trial with an empty data directory uses its own, so it would succeed
+ * and make the data look guilty.
+ */
+export const concernsRunFiles = (complaint: string): boolean =>
+  /\bPID file|mysqld\.pid|unix socket|mysqld\.sock/i.test(complaint);
+
+/**
  * Two failures with the same signature are the same failure. Page numbers, positions and GTIDs differ between copies.
  */
 export const signatureOf = (reason: string): string => reason.replace(/[0-9a-f-]{36}|\d+/g, '#');

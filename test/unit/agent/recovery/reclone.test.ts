@@ -60,9 +60,9 @@ class Scene {
     return this.#life.base;
   }
 
-  run(kind: RecloneKind = 'diverged', blockedAt = ''): Promise<string> {
+  run(kind: RecloneKind = 'diverged', blockedAt = '', reason = 'T9 is in no log'): Promise<string> {
     return this.world.done(
-      this.#life.run(this.agent.context, kind, 'T9 is in no log', blockedAt).then(
+      this.#life.run(this.agent.context, kind, reason, blockedAt).then(
         () => 'copied',
         (error: Error) => error.message,
       ),
@@ -417,6 +417,19 @@ describe('a node that a copy does not cure', () => {
     expect(scene.facts.underWay).toBe(false);
     await scene.comeBack();
     expect(scene.host.journal).toBeNull();
+  });
+
+  test("stops cloning, and gives mysqld's reason, when MySQL rolls back a copy with which it fails as before", async () => {
+    const scene = await Scene.begin();
+    scene.host.offer(2, LOGGED);
+    scene.host.copies.set(102, async () => []);
+    await failsToStart(scene, 'Cannot read page 17');
+    expect(await scene.run()).toBe('copied');
+    await failsToStart(scene, 'Cannot read page 4', 1);
+    const reason = await scene.comeBack().then(String, (error: Error) => error.message);
+    expect(reason).toMatch(/^the copy from node 2 was rolled back, because .*Cannot read page 4/);
+    expect(await scene.run('diverged', '', reason)).toMatch(/Cannot read page 4.*has stopped cloning/);
+    expect(scene.host.done.filter((step) => step === 'clone')).toHaveLength(1);
   });
 
   test('stops cloning when a second copy from the master is unfit for the same reason', async () => {
