@@ -161,7 +161,8 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
-          # The supervisor restarts the node's other processes. This probe covers the supervisor itself.
+          # /live answers while the node runs, with or without a majority. The node restarts its own processes, so this
+          # probe is only the last resort.
           livenessProbe:
             httpGet: { path: /live, port: http }
             initialDelaySeconds: 60
