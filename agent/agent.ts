@@ -30,6 +30,7 @@ import { move } from './roles/roles.ts';
 import { stopMysqld } from './roles/shutdown.ts';
 import { handOver } from './roles/switchover.ts';
 import { TakeOver } from './roles/take-over.ts';
+import { StallWatch } from './stalls/stall-watch.ts';
 import { Follower } from './standby/follower.ts';
 import { storeSetOf } from './store-set.ts';
 import { SuspendDetector } from './suspend-detector.ts';
@@ -93,6 +94,7 @@ class AgentRunner implements Agent {
   readonly #context: AgentContext;
   readonly #keeper: LeaseKeeper;
   readonly #disk: DiskProbe;
+  readonly #stalls: StallWatch | null;
   readonly #suspend: SuspendDetector;
   readonly #rest: LoopTimer;
   readonly #takeOver = new TakeOver();
@@ -168,6 +170,7 @@ class AgentRunner implements Agent {
       clock,
       () => server.diskWrites?.() ?? Promise.resolve(null),
     );
+    this.#stalls = options.stalls === undefined ? null : new StallWatch(this.#context, this.#disk, options.stalls);
     this.#suspend = new SuspendDetector(clock);
     this.#keeper = new LeaseKeeper({
       client,
@@ -288,6 +291,7 @@ class AgentRunner implements Agent {
   #close(): void {
     this.#keeper.drop();
     this.#disk.stop();
+    this.#stalls?.stop();
     this.#stopExits();
     this.#context.watch.close();
     this.#context.views.close();
@@ -523,6 +527,8 @@ class AgentRunner implements Agent {
     this.#reason = reason;
     if (before !== role) {
       this.#context.log.event('role', 'role', { from: before, to: role, reason });
+      if (role === 'master') this.#stalls?.start(this.#masterEpoch);
+      else this.#stalls?.stop();
       void this.#context.views.push();
     }
   }

@@ -6,6 +6,7 @@ import type { MysqldAdmin } from './mysqld/mysqld-admin.ts';
 import type { MysqldServer } from './mysqld/mysqld-server.ts';
 import type { MysqldWatch } from './mysqld/mysqld-watch.ts';
 import type { RecloneOptions } from './recovery/clone-host.ts';
+import type { StallOptions } from './stalls/stall-news.ts';
 import type { Durations, Timeline } from './timeline.ts';
 import type { ViewKeeper } from './view-keeper.ts';
 
@@ -55,6 +56,8 @@ export type AgentOptions = Readonly<{
   logReplicaUpdates?: boolean;
   /** If absent, a node that needs new data reports that and waits. */
   reprovision?: RecloneOptions;
+  /** If absent, the master does not watch for stalled commits. */
+  stalls?: StallOptions;
   /** What the node has made of its settings. It goes into every report. */
   settings?: () => Readonly<{ report: SettingsReport; warnings: readonly string[] }>;
 }>;

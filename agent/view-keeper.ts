@@ -60,7 +60,17 @@ export class ViewKeeper {
 
   /** null while binlogsvr does not answer. */
   get view(): View | null {
-    return this.#options.clock.now() - this.#heardAt > VIEW_AGE_MS_MAX ? null : this.#view;
+    return this.silentMs > VIEW_AGE_MS_MAX ? null : this.#view;
+  }
+
+  /** The newest view, however old it is. */
+  get lastView(): View | null {
+    return this.#view;
+  }
+
+  /** The time since binlogsvr last sent a view. */
+  get silentMs(): number {
+    return this.#options.clock.now() - this.#heardAt;
   }
 
   /**

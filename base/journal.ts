@@ -1,6 +1,6 @@
 /** The kinds of event that a node keeps in its journal, which `phxsql events` shows. */
 export const EVENT_KINDS = [
-  'writes', // writes stopped or resumed
+  'writes', // writes stopped, were throttled, or resumed
   'election', // the replicated log decided who is master
   'failover', // the steps of an unplanned change of master, as one node saw them
   'switchover', // the steps of a planned one, even if it was undone

@@ -11,7 +11,6 @@ import { dyingWithUs, runCommand } from '../../base/system/run-command.ts';
 import { decodeText, parsePassword } from '../../base/text/secret-text.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
 import { renderMyCnf, type UserSettings } from '../mysqld/my-cnf.ts';
-import type { MysqldAdmin } from '../mysqld/mysqld-admin.ts';
 import { mysqldCommand, mysqldEnv } from '../mysqld/mysqld-command.ts';
 import type { MysqldHost, MysqldProcess } from '../mysqld/mysqld-host.ts';
 import type { LocalBinlog, MysqldProcesses, MysqldServer, StandbyHost, StartOptions } from '../mysqld/mysqld-server.ts';
@@ -62,7 +61,7 @@ export type LocalMysqldOptions = Readonly<{
 
 /** The mysqld of this machine: its socket, processes and files. */
 export class LocalMysqld implements MysqldServer {
-  readonly admin: MysqldAdmin;
+  readonly admin: SqlMysqldAdmin;
   readonly processes: MysqldProcesses;
   readonly unlogged: NonNullable<MysqldServer['unlogged']>;
   readonly binlog: LocalBinlog;

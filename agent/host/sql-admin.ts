@@ -16,6 +16,7 @@ import {
   sqlErrno,
   type Waiter,
 } from '../mysqld/mysqld-admin.ts';
+import { BUSY_WRITERS_SQL, type BusyWriter, busyWritersIn } from '../stalls/busy-writers.ts';
 import { SOURCE_CHANNEL } from '../standby/source-channel.ts';
 import { AdminConnection, isAtConnectionLimit, type MysqlLogin } from './admin-connection.ts';
 
@@ -299,6 +300,12 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     } finally {
       lane.destroy();
     }
+  }
+
+  /** Uses a probe's connection. Returns null unless both are free, so that the next probe still finds one. */
+  busyWriters(): Promise<readonly BusyWriter[]> | null {
+    if (this.#probes.some((lane) => lane.busy || !lane.open)) return null;
+    return this.#probes[1].run([BUSY_WRITERS_SQL], PROBE_MS_MAX).then(([rows = []]) => busyWritersIn(rows));
   }
 
   async waiters(): Promise<readonly Waiter[]> {

@@ -15,6 +15,7 @@ const SAME_CHANGE_MS = 5_000;
  */
 export function mergeJournals(journals: Iterable<readonly JournalEntry[]>): readonly MergedEntry[] {
   const entries = new Map([...journals].flat().map((entry) => [keyOf(entry), entry]));
+  const isSameEvent = sameEventAmong([...entries.values()]);
   const byStory = new Map<string, JournalEntry[][]>();
   for (const entry of [...entries.values()].sort(byTime)) {
     const groups = byStory.get(storyOf(entry)) ?? [];
@@ -36,19 +37,36 @@ function storyOf(entry: JournalEntry): string {
   return entry.kind === 'writes' ? `${state}/${epoch}` : keyOf(entry);
 }
 
-export function isSameEvent(a: JournalEntry, b: JournalEntry): boolean {
+/** Returns the test for whether two entries are about the same event. It knows the ends of stalls from `entries`. */
+export function sameEventAmong(entries: readonly JournalEntry[]): (a: JournalEntry, b: JournalEntry) => boolean {
+  const resumed = entries.filter(({ kind, facts }) => kind === 'writes' && facts['state'] === 'resumed');
+  const ends = new Map(resumed.map(({ facts, at }) => [facts['since'], at]));
+  return (a, b) => isSameEvent(a, b, ends);
+}
+
+/** `ends` maps the start of a period without writes to its end. */
+function isSameEvent(a: JournalEntry, b: JournalEntry, ends: ReadonlyMap<unknown, number>): boolean {
   if (storyOf(a) !== storyOf(b)) return false;
   if (a.kind !== 'writes' || keyOf(a) === keyOf(b)) return true;
   if (a.node === b.node) return false;
+  // The other nodes see a stall only when the lease ends, which may be much later. What they see after it is new.
+  const [stall, other] = a.facts['stall'] === true ? [a, b] : [b, a];
+  if (stall.facts['stall'] === true && stall.facts['state'] === 'stopped') {
+    return other.at >= stall.at - SAME_CHANGE_MS && other.at <= (ends.get(stall.at) ?? Number.POSITIVE_INFINITY);
+  }
   // A new master opens for writes only once, however late a node learns of it.
   const newMaster = ({ facts }: JournalEntry): boolean =>
     facts['state'] === 'resumed' && facts['stoppedEpoch'] !== facts['epoch'];
   return (newMaster(a) && newMaster(b)) || Math.abs(a.at - b.at) <= SAME_CHANGE_MS;
 }
 
-/** Keeps the earliest entry among those whose node knew the most. `group` is sorted by time. */
+/**
+ * Keeps the earliest entry among those whose node knew the most. A master that saw its commits stall knows the start
+ * and the cause better than the nodes that only saw its lease end. `group` is sorted by time.
+ */
 function mergeGroup(group: readonly JournalEntry[]): MergedEntry {
-  const doubt = ({ facts }: JournalEntry): number => Number(facts['local'] === true) + Number(facts['exact'] === false);
+  const doubt = ({ facts }: JournalEntry): number =>
+    Number(facts['local'] === true) + Number(facts['exact'] === false) - Number(facts['stall'] === true);
   const best = group.reduce((known, entry) => (doubt(entry) < doubt(known) ? entry : known));
   return { ...best, nodes: [...new Set(group.map(({ node }) => node))].sort((a, b) => a - b) };
 }

@@ -1,4 +1,4 @@
-import type { ClusterStatus } from '../status/status.ts';
+import { type ClusterStatus, tooFewVoters } from '../status/status.ts';
 import type { JournalEntry } from './entry.ts';
 
 /** Works out why writes stopped, from the status and the journals shortly afterwards. */
@@ -26,7 +26,11 @@ export function causeOfOutage(
   if (ofMaster.some(({ kind, facts }) => kind === 'node' && 'signal' in facts)) return cause(`${master} was stopped`);
   const { reachable, total } = status.voters;
   if (reachable * 2 <= total) {
-    return { text: status.writesStopped ?? '', local: self !== last.node, majorityLost: true };
+    return {
+      text: reachable === 0 ? 'no node is reachable' : tooFewVoters(status.voters),
+      local: self !== last.node,
+      majorityLost: true,
+    };
   }
   const left = ofMaster.findLast(({ kind, facts }) => kind === 'role' && facts['from'] === 'master');
   // The switchover that made this node master may be recent too.

@@ -1,6 +1,7 @@
 import { readFileSync, statSync } from 'node:fs';
 import { utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { Stall, StallNews } from '../../agent/stalls/stall-news.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { durationText } from '../../base/text/wording.ts';
@@ -9,6 +10,8 @@ import type { StatusCollector } from '../status/status-collector.ts';
 import { decodeEntry } from './entry.ts';
 import { JournalFile, readJournal } from './journal-file.ts';
 import { causeOfOutage, type LastMaster, type OutageCause } from './outage-cause.ts';
+import { PauseMeter } from './pause-meter.ts';
+import { causeOfStall } from './stall-cause.ts';
 
 // This file records the periods in which the cluster accepts no writes.
 
@@ -20,6 +23,7 @@ const TICK_MS = 5_000;
 /** The master's journal may tell of the cause this long before writes were seen to stop. */
 const CAUSE_BEFORE_MS = 2_000;
 const EVENTS_MAX = 100;
+const THROTTLE_CAUSE = 'no replica that could become master keeps up';
 
 export type OutageRecorderOptions = Readonly<{
   dataDir: string;
@@ -29,15 +33,24 @@ export type OutageRecorderOptions = Readonly<{
   clock: Clock;
 }>;
 
-type Stop = Readonly<{ since: number; cause: string }>;
+type Stop = Readonly<{ since: number; cause: string; stall?: true }>;
 /** The state file. Without `stop`, its modification time is when writes were last seen to work. */
 type Saved = Readonly<{ epoch: number; stop?: Stop }>;
-type Outage = { readonly last: LastMaster; readonly since: number; cause: OutageCause | null };
+/** `stall` is set if the period began while this node was master and held its lease. */
+type Outage = {
+  readonly last: LastMaster;
+  readonly since: number;
+  readonly stall?: Stall | 'pause';
+  cause: OutageCause | null;
+};
 
 /**
  * Records in the journal when writes stop, why, and when they resume. It follows the same view as this node's proxies,
- * so a period is recorded exactly when the read-write port has no master. Every node records what it sees, and
+ * so a period is recorded whenever the read-write port has no master. Every node records what it sees, and
  * mergeJournals shows each period once.
+ *
+ * A master can also keep its lease while its commits wait. Its agent reports that (agent/stalls/), and only its node
+ * records it. If such a stall ends in a failover, both are one period.
  *
  * No node sees a period in which all of them are down. The node that is elected afterwards records it from its state
  * file.
@@ -50,6 +63,11 @@ export class OutageRecorder {
   #saved: (Saved & Readonly<{ seenAt: number }>) | null;
   #serving: (LastMaster & Readonly<{ leaseEndsAt: number }>) | null = null;
   #outage: Outage | null = null;
+  /** The epoch in which the agent has reported a stall that still lasts, or 0. */
+  #stalledIn = 0;
+  #resumedAt = 0;
+  #throttle: Readonly<{ epoch: number; since: number }> | null = null;
+  readonly #pauses: PauseMeter;
   /** Lookups and writes run one at a time, so that entries keep their order. */
   #work: Promise<void> = Promise.resolve();
   #waiting = 0;
@@ -61,6 +79,7 @@ export class OutageRecorder {
     this.#journal = new JournalFile(options.dataDir, 'outages', options.self, options.clock);
     this.#stateFile = join(options.dataDir, 'journal', 'writes.json');
     this.#saved = readSaved(this.#stateFile);
+    this.#pauses = new PauseMeter(options.clock);
     this.#tick();
   }
 
@@ -73,14 +92,40 @@ export class OutageRecorder {
     const before = this.#serving;
     this.#serving = master === null ? null : { node: master.node, epoch, leaseEndsAt: readUntilWall };
     if (closed !== undefined || before?.epoch === this.#serving?.epoch) return;
-    if (before !== null) this.#stopped(before);
-    if (this.#serving !== null) this.#resumed(this.#serving);
+    if (this.#serving?.node === this.#o.self) this.#pauses.start();
+    else this.#pauses.stop();
+    if (this.#serving !== null && this.#throttle?.epoch !== epoch) this.#endThrottle(this.#outage?.since);
+    if (before !== null && this.#outage === null) this.#stopped(before);
+    if (this.#serving !== null && this.#stalledIn !== epoch) this.#resumed(this.#serving);
+  }
+
+  /** Takes a report of this node's agent. */
+  heard(news: StallNews): void {
+    const { epoch, at } = news;
+    const master = this.#serving?.epoch === epoch ? this.#serving : null;
+    if (news.kind === 'throttle') {
+      if (news.delayMs === 0) this.#endThrottle(at);
+      else this.#beginThrottle(news);
+    } else if (news.kind === 'pause') {
+      // If only the agent stood still, commits went on. After a pause beyond the lease, the views tell what happened.
+      if (master === null || at >= master.leaseEndsAt || this.#outage !== null || this.#resumedAt > news.since) return;
+      if (!this.#pauses.pausedSince(news.since)) return;
+      this.#stalled(master, 'pause', news.since);
+      this.#resumed(master, at);
+    } else {
+      this.#stalledIn = news.stall === null ? 0 : epoch;
+      if (master === null) return;
+      if (this.#outage !== null) this.#resumed(master, at);
+      if (news.stall !== null) this.#stalled(master, news.stall, news.stall.since);
+    }
   }
 
   /** Records the start of a period whose cause has not been looked up yet. */
   async close(): Promise<void> {
     this.#cancelLook();
     this.#cancelTick();
+    this.#pauses.stop();
+    this.#endThrottle();
     const outage = this.#outage;
     if (outage?.cause === null) this.#queue(() => this.#explain(outage));
     await this.#work;
@@ -95,16 +140,46 @@ export class OutageRecorder {
     this.#cancelLook = clock.after(LOOK_AFTER_MS, () => this.#queue(() => this.#explain(outage)));
   }
 
-  #resumed(master: LastMaster): void {
-    const { clock, self } = this.#o;
-    const [outage, saved, at] = [this.#outage, this.#saved, clock.wall()];
+  /** The cause is looked up at once, because a stall may be over in a moment. */
+  #stalled({ node, epoch }: LastMaster, stall: Stall | 'pause', since: number): void {
+    const outage: Outage = {
+      last: { node, epoch },
+      since: Math.round(Math.max(since, this.#resumedAt)),
+      stall,
+      cause: null,
+    };
+    this.#outage = outage;
+    this.#queue(() => this.#explain(outage));
+  }
+
+  #beginThrottle({ epoch, at, delayMs }: Extract<StallNews, { kind: 'throttle' }>): void {
+    if (this.#throttle !== null) return;
+    this.#throttle = { epoch, since: at };
+    const what = `writes are throttled: commits wait up to ${durationText(delayMs)}, because ${THROTTLE_CAUSE}`;
+    this.#journal.record('writes', what, { state: 'throttled', epoch, delayMs, cause: THROTTLE_CAUSE }, at);
+  }
+
+  #endThrottle(at = this.#o.clock.wall()): void {
+    if (this.#throttle === null) return;
+    const { epoch, since } = this.#throttle;
+    this.#throttle = null;
+    const throttledMs = Math.max(0, Math.round(at - since));
+    const what = `writes are no longer throttled, after ${durationText(throttledMs)} (cause: ${THROTTLE_CAUSE})`;
+    const facts = { state: 'unthrottled', epoch, since, throttledMs, cause: THROTTLE_CAUSE };
+    this.#journal.record('writes', what, facts, Math.max(at, since));
+  }
+
+  #resumed(master: LastMaster, at = this.#o.clock.wall()): void {
+    const { self } = this.#o;
+    const [outage, saved] = [this.#outage, this.#saved];
+    this.#resumedAt = at;
     this.#outage = null;
     this.#saved = null;
     this.#cancelLook();
     this.#queue(async () => {
       if (outage !== null) {
         if (outage.cause === null) await this.#explain(outage);
-        const stop = { since: outage.since, cause: outage.cause?.text ?? '' };
+        const stop = { since: outage.since, cause: outage.cause?.text ?? '', ...stallFact(outage) };
         this.#recordEnd(master, at, outage.last.epoch, stop, true);
       } else if (saved !== null && master.node === self && (saved.stop !== undefined || saved.epoch !== master.epoch)) {
         // Only the master can be sure that writes have just resumed. Any other node may only have been away.
@@ -129,7 +204,7 @@ export class OutageRecorder {
     if (known !== null && (known.majorityLost || !cause.majorityLost)) return;
     outage.cause = cause;
     const writes = cause.local ? `writes through node ${self}` : 'writes';
-    const facts = { epoch: last.epoch, master: last.node, cause: cause.text, local: cause.local };
+    const facts = { epoch: last.epoch, master: last.node, cause: cause.text, local: cause.local, ...stallFact(outage) };
     if (known === null) {
       this.#journal.record('writes', `${writes} stopped: ${cause.text}`, { state: 'stopped', ...facts }, since);
     } else {
@@ -141,9 +216,10 @@ export class OutageRecorder {
     await this.#save({ epoch: last.epoch, stop: { since, cause: cause.text } });
   }
 
-  async #lookUp({ last, since, cause: known }: Outage): Promise<OutageCause> {
+  async #lookUp({ last, since, stall, cause: known }: Outage): Promise<OutageCause> {
     const { collector, self, dataDir } = this.#o;
     if (known !== null) return causeOfOutage(self, last, await collector.collect(ASK_MS), []);
+    if (stall !== undefined) return causeOfStall(stall, this.#o);
     const [status, journals, own] = await Promise.all([
       collector.collect(ASK_MS),
       collector.each((client) => client.events(since - CAUSE_BEFORE_MS, EVENTS_MAX, ASK_MS)),
@@ -153,8 +229,9 @@ export class OutageRecorder {
     return causeOfOutage(self, last, status, [...journals.flat().flatMap((line) => decodeEntry(line) ?? []), ...own]);
   }
 
-  #recordEnd(master: LastMaster, at: number, stoppedEpoch: number, { since, cause }: Stop, exact: boolean): void {
+  #recordEnd(master: LastMaster, at: number, stoppedEpoch: number, stop: Stop, exact: boolean): void {
     const { self } = this.#o;
+    const { since, cause } = stop;
     // If the master is still the same, only its own node knows whether it stopped accepting writes.
     const local = stoppedEpoch === master.epoch && master.node !== self;
     const stoppedMs = Math.max(0, Math.round(at - since));
@@ -162,7 +239,7 @@ export class OutageRecorder {
     const after = `${exact ? '' : 'at most '}${durationText(stoppedMs)}`;
     const what = `${writes} resumed after ${after}, with node ${master.node} as master (cause: ${cause})`;
     const { epoch, node } = master;
-    const facts = { state: 'resumed', epoch, stoppedEpoch, master: node, since, stoppedMs, exact, cause, local };
+    const facts = { state: 'resumed', epoch, stoppedEpoch, master: node, ...stop, stoppedMs, exact, local };
     this.#journal.record('writes', what, facts, at);
   }
 
@@ -173,7 +250,8 @@ export class OutageRecorder {
       if (this.#waiting > 0) return;
       const outage = this.#outage;
       const now = clock.wall() / 1000;
-      if (this.#serving !== null) this.#queue(() => utimes(this.#stateFile, now, now).catch(() => {}));
+      if (outage === null && this.#serving !== null)
+        this.#queue(() => utimes(this.#stateFile, now, now).catch(() => {}));
       else if (outage?.cause?.majorityLost === false) this.#queue(() => this.#explain(outage));
     });
   }
@@ -190,6 +268,8 @@ export class OutageRecorder {
     });
   }
 }
+
+const stallFact = ({ stall }: Outage): Pick<Stop, 'stall'> => (stall === undefined ? {} : { stall: true });
 
 /** Returns null if the node has never seen a master, or the file was torn by a power cut. */
 function readSaved(path: string): (Saved & Readonly<{ seenAt: number }>) | null {

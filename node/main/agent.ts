@@ -72,6 +72,10 @@ export async function runAgent(): Promise<void> {
     random: systemRandom,
     log,
     durations,
+    stalls: {
+      busyWriters: () => server.admin.busyWriters(),
+      tell: (news) => void process.send?.(news, undefined, undefined, () => {}),
+    },
     reprovision: {
       policy: live.part(({ recovery }) => recovery),
       host: new LocalCloneHost({

@@ -1,3 +1,4 @@
+import { isStallNews } from '../../agent/stalls/stall-news.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
@@ -21,7 +22,7 @@ import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 
 const SWITCHOVER_MS = 10_000;
 
-/** The monitor process serves the HTTP port and calls the hooks. With `[http] enabled = false` it only calls hooks. */
+/** The monitor process records periods without writes, calls the hooks and, unless that is turned off, serves HTTP. */
 export async function runMonitor(): Promise<void> {
   dieWithSupervisor();
   answerSupervisor('monitor');
@@ -59,7 +60,10 @@ export async function runMonitor(): Promise<void> {
   process.on('message', (message: ToMonitor) => monitor.heard(message));
   const { dataDir, lease } = config;
   const outages = new OutageRecorder({ dataDir, self: config.node, leaseMs: lease.leaseMs, collector, clock });
-  process.on('message', (message: ToMonitor) => message.kind === 'view' && outages.seen(message.view));
+  process.on('message', (message: ToMonitor) => {
+    if (message.kind === 'view') outages.seen(message.view);
+    else if (isStallNews(message)) outages.heard(message);
+  });
   const admin = { ...source, security: config.adminSecurity, self: config.node };
   const serve = async (): Promise<HttpServer> => {
     const token = tokenIn(http.tokenFile, 'token_file', log);

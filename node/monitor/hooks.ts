@@ -1,12 +1,6 @@
 // Decides which hooks to call when the cluster changes. These are pure functions; hook-runner.ts runs the hooks.
 import type { ProxyView } from '../../proxy/routing/view.ts';
-import type { NodeConfig } from '../config/config.ts';
-import { HOOK_NAMES, type HookName } from '../config/hook-names.ts';
-
-/** A node needs a monitor process if it serves HTTP or has hooks. */
-export function needsMonitor({ http, hooks }: Pick<NodeConfig, 'http' | 'hooks'>): boolean {
-  return http.enabled || HOOK_NAMES.some((name) => hooks.commands[name] !== null);
-}
+import type { HookName } from '../config/hook-names.ts';
 
 /** One call of a hook. `facts` become environment variables, in addition to the cluster and the node. */
 export type HookCall = Readonly<{ hook: HookName; facts: Readonly<Record<string, string>> }>;

@@ -1,3 +1,4 @@
+import type { StallNews } from '../../agent/stalls/stall-news.ts';
 import type { NodePids } from '../../base/ipc.ts';
 import type { ProxyView } from '../../proxy/routing/view.ts';
 import type { MeasureAnswer } from '../metrics/measures.ts';
@@ -11,4 +12,4 @@ export type ProcessNews = Readonly<{ name: string; pid: number | null; starts: n
 export type NodeNews = Readonly<{ kind: 'node'; pids: NodePids; processes: readonly ProcessNews[] }>;
 
 /** All messages from the supervisor to the monitor. The view is the same one that the proxies get. */
-export type ToMonitor = NodeNews | Readonly<{ kind: 'view'; view: ProxyView }> | MeasureAnswer;
+export type ToMonitor = NodeNews | Readonly<{ kind: 'view'; view: ProxyView }> | MeasureAnswer | StallNews;

@@ -1,5 +1,6 @@
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { isStallNews } from '../../agent/stalls/stall-news.ts';
 import { isBackupMessage } from '../../base/backup-report.ts';
 import { type ClusterSettings, isClusterSettingsMessage } from '../../base/cluster-settings.ts';
 import type { FromAgent, NodePids, ToBinlogsvr } from '../../base/ipc.ts';
@@ -9,7 +10,6 @@ import type { ConfigMessage } from '../config/live-config.ts';
 import { heedLevel, isLevelMessage, type LevelMessage } from '../log-level.ts';
 import { isMeasureAnswer, isMeasureQuestion, type MeasureAnswer } from '../metrics/measures.ts';
 import { ProcessMeasures } from '../metrics/of-process.ts';
-import { needsMonitor } from '../monitor/hooks.ts';
 import type { NodeNews, ToMonitor } from '../monitor/news.ts';
 import { Child } from './child.ts';
 import type { Command } from './launcher.ts';
@@ -41,7 +41,6 @@ export type SupervisorOptions = Readonly<{
   /** Null: a witness, which has no MySQL. */
   agent: Command | null;
   proxies: readonly Command[];
-  /** Started once it has something to do (monitor/hooks.ts). */
   monitor: Command;
   /** Runs only while needs-archiver.ts says so. */
   archiver?: Command;
@@ -142,7 +141,10 @@ export class Supervisor {
       },
     });
     const tellMysqld = (agent: Child): boolean => agent.send(this.#mysqld.state());
-    const fromAgent = (message: unknown): void => this.#fromAgent(message as FromAgent);
+    const fromAgent = (message: unknown): void => {
+      if (isStallNews(message)) this.#monitor.send(message satisfies ToMonitor);
+      else this.#fromAgent(message as FromAgent);
+    };
     this.#agent =
       options.agent === null ? null : component('agent', options.agent, { up: tellMysqld, message: fromAgent });
     this.#proxies = options.proxies.map((command, i) => {
@@ -175,7 +177,7 @@ export class Supervisor {
   /** Starts the monitor once. After that it is restarted like the other components. */
   #beginMonitor(): void {
     this.#beginArchiver();
-    if (this.#monitorBegun || !needsMonitor(this.#config)) return;
+    if (this.#monitorBegun || this.#stopping !== undefined) return;
     this.#monitorBegun = true;
     this.#monitor.start();
   }

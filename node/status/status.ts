@@ -275,17 +275,18 @@ function servingMaster(voters: ClusterStatus['voters'], newest: View, views: Rea
   return { id: newest.master };
 }
 
+export const tooFewVoters = ({ reachable, total }: ClusterStatus['voters']): string =>
+  `only ${reachable} of ${total} voters ${reachable === 1 ? 'is' : 'are'} reachable`;
+
 function whyWritesStopped(
-  { reachable, total }: ClusterStatus['voters'],
+  voters: ClusterStatus['voters'],
   newest: View | null,
   views: ReadonlyMap<NodeId, View>,
   master: MasterVerdict | null,
 ): string | null {
   if (newest === null || master === null) return 'no node is reachable';
   if ('id' in master) return null;
-  if (reachable * 2 <= total) {
-    return `only ${reachable} of ${total} voters ${reachable === 1 ? 'is' : 'are'} reachable`;
-  }
+  if (voters.reachable * 2 <= voters.total) return tooFewVoters(voters);
   if (![...views.values()].some(({ quorum }) => quorum))
     return 'no majority of the voters is connected and able to vote';
   if (newest.master === 0) return 'the first master has not been elected yet';

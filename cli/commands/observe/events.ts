@@ -5,7 +5,7 @@ import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { decodeEntry, type JournalEntry } from '../../../node/journal/entry.ts';
 import { readJournal } from '../../../node/journal/journal-file.ts';
-import { isSameEvent, type MergedEntry, mergeJournals } from '../../../node/journal/merge.ts';
+import { type MergedEntry, mergeJournals, sameEventAmong } from '../../../node/journal/merge.ts';
 import { NodeClients } from '../../../node/status/node-clients.ts';
 import type { StatusSource } from '../../../node/status/status-collector.ts';
 import { entryText } from '../../event-text.ts';
@@ -52,6 +52,7 @@ async function follow(
     await delay(systemClock, FOLLOW_MS);
     const since = systemClock.wall() - LATE_MS;
     const { entries } = await collect(source, clients, since);
+    const isSameEvent = sameEventAmong([...seen, ...entries]);
     const fresh = entries.filter((entry) => !seen.some((known) => isSameEvent(known, entry)));
     seen = [...seen, ...fresh].filter(({ at }) => at >= since - LATE_MS);
     await show(

@@ -2,6 +2,7 @@ import { mkdtempDisposableSync, utimesSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import type { StallKind } from '../../../../agent/stalls/stall-news.ts';
 import type { JournalEntry } from '../../../../node/journal/entry.ts';
 import { readJournal } from '../../../../node/journal/journal-file.ts';
 import { mergeJournals } from '../../../../node/journal/merge.ts';
@@ -35,7 +36,11 @@ function startNode(self: number) {
     });
   const journal = () => readJournal(dataDir, 0, 100);
   const recorded = (count: number) => eventually('entries', 10_000, async () => (await journal()).length === count);
-  return { see, journal, recorded, dataDir, close: () => recorder.close() };
+  const stall = (kind: StallKind | null, forMs = 600): void => {
+    const at = clock.wall();
+    recorder.heard({ kind: 'stall', epoch: 4, at, stall: kind && { kind, since: at - forMs, detail: '' } });
+  };
+  return { see, stall, recorder, journal, recorded, dataDir, close: () => recorder.close() };
 }
 
 async function merged(...nodes: ReturnType<typeof startNode>[]) {
@@ -92,6 +97,91 @@ it('keeps two short periods apart, and notes a majority that is lost during one'
     'stopped',
     'still stopped',
   ]);
+});
+
+it('joins a stall and the loss of the lease that follows it into one period', async () => {
+  const node = startNode(1);
+  const began = clock.wall();
+  node.see(1);
+  node.stall(null);
+  await clock.pass(600);
+  status = merge(master(), DOWN, DOWN);
+  node.stall('log');
+  await node.recorded(1);
+  await clock.pass(LEASE_MS);
+  node.see(null);
+  await clock.pass(1000);
+  node.see(1);
+  await clock.pass(400);
+  node.stall(null);
+  expect((await merged(node)).map(({ at, what }) => [at - began, what])).toEqual([
+    [0, 'writes stopped: only 1 of 3 voters is reachable'],
+    [5000, 'writes resumed after 5.0 s, with node 1 as master (cause: only 1 of 3 voters is reachable)'],
+  ]);
+});
+
+it("prefers the master's account of a stall that ends in a failover", async () => {
+  const [former, next] = [startNode(1), startNode(2)];
+  for (const node of [former, next]) node.see(1);
+  await clock.pass(1000);
+  former.stall('mysqld');
+  await clock.pass(7000);
+  for (const node of [former, next]) node.see(1); // The lease is still renewed for a while.
+  await clock.pass(LEASE_MS);
+  for (const node of [former, next]) node.see(null);
+  next.see(2, 5);
+  await clock.pass(100);
+  former.see(2, 5);
+  const cause = 'mysqld on the master, node 1, does not answer';
+  expect((await merged(former, next)).map(({ what, nodes }) => [what, nodes])).toEqual([
+    [`writes stopped: ${cause}`, [1, 2]],
+    [`writes resumed after 10.7 s, with node 2 as master (cause: ${cause})`, [1, 2]],
+  ]);
+});
+
+it('keeps a short stall apart from the death of the master soon afterwards', async () => {
+  const [former, next] = [startNode(1), startNode(2)];
+  for (const node of [former, next]) node.see(1);
+  await clock.pass(1000);
+  former.stall('lock');
+  former.stall(null);
+  await clock.pass(1000);
+  next.see(null);
+  next.see(2, 5);
+  expect((await merged(former, next)).map(({ facts, nodes }) => `${facts['state']} ${nodes}`)).toEqual([
+    'stopped 1',
+    'resumed 1',
+    'stopped 2',
+    'resumed 2',
+  ]);
+});
+
+it('records a pause of the agent only if the monitor did not run either', async () => {
+  const node = startNode(1);
+  const pause = () => node.recorder.heard({ kind: 'pause', epoch: 4, at: clock.wall(), since: clock.wall() - 1200 });
+  node.see(1);
+  await clock.pass(1500);
+  pause();
+  clock.mono += 1200;
+  clock.wallMs += 1200;
+  pause();
+  expect((await merged(node)).map(({ what }) => what.slice(0, 26))).toEqual([
+    'writes stopped: the machin',
+    'writes resumed after 1.2 s',
+  ]);
+});
+
+it('ends a period of flow control when its master is replaced', async () => {
+  const node = startNode(1);
+  node.see(1);
+  node.recorder.heard({ kind: 'throttle', epoch: 4, at: clock.wall(), delayMs: 500 });
+  await clock.pass(2000);
+  node.see(null);
+  await clock.pass(300);
+  node.see(2, 5);
+  const entries = await merged(node);
+  expect(entries.map(({ facts }) => facts['state'])).toEqual(['throttled', 'unthrottled', 'stopped', 'resumed']);
+  expect(entries[1]?.facts['throttledMs']).toBe(2000);
 });
 
 it('after a restart, only a newly elected master records that writes resumed', async () => {

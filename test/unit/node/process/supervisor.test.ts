@@ -29,7 +29,7 @@ async function allUp(binlogsvrKind = 'plain'): Promise<NodePids> {
   await until(() => started('mysqld') > 0 && started('proxy') > 1 && started(binlogsvrKind) > 0);
   return until(() => {
     const pids = readLivePids(nodeDir);
-    return allPids(pids).length === 6 && pids;
+    return allPids(pids).length === 7 && pids;
   });
 }
 
@@ -94,10 +94,10 @@ describe('supervisor', () => {
     expect(views.at(-1)?.message).toEqual({ kind: 'view', view: { seq: 42 } });
   });
 
-  it('starts the monitor where nobody listens for HTTP once there are hooks, and gives it the last view', async () => {
-    const supervisor = start();
-    expect((await allUp()).monitor).toBeNull();
-    supervisor.kill('SIGHUP');
+  it('starts the monitor without HTTP too, because it records outages, and gives it the last view', async () => {
+    writeFileSync(`${arena.events}.monitor`, '');
+    start();
+    await allUp();
     const view = { kind: 'view', view: { seq: 42 } };
     await until(() => arena.of('monitor', 'message').some(({ message }) => isDeepStrictEqual(message, view)));
     expect(readLivePids(nodeDir).monitor).toBe(arena.of('monitor', 'started')[0]?.pid);
@@ -137,7 +137,7 @@ describe('supervisor', () => {
     process.kill(pid, 'SIGSTOP');
     const after = await until(() => {
       const pids = readLivePids(nodeDir);
-      return !allPids(pids).includes(pid) && allPids(pids).length === 6 && pids;
+      return !allPids(pids).includes(pid) && allPids(pids).length === 7 && pids;
     }, 20_000);
     expect(after.mysqld).toBe(before.mysqld);
     expect(allPids(after).filter((each) => !allPids(before).includes(each))).toHaveLength(1);
@@ -154,7 +154,7 @@ describe('supervisor', () => {
   it('killed with -9 takes all its children along', async () => {
     const supervisor = start();
     const ids = identified(await allUp());
-    expect(ids).toHaveLength(6);
+    expect(ids).toHaveLength(7);
     supervisor.kill('SIGKILL');
     expect(await waitGone(ids, 5000)).toEqual([]);
   });

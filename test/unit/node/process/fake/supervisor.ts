@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { systemClock } from '../../../../../base/system/system-clock.ts';
 import type { NodeConfig } from '../../../../../node/config/config.ts';
 import { createLogger } from '../../../../../node/logger.ts';
@@ -11,18 +12,16 @@ if (askEveryMs !== undefined) process.env['FAKE_ASK_EVERY_MS'] = askEveryMs;
 const component = new URL('./component.ts', import.meta.url).pathname;
 const fake = (...args: string[]) => ({ file: process.execPath, args: [component, ...args] });
 
-const hooks = (on_promote: string | null) => ({ on_promote, on_demote: null, on_failover: null, on_node_down: null });
-
 await DirLock.take(nodeDir, () => null);
-/** Nobody listens for HTTP, and there are no hooks until a SIGHUP brings one. */
-const config = { cluster: 'fake', http: { enabled: false }, hooks: { commands: hooks(null) } } as unknown as NodeConfig;
+const config = { cluster: 'fake', http: { enabled: false } } as unknown as NodeConfig;
 const supervisor = new Supervisor({
   nodeDir,
   config,
   binlogsvr: fake(binlogsvrKind, events),
   agent: fake('agent', events, keepFile),
   proxies: [fake('proxy', events), fake('proxy', events)],
-  monitor: fake('monitor', events),
+  // Starting Node.js takes time, so only a test that watches the monitor gets one that reports.
+  monitor: existsSync(`${events}.monitor`) ? fake('monitor', events) : { file: '/bin/sleep', args: ['600'] },
   startFeed: (deliver) => {
     deliver({ seq: 42 });
     return { answer: async (question) => ({ answerTo: question }), [Symbol.asyncDispose]: async () => {} };
@@ -35,6 +34,6 @@ process.on('message', () => void supervisor.killAll());
 onStopSignals(
   () => void supervisor.stop().then(() => process.exit(0)),
   () => void supervisor.killAll().then(() => process.exit(0)),
-  () => supervisor.reload({ ...config, hooks: { commands: hooks('/hook'), timeoutMs: 1 } }),
+  () => supervisor.reload(config),
 );
 supervisor.start();

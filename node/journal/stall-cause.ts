@@ -1,0 +1,67 @@
+import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Stall } from '../../agent/stalls/stall-news.ts';
+import { withDeadline } from '../../base/async.ts';
+import { PhxError } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+import { tooFewVoters } from '../status/status.ts';
+import type { StatusCollector } from '../status/status-collector.ts';
+import type { OutageCause } from './outage-cause.ts';
+
+/** Words the cause of a stall on this node, which is the master. */
+
+/** A node or a disk that takes longer than this to answer would also hold up a commit. */
+const ASK_MS = 300;
+
+type Surroundings = Readonly<{
+  self: number;
+  dataDir: string;
+  collector: Pick<StatusCollector, 'collect'>;
+  clock: Clock;
+}>;
+
+/** With 'pause', no process of this node ran. */
+export async function causeOfStall(stall: Stall | 'pause', around: Surroundings): Promise<OutageCause> {
+  const master = `the master, node ${around.self},`;
+  if (stall === 'pause') return cause(`the machine of ${master} was frozen or overloaded`);
+  const detail = stall.detail === '' ? '' : ` (${stall.detail})`;
+  switch (stall.kind) {
+    case 'mysqld':
+      return cause(`mysqld on ${master} does not answer`);
+    case 'disk':
+      return cause(`the disk of the data directory on ${master} ${detail === '' ? 'is stalled' : `fails${detail}`}`);
+    case 'binlogsvr':
+      return cause(`binlogsvr on ${master} does not answer, so no commit is acknowledged`);
+    case 'sync':
+      return cause(`binlogsvr on ${master} is not reading the binlog, so no commit is acknowledged${detail}`);
+    case 'large':
+      return cause('commits wait behind a large transaction that is being copied to the other nodes');
+    case 'lock':
+      return cause(`a session on ${master} holds or awaits the global read lock (FLUSH TABLES WITH READ LOCK)`);
+    case 'commit':
+      return cause(`commits wait inside mysqld on ${master} for example while a large transaction is written`);
+    case 'log':
+      return await whyNothingIsChosen(master, around);
+  }
+}
+
+const cause = (text: string, majorityLost = false): OutageCause => ({ text, local: false, majorityLost });
+
+async function whyNothingIsChosen(master: string, { collector, dataDir, clock }: Surroundings): Promise<OutageCause> {
+  const [{ voters }, storeHangs] = await Promise.all([collector.collect(ASK_MS), hangs(join(dataDir, 'store'), clock)]);
+  if (voters.reachable * 2 <= voters.total) return cause(tooFewVoters(voters), true);
+  if (storeHangs) return cause(`the disk of the replicated log on ${master} is stalled`);
+  return cause('a majority of the voters is slow to store commits; check their disks and the network');
+}
+
+/** Syncing a directory needs its disk and changes nothing. */
+function hangs(directory: string, clock: Clock): Promise<boolean> {
+  const sync = async (): Promise<boolean> => {
+    await using handle = await open(directory, 'r');
+    await handle.sync();
+    return false;
+  };
+  return withDeadline(clock, ASK_MS, 'sync the store', sync()).catch(
+    (error: unknown) => error instanceof PhxError && error.code === 'TIMEOUT',
+  );
+}
