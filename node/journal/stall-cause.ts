@@ -6,12 +6,16 @@ import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { tooFewVoters } from '../status/status.ts';
 import type { StatusCollector } from '../status/status-collector.ts';
+import { readJournal } from './journal-file.ts';
 import type { OutageCause } from './outage-cause.ts';
 
 /** Words the cause of a stall on this node, which is the master. */
 
 /** A node or a disk that takes longer than this to answer would also hold up a commit. */
 const ASK_MS = 300;
+/** A failure of the store may come this long before commits are seen to wait. */
+const FAILURE_BEFORE_MS = 2_000;
+const EVENTS_MAX = 100;
 
 type Surroundings = Readonly<{
   self: number;
@@ -30,8 +34,13 @@ export async function causeOfStall(stall: Stall | 'pause', around: Surroundings)
       return cause(`mysqld on ${master} does not answer`);
     case 'disk':
       return cause(`the disk of the data directory on ${master} ${detail === '' ? 'is stalled' : `fails${detail}`}`);
-    case 'binlogsvr':
-      return cause(`binlogsvr on ${master} does not answer, so no commit is acknowledged`);
+    case 'binlogsvr': {
+      // binlogsvr exits when it cannot write the log, as on a full disk.
+      const recent = await readJournal(around.dataDir, stall.since - FAILURE_BEFORE_MS, EVENTS_MAX);
+      const failure = recent.findLast(({ kind, what }) => kind === 'store' && what.startsWith('store failed'));
+      if (failure === undefined) return cause(`binlogsvr on ${master} does not answer, so no commit is acknowledged`);
+      return cause(`the disk of the replicated log on ${master} fails (${String(failure.facts['reason'])})`);
+    }
     case 'sync':
       return cause(`binlogsvr on ${master} is not reading the binlog, so no commit is acknowledged${detail}`);
     case 'large':

@@ -75,6 +75,11 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
     await cluster?.destroy();
   });
 
+  async function expectDiskOutage(id: number): Promise<void> {
+    const end = new RegExp(`writes resumed .*cause: (?=.*node ${id}\\b).*(no space left|disk)`, 'i');
+    expect(await cluster.cli(['events', '--kind', 'writes'])).toMatch(end);
+  }
+
   /** Its status comes to say why it does not serve. */
   const says = (id: number, reason: RegExp): Promise<unknown> =>
     eventually(`the status of node ${id} says ${reason}`, STATUS_SAYS_MS_MAX, async () => {
@@ -115,6 +120,7 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
       meanwhile: () => says(SMALL_DATA, /no space left|0 MiB free, 64 MiB needed for mysqld to start/i),
       heal: () => data?.free(),
     });
+    await expectDiskOutage(SMALL_DATA);
   });
 
   test('the store is full: binlogsvr takes no part, and is not started again and again', async () => {
@@ -127,6 +133,7 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
       meanwhile: () => says(SMALL_STORE, /its store is closed: .*free/),
       heal: () => store?.free(),
     });
+    await expectDiskOutage(SMALL_STORE);
     // It died once and was started once: two lines.
     expect(starts() - before).toBeLessThanOrEqual(4);
   });
