@@ -1,3 +1,5 @@
+// The agent's main loop. It observes mysqld and the log, decides the next step, and performs it.
+
 import { delay } from '../base/async.ts';
 import type { MonoMs } from '../base/brands.ts';
 import { adviceOf, PhxError, reasonOf } from '../base/errors.ts';
@@ -443,7 +445,7 @@ class AgentRunner implements Agent {
     }
   }
 
-  /** Answers a master that wants to hand over to this node. Agreeing counts as standing for election. */
+  /** Answers a master that wants to switch over to this node. Agreeing counts as a campaign. */
   #lookAtTakeOver(observation: Observation): void {
     if (!this.#takeOver.look(observation)) return;
     if (this.#takeOver.epoch !== 0) this.#stoodUpon = this.#takeOver.epoch;

@@ -1,3 +1,5 @@
+// The options, state and helpers that the parts of the agent share.
+
 import type { SettingsReport } from '../base/cluster-settings.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
 import type { LeaseTimes, NodeAddress, Security } from '../base/topology.ts';

@@ -33,7 +33,7 @@ const UNBATCH_MS = 500;
 export const REFUSALS_MAX = 6;
 /** Each node waits its index times this before it proposes the first value of an empty log. */
 export const BASELINE_STAGGER_MS = 200;
-/** A node does not stand for election on the strength of an older probe. */
+/** A node does not campaign if its last probe is older than this. */
 export const PROBE_AGE_MS_MAX = 1_000;
 
 export type Observation = Readonly<{
@@ -45,7 +45,7 @@ export type Observation = Readonly<{
   view: View | null;
   mysqld: MysqldFacts;
   /**
-   * The epoch on which this agent last stood for election, or from which it agreed to take over, with the current
+   * The epoch on which this agent last campaigned, or from which it agreed to take over, with the current
    * mysqld. It would win `stoodUpon + 1`. -1 means none.
    */
   stoodUpon: number;
@@ -82,7 +82,7 @@ export type Observation = Readonly<{
   emptyLogMs: number;
   /** How long there has been no open epoch, or how long this node has been asked to take over. */
   wantedMs?: number;
-  /** How many nodes stand before this one (campaign-turn.ts); absent: none. */
+  /** How many nodes campaign before this one (campaign-turn.ts); absent: none. */
   turn?: number;
   /** What a cluster founded by this node begins with: '', or what an adopted server had executed. */
   bootstrapSet: string;
@@ -95,7 +95,7 @@ export type Action =
   /** Nothing to do but wait; mysqld stays as it is. */
   | Readonly<{ do: 'wait'; reason: string }>
   /**
-   * Kill and reap mysqld, release this node's open epoch, cut the binlog and start mysqld. See xa.ts for
+   * Kill and reap mysqld, release this node's open epoch, truncate the binlog and start mysqld. See xa.ts for
    * `logsReplicated`.
    */
   | Readonly<{ do: 'recover'; reason: string; suspects: boolean; logsReplicated?: true }>
@@ -236,7 +236,7 @@ function decideReplica(o: Observation): Action {
   if (mysqld.state === 'none' || mysqld.probe === null || view === null) return wait('binlogsvr does not answer');
 
   // This node may own an epoch for which the current mysqld was not elected: the agent or mysqld has died since, or the
-  // election was chosen late. It releases that epoch at once, because nobody else may stand until the lease is over
+  // election was chosen late. It releases that epoch at once, because no node may campaign until the lease is over
   // (docs/SCHEDULES.md 29).
   if (ownsOpenEpoch(o)) {
     if (o.stoodUpon !== view.epoch - 1 && ruleHolds('only-who-stood-promotes')) {
@@ -303,7 +303,7 @@ export function troubleOfReplica(o: Observation): Action | null {
   const probe = mysqld.probe;
   if (probe === null) return null;
   // The appliers, STOP REPLICA and KILL all hang behind such a statement, which has not committed (docs/SCHEDULES.md
-  // 14). Cutting the binlog needs the store, so while binlogsvr is away mysqld keeps serving reads.
+  // 14). Truncating the binlog needs the store, so while binlogsvr is away mysqld keeps serving reads.
   if (mysqld.waitingMs > 0 && o.view !== null) {
     return kill('a statement on this replica wrote to its binlog and waits for an ack that will never come', true);
   }
@@ -371,7 +371,7 @@ function decideBaseline(o: Observation, probe: Probe, view: View): Action {
   return { do: 'baseline', gtidSet: wanted };
 }
 
-/** Why this node may not stand now, or null. */
+/** Why this node may not campaign now, or null. */
 export function electable(o: Observation, mysqld: Running, view: View): string | null {
   if (!view.voting) return view.votingReason === '' ? 'this store does not vote' : view.votingReason;
   if (!view.quorum) return 'waiting for a majority of nodes';

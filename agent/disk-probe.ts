@@ -1,3 +1,5 @@
+// Checks that the data disk still takes synced writes.
+
 import type { MonoMs } from '../base/brands.ts';
 import { reasonOf } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';

@@ -1,3 +1,5 @@
+// Decides whether the master is healthy enough to renew its lease.
+
 import type { View } from '../proto/binlogsvr-types.ts';
 import type { DiskProbe } from './disk-probe.ts';
 import type { MysqldWatch } from './mysqld/mysqld-watch.ts';

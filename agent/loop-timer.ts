@@ -1,3 +1,5 @@
+// Decides how long the agent's loop sleeps between two steps.
+
 import type { Clock } from '../base/ports.ts';
 
 /** The first pause after a failure. It doubles up to a limit. */

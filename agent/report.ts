@@ -1,3 +1,5 @@
+// Builds the report that the agent sends to its binlogsvr.
+
 import type { AgentReport } from '../proto/binlogsvr-types.ts';
 import type { AgentContext, Exposure } from './context.ts';
 

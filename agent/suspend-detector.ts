@@ -1,3 +1,5 @@
+// Notices that the machine was suspended.
+
 import type { Clock } from '../base/ports.ts';
 
 /** The wall clock may gain this much between two checks without that counting as a suspend. */

@@ -1,3 +1,5 @@
+// Records how long each step of a change of master took on this node.
+
 import { type MonoMs, monoMs } from '../base/brands.ts';
 import { Histogram, SECONDS } from '../base/histogram.ts';
 import type { Clock, Logger } from '../base/ports.ts';

@@ -1,3 +1,5 @@
+// Keeps the agent's copy of binlogsvr's view of the cluster up to date.
+
 import { delay, untilSilent } from '../base/async.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';

@@ -1,3 +1,5 @@
+// A histogram for the metrics.
+
 import { invariant } from './invariant.ts';
 
 /** Bucket bounds, in seconds, for durations between half a millisecond and ten seconds. */

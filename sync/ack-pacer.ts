@@ -1,3 +1,5 @@
+// Delays acks as flow control asks.
+
 import type { FlowPolicy } from '../base/flow-policy.ts';
 import type { Clock } from '../base/ports.ts';
 import type { BinlogPosition } from './dump-reader.ts';

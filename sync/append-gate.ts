@@ -1,3 +1,5 @@
+// Pauses sync's appends for a moment, for `phxsql verify`.
+
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
 import type { AppendStore } from './append-store.ts';

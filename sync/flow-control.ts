@@ -1,3 +1,5 @@
+// Decides how long acks are delayed when no candidate for master keeps up.
+
 import type { FlowPolicy } from '../base/flow-policy.ts';
 
 /** The delay changes at most once in this time, so that the effect of one step is seen before the next. */

@@ -1,3 +1,5 @@
+// One of the agent's SQL connections to the local mysqld.
+
 import { type Connection, createConnection } from 'mysql2/promise';
 import { withDeadline } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';

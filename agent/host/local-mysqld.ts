@@ -1,3 +1,5 @@
+// Gives the agent access to the real mysqld of this node: its socket, processes and files.
+
 import { createHash, randomUUID } from 'node:crypto';
 import { open, readdir, readFile, rename, rm, rmdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,3 +1,5 @@
+// Finds in mysqld's output the reason why it failed.
+
 import { open } from 'node:fs/promises';
 
 const TAIL_BYTES = 64 * 1024;

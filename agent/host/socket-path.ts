@@ -1,3 +1,5 @@
+// Chooses the path of mysqld's Unix socket.
+
 import { createHash } from 'node:crypto';
 import { lstat, mkdir } from 'node:fs/promises';
 import { tmpdir, userInfo } from 'node:os';

@@ -1,3 +1,5 @@
+// Runs the agent's probes and statements on the local mysqld.
+
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';

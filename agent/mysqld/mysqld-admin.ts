@@ -1,3 +1,5 @@
+// The interface through which the agent probes its mysqld and runs SQL on it.
+
 import type { MonoMs } from '../../base/brands.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 

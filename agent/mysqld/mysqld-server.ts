@@ -1,10 +1,12 @@
+// The interfaces through which the agent reaches mysqld's connections, processes and files.
+
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { BinlogIndex } from '../recovery/binlog-index.ts';
 import type { CutPlan } from '../recovery/binlog-truncation.ts';
 import type { MysqldAdmin } from './mysqld-admin.ts';
 import type { MysqldExit, MysqldProcess } from './mysqld-host.ts';
 
-/** The binlog as it lies on disk. It is cut or discarded only while no mysqld runs. */
+/** The binlog files on disk. They are truncated or discarded only while no mysqld runs. */
 export interface LocalBinlog {
   /** Where tails that were cut off are kept. */
   readonly cutDir: string;
@@ -18,7 +20,7 @@ export interface LocalBinlog {
   freshUuid(): string;
   /** Writes the plan to disk and carries it out (binlog-truncation.ts). */
   cut(plan: CutPlan): Promise<void>;
-  /** Finishes an interrupted cut, and returns true if there was one. */
+  /** Finishes an interrupted truncation, and returns true if there was one. */
   finishCut(): Promise<boolean>;
   /** Returns the GTIDs that were cut since the last forgetRemoved. Throws if the file cannot be read. */
   removed(): Promise<GtidSet>;

@@ -1,3 +1,5 @@
+// Probes the running mysqld periodically, and remembers what the probes have shown.
+
 import type { MonoMs } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';

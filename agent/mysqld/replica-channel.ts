@@ -1,3 +1,5 @@
+// The SQL that attaches mysqld to its node's dump port as a replica.
+
 import { BATCH_USER, INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { Security } from '../../base/topology.ts';

@@ -1,3 +1,5 @@
+// Turns the lines of mysqld's binlog index into paths.
+
 import { basename, dirname, isAbsolute, join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 

@@ -1,3 +1,5 @@
+// Plans how a former master's binlog loses the transactions that the log does not hold.
+
 import { join } from 'node:path';
 import { ruleHolds } from '../../base/rules.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -25,7 +27,7 @@ export type Tail =
     }>;
 
 /**
- * Cutting the binlog is a plan on disk, so that a crash at any step is followed by the same steps again:
+ * A binlog truncation is planned on disk first, so that the same steps are repeated after a crash:
  *
  *   write plan ─► keep a copy aside ─► new server_uuid ─► note GTIDs ─► index ─► truncate + flag ─► delete files ─► remove plan
  *       │                                   │                  │          │            │
@@ -56,7 +58,7 @@ export type CutPlan = Readonly<{
 }>;
 
 /**
- * Plans the cut of a tail that the log does not hold. `identity` has the new server_uuid, and a time for file names.
+ * Plans to remove a tail that the log does not hold. `identity` has the new server_uuid, and a time for file names.
  */
 export function planCut(
   index: BinlogIndex,

@@ -1,3 +1,5 @@
+// Chooses the node whose data a re-clone copies.
+
 import { atLeast, parseMysqlVersion } from '../../base/mysql-install.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';

@@ -1,3 +1,5 @@
+// The interface through which a re-clone reaches files, CLONE and the other nodes.
+
 import type { NodeLook } from './clone-donor.ts';
 import type { CloneProgress, DataFacts, RecloneJournal, ReclonePolicy } from './reclone-plan.ts';
 

@@ -1,3 +1,5 @@
+// Kills the node's mysqld and waits until it is gone.
+
 import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -20,7 +22,7 @@ export type KillOptions = Readonly<{
 
 /**
  * SIGKILLs every mysqld of this datadir and returns only when all of them are reaped and nobody holds its lock. Throws
- * TIMEOUT otherwise: a process in an uninterruptible wait may still write, so nothing may be cut or released then.
+ * TIMEOUT otherwise: a process in an uninterruptible wait may still write, so nothing may be truncated or released.
  */
 export async function killAndReap(options: KillOptions): Promise<void> {
   const { processes, clock, log, say } = options;

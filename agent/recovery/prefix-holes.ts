@@ -1,3 +1,5 @@
+// Adds to gtid_executed the transactions that mysqld holds but does not list.
+
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';

@@ -1,3 +1,5 @@
+// Replaces this node's data with a clone of another node's.
+
 import { delay, withDeadline } from '../../base/async.ts';
 import type { MonoMs } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';

@@ -1,3 +1,5 @@
+// Decides which GTIDs the agent reports as executed.
+
 import { ruleHolds } from '../../base/rules.ts';
 
 /** InnoDB writes its redo log out every second, so what was executed this long ago survives the death of mysqld. */

@@ -1,3 +1,5 @@
+// Finds the transactions at the end of the local binlog that the log does not hold.
+
 import { basename } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';

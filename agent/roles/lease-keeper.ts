@@ -1,3 +1,5 @@
+// Renews the master's lease while the master is healthy.
+
 import type { MonoMs } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';

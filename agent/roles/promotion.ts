@@ -185,7 +185,7 @@ function stopIf(signal: AbortSignal): void {
   if (signal.aborted) throw new GivenUp('the epoch ended, or mysqld did');
 }
 
-/** Releases an epoch that this node cannot serve, because nobody else may stand while it is open. */
+/** Releases an epoch that this node cannot serve, because no other node may campaign while it is open. */
 async function giveUp(context: AgentContext, epoch: number, reason: string): Promise<void> {
   const { options, log } = context;
   void context.expose({ attachEpoch: 0 });

@@ -13,7 +13,7 @@ import type { AgentRole } from '../../proto/binlogsvr-types.ts';
  *       │  │          │  └─┼───────────┼─┴───────────────┴─┼────────────────────┼─┘ or doubtful
  *       │  │          │    │           │                   │                    ▼
  *       │  │          │    │           └───────────────────┼──────────────── demoting ──► master
- *       │  │          │    │                 soft: nothing │ was waiting        │    a hand-over undone
+ *       │  │          │    │                 soft: nothing │ was waiting        │    a switchover undone
  *       │  │          └────┼───────────────────────────────┼────────────────────┘ killed
  *       │  │               ▼                               ▼
  *       │  └──────────── failed ◄──────────────────── (any role)        diverged, encrypted binlog

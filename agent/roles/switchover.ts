@@ -1,3 +1,5 @@
+// Runs the master's side of a switchover on its mysqld.
+
 import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';

@@ -18,7 +18,7 @@ export function objectionToTakeOver(o: Observation): string | null {
 }
 
 /**
- * This node's answer to a master that wants to hand over to it. Agreeing is like standing for election: it holds only
+ * This node's answer to a master that wants to switch over to it. Agreeing is like a campaign: it holds only
  * for the current mysqld, and only that process is promoted if the log names this node.
  */
 export class TakeOver {

@@ -1,3 +1,5 @@
+// Makes the master of a standby cluster replicate from its source. This is unrelated to Paxos followers.
+
 import { unlessAborted } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { InvariantError, invariant } from '../../base/invariant.ts';
@@ -174,7 +176,7 @@ export class Follower {
     log.info('connecting to the source', { address: addressText(address) });
   }
 
-  /** Whoever is master when the log records the end finds accounts that are fit for an ordinary cluster. */
+  /** Repairs the accounts before the log records the promotion, so that any later master finds them in order. */
   async #endStandby(signal: AbortSignal): Promise<void> {
     const { options, views } = this.#context;
     const query: Query = async (sql) => (await this.#run([sql], STATEMENT_MS_MAX, signal))[0] ?? [];
@@ -185,7 +187,7 @@ export class Follower {
     await views.push();
   }
 
-  /** The log records the end only after #endStandby, so the channel has stopped, or this master never had one. */
+  /** The log records the promotion only after #endStandby, so the channel has stopped or never existed here. */
   async #openForWrites(signal: AbortSignal): Promise<void> {
     const context = this.#context;
     const { log, server, views, watch } = context;

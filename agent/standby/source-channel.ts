@@ -6,7 +6,7 @@ import type { Row } from '../mysqld/mysqld-admin.ts';
 import { sqlText } from '../mysqld/sql-text.ts';
 import type { Source } from './source.ts';
 
-/** On any mysqld but a standby's master, a channel of this name counts as foreign, like every other. */
+/** On any mysqld but a standby's master, the agent removes this channel like any that a user has added. */
 export const SOURCE_CHANNEL = 'phxsql_source';
 
 const FOR_CHANNEL = `FOR CHANNEL '${SOURCE_CHANNEL}'`;

@@ -1,3 +1,5 @@
+// Checks the accounts of a standby cluster periodically.
+
 import { openEpoch, type TaskContext } from '../context.ts';
 import type { Query } from '../mysqld/accounts.ts';
 import { StandbyAccounts } from './standby-accounts.ts';

@@ -1,3 +1,5 @@
+// Finds the client sessions that block a replica's applier, and decides when to kill them.
+
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import type { Row } from '../mysqld/mysqld-admin.ts';
 import { sqlText } from '../mysqld/sql-text.ts';

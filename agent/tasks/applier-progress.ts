@@ -1,3 +1,5 @@
+// Reads how far a replica's applier has got in a large transaction.
+
 import type { Applying } from '../../proto/binlogsvr-types.ts';
 import type { Row } from '../mysqld/mysqld-admin.ts';
 

@@ -1,3 +1,5 @@
+// Closes the holes that batches leave in a replica's gtid_executed, and decides when batching pauses.
+
 import { reasonOf } from '../../base/errors.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { TaskContext } from '../context.ts';

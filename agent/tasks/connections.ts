@@ -1,3 +1,5 @@
+// Warns when mysqld refuses clients because max_connections is used up.
+
 import type { Row } from '../mysqld/mysqld-admin.ts';
 
 /** How many clients mysqld may have and has, and how many it has refused (error 1040) since it started. */

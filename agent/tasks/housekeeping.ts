@@ -1,3 +1,5 @@
+// Runs the agent's background work that no guarantee depends on.
+
 import { ruleHolds } from '../../base/rules.ts';
 import type { Applying, RunningDdl } from '../../proto/binlogsvr-types.ts';
 import { endSessions, isServing, openEpoch, type TaskContext } from '../context.ts';

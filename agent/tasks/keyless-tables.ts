@@ -1,3 +1,5 @@
+// Warns about tables without a primary key, whose changes replicas apply slowly.
+
 import type { Row } from '../mysqld/mysqld-admin.ts';
 
 /** The warning names this many tables and counts the rest. */

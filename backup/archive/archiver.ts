@@ -1,8 +1,8 @@
 /**
  * Keeps the archive close to the end of the log. Every node with MySQL runs an archiver, and they need no agreement:
- * each one archives when its log has held an unarchived transaction for longer than its patience. The first replica
- * has the least patience, so it normally does all the work. If it is down or cannot reach the target, the next node's
- * patience runs out within the allowed lag. If two work at once, their files overlap, which does no harm.
+ * each one archives when its log has held an unarchived transaction for longer than its delay (PATIENCE). The first
+ * replica has the shortest delay, so it normally does all the work. If it is down or cannot reach the target, the next
+ * node's delay ends within the allowed lag. If two work at once, their files overlap, which does no harm.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { delay, LinkedAbort, unlessAborted } from '../../base/async.ts';
@@ -13,7 +13,7 @@ import type { View } from '../../proto/binlogsvr-types.ts';
 import type { Archived, ArchiveOptions } from './archive-log.ts';
 import { type Head, storesOf } from './head.ts';
 
-/** The patience of the first node, what each later one adds, and the most, as shares of the allowed lag. */
+/** The first node's delay, the increase for each further node, and the upper limit, as fractions of the allowed lag. */
 const PATIENCE = { first: 0.35, step: 0.2, max: 0.8 } as const;
 const TICK_MS_MAX = 500;
 /** Even a quiet cluster checks this often that the target can be reached. */

@@ -32,7 +32,7 @@ export type CreateOptions = Watched &
     config: NodeConfig;
     target: Target;
     key: BackupKey | null;
-    /** Where the copy lies until it is stored. The node's mysqld must be able to write there. Default: its data_dir. */
+    /** The directory for the temporary copy. The node's mysqld must be able to write there. Default: its data_dir. */
     scratchDir?: string | undefined;
     /** Limits both the copying and the writing to the target. Without it, or with 0, there is no limit. */
     maxMiBPerS?: number | undefined;

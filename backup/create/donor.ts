@@ -48,7 +48,7 @@ export function chooseBackupNode(looks: readonly NodeLook[]): number {
 
 /**
  * The mysqld of node `self` makes the copy. A replica copies its own data. The master fetches a replica's, and copies
- * its own only if no replica is fit.
+ * its own only if no replica is healthy.
  * @throws PhxError UNAVAILABLE if `self` does not serve
  */
 export function chooseBackupDonor(looks: readonly NodeLook[], self: number): Donor {

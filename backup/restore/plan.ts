@@ -30,7 +30,7 @@ export async function planRestore(request: RestoreRequest, { signal, say }: Watc
   if (newest.keyId !== null) requireKey(`Backup ${newest.id}`, newest.keyId, key);
   say?.('Checking the archive.');
   const replay = await planReplay({ target, key }, manifests, stop, { signal });
-  // An older backup could silently lack what only a newer one has.
+  // A newer backup with an unreadable manifest may hold transactions that the archive lacks, so it is not skipped.
   const passedOver = entries.find(({ id, manifest }) => manifest === null && id > replay.backup.id);
   if (passedOver !== undefined) throw unreadable(passedOver);
   try {

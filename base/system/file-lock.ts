@@ -1,3 +1,5 @@
+// An exclusive file lock that ends with its process.
+
 import { spawn } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';

@@ -1,3 +1,5 @@
+// Tracks how much of the log the local mysqld has executed.
+
 import { type InstanceId, instanceId, type MonoMs } from '../../base/brands.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';

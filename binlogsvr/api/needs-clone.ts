@@ -1,3 +1,5 @@
+// Decides whether the local mysqld lacks purged transactions, and so must be re-cloned.
+
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 

@@ -131,8 +131,8 @@ type Greeted = Pick<Arrival, 'nonce' | 'offered' | 'response' | 'sequence'>;
  * REGISTER_REPLICA, and then a dump command. The dump runs until either side disconnects. A wrong account gets error
  * 1045, and a client for which there is no slot (dump-slots.ts) gets error 1040.
  *
- * phxsql_repl and phxsql_batch are served here alone, so they need no mysqld. Any other account goes to the relay after
- * the greeting, and comes back for its dump.
+ * phxsql_repl and phxsql_batch are served entirely here, so they need no mysqld. Any other account goes to the relay
+ * after the greeting, and comes back for its dump.
  */
 export class DumpSession {
   /** The plain socket, which is replaced with a TLS socket if the client asks for TLS. */

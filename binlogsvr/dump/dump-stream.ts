@@ -249,7 +249,7 @@ export class DumpStream {
         const name = dumpFileName(value.epoch, item.name);
         // A file starts again when sync has reconnected. A Rotate event would set a client's position back to 4.
         if (this.#began && this.#start.kind === 'file' && name === this.#file) continue;
-        // No retained transaction has shown that nothing was purged between the requested position and the file's end.
+        // The file ends without a retained transaction, so transactions after the requested position may be purged.
         if (this.#seeks !== null && this.#cutFile === this.#file && this.#cutHadTransactions) {
           throw new PhxError('PURGED', NO_SUCH_FILE);
         }

@@ -1,3 +1,5 @@
+// Splits a stream of bytes into binlog events.
+
 import { PhxError } from '../../base/errors.ts';
 
 const HEADER_BYTES = 19;

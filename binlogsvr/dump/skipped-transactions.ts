@@ -1,3 +1,5 @@
+// Empties the transactions that an operator has skipped, before a binlog client gets them.
+
 import {
   EVENT_TYPE,
   encodeEvent,

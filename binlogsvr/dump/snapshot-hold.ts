@@ -24,7 +24,7 @@ type Hold = {
   readonly id: number;
   readonly at: InstanceId;
   renewedAt: number;
-  /** When the hold last kept nobody from becoming master. */
+  /** The last time at which the hold was not blocking the only candidate for master. */
   sparedAt: number;
   cancel: () => void;
 };

@@ -1,3 +1,5 @@
+// Remembers when each append was applied, so that lag can be given as a time.
+
 import type { InstanceId, MonoMs } from '../../base/brands.ts';
 
 /** Appends that come within this count as one. */

@@ -1,3 +1,5 @@
+// Decides when this node tries to become the Paxos leader.
+
 import type { NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Random } from '../../base/ports.ts';

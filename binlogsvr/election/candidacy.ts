@@ -4,9 +4,9 @@ import type { MembershipView } from '../../proto/binlogsvr-types.ts';
 import { electionOf, isElectable, kindOf, memberAt, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 
-/** The other nodes give a connected, preferred node this long to stand first. */
+/** The other nodes give a connected, preferred node this long to campaign first. */
 export const PREFER_MS = 1000;
-/** After it has begun a switchover, this node does not stand for this long. */
+/** After it has begun a switchover, this node does not campaign for this long. */
 const LEAVE_MS = 10_000;
 
 export type CandidacyFacts = Readonly<{
@@ -24,7 +24,7 @@ export type CandidacyFacts = Readonly<{
   takesOver?: number;
 }>;
 
-/** Tells the agent whether this node may stand for election, and how long it must let others stand first. */
+/** Tells the agent whether this node may campaign, and how long it must let others campaign first. */
 export class Candidacy {
   readonly #clock: Clock;
   /** Since when a new master is wanted, by this node's clock. */
@@ -60,13 +60,13 @@ export class Candidacy {
     };
   }
 
-  /** Orders the agent to hand over, and keeps this node from standing again for a while. */
+  /** Orders the agent to switch over, and keeps this node from campaigning again for a while. */
   handOver(to: NodeId, epoch: number, id: number): void {
     this.#handOver = { to, epoch, id, until: this.#clock.now() + LEAVE_MS };
   }
 
   /**
-   * Cancels an order that has not begun. An order that has ended the epoch still keeps this node from standing at once.
+   * Cancels an order that has not begun. An order that has ended the epoch still delays this node's next campaign.
    */
   withdraw(id: number): void {
     if (this.#handOver?.id === id) this.#handOver = { ...this.#handOver, id: 0 };

@@ -1,3 +1,5 @@
+// Tracks on the master how far each possible successor lags.
+
 import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';

@@ -1,3 +1,5 @@
+// Tracks the replica lag that delaying commits would not reduce.
+
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 
 /** After a stall, a replica must reduce its lag by at least this many milliseconds in every millisecond. */

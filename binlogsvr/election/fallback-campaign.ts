@@ -1,3 +1,5 @@
+// Lets any voter lead Paxos when a new store waits for its vote and there is no leader.
+
 import { reasonOf } from '../../base/errors.ts';
 import type { Random } from '../../base/ports.ts';
 import { type ReplacerPort, waitingStore } from '../members/store-replacer.ts';

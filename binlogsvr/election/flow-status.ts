@@ -1,3 +1,5 @@
+// Predicts for the status how long a failover would take.
+
 import type { FlowStatus } from '../../proto/binlogsvr-types.ts';
 import type { Candidate } from './candidates.ts';
 

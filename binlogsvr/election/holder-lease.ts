@@ -1,3 +1,5 @@
+// Computes on the master how long its lease still lasts.
+
 import type { MonoMs, NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';

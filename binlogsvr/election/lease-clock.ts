@@ -1,3 +1,5 @@
+// Tracks when this node first saw the newest lease, which decides when another master may be elected.
+
 import { type Epoch, epochOf, type MonoMs, type NodeId } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { LeaseTimes } from '../../base/topology.ts';

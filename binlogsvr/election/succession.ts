@@ -1,3 +1,5 @@
+// Asks a possible successor whether it agrees to a switchover.
+
 import type { InstanceId, NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';

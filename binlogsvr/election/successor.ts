@@ -1,3 +1,5 @@
+// Chooses the next master for a switchover.
+
 import type { NodeId } from '../../base/brands.ts';
 import type { SuccessorSays } from '../peers/peer-transport.ts';
 import { electionOf, isElectable, unelectable } from '../state/membership.ts';

@@ -1,3 +1,5 @@
+// Coordinates a switchover in the master's binlogsvr.
+
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
@@ -72,7 +74,7 @@ export class Switchover {
   }
 
   /**
-   * Hands over because this node leaves the cluster.
+   * Switches over because this node leaves the cluster.
    *
    * @throws PhxError MEMBER_REFUSED or BUSY if it stays master, and TIMEOUT if the outcome is unknown
    */

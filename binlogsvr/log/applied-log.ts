@@ -1,3 +1,5 @@
+// Reads the applied part of the log, from memory or from the store.
+
 import { type InstanceId, instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { invariant } from '../../base/invariant.ts';

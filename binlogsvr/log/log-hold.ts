@@ -1,3 +1,5 @@
+// Pauses the stream to the local mysqld at one position, for `phxsql verify`.
+
 import { unlessAborted } from '../../base/async.ts';
 import type { InstanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';

@@ -1,3 +1,5 @@
+// Connects the parts that purge the log, and those that exchange its values and snapshots with peers.
+
 import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { Conditions } from '../conditions.ts';

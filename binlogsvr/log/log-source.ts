@@ -1,3 +1,5 @@
+// The interface through which readers see the replicated log.
+
 import type { InstanceId } from '../../base/brands.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { ReplicatedState } from '../state/state-types.ts';

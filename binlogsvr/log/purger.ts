@@ -1,3 +1,5 @@
+// Purges the old part of this node's log.
+
 import { type InstanceId, instanceId, type MonoMs, NO_INSTANCE, type NodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';

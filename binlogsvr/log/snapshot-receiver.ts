@@ -1,3 +1,5 @@
+// Fetches a snapshot of the replicated state from a peer.
+
 import { crc32 } from 'node:zlib';
 import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';

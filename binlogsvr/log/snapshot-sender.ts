@@ -1,3 +1,5 @@
+// Sends a snapshot of the replicated state to a peer.
+
 import { crc32 } from 'node:zlib';
 import type { NodeId } from '../../base/brands.ts';
 import type { SnapshotAsk, SnapshotPiece } from '../peers/peer-transport.ts';

@@ -1,3 +1,5 @@
+// Gives a node the replicated state as a snapshot when its peers have purged the values that it lacks.
+
 import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { PeerTransport, SnapshotAsk, SnapshotPiece } from '../peers/peer-transport.ts';

@@ -1,3 +1,5 @@
+// Repairs damaged values in this node's store with the help of its peers.
+
 import type { InstanceId, NodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';

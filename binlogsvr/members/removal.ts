@@ -1,3 +1,5 @@
+// Keeps stores that were removed from the cluster from coming back.
+
 import { wasRemoved } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Member } from '../state/values.ts';

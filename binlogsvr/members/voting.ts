@@ -30,7 +30,7 @@ export type VotingPort = Readonly<{
   stopped: () => boolean;
   /** Tells the Paxos core who the voters are after everything up to `upTo` has been applied. */
   voters: (nodes: readonly NodeId[], mayVote: boolean, upTo: InstanceId) => void;
-  /** Tells the peers which list of founders this node is bound to. */
+  /** Tells the peers which list of initial members this node is bound to. */
   announce: () => void;
   changed: () => void;
   failed: (error: unknown) => void;
@@ -43,7 +43,7 @@ export type VotingOptions = Readonly<{
   nodes: readonly NodeId[];
   /** This node's peer address, if it joins an existing cluster. Such a node never bootstraps one. */
   join?: PeerAddress | undefined;
-  /** The peer addresses of the founders. */
+  /** The peer addresses of the initial members. */
   addresses?: ReadonlyMap<NodeId, PeerAddress> | undefined;
   /** How long the node waits to be contacted before it bootstraps a cluster alone. By default it does not wait. */
   listenMs?: number;

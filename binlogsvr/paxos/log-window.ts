@@ -1,3 +1,5 @@
+// Holds the newest instances of the log in memory for the Paxos core.
+
 import { type Ballot, type InstanceId, instanceId } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';

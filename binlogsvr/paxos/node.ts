@@ -1,3 +1,5 @@
+// The Paxos core. It combines the acceptor, the learner and the proposer, and does no I/O.
+
 import { type Ballot, type InstanceId, instanceId, NO_INSTANCE, type NodeId } from '../../base/brands.ts';
 import type { Random } from '../../base/ports.ts';
 import { Acceptor } from './acceptor.ts';

@@ -1,3 +1,5 @@
+// Tracks and limits the leader's proposals in flight.
+
 import type { Ballot, InstanceId, NodeId } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { type PaxosBounds, RESEND_MS, RESEND_MS_MAX } from './bounds.ts';

@@ -1,3 +1,5 @@
+// The Paxos proposer, which campaigns to become the leader and then proposes values.
+
 import {
   type Ballot,
   ballotRound,

@@ -122,7 +122,7 @@ export type PeerHello = Readonly<{
   empty: boolean;
   /** The list of acceptors that this node bound itself to during the bootstrap. It is empty if the node is unbound. */
   founders: readonly Member[];
-  /** True if every founder is known to have bound itself to that same list. Older builds omit it. */
+  /** True if every initial member is known to have bound itself to that same list. Older builds omit it. */
   founded?: boolean;
   /** The members and their stores according to the sender's log. It is absent without a log, and from older builds. */
   members?: readonly Member[];

@@ -1,3 +1,5 @@
+// The store's in-memory summary of the records on disk.
+
 import { type Ballot, type InstanceId, instanceId, NO_BALLOT, NO_INSTANCE } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
 import { CHOSEN_BALLOT } from '../paxos/types.ts';

@@ -1,3 +1,5 @@
+// Reads and writes the index from instances to offsets in the segment files.
+
 import type { InstanceId } from '../../base/brands.ts';
 import { decodeJson, encodeJson } from './bytes.ts';
 import {

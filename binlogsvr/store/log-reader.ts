@@ -1,3 +1,5 @@
+// Reads and verifies records in the segment files.
+
 import { type InstanceId, instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Entry } from '../paxos/types.ts';

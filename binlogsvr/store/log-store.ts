@@ -1,3 +1,5 @@
+// Keeps one node's copy of the log on disk.
+
 import { rm } from 'node:fs/promises';
 import { type Ballot, type InstanceId, NO_BALLOT, NO_INSTANCE } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';

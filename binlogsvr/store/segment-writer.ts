@@ -1,3 +1,5 @@
+// Appends records to the segment files with synced writes.
+
 import { constants, write } from 'node:fs';
 import { type FileHandle, mkdir, open } from 'node:fs/promises';
 import { segmentPath, syncDirectory } from './segment-files.ts';

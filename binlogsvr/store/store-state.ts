@@ -1,3 +1,5 @@
+// The database that holds the applied state, which can be rebuilt from the log.
+
 import { rm } from 'node:fs/promises';
 import type { InstanceId } from '../../base/brands.ts';
 import type { Logger } from '../../base/ports.ts';

@@ -1,3 +1,5 @@
+// Groups the records that wait for the disk into one synced write.
+
 import type { Clock } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { LogMeters } from '../meters.ts';

@@ -1,3 +1,5 @@
+// Reads from the nodes' replies who the members are, and which node to ask for a change.
+
 import type { NodeId } from '../../base/brands.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import type { Reply } from '../../node/status/reply.ts';

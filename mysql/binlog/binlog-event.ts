@@ -1,3 +1,5 @@
+// Parses and encodes single binlog events.
+
 import { crc32 } from 'node:zlib';
 import { PhxError } from '../../base/errors.ts';
 import { asBuffer, ByteReader } from '../byte-reader.ts';

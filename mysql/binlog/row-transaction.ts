@@ -1,3 +1,5 @@
+// Recognises plain row transactions, and edits their GTID events for batched apply.
+
 import { uuidToBytes } from '../gtid/gtid.ts';
 import { encodeLenenc } from '../lenenc.ts';
 import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, eventCrc } from './binlog-event.ts';

@@ -1,3 +1,5 @@
+// Defines the shape of a batch, by which the holes that it leaves in a GTID set are recognised.
+
 import { GtidSet } from './gtid-set.ts';
 
 /*

@@ -1,3 +1,5 @@
+// Computes and checks the password responses of MySQL's authentication plugins.
+
 import { createHash, timingSafeEqual } from 'node:crypto';
 
 /** The arithmetic of MySQL's password plugins. These are the plugins whose hashes it knows. */

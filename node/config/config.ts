@@ -51,7 +51,7 @@ export type NodeConfig = Readonly<{
   rootPasswordFile: string;
   mysqlInstallFile: string | null;
   mysqlTemplateDir: string | null;
-  /** How it joins an existing cluster. Null for a founding member. */
+  /** How it joins an existing cluster. Null for an initial member. */
   join: JoinConfig | null;
   /** The last day on which it creates a cluster if it is listed alone and has no data. Null: any day. */
   foundUntil: string | null;

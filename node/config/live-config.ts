@@ -1,3 +1,5 @@
+// Passes a reloaded configuration to a running component.
+
 import type { NodeConfig } from './config.ts';
 
 /**

@@ -35,7 +35,7 @@ export function dieWithSupervisor(): void {
 /** Messages that may wait for the component to listen. */
 const EARLY_MESSAGES_MAX = 256;
 
-/** How often the supervisor has asked whether this process lives. */
+/** How often the supervisor has asked whether this process is alive. */
 export type Questions = () => number;
 
 /**

@@ -1,3 +1,5 @@
+// Keeps one component's process running.
+
 import type { ChildProcess } from 'node:child_process';
 import { reasonOf } from '../../base/errors.ts';
 import { isAliveMessage } from '../../base/ipc.ts';

@@ -1,3 +1,5 @@
+// Runs mysqld as a child of the supervisor.
+
 import type { ChildProcess } from 'node:child_process';
 import { mysqldEnv } from '../../agent/mysqld/mysqld-command.ts';
 import { reasonOf } from '../../base/errors.ts';

@@ -1,3 +1,5 @@
+// The supervisor, which starts, restarts and stops all processes of a node.
+
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { isStallNews } from '../../agent/stalls/stall-news.ts';
@@ -51,7 +53,7 @@ export type SupervisorOptions = Readonly<{
   clock: Clock;
   log: Logger;
   launcher?: Launcher;
-  /** How often each component is asked whether it lives. Default: liveness.ts. */
+  /** How often each component is asked whether it is alive. Default: liveness.ts. */
   askEveryMs?: number;
 }>;
 

@@ -1,3 +1,5 @@
+// Handles one client connection to the read-write port or the read-only port.
+
 import { connect } from 'node:net';
 import type { MonoMs } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';

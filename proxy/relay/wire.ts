@@ -1,3 +1,5 @@
+// A TCP connection that bypasses Node's streams, so that the proxy relays bytes cheaply.
+
 import type { Socket } from 'node:net';
 import { getSystemErrorName } from 'node:util';
 import { PhxError } from '../../base/errors.ts';

@@ -1,3 +1,5 @@
+// Truncates the binlog files as agent/recovery/binlog-truncation.ts has planned.
+
 import { open, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Logger } from '../../../base/ports.ts';

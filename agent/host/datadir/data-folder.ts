@@ -1,3 +1,5 @@
+// Measures, erases or sets aside a MySQL data directory.
+
 import { readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { PhxError, reasonOf } from '../../../base/errors.ts';

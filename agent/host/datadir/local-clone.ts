@@ -1,3 +1,5 @@
+// Implements the file operations, SQL and calls to other nodes that a re-clone needs.
+
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../../base/accounts.ts';
 import { withDeadline } from '../../../base/async.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';

@@ -20,7 +20,7 @@ const READ_BYTES_MAX = 256 * 1024;
  */
 export type LogFile = Readonly<{ name: string; instance: InstanceId; end: number | null }>;
 
-/** The stretches of the log that end in the instance at which a file starts, oldest first. */
+/** The parts of earlier files that lead up to the instance in which a file starts, oldest first. */
 type Earlier = readonly LogFile[];
 
 /**

@@ -1,3 +1,5 @@
+// Migrates a store of format 1 or 2 to the current format.
+
 import { instanceId, NO_BALLOT } from '../../../base/brands.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { invariant } from '../../../base/invariant.ts';
