@@ -36,5 +36,5 @@ export function networkFault(text: string): string | null {
   const most = family === 'ipv4' ? 32 : 128;
   const fits = bits === undefined || (/^\d{1,3}$/.test(bits) && Number(bits) <= most);
   if (family !== null && !address.includes('%') && fits && more.length === 0) return null;
-  return `${JSON.stringify(text)} is no address or network (10.0.0.0/8, 192.0.2.7, 2001:db8::/32)`;
+  return `${JSON.stringify(text)} is not an address or a network (10.0.0.0/8, 192.0.2.7, 2001:db8::/32)`;
 }

@@ -62,7 +62,7 @@ function parseV2(bytes: Buffer): HeaderResult {
   const command = bytes[12]!;
   if (command >> 4 !== 2) return invalid(`version ${command >> 4} of the PROXY protocol`);
   const length = V2_FIXED_BYTES + bytes.readUInt16BE(14);
-  if (length > V2_BYTES_MAX) return invalid(`a header of ${length} bytes, at most ${V2_BYTES_MAX} are taken`);
+  if (length > V2_BYTES_MAX) return invalid(`a header of ${length} bytes, but the limit is ${V2_BYTES_MAX}`);
   if ((command & 0x0f) > 1) return invalid(`command ${command & 0x0f}`);
   if (bytes.length < length) return MORE;
   const local = (command & 0x0f) === 0;

@@ -238,7 +238,10 @@ export class LocalMysqld implements MysqldServer {
       const how = signal === null ? `status ${code}` : `signal ${signal}`;
       const complaint = await mysqldComplaint(errorLog);
       const why = complaint === '' ? how : `${how}: ${complaint}`;
-      throw new PhxError('MYSQL_DOWN', `nor does it start with an empty data directory (${why}); see ${errorLog}`);
+      throw new PhxError(
+        'MYSQL_DOWN',
+        `it does not start with an empty data directory either (${why}); see ${errorLog}`,
+      );
     } finally {
       await rm(trial, { recursive: true, force: true });
     }

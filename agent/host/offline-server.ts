@@ -169,7 +169,7 @@ function refused(datadir: string, { code, signal, stderr }: CommandResult): PhxE
     'MYSQL_UNSUITABLE',
     `open ${datadir}: mysqld ended with ${signal ?? `status ${code}`}: ${complaintsIn(stderr)}`,
     {
-      hint: 'settings that are decided when a data directory is made (lower_case_table_names, innodb_page_size, …) go into [mysqld] of the node configuration: --config FILE',
+      hint: 'MySQL fixes some settings when it creates a data directory (lower_case_table_names, innodb_page_size, …). Put the values of this server into [mysqld] of the node configuration, and pass it with --config FILE.',
     },
   );
 }

@@ -22,8 +22,8 @@ export type ServerFacts = Readonly<{
 const NAMED_MAX = 10;
 
 export const GTID_TODO =
-  'turn GTIDs on while it runs: enforce_gtid_consistency=ON; gtid_mode=OFF_PERMISSIVE, ON_PERMISSIVE, ON, one after the other; ' +
-  'FLUSH BINARY LOGS; then one write, and stop it again';
+  'turn GTIDs on while the server runs: set enforce_gtid_consistency=ON, and then gtid_mode=OFF_PERMISSIVE, ON_PERMISSIVE, ON, one after the other. ' +
+  'Then run FLUSH BINARY LOGS, commit one write, and stop the server again';
 
 export const FOREIGN_TABLES_SQL = `SELECT CONCAT(TABLE_SCHEMA, '.', TABLE_NAME) AS name, ENGINE AS engine
   FROM information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE' AND ENGINE <> 'InnoDB'
@@ -34,7 +34,7 @@ export function foreignTableFaults(tables: ServerFacts['foreignTables']): readon
   const named = tables.slice(0, NAMED_MAX).map(({ name, engine }) => `${name} (${engine})`);
   const more = tables.length > NAMED_MAX ? ` and ${tables.length - NAMED_MAX} more` : '';
   const what = `tables that are not InnoDB: ${named.join(', ')}${more}`;
-  return [{ what, todo: 'ALTER TABLE … ENGINE=InnoDB each of them, or drop them' }];
+  return [{ what, todo: 'convert each of them with ALTER TABLE … ENGINE=InnoDB, or drop them' }];
 }
 
 export function serverFaults(facts: ServerFacts): readonly Fault[] {
@@ -42,7 +42,7 @@ export function serverFaults(facts: ServerFacts): readonly Fault[] {
   if (facts.gtidExecuted === '') faults.push({ what: 'gtid_mode was OFF: no transaction has a GTID', todo: GTID_TODO });
   if (facts.inBinlog === 'missing') {
     faults.push({
-      what: 'its binlog holds transactions gtid_executed lacks',
+      what: 'its binlog holds transactions that gtid_executed lacks',
       todo: 'start it with its own configuration, shut it down cleanly, and try again',
     });
   }
@@ -71,7 +71,7 @@ export function versionFault(data: string, running: string): Fault | null {
   const sameSeries = theirs[0] === ours[0] && theirs[1] === ours[1];
   if (sameSeries && (theirs[2] ?? 0) <= (ours[2] ?? 0)) return null;
   return {
-    what: `its data is of MySQL ${data}, the server found here is ${running}`,
+    what: `its data was written by MySQL ${data}, but the mysqld found here is version ${running}`,
     todo: 'set PHXSQL_MYSQLD to a mysqld of the same series, or upgrade the server first',
   };
 }

@@ -48,7 +48,7 @@ export async function killAndReap(options: KillOptions): Promise<void> {
     const why =
       others === ''
         ? `mysqld ${who} was killed and does not end: it hangs on its disk`
-        : `process ${others} holds its data directory: stop it if somebody else started it; one that was killed hangs on its disk`;
+        : `process ${others} holds its data directory: stop it if somebody else started it; if it was already killed, it is waiting for its disk`;
     if (clock.now() > began + SAY_MS) say?.(why);
     if (clock.now() > end) {
       throw new PhxError(

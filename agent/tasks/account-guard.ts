@@ -33,7 +33,7 @@ const RESTORING_SQL = `SELECT COUNT(*) AS sessions FROM performance_schema.threa
 
 const STUCK_ON =
   'wildcard grants do not work on this node, because an account has a partial revoke; on the master, ' +
-  'phxsql account wildcards enable names it; if the master has none, this node needs phxsql node restart --new-data';
+  'run phxsql account wildcards enable to see which account; if the master has no partial revoke, re-clone this node with phxsql node restart --new-data';
 
 export class AccountGuard {
   readonly #context: TaskContext;

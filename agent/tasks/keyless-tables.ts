@@ -22,8 +22,8 @@ export const SLOW_TABLES_SQL = `SELECT /*+ MAX_EXECUTION_TIME(${EXECUTION_MS_MAX
  * 117241).
  */
 const KEY_REMEDY =
-  'ALTER TABLE … ADD PRIMARY KEY of columns it has; never ADD … AUTO_INCREMENT, which numbers the rows differently on each node. ' +
-  'For that CREATE TABLE new LIKE t, add the key there and, while nobody writes to t, INSERT INTO new (…) SELECT … FROM t, then RENAME TABLE t TO old, new TO t';
+  'Run ALTER TABLE … ADD PRIMARY KEY on existing columns, but never ADD … AUTO_INCREMENT, which numbers the rows differently on each node. ' +
+  'If you need such a column, run CREATE TABLE new LIKE t and add the key there. Then stop writes to t, run INSERT INTO new (…) SELECT … FROM t, and RENAME TABLE t TO old, new TO t';
 
 const KEYLESS = 'without a primary key';
 /** Returns the remedy for this warning, or null if the warning is about something else. */

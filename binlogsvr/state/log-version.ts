@@ -47,8 +47,9 @@ export function logVersionObjection(
   connected: readonly KnownVersion[],
 ): string | null {
   const older = connected.find(({ logVersion = 0 }) => logVersion < version);
-  if (older !== undefined) return `node ${older.node} runs an older build, which does not know that: upgrade it first`;
+  if (older !== undefined)
+    return `node ${older.node} runs an older build, which does not support this change: upgrade it first`;
   const away = members.find((member) => member.node !== self && !hasStore(connected, member));
   if (away === undefined) return null;
-  return `node ${away.node} is not connected, and may run an older build, which does not know that: start it first`;
+  return `node ${away.node} is not connected, and may run an older build, which does not support this change: start it first`;
 }

@@ -463,6 +463,6 @@ export function stateFromJson(json: string): ReplicatedState {
   throw new PhxError(
     'STORE_FORMAT',
     `read saved state: the log has reached version ${state.logVersion}, this build knows ${LOG_VERSION}`,
-    { hint: 'install the newer build again, which the others run' },
+    { hint: 'Reinstall the newer build that the other nodes run.' },
   );
 }

@@ -254,7 +254,7 @@ function membershipFromPlain(plain: ValuePlain, length: number): LogValue {
     return { kind: 'setMaintenance', node: nodeId(node), on, configVersion: count(configVersion) };
   }
   throw new PhxError('STORE_CORRUPT', `decode log value: ${length} bytes hold no known value`, {
-    hint: 'a newer build wrote it, if this node was taken back to an older one: install the newer one again',
+    hint: 'If this node was downgraded, a newer build wrote this value. Reinstall the newer build.',
   });
 }
 

@@ -88,11 +88,11 @@ export async function judgeMysql(node: number, socketPath: string, clusterSecret
             'Convert them with ALTER TABLE … ENGINE=InnoDB. Other engines cannot be rolled back after a crash, or cloned.',
           ),
       grants.length === 0
-        ? ok('grants', node, 'no account can go around the log')
+        ? ok('grants', node, 'no account can bypass the log')
         : warning(
             'grants',
             node,
-            `accounts that could go around the log: ${accountsText(grants)}`,
+            `accounts that could bypass the log: ${accountsText(grants)}`,
             'REVOKE these privileges. With them, SET sql_log_bin=0 or SHUTDOWN can leave data on one node that the others lack.',
           ),
     ];

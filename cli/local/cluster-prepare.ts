@@ -100,7 +100,7 @@ function refuseOwnNodes(dir: string, cluster: Cluster): void {
     if (pid === null || markOf(pid) !== null) continue;
     throw new PhxError(
       'DIR_IN_USE',
-      `Cannot start the cluster in ${dir}: node ${id} is run by itself, by process ${pid}`,
+      `Cannot start the cluster in ${dir}: node ${id} is already running on its own, as process ${pid}`,
       {
         hint: '`phxsql cluster stop` stops that process too.',
       },

@@ -42,9 +42,13 @@ export function startNode(config: NodeConfig): StartedNode {
     if (ended === null || readLivePids(config.dataDir).supervisor !== null) return;
     // A container or systemd started the node first, and it has not written its pid file yet.
     if (/: in use\b/.test(lastLine(logFile))) return;
-    throw new PhxError('UNAVAILABLE', `Cannot start node ${config.node}: it ended (${ended}): ${lastLine(logFile)}`, {
-      hint: `its log is ${logFile}`,
-    });
+    throw new PhxError(
+      'UNAVAILABLE',
+      `Cannot start node ${config.node}: its process exited (${ended}): ${lastLine(logFile)}`,
+      {
+        hint: `its log is ${logFile}`,
+      },
+    );
   };
   return { started: true, check };
 }

@@ -75,7 +75,7 @@ export class NodeReader {
       const reason = reasonOf(error);
       if ((error as Partial<Readonly<{ errno: number }>>).errno === ER_ACCESS_DENIED) {
         throw new PhxError('MYSQL_AUTH', `read node ${id}: ${reason}`, {
-          hint: 'if the account phxsql_verify is missing, the next master creates it: phxsql switchover',
+          hint: 'If the account phxsql_verify is missing, run `phxsql switchover`. The next master creates it.',
         });
       }
       throw new PhxError('UNAVAILABLE', `read node ${id} at ${host}:${mysql}: ${reason}`);
@@ -91,7 +91,7 @@ export class NodeReader {
       (SELECT 1 FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE = 'SELECT') AS blind`);
     if (Number(row?.['blind']) !== 1) return;
     this.destroy();
-    throw new Error('partial_revokes is still ON there; phxsql status says why');
+    throw new Error('partial_revokes is still ON on that node; run phxsql status to see why');
   }
 
   async executed(): Promise<string> {

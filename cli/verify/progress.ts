@@ -62,7 +62,7 @@ export class ProgressFile {
     } catch (error) {
       throw new PhxError('CONFIG_INVALID', `read ${this.path}: it is damaged`, {
         cause: error,
-        hint: 'phxsql verify --restart starts over',
+        hint: 'Run `phxsql verify --restart` to start over.',
       });
     }
   }

@@ -69,7 +69,7 @@ export class Readers implements AsyncDisposable {
           master === null ? 'NO_MASTER' : 'MYSQL_DOWN',
           `verify: ${master === null ? 'no master' : 'nothing to compare with'}: ${all}`,
           {
-            hint: 'phxsql status says what each node waits for; verify resumes when you run it again',
+            hint: 'Run `phxsql status` to see what each node waits for. Verify resumes when you run it again.',
           },
         );
       }

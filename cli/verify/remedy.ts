@@ -6,7 +6,7 @@ import type { Difference } from './progress.ts';
  * Removing the data directory is not enough: the node might replay the log, and with it the cause of the difference.
  */
 export const remedy = (node: number | 'N'): string =>
-  `on its host phxsql node restart ${node} --new-data sets this data aside and copies another node's; then phxsql maintenance off ${node}`;
+  `run phxsql node restart ${node} --new-data on its host, which sets its data aside and clones another node's; then run phxsql maintenance off ${node}`;
 
 /** Returns one line for each thing to do. */
 export function remedies(differences: readonly Difference[]): readonly string[] {
@@ -16,9 +16,9 @@ export function remedies(differences: readonly Difference[]): readonly string[] 
   if (disputed === undefined) return lines;
   return [
     ...lines,
-    `node ${disputed.master}, the master, has other data than nodes ${disputed.right.join(', ')}, and nobody was taken out of service for that: ` +
-      "they may have gone wrong alike, and what clients wrote and read is the master's. Compare what differs through a read-write port (the master's) " +
-      "and the others' read-only ports. Then phxsql maintenance on N for each node that is wrong, and when all of them are in maintenance, for one after " +
+    `node ${disputed.master}, the master, differs from nodes ${disputed.right.join(', ')}. No node was taken out of service, because ` +
+      "the replicas may all have gone wrong in the same way, and clients wrote and read the master's data. Compare what differs through a read-write port " +
+      "and the replicas' read-only ports. Then run phxsql maintenance on N for each node that is wrong. When all of them are in maintenance, repair one after " +
       `the other: ${remedy('N')}`,
   ];
 }

@@ -113,7 +113,7 @@ export class Verification {
         readers.close();
         failures += 1;
         if (failures > FAILURES_MAX) {
-          throw new PhxError('UNAVAILABLE', `verify: ${failures} times in a row: ${reasonOf(error)}`, {
+          throw new PhxError('UNAVAILABLE', `verify: failed ${failures} times in a row: ${reasonOf(error)}`, {
             hint: 'verify resumes when you run it again',
           });
         }

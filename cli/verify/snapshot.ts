@@ -47,20 +47,20 @@ export async function takeSnapshots(
   let masterHeldMs = 0;
   const end = async ({ reader, client }: Holds, id: number): Promise<void> => {
     if (!(await client.endHold(id, CALL_MS)))
-      throw new PhxError('BUSY', `hold node ${reader.node}: it ended by itself`);
+      throw new PhxError('BUSY', `hold node ${reader.node}: the hold ended before the snapshot was taken`);
   };
   const atRest = async (reader: Holds['reader'], ms: number): Promise<void> => {
     const until = clock.now() + ms;
     for (;;) {
       const executed = GtidSet.parse(await reader.executed());
       if (executed.equals(gtids)) break;
-      if (!executed.isSubsetOf(gtids)) throw new PhxError('BUSY', `hold node ${reader.node}: it has gone on`);
+      if (!executed.isSubsetOf(gtids)) throw new PhxError('BUSY', `hold node ${reader.node}: it is past the snapshot`);
       if (clock.now() > until) throw new PhxError('BUSY', `hold node ${reader.node}: it is behind`);
       await delay(clock, POLL_MS);
     }
     await reader.snapshot();
     if (!GtidSet.parse(await reader.executed()).equals(gtids)) {
-      throw new PhxError('BUSY', `hold node ${reader.node}: it has gone on`);
+      throw new PhxError('BUSY', `hold node ${reader.node}: it is past the snapshot`);
     }
   };
   try {

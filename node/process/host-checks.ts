@@ -58,7 +58,7 @@ export async function checkPorts(
         hint: 'Free them, or move all ports of a new cluster with `phxsql cluster start --port-offset N`.',
       });
     }
-    if (!told) progress(`waiting up to ${PASSING_MS_MAX / 1000} s for a closing connection of this machine: ${list}`);
+    if (!told) progress(`waiting up to ${PASSING_MS_MAX / 1000} s for a connection on this machine to close: ${list}`);
     await delay(systemClock, PASSING_POLL_MS);
   }
 }
@@ -90,7 +90,7 @@ export function checkMounts(dataDir: string, mountinfo = readFileSync('/proc/sel
   const points = mountinfo.split('\n').map((line) => unescaped(line.split(' ')[4] ?? ''));
   if (!points.includes(datadir) || existsSync(join(datadir, 'mysql.ibd'))) return;
   throw new PhxError('CONFIG_INVALID', `Cannot start the node: ${datadir} is a mount point`, {
-    hint: `mount that disk at ${dataDir}, or above it; only the log store may have one of its own, at ${join(dataDir, 'store')}`,
+    hint: `Mount that disk at ${dataDir} or above it. Only the log store may have a disk of its own, at ${join(dataDir, 'store')}.`,
   });
 }
 
@@ -112,7 +112,7 @@ export async function checkOwnName(
     'CONFIG_INVALID',
     `Cannot start the node: ${host} is ${found.address} here, and listen = "${listen}"`,
     {
-      hint: `in /etc/hosts give ${host} the address ${listen}, or take listen out of the configuration`,
+      hint: `Give ${host} the address ${listen} in /etc/hosts, or remove listen from the configuration.`,
     },
   );
 }

@@ -62,9 +62,13 @@ function streamBinding(): StreamBinding {
   const { binding } = process as unknown as { binding?: (name: string) => Partial<StreamBinding> };
   const found = binding?.('stream_wrap');
   if (found?.WriteWrap === undefined || found.kLastWriteWasAsync === undefined) {
-    throw new PhxError('UNAVAILABLE', `start the proxy: Node ${process.version} has another inside than 24`, {
-      hint: 'run it with Node 24',
-    });
+    throw new PhxError(
+      'UNAVAILABLE',
+      `start the proxy: Node ${process.version} does not have the socket internals of Node 24`,
+      {
+        hint: 'run it with Node 24',
+      },
+    );
   }
   return found as StreamBinding;
 }

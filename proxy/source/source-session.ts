@@ -293,7 +293,7 @@ export class SourceSession implements Guest {
       return command;
     } catch (error) {
       if (!(error instanceof ServerRefused) || error.errno !== ER_SPECIFIC_ACCESS_DENIED) throw error;
-      const advice = `${why}, so the lock would stop the writers on the master. For that, grant the account FLUSH_TABLES`;
+      const advice = `${why}, so the lock would stop the writers on the master. To allow that, grant the account FLUSH_TABLES`;
       const refusal = parseErr(error.err);
       return this.#say(encodeErr({ ...refusal, message: `${refusal.message} (phxsql: ${advice})` }));
     }

@@ -574,7 +574,7 @@ export class BackendSession implements ReadHolder {
       else if (!this.#asking && isErr(packet.payload)) this.#farewell = Buffer.from(packet.payload);
       else this.#inbox.push(packet);
       if (this.#inbox.length > INBOX_MAX)
-        throw new PhxError('MYSQL_PROTOCOL', 'it sends packets that nobody asked for');
+        throw new PhxError('MYSQL_PROTOCOL', 'the server sent packets that answer no command');
     }
   }
 

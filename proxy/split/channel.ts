@@ -178,7 +178,7 @@ export class ClientChannel {
     if (!(await this.has(HEADER_BYTES))) return null;
     const length = this.#length();
     if (length > most)
-      throw new PhxError('TOO_LARGE', `read login: a packet of ${length} bytes, at most ${most} are taken`);
+      throw new PhxError('TOO_LARGE', `read login: a packet of ${length} bytes, but the limit is ${most}`);
     if (!(await this.has(HEADER_BYTES + length))) return null;
     const packet = this.take(HEADER_BYTES + length);
     return { payload: packet.subarray(HEADER_BYTES), sequence: packet[3]! };

@@ -307,7 +307,7 @@ export class Runner {
       if (reply.passed) return this.#interrupted(reply, lost);
       this.#serversLost += 1;
       if (this.#serversLost >= SERVERS_LOST_MAX) {
-        const again = `${this.#serversLost} servers went away while they ran this`;
+        const again = `${this.#serversLost} servers were lost while they ran this statement`;
         return this.sayError(1053, '08S01', `${lost}; ${again}`, job.command);
       }
     }

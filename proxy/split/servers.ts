@@ -307,7 +307,7 @@ export class Servers implements Killer {
     if (await this.#waitFor(master, required, masterWaitMs)) return;
     throw new PhxError(
       'UNAVAILABLE',
-      `node ${master.target.node} has not committed within ${masterWaitMs} ms what a replica has shown or may show`,
+      `node ${master.target.node} did not commit within ${masterWaitMs} ms the transactions that may already be visible on a replica`,
     );
   }
 

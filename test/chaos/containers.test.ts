@@ -11,7 +11,7 @@ it('a node is gone when most of the others know of no such member', () => {
   expect(isGone([down, down, down])).toBe(false);
 });
 
-it('a command is given again when its container was taken from under it, and not when it was refused', () => {
+it('a command is repeated if its container stopped while it ran, but not if it was refused', () => {
   const exec = (said: string): boolean => endedWithContainer(`docker exec phxchaos1-node4-1 phxsql: ${said}`);
   expect(exec('137: node 4: its MySQL lacks 5694 instances')).toBe(true);
   expect(exec('1: Error response from daemon: container 0a1b is not running')).toBe(true);

@@ -41,11 +41,11 @@ describe('the delay proxy', () => {
     echo.close();
   });
 
-  it('hands on what it gets, in order', async () => {
+  it('forwards the bytes in order', async () => {
     await roundTrip('a'.repeat(300_000));
   });
 
-  it('takes its time, each way', async () => {
+  it('delays both directions', async () => {
     tell({ delay: DELAY_MS });
     await roundTrip('told'); // The command may arrive after these bytes.
     expect(await roundTrip('slow')).toBeGreaterThanOrEqual(2 * DELAY_MS - 10);

@@ -21,7 +21,7 @@ async function operationsOf(lines: readonly string[]): Promise<Operation[]> {
 }
 
 describe('a history', () => {
-  it('pairs what began with what ended', async () => {
+  it('pairs each invocation with its completion', async () => {
     const [first, second, third] = await operationsOf([
       event('invoke', 1, 10),
       event('invoke', 2, 11),
@@ -79,13 +79,13 @@ describe('a history', () => {
     await expect(listenTo([HEADER.replace('1', '9')], {})).rejects.toThrow('version');
   });
 
-  it('may end in half a line: whoever wrote it was killed', async () => {
+  it('may end in half a line, because its writer was killed', async () => {
     expect(await operationsOf([event('invoke', 1, 1), event('ok', 1, 2).slice(0, 30)])).toMatchObject([
       { outcome: 'info' },
     ]);
   });
 
-  it('of any bytes is read, or refused with the line', async () => {
+  it('of arbitrary bytes is either read, or refused with the line number', async () => {
     const lines = [event('invoke', 1, 10), event('ok', 1, 20), event('invoke', 2, 30), event('fail', 2, 31)];
     const text = [HEADER, ...lines].join('\n');
     await fc.assert(
@@ -134,7 +134,7 @@ describe('a history on disk', () => {
     }
   });
 
-  it('that is not there, or no gzip, is an error', async () => {
+  it('that is missing or is not valid gzip gives an error', async () => {
     await expect(judgeFile(join(dir, 'none'))).rejects.toThrow('ENOENT');
     await expect(judgeFile(join(dir, 'none.gz'))).rejects.toThrow('ENOENT');
     writeFileSync(join(dir, 'bad.gz'), 'not gzip');

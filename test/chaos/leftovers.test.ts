@@ -41,7 +41,7 @@ describe('what a run in containers made', () => {
     expect(leftBehind([own], () => false)).toEqual([{ name: NAME, folder: own }]);
   });
 
-  it('is removed, and nothing of others', async () => {
+  it('is removed, and nothing of other runs is', async () => {
     const folder = someFolder();
     const { removed, run } = docker([`${NAME}-node1-1`, `${NAME}0-node1-1`, `${NAME}_phxsql`, 'other', NAME]);
     await removeRun(NAME, folder, () => {}, run);

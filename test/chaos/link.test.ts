@@ -5,7 +5,7 @@ import { FakeMysql } from '../support/fakes/fake-mysql.ts';
 
 const NOBODY_LISTENS = 1;
 
-it('a client is at another node only while its own does not let it in', async () => {
+it('a client uses another node only while its own node refuses it', async () => {
   await using server = await FakeMysql.listen(() => []);
   const ports = [server.port, server.port, server.port];
   const target: ChaosTarget = {

@@ -15,7 +15,7 @@ afterEach(() => {
 });
 
 describe('a partition of containers', () => {
-  it('is there again when one of them was started again in the middle of it', async () => {
+  it('is restored when a container restarts during it', async () => {
     const nodes = [container(), container()];
     /** The blocked addresses, by the pid that owns the namespace. */
     const dropped = new Map<number, string[]>();
@@ -70,7 +70,7 @@ describe('a partition that ends', () => {
     await network.cut([]);
   });
 
-  it('says so when rules could not be taken from one that runs', async () => {
+  it('reports it if the rules could not be removed from a running container', async () => {
     const node = container();
     const inside: Inside = async () => Promise.reject(new Error('no iptables'));
     const places = async () => [{ node: 1, ip: '10.0.0.1', pid: node.pid! }];
@@ -80,7 +80,7 @@ describe('a partition that ends', () => {
 });
 
 describe('slow links of containers without netem', () => {
-  it('of two nodes at once end each by itself', async () => {
+  it('end independently when two nodes have them at once', async () => {
     const nodes = [container(), container(), container()];
     /** The number of links that are redirected to a proxy, by pid. */
     const detours = new Map<number, number>();

@@ -35,19 +35,19 @@ describe('a history recorded on a real cluster', () => {
     for (const { operations } of verdicts) expect(operations.ok).toBeGreaterThan(50);
   });
 
-  it('would not be if what slaves answered had come from a master', async () => {
+  it('would be invalid if the answers of replicas had come from a master', async () => {
     const verdicts = await judged((each) => ({ ...each, port: each.port.replace('ro:', 'rw:') }));
     for (const name of ['append', 'append-rr']) expect(verdicts[name]?.counts['stale-read'], name).toBeGreaterThan(0);
   });
 
-  it('would not be if an acknowledged transaction had been undone', async () => {
+  it('would be invalid if an acknowledged transaction had been undone', async () => {
     const isAppend = ({ workload, outcome, input }: Operation): boolean =>
       workload === 'append' && outcome === 'ok' && (input as string[][]).some(([f]) => f === 'append');
     const verdicts = await judged((each, i) => (isAppend(each) && i % 50 === 0 ? { ...each, outcome: 'fail' } : each));
     expect(verdicts['append']?.counts['G1a']).toBeGreaterThan(0);
   });
 
-  it('would not be if money were made', async () => {
+  it('would be invalid if money had been created', async () => {
     const verdicts = await judged((each) => {
       if (each.workload !== 'bank' || each.f !== 'read' || each.outcome !== 'ok') return each;
       return { ...each, output: (each.output as number[]).map((balance, i) => (i === 3 ? balance + 1 : balance)) };
@@ -55,7 +55,7 @@ describe('a history recorded on a real cluster', () => {
     expect(verdicts['bank']?.counts['wrong-total']).toBeGreaterThan(0);
   });
 
-  it('would not be if an acknowledged register write had come late', async () => {
+  it('would be invalid if an acknowledged register write had come late', async () => {
     const verdicts = await judged((each) =>
       each.workload === 'register' && each.f === 'write' && each.outcome === 'ok'
         ? { ...each, invoked: each.completed, completed: each.completed + 1 }

@@ -55,7 +55,7 @@ describe('the time line', () => {
     expect(summary.buckets.reduce((sum, { ok }) => sum + ok, 0)).toBe(6);
   });
 
-  it('holds a fault answerable until the next one begins', () => {
+  it('attributes outages to a fault until the next one begins', () => {
     const band = (id: number, beginMs: number, endMs: number) => ({ id, kind: `k${id}`, detail: '', beginMs, endMs });
     const silences = [
       { fromMs: 1000, toMs: 1500 },
@@ -68,7 +68,7 @@ describe('the time line', () => {
     ]);
   });
 
-  it('books an outage to the fault that began it, not to one that began meanwhile', () => {
+  it('attributes an outage to the fault that began it, not to one that began meanwhile', () => {
     const band = (id: number, beginMs: number, endMs: number) => ({ id, kind: `k${id}`, detail: '', beginMs, endMs });
     const silences = [
       { fromMs: 990, toMs: 9000 },
@@ -155,7 +155,7 @@ describe('the report', () => {
     notes: ['a <note>'],
   };
 
-  it('needs nothing from anywhere, and lets no text become markup', () => {
+  it('loads no external resources, and escapes all text', () => {
     const html = reportHtml(summary);
     expect(html).not.toMatch(/(src|href)=|@import|url\(|<script/);
     for (const text of ['<node>', '<place>', '<note>', '<well>', '<here>', '<helped>'])
@@ -165,7 +165,7 @@ describe('the report', () => {
     expect(html).not.toMatch(/NaN|Infinity|undefined/);
   });
 
-  it('of a run in which nothing happened is still one', () => {
+  it('is also written for a run in which nothing happened', () => {
     const empty = {
       header: null,
       ok: false,

@@ -64,7 +64,7 @@ describe('--faults', () => {
   ])('%s', (text, count) => {
     expect(names(text)).toHaveLength(count);
   });
-  it.each(['kil', 'constructor', 'kill,nonsense'])('%s is refused, and what there is is told', (text) => {
+  it.each(['kil', 'constructor', 'kill,nonsense'])('%s is refused, and the valid names are listed', (text) => {
     expect(() => kindsOf(text)).toThrow(/there is no/);
   });
 });
@@ -135,7 +135,7 @@ function targetWith(means: Means): ChaosTarget {
 }
 
 describe('a fault', () => {
-  it('befalls the master, a slave, or anybody if there is no master', () => {
+  it('hits the master, a replica, or any node if there is no master', () => {
     expect(victimOf({ who: 'master' }, VIEW, new Prng(1))).toBe(2);
     for (let seed = 0; seed < 20; seed += 1) expect(victimOf({ who: 'slave' }, VIEW, new Prng(seed))).not.toBe(2);
     expect(victimOf({ who: 'master' }, { ...VIEW, master: null }, new Prng(1))).toBeGreaterThan(0);
@@ -187,7 +187,7 @@ describe('a fault', () => {
     expect(now.at(-1)).toEqual([]);
   });
 
-  it('that befalls a node twice at once ends with the last of them', async () => {
+  it('that hits a node twice at once ends when the last of the two does', async () => {
     const now: number[] = [];
     const injector = new Injector(targetWith({ slow: async (_, ms) => void now.push(ms) }));
     const first = await injector.begin(planned('slow-links'));
@@ -224,13 +224,13 @@ describe('a fault', () => {
     expect(now).toHaveLength(3);
   });
 
-  it('is not made where nobody is to have it', async () => {
+  it('is not injected if no node is eligible', async () => {
     const injector = new Injector(targetWith({ signal: async () => false }));
     await expect(injector.begin(planned('kill-agent'))).rejects.toThrow(NotNow);
   });
 });
 
-describe('what an error says of a statement', () => {
+describe('the outcome of a statement that an error implies', () => {
   const mysql = (errno: number): object => ({ errno, sqlState: 'HY000', message: 'x' });
   it.each<readonly [string, unknown, 'none' | 'commit', 'fail' | 'info']>([
     ['a deadlock at COMMIT', mysql(1213), 'commit', 'fail'],

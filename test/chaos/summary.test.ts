@@ -96,7 +96,7 @@ describe('a run is green only if everything was checked', () => {
     expect((await summaryOf(['register'], REGISTER, { type: 'end', time: 99, interrupted: false })).ok).toBe(true);
   });
 
-  it('not if nobody here knows the workload, or there was none', async () => {
+  it('not if the workload is unknown, or there was none', async () => {
     expect((await summaryOf([], [...REGISTER, ['queue', 'push', 1, 'ok']])).ok).toBe(false);
     expect(await summaryOf([], [])).toMatchObject({ ok: false, found: ['no operation at all: nothing was checked'] });
   });
@@ -139,7 +139,7 @@ const fails = (error: Error) => async (): Promise<never> => {
 };
 
 describe('faults that were asked for', () => {
-  it('and could not be had just then are named, and why', async () => {
+  it('and were not possible at the time are listed with the reason', async () => {
     const means: Means = {
       signal: async (_, kind) => kind !== 'monitor',
       switchover: fails(new NotNow('there is no master')),
@@ -178,7 +178,7 @@ describe('faults that were asked for', () => {
     expect(await faults(['restart-all', 'partition-node'], means)).toMatchObject({ ok: false, found: [text] });
   });
 
-  it('and did not come, because the run was interrupted, are not taken for made', async () => {
+  it('and were not reached in an interrupted run do not count as injected', async () => {
     await using server = await FakeMysql.listen(() => []);
     const { host, port } = server;
     const endpoints = (kind: PortKind) => [1, 2, 3].map((node) => ({ node, kind, host, port }));

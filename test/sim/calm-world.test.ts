@@ -29,7 +29,7 @@ test.each([3, 5])('in a steady stream, only a majority of %i voters works for ea
 });
 
 test.each([3, 5])(
-  'with %i voters far apart, an append is an fsync at each, and a message to and from each other',
+  'with %i voters far apart, each append costs one fsync per voter and one round trip per follower',
   async (voters) => {
     const world = await CalmWorld.start({ ...NEAR, roundTripMs: 5, voters, learners: 0 });
     const costs = await world.measure(LOAD);
@@ -49,7 +49,7 @@ test('a lone commit takes a round trip and an fsync', async () => {
   expect((await world.measure({ ...LOAD, clients: 1 })).commitMs).toBeCloseTo(32, 0);
 });
 
-test('learners get the log from others than the master, and are a tick behind', async () => {
+test('learners get the log from nodes other than the master, and are one tick behind', async () => {
   const costs = await (await CalmWorld.start({ ...NEAR, voters: 3, learners: 8 })).measure(LOAD);
   expect(copiesOfMaster(costs)).toBeCloseTo(2, 1);
   expect(masterOf(costs).messages / costs.appends).toBeLessThan(2.5);

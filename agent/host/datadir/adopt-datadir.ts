@@ -98,7 +98,7 @@ async function move(file: AdoptedFile, { datadir, nodeDir, say }: AdoptOptions):
 async function refuseRunning(datadir: string): Promise<void> {
   const holders = await lockHolders(join(datadir, 'ibdata1'));
   if (holders.length === 0) return;
-  throw new PhxError('DIR_IN_USE', `adopt ${datadir}: its server runs (process ${holders.join(', ')})`, {
+  throw new PhxError('DIR_IN_USE', `adopt ${datadir}: its server is still running (process ${holders.join(', ')})`, {
     hint: 'shut it down cleanly first (mysqladmin shutdown, systemctl stop mysql)',
   });
 }
@@ -109,7 +109,7 @@ async function refuseForeign({ datadir, nodeDir }: AdoptOptions): Promise<void> 
     throw new PhxError('DIR_FOREIGN', `adopt ${datadir}: there is no ${name} in it`, {
       hint:
         name === 'mysql.ibd'
-          ? 'MySQL before 8.0 has none: upgrade it to 8.0 or later first'
+          ? 'A server older than MySQL 8.0 does not have this file, so upgrade it to 8.0 or later first.'
           : 'name the data directory of a MySQL server (SELECT @@datadir)',
     });
   }
@@ -165,7 +165,7 @@ async function indexOf({ datadir, binlogIndex }: AdoptOptions): Promise<Index> {
         ? 'no binlog index in it'
         : `several binlog indexes in it: ${named.map((each) => basename(each)).join(', ')}`;
     throw new PhxError('DIR_FOREIGN', `adopt ${datadir}: ${found}`, {
-      hint: `--binlog-index FILE names the one it used (SELECT @@log_bin_index); a server without a binlog has no GTIDs: ${GTID_TODO}`,
+      hint: `Name the server's binlog index with --binlog-index FILE (SELECT @@log_bin_index). If the server had no binlog, it has no GTIDs either, so ${GTID_TODO}.`,
     });
   }
   const { lines } = await readBinlogIndex(path);
@@ -195,7 +195,9 @@ async function loggedGtids(index: Index, datadir: string): Promise<GtidSet> {
   } catch (error) {
     if (!(error instanceof PhxError)) throw error;
     const todo =
-      error.code === 'BINLOG_ENCRYPTED' ? 'start it with binlog_encryption=OFF, FLUSH BINARY LOGS, stop it' : GTID_TODO;
+      error.code === 'BINLOG_ENCRYPTED'
+        ? 'start it with binlog_encryption=OFF, run FLUSH BINARY LOGS, and stop it again'
+        : GTID_TODO;
     throw refusal(datadir, [{ what: `${line}: ${error.message} (${error.hint ?? ''})`, todo }]);
   }
   const clean = scanner.endsWith === 'stop' && !scanner.inUse && scanner.corrupt === null;
@@ -254,7 +256,7 @@ export async function changeAccounts(
     );
   }
   for (const { grantee, taken, statements } of await findCurbs((sql) => server.query(sql))) {
-    say(`revoking from ${grantee} what could bypass the log: ${taken.join(', ')}`);
+    say(`revoking from ${grantee} the privileges that could bypass the log: ${taken.join(', ')}`);
     for (const statement of statements) {
       await server.query(statement).catch((error: unknown) => {
         // An earlier run may have revoked it already.

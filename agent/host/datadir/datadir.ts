@@ -224,8 +224,8 @@ async function run(install: MysqlInstall, args: readonly string[], signal: Abort
   const said = complaintsIn(result.stderr);
   throw new PhxError('MYSQL_UNSUITABLE', `create data directory: mysqld ended with ${ended}: ${said}`, {
     hint: /permission|Errcode: 13/i.test(result.stderr)
-      ? 'a security profile (AppArmor, SELinux) of an installed MySQL may confine it to its own directories; PHXSQL_MYSQLD can name another one'
-      : 'is the disk writable, and the [mysqld] section valid for this version?',
+      ? 'A security profile (AppArmor, SELinux) may confine an installed MySQL to its own directories. Set PHXSQL_MYSQLD to use another mysqld.'
+      : 'Check that the disk is writable, and that the [mysqld] section is valid for this MySQL version.',
   });
 }
 

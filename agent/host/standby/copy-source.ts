@@ -133,7 +133,7 @@ async function prepare(options: CopyOptions, datadir: string): Promise<Adopted> 
   // They belong to a coordinator that is still running, so nobody must resolve them by hand.
   const ofXa = {
     what: 'XA transactions were prepared when the copy ended',
-    todo: 'run the command again, with XA paused',
+    todo: 'pause all XA transactions, and run the command again',
   };
   const faults = [
     ...serverFaults({ ...facts, preparedXa: 0 }),

@@ -23,7 +23,7 @@ export async function backupCreate(flags: CreateFlags): Promise<void> {
   using chosen = await openChosenTarget(flags, 'to');
   const { target, key } = chosen;
   const config = await nodeToRunOn(flags);
-  const manifest = await watching('The backup was interrupted, and does not count.', (watched) =>
+  const manifest = await watching('The backup was interrupted, and cannot be restored.', (watched) =>
     createBackup({ ...watched, config, target, key, scratchDir: flags.scratch, maxMiBPerS: flags.maxBandwidth }),
   );
   const { id, dataBytes, storedBytes, startedAt, finishedAt } = manifest;

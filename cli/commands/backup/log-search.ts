@@ -57,7 +57,8 @@ export async function searchTransactions(flags: SearchFlags): Promise<void> {
   if (flags.json) return printJson(newest);
   for (const found of newest) await print(lineOf(found));
   if (count > 0) say('To undo one of them and everything after it, give its GTID to `phxsql restore --before-gtid`.');
-  else say(`No transaction fits.${flags.from === undefined ? ' Older ones may be in the archive: add --from.' : ''}`);
+  else
+    say(`No transaction matches.${flags.from === undefined ? ' Older ones may be in the archive: add --from.' : ''}`);
 }
 
 function momentOf(text: string | undefined): number | undefined {
@@ -77,7 +78,7 @@ async function* search(flags: SearchFlags, criteria: Criteria): AsyncGenerator<F
 function lineOf({ committedAt, gtid, statement, schema, changes }: Found): string {
   const text = statement.length > STATEMENT_CHARS_MAX ? `${statement.slice(0, STATEMENT_CHARS_MAX)}…` : statement;
   const said = [...(text === '' ? [] : [schema === '' ? text : `in ${schema}: ${text}`]), ...changes.map(changeText)];
-  const what = said.join('; ') || 'a compressed transaction that is too large to look into';
+  const what = said.join('; ') || 'a compressed transaction that is too large to inspect';
   return oneLine(`${exactTime(Date.parse(committedAt))}  ${gtid}  ${what}`);
 }
 

@@ -21,7 +21,7 @@ function rowCount(text: string): number {
 }
 
 export function addArchiveCommand(backup: Command): void {
-  withWhere(backup.command('archive').description('copy the log that the archive lacks into a target, once'))
+  withWhere(backup.command('archive').description('bring the archive in a target up to date with the log, once'))
     .option('--to <target>', 'a directory or s3://BUCKET/PREFIX (default: target in [backup])')
     .option('--key-file <file>', 'encrypt the archive with this key')
     .option('--json', 'print the result as JSON')
@@ -44,12 +44,12 @@ export function addLogCommand(program: Command): void {
   log.description('search the transactions in the log, or control how much the nodes log');
   withWhere(log.command('search').description('find transactions, such as the one before which a restore should stop'))
     .option('--since <time>', "such as 30m, '14:00', 'yesterday 14:00' or '2026-01-31 14:00 Europe/Berlin'")
-    .option('--until <time>', 'the same for the end')
+    .option('--until <time>', 'the end of the period, in the same forms as --since')
     .option('--table <name>', "shop.orders, orders in any schema, or 'shop.*'")
     .option('--kind <kinds>', `only these, separated by commas: ${KINDS.join(', ')}`, kinds)
     .option('--match <text>', 'only statements that contain this text, such as DROP')
     .option('--min-rows <n>', 'only transactions that change at least this many rows', rowCount)
-    .option('--max <n>', 'show only the newest so many', atLeastOne, 50)
+    .option('--max <n>', 'show at most this many of the newest transactions', atLeastOne, 50)
     .option('--from <target>', "search the archive in this target instead of the running cluster's log")
     .option('--key-file <file>', 'with --from: the key of the archive')
     .option('--json', 'print JSON, for scripts')

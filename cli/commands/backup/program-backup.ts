@@ -41,7 +41,7 @@ function addCreateCommand(backup: Command): void {
     .option('--to <target>', 'a directory or s3://BUCKET/PREFIX (default: target in [backup])')
     .option('--key-file <file>', 'encrypt with the key in this file')
     .option('--max-bandwidth <rate>', 'copy and store at most this many MiB per second', mibPerSecond)
-    .option('--scratch <dir>', "where the copy lies until it is stored (default: the node's data directory)")
+    .option('--scratch <dir>', "where to keep the copy until it is stored (default: the node's data directory)")
     .option('--node <id>', 'with --dir: the node to run on (default: a replica)', nodeNumber);
   withWhere(create)
     .option('--json', 'print the manifest as JSON')
@@ -49,7 +49,7 @@ function addCreateCommand(backup: Command): void {
       'after',
       `
 Run it on a node. A replica copies its own data, and the master fetches a replica's. The scratch directory needs room for
-one uncompressed copy. A backup counts only once its manifest is written, which happens last.
+one uncompressed copy. A backup is complete only when its manifest is written, which happens last.
 For an S3 server other than AWS, add ?endpoint=URL to the target. Credentials come from the usual AWS variables and files.
 
 Example:

@@ -33,7 +33,7 @@ export function addMemberCommands(program: Command): void {
         .command(name)
         .description(
           on
-            ? 'keep a node from becoming master and from taking readers; a master switches over first'
+            ? 'keep a node from becoming master and from serving reads; a master switches over first'
             : 'put a node back into service',
         )
         .argument('<node>', 'the node', nodeNumber),

@@ -80,7 +80,7 @@ export function addStartStopCommands(node: Command): void {
       .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
       .option('--config <file>', "a node's configuration file, instead of --dir");
   where(node.command('stop').description('stop a node on this machine; a master switches over first'))
-    .option('--force', 'stop it even if the other nodes are no majority')
+    .option('--force', 'stop it even if the other nodes are not a majority')
     .addHelpText(
       'after',
       `

@@ -82,7 +82,7 @@ Examples:
     .addHelpText(
       'after',
       `
-Unlike status, which combines what each node believes, this answer is never older than the question.
+Unlike status, which combines what each node believes, this answer is current at the time of the call.
 Exit status: 0 if there is a master, 1 if there is none or no majority answers.
 
 Examples:

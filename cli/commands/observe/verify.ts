@@ -46,7 +46,7 @@ export async function verify(flags: VerifyFlags): Promise<void> {
   if (before !== null) {
     const at = before.current === null ? '' : `, ${before.current.table} under way`;
     say(
-      `goes on where it stopped: ${before.done.length} tables, ${before.rows} rows are compared${at} (--restart starts over)`,
+      `resuming the interrupted run: ${before.done.length} tables and ${before.rows} rows are already compared${at} (--restart starts over)`,
     );
   }
   const began = systemClock.now();
@@ -101,7 +101,8 @@ export function resultText(result: VerifyResult, tookMs: number): string {
   const amount = `${tables} tables, ${rows} rows in ${chunks} chunks at ${snapshots} snapshots, in ${(tookMs / 1000).toFixed(1)} s`;
   const wait = `commits waited ${Math.round(result.heldMsMax)} ms at most`;
   const lines = [`compared nodes ${nodes.join(', ')}: ${amount}; ${wait}`];
-  for (const [node, why] of leftOut) lines.push(`node ${node} was not compared, or not all the time: it ${why}`);
+  for (const [node, why] of leftOut)
+    lines.push(`node ${node} was left out of some or all of the comparison: it ${why}`);
   lines.push(...differences.map(differenceText));
   lines.push(...remedies(differences));
   if (differences.length === 0) lines.push('no difference');

@@ -202,7 +202,7 @@ export async function releaseCdc(name: string, flags: CdcOptions): Promise<void>
   const { holds, master } = await readers.status();
   if (master !== null && !holds.some((hold) => hold.name === holdOfCdcAccount(name))) {
     throw new PhxError('CONFIG_INVALID', `The log is not held for ${oneLine(name)}.`, {
-      hint: 'phxsql status shows the holds',
+      hint: 'Run `phxsql status` to see the holds.',
     });
   }
   await readers.release(holdOfCdcAccount(name));
@@ -211,5 +211,5 @@ export async function releaseCdc(name: string, flags: CdcOptions): Promise<void>
 
 const noSuchAccount = (name: string): PhxError =>
   new PhxError('CONFIG_INVALID', `There is no CDC account named ${oneLine(name)}.`, {
-    hint: 'phxsql account cdc list shows them',
+    hint: 'Run `phxsql account cdc list` to see the CDC accounts.',
   });

@@ -75,7 +75,7 @@ export async function setAdmin(flags: AdminSetOptions): Promise<void> {
     process.exit(0);
   }
   throw new PhxError('UNAVAILABLE', `set the password of root: ${faults.join('; ')}`, {
-    hint: `the present password has to be in ${file}; phxsql account admin restore gives root that one`,
+    hint: `The current password must be in ${file}. To reset root to the password in that file, run phxsql account admin restore.`,
   });
 }
 
@@ -101,7 +101,7 @@ export function readGivenPassword(file: string): string {
   if (text.length < PASSWORD_LENGTH_MIN) {
     throw new PhxError(
       'CONFIG_INVALID',
-      `read password ${file}: one line of at least ${PASSWORD_LENGTH_MIN} characters is wanted`,
+      `read password ${file}: the password must be one line of at least ${PASSWORD_LENGTH_MIN} characters`,
     );
   }
   return text;

@@ -89,7 +89,7 @@ Examples:
       'after',
       `
 Unless you have run phxsql account replica set, the password is derived from the cluster's secret, and
-phxsql secret rotate changes it. The account exists at the dump ports only, and in no mysqld.
+phxsql secret rotate changes it. The account exists only at the dump ports, not in any mysqld.
 
 Examples:
   phxsql account replica show
@@ -147,7 +147,7 @@ Examples:
   command(
     'release <name>',
     'stop keeping the log for the account',
-    `The account can still read whatever [log] keep_hours and keep_gib leave.
+    `The account can still read the log that is kept under [log] keep_hours and keep_gib.
 
 Examples:
   phxsql account cdc release debezium`,

@@ -81,6 +81,6 @@ function decoded(user: string): string {
   try {
     return decodeURIComponent(user);
   } catch {
-    throw invalid('has a % in the user name that is no escape');
+    throw invalid('has a % in the user name that does not begin a valid escape (write % as %25)');
   }
 }

@@ -42,7 +42,7 @@ try {
   );
   for (const side of ['master', 'replicas']) {
     const roles = [...up.cpu.keys()].filter((role) => role.endsWith(side));
-    console.log(side === 'master' ? 'the master' : 'a slave');
+    console.log(side === 'master' ? 'the master' : 'a replica');
     const line = (name: string, of: readonly string[]): void =>
       console.log(row(name, of, side === 'master' ? 1 : 2, { up, idle: cpuBetween(before, after), after, seconds }));
     for (const role of roles) line(role.replace(` ${side}`, ''), [role]);

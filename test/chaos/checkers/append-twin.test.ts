@@ -77,7 +77,7 @@ function randomHistory(seed: number): Given[] {
   return given;
 }
 
-describe('list-append and its twin', () => {
+describe('list-append and its reference checker', () => {
   it('agree on small histories', () => {
     const answers = new Map<boolean, number>();
     fc.assert(
@@ -156,7 +156,7 @@ function innodb(seed: number): Given[] {
 }
 
 describe('list-append at repeatable read', () => {
-  it('holds nothing against what InnoDB does', () => {
+  it('finds no anomaly in the behaviour of InnoDB', () => {
     const allowed = new Set<string>();
     fc.assert(
       fc.property(fc.integer({ min: 0, max: 2 ** 31 }), (seed) => {

@@ -71,9 +71,13 @@ describe('inserts', () => {
       [],
     ],
     ['a stale read', [insert(1), insert(2), read(0, [[1, 1]]), final({ 1: [[1, 2]] })], ['stale-read']],
-    ['a stale read of a slave is none', [insert(1), insert(2), read(0, [[1, 1]], ro), final({ 1: [[1, 2]] })], []],
     [
-      'a slave shows the later without the earlier',
+      'a stale read on a replica is no violation',
+      [insert(1), insert(2), read(0, [[1, 1]], ro), final({ 1: [[1, 2]] })],
+      [],
+    ],
+    [
+      'a replica shows the later without the earlier',
       [insert(1), insert(2), read(0, [[2, 2]], ro), final({ 1: [[1, 2]] })],
       ['gap'],
     ],
@@ -83,7 +87,7 @@ describe('inserts', () => {
     expect(violations(verdict)).toEqual(expected);
     expect(verdict.valid).toBe(expected.length === 0);
   });
-  it('without a look at the end nothing is shown', () => {
+  it('without a final read nothing is proven', () => {
     expect(judge(new InsertsChecker('test'), [insert(1)]).valid).toBe(null);
   });
   it.each([
@@ -231,8 +235,8 @@ describe('table definitions', () => {
       [ddl('create', 't'), { ...ddl('add', 't', 'a'), ...info }, final(['id'], 'node:1'), final(['id', 'a'], 'node:2')],
       ['diverged'],
     ],
-    ['a slave shows what nobody made', [ddl('create', 't'), read(['id', 'z'], ro)], ['phantom-column']],
-    ['a slave may be behind', [ddl('create', 't'), ddl('add', 't', 'a'), read(['id'], ro)], []],
+    ['a replica shows what nobody made', [ddl('create', 't'), read(['id', 'z'], ro)], ['phantom-column']],
+    ['a replica may be behind', [ddl('create', 't'), ddl('add', 't', 'a'), read(['id'], ro)], []],
     ['created twice', [ddl('create', 't'), ddl('create', 't')], ['not-linearizable']],
   ])('%s', (_, history, expected) => {
     expect(violations(judge(new SchemaChecker('test'), history))).toEqual(expected);

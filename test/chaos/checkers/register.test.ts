@@ -50,7 +50,7 @@ describe('a register', () => {
     expect(violations(check(given))).toEqual(expected);
   });
 
-  it('says what has no place', () => {
+  it('names the operation that fits no order', () => {
     const [anomaly] = check([write(1), write(2), read(1)]).anomalies;
     expect(anomaly?.message).toMatch(/key 1: no valid order of operations includes read 1 \(process 2/);
   });
@@ -63,7 +63,7 @@ describe('a register', () => {
     expect(verdict.notes['keysGivenUp']).toBe(1);
   });
 
-  it('keys are judged by themselves', () => {
+  it('each key is checked separately', () => {
     expect(
       check([write(1), { f: 'write', value: [2, 5] }, { f: 'read', value: [2, null] }, read(1)]).anomalies[0]?.message,
     ).toContain('key 2');
@@ -115,7 +115,7 @@ function randomHistory(seed: number): Given[] {
   });
 }
 
-describe('the register checker and its twin', () => {
+describe('the register checker and its reference checker', () => {
   it('agree on small histories', () => {
     const answers = new Map<boolean, number>();
     fc.assert(

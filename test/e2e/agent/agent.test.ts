@@ -8,11 +8,11 @@ import { SECRET, TestNode } from './test-node.ts';
 const uuidOf = (node: TestNode): string => readFileSync(node.paths.autoCnf, 'utf8').trim();
 const executed = (node: TestNode): Promise<string> => node.one('SELECT @@GLOBAL.gtid_executed');
 
-/** Each case leaves the node the open master again. */
+/** Each test leaves the node as the master, open for writes. */
 describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and sync_master = %s', (syncMaster) => {
   let node: TestNode;
 
-  /** A log that takes nothing any more: commits wait. */
+  /** Makes the log accept no more appends, so that commits wait. */
   const stall = (): (() => void) => {
     let open = (): void => {};
     node.store.log.gate = new Promise<void>((resolve) => {
@@ -31,7 +31,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node?.[Symbol.asyncDispose]();
   });
 
-  test('founds a cluster: fresh datadir, first value, election, root account', async () => {
+  test('bootstraps a cluster: creates the data directory, the first log entry, a master and the root account', async () => {
     await node.isMaster();
     expect(node.store.calls.slice(0, 2)).toEqual(['baseline', 'stand']);
     const root = await node.root();
@@ -41,7 +41,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(await executed(node)).toBe(node.store.gtidSet);
   });
 
-  test("the clients' root may manage data and people, and cannot go around the log", async () => {
+  test('root can manage data and accounts, but cannot bypass the log', async () => {
     const root = await node.root();
     await root.query("CREATE USER app@'%' IDENTIFIED BY 'app'");
     await root.query("GRANT SELECT, INSERT ON bank.* TO app@'%'");
@@ -70,7 +70,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     }
   });
 
-  test('kill -9 with commits waiting: rows and DDL are cut away, numbers are not used again', async () => {
+  test('after kill -9 with waiting commits, their rows and DDL are truncated and their GTIDs are not reused', async () => {
     const before = { uuid: uuidOf(node), set: node.store.gtidSet, epoch: node.store.log.state.epoch };
     const [one, two] = [await node.root(), await node.root()];
     const release = stall();
@@ -102,7 +102,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(await executed(node)).toBe(node.store.gtidSet);
   });
 
-  test('kill -9 with nothing waiting: nothing is cut, and the identity stays if the binlog does', async () => {
+  test('after kill -9 with no waiting commit, nothing is truncated, and the server_uuid stays if the binlog does', async () => {
     const before = { uuid: uuidOf(node), set: node.store.gtidSet, cuts: node.said('cut the binlog').length };
     node.kill9();
     await eventually('mysqld died', 5_000, () => node.store.lastReport?.role !== 'master');
@@ -113,8 +113,8 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(node.said('cut the binlog')).toHaveLength(before.cuts);
   });
 
-  test("the number in its socket's lock is another process's by now: it starts all the same", async () => {
-    // As after a restart of a container, where the numbers begin anew.
+  test('mysqld starts even if the pid in its socket lock file now belongs to another process', async () => {
+    // This happens after a container restarts, because its pids begin again at 1.
     writeFileSync(`${node.paths.socket}.lock`, `${process.ppid}\n`);
     node.kill9();
     await eventually('mysqld died', 5_000, () => node.store.lastReport?.role !== 'master');
@@ -141,7 +141,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(await node.one('SELECT GROUP_CONCAT(id) FROM bank.t')).toBe('1,2,3');
   });
 
-  test('a tail that was rotated away is cut across both files', async () => {
+  test('an unacknowledged tail that spans a rotation is truncated in both files', async () => {
     const before = { uuid: uuidOf(node), set: node.store.gtidSet };
     const [root, admin] = [await node.root(), await node.admin()];
     const release = stall();
@@ -162,7 +162,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(lines.at(-1)?.fields['dropped']).toHaveLength(1);
   });
 
-  test('another master: demoted without a restart, promoted again later', async () => {
+  test('when another node becomes master, this one is demoted without a restart and can be promoted again', async () => {
     const pid = node.host.current()?.pid;
     const session = await node.root();
     node.store.electOther(2);
@@ -186,7 +186,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await expect(reader.query('SELECT 1'), 'sessions of the read-only time end').rejects.toThrow();
   });
 
-  test('another master while commits wait: killed and cut', async () => {
+  test('when another node becomes master while commits wait, mysqld is killed and its binlog is truncated', async () => {
     const before = { pid: node.host.current()?.pid, set: node.store.gtidSet };
     const root = await node.root();
     const release = stall();
@@ -202,7 +202,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node.isMaster();
   });
 
-  test('a statement that freezes a replica: named, killed, cut', async () => {
+  test('a statement that freezes a replica is reported, killed and truncated from the binlog', async () => {
     node.store.electOther(2);
     await node.isReplica();
     const before = node.store.gtidSet;
@@ -241,7 +241,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node.isMaster();
   });
 
-  test('a mysqld that nobody is the parent of runs on the data when the agent begins: it is gone before its binlog is cut', async () => {
+  test('an orphaned mysqld that runs on the data when the agent starts is ended before its binlog is truncated', async () => {
     const before = { set: node.store.gtidSet, cuts: node.said('cut the binlog').length };
     await node.stopAgent('abandon');
     node.kill9();
@@ -276,7 +276,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     const { epoch } = node.store.log.state;
     node.store.fenceByOther();
     node.store.calls.length = 0;
-    // An election this mysqld did not stand for, as a late proposal of another leader would bring it.
+    // This mysqld did not campaign for the election. A late proposal of another leader can have that effect.
     node.store.say({
       kind: 'elect',
       node: node.address.id,
@@ -291,7 +291,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     await node.isMaster();
   });
 
-  test('stops in order: epoch given back, mysqld ends by itself, and comes back', async () => {
+  test('a clean stop gives up the epoch and lets mysqld exit by itself, and the node comes back', async () => {
     const before = node.store.gtidSet;
     const uuid = uuidOf(node);
     await node.stopAgent('shutdown');
@@ -305,7 +305,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(uuidOf(node)).toBe(uuid);
   });
 
-  test('stops in order with commits waiting: by SIGKILL, and what waited is gone', async () => {
+  test('a clean stop with waiting commits uses SIGKILL, and those commits are gone afterwards', async () => {
     const before = node.store.gtidSet;
     const root = await node.root();
     const release = stall();
@@ -319,7 +319,7 @@ describe.each(FULL ? [false, true] : [false])('an agent with a real mysqld and s
     expect(await executed(node)).toBe(before);
   });
 
-  test('transactions the log does not hold: the node says which, and serves nothing', async () => {
+  test('a node with transactions that are not in the log names them, and serves nothing', async () => {
     node.store.electOther(2);
     await node.isReplica();
     await node.stopAgent('shutdown');

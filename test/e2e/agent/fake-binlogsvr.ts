@@ -31,12 +31,12 @@ export class FakeBinlogsvr implements BinlogsvrClient {
   readonly log = new MemoryLog();
   readonly reports: AgentReport[] = [];
   readonly calls: string[] = [];
-  /** false: whatever needs a majority is refused. */
+  /** If false, every request that needs a majority is refused. */
   quorum = true;
   /** Pretends that this store has not heard of the newest transactions until a barrier. */
   behind = false;
   takeoverDue = false;
-  /** The agent's last one. */
+  /** The last report that the agent has sent. */
   lastReport: AgentReport | null = null;
   readonly #sync: Sync;
   readonly #node: number;
@@ -74,7 +74,7 @@ export class FakeBinlogsvr implements BinlogsvrClient {
     return this.log.state.gtidSet.toString();
   }
 
-  /** What another node says, applied. */
+  /** Applies a value as if another node had proposed it. */
   say(value: LogValue): Applied {
     const applied = this.log.apply(value);
     this.#changed();

@@ -5,7 +5,7 @@ import type { MysqldCommand, MysqldExit, MysqldHost, MysqldProcess } from '../..
 import { dyingWithUs } from '../../../base/system/run-command.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 
-/** This process as mysqld's parent: what the supervisor is in production. Survives the agents of a test. */
+/** Makes this process the parent of mysqld, as the supervisor is in production. It outlives a test's agents. */
 export class LocalHost implements MysqldHost {
   readonly exits: MysqldExit[] = [];
   starts = 0;

@@ -6,25 +6,25 @@ import type { MysqldProcesses, MysqldServer } from '../../../agent/mysqld/mysqld
 import type { Clock } from '../../../base/ports.ts';
 import { silentLogger } from '../../../base/ports.ts';
 
-/** Also used up by what a dead process would have done next. */
+/** Returns a promise that never settles, which stops whatever a dead process would have done next. */
 const never = <T>(): Promise<T> => new Promise<T>(() => {});
 
 type CutPaths = Parameters<typeof finishCut>[0]['paths'];
 
 /**
- * One life of an agent: all its ports, which die with it at a chosen step. As after kill -9, nothing that is under way settles
- * then, no timer fires, and nothing is done any more; what was done stays done.
+ * One run of an agent, with all its ports, which die with it at a chosen step. As after kill -9, no pending call
+ * settles, no timer fires and nothing more is done. What was already done stays done.
  *
- *   a step is   a call of a port that recovery makes (before it, and again after it if it changed something), and each step
- *               of the cut of the binlog (binlog-truncator.ts)
+ * A step is a call of a port that recovery makes (before it, and again after it if it changed something), or a step of
+ * the binlog truncation (binlog-truncator.ts).
  */
 export class MortalLife {
-  /** In order, up to the one it died at. */
+  /** The steps so far, in order, up to the one at which the agent died. */
   readonly steps: string[] = [];
   readonly #dieAt: number;
   #dead = false;
 
-  /** `dieAt`: number of the last step, from 1; Infinity: it lives on. */
+  /** `dieAt` is the number of the last step, counted from 1. With Infinity the agent does not die. */
   constructor(dieAt = Number.POSITIVE_INFINITY) {
     this.#dieAt = dieAt;
   }
@@ -130,7 +130,7 @@ export class MortalLife {
 
   #admin(real: MysqldAdmin): MysqldAdmin {
     return {
-      connect: this.#still(() => real.connect()), // again and again, as long as mysqld takes to start
+      connect: this.#still(() => real.connect()), // This is repeated until mysqld has started.
       reset: () => {
         if (!this.#dead) real.reset();
       },
@@ -144,7 +144,7 @@ export class MortalLife {
     };
   }
 
-  /** No step of its own. */
+  /** Wraps a call that does not count as a step. */
   #still<A extends unknown[], R>(call: (...args: A) => Promise<R>): (...args: A) => Promise<R> {
     return async (...args) => {
       if (this.#dead) return never();
@@ -177,7 +177,7 @@ export class MortalLife {
     return this.#dead;
   }
 
-  /** Ends what runs now by an error that nobody hears: the port's promise never settles. */
+  /** Ends the running code with an error that is never reported, so the port's promise never settles. */
   #dieInside(step: string): void {
     if (this.#dead || this.#dies(step)) throw new Error(`died after ${step}`);
   }

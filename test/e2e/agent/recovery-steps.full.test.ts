@@ -11,13 +11,14 @@ import { MortalLife } from './mortal-life.ts';
 import { TestNode } from './test-node.ts';
 
 const WELL_MS_MAX = 120_000;
-/** Recovery has some thirty; a second life that needs many more goes round. */
+/** Recovery has about thirty steps. A second agent that needs many more is in a loop. */
 const STEPS_MAX = 80;
 const KEPT = ['mysql', 'run', 'cut'];
 
 /**
- * The agent dies at each step of the recovery of a master that was killed with commits waiting, and the next one recovers: it
- * has to end as if nobody had died. The tail that has to go lies in two binlog files; a compressed transaction is in it.
+ * The agent dies at each step of recovering a master that was killed with commits waiting, and a second agent takes
+ * over. The result must be the same as without the crash. The tail to be truncated spans two binlog files and includes
+ * a compressed transaction.
  */
 describe.runIf(FULL).each([false, true])(
   'an agent that dies at any step of recovery, sync_master = %s',
@@ -25,11 +26,11 @@ describe.runIf(FULL).each([false, true])(
     let node: TestNode;
     /** The directory of the dead node, as it was found. */
     let snapshot: string;
-    /** The older one of the two files with the tail. */
+    /** The older of the two binlog files that hold the tail. */
     let cutFile: string;
     let executed: string;
     let uuid: string;
-    /** How it ends if nobody dies. */
+    /** The outcome of a recovery in which the agent does not die. */
     let wanted: Awaited<ReturnType<typeof outcome>>;
 
     const uuidNow = (): string => readFileSync(node.paths.autoCnf, 'utf8').trim();
@@ -66,7 +67,7 @@ describe.runIf(FULL).each([false, true])(
       await node.stopAgent('abandon');
       node.kill9();
       await eventually('mysqld is reaped', 10_000, () => node.host.current() === null);
-      // What sync still holds must not be taken: only another epoch of ours is open from here on.
+      // The log must refuse what sync still holds, so this node gets a new epoch.
       ownEpochAnew();
       node.store.log.gate = null;
       open();
@@ -98,7 +99,7 @@ describe.runIf(FULL).each([false, true])(
       ownEpochAnew();
     };
 
-    /** True if it died. */
+    /** Returns true if the agent died. */
     const live = async (life: MortalLife): Promise<boolean> => {
       await node.startAgent(life);
       return eventually('the end of this life, or a master', WELL_MS_MAX, () => {
@@ -109,7 +110,7 @@ describe.runIf(FULL).each([false, true])(
       }).then((end) => end === 'died');
     };
 
-    /** What must not depend on who died when. */
+    /** Returns the facts that must be the same at whichever step the agent died. */
     const outcome = async () => {
       const index = await readBinlogIndex(node.paths.binlogIndex);
       const files = index.lines.map((line) => line.replace('./', ''));
@@ -119,7 +120,7 @@ describe.runIf(FULL).each([false, true])(
         executed: await node.one('SELECT @@GLOBAL.gtid_executed'),
         inLog: node.store.gtidSet,
         rows: await node.one('SELECT GROUP_CONCAT(id) FROM d.t'),
-        // A mysqld that was started by the first life leaves a file of its own.
+        // A mysqld that the first agent started leaves a binlog file of its own.
         indexIsWhole: files.join(' ') === binlogs().join(' '),
         // The file of an unsynced master is discarded, and a later one may have its name.
         cutTo: syncMaster ? statSync(join(node.paths.datadir, cutFile)).size : 0,
@@ -132,7 +133,7 @@ describe.runIf(FULL).each([false, true])(
       };
     };
 
-    test('nobody dies: everything that was not acknowledged is gone, from both files', () => {
+    test('without a crash, all unacknowledged transactions are removed from both files', () => {
       expect(wanted).toMatchObject({
         executed,
         inLog: executed,
@@ -147,7 +148,7 @@ describe.runIf(FULL).each([false, true])(
       expect(wanted.cutTo).toBeLessThan(statSync(join(snapshot, 'mysql', cutFile)).size);
     });
 
-    test('at every step: the second life ends where the first would have', async () => {
+    test('after a crash at any step, the second agent reaches the same result as the first would have', async () => {
       const seen = new Set<string>();
       for (let dieAt = 1; ; dieAt += 1) {
         expect(dieAt).toBeLessThan(STEPS_MAX);

@@ -80,7 +80,7 @@ export class TestNode implements AsyncDisposable {
     return node;
   }
 
-  /** `life`: how long it has. */
+  /** `life` decides at which step the agent dies. */
   async startAgent(life?: MortalLife): Promise<void> {
     const record =
       (level: string) =>
@@ -130,7 +130,7 @@ export class TestNode implements AsyncDisposable {
     this.#hangUp = () => server.admin.reset();
   }
 
-  /** Of an agent whose life is over: as with its process, its connections end. */
+  /** Closes the connections of an agent that has died, as the exit of its process would. */
   buryAgent(): void {
     this.#agent = null;
     this.#hangUp();
@@ -174,7 +174,7 @@ export class TestNode implements AsyncDisposable {
     );
   }
 
-  /** The agent's own account: everything is allowed. */
+  /** Uses the agent's own account, which has all privileges. */
   async admin(): Promise<Connection> {
     const password = internalPassword(SECRET, 'agent');
     return this.#keep(
@@ -197,7 +197,7 @@ export class TestNode implements AsyncDisposable {
     }
   }
 
-  /** Starts a statement whose end nobody may live to see. */
+  /** Starts a statement that may never return. */
   hang(connection: Connection, sql: string): { done: boolean; failed: boolean } {
     const state = { done: false, failed: false };
     connection.query(sql).then(
@@ -211,13 +211,13 @@ export class TestNode implements AsyncDisposable {
     return state;
   }
 
-  /** Until `count` commits wait, each of them in the local binlog and not in the store. */
+  /** Waits until `count` commits wait for an ack, each of them in the local binlog but not in the store. */
   async waiters(count: number): Promise<void> {
     await eventually(`${count} commits wait`, 20_000, async () => {
       const acks = await this.one(
         `SELECT VARIABLE_VALUE FROM performance_schema.global_status WHERE VARIABLE_NAME = 'Rpl_semi_sync_source_wait_sessions'`,
       );
-      // A commit behind the one that waits has its state before its events are written: only the binlog tells.
+      // A commit queued behind the waiting one shows its state before its events are written, so check the binlog.
       return Number(acks) > 0 && this.#tail() >= count;
     });
   }

@@ -80,8 +80,8 @@ describe.each(FULL ? [false, true] : [false])('XA transactions with sync_master 
   });
 
   /*
-   * The same server with an empty data directory follows its own log: what it replicates is in no binlog of its own, and MySQL keeps the
-   * GTIDs of the XA PREPAREs in memory only.
+   * The same server follows its own log with an empty data directory. What it replicates is not in its own binlog, and
+   * MySQL keeps the GTIDs of the XA PREPAREs only in memory.
    */
   test('a replica that is killed has forgotten XA PREPAREs; what it had resolved counts as executed again', async () => {
     const root = await node.root();

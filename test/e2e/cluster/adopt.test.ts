@@ -39,7 +39,7 @@ describe('an existing server becomes node 1 of a cluster', () => {
     cluster = TestCluster.at(dir, offset);
     return stderr;
   };
-  /** What it says; nothing is left behind, and the server is as it was. */
+  /** Returns the refusal, and checks that nothing is left behind and that the server is unchanged. */
   const refused = async (): Promise<string> => {
     const before = readdirSync(server.datadir).filter((name) => /binlog|auto\.cnf/.test(name));
     const { code, stderr } = await adopt().then(
@@ -52,40 +52,42 @@ describe('an existing server becomes node 1 of a cluster', () => {
     return stderr;
   };
 
-  test('refused, with what to do: it runs; it was not shut down cleanly', async () => {
+  test('a server that is running or was not shut down cleanly is refused with a hint', async () => {
     await server.start(GTIDS);
     await server.query('CREATE DATABASE shop', 'CREATE TABLE shop.old (id INT PRIMARY KEY) ENGINE=MyISAM');
-    expect(await refused()).toMatch(/its server runs \(process \d+\)[\s\S]*hint: shut it down cleanly first/);
+    expect(await refused()).toMatch(
+      /its server is still running \(process \d+\)[\s\S]*hint: shut it down cleanly first/,
+    );
     await server.kill();
     expect(await refused()).toMatch(/it was not shut down cleanly[\s\S]*hint: start it with its own configuration/);
   });
 
-  test('refused, with what to do: a table that is not InnoDB', async () => {
+  test('a table that is not InnoDB is refused with a hint', async () => {
     await server.start(GTIDS);
     await server.stop();
     expect(await refused()).toMatch(/not InnoDB: shop\.old \(MyISAM\)[\s\S]*hint: ALTER TABLE/);
   });
 
-  test('refused, with what to do: gtid_mode OFF', async () => {
+  test('a server with gtid_mode OFF is refused with a hint', async () => {
     await server.start(['--gtid-mode=OFF_PERMISSIVE', '--enforce-gtid-consistency=ON']);
     await server.query('ALTER TABLE shop.old ENGINE=InnoDB');
     await server.stop();
     expect(await refused()).toMatch(/a transaction without GTID[\s\S]*hint: turn GTIDs on/);
   });
 
-  test('refused, with what to do: data of a series that the server found here is not of', async () => {
+  test('data of another MySQL series than the local mysqld is refused with a hint', async () => {
     const history = join(server.datadir, 'mysql_upgrade_history');
     const before = readFileSync(history, 'utf8');
     writeFileSync(history, before.replace(/"version"\s*:\s*"[\d.]+/, '"version":"8.4.3'));
     expect(await refused()).toMatch(
-      /its data is of MySQL 8\.4\.3, the server found here is[\s\S]*hint: .*PHXSQL_MYSQLD/,
+      /its data was written by MySQL 8\.4\.3, but the mysqld found here is[\s\S]*hint: .*PHXSQL_MYSQLD/,
     );
-    rmSync(history); // as of 8.0, which notes nothing
-    expect(await refused()).toContain('its data is of MySQL 8.0, the server found here is');
+    rmSync(history); // MySQL 8.0 does not record its version.
+    expect(await refused()).toContain('its data was written by MySQL 8.0, but the mysqld found here is');
     writeFileSync(history, before);
   });
 
-  test(`with ${ROWS} rows it is adopted: they are there, its accounts work, none can go around the log`, async () => {
+  test(`a server with ${ROWS} rows is adopted: the rows are there, and its accounts work but cannot bypass the log`, async () => {
     await server.start(GTIDS);
     await server.query(
       'USE shop',
@@ -104,14 +106,14 @@ describe('an existing server becomes node 1 of a cluster', () => {
     );
     await server.stop();
     const said = await adopt();
-    expect(said).toMatch(/revoking from 'root'@'%' what could bypass the log: .*SUPER/);
+    expect(said).toMatch(/revoking from 'root'@'%' the privileges that could bypass the log: .*SUPER/);
     expect(existsSync(server.datadir)).toBe(false);
     expect(readdirSync(join(home, 'cluster', 'node-1', 'adopted-binlogs'))).toContain('binlog.index');
 
     await cluster!.resume();
     const { nodes, master, gtid } = await cluster!.converged();
     expect({ master, nodes: nodes.length }).toEqual({ master: 1, nodes: 1 });
-    // Its own history and more: the marker, which no other server has.
+    // The cluster begins with the server's own GTIDs and a marker, which no other server has.
     const start = own!.gtids.replaceAll('\n', '');
     expect(gtid).not.toBe(start);
     expect(gtid.startsWith(start.split(':')[0]!)).toBe(true);
@@ -135,10 +137,10 @@ describe('an existing server becomes node 1 of a cluster', () => {
       expect(row?.n).toBe(ROWS + 1);
     }
     await equal();
-    // Which notes on the others that it does not run there, and not that it runs nowhere.
+    // This must mark the event on the replicas as not running there, and not as disabled everywhere.
     await cluster!.sql((await cluster!.master()).rw, "ALTER EVENT shop.off COMMENT 'of last year'");
     await cluster!.converged();
-    // And it survives the adopted server.
+    // The cluster survives the loss of the adopted server.
     await cluster!.killNode(1);
     const master = await cluster!.master(60_000);
     await cluster!.sql(master.rw, 'INSERT INTO shop.t VALUES (-1, ?)', ['after it']);

@@ -19,7 +19,7 @@ describe('a running cluster', () => {
     await cluster?.destroy();
   });
 
-  test('status --json has the names others script against', async () => {
+  test('status --json has the field names that scripts rely on', async () => {
     await cluster.converged();
     const status = await cluster.statusByCommand();
     expect(Object.keys(status).sort()).toEqual(
@@ -50,7 +50,7 @@ describe('a running cluster', () => {
     }
   });
 
-  test('over HTTP each node says what it is, and what it has counted', async () => {
+  test('each node reports its role and its metrics over HTTP', async () => {
     const status = await cluster.converged();
     const seen = new Set<string>();
     for (const { id, http } of status.nodes) {
@@ -89,7 +89,7 @@ describe('a running cluster', () => {
     expect(seen[0]).toHaveLength(nodes.length);
   });
 
-  test('RO ports reach slaves, which refuse writes', async () => {
+  test('the read-only ports reach replicas, which refuse writes', async () => {
     const status = await cluster.converged();
     const master = status.nodes.find((node) => node.id === status.master)!;
     const [onMaster] = await cluster.sql<{ uuid: string }>(master.rw, 'SELECT @@server_uuid AS uuid');
@@ -104,7 +104,7 @@ describe('a running cluster', () => {
     }
   });
 
-  test('the clients root has no privilege that could bypass the log', async () => {
+  test('the root account has no privilege that could bypass the log', async () => {
     const { nodes } = await cluster.status();
     const at = nodes[0]!.rw;
     for (const statement of [
@@ -136,7 +136,7 @@ describe('a running cluster', () => {
     expect(new Set(await cluster.checksums('odd')).size).toBe(1);
   });
 
-  test('sysbench through a slave node ends without an error and with equal data everywhere', async () => {
+  test('sysbench through the node of a replica ends without an error and with equal data everywhere', async () => {
     const status = await cluster.converged();
     const replica = status.nodes.find((node) => node.id !== status.master)!;
     await cluster.sql(
@@ -180,7 +180,7 @@ describe('a running cluster', () => {
     expect(new Set(await cluster.checksums('one')).size).toBe(1);
   });
 
-  test('what an administrator logs as a statement is executed by the slaves, with the mysqld they have', async () => {
+  test('statements that an administrator logs as text are executed by the replicas without a restart of mysqld', async () => {
     const { nodes, master } = await cluster.converged();
     const admin = await cluster.admin(master!);
     try {
@@ -196,14 +196,15 @@ describe('a running cluster', () => {
     }
   });
 
-  test('REPAIR TABLE on a slave leaves it electable (docs/SCHEDULES.md 14)', async () => {
+  test('REPAIR TABLE on a replica leaves it electable (docs/SCHEDULES.md 14)', async () => {
     const status = await cluster.converged();
     const replica = status.nodes.find((node) => node.id !== status.master)!;
     const connection = await cluster.connect(replica.mysql, 'one');
     connection.on('error', () => {});
-    // It never answers: its binlog event waits for an ack nobody may give. The agent must clear that up.
+    // The statement never returns, because its binlog event waits for an ack that no node may send. The agent must
+    // resolve that.
     connection.query('REPAIR TABLE t').catch(() => {});
-    await eventually('the slave was restarted', 30_000, async () => {
+    await eventually('the replica was restarted', 30_000, async () => {
       const now = await cluster.node(replica.id);
       return now.pids.mysqld !== replica.pids.mysqld && now.state === 'slave';
     });
@@ -218,7 +219,7 @@ describe('a running cluster', () => {
     const master = status.nodes.find((node) => node.id === status.master)!;
     const followers = status.nodes.filter((node) => node.id !== status.master);
     const connection = await cluster.connect(master.rw);
-    // Opened before: while CREATE USER holds the ACL lock nobody can log in.
+    // The connection is opened first, because nobody can log in while CREATE USER holds the ACL lock.
     const admin = await cluster.admin(master.id);
     for (const each of [connection, admin]) each.on('error', () => {});
     for (const node of followers) kill(node.pids.binlogsvr, 'SIGSTOP');
@@ -242,7 +243,7 @@ describe('a running cluster', () => {
     });
     const tookMs = Date.now() - killedAt;
     console.log(`a write ${tookMs} ms after sync was killed`);
-    // Noticed by the logins that fail, not only once pings no longer stand in for probes.
+    // The agent must notice this from the failing logins, and not only when pings stop standing in for probes.
     expect(tookMs).toBeLessThan(BUSY_MS_MAX / 2);
     connection.destroy();
     await cluster.converged();
@@ -252,7 +253,7 @@ describe('a running cluster', () => {
     expect(new Set(users.map((rows) => rows.length)).size).toBe(1);
   });
 
-  test('SET PERSIST_ONLY of a pinned setting and a restart: still synchronous, and said in status', async () => {
+  test('after SET PERSIST_ONLY of a pinned setting and a restart, commits are still synchronous and status warns', async () => {
     const before = await cluster.converged();
     const master = before.nodes.find((node) => node.id === before.master)!;
     await cluster.adminQuery(

@@ -8,7 +8,7 @@ import { Writers } from '../../support/workloads/writers.ts';
 
 const ROWS = 500_000;
 
-describe.runIf(FULL)('bounded time until another node is master', { timeout: 900_000 }, () => {
+describe.runIf(FULL)('the time until another node is master is bounded', { timeout: 900_000 }, () => {
   let cluster: TestCluster;
 
   beforeAll(async () => {
@@ -21,7 +21,7 @@ describe.runIf(FULL)('bounded time until another node is master', { timeout: 900
   });
 
   const replicasOf = ({ nodes, master }: Status) => nodes.filter(({ id }) => id !== master);
-  /** Once `holds` does; it is told what status says. */
+  /** Waits until `holds` returns true for the status. */
   const flowThat = (what: string, timeoutMs: number, holds: (flow: NonNullable<Status['flow']>) => boolean) =>
     eventually(what, timeoutMs, async () => {
       const { flow } = await cluster.status();
@@ -40,7 +40,7 @@ describe.runIf(FULL)('bounded time until another node is master', { timeout: 900
   test('commits are delayed while no candidate keeps up, within the bound, and not any more when one does', async () => {
     const before = await cluster.healthy();
     const writers = await Writers.start(cluster, 4, [before.nodes[0]!.rw], 'flow.rows');
-    // As the agent itself: those sessions are not killed.
+    // This uses the agent's account, whose sessions are not killed.
     const locks = await Promise.all(replicasOf(before).map(({ id }) => cluster.admin(id)));
     try {
       await writers.firstAckAfter(Date.now(), 10_000);
@@ -70,7 +70,7 @@ describe.runIf(FULL)('bounded time until another node is master', { timeout: 900
     ['FLUSH TABLES WITH READ LOCK', 'FLUSH TABLES WITH READ LOCK', 'INSERT INTO flow.rows VALUES (?, 2, NULL)'],
     ['a read before a DDL', 'BEGIN; SELECT * FROM flow.rows LIMIT 1', 'ALTER TABLE flow.rows COMMENT = ?'],
     ['locked rows', 'BEGIN; SELECT * FROM flow.rows FOR SHARE', 'UPDATE flow.rows SET pad = ? LIMIT 5'],
-  ])('a session of a client on a slave that keeps its applier waiting is killed: %s', async (name, holds, change) => {
+  ])('a client session that blocks the applier of a replica is killed: %s', async (name, holds, change) => {
     const status = await cluster.converged();
     const [replica] = replicasOf(status);
     const reader = await cluster.connect(replica!.mysql);
@@ -110,7 +110,7 @@ describe.runIf(FULL)('bounded time until another node is master', { timeout: 900
       (each) => each.predictedFailoverMs !== null,
     );
     const saidAt = Date.now();
-    // Nobody starts its node again: it has executed all of that, and would be the next master.
+    // The node is kept down, because it has executed the whole DELETE and would be the next master.
     const { managerPid } = cluster;
     kill(managerPid, 'SIGSTOP');
     onTestFinished(() => kill(managerPid, 'SIGCONT'));
@@ -127,7 +127,7 @@ describe.runIf(FULL)('bounded time until another node is master', { timeout: 900
     expect((await cluster.status()).master).not.toBe(before.master);
     expect(tookMs).toBeLessThanOrEqual(predictedFailoverMs as number);
     kill(managerPid, 'SIGCONT');
-    // Both slaves have read the table for each event of rows, side by side: the other one is about as far.
+    // Both replicas have scanned the table for each row event at the same time, so the other one is about as far.
     await cluster.converged(120_000);
     expect(new Set(await cluster.checksums('flow')).size).toBe(1);
   });

@@ -38,14 +38,14 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
   afterAll(async () => {
     await writers?.stop();
     await cluster?.destroy();
-    // Their nodes, if a test broke off before they were removed.
+    // Kill the nodes of the extra hosts, in case a test failed before it removed them.
     for (const { pid } of processesOf(hosts)) kill(pid);
     rmSync(hosts, { recursive: true, force: true });
   });
 
   /** `phxsql member ARGS --json`, and the longest time no insert was acknowledged meanwhile. */
   async function member(...args: readonly string[]): Promise<{ list: MemberList; stallMs: number }> {
-    // Whom they began with may all be gone by now.
+    // The nodes that the writers started with may all have been removed by now.
     writers.turnTo((await cluster.status()).nodes.map(({ rw }) => rw));
     await writers.firstAckAfter(Date.now(), 10_000);
     const from = Date.now();
@@ -59,7 +59,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     return { list, stallMs };
   }
 
-  /** A status that this node answered: on a busy machine one may not reach it. */
+  /** Returns a status in which this node has answered. On a busy machine a request may not reach it. */
   const told = (id: number) =>
     eventually(`node ${id} in the status`, 60_000, async () => {
       const node = await cluster.node(id);
@@ -76,11 +76,14 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     expect(status.nodes.map((node) => node.id)).toEqual(Array.from({ length: id }, (_, i) => i + 1));
     const added = await told(id);
     await servesReads(id);
-    // Through its read-write port, too, the master is reached.
+    // Its read-write port leads to the master too.
     await cluster.sql(added.rw, 'CREATE DATABASE IF NOT EXISTS members_by_the_new');
   });
 
-  /** What a host of its own has before its node is started: the cluster's secret, certificates, and a configuration that names a member. */
+  /**
+   * Writes the files that a separate host needs to start its node: the cluster's secret, certificates, and a
+   * configuration that names a member.
+   */
   async function hostFile(id: number, kind: MemberKind): Promise<string> {
     const home = join(hosts, String(id));
     mkdirSync(home);
@@ -108,7 +111,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     return file;
   }
 
-  /** Through its read-only port its own MySQL answers, with what was written a moment ago. */
+  /** Checks that the node's own MySQL answers on its read-only port, and has a row that was just written. */
   async function servesReads(id: number): Promise<void> {
     const { ro } = await told(id);
     const [own] = await cluster.adminQuery<{ uuid: string }>(id, 'SELECT @@server_uuid AS uuid');
@@ -124,7 +127,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     });
   }
 
-  /** MySQL's own mysqldump at its read-only port, while the load goes on. */
+  /** Runs mysqldump on the node's read-only port while the load continues. */
   async function servesBackup(id: number): Promise<void> {
     const { ro } = await told(id);
     const acked = [...writers.acked];
@@ -142,13 +145,13 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     expect(acked.filter((row) => !rows.has(row))).toEqual([]);
   }
 
-  test('a host of its own joins by its configuration file, as a witness, and leaves', async () => {
+  test('a separate host joins as a witness with its configuration file, and leaves', async () => {
     const file = await hostFile(9, 'witness');
     const { list } = await member('add', '--config', file);
     expect(list.members.find(({ node }) => node === 9)).toMatchObject({ kind: 'witness', voting: true });
     const witness = await told(9);
     expect(witness).toMatchObject({ state: 'witness', reason: '', pids: { mysqld: null, agent: null } });
-    // Its proxies lead to the master and to slaves like any other's.
+    // Its proxies lead to the master and to replicas, like those of any other node.
     await cluster.sql(witness.rw, 'CREATE DATABASE IF NOT EXISTS members_by_the_witness');
     await cluster.sql(witness.ro, 'SELECT COUNT(*) FROM members.rows');
     const { list: after } = await member('remove', '9', '--config', file);
@@ -190,7 +193,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     await cluster.healthy();
   });
 
-  test('member remove of a slave: from five back to three, and nothing acknowledged is lost', async () => {
+  test('member remove of a replica: from five back to three, and nothing acknowledged is lost', async () => {
     const { master, nodes } = await cluster.healthy();
     const victim = nodes.find(({ id }) => id !== master)!;
     const { list, stallMs } = await member('remove', String(victim.id));
@@ -213,7 +216,7 @@ describe.runIf(FULL)('nodes come and go under a 4-thread insert load', () => {
     expect(ids(after)).not.toContain(learner.node);
   });
 
-  test('hosts of their own: a voter joins by its configuration file, and another takes its seat once it is dead', async () => {
+  test('on separate hosts, a voter joins with its configuration file, and another replaces it after it dies', async () => {
     const first = await member('add', '--config', await hostFile(8, 'voter'));
     expect(first.list).toMatchObject({ voters: 4 });
     expect(first.list.members.find(({ node }) => node === 8)).toMatchObject({ kind: 'voter', voting: true });

@@ -6,17 +6,20 @@ import { eventually } from '../../support/wait.ts';
 import { Readers } from '../../support/workloads/readers.ts';
 
 const CLIENTS_PER_NODE = 4;
-/** A slave that is lost is noticed within 5 s (proxy/routing/master-view.ts); processes start meanwhile. */
+/** A replica that is lost is noticed within 5 s (proxy/routing/master-view.ts); processes start meanwhile. */
 const ELSEWHERE_MS_MAX = 20_000;
 const BACK_MS_MAX = 120_000;
 const NOBODY_AGREED = 1000;
 
-/** Clients of the read-only ports while a slave is of no use: they are served by another one, and see nothing that no log holds. */
-describe.runIf(FULL)('the read-only ports without one of the slaves', { timeout: 300_000 }, () => {
+/**
+ * While a replica is unusable, clients of the read-only ports are served by another one. They never see data that is
+ * not in the log.
+ */
+describe.runIf(FULL)('the read-only ports without one of the replicas', { timeout: 300_000 }, () => {
   let cluster: TestCluster;
   let readers: Readers;
   beforeAll(async () => {
-    // Copies slow enough to be seen.
+    // The clones are slowed down so that the test can observe them.
     cluster = await TestCluster.start({ config: '[recovery]\nclone_max_mib_per_s = 10\n' });
     const { nodes } = await cluster.converged();
     const { rw } = await cluster.master();
@@ -33,7 +36,7 @@ describe.runIf(FULL)('the read-only ports without one of the slaves', { timeout:
     await cluster?.destroy();
   });
 
-  /** A slave that clients read from. */
+  /** A replica that clients read from. */
   async function replica(): Promise<NodeStatus & { server: number }> {
     await cluster.healthy(BACK_MS_MAX);
     const [node] = await cluster.replicas();
@@ -44,7 +47,7 @@ describe.runIf(FULL)('the read-only ports without one of the slaves', { timeout:
     return { ...node!, server };
   }
 
-  /** Every client is served, none by `server`. */
+  /** Checks that every client is served, and none of them by `server`. */
   async function elsewhere(server: number): Promise<void> {
     await eventually('all clients read elsewhere', ELSEWHERE_MS_MAX, async () => {
       const since = Date.now();
@@ -59,7 +62,7 @@ describe.runIf(FULL)('the read-only ports without one of the slaves', { timeout:
     await eventually('clients read from it again', BACK_MS_MAX, () => readers.from(node.server, now).length > 20);
   }
 
-  test('frozen: its sessions end, and its clients are served by another', async () => {
+  test('when a replica freezes, its sessions end and another replica serves its clients', async () => {
     const node = await replica();
     kill(node.pids.mysqld, 'SIGSTOP');
     try {
@@ -70,7 +73,7 @@ describe.runIf(FULL)('the read-only ports without one of the slaves', { timeout:
     await backAgain(node);
   });
 
-  test('stopped by an error of its applier', async () => {
+  test('when the applier of a replica stops with an error', async () => {
     const node = await replica();
     const admin = await cluster.admin(node.id);
     try {
@@ -83,7 +86,7 @@ describe.runIf(FULL)('the read-only ports without one of the slaves', { timeout:
     await backAgain(node);
   });
 
-  test('diverged, and copied anew: nobody reads what no log holds', async () => {
+  test('when a replica has diverged and is re-cloned, no client reads data that is not in the log', async () => {
     const node = await replica();
     const began = Date.now();
     await diverge(cluster, node, NOBODY_AGREED);

@@ -10,7 +10,10 @@ import { diverge } from '../../support/faults/diverge.ts';
 import { count, FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
-/** A log that is purged after a megabyte, after twenty whoever needs it, and copies slow enough to be met in the middle. */
+/**
+ * The log is purged beyond 1 MiB, and beyond 20 MiB even if a node needs it. Clones are slow enough for a test to act
+ * in the middle of one.
+ */
 const CONFIG = `
 [log]
 keep_gib = 0.001
@@ -20,7 +23,7 @@ cap_gib = 0.02
 clone_max_mib_per_s = 5
 `;
 
-describe('a node whose data is of no use comes back by itself', () => {
+describe('a node with unusable data recovers by itself', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start({ config: CONFIG });
@@ -43,7 +46,7 @@ describe('a node whose data is of no use comes back by itself', () => {
     await cluster.converged(120_000);
     expect(new Set(await cluster.checksums('data')).size).toBe(1);
   };
-  /** Why this node ever got new data. */
+  /** Returns the reasons for all re-clones of this node. */
   const reasonsOf = (id: number): readonly string[] =>
     readFileSync(join(cluster.nodeDir(id), 'log', 'agent.log'), 'utf8')
       .split('\n')
@@ -55,7 +58,7 @@ describe('a node whose data is of no use comes back by itself', () => {
       throw new Error(`${state}: ${said}`);
     });
 
-  test('diverged: its data set aside, cloned from the other slave', async () => {
+  test('a diverged replica sets its data aside and clones the other replica', async () => {
     const node = await replica();
     const other = (await cluster.replicas()).find(({ id }) => id !== node.id) as NodeStatus;
     await diverge(cluster, node, 1000);
@@ -94,14 +97,14 @@ describe('a node whose data is of no use comes back by itself', () => {
   );
 
   test.runIf(FULL)(
-    'the whole node of its donor dies in the middle of a clone, and stays away: begun again from another',
+    'if the node of the donor dies during a clone and stays down, the clone restarts from another donor',
     async () => {
       const node = await replica();
       const before = reasonsOf(node.id).length;
       await diverge(cluster, node, 2500);
       const said = await reason(node.id, /clones from node \d: [1-9]\d? % /);
       const donor = Number(/clones from node (\d)/.exec(said)?.[1]);
-      // Nobody starts it again.
+      // The node is kept down.
       kill(cluster.managerPid, 'SIGSTOP');
       try {
         await cluster.killNode(donor);
@@ -116,25 +119,28 @@ describe('a node whose data is of no use comes back by itself', () => {
     },
   );
 
-  test.runIf(FULL)('the log passes its cap while a clone runs: it is held back for what comes after', async () => {
-    const node = await replica();
-    const before = reasonsOf(node.id).length;
-    const { rw } = await cluster.master();
-    await cluster.sql(rw, 'CREATE TABLE data.meanwhile (id INT PRIMARY KEY, v LONGBLOB)');
-    await diverge(cluster, node, 2700);
-    await reason(node.id, /clones from node \d: [1-9]/);
-    // Together: one after the other they may take longer than the copy.
-    const insert = (_: unknown, id: number) =>
-      cluster.sql(rw, 'INSERT INTO data.meanwhile VALUES (?, REPEAT(RANDOM_BYTES(1024), 1024))', [id]);
-    await Promise.all(Array.from({ length: 30 }, insert));
-    expect((await cluster.node(node.id)).reason, 'the clone is slower').toMatch(/clones from node/);
-    await equal();
-    expect(reasonsOf(node.id)).toHaveLength(before + 1);
-    expect(JSON.parse(reasonsOf(node.id).at(-1) as string)).toMatchObject({ attempts: 1 });
-    await cluster.sql(rw, 'DROP TABLE data.meanwhile');
-  });
+  test.runIf(FULL)(
+    'if the log passes its cap during a clone, the part that the clone will need is not purged',
+    async () => {
+      const node = await replica();
+      const before = reasonsOf(node.id).length;
+      const { rw } = await cluster.master();
+      await cluster.sql(rw, 'CREATE TABLE data.meanwhile (id INT PRIMARY KEY, v LONGBLOB)');
+      await diverge(cluster, node, 2700);
+      await reason(node.id, /clones from node \d: [1-9]/);
+      // These run concurrently, because one after the other they may take longer than the clone.
+      const insert = (_: unknown, id: number) =>
+        cluster.sql(rw, 'INSERT INTO data.meanwhile VALUES (?, REPEAT(RANDOM_BYTES(1024), 1024))', [id]);
+      await Promise.all(Array.from({ length: 30 }, insert));
+      expect((await cluster.node(node.id)).reason, 'the clone is slower').toMatch(/clones from node/);
+      await equal();
+      expect(reasonsOf(node.id)).toHaveLength(before + 1);
+      expect(JSON.parse(reasonsOf(node.id).at(-1) as string)).toMatchObject({ attempts: 1 });
+      await cluster.sql(rw, 'DROP TABLE data.meanwhile');
+    },
+  );
 
-  test.runIf(FULL)('diverged, and recovery.diverged_data is "erase": nothing of it is kept', async () => {
+  test.runIf(FULL)('with recovery.diverged_data = "erase", no diverged data is kept', async () => {
     const node = await replica();
     const before = { aside: setAside(node.id), times: reasonsOf(node.id).length };
     const file = join(cluster.nodeDir(node.id), 'node.toml');
@@ -155,26 +161,29 @@ describe('a node whose data is of no use comes back by itself', () => {
     await reload(was);
   });
 
-  test.runIf(FULL)('away until the log is at its cap: left behind, and cloned once it is back', async () => {
-    const node = await replica();
-    const { rw } = await cluster.master();
-    await cluster.cli(['node', 'stop', String(node.id)]);
-    await cluster.sql(rw, 'CREATE TABLE data.missed (id INT PRIMARY KEY, v LONGBLOB)');
-    for (let id = 0; id < 40; id += 1) {
-      await cluster.sql(rw, 'INSERT INTO data.missed VALUES (?, REPEAT(RANDOM_BYTES(1024), 1024))', [id]);
-    }
-    const others = (await cluster.status()).nodes.filter(({ id }) => id !== node.id);
-    await eventually('nobody has the log any more that it needs', 60_000, async () => {
-      const purged = await Promise.all(others.map(({ rpc }) => cluster.purgedAt(rpc)));
-      return purged.every((set) => !GtidSet.parse(set).isSubsetOf(GtidSet.parse(node.gtidExecuted)));
-    });
-    await cluster.cli(['node', 'start', String(node.id)]);
-    await equal();
-    expect(reasonsOf(node.id).at(-1)).toMatch(/lacks transactions the log no longer holds/);
-    await cluster.sql(rw, 'DROP TABLE data.missed');
-  });
+  test.runIf(FULL)(
+    'a node that is down until the log reaches its cap is left behind, and is cloned when it returns',
+    async () => {
+      const node = await replica();
+      const { rw } = await cluster.master();
+      await cluster.cli(['node', 'stop', String(node.id)]);
+      await cluster.sql(rw, 'CREATE TABLE data.missed (id INT PRIMARY KEY, v LONGBLOB)');
+      for (let id = 0; id < 40; id += 1) {
+        await cluster.sql(rw, 'INSERT INTO data.missed VALUES (?, REPEAT(RANDOM_BYTES(1024), 1024))', [id]);
+      }
+      const others = (await cluster.status()).nodes.filter(({ id }) => id !== node.id);
+      await eventually('nobody has the log any more that it needs', 60_000, async () => {
+        const purged = await Promise.all(others.map(({ rpc }) => cluster.purgedAt(rpc)));
+        return purged.every((set) => !GtidSet.parse(set).isSubsetOf(GtidSet.parse(node.gtidExecuted)));
+      });
+      await cluster.cli(['node', 'start', String(node.id)]);
+      await equal();
+      expect(reasonsOf(node.id).at(-1)).toMatch(/lacks transactions the log no longer holds/);
+      await cluster.sql(rw, 'DROP TABLE data.missed');
+    },
+  );
 
-  /** As somebody does it who may do everything, with the agent looking away. */
+  /** Runs the statements with all privileges while the agent is paused. */
   async function tamper(node: NodeStatus, statements: string): Promise<void> {
     kill(node.pids.agent, 'SIGSTOP');
     try {
@@ -197,7 +206,7 @@ describe('a node whose data is of no use comes back by itself', () => {
     ],
   ];
   test.each(tamperings.slice(0, count(tamperings.length, 0)))(
-    '%s on a slave: noticed, and cloned',
+    '%s on a replica: noticed, and cloned',
     async (_, statements, words) => {
       const node = await replica();
       const { rw } = await cluster.master();
@@ -208,7 +217,7 @@ describe('a node whose data is of no use comes back by itself', () => {
     },
   );
 
-  test.runIf(FULL)('a replication channel of somebody else: gone with the mysqld that had it', async () => {
+  test.runIf(FULL)('a foreign replication channel disappears with the mysqld that had it', async () => {
     const node = await replica();
     const other = (await cluster.replicas()).find(({ id }) => id !== node.id) as NodeStatus;
     await cluster.adminQuery(
@@ -227,7 +236,7 @@ describe('a node whose data is of no use comes back by itself', () => {
   });
 
   test.runIf(FULL)(
-    'its donor is the master, whose commits wait for a majority: the copy is given up, and made later (docs/SCHEDULES.md 26)',
+    'a clone from a master whose commits wait for a majority is abandoned and made later (docs/SCHEDULES.md 26)',
     async () => {
       const node = await replica();
       const { nodes, master } = await cluster.status();
@@ -282,7 +291,7 @@ describe('a node whose data is of no use comes back by itself', () => {
   });
 
   test.runIf(FULL)(
-    'data and log wiped, and the start of the log purged everywhere: it is a voter with equal data again',
+    'a node that loses its data and its store after the log was purged becomes a voter with equal data again',
     async () => {
       const node = await replica();
       const { rw } = await cluster.master();
@@ -310,7 +319,10 @@ describe('a node whose data is of no use comes back by itself', () => {
   );
 });
 
-/** Its binlogsvr ends and cannot start again while somebody else has its port; all else of the node runs on. */
+/**
+ * The node's binlogsvr exits, and cannot restart while another process holds its port. The rest of the node keeps
+ * running.
+ */
 async function withoutBinlogsvr({ pids, rpc }: NodeStatus): Promise<{ free: () => void }> {
   const other = createServer((socket) => socket.destroy());
   kill(pids.supervisor, 'SIGSTOP');

@@ -27,11 +27,11 @@ describe('the statement-aware port of a cluster', () => {
     const [rows] = await connection.query<RowDataPacket[]>('SELECT @@server_id AS id');
     return idOf.get(Number(rows[0]?.['id'])) ?? 0;
   };
-  /** Node by server_id. */
+  /** Maps each server_id to its node. */
   const idOf = new Map<number, number>();
 
   beforeAll(async () => {
-    // Whoever holds a row of a slave keeps it: that is how a slave is made to stand still below.
+    // Sessions that block an applier are not killed, because a test below stalls a replica by locking a row.
     cluster = await TestCluster.start({ config: '[flow]\nkill_blockers_after_ms = 0\n' });
     const { nodes } = await cluster.healthy();
     for (const { id } of nodes) {
@@ -46,7 +46,7 @@ describe('the statement-aware port of a cluster', () => {
   });
   afterAll(() => cluster?.destroy());
 
-  it('reads its own writes at slaves, from every node, while others write', async () => {
+  it('reads its own writes at replicas, from every node, while others write', async () => {
     const writers = [1, 2, 3].map(async (node) => {
       const connection = await connect(node);
       try {
@@ -75,7 +75,7 @@ describe('the statement-aware port of a cluster', () => {
   });
 
   describe.runIf(FULL)('in full', () => {
-    it('a slave whose applier stands still is not believed', async () => {
+    it('a replica whose applier is stalled does not serve the read', async () => {
       const { master } = await cluster.healthy();
       const local = (await cluster.replicas())[0]!.id;
       const connection = await connect(local);
@@ -86,18 +86,18 @@ describe('the statement-aware port of a cluster', () => {
       try {
         await connection.query('REPLACE INTO t VALUES (200, 1)');
         const [there] = await cluster.adminQuery<{ n: number }>(local, 'SELECT COUNT(*) AS n FROM d.t WHERE id = 200');
-        expect(Number(there!.n)).toBe(0); // read there, it would not be seen
+        expect(Number(there!.n)).toBe(0); // A read on this replica would miss the row.
         const [rows] = await connection.query<RowDataPacket[]>('SELECT v FROM t WHERE id = 200');
         expect(rows).toHaveLength(1);
         expect(await readAt(connection)).toBe(master);
       } finally {
         holder.destroy();
       }
-      await eventually('the slave to be read from again', 30_000, async () => (await readAt(connection)) === local);
+      await eventually('the replica to be read from again', 30_000, async () => (await readAt(connection)) === local);
       await connection.end();
     });
 
-    it('an idle session survives a failover; others hear why not', async () => {
+    it('an idle session survives a failover, and other sessions get an error that says why they do not', async () => {
       const { master } = await cluster.healthy();
       const local = (await cluster.replicas())[0]!.id;
       const [calm, prepared, inside, fragile] = await Promise.all([1, 2, 3, 4].map(() => connect(local)));
@@ -191,8 +191,8 @@ describe('the statement-aware port of a cluster', () => {
         ...['--time=5', `--db-ps-mode=${mode}`, '--mysql-ignore-errors=1213,1205,1020', command],
       ];
       await runToEnd('sysbench', args('oltp_read_write', rw.port, 'prepare', 'disable'), 120_000);
-      // The last row that was written has to be at the slave that is read from.
-      await eventually('the tables at the slaves', 60_000, async () => {
+      // The replica that serves the reads must have the last row that was written.
+      await eventually('the tables at the replicas', 60_000, async () => {
         const reader = await cluster.connect(ro, 'd');
         const [[row]] = await reader.query<RowDataPacket[]>('SELECT COUNT(*) AS n FROM sbtest2').catch(() => [[]]);
         reader.destroy();

@@ -1,6 +1,6 @@
 /**
- * What applications send beside rows: definitions in every algorithm, accounts, what lives in a session. Each list is one session.
- * `{db}` is the schema of the test.
+ * The statements other than row changes that applications send: DDL with every algorithm, accounts and session state.
+ * Each list runs in one session. `{db}` is the schema of the test.
  */
 export const DEFINITIONS: readonly string[] = [
   'CREATE TABLE {db}.ddl (id INT AUTO_INCREMENT PRIMARY KEY, a INT, b VARCHAR(50), g POINT, j JSON)',

@@ -54,7 +54,7 @@ describe('a planned switchover under a 4-thread insert load', () => {
     expect(shown).toMatchObject({ epoch: after.epoch, from: result.from, to: result.to });
   });
 
-  test.runIf(FULL)('to a named node; the sessions that are cut hear nothing but a lost connection', async () => {
+  test.runIf(FULL)('works to a named node, and the closed sessions get no error but a lost connection', async () => {
     const before = await cluster.healthy();
     const to = before.nodes.find(({ id }) => id !== before.master)!.id;
     const seen = writers.errors.length;
@@ -88,7 +88,7 @@ describe('a planned switchover under a 4-thread insert load', () => {
     const before = await cluster.healthy();
     const master = before.master as number;
     await cluster.sql(before.nodes[0]!.rw, 'CREATE TABLE IF NOT EXISTS kills.slow (v INT)');
-    // As the agent's account: spared when sessions are killed.
+    // This uses the agent's account, which is spared when sessions are killed.
     const [holder, admin] = [await cluster.admin(master), await cluster.admin(master)];
     await admin.query("DO GET_LOCK('let it end', 0)");
     const held = holder.query("INSERT INTO kills.slow SELECT GET_LOCK('let it end', 60)");
@@ -119,7 +119,9 @@ describe('a planned switchover under a 4-thread insert load', () => {
   });
 });
 
-/** What a client hears whose session ends under it; never an error of mysqld that looks like an answer. */
+/**
+ * The errors that a client may get when its session is closed. None is an error from mysqld that looks like an answer.
+ */
 const LOST = /closed|ECONNRESET|EPIPE|Server shutdown in progress|read-write session is over|no longer|lost/i;
 
 test.runIf(FULL)('all nodes are restarted one after the other under load, the master after a switchover', async () => {

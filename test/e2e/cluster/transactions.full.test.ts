@@ -29,7 +29,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
   const run = async (connection: Connection, statements: readonly string[]): Promise<void> => {
     for (const statement of statements) await connection.query(statement.replaceAll('{db}', 'odd'));
   };
-  /** As a client of the master. */
+  /** Runs as a client of the master. */
   const session = async <T>(work: (connection: Connection) => Promise<T>): Promise<T> => {
     const connection = await cluster.connect(await rw(), 'odd');
     connection.on('error', () => {});
@@ -39,7 +39,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
       connection.destroy();
     }
   };
-  /** As the agent's account, on the master itself: it may do what no client may. */
+  /** Runs on the master with the agent's account, which has privileges that no client has. */
   const privileged = async <T>(work: (connection: Connection) => Promise<T>): Promise<T> => {
     const connection = await cluster.admin((await cluster.master()).id);
     try {
@@ -48,13 +48,13 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
       connection.destroy();
     }
   };
-  /** Every node has executed the same transactions and holds the same rows; nobody but `epoch`'s master was needed. */
+  /** Checks that every node has the same transactions and rows, and that the master of `epoch` was never replaced. */
   const equalEverywhere = async (timeoutMs = 60_000): Promise<void> => {
     const { nodes } = await cluster.converged(timeoutMs);
     expect(new Set(nodes.map(({ gtidExecuted }) => gtidExecuted)).size).toBe(1);
     expect(new Set(await cluster.checksums('odd')).size).toBe(1);
   };
-  /** How often a slave's receiver began anew. */
+  /** Counts how often a replica's receiver has restarted. */
   const dumpsOf = (id: number): number =>
     readFileSync(join(cluster.nodeDir(id), 'log', 'binlogsvr.log'), 'utf8').split('"dump started"').length;
   const ask = async <T>(statement: string): Promise<T[][]> => {
@@ -76,7 +76,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
     await equalEverywhere(300_000);
     const after = await cluster.status();
     expect(after.epoch).toBe(before.epoch);
-    // Heartbeats went on while it was appended: no slave took its source for dead.
+    // Heartbeats continued during the append, so no replica took its source for dead.
     expect(after.nodes.map(({ id }) => dumpsOf(id))).toEqual(dumps);
     const peaks = peakMemory(after);
     console.log(
@@ -193,7 +193,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
     expect(rows?.[0]?.n).toBe(8192);
   });
 
-  test('binlog files that end under load', async () => {
+  test('the binlog rotates under load', async () => {
     const before = await cluster.converged();
     const writers = await Writers.start(
       cluster,
@@ -219,7 +219,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
     for (const { id } of before.nodes) expect(await writers.check(id)).toEqual({ lost: [], invented: [] });
   });
 
-  test('what is written with sql_log_bin off is noticed and said', async () => {
+  test('a write with sql_log_bin off is noticed and reported', async () => {
     await privileged((connection) =>
       run(connection, [
         'CREATE TABLE {db}.unlogged (id INT PRIMARY KEY)',
@@ -235,7 +235,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
       return warnings.some((each) => each.includes(`node ${id}`) && each.includes('sql_log_bin'));
     };
     await eventually('a warning in status', 60_000, warned);
-    // A new mysqld has counted nothing, a new agent remembers nothing: the data does.
+    // The warning must survive restarts of mysqld and the agent, because the unlogged write is still in the data.
     await cluster.killNode(id);
     await eventually('other processes', 60_000, async () => {
       const now = (await cluster.node(id)).pids;
@@ -310,7 +310,7 @@ describe.runIf(FULL)('big and odd transactions', { timeout: 900_000 }, () => {
       const [rows] = await connection.query('SELECT e, server, UNIX_TIMESTAMP(at) AS at FROM ticks ORDER BY at');
       return rows as { e: string; server: number; at: string }[];
     });
-    // Never twice: no second in which one server ran it and another one as well.
+    // The event never ran on two servers in the same second.
     const ranBy = new Map<number, Set<number>>();
     for (const { server, at } of ticks.filter(({ e }) => e === 'runs')) {
       const second = Math.floor(Number(at));

@@ -16,7 +16,7 @@ import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-/** Builds of ours from this clone's own history. */
+/** Earlier builds of PhxSQL, from this repository's history. */
 const OLDER_BUILDS = [
   // The released build. Its stores have format 1 or 2.
   { commit: '1edcc8c', knowsMaintenance: true },
@@ -29,7 +29,7 @@ const inHistory = (commit: string): boolean => {
     execFileSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT, stdio: 'ignore' });
     return true;
   } catch {
-    return false; // a shallow clone, or none
+    return false; // This is a shallow clone, or not a git clone at all.
   }
 };
 
@@ -96,7 +96,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
   const storeEvents = async (id: number): Promise<string[]> =>
     (await readJournal(cluster.nodeDir(id), 0, 10_000)).filter(({ kind }) => kind === 'store').map(({ what }) => what);
 
-  /** Stops `id` in order and starts it with this build. */
+  /** Stops node `id` cleanly and starts it with this build. */
   async function upgrade(id: number): Promise<void> {
     await nodes.get(id)?.stop();
     nodes.set(id, new RunningNode(dir, id, BIN));
@@ -145,7 +145,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     expect(await cluster.refused('account', 'cdc', 'hold', 'tool')).toContain('not every node');
   });
 
-  /** `phxsql maintenance on` of a replica, which has to fail; what it said, and that no binlogsvr ended over it. */
+  /** Runs `phxsql maintenance on` for a replica, which must fail without ending any binlogsvr. Returns its output. */
   async function maintenanceRefused(): Promise<string> {
     const pids = async () => (await cluster.healthy()).nodes.map((node) => node.pids.binlogsvr);
     const before = await pids();
@@ -156,7 +156,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
   }
 
   test.skipIf(knowsMaintenance)(
-    'what the log of an older build does not know is refused, and ends nobody',
+    'a change that an older build does not support is refused, and no process exits',
     async () => {
       expect(await maintenanceRefused()).toMatch(/node \d runs an older build/);
     },
@@ -166,7 +166,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
     const [id] = upgraded as [number];
     const { nodes: all, epoch } = await cluster.healthy();
     const master = all.find((node) => node.id === id);
-    // As a power cut, and as an order.
+    // The master changes both by a crash and by a switchover.
     process.kill(master?.pids.mysqld as number, 'SIGKILL');
     await eventually('a failover', 30_000, async () => (await cluster.status()).epoch > epoch);
     const { master: next } = await cluster.healthy(120_000);
@@ -262,7 +262,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     rmSync(home, { recursive: true, force: true });
   });
 
-  /** Stops node `id`, as systemd or a person does, and starts it with this server, upon the data it has. */
+  /** Stops node `id` as systemd or an operator would, and starts it on its existing data with this mysqld. */
   async function restarts(id: number, install: MysqlInstall, by: 'systemd' | 'person' = 'systemd'): Promise<void> {
     const config = join(cluster.nodeDir(id), 'node.toml');
     if (by === 'person') await cluster.cliAt(['node', 'stop', '--config', config]);
@@ -282,7 +282,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     expect((await cluster.master()).id).toBe(to);
   };
 
-  test('a later patch of the same series is like any other: as a replica, as a master, and as who copies from it', async () => {
+  test('a later patch release of the same series works as a replica, as a master and as the recipient of a clone', async () => {
     await restarts(3, patched);
     await cluster.healthy(120_000);
     expect([await runs(1), await runs(3)]).toEqual(['8.4.0', '8.4.2']);
@@ -290,7 +290,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     await restarts(1, patched);
     const { rw } = await cluster.master();
     await cluster.sql(rw, 'CREATE DATABASE data; CREATE TABLE data.t (id INT PRIMARY KEY, v TEXT)');
-    // Not that all are equal: there are writers all the time.
+    // This does not check that all nodes are equal, because the writers never stop.
     await eventually(
       'node 2 has the table',
       60_000,
@@ -305,7 +305,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     await switchover(1);
   });
 
-  test('of a newer series it is not elected, by switchover or failover, while a voter with an older one is alive', async () => {
+  test('a node with a newer series is not elected, by switchover or failover, while a voter with an older one is alive', async () => {
     await restarts(3, ours);
     await cluster.healthy(120_000);
     expect(await runs(3)).toContain(oursSeries);
@@ -319,11 +319,11 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     }
     const { master, nodes: all } = await cluster.healthy();
     expect([1, 2]).toContain(master);
-    expect(all.find(({ id }) => id === 3)?.state).toBe('slave'); // and it follows
+    expect(all.find(({ id }) => id === 3)?.state).toBe('slave'); // It is still a replica.
   });
 
-  test('once all have it, and that is finalized, it is master, and nothing acknowledged is lost', async () => {
-    // Replicas first. The last of the older ones is the master then, and nobody can take over from it in order.
+  test('after all nodes are upgraded and the upgrade is finalized, the newer series is master and no commit is lost', async () => {
+    // The replicas go first. The master is then the last older node, and cannot switch over to any other.
     const { master: last } = await cluster.healthy();
     const replica = [1, 2].find((id) => id !== last) as number;
     await restarts(replica, ours);
@@ -341,7 +341,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     expect(new Set(await cluster.checksums('series')).size).toBe(1);
   });
 
-  test('the older one cannot be gone back to: its node says so, the others serve on, and with the newer it is back', async () => {
+  test('a downgraded node reports that it cannot run, the others keep serving, and it returns with the newer series', async () => {
     await restarts(1, patched);
     await eventually('node 1 says why it does not serve', 120_000, async () => {
       const { state, reason } = await cluster.node(1);
@@ -354,7 +354,7 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
   });
 });
 
-/** One node as a host of its own runs it, by the build whose command is `bin`. */
+/** Runs one node as on a separate host, with the build whose command is `bin`. */
 class RunningNode {
   readonly #child: ChildProcess;
   #ended = false;

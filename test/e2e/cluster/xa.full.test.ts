@@ -23,14 +23,16 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     await cluster?.destroy();
   });
 
-  /** Prepared and acknowledged on the master; on every node by then. Answers with its xid and the row it adds. */
+  /**
+   * Prepares an XA transaction on the master and waits until every node has it. Returns its xid and the row it adds.
+   */
   async function prepare(
     options: Readonly<{ compressed?: boolean }> = {},
   ): Promise<Readonly<{ xid: string; id: number }>> {
     ids += 1;
     const xid = `'trx ${ids}','branch',7`;
     const { rw, id: master } = await cluster.master();
-    // A client may not say it for itself.
+    // A client lacks the privilege to do this itself.
     await cluster.adminQuery(
       master,
       `SET GLOBAL binlog_transaction_compression = ${options.compressed ? 'ON' : 'OFF'}`,
@@ -48,7 +50,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     return { xid, id: ids };
   }
 
-  /** So many XA transactions that are committed or rolled back, in four sessions at once. */
+  /** Commits or rolls back `count` XA transactions, in four concurrent sessions. */
   async function useXa(count: number): Promise<void> {
     const { rw } = await cluster.master();
     await Promise.all(
@@ -80,7 +82,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     await cluster.sql((other as { rw: HostPort }).rw, `XA ${how} ${xid}`);
   }
 
-  /** All nodes have it or none has, with equal GTIDs, and nothing stays prepared. */
+  /** Checks that all nodes or none have the row, that their GTIDs are equal, and that nothing stays prepared. */
   const expectOnAll = (id: number, there: boolean, timeoutMs = 120_000): Promise<boolean> =>
     eventually('all nodes are equal', timeoutMs, async () => {
       const { nodes } = await cluster.converged(timeoutMs);
@@ -93,7 +95,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
       expect(new Set(await cluster.checksums('xa')).size).toBe(1);
       return true;
     });
-  /** Nodes that had to take new data. */
+  /** Returns the nodes that were re-cloned. */
   const setAside = (): readonly string[] =>
     [1, 2, 3].flatMap((id) => readdirSync(cluster.nodeDir(id)).filter((name) => name.startsWith('mysql.set-aside-')));
 
@@ -122,7 +124,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     expect(log(next).slice(said[next - 1])).toMatch(
       /XA transactions are prepared .*log_replica_updates=ON before it stands/,
     );
-    // Who restarted for it and was not elected does so once more.
+    // A node that restarted mysqld for the election and was not elected restarts it once more.
     await eventually('it is prepared on every node', 120_000, async () => {
       await cluster.converged(120_000);
       for (const { id: node } of before.nodes) expect(await preparedOn(node), `prepared on node ${node}`).toBe(1);
@@ -145,7 +147,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     expect(setAside()).toEqual([]);
   });
 
-  test('without one that is prepared nobody restarts: the next master runs as it ran', async () => {
+  test('without a prepared transaction, no mysqld restarts and the next master keeps its settings', async () => {
     const before = await cluster.converged();
     const master = before.master as number;
     await cluster.killMysqld(master);
@@ -155,7 +157,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     await cluster.converged();
   });
 
-  test('one that is abandoned: status names it and the statements that end it, until one was said', async () => {
+  test('status names an abandoned one and the statements that end it, until one of them is run', async () => {
     const { id } = await prepare();
     const named =
       /XA transaction (X'.*',7) has been prepared for 1 min \(.*:\d+\); end it .* with XA COMMIT (.*) or XA ROLLBACK (.*)$/;
@@ -188,7 +190,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     expect(await cluster.adminQuery(1, 'SELECT id FROM xa.t WHERE id >= 5000')).toEqual([{ id: 5001 }]);
   });
 
-  test('one that wrote nothing and is prepared on a slave is in no log: a restart rolls it back', async () => {
+  test('one that wrote nothing and is prepared on a replica is in no log: a restart rolls it back', async () => {
     const [replica] = await cluster.replicas();
     const { ro, id, pids } = replica as NodeStatus;
     const app = await cluster.connect(ro, undefined, APP);
@@ -205,7 +207,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     expect(setAside()).toEqual([]);
   });
 
-  test('XA COMMIT by a user on a slave is noticed, its data set aside, and it comes back with new data', async () => {
+  test('XA COMMIT by a user on a replica is noticed, its data set aside, and it comes back with new data', async () => {
     await useXa(20);
     const { xid, id } = await prepare();
     const [replica] = await cluster.replicas();
@@ -228,15 +230,15 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
     expect(existsSync(join(cluster.nodeDir(node), aside, 'REASON'))).toBe(true);
     await cluster.converged(180_000);
     expect(log(node)).toMatch(/"the re-clone has finished"/);
-    expect(log(node)).not.toMatch(/"failed":[1-9]/); // the first copy was good, though its donor is a slave
+    expect(log(node)).not.toMatch(/"failed":[1-9]/); // The first clone was good, although its donor is a replica.
 
     await resolve('ROLLBACK', xid);
     await expectOnAll(id, false);
   });
 
   /*
-   * A mysqld that does not log what it replicates keeps the GTIDs of XA PREPAREs in memory only: who is killed lacks those of
-   * all XA transactions since its last start (agent/recovery/prefix-holes.ts).
+   * A mysqld that does not log what it replicates keeps the GTIDs of XA PREPAREs only in memory. After a kill it lacks
+   * those of all XA transactions since its last start (agent/recovery/prefix-holes.ts).
    */
   describe('once XA transactions were used', () => {
     /** Of XA transactions in the log half are committed, the other half rolled back; the last two stay prepared. */
@@ -249,7 +251,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
       return { before, master, replicas: [1, 2, 3].filter((node) => node !== master) };
     }
 
-    /** Nobody had to take new data, and what is prepared can be committed, in the log and everywhere. */
+    /** Checks that no node was re-cloned, and that the prepared transactions can be committed on all nodes. */
     async function allIsWell(): Promise<void> {
       await eventually('it is prepared on every node', 120_000, async () => {
         await cluster.converged(120_000);
@@ -271,7 +273,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
         expect(log(node), `node ${node}`).not.toMatch(/Error_code: 1062|re-provision|re-clon/);
     }
 
-    test('a slave is killed, and the other one', async () => {
+    test('a replica is killed, and the other one', async () => {
       const { replicas } = await used();
       for (const replica of replicas) {
         const said = log(replica).length;
@@ -282,7 +284,7 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
       await allIsWell();
     });
 
-    test('both slaves are killed at once, twice', async () => {
+    test('both replicas are killed at once, twice', async () => {
       const { replicas } = await used();
       for (let round = 0; round < 2; round += 1) {
         for (const replica of replicas) await cluster.killMysqld(replica);
@@ -318,9 +320,12 @@ describe.runIf(FULL)('XA transactions that are prepared when the master changes'
   });
 });
 
-/** What a young cluster never sees: the log begins behind XA transactions whose PREPAREs mysqld keeps in memory only. */
+/**
+ * Here the log begins after XA transactions whose PREPAREs mysqld keeps only in memory. A young cluster never gets
+ * there.
+ */
 test.runIf(FULL)(
-  'resolved under two masters and purged from the log: nobody needs new data, and there is a master again',
+  'after they were resolved under two masters and purged from the log, no node is re-cloned and a master is elected',
   async () => {
     await using cluster = await TestCluster.start({ config: '[log]\nkeep_gib = 0.001\ncap_gib = 0.02' });
     const useXa = async (name: string): Promise<void> => {

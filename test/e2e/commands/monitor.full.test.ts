@@ -13,7 +13,7 @@ const ask = (node: NodeStatus, path: string): Promise<Response> =>
   fetch(`http://${node.http.host}:${node.http.port}${path}`, { signal: AbortSignal.timeout(5_000) });
 const codeOf = async (node: NodeStatus, path: string): Promise<number> => (await ask(node, path)).status;
 
-describe.runIf(FULL)('what nodes say over HTTP', { timeout: 600_000 }, () => {
+describe.runIf(FULL)('the HTTP endpoints of the nodes', { timeout: 600_000 }, () => {
   let cluster: TestCluster;
   const told = join(mkdtempSync(join(tmpdir(), 'phx-hooks-')), 'told');
   beforeAll(async () => {
@@ -21,7 +21,7 @@ describe.runIf(FULL)('what nodes say over HTTP', { timeout: 600_000 }, () => {
     const line = '$PHXSQL_HOOK on $PHXSQL_NODE: former $PHXSQL_FORMER, down $PHXSQL_DOWN';
     writeFileSync(hook, `#!/bin/sh\necho "${line}" >> '${told}'\n`, { mode: 0o700 });
     const hooks = HOOK_NAMES.map((name) => `${name} = "${hook}"\n`).join('');
-    // Nobody is killed for keeping an applier waiting: a slave is to fall behind here.
+    // Sessions that block an applier are not killed, because a replica has to fall behind here.
     const flow = '[flow]\nkill_blockers_after_ms = 0\nmax_delay_ms = 0\n';
     cluster = await TestCluster.start({ config: `${flow}\n[hooks]\n${hooks}` });
     const { nodes } = await cluster.converged();
@@ -35,7 +35,7 @@ describe.runIf(FULL)('what nodes say over HTTP', { timeout: 600_000 }, () => {
     kill(node.pids.binlogsvr);
     let asked = 0;
     await eventually('binlogsvr back', 60_000, async () => {
-      // Whatever it says: it is there and says it at once.
+      // The monitor must answer at once, whichever status it gives.
       expect([200, 503]).toContain(await codeOf(node, '/ready'));
       expect(await codeOf(node, '/live')).toBe(200);
       asked += 1;
@@ -59,7 +59,7 @@ describe.runIf(FULL)('what nodes say over HTTP', { timeout: 600_000 }, () => {
     expect(after.nodes.map(({ pids }) => pids.binlogsvr)).toEqual(before.nodes.map(({ pids }) => pids.binlogsvr));
   });
 
-  test('a slave that is behind is no replica for those who ask for a lag', async () => {
+  test('a lagging replica fails the health check that sets a limit on the lag', async () => {
     const { nodes, master } = await cluster.converged();
     const rw = nodes.find(({ id }) => id === master)!.rw;
     const replica = nodes.find(({ id }) => id !== master)!;
@@ -83,7 +83,8 @@ describe.runIf(FULL)('what nodes say over HTTP', { timeout: 600_000 }, () => {
     const ports = { rw: 3306 + cluster.offset, ro: 3307 + cluster.offset };
     await using _haproxy = Haproxy.start(nodes, ports);
     const at = (port: number) => ({ host: '127.0.0.1', port });
-    // Its servers count as up until it has looked at them, and who is marked down then has its sessions shut: those come again.
+    // HAProxy counts a server as up until its first check, and closes the sessions of one that is down. So this
+    // retries.
     const serverOf = (port: number): Promise<number> =>
       eventually('an answer through HAProxy', 20_000, async () => {
         const [row] = await cluster.sql<{ id: number }>(at(port), 'SELECT @@server_id AS id');
@@ -109,7 +110,7 @@ describe.runIf(FULL)('what nodes say over HTTP', { timeout: 600_000 }, () => {
     await cluster.healthy();
   });
 
-  test('hooks: on the next master for a node that froze, and there once it goes on', async () => {
+  test('when the master freezes, hooks run on the next master, and on the frozen node once it resumes', async () => {
     const before = await cluster.healthy();
     const former = before.nodes.find(({ id }) => id === before.master)!;
     const known = readFileSync(told, 'utf8').length;
@@ -135,7 +136,7 @@ describe.runIf(FULL)('what nodes say over HTTP', { timeout: 600_000 }, () => {
     await cluster.healthy();
   });
 
-  test('the journals tell of a failover: why, how long it took, and what the log decided once', async () => {
+  test('the journals record the cause and duration of a failover, and each decision of the log appears once', async () => {
     await cluster.healthy();
     const before = await cluster.status();
     await cluster.killMysqld(before.master!);
@@ -156,7 +157,7 @@ describe.runIf(FULL)('what nodes say over HTTP', { timeout: 600_000 }, () => {
       ({ kind, node, facts }) => kind === 'failover' && node === after.master && facts['epoch'] === after.epoch,
     );
     expect(turn?.facts['ms']).toMatchObject({ promoted: expect.any(Number) });
-    // A node that is down tells through its directory.
+    // The journal of a node that is down is read from its directory.
     const [replica] = after.nodes.filter(({ id }) => id !== after.master);
     kill(replica!.pids.binlogsvr);
     const again = JSON.parse(await cluster.cli(['events', '--json', '--node', String(replica!.id)])) as Entry[];

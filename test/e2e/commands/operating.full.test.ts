@@ -9,7 +9,7 @@ import { BIN, TestCluster } from '../../support/cluster.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
-/** Every command there is, by its words. */
+/** All commands, by their words. */
 function leaves(command: Command, path = ''): readonly string[] {
   const { commands } = command;
   if (path !== '' && commands.length === 0) return [path];
@@ -64,7 +64,7 @@ const DAY_S = 86_400;
 describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
   let cluster: TestCluster;
   beforeAll(async () => {
-    // One worker on machines of any size: two would let in a connection each.
+    // There is one worker on any machine, because two workers would each admit a connection.
     cluster = await TestCluster.start({ config: '[proxy]\nworkers = 1\n' });
     const { nodes } = await cluster.converged();
     await cluster.sql(nodes[0]!.rw, 'CREATE DATABASE op; CREATE TABLE op.t (id INT PRIMARY KEY)');
@@ -99,7 +99,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     expect(aDay).toBeLessThan(MIB);
   });
 
-  test('SIGHUP: what can change is taken, what cannot is named, a faulty file changes nothing', async () => {
+  test('SIGHUP applies the settings that can be reloaded, names the others, and ignores an invalid file', async () => {
     const { nodes, master } = await cluster.healthy();
     const node = nodes.find(({ id }) => id !== master)!;
     const file = join(cluster.nodeDir(node.id), 'node.toml');
@@ -141,7 +141,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
         (extra as Awaited<ReturnType<TestCluster['connect']>>).destroy();
         throw new Error('another one was let in');
       });
-      // Nothing was restarted for it, and who was connected still is.
+      // Nothing was restarted, and existing connections are still open.
       await first.query('SELECT 1');
       expect((await cluster.node(node.id)).pids.proxy).toEqual(node.pids.proxy);
     } finally {
@@ -158,7 +158,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     await cluster.healthy();
   });
 
-  test('what only looks', async () => {
+  test('commands that only read', async () => {
     const status = await json('status');
     expect(status.master).not.toBeNull();
     expect(await run('status')).toContain('master');
@@ -173,10 +173,10 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     for (const { id, split } of status.nodes) {
       const of = (check: string) => findings.find((each) => each.check === check && each.node === id)?.what;
       expect(of('ports')).toContain(`statement-aware ${split.port}`);
-      expect([of('engines'), of('grants')]).toEqual(['all tables are InnoDB', 'no account can go around the log']);
+      expect([of('engines'), of('grants')]).toEqual(['all tables are InnoDB', 'no account can bypass the log']);
       expect(of('disk')).toMatch(/GiB .* free under/);
     }
-    // Nothing else can be made there, so the question is asked for what there is.
+    // The cluster allows no other engine, so the query is tested on an InnoDB table.
     const [engine] = await cluster.adminQuery(1, ENGINES_SQL.replace("engine <> 'InnoDB'", 'TRUE'));
     expect(engine).toEqual({ name: 'op.t', engine: 'InnoDB' });
     const [authority] = await json('ca show');
@@ -195,26 +195,26 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     );
     watch.kill('SIGINT');
     expect(JSON.parse(line.split('\n')[0]!).master).toBe(status.master);
-    // Of one node by its configuration, as on a host of its own.
+    // This names one node by its configuration, as on a separate host.
     const config = join(cluster.nodeDir(2), 'node.toml');
     expect(JSON.parse(await cluster.cliAt(['status', '--json', '--config', config])).master).toBe(status.master);
-    // A cluster of users is not for chaos.
+    // Chaos refuses a cluster that is not marked for tests.
     executed.add('chaos');
     await expect(cluster.cli(['chaos', '--minutes', '1'])).rejects.toThrow(/\[chaos\]/);
   });
 
-  test('doctor names accounts that could go around the log, wherever it looks', async () => {
+  test('doctor names accounts that could bypass the log, wherever it looks', async () => {
     const { master } = await cluster.healthy();
     await cluster.adminQuery(master!, "CREATE USER stops IDENTIFIED BY 'x'; GRANT SHUTDOWN ON *.* TO stops");
     await cluster.converged();
     const findings = (await json('doctor')) as { level: string; check: string; node: number; what: string }[];
     const grants = findings.filter(({ check }) => check === 'grants').sort((a, b) => a.node - b.node);
-    const what = "accounts that could go around the log: 'stops'@'%' (SHUTDOWN)";
+    const what = "accounts that could bypass the log: 'stops'@'%' (SHUTDOWN)";
     expect(grants).toMatchObject([1, 2, 3].map((node) => ({ level: 'warning', node, what })));
     await cluster.adminQuery(master!, 'DROP USER stops');
   });
 
-  test('what changes something', async () => {
+  test('commands that change something', async () => {
     expect(await run('log level', 'debug', '--node', '2', '--process', 'agent')).toContain('node 2: agent log debug');
     await run('log level', 'info');
     const { master } = await cluster.healthy();
@@ -223,7 +223,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     const inMaintenance = () =>
       eventually('it says so', 5000, async () => (await cluster.node(slave)).reason.includes('in maintenance'));
     await inMaintenance();
-    // It comes back as what it is.
+    // The node is still in maintenance after a restart.
     expect(await json('node restart', String(slave))).toEqual({ restarted: [slave] });
     await inMaintenance();
     await run('maintenance off', String(slave));
@@ -246,7 +246,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     expect(await json('node start', String(slave))).toEqual({ node: slave, stopped: false });
     await cluster.healthy();
     expect(await json('upgrade finalize')).toMatchObject({ finalized: true });
-    // Followers' account opens a dump port, and root's new password every other one, at once.
+    // The account of binlog clients works on a dump port, and root's new password at once on all other ports.
     const replica = await json('account replica show');
     expect(replica).toMatchObject({ user: 'phxsql_repl', password: expect.stringMatching(/^[0-9a-f]{32}$/) });
     expect(replica.dump.length).toBe(3);
@@ -271,7 +271,7 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
     await run('account admin set', '--password-file', join(cluster.dir, 'given'));
     (await cluster.connect(rw)).destroy();
     expect(statSync(file).mode & 0o777).toBe(0o600);
-    // What was edited under [mysqld] is rolled out, node after node; what the cluster needs as it is, is not.
+    // An edit under [mysqld] is rolled out node by node, unless it changes a setting that the cluster manages.
     const files = [1, 2, 3].map((id) => join(cluster.nodeDir(id), 'node.toml'));
     const before = files.map((file) => readFileSync(file, 'utf8'));
     for (const [i, file] of files.entries()) writeFileSync(file, `${before[i]}\n[mysqld]\nsync_binlog = 0\n`);
@@ -283,12 +283,12 @@ describe.runIf(FULL)('operating a cluster', { timeout: 900_000 }, () => {
       const [row] = await cluster.adminQuery<{ n: number }>(id, 'SELECT @@GLOBAL.max_connections AS n');
       expect(row!.n).toBe(333);
     }
-    // What all nodes must agree on cannot change one by one: nobody is restarted for it, and stranded.
+    // A setting that all nodes must share cannot be rolled out, so no node is restarted and left stranded.
     const running = await cluster.status();
     for (const [i, file] of files.entries()) writeFileSync(file, `${before[i]}\n[lease]\nlease_ms = 4000\n`);
     await expect(run('config apply')).rejects.toThrow(/must agree on.*stop all nodes/s);
     expect((await cluster.status()).nodes.map(({ pids }) => pids)).toEqual(running.nodes.map(({ pids }) => pids));
-    // As it says: all stopped, all started.
+    // As the hint says, stop all nodes and start them again.
     await cluster.cli(['cluster', 'stop']);
     await cluster.resume();
     await cluster.healthy();

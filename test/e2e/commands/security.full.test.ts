@@ -21,7 +21,7 @@ import { eventually } from '../../support/wait.ts';
 
 const run = promisify(execFile);
 
-describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its clients', () => {
+describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
   let cluster: TestCluster;
   let secret: string;
 
@@ -87,12 +87,12 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
     await cluster.healthy();
   });
 
-  test('who verifies with another authority, or means another host, talks to nobody', async () => {
+  test('a client that verifies with another authority or another host name cannot connect', async () => {
     const [node] = (await cluster.healthy()).nodes;
     const as = (host: string, authority: string) =>
       createConnection({
         host,
-        // Whatever name it dials, it gets to the same port.
+        // The connection goes to the same port, whichever host name the client uses.
         stream: () => connect(node!.rw.port, '127.0.0.1'),
         user: 'root',
         password: rootPassword(),
@@ -101,7 +101,7 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
     const own = readFileSync(ca(), 'utf8');
     (await as('localhost', own)).destroy();
     await expect(as('db.example.com', own)).rejects.toThrow(/does not match certificate's altnames/);
-    // As good as the cluster's, and called the same.
+    // This authority is valid and has the same name as the cluster's.
     const other = await createAuthority(existingCluster(cluster.dir).name, Date.now());
     await expect(as('localhost', other.certificate)).rejects.toThrow(/certificate/);
   });
@@ -118,7 +118,7 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
     await cluster.cli(['ca', 'rotate', '--authority']);
     const now = await serials();
     expect(now.filter((serial) => old.includes(serial))).toEqual([]);
-    // With the new authority alone: every mysqld shows what it has issued.
+    // Trusting only the new authority must be enough, because it has issued the certificate of every mysqld.
     for (const node of before.nodes) {
       await eventually(`the mysqld behind node ${node.id}`, 20_000, () => verified(node.ro));
       await eventually(`the master behind node ${node.id}`, 20_000, () => verified(node.rw));
@@ -127,7 +127,7 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
     expect({ epoch: after.epoch, pids: pids(after) }).toEqual({ epoch: before.epoch, pids: pids(before) });
   });
 
-  test('accounts of the cluster open nothing where they do not belong', async () => {
+  test('the internal accounts can do nothing beyond their purpose', async () => {
     const { nodes } = await cluster.healthy();
     const [node] = nodes;
     const as = (account: InternalAccount, { host, port }: HostPort) =>
@@ -144,7 +144,7 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
         await expect(as(account, port), `${account} at ${port.port}`).rejects.toMatchObject({ errno: 1045 });
       }
     }
-    // From anywhere, and good for nothing but a copy.
+    // The clone account can log in from anywhere, but can only clone.
     const clone = await as('clone', node!.rw);
     for (const statement of [
       'SELECT * FROM s.t',
@@ -156,7 +156,7 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
       await expect(clone.query(statement), statement).rejects.toMatchObject({ errno: expect.any(Number) });
     }
     clone.destroy();
-    // It reads the tables of users, at any door, and nothing else.
+    // The verify account can read the users' tables on any port, and nothing else.
     for (const door of doors) {
       const verify = await as('verify', door);
       await expect(verify.query('SELECT * FROM s.t'), `at ${door.port}`).resolves.toBeDefined();
@@ -170,7 +170,7 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
         'SHUTDOWN',
         'SET GLOBAL super_read_only=1',
       ]) {
-        // Who takes no writes at all may say so first.
+        // A read-only server may report that before it checks the privileges.
         const readOnly = door === node!.ro || door === node!.mysql ? [1290] : [];
         const refused = { errno: expect.toBeOneOf([1044, 1142, 1227, ...readOnly]) };
         await expect(verify.query(statement), `${statement} at ${door.port}`).rejects.toMatchObject(refused);
@@ -196,7 +196,7 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
     }
   });
 
-  test('root ends what an application does, and nothing of the cluster', async () => {
+  test('root can kill the sessions of applications, but not those of the cluster', async () => {
     const { nodes } = await cluster.healthy();
     const { rw } = nodes[0]!;
     await cluster.sql(rw, "CREATE USER app IDENTIFIED BY 'app'");
@@ -408,7 +408,7 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
     await cluster.healthy();
     for (const { rw, ro, split } of nodes) {
       for (const port of [rw, ro]) await verified(port, 'localhost', companyFile);
-      // It speaks TLS with clients itself, and none with a mysqld of this machine.
+      // The port uses TLS with clients, but not with a mysqld on this machine.
       const ssl = { ca: company.certificate, verifyIdentity: true };
       const at = { host: 'localhost', port: split!.port, user: 'root', password: rootPassword() };
       (await createConnection({ ...at, ssl })).destroy();
@@ -425,7 +425,7 @@ describe.skipIf(!FULL)('what a cluster keeps to itself, and proves to its client
     );
     await cluster.healthy();
     await cluster.converged();
-    // It fails as well where a node could not be compared.
+    // The command also fails if a node could not be compared.
     await cluster.cliAt(['verify', '--config', configs[0]!]);
 
     for (const [i, file] of configs.entries()) writeFileSync(file, were[i]!);

@@ -37,7 +37,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
       return { code, found: read(stdout), said: stderr };
     }
   };
-  /** As nobody may: behind the log's back, with the agent looking away, which would see super_read_only off. */
+  /** Writes past the log. The agent is paused meanwhile, because it would notice that super_read_only is off. */
   const alter = async (node: number, ...statements: string[]): Promise<void> => {
     const { nodes, master } = await cluster.healthy();
     const agent = nodes.find(({ id }) => id === node)!.pids.agent;
@@ -70,7 +70,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
 
   test('a table under a write load gives no false alarm, and commits hardly wait', async () => {
     const { rw } = await cluster.master();
-    // On a busy machine the master may change, here and below: clients come again.
+    // On a busy machine the master may change, here and below, so the clients reconnect.
     await eventually('two tables', 120_000, () =>
       cluster.sql(
         rw,
@@ -86,7 +86,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
       const enter = (): Promise<Connection> =>
         eventually('a connection', 60_000, async () => {
           const made = await cluster.connect(rw, 'v');
-          // A loss shows in the next statement.
+          // A lost connection shows in the next statement.
           made.on('error', () => {});
           return made;
         });
@@ -94,7 +94,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
       for (let k = 0; !stop.signal.aborted; k += 1) {
         const write = (sql: string, values: number[]) =>
           connection.query(sql, values).catch(async (error: { errno?: number; fatal?: boolean }) => {
-            // Two that lock the same rows in another order: one of them is told so, as ever.
+            // Two clients may lock the same rows in a different order, and then one gets the usual deadlock error.
             if (error.errno === 1213) return;
             if (error.errno !== 1053 && !error.fatal) throw error;
             connection.destroy();
@@ -114,7 +114,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
       for (let i = 0; i < 3; i += 1) results.push(await verify());
       expect(results.map(({ code, found }) => [code, found.differences])).toEqual(results.map(() => [0, []]));
       for (const { found } of results) expect(found.rows).toBeGreaterThan(15_000);
-      // On a busy machine one of them may meet a bad moment.
+      // On a busy machine a single run may be slow.
       expect(Math.min(...results.map(({ found }) => found.heldMsMax))).toBeLessThan(250);
     } finally {
       stop.abort();
@@ -150,14 +150,14 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
     expect(events.map((each) => each.node).sort()).toEqual([1, 2, 3]);
     expect(events[0]!.what).toBe(`node ${node.id} differs in v.words: 1 rows changed, 1 missing, 0 extra`);
 
-    // What the remedy says. Its data comes anew, and nothing differs.
+    // Follow the remedy. The node is re-cloned, and then nothing differs.
     await cluster.cli(['node', 'restart', String(node.id), '--new-data', '--timeout', '180']);
     await cluster.converged(180_000);
     await cluster.cli(['maintenance', 'off', String(node.id)]);
     expect((await verify()).code).toBe(0);
   });
 
-  test('a master that differs is reported and stays; and of tables that are not there, or have no key', async () => {
+  test('a master that differs is reported and stays in service, as are missing tables and tables without a key', async () => {
     const master = (await cluster.healthy()).master!;
     await alter(master, 'INSERT INTO v.keyless VALUES (2, NULL)', 'CREATE TABLE v.secret (id INT PRIMARY KEY)');
     const { code, found, said } = await verify();
@@ -169,7 +169,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
     expect((await cluster.node(master)).reason).not.toContain('in maintenance');
   });
 
-  test('broken off, it goes on where it stopped', async () => {
+  test('an interrupted run resumes where it stopped', async () => {
     const file = join(cluster.dir, 'verify.json');
     const { BIN } = await import('../../support/cluster.ts');
     const { spawn } = await import('node:child_process');

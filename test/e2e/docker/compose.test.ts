@@ -15,11 +15,11 @@ import { FRESH_TABLE, FreshReads } from '../../support/workloads/fresh-reads.ts'
 
 const missing = FULL ? await dockerMissing() : 'only npm run test:full does it';
 
-/** The promise is 60 s from nothing to a master on a machine that does nothing else. */
+/** On an otherwise idle machine, a new cluster must have a master within 60 s. */
 const UP_MS_MAX = 60_000;
-/** Two more nodes on the same cores. */
+/** Five nodes get more time, because they share the same cores. */
 const FIVE_UP_MS_MAX = 240_000;
-/** Where nodes hear each other. */
+/** The port on which the nodes talk to each other. */
 const RPC_PORT = 17_000;
 const PASSWORD = 'handed over in a file';
 
@@ -30,7 +30,7 @@ describe.skipIf(missing !== null)(
 
     beforeAll(async () => {
       await buildImage();
-      // Read by user 3306, who is nobody here.
+      // The container reads this file as user 3306, which does not exist on this machine.
       const file = join(mkdtempSync(join(tmpdir(), 'phxsql-secret-')), 'root.password');
       writeFileSync(file, `${PASSWORD}\n`);
       chmodSync(file, 0o644);
@@ -59,7 +59,10 @@ describe.skipIf(missing !== null)(
       }
     };
 
-    /** Logs in at the read-write port of `node` as a client does that has dialled `name` and verifies identity. */
+    /**
+     * Logs in at the read-write port of `node` like a client that connects to `name` and verifies the server's
+     * identity.
+     */
     const verify = async (node: number, name: string): Promise<void> => {
       const { host, port } = await cluster.port(node, 'rw', 'ask');
       const ca = await cluster.exec(node, ['cat', '/etc/phxsql/ca.pem']);
@@ -78,7 +81,7 @@ describe.skipIf(missing !== null)(
       await cluster.up();
       await cluster.master(5 * UP_MS_MAX);
       const ms = performance.now() - begun;
-      // Mostly processor time: on a machine that is slow, or busy, as much longer as three mysqlds take to start there.
+      // Starting takes mostly processor time, so the limit grows with the time that three mysqlds need to start here.
       const slowness = await slownessNow();
       console.log(`from nothing to a master: ${Math.round(ms)} ms, slowness ${slowness.toFixed(1)}`);
       expect(ms).toBeLessThan(UP_MS_MAX * slowness);
@@ -94,7 +97,7 @@ describe.skipIf(missing !== null)(
       expect(await sql(2, 'SELECT COUNT(*) AS n FROM compose.t')).toEqual([{ n: cluster.nodes.length }]);
     });
 
-    test('the port for both answers on every node, over TLS with the mysqlds', async () => {
+    test('the statement-aware port answers on every node, and uses TLS to the mysqlds', async () => {
       const [master] = await sql(1, 'SELECT @@server_id AS id');
       for (const node of cluster.nodes) {
         const connection = await connect(node, 'third');
@@ -104,14 +107,15 @@ describe.skipIf(missing !== null)(
           await connection.query('INSERT INTO compose.t VALUES (?)', [10 + node]);
           const read = `/*phxsql:slave*/ SELECT id, @@server_id <> ${master?.['id']} AS slave FROM compose.t WHERE id = ${10 + node}`;
           const seen = new Set<unknown>();
-          // Where no slave has the write in time the master is asked.
-          await eventually(`node ${node} to read at a slave`, 20_000, async () => {
+          // If no replica has the write in time, the master serves the read.
+          await eventually(`node ${node} to read at a replica`, 20_000, async () => {
             const row = await ask(read);
             seen.add(row?.['id']);
             return row?.['slave'] === 1;
           });
           expect([...seen]).toEqual([10 + node]);
-          // Of the session with a mysqld, whose certificate has to be of the cluster's authority (proxy/split/backend.ts).
+          // This is the cipher of the session with a mysqld, whose certificate must come from the cluster's authority
+          // (proxy/split/backend.ts).
           expect(await ask("SHOW SESSION STATUS LIKE 'Ssl_cipher'")).toMatchObject({
             Value: expect.stringMatching(/^TLS_/),
           });
@@ -121,7 +125,7 @@ describe.skipIf(missing !== null)(
       }
     });
 
-    test('runs as nobody special, without build tools, and keeps secrets to their owner', async () => {
+    test('runs as an unprivileged user, has no build tools, and lets only their owner read the secrets', async () => {
       expect((await cluster.exec(1, ['id', '-u'])).trim()).toBe('3306');
       const processes = await cluster.exec(1, [
         'sh',
@@ -155,7 +159,7 @@ describe.skipIf(missing !== null)(
       expect(nodes.find(({ id }) => id === before)?.state).toBe('slave');
     });
 
-    test('a master cut off from the others sends nobody a read from after its lease (I5)', async () => {
+    test('a master that is cut off from the others serves no read after its lease has ended (I5)', async () => {
       const { master } = await cluster.healthy();
       const server = Number((await sql(master!, 'SELECT @@server_id AS id'))[0]?.['id']);
       await sql(master!, FRESH_TABLE);
@@ -177,7 +181,7 @@ describe.skipIf(missing !== null)(
       });
     });
 
-    test('commands in a container are about its node', async () => {
+    test('commands in a container act on the node of that container', async () => {
       const master = await cluster.master();
       const other = cluster.nodes.find((node) => node !== master)!;
       await cluster.exec(other, ['phxsql', 'switchover', String(other)]);
@@ -237,7 +241,7 @@ describe.skipIf(missing !== null)(
 );
 
 describe.skipIf(missing !== null)('the five nodes of deploy/compose.five.yaml', () => {
-  test('come up, and lose two without losing the master for good', { timeout: 900_000 }, async () => {
+  test('come up, and have a master again after two of them are lost', { timeout: 900_000 }, async () => {
     await buildImage();
     await using cluster = await ComposeCluster.create({ nodes: 5 });
     await cluster.up();

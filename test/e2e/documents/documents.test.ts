@@ -25,13 +25,13 @@ import {
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const STEP_MS_MAX = 300_000;
 const UNTIL_MS_MAX = 90_000;
-/** Where the unit and npm keep what is everybody's, on a host of its own. */
+/** The system-wide directories that the systemd unit and npm use on a separate host. */
 const OWN_INSTALL = {
   PHXSQL_CACHE: '/var/cache/phxsql',
   npm_config_prefix: '/var/lib/npm',
   PATH: `/var/lib/npm/bin:${process.env['PATH']}`,
 };
-/** Those that run the tests, this one among them. */
+/** These commands run the tests, including this one. */
 const BY_CI = [
   'npm ci && npm test',
   'npm ci && npm run check && npm test',
@@ -47,7 +47,7 @@ const steps: readonly Step[] = [
 
 describe('every command that documents show is typed below', () => {
   const typed = [...steps.filter((step) => step.aside !== true).map(({ command }) => command), ...BY_CI];
-  /** A name of a command is one that goes on: `phxsql member` of `phxsql member add`. */
+  /** A bare command name counts if a typed command begins with it, as `phxsql member add` does with `phxsql member`. */
   const known = (command: string): boolean =>
     typed.some((each) => each === command || each.replace(/^npx /, '').startsWith(`${command} `));
 
@@ -55,7 +55,7 @@ describe('every command that documents show is typed below', () => {
     expect(shownCommands(file).filter((command) => !known(command))).toEqual([]);
   });
 
-  it('and nothing else, so that none is typed that they show no more', () => {
+  it('no command is typed below that the documents no longer show', () => {
     const shown = new Set(DOCUMENTS.flatMap(shownCommands));
     expect(typed.filter((command) => !shown.has(command))).toEqual([]);
   });
@@ -90,19 +90,19 @@ const root = process.getuid?.() === 0;
 
 describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () => {
   let hosts: Hosts;
-  /** Hosts that have MySQL in their caches: not each has to unpack its own. */
+  /** Puts MySQL into the caches of the hosts, so that they need not each unpack their own. */
   const startHosts = async (...names: readonly string[]): Promise<void> => {
     exported.clear();
     hosts = await Hosts.start(Object.fromEntries(names.map((name, i) => [name, `10.0.0.${i + 1}`])));
     const { root } = testMysqlInstall();
-    if (root === null) return; // it is the machine's
+    if (root === null) return; // MySQL is installed on this machine.
     for (const name of names) {
       const cache = hosts.at(name, '/var/cache/phxsql');
       mkdirSync(cache);
       execFileSync('cp', ['-a', root, cache]);
     }
   };
-  /** A checkout, as somebody has it who begins: without what npm or a test left there. */
+  /** A fresh checkout, without the files that npm or a test has left. */
   const checkout = (): string => {
     const folder = join(hosts.dir, 'checkout');
     const left = new Set(['node_modules', '.git', '.phxsql', 'dist'].map((each) => join(ROOT, each)));
@@ -111,7 +111,7 @@ describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () =
   };
   afterEach(() => hosts[Symbol.dispose]());
 
-  /** By place: what its later commands find in their environment. */
+  /** The variables that later commands find in their environment, for each place. */
   const exported = new Map<string, string>();
 
   async function type(host: string | null, folder: string, typed: readonly Step[]): Promise<void> {
@@ -129,7 +129,7 @@ describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () =
       };
       const failed = (error: Error) => ({ code: -1, output: error.message });
       const { code, output } = await hosts.run(host, folder, lines.join('\n'), options).catch(failed);
-      // Of what was interrupted or left running the code says nothing.
+      // The exit code of a command that was interrupted or left running means nothing.
       const awaited = until ?? meanwhile;
       const fine = awaited === undefined ? (codes ?? [0]).includes(code ?? -1) : awaited.test(output);
       const account = `${place}: ${command} (${Date.now() - began} ms)`;
@@ -156,7 +156,7 @@ describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () =
     await server.start(['--gtid-mode=ON', '--enforce-gtid-consistency=ON']);
     await server.query('CREATE DATABASE shop', 'CREATE TABLE shop.orders (id INT PRIMARY KEY)');
     await server.stop();
-    // Where it can be moved to: on the file system of the data.
+    // The directory must be on the file system of the data, because the data is moved.
     cpSync(checkout(), hosts.at('old', '/var/lib/checkout'), { recursive: true });
     const prepared = aside('mv /var/lib/made/data /var/lib/stopped-server');
     await type('old', '/var/lib/checkout', [prepared, ...EXISTING_SERVER]);
@@ -204,7 +204,7 @@ describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () =
   test('CONTRIBUTING.md, docs/TESTING.md and docs/PERFORMANCE.md: what developers run', async () => {
     await startHosts('dev');
     const folder = checkout();
-    // Evidence names the commit it is of.
+    // The recorded evidence names the commit that it was made at.
     const git = 'git init -q && git add -A && git -c user.name=dev -c user.email=dev@example.com commit -qm all';
     await type('dev', folder, [aside(git), ...DEVELOPERS]);
   });

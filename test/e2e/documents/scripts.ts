@@ -1,15 +1,15 @@
-/** One command as somebody types it, and what they do meanwhile. */
+/** A command as a user types it, and what the user does while it runs. */
 export type Step = Readonly<{
   command: string;
-  /** Given to it on standard input. */
+  /** The command's standard input. */
   input?: string;
-  /** It goes on until Ctrl-C, which comes once it has said this. */
+  /** The command runs until its output matches this, and then gets Ctrl-C. */
   until?: RegExp;
-  /** Left running: the next step comes once it has said this. */
+  /** The command is left running, and the next step begins when its output matches this. */
   meanwhile?: RegExp;
-  /** Exit codes that are no failure; default 0. */
+  /** The exit codes that count as success. The default is 0. */
   codes?: readonly number[];
-  /** No document shows it: what is there before, or happens meanwhile. */
+  /** Marks a step that no document shows. It prepares something, or simulates what happens in between. */
   aside?: true;
 }>;
 
@@ -177,7 +177,7 @@ export const EXAMPLES: readonly Step[] = [
   aside('phxsql cluster destroy --yes --dir /var/tmp/five'),
   ...plain(`printf '[chaos]\\nallow = true\\n' > test.toml; phxsql cluster start --settings test.toml --detach`),
   until('phxsql chaos --minutes 10 --seed 7', /\d+ s: \d+ ok/),
-  // Not all was written that is judged at the end.
+  // The interrupted run did not record everything that the final checks need.
   { command: 'phxsql chaos --check phxsql-chaos-7-…/history.jsonl', codes: [0, 1] },
   until('phxsql chaos --faults kill,switchover,-kill-node', /\d+ s: \d+ ok/),
   until('npx phxsql chaos --minutes 10', /\d+ s: \d+ ok/),
@@ -187,7 +187,7 @@ export const EXAMPLES: readonly Step[] = [
     phxsql cluster destroy --yes`),
 ];
 
-/** What is typed where: null is the machine one administers from. */
+/** The commands for each host. null stands for the administrator's machine. */
 export type Places = readonly (readonly [readonly (string | null)[], readonly Step[]])[];
 
 const ADMIN = [null];
@@ -202,7 +202,7 @@ const PACKAGE = aside('npm install -g ./phxsql-0.1.0.tgz');
 const CONFIG: Step = { command: 'export PHXSQL_CONFIG=/etc/phxsql/node.toml' };
 const UP_AGAIN = aside('until phxsql doctor > /dev/null; do sleep 1; done');
 const HOST_PASSWORD = '-u root -p"$(cat /etc/phxsql/root.password)"';
-/** A host more, as docs/OPERATIONS.md says: its files, and the package. */
+/** Adds a host as docs/OPERATIONS.md describes, with its files and the package. */
 const bring = (host: string, node: number): Step =>
   aside(`scp -r prod/node-${node} ${host}:/etc/phxsql && scp phxsql-0.1.0.tgz deploy/phxsql@.service ${host}:`);
 
@@ -253,7 +253,7 @@ export const SEVERAL_HOSTS: Places = [
   [FIRST_THREE, [CONFIG, ...plain('phxsql config apply')]],
   [ADMIN, [...plain('npx phxsql init --hosts db4 --out ./prod'), bring('db4', 4)]],
   [
-    // Without systemd: what begins the node is `phxsql`.
+    // There is no systemd here, so `phxsql` starts the node.
     ['db4'],
     [
       PACKAGE,
@@ -356,7 +356,7 @@ export const CONTAINERS: readonly Step[] = [
   ...plain(`
     node deploy/base-image.ts
     PHXSQL_APT_MIRROR=machine npm run image`),
-  // For the rest: containers may reach no other mirror.
+  // The remaining commands need this too, because containers may reach no other mirror.
   aside('export PHXSQL_APT_MIRROR=machine'),
   ...plain(`
     npm run image
@@ -375,7 +375,7 @@ done`,
   until('npm run chaos -- --target docker', /\d+ s: \d+ ok/),
 ];
 
-/** What those type who work on PhxSQL itself; what takes long, until it is at work. */
+/** The commands for contributors. Those that take long run only until they have begun their work. */
 export const DEVELOPERS: readonly Step[] = [
   ...plain(`
     npm ci
@@ -388,7 +388,7 @@ export const DEVELOPERS: readonly Step[] = [
   until('npm run sim -- --canary', /\w+: /),
   until('npm run chaos -- --minutes 5 --seed 1', /\d+ s: \d+ ok/),
   aside('ln -s chaos-results/machine-1 DIR'),
-  // Not all was written that is judged at the end.
+  // The interrupted run did not record everything that the final checks need.
   { command: 'npm run chaos -- --check DIR/history.jsonl', codes: [0, 1] },
   until('npm run chaos -- --faults kill,switchover', /\d+ s: \d+ ok/),
   until('npm run evidence', /chaos/),

@@ -12,28 +12,28 @@ const IDLE_PER_NODE = count(20, 4);
 const ROUNDS = count(3, 1);
 const ROOT = { user: 'root', password: 'test root password' };
 const BACK_MS_MAX = 90_000;
-/** From the moment the old master's epoch is over until its sessions are. */
+/** The longest time from the end of the old master's epoch until the end of its sessions. */
 const CLOSE_MS_MAX = 200;
-/** Rows as they are made, for 45 s: each larger than what mysqld collects before it sends. */
+/** Streams rows for 45 s. Each row is larger than mysqld's send buffer. */
 const LONG_RESULT = `SELECT SLEEP(0.05), REPEAT('x', 20000) FROM
   (WITH RECURSIVE s (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 900) SELECT n FROM s) AS s`;
 
-/** How a session ended: when, and what the server's side said last. */
+/** The time at which a session ended, and the last thing that it received. */
 type End = Readonly<{ node: number; at: number; packets: number; last: Buffer | null }>;
-/** A client that came while there was no master: when its first write was acknowledged. */
+/** The time of the first acknowledged write of a client that connected while there was no master. */
 type Served = Readonly<{ node: number; id: number; at: number }>;
 
 /**
- * A change of master as the clients of the read-write ports see it: those that are idle, those in the middle of a result or of a commit, and
- * those that come just then.
+ * Tests a change of master as the clients of the read-write ports see it. They are idle, in the middle of a result or a
+ * commit, or connecting at that moment.
  */
-describe('clients of a master that goes', () => {
+describe('clients during a change of master', () => {
   let cluster: TestCluster;
   let writers: Writers;
   let newcomers = 0;
 
   beforeAll(async () => {
-    // One worker: it has closed the sessions of a former master before it opens any with the next one.
+    // There is one worker, so it closes the old master's sessions before it opens any on the next master.
     cluster = await TestCluster.start({ config: '[proxy]\nworkers = 1\nrw_wait_ms = 60000\n' });
     const { nodes } = await cluster.healthy();
     const ports = nodes.map(({ rw }) => rw);
@@ -59,7 +59,7 @@ describe('clients of a master that goes', () => {
     }
   }
 
-  /** Connects and writes; never refused, however long there is no master. */
+  /** Connects and writes. The client is never refused, however long there is no master. */
   async function come(node: NodeStatus): Promise<Served> {
     newcomers += 1;
     const id = newcomers;
@@ -91,7 +91,7 @@ describe('clients of a master that goes', () => {
     return { idle, reading };
   }
 
-  /** In a transaction that has written; `commit` sends what nobody will answer. */
+  /** Opens a transaction that has written. `commit` sends a COMMIT that will get no answer. */
   async function writing(node: NodeStatus) {
     const session = await open(node);
     newcomers += 1;
@@ -101,7 +101,7 @@ describe('clients of a master that goes', () => {
     return { commit: () => session.send(encodeQuery('COMMIT')), ended: untilClosed(node.id, session) };
   }
 
-  /** What holds of every change since `struckAt`. */
+  /** Checks what must hold for every change of master that began at `struckAt`. */
   async function judge(
     what: string,
     former: number,
@@ -123,7 +123,7 @@ describe('clients of a master that goes', () => {
       expect(servers.get(id), `client ${id}, told that it has written`).toBeGreaterThan(0);
       expect(servers.get(id)).not.toBe(Number(old?.id));
     }
-    // Nobody is served by the next master while others of the same proxy still are with the old one.
+    // The next master serves no client while other clients of the same proxy are still on the old one.
     for (const { node, at } of served) {
       for (const end of ends.filter((each) => each.node === node)) expect(end.at - at).toBeLessThan(CLOSE_MS_MAX);
     }
@@ -207,7 +207,7 @@ describe('clients of a master that goes', () => {
       } finally {
         for (const pid of all) kill(pid, 'SIGCONT');
       }
-      // Through its own proxies, which wake up to another master.
+      // These clients use its own proxies, which find another master when they thaw.
       cutOff(await Promise.all(behind.reading));
       await Promise.all([...behind.idle, ...late]);
     });
@@ -231,7 +231,7 @@ describe('clients of a master that goes', () => {
     });
   }
 
-  test('nothing they were told is lost, and all nodes are equal', async () => {
+  test('no acknowledged write is lost, and all nodes are equal', async () => {
     await writers.stop();
     const { nodes } = await cluster.converged(BACK_MS_MAX);
     for (const { id } of nodes) expect(await writers.check(id)).toEqual({ lost: [], invented: [] });

@@ -7,12 +7,12 @@ import { slownessNow } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 
-/** Most of it is three mysqlds that start at once: where these alone take longer, so may the cluster. */
+/** Most of this time goes to three mysqlds that start at once. Where they take longer, the cluster may too. */
 const RESUMED_MS_MAX = 15_000;
-/** Asked more often, the nodes' status takes processor time from the start that is being timed. */
+/** Polling the status more often would take processor time from the start that is being timed. */
 const LOOK_MS = 300;
 
-describe('losing more than one node may', () => {
+describe('losing more nodes than the cluster tolerates', () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start();
@@ -45,7 +45,7 @@ describe('losing more than one node may', () => {
         () => {},
       );
       await eventually('both wait in mysqld', 5000, async () => (await waitingCommits(admin)) >= 2);
-      // Only when its epoch is over is it sure that what sync may still hold will never be taken.
+      // Only after its epoch has ended is it certain that the log will refuse whatever sync still holds.
       await eventually('failover', 20_000, async () => {
         const status = await cluster.status();
         return status.epoch > before.epoch && status.master !== null;

@@ -27,7 +27,7 @@ import { eventually } from '../../support/wait.ts';
 /** Longer than the lease and the takeover together. */
 const NOBODY_TAKES_OVER_MS = 6000;
 
-/** Those of docs/SCHEDULES.md that no other test runs against real servers. */
+/** The findings of docs/SCHEDULES.md that no other test runs against real servers. */
 describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
   let cluster: TestCluster;
   let row = 0;
@@ -56,7 +56,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await cluster.sql(rw, 'INSERT INTO f.t VALUES (?, ?)', [row, 'by the log']);
     return row;
   };
-  /** Its mysqld is killed, and `act` is done before its agent can see that. */
+  /** Kills the node's mysqld, and runs `act` before its agent can notice. */
   const whileDown = async ({ pids }: NodeStatus, act: () => Promise<void>): Promise<void> => {
     kill(pids.agent, 'SIGSTOP');
     try {
@@ -71,7 +71,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await cluster.converged(120_000);
     expect(new Set(await cluster.checksums('f')).size).toBe(1);
   };
-  /** By node, how many lines about that were seen: each tells of one. */
+  /** The number of re-clone log lines seen so far for each node. Each line stands for one re-clone. */
   const told = new Map<number, number>();
   const reprovisioned = (id: number, words: RegExp): Promise<true> =>
     eventually(`node ${id} re-cloned because of ${words}`, 90_000, async () => {
@@ -83,7 +83,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
       throw new Error(`${state}: ${reason}`);
     });
 
-  test('20: a slave attaches again soon after its binlogsvr died', async () => {
+  test('20: a replica attaches again soon after its binlogsvr died', async () => {
     const [, slave] = await masterAndReplica();
     kill(slave.pids.binlogsvr);
     const id = await write();
@@ -94,13 +94,13 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect((await cluster.node(slave.id)).pids.mysqld).toBe(slave.pids.mysqld);
   });
 
-  test('24: an application user makes a histogram on a slave: it stays electable', async () => {
+  test('24: an application user makes a histogram on a replica: it stays electable', async () => {
     const before = await cluster.converged();
     const [, slave] = await masterAndReplica();
     const app = await createConnection({ ...slave.mysql, user: 'app', password: 'app' });
     app.on('error', () => {});
     app.query('ANALYZE TABLE f.t UPDATE HISTOGRAM ON v WITH 4 BUCKETS').catch(() => {});
-    await eventually('the slave was restarted', 30_000, async () => {
+    await eventually('the replica was restarted', 30_000, async () => {
       const now = await cluster.node(slave.id);
       return now.pids.mysqld !== slave.pids.mysqld && now.state === 'slave';
     });
@@ -148,7 +148,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await equal();
   });
 
-  test('RESET BINARY LOGS AND GTIDS on the master: another takes over, its data is taken anew', async () => {
+  test('after RESET BINARY LOGS AND GTIDS on the master, another node takes over and the old master is re-cloned', async () => {
     const before = await cluster.converged();
     const [master] = await masterAndReplica();
     await cluster.adminQuery(master.id, 'RESET BINARY LOGS AND GTIDS');
@@ -158,7 +158,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await equal();
   });
 
-  test('10: another transaction under a number of the log, committed by a clean SHUTDOWN', async () => {
+  test('10: a clean SHUTDOWN commits a different transaction under a GTID that is in the log', async () => {
     const [master, slave] = await masterAndReplica();
     const gtid = await nextOwn(master);
     const [writer, stopper] = [await cluster.admin(slave.id), await cluster.admin(slave.id)];
@@ -181,7 +181,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect(await cluster.adminQuery(slave.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
   });
 
-  test('10: a slave has the master’s auto.cnf, and takes over from it while a commit waits: one history', async () => {
+  test('10: a replica has the master’s auto.cnf, and takes over from it while a commit waits: one history', async () => {
     const { nodes, master } = await cluster.converged();
     const [slave, third] = nodes.filter(({ id }) => id !== master) as [NodeStatus, NodeStatus];
     const old = nodes.find(({ id }) => id === master) as NodeStatus;
@@ -200,8 +200,8 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
       writer.query("INSERT INTO f.t VALUES (-10, 'never acknowledged')").catch(() => {});
       await waitsForAck(looker);
       kill(old.pids.mysqld);
-      await eventually('the slave is master', 30_000, async () => (await cluster.status()).master === slave.id);
-      // Under the number that waited, were the identity still the same.
+      await eventually('the replica is master', 30_000, async () => (await cluster.status()).master === slave.id);
+      // This write would get the GTID of the waiting commit if the server_uuid were still the same.
       await write();
     } finally {
       kill(old.pids.binlogsvr, 'SIGCONT');
@@ -211,7 +211,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect(await cluster.adminQuery(old.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
   });
 
-  test('a port that somebody else has: status says so, and the data stays as it is', async () => {
+  test('when another process holds a port, status says so and the data stays as it is', async () => {
     const [, slave] = await masterAndReplica();
     const agentLog = join(cluster.nodeDir(slave.id), 'log', 'agent.log');
     const before = readFileSync(agentLog, 'utf8').length;
@@ -234,7 +234,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect(readFileSync(agentLog, 'utf8').slice(before)).not.toContain('re-clon');
   });
 
-  test('4: a clean SHUTDOWN of the master commits what waited for its ack: out of service, set aside, taken anew', async () => {
+  test('4: a clean SHUTDOWN of the master commits unacknowledged transactions, so its data is set aside and re-cloned', async () => {
     const before = await cluster.converged();
     const [master] = await masterAndReplica();
     const [writer, stopper] = [await cluster.admin(master.id), await cluster.admin(master.id)];
@@ -257,7 +257,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect(await cluster.adminQuery(master.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
   });
 
-  test('RESET BINARY LOGS AND GTIDS on a slave nobody watches, and its death: found out at the start', async () => {
+  test('RESET BINARY LOGS AND GTIDS on a replica that dies before its agent notices is found at the next start', async () => {
     const [, slave] = await masterAndReplica();
     kill(slave.pids.agent, 'SIGSTOP');
     try {
@@ -286,7 +286,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     ],
   ];
   test.each(openings)(
-    '%s on a slave, and a row is written: killed at once, and nobody has the row',
+    '%s on a replica, and a row is written: killed at once, and nobody has the row',
     async (_, statement, words) => {
       const [, slave] = await masterAndReplica();
       const writer = await cluster.admin(slave.id);
@@ -316,7 +316,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect(await cluster.adminQuery(master.id, 'SELECT @@GLOBAL.binlog_format AS f')).toEqual([{ f: 'ROW' }]);
   });
 
-  test('4: a semi-sync replica at the master’s mysqld itself is sent away, and releases no commit', async () => {
+  test('4: a semi-sync replica that connects directly to the master’s mysqld is disconnected, and releases no commit', async () => {
     const [master] = await masterAndReplica();
     await using replica = await startTestMysqld({
       name: 'stranger',
@@ -330,7 +330,8 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
       master.id,
       "CREATE USER stranger IDENTIFIED BY 'x'; GRANT REPLICATION SLAVE ON *.* TO stranger",
     );
-    // As if made from a backup: a master that was a slave before has not all in its binlog, and would refuse it by itself.
+    // It acts as if it were made from a backup. A master that was a replica before lacks part of the binlog, and would
+    // otherwise refuse it for that reason.
     await replica.query(`SET GLOBAL gtid_purged = '${(await cluster.converged()).gtid}'`);
     await replica.query(`CHANGE REPLICATION SOURCE TO SOURCE_HOST = '${master.mysql.host}', SOURCE_PORT = ${master.mysql.port}, SOURCE_USER = 'stranger',
         SOURCE_PASSWORD = 'x', SOURCE_AUTO_POSITION = 1, SOURCE_CONNECT_RETRY = 1, GET_SOURCE_PUBLIC_KEY = 1; START REPLICA`);
@@ -350,7 +351,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await equal();
   });
 
-  test('12: a slave’s data is in use by a mysqld that somebody else started: nothing is cut until that is gone', async () => {
+  test('12: while a mysqld that somebody else started uses a replica’s data, its binlog is not truncated', async () => {
     const [, slave] = await masterAndReplica();
     const agentLog = join(cluster.nodeDir(slave.id), 'log', 'agent.log');
     const before = readFileSync(agentLog, 'utf8').length;
@@ -380,7 +381,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect(await cluster.adminQuery(slave.id, 'SELECT id FROM f.t WHERE id < 0')).toEqual([]);
   });
 
-  test('13: a table whose rows no cut could take back cannot be made', async () => {
+  test('13: a table whose rows a binlog truncation could not undo cannot be created', async () => {
     const { rw } = await cluster.master();
     for (const engine of ['MyISAM', 'MEMORY', 'CSV', 'ARCHIVE', 'BLACKHOLE']) {
       await expect(
@@ -390,7 +391,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     }
   });
 
-  test('a data directory from elsewhere in the place of its own: set aside, and taken anew', async () => {
+  test('a data directory that was replaced by a foreign one is set aside, and the node is re-cloned', async () => {
     const home = mkdtempSync(join(tmpdir(), 'phx-e2e-foreign-'));
     const foreign = await PlainServer.make(home);
     onTestFinished(async () => {
@@ -418,7 +419,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect(aside.some((name) => existsSync(join(cluster.nodeDir(slave.id), name, 'theirs')))).toBe(true);
   });
 
-  test('a damaged ibdata1: mysqld does not start with it, so it is set aside, and taken anew', async () => {
+  test('a data directory with a damaged ibdata1, on which mysqld does not start, is set aside and the node is re-cloned', async () => {
     const [, slave] = await masterAndReplica();
     const data = join(cluster.nodeDir(slave.id), 'mysql');
     await whileDown(slave, async () => {
@@ -470,7 +471,7 @@ describe.runIf(FULL)('a cluster with sync_master', () => {
     await cluster?.destroy();
   });
 
-  test('a master whose commits somebody no longer has flushed does so again, at once and for what came before', async () => {
+  test('a master whose flush at commit was turned off turns it on again at once, and flushes the earlier commits', async () => {
     const master = await cluster.master();
     for (const relaxed of [0, 2]) {
       await cluster.adminQuery(master.id, `SET GLOBAL innodb_flush_log_at_trx_commit = ${relaxed}`);
@@ -503,7 +504,7 @@ async function waitsForAck(admin: Connection): Promise<void> {
   });
 }
 
-/** One node as a host of its own runs it. */
+/** Runs one node as on a separate host. */
 function runNode(cluster: TestCluster, id: number): { stop(): Promise<void> } {
   const config = join(cluster.nodeDir(id), 'node.toml');
   const child: ChildProcess = spawn(process.execPath, [BIN, 'node', '--config', config], { stdio: 'ignore' });

@@ -21,7 +21,7 @@ describe.runIf(FULL)('a majority that is lost for ever', { timeout: 900_000 }, (
       (error: { stderr?: string }) => error.stderr ?? String(error),
     );
 
-  test('is given up only by word, and then the one that is left goes on with all it has', async () => {
+  test('is given up only with the confirming flag, and the survivor then continues with all its data', async () => {
     const { nodes } = await cluster.converged();
     const rw = nodes[0]!.rw;
     for (let i = 0; i < 20; i += 1) await cluster.sql(rw, `INSERT INTO q.t VALUES (${i})`);
@@ -68,7 +68,7 @@ describe.runIf(FULL)('a majority that is lost for ever', { timeout: 900_000 }, (
     expect((await cluster.status()).master).toBe(1);
   });
 
-  test('new nodes make it whole again', async () => {
+  test('new nodes restore the cluster to its full size', async () => {
     await cluster.cli(['member', 'add'], 300_000);
     await cluster.cli(['member', 'add'], 300_000);
     const { nodes, master } = await cluster.converged();

@@ -11,7 +11,9 @@ const signal = (pids: readonly (number | null)[], name: NodeJS.Signals): void =>
   for (const pid of pids) kill(pid, name);
 };
 
-/** Invariant I5 on a real cluster: nodes freeze while clients use them. Those that are cut off: test/e2e/docker. */
+/**
+ * Checks invariant I5 on a real cluster whose nodes freeze while clients use them. test/e2e/docker covers partitions.
+ */
 describe.runIf(FULL).each(['lease', 'quorum'] as const)('fresh_reads = %s', (mode) => {
   let cluster: TestCluster;
   let clients: FreshReads;
@@ -34,7 +36,7 @@ describe.runIf(FULL).each(['lease', 'quorum'] as const)('fresh_reads = %s', (mod
     await cluster?.destroy();
   });
 
-  /** `frozen` of the master's node stop, and go on in the order of `thaw`. */
+  /** Stops the `frozen` processes of the master's node, and resumes them in the order of `thaw`. */
   async function freeze(frozen: Pids, thaw: readonly Pids[]): Promise<void> {
     const { nodes, master } = await cluster.healthy(BACK_MS_MAX);
     const victim = nodes.find(({ id }) => id === master) as NodeStatus;
@@ -55,7 +57,7 @@ describe.runIf(FULL).each(['lease', 'quorum'] as const)('fresh_reads = %s', (mod
     await freeze(all, [({ proxy }) => proxy, ({ supervisor }) => [supervisor], ({ mysqld }) => [mysqld]]);
   });
 
-  test('nobody hears of its log any more, while its mysqld and its proxies go on', async () => {
+  test('its binlogsvr and its agent freeze, while its mysqld and its proxies keep running', async () => {
     await freeze(({ binlogsvr, agent }) => [agent, binlogsvr], [({ binlogsvr }) => [binlogsvr]]);
   });
 });

@@ -21,7 +21,7 @@ const DATA_MIB = 768;
 const STORE_MIB = 160;
 
 const obstacle = FULL ? SmallDisk.obstacle : 'only in test:full';
-/** Why no disk can be made to hang here: the full ones need less. */
+/** Why no disk can be made to hang here. The tests with full disks have fewer requirements. */
 const noStall = obstacle || StallingDisk.obstacle;
 
 describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () => {
@@ -33,7 +33,7 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
   let data: SmallDisk | undefined;
   let store: SmallDisk | undefined;
 
-  /** What lies at `path` goes onto a small disk that is mounted there. */
+  /** Moves the contents of `path` onto a small disk that is mounted there. */
   const toSmallDisk = (path: string, mebibytes: number): SmallDisk => {
     const aside = `${path}.aside`;
     cpSync(path, aside, { recursive: true });
@@ -80,7 +80,7 @@ describe.skipIf(obstacle !== '')(`the disk of the master fails ${obstacle}`, () 
     expect(await cluster.cli(['events', '--kind', 'writes'])).toMatch(end);
   }
 
-  /** Its status comes to say why it does not serve. */
+  /** Waits until the node's status says why it does not serve. */
   const says = (id: number, reason: RegExp): Promise<unknown> =>
     eventually(`the status of node ${id} says ${reason}`, STATUS_SAYS_MS_MAX, async () => {
       const node = await cluster.node(id);

@@ -49,7 +49,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
       LEASE_ENDS_MS_MAX,
       frozen(({ mysqld }) => mysqld),
     );
-    // What clients waited before anybody did something is told, too.
+    // The account of the failover includes the time that clients waited before any node reacted.
     const { accounts } = JSON.parse(await cluster.cli(['status', '--last-failover', '--json'])) as LastFailover;
     expect(accounts.find(({ side }) => side === 'former')?.ms).toMatchObject({ 'trouble began': 0 });
     expect(accounts.find(({ side }) => side === 'former')?.ms['detected']).toBeGreaterThan(1000);
@@ -88,7 +88,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     );
   });
 
-  test('SIGSTOP of its proxy: replaced, and nobody else notices', async () => {
+  test('SIGSTOP of its proxy: the proxy is replaced, and no other node notices', async () => {
     const { before, master } = await grey.victim();
     for (const pid of master.pids.proxy) kill(pid, 'SIGSTOP');
     const began = Date.now();
@@ -116,7 +116,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     await grey.comesBack(master.id);
   });
 
-  test('clients have used up its connections: 1040 for them, and for nobody of ours', async () => {
+  test('when clients have used up its connections, they get error 1040 but the processes of PhxSQL do not', async () => {
     const { before, master } = await grey.victim();
     await using crowd = new Crowd(cluster, master.rw, GREEDY);
     await eventually('mysqld refuses clients', 30_000, () =>
@@ -150,7 +150,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
   test('a statement that ignores KILL: its mysqld is killed when the node is no master any more', async () => {
     await cluster.sql((await cluster.master()).rw, 'CREATE TABLE IF NOT EXISTS grey.slow (v INT)');
     const { before, master } = await grey.victim();
-    // As the agent's account: sessions of that one are never killed.
+    // This uses the agent's account, whose sessions are never killed.
     const holder = await cluster.admin(master.id);
     holder.on('error', () => {});
     const held = holder.query('INSERT INTO grey.slow SELECT SLEEP(600)').then(
@@ -173,13 +173,13 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     await grey.comesBack(master.id);
   });
 
-  test('readers on both slaves block what the log holds, and the master is gone', async () => {
+  test('readers on both replicas block what the log holds, and the master is gone', async () => {
     await cluster.sql((await cluster.master()).rw, 'CREATE TABLE IF NOT EXISTS grey.blocked (v INT)');
     const readers: Connection[] = [];
     const block = async (master: NodeStatus): Promise<void> => {
       for (const { id, mysql } of (await cluster.healthy()).nodes) {
         if (id === master.id) continue;
-        // A former master is a slave for a takeover before it lets readers in.
+        // A former master has to be a replica for the takeover time before it admits readers.
         const reader = await eventually(`node ${id} takes readers`, 10_000, () => cluster.connect(mysql));
         reader.on('error', () => {});
         await reader.query('LOCK TABLES grey.blocked READ');
@@ -190,7 +190,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
     const signal = ({ pids: { supervisor, binlogsvr, agent, mysqld } }: NodeStatus, name: NodeJS.Signals): void => {
       for (const pid of [supervisor, binlogsvr, agent, mysqld]) kill(pid, name);
     };
-    await grey.failsOver('readers block the slaves', LEASE_ENDS_MS_MAX + READERS_END_MS_MAX, {
+    await grey.failsOver('readers block the replicas', LEASE_ENDS_MS_MAX + READERS_END_MS_MAX, {
       inflict: async (master) => {
         await block(master);
         signal(master, 'SIGSTOP');

@@ -17,7 +17,7 @@ const CUTS_OF_ALL = CUTS_OF_ONE;
 const SEED = Number(process.env['PHXSQL_POWER_SEED'] ?? Date.now() % 1_000_000);
 const SERVED_MS_MAX = 60_000;
 const HEALTHY_MS_MAX = 120_000;
-/** Native AIO passes the calls that are written down by. */
+/** Native AIO would bypass the system calls that the simulated disk records. */
 const CONFIG = '[mysqld]\ninnodb_use_native_aio = false';
 /** What a disk keeps of the writes that were not synced. */
 const KEPT: readonly (readonly [string, Omit<PowerCut, 'seed'>])[] = [
@@ -29,8 +29,9 @@ const KEPT: readonly (readonly [string, Omit<PowerCut, 'seed'>])[] = [
 if (powerCutUnavailable !== null) console.log(`power cuts are not tested: ${powerCutUnavailable}`);
 
 /**
- * OS crashes: mysqld and the store on disks that keep what was synced and, in turn, the binlog, some pages or nothing of the rest
- * (test/support/power-cut). Slaves run with what the agent sets there: no binlog of their own, redo log flushed once a second.
+ * Simulates OS crashes. mysqld and the store run on disks that keep what was synced (test/support/power-cut). Of the
+ * rest, they keep in turn the binlog, some pages or nothing. Replicas run with the agent's settings: they have no
+ * binlog of their own, and flush the redo log once a second.
  */
 describe.runIf(FULL && powerCutUnavailable === null).each([false, true])(
   'power cuts under a bank-transfer load, sync_master = %s',
@@ -75,7 +76,7 @@ describe.runIf(FULL && powerCutUnavailable === null).each([false, true])(
       log.note(`well: master ${master}, ${bank.book.acknowledged} transfers acknowledged`);
     };
 
-    test('slaves run without a binlog of what they replicate and without a flush per commit', async () => {
+    test('replicas run without a binlog of what they replicate and without a flush per commit', async () => {
       for (const { id } of await cluster.replicas()) {
         const [row] = await cluster.adminQuery(
           id,

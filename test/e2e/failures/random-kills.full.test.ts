@@ -9,15 +9,15 @@ import { Bank } from '../../support/workloads/bank.ts';
 
 const KILLS = Number(process.env['PHXSQL_KILLS'] ?? 100);
 const SEED = Number(process.env['PHXSQL_KILL_SEED'] ?? Date.now() % 1_000_000);
-/** So many kills may fall together with what the ones before left behind; then all three nodes have to be well again. */
+/** This many kills may follow each other without a recovery. After that all three nodes must be healthy again. */
 const KILLS_IN_A_ROW = 5;
 const SERVED_MS_MAX = 60_000;
 const HEALTHY_MS_MAX = 120_000;
 
 /**
- * Any process of any node dies, again and again, while a bank moves money; nobody helps. (Where a node's supervisor dies, all of
- * the node dies with it, and the cluster's manager starts it again, as an init system does: no process of the node is left
- * that could.) Takes some minutes: only in test:full.
+ * Random processes of random nodes are killed again and again under a bank workload, and no operator helps. When a
+ * supervisor dies, its whole node dies with it, and the cluster's manager restarts the node as an init system would.
+ * This takes several minutes, so it runs only in test:full.
  */
 describe.runIf(FULL)('random kills under a bank-transfer load', () => {
   const log = new RunLog('random kills', SEED);

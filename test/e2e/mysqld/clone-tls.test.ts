@@ -6,7 +6,10 @@ import { createAuthority, issue, loadAuthority, type PemPair } from '../../../no
 import { mysqlRequest } from '../../../node/pki/certificates.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 
-/** What agent/host/datadir/local-clone.ts rests on: with clone_ssl_ca a recipient copies from nobody else's donor. */
+/**
+ * agent/host/datadir/local-clone.ts relies on this: with clone_ssl_ca, a recipient refuses a donor of another
+ * authority.
+ */
 let dir: string;
 beforeAll(() => {
   dir = mkdtempSync(join(tmpdir(), 'phxsql-clone-tls-'));
@@ -18,7 +21,7 @@ const file = (name: string, text: string): string => {
   return join(dir, name);
 };
 
-test('a donor of another authority is refused, one of the own is copied', async () => {
+test('a donor with a certificate of another authority is refused, and one of the same authority is cloned', async () => {
   const [own, other]: PemPair[] = await Promise.all([
     createAuthority('c', Date.now()),
     createAuthority('c', Date.now()),
@@ -48,6 +51,6 @@ test('a donor of another authority is refused, one of the own is copied', async 
         (error: { errno: number; message: string }) => `${error.errno} ${error.message}`,
       );
   expect(await clone(otherCa)).toMatch(/^(?!3707).*(certificate|SSL)/i);
-  // Complete: mysqld ends, and nobody here starts it again.
+  // When the clone is complete, mysqld exits, and nothing restarts it in this test.
   expect(await clone(ownCa)).toMatch(/^3707 /);
 });

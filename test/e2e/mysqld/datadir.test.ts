@@ -97,7 +97,7 @@ describe('a fresh server', () => {
     }
   });
 
-  test('refuses engines whose writes a cut of the binlog cannot undo', async () => {
+  test('refuses engines whose writes a binlog truncation cannot undo', async () => {
     await server.query('SET GLOBAL super_read_only=OFF');
     for (const engine of ['MyISAM', 'MEMORY', 'CSV', 'ARCHIVE', 'BLACKHOLE']) {
       const create = `SET SESSION sql_log_bin=0; CREATE TABLE sys.forbidden (a INT NOT NULL) ENGINE=${engine}`;

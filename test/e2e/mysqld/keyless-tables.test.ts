@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { SLOW_TABLES_SQL } from '../../../agent/tasks/keyless-tables.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 
-test('tables are warned of where no key tells a row: none, or unique ones that may be NULL', async () => {
+test('there is a warning for tables with no key, or only unique keys that may be NULL', async () => {
   await using server = await startTestMysqld();
   const admin = await createConnection(server.connectionOptions());
   await admin.query(`SET sql_log_bin = 0; SET GLOBAL super_read_only = 0; CREATE DATABASE k;

@@ -8,7 +8,7 @@ import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 const SECURITY = { clusterSecret: 's'.repeat(64), tls: null };
 
 let server: TestMysqld;
-/** Behind the binlog: nobody acks here. */
+/** Runs without the binlog, because nothing sends acks in this test. */
 let admin: Connection;
 let made: MysqldServer;
 beforeAll(async () => {
@@ -36,7 +36,7 @@ async function logIn(user: string): Promise<{ connection: Connection; id: number
   return { connection, id: row!['id'] as number };
 }
 
-/** What a session of `caller` hears when it ends one of `owner`; '' if that is ended. */
+/** Returns the error that `caller` gets for killing a session of `owner`, or '' if the kill works. */
 async function kill(caller: string, owner: string): Promise<string> {
   const [by, of] = [await logIn(caller), await logIn(owner)];
   try {
@@ -56,7 +56,7 @@ async function kill(caller: string, owner: string): Promise<string> {
   }
 }
 
-test('EXECUTE on everything ends no session of others; PROCESS does, or a grant on the procedure', async () => {
+test('a global EXECUTE cannot kill the sessions of others, but PROCESS or a grant on the procedure can', async () => {
   await admin.query("CREATE ROLE viewers; CREATE USER victim IDENTIFIED BY 'pw'; GRANT PROCESS ON *.* TO viewers");
   for (const user of ['common', 'Root', 'viewer', 'named', 'dba']) {
     await admin.query(`CREATE USER ${user} IDENTIFIED BY 'pw'; GRANT EXECUTE ON *.* TO ${user}`);

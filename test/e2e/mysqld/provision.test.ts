@@ -11,12 +11,12 @@ import { testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
-/** Only where the server came out of a download is there a mirror that can be asked again. */
+/** A mirror is known to be available only if the server under test was downloaded. */
 const DOWNLOADS = testMysqlInstall().source === 'cache';
 const KEYRINGS = '/usr/share/keyrings';
 /** Signs Debian 12 itself, but not the suite the packages come from. */
 const OLD_KEY = join(KEYRINGS, 'debian-archive-bookworm-stable.gpg');
-/** Of releases long gone. */
+/** The keys of old Debian releases. */
 const REMOVED_KEYS = join(KEYRINGS, 'debian-archive-removed-keys.gpg');
 
 const dir = mkdtempSync(join(tmpdir(), 'phx-provision-'));

@@ -14,9 +14,9 @@ import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
 const SECURITY = { clusterSecret: 's'.repeat(64), tls: null };
 const ALL: KeyRange = { after: null, upTo: null };
 
-describe('what phxsql verify asks a real mysqld', () => {
+describe('the queries of phxsql verify on a real mysqld', () => {
   let server: TestMysqld;
-  /** Behind the binlog: nobody acks here. */
+  /** Runs without the binlog, because nothing sends acks in this test. */
   let admin: Connection;
   let reader: NodeReader;
   beforeAll(async () => {
@@ -78,7 +78,7 @@ describe('what phxsql verify asks a real mysqld', () => {
     expect(chunks).toBe(13 + 3);
   });
 
-  test('another value in any column is another sum', async () => {
+  test('a different value in any column gives a different checksum', async () => {
     const table = (await reader.table('v', 'kinds')) as Table;
     const columns = table.columns.filter(({ name, virtual }) => name !== 'id' && !virtual);
     expect(columns.length).toBe(16);

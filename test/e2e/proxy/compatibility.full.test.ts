@@ -19,8 +19,8 @@ const BIG = 64 * MIB;
 const user = { ...account, database: 'd' };
 
 /**
- * What MySQL's clients can do, done at a server and through each port before it. The server itself says what is right: for raw sessions
- * the very bytes of its answers, but for numbers it gives to statements.
+ * Runs the features of MySQL's clients directly on a server and through each port. The server's answers are the
+ * reference. Raw sessions must get the very same bytes, except for the ids of prepared statements.
  */
 describe.runIf(FULL)('compatibility', () => {
   let servers: TwoServers;
@@ -41,12 +41,12 @@ describe.runIf(FULL)('compatibility', () => {
 
   type Place = Readonly<{ port: number; direct: number }>;
   const PORTS = ['rw', 'ro', 'split'] as const;
-  /** The port, and the server whose answers it is to give. */
+  /** Returns the port, and the server whose answers it must reproduce. */
   const place = (name: (typeof PORTS)[number]): Place => ({
     port: proxy.worker.ports[name],
     direct: name === 'ro' ? servers.replica.port : servers.master.port,
   });
-  /** The same at both. */
+  /** Checks that `act` gives the same result through the port as on the server. */
   async function same<T>({ port, direct }: Place, act: (port: number) => Promise<T>): Promise<T> {
     const wanted = await act(direct);
     expect(await act(port)).toEqual(wanted);
@@ -80,7 +80,7 @@ describe.runIf(FULL)('compatibility', () => {
         withRaw(port, flag | CAPABILITY.DEPRECATE_EOF, async (session) => {
           const before = session.bytesIn;
           const answer = await session.ask(query("SELECT REPEAT('compress me ', 1000000) AS v"), 4);
-          // Twelve million bytes that say little.
+          // These twelve million bytes compress well.
           expect(session.bytesIn - before).toBeLessThan(MIB);
           expect(answer[2]?.length).toBeGreaterThan(12_000_000);
           const long = await session.ask(query(`SELECT LENGTH('${'x'.repeat(3 * MIB)}') AS n`), 4);
@@ -99,7 +99,7 @@ describe.runIf(FULL)('compatibility', () => {
           const rows = await session.ask(query('SELECT id, v FROM n ORDER BY id'), 1 + 2 + eof + 3 + 1);
           const none = await session.ask(query('SELECT id FROM n WHERE id > 9'), 1 + 1 + eof + 1);
           const error = await session.ask(query('SELECT nothing FROM n'), 1);
-          // One that is found in the first row: the columns have gone out by then.
+          // This error arises in the first row, after the columns have been sent.
           const late = await session.ask(query('SELECT 18446744073709551615 + id FROM n'), 1 + 1 + eof + 1);
           expect(late.at(-1)?.[0]).toBe(0xff);
           const text = Buffer.from('SELECT id, v FROM n WHERE id > ? ORDER BY id');
@@ -185,7 +185,7 @@ describe.runIf(FULL)('compatibility', () => {
       );
     });
 
-    it('another user on the connection there is', async () => {
+    it('COM_CHANGE_USER on an open connection', async () => {
       const [change] = await same(place(name), (port) =>
         withMysql2(port, {}, async (connection) => {
           await connection.query('SET @a = 1');
@@ -224,10 +224,10 @@ describe.runIf(FULL)('compatibility', () => {
       );
     });
 
-    it('a command beyond max_allowed_packet hears so', async () => {
+    it('a command larger than max_allowed_packet gets an error that says so', async () => {
       const errno = await same(place(name), (port) =>
         withMysql2(port, {}, async (connection) => {
-          connection.on('error', () => {}); // the server ends the session behind it
+          connection.on('error', () => {}); // The server then ends the session.
           const [[most]] = await connection.query<RowDataPacket[]>('SELECT @@max_allowed_packet AS n');
           const sql = `DO '${'x'.repeat(most?.['n'])}'`;
           return connection.query(sql).catch((error: { errno: number }) => error.errno);
@@ -257,7 +257,7 @@ describe.runIf(FULL)('compatibility', () => {
       ['over TLS', { ssl: { rejectUnauthorized: false } }],
     ])('full authentication of caching_sha2_password %s', async (_, options) => {
       await same(place(name), async (port) => {
-        // What the server has cached of passwords is gone: the next login has to be a full one.
+        // The server's password cache is now empty, so the next login must be a full authentication.
         for (const server of [servers.master, servers.replica]) await server.query('FLUSH LOCAL PRIVILEGES');
         return withMysql2(port, options, async (connection) => {
           const [rows] = await connection.query<RowDataPacket[]>('SELECT CURRENT_USER() AS u');

@@ -17,7 +17,7 @@ const SLOW_READER_MIB_MAX = 200;
 const IDLE = 5000;
 const IDLE_MIB_MAX = 300;
 
-/** A worker in a process of its own, so that what it holds can be told from what the two ends hold. */
+/** The worker runs in its own process, so that its memory can be told from that of the client and the server. */
 describe.runIf(FULL)('memory of a proxy worker', () => {
   it.each(['rw', 'split'] as const)(
     `%s stays below ${SLOW_READER_MIB_MAX} MiB while a client reads a result of 2 GiB slowly`,

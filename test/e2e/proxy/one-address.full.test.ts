@@ -16,8 +16,8 @@ const obstacle = namespaceObstacle();
 const WORKER = new URL('../../unit/proxy/worker-process.ts', import.meta.url).pathname;
 
 /**
- * To a mysqld all clients of a proxy have one address. What mysqld counts against an address it counts against all of them, but
- * never for a loopback address: so the proxy runs in a network of its own.
+ * To a mysqld, all clients of a proxy have the same address, so the errors of one client count against all of them.
+ * mysqld never counts errors for a loopback address, so the proxy runs in a network namespace of its own.
  */
 describe.skipIf(!FULL || obstacle !== null)(
   `many clients behind one proxy address${obstacle === null ? '' : ` (skipped: ${obstacle})`}`,
@@ -30,20 +30,20 @@ describe.skipIf(!FULL || obstacle !== null)(
 
     it.each(['rw', 'split'] as const)(`%s: ${FAILURES} failed handshakes of one block no other`, async (name) => {
       await using server = await startServer();
-      // What keeps them apart. (With a host cache they would be blocked, where names of addresses can be looked up.)
+      // These settings keep mysqld from blocking the address. With a host cache and name lookups it would do so.
       expect(await server.query('SELECT @@host_cache_size AS cache, @@skip_name_resolve AS skip')).toEqual([
         { cache: 0, skip: 1 },
       ]);
       await using proxy = await proxyBefore(server);
       await failHandshakes(proxy[name], FAILURES);
-      // They did reach it; the statement-aware port ends what it has opened when its client goes.
+      // The failed handshakes did reach mysqld. The statement-aware port closes its connection when the client leaves.
       await eventually('mysqld to have counted them', 20_000, async () => (await failures(server)) >= FAILURES);
       expect(await logIn(proxy[name])).toBe('logged in');
     });
 
     async function startServer(): Promise<TestMysqld> {
       const server = await startTestMysqld({ name: 'shared', cnfOverrides: ['bind_address=*'] });
-      // Alone on its machine: nobody acknowledges commits here.
+      // This server has no replica, so nothing acknowledges its commits.
       await server.query('SET GLOBAL rpl_semi_sync_source_enabled=OFF');
       await server.query('SET GLOBAL super_read_only=0; SET GLOBAL read_only=0; SET GLOBAL offline_mode=0');
       await server.query(`CREATE USER app@'%' IDENTIFIED BY '${account.password}'`);
@@ -69,7 +69,10 @@ describe.skipIf(!FULL || obstacle !== null)(
       return { rw: ports.rw, split: ports.split, [Symbol.asyncDispose]: dispose };
     }
 
-    /** Each in another way: gone after the greeting, a wrong sequence, half a packet, garbage. */
+    /**
+     * Each handshake fails differently: by leaving after the greeting, or with a wrong sequence, half a packet or
+     * garbage.
+     */
     async function failHandshakes(port: number, count: number): Promise<void> {
       const last = [
         Buffer.alloc(0),
@@ -87,7 +90,7 @@ describe.skipIf(!FULL || obstacle !== null)(
       }
     }
 
-    /** From another address than the one of those that failed. */
+    /** Logs in from another address than the clients that failed. */
     async function logIn(port: number): Promise<string> {
       const stream = connect({ host: network.address, port, localAddress: network.here[1] as string });
       try {

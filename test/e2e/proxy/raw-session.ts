@@ -20,7 +20,7 @@ const ZSTD_LEVEL = 3;
 
 type Packet = Readonly<{ payload: Buffer; sequence: number }>;
 
-/** A client of which every flag and every packet is known: what others do not let one choose. Text before TLS only. */
+/** A client that lets a test choose every flag and packet, which drivers do not. It does not support TLS. */
 export class RawSession implements Disposable {
   readonly #socket: Socket;
   readonly #reader = new PacketReader();
@@ -28,7 +28,7 @@ export class RawSession implements Disposable {
   #wake: (() => void) | null = null;
   #ended = false;
   #compressed: CompressedStream | null = null;
-  /** What the server said first. */
+  /** The server's greeting. */
   greeting!: Handshake;
   bytesIn = 0;
 
@@ -52,12 +52,12 @@ export class RawSession implements Disposable {
     });
   }
 
-  /** Logs in; `flags` are added to what every client has. Throws what the server says against it. */
+  /** Logs in, with `flags` added to the usual capabilities. Throws the server's error if it refuses. */
   static async open(
     port: number,
     who: Readonly<{ user: string; password: string; database?: string }>,
     flags = 0,
-    /** Bytes of a load balancer. */
+    /** The bytes that a load balancer would send first. */
     header: Uint8Array = Buffer.alloc(0),
   ): Promise<RawSession> {
     const socket = connect({ host: '127.0.0.1', port, noDelay: true });
@@ -88,7 +88,7 @@ export class RawSession implements Disposable {
     return session;
   }
 
-  /** The steps behind the first one; also of COM_CHANGE_USER. */
+  /** Runs the steps of a login after its first packet. COM_CHANGE_USER uses them too. */
   async logIn(login: BackendLogin): Promise<void> {
     for (;;) {
       const { payload, sequence } = await this.next();
@@ -106,7 +106,7 @@ export class RawSession implements Disposable {
     this.#socket.write(this.#compressed?.frames(bytes) ?? bytes);
   }
 
-  /** Bytes as they are. */
+  /** Sends the bytes unchanged. */
   sendRaw(bytes: Uint8Array): void {
     this.#socket.write(bytes);
   }
@@ -127,7 +127,7 @@ export class RawSession implements Disposable {
     }
   }
 
-  /** Sends a command; the next `count` packets it is answered with. */
+  /** Sends a command and returns the next `count` packets of the answer. */
   async ask(payload: Uint8Array, count: number): Promise<readonly Buffer[]> {
     this.send(payload);
     const answer: Buffer[] = [];

@@ -4,7 +4,7 @@ import { READ_FUNCTIONS } from '../../../proxy/split/sql/sql-functions.ts';
 import { FULL } from '../../support/tier.ts';
 import { dial, TwoServers, who } from './two-servers.ts';
 
-/** What a session has set, and what it asks of the one server it takes this port for. */
+/** The statement-aware port keeps a session's state, so that it looks like a single server to the client. */
 describe.runIf(FULL)('sessions of the statement-aware port', () => {
   let servers: TwoServers;
 
@@ -14,7 +14,7 @@ describe.runIf(FULL)('sessions of the statement-aware port', () => {
   });
   afterAll(() => servers?.[Symbol.asyncDispose]());
 
-  it('a prepared statement goes on meaning what it meant, on whichever server', async () => {
+  it('a prepared statement keeps its meaning on whichever server it runs', async () => {
     await using proxy = await servers.proxy();
     const connection = await dial(proxy);
     const where = await connection.prepare('SELECT name FROM who');
@@ -38,7 +38,7 @@ describe.runIf(FULL)('sessions of the statement-aware port', () => {
     await connection.end();
   });
 
-  it('bounds a client sets for its own statements do not touch ours', async () => {
+  it('limits that a client sets for its statements do not apply to those of the port', async () => {
     await using proxy = await servers.proxy();
     const connection = await dial(proxy);
     expect(await who(connection)).toBe('slave');
@@ -46,7 +46,7 @@ describe.runIf(FULL)('sessions of the statement-aware port', () => {
     await replica.query('SET GLOBAL super_read_only=0');
     for (const bound of ['max_execution_time=1', "character_set_results='utf16le'", 'sql_select_limit=0']) {
       await connection.query(`SET SESSION ${bound}`);
-      // The slave says what it has executed; before the master may answer, it is asked to have that too.
+      // The replica reports its executed GTIDs, and the master must have them too before it may answer.
       await replica.query('CREATE TABLE d.ahead (a INT)');
       await connection.query('SELECT name FROM who');
       const begun = connection.query('BEGIN');
@@ -66,7 +66,7 @@ describe.runIf(FULL)('sessions of the statement-aware port', () => {
     await connection.end();
   });
 
-  it('a procedure that fails has done what it did before', async () => {
+  it('a procedure that fails keeps the effects of its earlier statements', async () => {
     await using proxy = await servers.proxy();
     await servers.both(
       'CREATE PROCEDURE d.half() BEGIN CREATE TEMPORARY TABLE d.who (name VARCHAR(10)); CALL d.nothing(); END',
@@ -85,7 +85,7 @@ describe.runIf(FULL)('sessions of the statement-aware port', () => {
     await connection.end();
   });
 
-  it('what two servers would have to answer together is refused, and says why', async () => {
+  it('a statement that would need two servers is refused with the reason', async () => {
     await using proxy = await servers.proxy();
     const connection = await dial(proxy);
     await connection.query("INSERT INTO t (v) VALUES ('a')");
@@ -122,9 +122,9 @@ describe.runIf(FULL)('sessions of the statement-aware port', () => {
     await connection.end();
   });
 
-  it('a session that no slave takes keeps nobody else from it', async () => {
+  it('a session that no replica accepts does not keep other sessions from the replica', async () => {
     await using proxy = await servers.proxy();
-    // At the master only: an account whose creation a slave has not executed yet.
+    // The account exists only on the master, as if the replica had not applied its creation yet.
     await servers.master.query(
       "SET sql_log_bin=0; CREATE USER late@'%' IDENTIFIED BY 'l'; GRANT SELECT ON d.* TO late@'%'",
     );
@@ -137,7 +137,7 @@ describe.runIf(FULL)('sessions of the statement-aware port', () => {
     await other.end();
   });
 
-  it('every function taken for one that reads is MySQL’s own', async () => {
+  it('every function that counts as read-only is built into MySQL', async () => {
     const connection = await dial(await servers.proxy());
     const strangers: string[] = [];
     for (const name of READ_FUNCTIONS) {

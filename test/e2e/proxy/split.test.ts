@@ -15,7 +15,7 @@ import { account, dial, TwoServers, who } from './two-servers.ts';
 const run = promisify(execFile);
 const CLI = '/usr/bin/mysql';
 
-describe('the statement-aware port before two mysqlds', () => {
+describe('the statement-aware port in front of two mysqlds', () => {
   let servers: TwoServers;
   const start = (change: Partial<SplitSettings> = {}): Promise<TestWorker> => servers.proxy(change);
 
@@ -40,9 +40,9 @@ describe('the statement-aware port before two mysqlds', () => {
     await until(() => proxy.worker.stats.split?.connections === 0, 'all to be gone');
   });
 
-  it('to servers on other hosts it speaks TLS, and each session has its database there', async () => {
+  it('it uses TLS to servers on other hosts, and each session has its database there', async () => {
     await using proxy = await start();
-    // An address of this machine that does not look like one.
+    // This address belongs to this machine, but is not a loopback address.
     const far = { host: '0.0.0.0' };
     proxy.set({
       master: { node: 1, port: servers.master.port, ...far },
@@ -57,7 +57,7 @@ describe('the statement-aware port before two mysqlds', () => {
     await connection.end();
   });
 
-  it('sends reads to the slave, the rest to the master', async () => {
+  it('sends reads to the replica, the rest to the master', async () => {
     await using proxy = await start();
     const connection = await dial(proxy);
     expect(await who(connection)).toBe('slave');
@@ -102,7 +102,7 @@ describe('the statement-aware port before two mysqlds', () => {
     try {
       await begin(0);
       const connection = await dial(proxy);
-      // A slave would go on showing what it showed first.
+      // A replica would keep showing its first snapshot.
       expect(await who(connection)).toBe('master');
       await connection.query('SET autocommit=1');
       expect(await who(connection)).toBe('slave');
@@ -113,7 +113,7 @@ describe('the statement-aware port before two mysqlds', () => {
     }
   });
 
-  it('reads its own writes: a slave that has not executed them is not asked', async () => {
+  it('reads its own writes: a replica that has not executed them is not asked', async () => {
     await using proxy = await start();
     const [writer, other] = [await dial(proxy), await dial(proxy)];
     for (const each of [writer, other]) expect(await who(each)).toBe('slave');
@@ -124,9 +124,9 @@ describe('the statement-aware port before two mysqlds', () => {
     expect(await who(other, '/*phxsql:master*/ SELECT name FROM who')).toBe('master');
     expect(await who(other)).toBe('master');
     await servers.replicate();
-    await until(() => proxy.worker.stats.split?.replicaSessions[2] === 2, 'both to have a slave');
+    await until(() => proxy.worker.stats.split?.replicaSessions[2] === 2, 'both to have a replica');
     await eventually(
-      'the slave again',
+      'the replica again',
       5000,
       async () => (await who(writer)) === 'slave' && (await who(other)) === 'slave',
     );
@@ -204,7 +204,7 @@ describe('the statement-aware port before two mysqlds', () => {
     await connection.end();
   });
 
-  it('another user on the connection there is', async () => {
+  it('COM_CHANGE_USER on an open connection', async () => {
     await using proxy = await start();
     await servers.both("CREATE USER IF NOT EXISTS other@'%' IDENTIFIED BY 'o'; GRANT SELECT ON d.* TO other@'%'");
     const connection = await dial(proxy);
@@ -248,7 +248,7 @@ describe('the statement-aware port before two mysqlds', () => {
     }
   });
 
-  it('tells the servers where the client is, and who may not come', async () => {
+  it('passes the address of the client to the servers, and applies the access rules', async () => {
     await using proxy = await start({
       access: [
         { user: 'app', allow: ['127.0.0.0/8'], deny: [] },
@@ -264,7 +264,7 @@ describe('the statement-aware port before two mysqlds', () => {
     await connection.end();
   });
 
-  it('KILL QUERY by the number of the greeting ends that client’s statement, after a failover too', async () => {
+  it('KILL QUERY with the id from the greeting ends that client’s statement, also after a failover', async () => {
     await servers.both(
       "CREATE USER plain@'%' IDENTIFIED BY 'plain password'; GRANT SELECT ON d.* TO plain@'%'", // no other privilege
     );

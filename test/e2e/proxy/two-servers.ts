@@ -10,8 +10,8 @@ export const account = { user: 'app', password: 'app password' };
 const LEASE_MS = 3_600_000;
 
 /**
- * Real mysqlds that know nothing of each other: one plays the master, one the slave, with a row in each that says who answered
- * (d.who). What replication does is tested with a cluster.
+ * Two independent, real mysqlds that play the master and the replica. Each has a row in d.who that shows which one
+ * answered. Replication itself is tested with a cluster.
  */
 export class TwoServers implements AsyncDisposable {
   readonly master: TestMysqld;
@@ -44,7 +44,7 @@ export class TwoServers implements AsyncDisposable {
     return two;
   }
 
-  /** What one has executed counts as executed at the other: what replication would bring about, without the rows. */
+  /** Marks the GTIDs of one server as executed on the other, as replication would, but without the rows. */
   async replicate(): Promise<void> {
     const set = async (server: TestMysqld): Promise<string> =>
       (await server.query<{ g: string }>('SELECT @@GLOBAL.gtid_executed AS g'))[0]!.g.replaceAll('\n', '');
@@ -58,7 +58,7 @@ export class TwoServers implements AsyncDisposable {
     }
   }
 
-  /** On both, as replication would; without a GTID. */
+  /** Runs on both servers, as replication would, but without a GTID. */
   async both(sql: string): Promise<void> {
     for (const server of [this.master, this.replica]) {
       await server.query(`SET GLOBAL super_read_only=0; SET sql_log_bin=0; ${sql}; SET sql_log_bin=1`);
@@ -66,7 +66,7 @@ export class TwoServers implements AsyncDisposable {
     await this.replica.query('SET GLOBAL super_read_only=1');
   }
 
-  /** A proxy before them, each where it belongs. */
+  /** Starts a proxy in front of the two servers, with each in its role. */
   async proxy(change: Partial<SplitSettings> = {}): Promise<TestWorker> {
     await this.replicate();
     const proxy = await TestWorker.start(

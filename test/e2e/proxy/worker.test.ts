@@ -10,13 +10,13 @@ const CLI = '/usr/bin/mysql';
 const account = { user: 'app', password: 'app password' };
 const run = promisify(execFile);
 
-/** The splice before a real mysqld, looked at by real clients. */
-describe('proxy worker before a real mysqld', () => {
+/** Tests the relay with real clients in front of a real mysqld. */
+describe('a proxy worker in front of a real mysqld', () => {
   let server: TestMysqld;
 
   beforeAll(async () => {
     server = await startTestMysqld({ name: 'proxied' });
-    // Alone on its machine: nobody acknowledges commits here.
+    // This server has no replica, so nothing acknowledges its commits.
     await server.query('SET GLOBAL rpl_semi_sync_source_enabled=OFF');
     await server.query('SET GLOBAL super_read_only=0; SET GLOBAL read_only=0; SET GLOBAL offline_mode=0');
     await server.query(`CREATE USER app@'%' IDENTIFIED BY '${account.password}'; GRANT ALL ON d.* TO app@'%'`);
@@ -70,7 +70,7 @@ describe('proxy worker before a real mysqld', () => {
     if (existsSync(CLI)) expect(await cli(rw, 'SELECT 1')).toContain('epoch 3 is fenced; waiting for an election');
   });
 
-  it('an idle session hears why it ends, one inside a statement loses its connection', async () => {
+  it('an idle session gets an error that says why it ends, and one inside a statement loses its connection', async () => {
     await using proxy = await TestWorker.start();
     proxy.master(1, server.port, 4);
     const idle = await dial(proxy.worker.ports.rw);
@@ -90,7 +90,7 @@ describe('proxy worker before a real mysqld', () => {
     expect(await answer).toBe('PROTOCOL_CONNECTION_LOST');
   });
 
-  it('mysqld is killed: who is idle hears why, whatever it did before, others lose their connection', async () => {
+  it('when mysqld is killed, idle sessions get the reason whatever they did before, and others lose their connection', async () => {
     await using mortal = await startTestMysqld({ name: 'mortal' });
     await mortal.query('SET GLOBAL rpl_semi_sync_source_enabled=OFF');
     await mortal.query('SET GLOBAL super_read_only=0; SET GLOBAL read_only=0; SET GLOBAL offline_mode=0');

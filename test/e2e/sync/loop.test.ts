@@ -151,7 +151,7 @@ describe('binlog from a real master through the log to a real replica', () => {
     const before = sync.status.repeatedAcks;
     await eventually('the ack is repeated', 1000, () => sync.status.repeatedAcks > before);
     await waiting;
-    // mysqld looks at the new stream when the poll of 1 s is over that its ack receiver began with the old one.
+    // mysqld notices the new stream only after its ack receiver has finished a poll of 1 s on the old one.
     expect(done - from).toBeLessThan(1500);
   });
 
@@ -182,7 +182,7 @@ describe('binlog from a real master through the log to a real replica', () => {
     expect(await sums(replica, 'd')).toBe(await sums(master, 'd'));
   });
 
-  test('what waits in a file that was rotated away while sync was gone reaches the log before it is acked', async () => {
+  test('a commit that waits in a file that was rotated while sync was down reaches the log before it is acked', async () => {
     await sync.close();
     const waiting = master.query('FLUSH STATUS'); // no XID: rotation does not wait for it, nor does the new file know of it
     await eventually('it waits', 5000, async () => (await waiters(master)) === 1);

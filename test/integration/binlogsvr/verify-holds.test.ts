@@ -24,8 +24,9 @@ import { rpcNodes } from '../../support/rpc-nodes.ts';
 import { count } from '../../support/tier.ts';
 
 /**
- * Three logs over real gRPC and files, with the holds a node has, and in the place of each MySQL the number of the newest transaction it
- * has executed: on the master once its append was answered, on a slave once it came out of the log, both a little later.
+ * Three logs over real gRPC and files, with the holds a node has, and in the place of each MySQL the number of the
+ * newest transaction it has executed: on the master once its append was answered, on a replica once it came out of the
+ * log, both a little later.
  */
 const SECURITY = { clusterSecret: 'a secret', tls: null };
 const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
@@ -112,7 +113,7 @@ async function write({ svr, gate, mysql }: Node): Promise<void> {
   }
 }
 
-/** As the dump server and mysqld of a slave. */
+/** As the dump server and mysqld of a replica. */
 async function follow({ log, mysql }: Node): Promise<void> {
   let next = 1;
   while (!stop.signal.aborted) {
@@ -168,7 +169,7 @@ test('snapshots of all nodes are of one place of the log, wherever it is, while 
   for (const { client } of [master!, ...replicas]) await client[Symbol.asyncDispose]();
 });
 
-test('the end of an epoch ends the hold of a slave at once: it may have to be elected', {
+test('the end of an epoch ends the hold of a replica at once: it may have to be elected', {
   timeout: 60_000,
 }, async () => {
   for (const address of addresses) await start(address);

@@ -44,7 +44,7 @@ it('a write in the log behind one that began after it was acknowledged is notice
   expect(() => history.verify()).toThrow(/v2 of k0 is in the log behind a later one/);
 });
 
-it('a state may lack what it has not come to, and what was never acknowledged, but nothing else', () => {
+it('a state may lack later writes and unacknowledged ones, but nothing else', () => {
   const history = new History(log);
   for (const value of WRITES) history.invoke({ key: 'k0', value, by: 'a' }, 0);
   const first = { contains: (gtid: string) => gtid === 'a:1' };

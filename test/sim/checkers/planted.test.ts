@@ -30,7 +30,7 @@ class Planted extends FullWorld {
     await rest();
     const node = this.nodes.find((each) => this.seatOf(each) !== undefined && each.id !== this.newest()?.master);
     const side = this.sides.get(node?.id ?? 0);
-    if (node === undefined || side === undefined) throw new Error(`seed ${SEED} ends without a slave: take another`);
+    if (node === undefined || side === undefined) throw new Error(`seed ${SEED} ends without a replica: take another`);
     this.#damage(node, side.mysqld.disk.engine);
     await rest();
     await super.verifyEnd();

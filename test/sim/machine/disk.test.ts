@@ -59,14 +59,14 @@ it('what a process wrote and did not sync may be gone after a power cut; what wa
   expect([...seen].sort()).toEqual([1, 2, 3, 4]);
 });
 
-it('what the next process found is there to stay', async () => {
+it('the records that the next process finds survive a power cut', async () => {
   for (const seed of seeds) {
     const { found, left } = await cutAfterCrash(seed, true);
     expect(left).toBe(found);
   }
 });
 
-it('without found-is-on-disk it is not', async () => {
+it('without found-is-on-disk they do not survive', async () => {
   onTestFinished(switchOff('found-is-on-disk'));
   let lost = 0;
   for (const seed of seeds) {

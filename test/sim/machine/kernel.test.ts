@@ -54,7 +54,7 @@ describe.each(['checkpoint', 'turns'] as const)('the kernel, drained by %s', (dr
   });
 });
 
-it('a process that goes round without letting time pass is a failure, not a hang', async () => {
+it('a process that loops without letting time pass is a failure, not a hang', async () => {
   const { kernel, process } = world();
   kernel.at(5, () => {
     const busy = async (): Promise<void> => {
@@ -103,7 +103,7 @@ describe('a process', () => {
     expect(left).toEqual(['after: to 2', 'never: to 2', 'never: to 3']);
   });
 
-  it('frozen, hears later what came meanwhile, in order, while effects under way happen', async () => {
+  it('gets the events of a freeze in order when it thaws, and its pending I/O still takes effect', async () => {
     const { kernel, process } = world();
     const seen: string[] = [];
     const note = (what: string) => () => seen.push(`${what} at ${kernel.now}`);

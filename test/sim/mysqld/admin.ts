@@ -13,14 +13,18 @@ import { SqlError } from './sql-error.ts';
 const CONNECT_MS_MAX = 2_000;
 const PROBE_MS_MAX = 800;
 const PING_MS_MAX = 3_000;
-/** In `mysql.user` of the engine: whether an account from anywhere is locked ('Y', 'N'); absent: there is none. */
+/**
+ * The accounts with host '%' that the model knows. The engine's `mysql.user` records whether each is locked ('Y' or
+ * 'N'). An account without an entry does not exist.
+ */
 const ACCOUNTS = ['root', 'phxsql_clone', 'phxsql_verify', 'phxsql_proxy'] as const;
 const accountKey = (user: string): string => `mysql.user ${user}@%`;
 const procedureKey = (name: string): string => `mysql.procs ${name}`;
 
 /**
- * The agent's questions to the scripted mysqld, over connections like those of agent/host/sql-admin.ts: two for probes, one
- * each for pings, the channel and work, each for one question at a time, opened when needed and kept.
+ * Runs the agent's queries on the scripted mysqld. As in agent/host/sql-admin.ts, there are two connections for probes
+ * and one each for pings, the replication channel and other work. Each is opened on demand, stays open, and runs one
+ * query at a time.
  */
 export class SimAdmin implements MysqldAdmin {
   readonly #agent: SimProcess;
@@ -74,7 +78,7 @@ export class SimAdmin implements MysqldAdmin {
     return runOn(this.#work, statements, deadlineMs);
   }
 
-  /** The scripted mysqld has no blockers, tables or events: only what batched apply says here reaches it. */
+  /** Only the statements of batched apply are run, because the scripted mysqld has no blockers, tables or events. */
   async runInBackground(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
     const modelled = statements.filter((sql) => /^(SET GLOBAL gtid_purged|(STOP|START) REPLICA IO_THREAD)/.test(sql));
     if (modelled.length > 0) await runOn(this.#aside, modelled, deadlineMs);
@@ -118,11 +122,11 @@ async function runOn(lane: Lane, statements: readonly string[], deadlineMs: numb
   }
 }
 
-/** One connection, one question at a time: agent/host/admin-connection.ts. */
+/** A connection that runs one query at a time, like the one in agent/host/admin-connection.ts. */
 class Lane {
   readonly #agent: SimProcess;
   readonly #find: () => ScriptedMysqld | null;
-  /** Of the session. */
+  /** The session's variables. */
   variables = new Map<string, string>();
   #connection: Connection | null = null;
   #opening: Promise<Connection> | null = null;
@@ -224,7 +228,7 @@ function stateOf(mysqld: ScriptedMysqld): Omit<Probe, 'askedAt' | 'answeredAt'> 
 
 type Run = (mysqld: ScriptedMysqld, match: RegExpExecArray, session: Map<string, string>) => unknown;
 
-/** Every statement the agent uses; one that is not here is a fault of the model, not of the agent. */
+/** Handles every statement that the agent uses. An unknown one is a gap in the model, not a bug in the agent. */
 const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
   [/^SET GLOBAL offline_mode = (ON|OFF)$/, (mysqld, [, to]) => mysqld.setOfflineMode(to === 'ON')],
   [
@@ -253,7 +257,7 @@ const STATEMENTS: readonly (readonly [RegExp, Run])[] = [
   [
     /^SET GLOBAL innodb_flush_log_at_trx_commit = ([12])$/,
     (mysqld, [, to]) => {
-      mysqld.flushLog = to === '1' ? 1 : 2; // what was written before is flushed some time later
+      mysqld.flushLog = to === '1' ? 1 : 2; // Earlier writes are flushed some time later.
     },
   ],
   [

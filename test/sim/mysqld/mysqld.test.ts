@@ -30,7 +30,7 @@ describe('commits', () => {
     expect(mysqld.executed.toString()).toBe(`${mysqld.uuid}:1-3`);
   });
 
-  it('of one group share a flush, and an ack of the last is one of all', async () => {
+  it('of one group share a flush, and an ack of the last one covers them all', async () => {
     const bench = new Bench();
     await bench.up();
     const client = await bench.open();
@@ -102,7 +102,7 @@ describe('commits', () => {
     await bench.done(write);
   });
 
-  it('FLUSH BINARY LOGS waits for what waits; the stream goes on in the next file (9.5)', async () => {
+  it('FLUSH BINARY LOGS waits for the waiting commits; the stream goes on in the next file (9.5)', async () => {
     const bench = new Bench();
     await bench.up();
     const client = await bench.open();
@@ -142,7 +142,7 @@ describe('commits', () => {
     expect(mysqld.superReadOnly).toBe(true);
   });
 
-  it('while CREATE USER waits nobody logs in; who is in already goes on (13)', async () => {
+  it('while CREATE USER waits nobody can log in, but existing sessions continue (13)', async () => {
     const bench = new Bench();
     await bench.up();
     const client = await bench.open();
@@ -210,7 +210,7 @@ describe('ends', () => {
     await bench.done(binlog.cut(plan));
   };
 
-  it('kill -9 with waiters and no cut: recovery commits them (9.4)', async () => {
+  it('kill -9 with waiting commits and no truncation: recovery commits them (9.4)', async () => {
     const bench = new Bench();
     const { writes } = await waiting(bench);
     bench.node.kill();
@@ -223,7 +223,7 @@ describe('ends', () => {
     expect(bench.mysqld.superReadOnly && bench.mysqld.offlineMode, 'as my.cnf says').toBe(true);
   });
 
-  it('kill -9 with waiters, cut at the second: that and the third are rolled back, numbers are not used again (9.4, 10)', async () => {
+  it('kill -9 with waiting commits, truncated at the second: the last two are rolled back, and their GTIDs are not reused (9.4, 10)', async () => {
     const bench = new Bench();
     await waiting(bench);
     const uuid = bench.mysqld.uuid;
@@ -255,7 +255,7 @@ describe('ends', () => {
     'delete binlogs',
     'remove cut plan',
   ])(
-    'an agent that dies after "%s" leaves a cut the next one finishes',
+    'an agent that dies after "%s" leaves a truncation that the next agent finishes',
     async (step) => {
       const bench = new Bench();
       await waiting(bench);
@@ -271,7 +271,7 @@ describe('ends', () => {
     20_000,
   );
 
-  it('a clean SHUTDOWN with waiters commits them, and no cut undoes that (9.6)', async () => {
+  it('a clean SHUTDOWN commits the waiting transactions, and no truncation undoes that (9.6)', async () => {
     const bench = new Bench();
     const { writes } = await waiting(bench);
     bench.node.terminate();
@@ -293,7 +293,7 @@ describe('ends', () => {
     expect([probe.semiSync.on, probe.pinned]).toEqual([false, expect.stringContaining('rpl_semi_sync_source_enabled')]);
   });
 
-  it('SET PERSIST is not loaded at the next start, and said (9.15)', async () => {
+  it('SET PERSIST is not loaded at the next start, and is reported (9.15)', async () => {
     const bench = new Bench();
     bench.node.persist('rpl_semi_sync_source_enabled');
     await bench.up();
@@ -342,7 +342,7 @@ describe('ends', () => {
     expect([found.length, scanner.corrupt, scanner.truncatedAt, scanner.inUse]).toEqual([3, null, null, true]);
   });
 
-  it('two on one data directory, and a cut under a running one, are faults of whoever did it (12)', async () => {
+  it('starting two mysqlds on one data directory, or truncating the binlog of a running one, fails the run (12)', async () => {
     const cutting = new Bench();
     await waiting(cutting);
     await expect(cutTo(cutting, 0)).rejects.toThrow(/while mysqld \d+ has the data directory/);

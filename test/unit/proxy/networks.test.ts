@@ -34,7 +34,7 @@ describe('networks', () => {
     'localhost',
     'fe80::1%eth0',
   ])('refuses %j', (text) => {
-    expect(networkFault(text)).toContain('is no address or network');
+    expect(networkFault(text)).toContain('is not an address or a network');
     expect(() => new Networks([text])).toThrow(expect.objectContaining({ code: 'CONFIG_INVALID' }));
   });
 

@@ -132,7 +132,7 @@ describe('a replica', () => {
     expect(refused.error).toBeInstanceOf(PhxError);
   });
 
-  it('promoted while a user statement is on its way into the binlog: a power cut leaves its number and what it did, or neither', async () => {
+  it('if it is promoted while a user statement is being logged, a power cut keeps both its GTID and its effect, or neither', async () => {
     for (let seed = 1; seed <= 10; seed += 1) {
       const bench = new Bench(seed);
       await filled(bench, 3);

@@ -34,7 +34,7 @@ const ask = (looks: readonly NodeLook[], more: Partial<DonorQuestion> = {}) =>
   chooseDonor({ looks, mysqlVersion: '9.7.4', purged: `${U}:1-50`, holdsData: true, failures: new Map(), ...more });
 
 describe('whom to copy from', () => {
-  test('the freshest slave, the master only without one', () => {
+  test('the freshest replica, the master only without one', () => {
     const looks = [master(1, `${U}:1-100`, 100), look(2, `${U}:1-90`, 90), look(3, `${U}:1-95`, 95)];
     expect(ask(looks).donor).toEqual({
       node: 3,
@@ -57,7 +57,7 @@ describe('whom to copy from', () => {
     expect(ask([replica]).donor?.node).toBe(3);
   });
 
-  test('one that failed comes after the others; slaves that failed twice after the master', () => {
+  test('one that failed comes after the others; replicas that failed twice after the master', () => {
     const looks = [master(1, `${U}:1-100`, 100), look(2, `${U}:1-90`, 90), look(3, `${U}:1-95`, 95)];
     const chosen = (failures: readonly [number, number][]) => ask(looks, { failures: new Map(failures) }).donor?.node;
     expect(chosen([[3, 1]])).toBe(2);

@@ -333,9 +333,9 @@ describe('a node that diverged', () => {
       return await scene.startFailed();
     };
     scene.host.offer(2, LOGGED);
-    scene.agent.mysqld.refusesEmpty = 'nor does it start with an empty data directory';
-    expect(await thrice()).toMatch(/; nor does it start with an empty data directory$/);
-    expect(await scene.startFailed()).toMatch(/; nor does it/); // until it is tried again
+    scene.agent.mysqld.refusesEmpty = 'it does not start with an empty data directory either';
+    expect(await thrice()).toMatch(/; it does not start with an empty data directory either$/);
+    expect(await scene.startFailed()).toMatch(/; it does not start with an empty/); // until it is tried again
     scene.agent.mysqld.refusesEmpty = '';
     scene.world.kill(1);
     scene.world.kill(2);
@@ -357,7 +357,7 @@ describe('a node that diverged', () => {
     expect(scene.host.aside.size).toBe(1);
   });
 
-  test('copies of a slave turn out to be unfit again and again: from the master instead', async () => {
+  test('copies of a replica turn out to be unfit again and again: from the master instead', async () => {
     const scene = await Scene.begin();
     const donors: number[] = [];
     const copy = async (): Promise<void> => {

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { RowTotals } from '../../../../binlogsvr/dump/row-totals.ts';
 import { CatchUpEstimator } from '../../../../binlogsvr/election/catch-up-estimator.ts';
 
-describe('how long a slave still needs', () => {
+describe('how long a replica still needs', () => {
   test('is as long as it has been behind, with small transactions', () => {
     expect(new CatchUpEstimator().look(null, null, 700, false)).toBe(700);
   });
@@ -41,7 +41,10 @@ describe('how long a slave still needs', () => {
     expect(told).not.toBeNull();
   });
 
-  /** Two slaves on two cores that execute a DELETE of 500,000 rows of a table without a key: rows and ms as status had them. */
+  /**
+   * Two replicas on two cores that execute a DELETE of 500,000 rows of a table without a key: rows and ms as status had
+   * them.
+   */
   const SEEN: readonly [ended: number, looks: readonly (readonly [rows: number, ms: number])[]][] = [
     [
       160_000,

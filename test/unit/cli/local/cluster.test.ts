@@ -325,7 +325,7 @@ describe('a running cluster', () => {
     await found();
     const supervisor = arena.run('supervisor.ts', nodeDirOf(dir, 1), arena.events, '', 'plain');
     await until(() => arena.of('mysqld', 'started').length === 1 && readLivePids(nodeDirOf(dir, 1)).mysqld !== null);
-    await expect(prepare()).rejects.toThrow(`node 1 is run by itself, by process ${supervisor.pid}`);
+    await expect(prepare()).rejects.toThrow(`node 1 is already running on its own, as process ${supervisor.pid}`);
     expect(await stop()).toBe(true);
     expect(await exitOf(supervisor)).toBe(0);
     expect(processesOf(dir)).toEqual([]);

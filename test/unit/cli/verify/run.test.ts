@@ -143,5 +143,5 @@ it('takes out of service who differs from the master and most others', async () 
 it('leaves it to a person where most differ from the master: they may have gone wrong alike', async () => {
   const { isolated, told } = await verified('1:a', '1:b', '1:b');
   expect(isolated).toEqual([]);
-  expect(told).toMatch(/^node 1, the master, has other data than nodes 2, 3, .*Compare what differs/);
+  expect(told).toMatch(/^node 1, the master, differs from nodes 2, 3\. .*Compare what differs/);
 });

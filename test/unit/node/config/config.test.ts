@@ -150,7 +150,7 @@ gtid_mode = "OFF"
     [
       'a network like none',
       `${GOOD}[proxy]\nproxy_protocol_from = ["10.0.0.0/33"]\n`,
-      /proxy\.proxy_protocol_from\[1\]: .* is no address or network/,
+      /proxy\.proxy_protocol_from\[1\]: .* is not an address or a network/,
     ],
     [
       'headers nobody was told to take',

@@ -33,7 +33,7 @@ test('a disk of its own for mysql/ is refused, one for the node or its log is no
   const mounted = (path: string): string => `36 35 98:0 / ${path} rw,noatime master:1 - ext4 /dev/sdb rw\n`;
   const look = (path: string) => (): void => checkMounts('/nowhere/my node', mounted('/') + mounted(path));
   expect(look('/nowhere/my\\040node/mysql')).toThrow(
-    expect.objectContaining({ hint: expect.stringContaining('mount that disk at /nowhere/my node, or above it') }),
+    expect.objectContaining({ hint: expect.stringContaining('Mount that disk at /nowhere/my node or above it') }),
   );
   expect(look('/nowhere/my\\040node')).not.toThrow();
   expect(look('/nowhere/my\\040node/store')).not.toThrow();

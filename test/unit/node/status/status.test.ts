@@ -100,8 +100,8 @@ describe('status', () => {
 
   const table: readonly (readonly [string, readonly Reply[], number | null, number | null, readonly string[]])[] = [
     ['all up', [master(), up(2), up(3)], 1, 1, ['master', 'slave', 'slave']],
-    ['a slave down', [master(), up(2), DOWN], 1, 1, ['master', 'slave', 'down']],
-    ['two slaves down: no majority', [master(), DOWN, DOWN], null, 1, ['recovering', 'down', 'down']],
+    ['a replica down', [master(), up(2), DOWN], 1, 1, ['master', 'slave', 'down']],
+    ['two replicas down: no majority', [master(), DOWN, DOWN], null, 1, ['recovering', 'down', 'down']],
     [
       'the master says it has no quorum',
       [master({ quorum: false }), up(2), up(3)],

@@ -215,7 +215,7 @@ describe('a server that dies', () => {
   });
 });
 
-describe('sessions of a slave', () => {
+describe('sessions of a replica', () => {
   it('are cut when it has not been healthy for long, others stay', async () => {
     await using a = await server();
     await using b = await server();
@@ -260,7 +260,7 @@ describe('sessions of a slave', () => {
 describe('the master as the last resort for reads', () => {
   const start = () => TestWorker.start({ readWaitMs: 200 }, { masterServesReads: true });
 
-  it('serves while there is no slave, new ones go to a slave once there is one, and it ends with its epoch', async () => {
+  it('serves while there is no replica, new ones go to a replica once there is one, and it ends with its epoch', async () => {
     await using master = await server((write) => write(OK));
     await using replica = await server();
     await using proxy = await start();

@@ -134,7 +134,7 @@ describe('waiting for a master', () => {
 });
 
 describe('read-only port', () => {
-  it('goes to the local slave, to another when it is gone, and says why when there is none', async () => {
+  it('goes to the local replica, to another when it is gone, and says why when there is none', async () => {
     await using local = await FakeBackend.start();
     await using remote = await FakeBackend.start();
     await using proxy = await TestWorker.start({ readWaitMs: 200 });
@@ -161,7 +161,7 @@ describe('read-only port', () => {
     expect(fourth.error.text).toMatch(/no healthy replica within \d+ ms: no node reports a healthy replica/);
   });
 
-  it('spreads over remote slaves and does not need a master', async () => {
+  it('spreads over remote replicas and does not need a master', async () => {
     await using a = await FakeBackend.start();
     await using b = await FakeBackend.start();
     await using proxy = await TestWorker.start();
@@ -177,7 +177,7 @@ describe('read-only port', () => {
     for (const client of clients) client[Symbol.dispose]();
   });
 
-  it('leaves a slave that does not greet for another one', async () => {
+  it('leaves a replica that does not greet for another one', async () => {
     await using frozen = await FakeBackend.start(() => {}, null);
     await using remote = await FakeBackend.start();
     await using proxy = await TestWorker.start();

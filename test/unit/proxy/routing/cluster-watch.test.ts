@@ -101,7 +101,7 @@ const replica = (node: number, epoch: number, of: number): View =>
   view({ node, epoch, master: of, agent: { role: 'replica', servingReads: true } });
 
 describe('ClusterWatch', () => {
-  it('finds master, lease and slaves, and keeps the bound fresh', async () => {
+  it('finds master, lease and replicas, and keeps the bound fresh', async () => {
     const { watch, server, last, seen } = start();
     await using _watch = watch;
     server(2).lease = () => ({ node: 2, epoch: 3, remainingMs: 2500 });

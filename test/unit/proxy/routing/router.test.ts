@@ -36,11 +36,11 @@ describe('routeRead', () => {
     return route.kind === 'target' ? route.target.node : route.reason;
   };
 
-  it('takes the local slave, however many connections it has', () => {
+  it('takes the local replica, however many connections it has', () => {
     expect(pick([replica(1), replica(2, 1000, true)], { 2: 500 })).toBe(2);
   });
 
-  it('leaves out whoever is more than a second further behind than the least-lagged one, the local slave too', () => {
+  it('leaves out a replica that is more than a second further behind than the least-lagged one, the local replica too', () => {
     expect(pick([replica(1), replica(2, 1001, true)])).toBe(1);
     expect(pick([replica(1, 3000), replica(2, 9999, true), replica(3, 2500)], { 1: 0, 3: 1 })).toBe(1);
     expect(pick([replica(1, 3501), replica(3, 2500)], { 1: 0, 3: 100 })).toBe(3);

@@ -104,11 +104,11 @@ describe('a session never sees less than it has seen', () => {
 
   it('at the master that never commits it: an error, not older rows', async () => {
     await using at = await session([4, 5, 5], { masterWaitMs: 50 });
-    await expect(at.who(MASTER_READ)).rejects.toThrow(/has not committed within 50 ms what a replica has shown/);
+    await expect(at.who(MASTER_READ)).rejects.toThrow(/did not commit within 50 ms the transactions that may/);
     expect(at.master.statements).not.toContain(MASTER_READ);
   });
 
-  it('at another slave, which is behind the one before', async () => {
+  it('at another replica, which is behind the one before', async () => {
     await using at = await session([5, 5, 4]);
     at.proxy.replicas({ node: 3, port: at.other.port });
     const answer = at.who(READ);
@@ -117,7 +117,7 @@ describe('a session never sees less than it has seen', () => {
     expect(await answer).toBe('other');
   });
 
-  it('at another slave that stays behind: the master answers', async () => {
+  it('at another replica that stays behind: the master answers', async () => {
     await using at = await session([5, 5, 4], { replicaWaitMs: 50 });
     at.proxy.replicas({ node: 3, port: at.other.port });
     expect(await at.who(READ)).toBe('master');

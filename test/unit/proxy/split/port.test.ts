@@ -121,7 +121,7 @@ describe('a session when its master goes', () => {
     await connection.end();
   });
 
-  it('a read of a slave that dies goes elsewhere', async () => {
+  it('a read of a replica that dies goes elsewhere', async () => {
     await using servers = await trio();
     const dying = await FakeMysqld.start('dying', (sql, socket) => {
       if (sql !== 'SELECT name') return undefined;
@@ -136,7 +136,7 @@ describe('a session when its master goes', () => {
     await dying[Symbol.asyncDispose]();
   });
 
-  it('a read of a slave whose machine froze goes elsewhere once that is known', async () => {
+  it('a read of a replica whose machine froze goes elsewhere once that is known', async () => {
     await using servers = await trio();
     await using frozen = await FakeMysqld.start('frozen', (sql) => (sql === 'SELECT name' ? null : undefined));
     await using proxy = await start();
@@ -160,7 +160,7 @@ describe('a session when its master goes', () => {
     await using proxy = await start();
     proxy.master(1, first.port, 1);
     const connection = await dial(proxy);
-    await expect(who(connection, MASTER_READ)).rejects.toThrow(/2 servers went away while they ran this/);
+    await expect(who(connection, MASTER_READ)).rejects.toThrow(/2 servers were lost while they ran this statement/);
     expect(first.statements.filter((sql) => sql === MASTER_READ)).toHaveLength(2);
     expect(await who(connection, '/*phxsql:master*/ SELECT 1 AS name')).toBe('first');
     await connection.end();
@@ -296,7 +296,7 @@ describe('clients that misbehave', () => {
     });
   });
 
-  it('while there is no master a slave lets them in, to read', async () => {
+  it('while there is no master a replica lets them in, to read', async () => {
     await using servers = await trio();
     await using proxy = await start({ writeWaitMs: 200 });
     proxy.fenced(3);

@@ -15,7 +15,7 @@ import { FakeMysqld, type Script } from './fake-mysqld.ts';
 const READ = 'SELECT name';
 const INSERT = 'INSERT INTO t VALUES (1)';
 
-/** A session before a master and a slave, which do as their scripts say. */
+/** A session before a master and a replica, which do as their scripts say. */
 async function session(master?: Script, replica?: Script, more: Partial<ProxyWorkerOptions> = {}) {
   const servers = {
     master: await FakeMysqld.start('master', master),
@@ -48,7 +48,7 @@ describe('where a statement goes', () => {
   it('ROW_COUNT() and FOUND_ROWS() ignore a statement that was only prepared', async () => {
     await using at = await session();
     await at.connection.query(INSERT);
-    await at.connection.prepare(READ); // at the slave
+    await at.connection.prepare(READ); // at the replica
     expect(await at.who('SELECT ROW_COUNT()')).toBe('master');
     expect(await at.who()).toBe('slave');
     await at.connection.prepare(INSERT);

@@ -51,7 +51,7 @@ describe('adopting a data directory', () => {
     [
       'another series',
       () => file('mysql_upgrade_history', '{"upgrade_history":[{"version":"8.0.36"},{"version":"8.4.3"}]}'),
-      /of MySQL 8\.4\.3, the server found here is 9\.7\.4/,
+      /by MySQL 8\.4\.3, but the mysqld found here is version 9\.7\.4/,
       /PHXSQL_MYSQLD/,
     ],
     [
