@@ -6,8 +6,8 @@ import type { Applied, ReplicatedState } from './state-types.ts';
 export type LogEvent = Readonly<{ kind: EventKind; what: string; facts: Readonly<Record<string, unknown>> }>;
 
 /**
- * Returns the journal entry for an applied value, or null if an operator would not look for it. Every node words an
- * instance alike, so merged journals can drop the duplicates. `state` is the state after the value.
+ * Returns the journal entry for an applied value, or null if an operator would not look for it. All nodes use the
+ * same words for it, so merged journals can drop the duplicates. `state` is the state after the value.
  */
 export function logEvent({ instance, value, accepted }: Applied, state: ReplicatedState): LogEvent | null {
   if (!accepted) return null;

@@ -23,7 +23,7 @@ export type PlainAddress = Readonly<Partial<Record<'rpc' | PortName, number>> & 
 export const KINDS = ['voter', 'learner', 'witness'] as const satisfies readonly MemberKind[];
 export const RULES = ['neutral', 'prefer', 'never'] as const satisfies readonly ElectionRule[];
 
-/** Default values are not written, so a founding member has the same bytes as in older logs. */
+/** Default values are not written, so an initial member has the same bytes as in older logs. */
 export function memberToPlain(member: Member): PlainMember {
   const { node, storeId, kind, election, maintenance, address } = member;
   return {

@@ -27,9 +27,9 @@ import { afterXaStep, inXaFile, NO_XA, UnresolvedXaJson, xaFromSaved, xaToSave }
 import type { AppendItem, AppendValue, LogValue, Member } from './values.ts';
 
 /**
- * The apply rule: what each log value means. Every node decides that alike. Fencing is done here and not by a clock: an
- * append of another epoch, or one that is not the successor, is refused whenever it is chosen. Every value is
- * conditional, so a duplicate (a retry, or a new leader proposing it again) changes only `appliedIndex`
+ * Applies log values to the replicated state, with the same result on every node. Fencing is done here and not by a
+ * clock: an append of another epoch, or one that does not follow the last append, is refused whenever it is chosen.
+ * Every value is conditional, so a duplicate (a retry, or a new leader proposing it again) changes only `appliedIndex`
  * (docs/SCHEDULES.md 8).
  *
  *               elect (executed everything, no epoch open)

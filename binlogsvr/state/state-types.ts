@@ -24,7 +24,7 @@ export type ReplicatedState = Readonly<{
   leaseIncarnation: number;
   /** Accepted appends since the beginning of the log. */
   appendSeq: number;
-  /** Where the last completed transaction was accepted: an election must name at least this index. */
+  /** The instance of the last completed transaction. A candidate must have executed the log up to it. */
   lastTransactionIndex: InstanceId;
   /** GTIDs of the baseline and of all completed, accepted transactions. */
   gtidSet: GtidSet;
@@ -37,7 +37,7 @@ export type ReplicatedState = Readonly<{
   members: readonly Member[];
   /** Raised by each change of the members. */
   configVersion: number;
-  /** The instance that set the present voters. 0 if they are the founding members. */
+  /** The instance that set the present voters. 0 if they are the initial members. */
   membersSince: InstanceId;
   /** The last REMOVED_MAX stores that were removed, oldest first. They may not rejoin, and their nodes are told so. */
   removed: readonly Pick<Member, 'node' | 'storeId'>[];

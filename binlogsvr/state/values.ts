@@ -11,7 +11,7 @@ import type { NamedHolds } from './named-holds.ts';
  */
 export type LogValue =
   | Readonly<{ kind: 'noop' }>
-  /** `logVersion` is the version that all founding members know (log-version.ts). Absent: 0. */
+  /** `logVersion` is the version that all initial members know (log-version.ts). Absent: 0. */
   | Readonly<{
       kind: 'baseline';
       node: NodeId;
@@ -24,7 +24,8 @@ export type LogValue =
   | AppendValue
   | Readonly<{ kind: 'elect'; node: NodeId; basedOnEpoch: Epoch; executedUpTo: InstanceId; incarnation?: number }>
   /**
-   * `incarnation` (absent in old logs): the process that proposed it. The same renewal of another one is another lease.
+   * `incarnation` names the process that proposed it, and is absent in old logs. If another process proposes the same
+   * renewal, that is a different lease.
    */
   | Readonly<{ kind: 'renew'; epoch: Epoch; renewal: number; incarnation?: number }>
   | Readonly<{ kind: 'fence'; epoch: Epoch; basedOnRenewal: number; by: NodeId; release: boolean }>
@@ -80,13 +81,13 @@ export type Member = Readonly<{
   election?: Exclude<ElectionRule, 'neutral'>;
   /** Absent: it is not in maintenance. */
   maintenance?: true;
-  /** Where peers connect to it. Absent for founding members, whose addresses are in every node's configuration. */
+  /** Where peers connect to it. Absent for initial members, whose addresses are in every node's configuration. */
   address?: PeerAddress;
 }>;
 
 /**
- * Binlog of the master of `epoch`. `follows` counts the accepted appends before this one: the log is one sequence, so
- * the number names the GTID set this append continues, without repeating the set in every append.
+ * A piece of the binlog of the master of `epoch`. `follows` is the number of accepted appends before this one. The log
+ * is one sequence, so that number identifies the GTID set that this append continues, and the set need not be sent.
  */
 export type AppendValue = Readonly<{ kind: 'append'; epoch: Epoch; follows: number; items: readonly AppendItem[] }>;
 
@@ -99,6 +100,6 @@ export type AppendItem =
   /**
    * A transaction (first and last) or one chunk of it: `events` are the bytes of its binlog events as the master wrote
    * them, end to end; a chunk may end inside an event. `crc` is the CRC-32 of the whole transaction, 0 unless `last`.
-   * `xa`: what the transaction does to an XA transaction; at `last` only, absent if nothing, and in old logs.
+   * `xa` is the transaction's XA step. Only the last chunk has it, and old logs lack it.
    */
   | Extract<StreamItem, { kind: 'part' }>;

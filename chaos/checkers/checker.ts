@@ -1,3 +1,5 @@
+// This file defines the interface of a checker, and the helpers that all checkers share.
+
 import { PhxError } from '../../base/errors.ts';
 import type { Operation, Outcome } from '../history/event.ts';
 import type { Verdict } from './verdict.ts';

@@ -41,7 +41,7 @@ export const accountLabel = (user: string, host: string): string => shown(`${use
 
 const isInternal = (user: string): boolean => /^(mysql\.(sys|session|infoschema)$|mariadb\.sys$|phxsql_)/.test(user);
 
-/** MySQL prefers root@localhost and anonymous accounts to the accounts for `%`, so they would capture logins. */
+/** MySQL prefers root@localhost and anonymous accounts to the accounts for `%`, so they would get those logins. */
 export const isReservedUser = (user: string): boolean => user === 'root' || user === '' || isInternal(user);
 
 const quoted = (name = ''): string => `\`${name.replaceAll('`', '``')}\``;

@@ -139,7 +139,7 @@ export class Planner {
     if (!redefinesView && !DESTROYS_SEVERAL.test(words)) return [];
     const tokens = [...tokensOf(sql, this.mode)];
     if (redefinesView) return [this.#nameAt(sql, tokens, tokens.findIndex(({ key }) => key === 'VIEW') + 1)];
-    // Every word counts as a table's name here. A column that is named like an existing table costs only --replace.
+    // Every word counts as a table's name here. At worst, a column with a table's name makes --replace necessary.
     return tokens.flatMap(({ kind }, i) =>
       (kind === 'word' || kind === 'name') && tokens[i - 1]?.key !== '.'
         ? [this.#nameAt(sql, tokens.slice(i, i + 3), 0)]

@@ -11,7 +11,7 @@ export type SplitOptions = Readonly<{
   statementBytesMax: number;
 }>;
 
-/** No decision depends on more than this many bytes behind the piece that it is about. */
+/** The splitter needs at most this many bytes after a statement or comment to know where that ends. */
 const LOOKAHEAD = 64;
 const NEWLINE = 0x0a;
 const DELIMITER_COMMAND = /^delimiter[ \t]+(\S{1,16})[ \t\r]*(?=\n|$)/i;

@@ -12,7 +12,7 @@ export type TableOptions = Readonly<{
   edits: readonly Edit[];
 }>;
 
-/** It looks only at the words behind the list of columns, so names, defaults and comments stay as they are. */
+/** It looks only at the words after the list of columns, so names, defaults and comments stay as they are. */
 export function fitTableOptions(sql: Buffer, tokens: readonly Token[], mode: TextMode): TableOptions {
   const open = tokens.findIndex(({ key }) => key === '(');
   const rest = open < 0 ? [] : tokens.slice(closingIndex(tokens, open) + 1);

@@ -65,5 +65,8 @@ export interface SqlRelay {
 /** A replica ends a hold for a snapshot if it is not renewed within this time. */
 export const SNAPSHOT_HOLD_MS = 5000;
 
-/** `step` is 'take', 'renew' or 'end', and the caller chooses `id`. 'take' holds the replica at `instance` of the log, or later. */
+/**
+ * `step` is 'take', 'renew' or 'end', and the caller chooses `id`. 'take' pauses the replica at `instance` of the log,
+ * or later.
+ */
 export type SnapshotHoldRequest = Readonly<{ step: string; id: number; instance: number }>;

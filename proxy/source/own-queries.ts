@@ -44,7 +44,7 @@ export async function dumpVariablesOn(server: BackendSession): Promise<Map<strin
   return new Map(DUMP_VARIABLES.flatMap((name, i) => (values[i] == null ? [] : [[name, values[i]] as const])));
 }
 
-/** SHOW GRANTS, with the privileges for which the dump port stands in. Tools refuse to start without them. */
+/** Runs SHOW GRANTS and adds the replication privileges, because tools refuse to start without them. */
 export async function grantsOn(server: BackendSession): Promise<Table> {
   const [account] = await select(server, ['CURRENT_USER()']);
   const at = (account ?? '').lastIndexOf('@');

@@ -4,7 +4,7 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../base/ports.ts';
 import { ClientChannel } from '../split/channel.ts';
 
-/** After this many bytes, the server is not read again until the session has had to wait for its turn. */
+/** After this many bytes, the session stops reading from the server until its next turn of the event loop. */
 export const TURN_BYTES = 32 * 1024;
 
 export class PacedChannel extends ClientChannel {

@@ -7,8 +7,8 @@ import type { SplitHost } from '../split/host.ts';
 import type { SplitPort } from '../split/split-port.ts';
 
 /**
- * The statement-aware port keeps transactions and session state only on a master. A session therefore takes the replica
- * of its snapshot for the master of this epoch, which never ends.
+ * The statement-aware port keeps transactions and session state only on a master. A session therefore treats the
+ * replica of its snapshot as the master of this made-up epoch, which never ends.
  */
 const SNAPSHOT_EPOCH = Number.MAX_SAFE_INTEGER;
 

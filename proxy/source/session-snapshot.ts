@@ -44,7 +44,7 @@ export class SessionSnapshot {
     this.#options = options;
   }
 
-  /** Throws SessionOver if the replica's mysqld has left under the lock. It may come back with other data. */
+  /** Throws SessionOver if the replica's mysqld was lost while the lock was held. It may return with other data. */
   beforeCommand(servers: Servers): void {
     if (this.#lock?.active === true && servers.master === null)
       throw new SessionOver('the read lock was lost with its replica');
@@ -74,7 +74,7 @@ export class SessionSnapshot {
     if (this.#lock?.active !== true) this.#toldInstance = Number.POSITIVE_INFINITY;
   }
 
-  /** Takes the read lock. Returns '', or why no replica can stand in for it. Rejects with a PhxError. */
+  /** Takes the read lock. Returns '', or the reason why no replica can be paused for it. Rejects with a PhxError. */
   async lock(servers: Servers): Promise<string> {
     const { user, locks, answers, isOpen, end } = this.#options;
     await commit(servers);
@@ -103,7 +103,7 @@ export class SessionSnapshot {
   async join(servers: Servers): Promise<void> {
     const lock = this.#options.locks.of(this.#options.user);
     if (lock === null || this.#lock?.active === true) return;
-    // This is another job of the account. Its snapshot must contain everything before its own position.
+    // This session has read a later position than the lock's, and its snapshot must contain everything before that.
     if (lock.instance < this.#toldInstance && ruleHolds('snapshot-is-not-before-its-position')) return;
     const { fragile, tablesLocked, inTransaction } = servers.state;
     const characteristics = inTransaction ? '' : servers.state.characteristics;
@@ -118,7 +118,7 @@ export class SessionSnapshot {
     for (const sql of characteristics.split(';')) if (sql.trim() !== '') await server.query(sql);
   }
 
-  /** Rejects with SessionOver unless the replica has stood still since the lock, so that no tool trusts its position. */
+  /** Rejects with SessionOver if the replica did not stay paused, so that no tool trusts a wrong position. */
   async unlock(): Promise<void> {
     if (!this.#ownsLock) return;
     this.#ownsLock = false;

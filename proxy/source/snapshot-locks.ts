@@ -92,7 +92,7 @@ export class SnapshotLocks {
     this.#port = port;
   }
 
-  /** The lock that a session of this account holds. The other connections of a parallel dump read where it is. */
+  /** The lock that a session of this account holds. The other connections of a parallel dump use its replica. */
   of(user: string): SnapshotLock | null {
     return this.#locks.find((lock) => lock.active && lock.user === user) ?? null;
   }

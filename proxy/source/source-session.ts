@@ -283,7 +283,7 @@ export class SourceSession implements Guest {
     }
   }
 
-  /** If no replica can stand in, the master takes the real lock, provided that the account may stop its writers. */
+  /** If no replica can be paused, the master takes the real lock, provided that the account may stop its writers. */
   async #lock(command: Command, servers: Servers): Promise<Command | null> {
     const why = await this.#snapshot.lock(servers);
     if (why === '') return this.#sayOk(servers);
