@@ -24,7 +24,7 @@ import { Recloner } from './recovery/reclone.ts';
 import { EndedAtStart, openForReads, recover, settle, takeOffline } from './recovery/recovery.ts';
 import { ReportedGtids } from './recovery/reported-gtids.ts';
 import { composeReport, sameExposure } from './report.ts';
-import { standDelayMs, standTurn } from './roles/campaign-turn.ts';
+import { campaignDelayMs, campaignTurn } from './roles/campaign-turn.ts';
 import { closeReaders, demote } from './roles/demotion.ts';
 import { LeaseKeeper } from './roles/lease-keeper.ts';
 import { GivenUp, openForWrites, promote } from './roles/promotion.ts';
@@ -33,7 +33,7 @@ import { stopMysqld } from './roles/shutdown.ts';
 import { handOver } from './roles/switchover.ts';
 import { TakeOver } from './roles/take-over.ts';
 import { StallWatch } from './stalls/stall-watch.ts';
-import { Follower } from './standby/follower.ts';
+import { SourceFollower } from './standby/follower.ts';
 import { storeSetOf } from './store-set.ts';
 import { SuspendDetector } from './suspend-detector.ts';
 import { TaskRunner } from './tasks/task-runner.ts';
@@ -105,7 +105,7 @@ class AgentRunner implements Agent {
   readonly #recloner: Recloner | null;
   readonly #tasks: TaskRunner;
   readonly #applierStop: ApplierStop;
-  readonly #follower: Follower;
+  readonly #follower: SourceFollower;
   readonly #cascadeRepair = new CascadeRepair();
   #role: AgentRole = 'stopped';
   #reason = 'starts';
@@ -166,7 +166,7 @@ class AgentRunner implements Agent {
     };
     this.#tasks = new TaskRunner(this.#context);
     this.#applierStop = new ApplierStop(log);
-    this.#follower = new Follower(this.#context);
+    this.#follower = new SourceFollower(this.#context);
     this.#disk = new DiskProbe(
       () => server.probeDisk(),
       clock,
@@ -184,7 +184,7 @@ class AgentRunner implements Agent {
     });
     this.#recloner = options.reprovision === undefined ? null : new Recloner(options.reprovision);
     this.#incarnation = clock.wall();
-    this.#index = standTurn(options, null);
+    this.#index = campaignTurn(options, null);
     this.#attachedAt = clock.now();
     this.#trustedUntil = clock.now() + lease.takeoverMs;
     this.#stopExits = server.processes.onExit((exit) => this.#onExit(exit));
@@ -354,7 +354,7 @@ class AgentRunner implements Agent {
       attachedMs: now - this.#attachedAt,
       emptyLogMs: this.#emptyLog.look(view !== null && !view.baseline && this.#role === 'replica'),
       wantedMs: this.#wanted.look(view?.baseline === true && (!view.open || (view.membership?.takesOver ?? 0) !== 0)),
-      turn: standTurn(this.#options, view),
+      turn: campaignTurn(this.#options, view),
       bootstrapSet: this.#options.bootstrapSet ?? '',
       index: this.#index,
       lease: this.#options.lease,
@@ -465,7 +465,7 @@ class AgentRunner implements Agent {
   async #stand(epoch: number): Promise<void> {
     const { clock, log, timeline, watch } = this.#context;
     timeline.closed();
-    const waitMs = standDelayMs(this.#options, this.#context.views.view);
+    const waitMs = campaignDelayMs(this.#options, this.#context.views.view);
     await delay(clock, waitMs, this.#action.signal).catch(() => {});
     const now = decide(this.#observe());
     if (now.do !== 'stand' || now.epoch !== epoch || this.#stopping) return; // Another node was faster.

@@ -6,7 +6,7 @@ import { type CascadeChild, qualifiedName } from '../../mysql/binlog/cascaded-de
 import type { AgentReport, ApplierError } from '../../proto/binlogsvr-types.ts';
 import type { AgentContext } from '../context.ts';
 import type { Channel, Row } from '../mysqld/mysqld-admin.ts';
-import { asDoubt } from '../recovery/recovery.ts';
+import { asUnsafe } from '../recovery/recovery.ts';
 
 const ER_KEY_NOT_FOUND = 1032;
 /** A server with very many tables takes its time to list their keys. */
@@ -120,7 +120,7 @@ export class CascadeRepair {
       this.#exhausted = failureOf(channel);
       return false;
     }
-    await admin.work(['STOP REPLICA'], KEYS_MS_MAX).catch(asDoubt('stop replication'));
+    await admin.work(['STOP REPLICA'], KEYS_MS_MAX).catch(asUnsafe('stop replication'));
     this.#request = { children };
     await views.refresh().finally(() => {
       this.#request = null;

@@ -307,7 +307,7 @@ async function checkRolledBack({ server }: AgentContext, gtidExecuted: string): 
 
 /** Lets clients into the replica's mysqld. */
 export async function openForReads({ admin, watch }: AgentContext): Promise<void> {
-  await admin.work(['SET GLOBAL offline_mode = OFF'], ATTACH_MS_MAX).catch(asDoubt('open mysqld for reads'));
+  await admin.work(['SET GLOBAL offline_mode = OFF'], ATTACH_MS_MAX).catch(asUnsafe('open mysqld for reads'));
   await watch.probeNow();
 }
 
@@ -320,7 +320,7 @@ export async function takeOffline({ admin, log }: AgentContext): Promise<void> {
 
 /** Attaches mysqld to the local dump server. A healthy channel, as after an adoption, is left alone. */
 export async function attach({ admin, options, watch }: AgentContext): Promise<void> {
-  const channel = await admin.channel().catch(asDoubt('read the replication status'));
+  const channel = await admin.channel().catch(asUnsafe('read the replication status'));
   if (channel !== null && channel.receiver !== 'OFF' && channel.applier && channel.error === '') return;
   if (channel?.refusal) watch.triesAgain();
   const { logsReplicated = false, semiSync } = watch.probe ?? {};
@@ -333,11 +333,11 @@ export async function attach({ admin, options, watch }: AgentContext): Promise<v
     .work(APPLIER_SETTINGS, ATTACH_MS_MAX)
     .catch(unlessTableIsMissing)
     .then(() => admin.work(statements, ATTACH_MS_MAX))
-    .catch(asDoubt('start replication'));
+    .catch(asUnsafe('start replication'));
   await watch.probeNow();
 }
 
-export function asDoubt(what: string): (error: unknown) => never {
+export function asUnsafe(what: string): (error: unknown) => never {
   return (error) => {
     throw new MysqldUnsafeError(`${what}: ${reasonOf(error)}`, error);
   };

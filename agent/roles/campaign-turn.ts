@@ -5,19 +5,19 @@ import type { NodeAddress } from '../../base/topology.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 
 /** Candidates campaign in their configured order, each this long after the one before. */
-export const STAND_TURN_MS = 50;
+export const CAMPAIGN_TURN_MS = 50;
 /** Jitter keeps two candidates that see different masters from colliding again and again. */
-const STAND_JITTER_MS = 10;
+const CAMPAIGN_JITTER_MS = 10;
 
 type Candidate = Readonly<{ nodes: readonly Pick<NodeAddress, 'id'>[]; self: Pick<NodeAddress, 'id'>; random: Random }>;
 
 /** Returns how long this candidate lets others campaign first. `view` shows whose epoch has ended. */
-export function standDelayMs({ nodes, self, random }: Candidate, view: Pick<View, 'master'> | null): number {
-  return standTurn({ nodes, self }, view) * STAND_TURN_MS + random.below(STAND_JITTER_MS);
+export function campaignDelayMs({ nodes, self, random }: Candidate, view: Pick<View, 'master'> | null): number {
+  return campaignTurn({ nodes, self }, view) * CAMPAIGN_TURN_MS + random.below(CAMPAIGN_JITTER_MS);
 }
 
 /** How many candidates campaign before this one. */
-export function standTurn(
+export function campaignTurn(
   { nodes, self }: Pick<Candidate, 'nodes' | 'self'>,
   view: Pick<View, 'master'> | null,
 ): number {

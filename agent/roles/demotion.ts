@@ -7,7 +7,7 @@ import { MysqldUnsafeError } from '../errors.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { FRESH_FILE } from '../mysqld/replica-channel.ts';
-import { asDoubt, attach } from '../recovery/recovery.ts';
+import { asUnsafe, attach } from '../recovery/recovery.ts';
 import { resumeSyncing } from '../recovery/unsynced-master.ts';
 import { STOP_FOLLOWING } from '../standby/source-channel.ts';
 
@@ -44,12 +44,12 @@ export async function follow(context: AgentContext): Promise<void> {
   const { server, views, admin, watch } = context;
   void context.expose({ servingWrites: false, attachEpoch: 0 });
   if (watch.unsynced) await resumeSyncing(context);
-  else await admin.work(FRESH_FILE, FRESH_FILE_MS_MAX).catch(asDoubt('begin a binlog file'));
+  else await admin.work(FRESH_FILE, FRESH_FILE_MS_MAX).catch(asUnsafe('begin a binlog file'));
   await server.forgetOpened();
   watch.opened(0);
   watch.setStandby(false);
   const probe = await probeOf(context);
-  const view = await views.refresh().catch(asDoubt("compare mysqld's transactions with the log"));
+  const view = await views.refresh().catch(asUnsafe("compare mysqld's transactions with the log"));
   const { relation, extra } = relate(probe.gtidExecuted, view.gtidSet);
   if (relation === 'extra')
     throw new MysqldUnsafeError(`mysqld has executed transactions the store does not know: ${extra}`);
@@ -72,7 +72,7 @@ export async function quiesce(
   if (drainMs === 0 && (await probeOf(context)).semiSync.waiting > 0)
     throw new MysqldUnsafeError('commits are waiting that can no longer reach the log');
   // An applier writes in spite of super_read_only.
-  if (watch.standby) await admin.work([STOP_FOLLOWING], readOnlyMs).catch(asDoubt('stop following the source'));
+  if (watch.standby) await admin.work([STOP_FOLLOWING], readOnlyMs).catch(asUnsafe('stop following the source'));
   // Events write too. Also, MySQL 9.7.4 loses ten seconds if a SHUTDOWN finds the scheduler running here.
   await killSessions(
     context,
@@ -89,7 +89,7 @@ export async function quiesce(
       ],
       readOnlyMs,
     )
-    .catch(asDoubt('make mysqld read-only'));
+    .catch(asUnsafe('make mysqld read-only'));
   const end = clock.now() + drainMs;
   for (;;) {
     const probe = await probeOf(context);
@@ -116,7 +116,7 @@ export async function killSessions(
       ],
       SESSIONS_MS_MAX,
     )
-    .catch(asDoubt('close the sessions'));
+    .catch(asUnsafe('close the sessions'));
   for (const row of results[before.length] ?? []) {
     const id = Number(row['id']);
     if (!Number.isSafeInteger(id)) continue;

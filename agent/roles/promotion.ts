@@ -8,7 +8,7 @@ import { makeAccounts, missingAccounts } from '../mysqld/accounts.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { DETACH_STATEMENTS, FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
-import { asDoubt } from '../recovery/recovery.ts';
+import { asUnsafe } from '../recovery/recovery.ts';
 import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
 import { closeBatchHoles } from '../tasks/batched-apply.ts';
 import { probeOf } from './demotion.ts';
@@ -63,7 +63,7 @@ export async function promote(
   const { admin, watch, views, timeline, log } = context;
   context.become('promoting', `elected for epoch ${epoch}; stops replication`);
   if (watch.probe?.logsReplicated === true) {
-    await admin.work(beginPromotionStatements(), STATEMENT_MS_MAX).catch(asDoubt('switch semi-sync on'));
+    await admin.work(beginPromotionStatements(), STATEMENT_MS_MAX).catch(asUnsafe('switch semi-sync on'));
   }
   void context.expose({ attachEpoch: epoch });
   try {
@@ -72,7 +72,7 @@ export async function promote(
     const fresh = watch.openedFor === 0 ? [] : FRESH_FILE;
     await admin
       .work(['SET GLOBAL offline_mode = ON', ...DETACH_STATEMENTS, ...fresh], STATEMENT_MS_MAX)
-      .catch(asDoubt('stop replication'))
+      .catch(asUnsafe('stop replication'))
       .finally(() => marked);
     if (await marked) await stopSyncing(context);
     stopIf(signal);
@@ -112,7 +112,7 @@ async function probeWithoutHoles(context: AgentContext): Promise<Probe> {
   const close = (): Promise<unknown> => context.admin.work(statements, STATEMENT_MS_MAX);
   // MySQL refuses the statement if the same one, on the agent's other connection, comes between its check and its
   // write.
-  await close().catch(close).catch(asDoubt('close the holes in gtid_executed'));
+  await close().catch(close).catch(asUnsafe('close the holes in gtid_executed'));
   return probe;
 }
 

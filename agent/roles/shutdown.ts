@@ -2,7 +2,7 @@ import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { AgentContext } from '../context.ts';
 import { killAndReap } from '../recovery/kill-and-reap.ts';
-import { asDoubt } from '../recovery/recovery.ts';
+import { asUnsafe } from '../recovery/recovery.ts';
 import { resumeSyncing } from '../recovery/unsynced-master.ts';
 import { killSessions, quiesce, releaseEpoch } from './demotion.ts';
 
@@ -55,7 +55,7 @@ async function prepare(context: AgentContext, epoch: number): Promise<boolean> {
     context.say('shutting down: stopping replication');
     await admin
       .work(['SET GLOBAL offline_mode = ON', 'STOP REPLICA'], STOP_REPLICA_MS_MAX)
-      .catch(asDoubt('stop replication'));
+      .catch(asUnsafe('stop replication'));
   }
   // A connection that is still open when mysqld shuts down costs it ten seconds.
   await context.expose({ reachable: false });

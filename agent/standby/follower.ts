@@ -11,7 +11,7 @@ import { MysqldUnsafeError } from '../errors.ts';
 import type { Query } from '../mysqld/accounts.ts';
 import type { StandbyHost } from '../mysqld/mysqld-server.ts';
 import { FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
-import { asDoubt } from '../recovery/recovery.ts';
+import { asUnsafe } from '../recovery/recovery.ts';
 import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
 import { probeOf } from '../roles/demotion.ts';
 import { openStatements } from '../roles/promotion.ts';
@@ -42,7 +42,7 @@ const RETRY_MS = 10_000;
  * and each commit waits for sync's ack. read_only keeps clients from writing. The steps run in the agent's loop, so
  * that none of them overlaps a change of role.
  */
-export class Follower {
+export class SourceFollower {
   readonly #context: AgentContext;
   readonly #accounts: StandbyAccounts;
   #lookDue = Number.NEGATIVE_INFINITY;
@@ -192,7 +192,7 @@ export class Follower {
     const context = this.#context;
     const { log, server, views, watch } = context;
     const { writes, clients } = openStatements(false, server.startup?.masterSettings);
-    await this.#run([...writes, ...clients], STATEMENT_MS_MAX, signal).catch(asDoubt('open mysqld for writes'));
+    await this.#run([...writes, ...clients], STATEMENT_MS_MAX, signal).catch(asUnsafe('open mysqld for writes'));
     this.#isOpen = true;
     log.event('role', 'the standby cluster accepts writes now', {});
     void views.push();

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { STAND_TURN_MS, standDelayMs } from '../../../../agent/roles/campaign-turn.ts';
+import { CAMPAIGN_TURN_MS, campaignDelayMs } from '../../../../agent/roles/campaign-turn.ts';
 import { nodeId } from '../../../../base/brands.ts';
 import { Prng } from '../../../../base/prng.ts';
 
@@ -7,7 +7,7 @@ test('candidates stand one after the other, the former master is left out', () =
   const random = new Prng(1);
   const nodes = [1, 2, 3].map((id) => ({ id: nodeId(id) }));
   const turnOf = (self: number, master: number) =>
-    Math.floor(standDelayMs({ nodes, self: { id: nodeId(self) }, random }, { master }) / STAND_TURN_MS);
+    Math.floor(campaignDelayMs({ nodes, self: { id: nodeId(self) }, random }, { master }) / CAMPAIGN_TURN_MS);
   expect([turnOf(2, 1), turnOf(3, 1)]).toEqual([0, 1]);
   expect([turnOf(1, 2), turnOf(3, 2)]).toEqual([0, 1]);
   expect([turnOf(1, 0), turnOf(2, 0), turnOf(3, 0)]).toEqual([0, 1, 2]);

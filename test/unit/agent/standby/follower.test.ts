@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { AgentContext } from '../../../../agent/context.ts';
-import { Follower } from '../../../../agent/standby/follower.ts';
+import { SourceFollower } from '../../../../agent/standby/follower.ts';
 import { encodeSource } from '../../../../agent/standby/source.ts';
 import { systemClock } from '../../../../base/system/system-clock.ts';
 import { probe } from '../decide-cases.ts';
@@ -24,7 +24,7 @@ test('a promotion stops the channel, records the end, opens writes, and only the
     view.source = to;
     return { accepted: true };
   };
-  const follower = new Follower({
+  const follower = new SourceFollower({
     admin: { work },
     clock: systemClock,
     log: { event: () => {} },
