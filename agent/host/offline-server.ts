@@ -1,3 +1,5 @@
+// Runs a private mysqld on a data directory that no node is using.
+
 import { randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
