@@ -69,9 +69,8 @@ export type NodeStatus = Readonly<{
   }>;
 }>;
 
-/** Keeps all ports out of the kernel's ephemeral range (32768-60999). Two test files may run at once. */
-let portOffset =
-  Number(process.env['PHXSQL_TEST_PORT_OFFSET'] ?? 7000) + 2000 * (Number(process.env['VITEST_POOL_ID'] ?? 1) - 1);
+/** Keeps all ports out of the kernel's ephemeral range (32768-60999). */
+let portOffset = Number(process.env['PHXSQL_TEST_PORT_OFFSET'] ?? 7000);
 
 /** A cluster that is started the way a user starts it, with its own directory and ports. */
 export class TestCluster implements AsyncDisposable {
@@ -141,6 +140,14 @@ export class TestCluster implements AsyncDisposable {
   static nextOffset(): number {
     portOffset += 100;
     return portOffset;
+  }
+
+  /**
+   * Of two test files that start clusters side by side (vitest.config.ts), one has to call this. VITEST_POOL_ID cannot
+   * tell them apart, because two workers can get the same one at the start of a group.
+   */
+  static useSecondPortRange(): void {
+    portOffset += 2000;
   }
 
   /** Wraps a cluster that was created some other way. */

@@ -19,6 +19,7 @@ describe('an existing server becomes node 1 of a cluster', () => {
   let cluster: TestCluster | null = null;
 
   beforeAll(async () => {
+    TestCluster.useSecondPortRange();
     home = mkdtempSync(join(tmpdir(), 'phx-e2e-adopt-'));
     server = await PlainServer.make(home);
   });
@@ -65,7 +66,9 @@ describe('an existing server becomes node 1 of a cluster', () => {
   test('a table that is not InnoDB is refused with a hint', async () => {
     await server.start(GTIDS);
     await server.stop();
-    expect(await refused()).toMatch(/not InnoDB: shop\.old \(MyISAM\)[\s\S]*hint: ALTER TABLE/);
+    expect(await refused()).toMatch(
+      /not InnoDB: shop\.old \(MyISAM\)[\s\S]*hint: convert each of them with ALTER TABLE/,
+    );
   });
 
   test('a server with gtid_mode OFF is refused with a hint', async () => {
