@@ -95,7 +95,7 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
     expect([await who(reader), await atMaster()]).toEqual(['slave', 'master']);
     await servers.replica.query(`SET GLOBAL gtid_purged = '+${randomUUID()}:1'`);
     expect(await who(reader)).toBe('slave');
-    await expect(atMaster()).rejects.toThrow('what a replica has shown');
+    await expect(atMaster()).rejects.toThrow('may already be visible on a replica');
     await servers.replicate();
     expect(await atMaster()).toBe('master');
   });

@@ -36,7 +36,7 @@ const BAD: readonly (readonly [string, Buffer, RegExp])[] = [
   ['another version', hex(`${V2} 31 11 000c c0000207 c0000201 c738 0cea`), /version 3/],
   ['another command', hex(`${V2} 22 11 000c c0000207 c0000201 c738 0cea`), /command 2/],
   ['addresses that do not fit', hex(`${V2} 21 11 0008 c0000207 c0000201`), /cut off/],
-  ['a header of 64 KiB', hex(`${V2} 21 11 ffff`), /at most 4096/],
+  ['a header of 64 KiB', hex(`${V2} 21 11 ffff`), /the limit is 4096/],
   ['nothing', Buffer.alloc(0), /nothing/],
 ];
 

@@ -54,7 +54,7 @@ test('a node that listens at one address is not called 127.0.1.1 by its own host
     checkOwnName({ host: 'db1', listen }, async () => [{ address, family: 4 }]);
   await expect(start('10.0.0.1', '127.0.1.1')).rejects.toMatchObject({
     message: expect.stringContaining('db1 is 127.0.1.1 here'),
-    hint: expect.stringContaining('give db1 the address 10.0.0.1'),
+    hint: expect.stringContaining('Give db1 the address 10.0.0.1'),
   });
   await start('10.0.0.1', '10.0.0.1');
   await start('0.0.0.0', '127.0.1.1');
