@@ -6,6 +6,7 @@ import type { FromProxy, ToProxy } from '../../proxy/routing/view.ts';
 import { LogPosition } from '../../proxy/split/consistency/log-position.ts';
 import { readFloorFor } from '../../proxy/split/consistency/read-floor.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../proxy/split/host.ts';
+import type { SplitSettings } from '../../proxy/split/split-port.ts';
 import { type ProxyWorker, type ProxyWorkerOptions, startProxyWorker } from '../../proxy/worker.ts';
 import type { NodeConfig } from '../config/config.ts';
 import { givenConfig, LiveConfig } from '../config/live-config.ts';
@@ -30,6 +31,7 @@ export async function runProxy(): Promise<void> {
   const { readOnlyFallback = 'refuse' } = config.proxy;
   const floor = readFloorFor(consistency, position, inheritedSlot(config.proxy.workers));
   const fallsBack = readOnlyFallback === null ? split !== undefined : readOnlyFallback === 'master';
+  const relay = splitOptions(config, live);
   const worker = await startProxyWorker({
     self: config.self,
     listen: { host: config.listen, rw, ro, ...(split === undefined ? {} : { split }) },
@@ -40,9 +42,9 @@ export async function runProxy(): Promise<void> {
     ...(config.proxy.freshReads === 'quorum'
       ? { confirm: (ticket: number) => request({ kind: 'confirm', ticket }) }
       : {}),
-    ...(split === undefined ? {} : { split: { ...splitOptions(config, live), floor } }),
-    ...(fallsBack ? { readOnlyFallback: fallbackOptions(config, live) } : {}),
-    serverAccess: splitOptions(config, live).settings,
+    ...(split === undefined ? {} : { split: { ...relay, floor } }),
+    ...(fallsBack ? { readOnlyFallback: fallbackOptions(relay.settings, live) } : {}),
+    serverAccess: relay.settings,
     clock: fastClock,
     log,
   });
@@ -62,10 +64,13 @@ function request(message: FromProxy): void {
 }
 
 /** The read-only port borrows the statement-aware port's certificates, but not its access rules or rate limits. */
-function fallbackOptions(config: NodeConfig, live: LiveConfig): NonNullable<ProxyWorkerOptions['readOnlyFallback']> {
+function fallbackOptions(
+  settings: SplitSettings,
+  live: LiveConfig,
+): NonNullable<ProxyWorkerOptions['readOnlyFallback']> {
   return {
     limits: live.part(({ split, proxy }) => ({ ...DEFAULT_SPLIT_LIMITS, ...split.limits, ...proxy.limits })),
-    settings: { ...splitOptions(config, live).settings, requireTls: false, access: [], rates: [] },
+    settings: { ...settings, requireTls: false, access: [], rates: [] },
   };
 }
 
