@@ -9,7 +9,7 @@ import type { StatusCollector } from '../status/status-collector.ts';
 import { readJournal } from './journal-file.ts';
 import type { OutageCause } from './outage-cause.ts';
 
-/** Words the cause of a stall on this node, which is the master. */
+/** Describes why commits have stalled on this node, which is the master. */
 
 /** A node or a disk that takes longer than this to answer would also hold up a commit. */
 const ASK_MS = 300;
@@ -48,7 +48,7 @@ export async function causeOfStall(stall: Stall | 'pause', around: Surroundings)
     case 'lock':
       return cause(`a session on ${master} holds or awaits the global read lock (FLUSH TABLES WITH READ LOCK)`);
     case 'commit':
-      return cause(`commits wait inside mysqld on ${master} for example while a large transaction is written`);
+      return cause(`commits are waiting inside mysqld on ${master} which may be writing a large transaction`);
     case 'log':
       return await whyNothingIsChosen(master, around);
   }
