@@ -89,6 +89,11 @@ export class DumpReader {
     return first ?? null;
   }
 
+  /** The arrival time of the newest item that waits for an append, or 0 if that does not end a transaction. */
+  get newestArrivedAt(): number {
+    return this.#pending.at(-1)?.arrivedAt ?? 0;
+  }
+
   /** Whether take() would return an append. */
   get canTake(): boolean {
     return this.#inFlight === null && this.#pending.length > 0;

@@ -171,10 +171,9 @@ export class Sync {
       if (!result.accepted) throw new PhxError(result.code ?? 'UNAVAILABLE', `append refused: ${result.reason}`);
       follows = result.appendSeq;
       if (this.#status.state !== 'attached') attached();
-      const sessions = reader.waiting;
       ack(reader.applied());
       const ended = now();
-      group.appended(sessions, ended - began, ended, this.#options.groupCommitMs ?? 0);
+      group.appended(batch.transactions, reader.waiting, ended - began, ended, this.#options.groupCommitMs ?? 0);
       this.meters.appended(batch, ended);
       this.#countAppend(batch.transactions);
       if (paused && reader.pendingBytes < PENDING_BYTES_MAX / 2) {
@@ -183,17 +182,20 @@ export class Sync {
       }
       pumpLater();
     };
-    const pumpNow = (): void => {
+    const pumpLater = (): void => {
+      if (scheduled || !reader.canTake) return;
+      const waitMs = group.waitMs(reader.waiting, reader.pendingBytes, reader.newestArrivedAt, now());
+      if (waitMs > 0) {
+        cancelWait ??= clock.after(Math.ceil(waitMs), () => {
+          cancelWait = null;
+          pumpLater();
+        });
+        return;
+      }
       cancelWait?.();
       cancelWait = null;
       scheduled = true;
       pump().catch(fail);
-    };
-    const pumpLater = (): void => {
-      if (scheduled || !reader.canTake) return;
-      const waitMs = group.waitMs(reader.waiting, reader.pendingBytes, now());
-      if (waitMs === 0) pumpNow();
-      else cancelWait ??= clock.after(Math.ceil(waitMs), pumpNow);
     };
 
     const begin = async (): Promise<void> => {
@@ -207,6 +209,7 @@ export class Sync {
         file,
         gtidSet: state.gtidSet.encode(),
         onPacket: (payload) => {
+          const { pendingBytes } = reader;
           const repeat = reader.packet(payload);
           if (repeat !== null) {
             ack(repeat);
@@ -216,7 +219,7 @@ export class Sync {
             paused = true;
             connection.pause();
           }
-          pumpLater();
+          if (reader.pendingBytes !== pendingBytes) pumpLater();
         },
       });
       if (file !== '') attached();

@@ -117,7 +117,7 @@ gtid_mode = "OFF"
   it('syncs the commits of a master only if [replication] says so', () => {
     expect(parse(GOOD).replication).toEqual({
       batchApply: true,
-      groupCommitMs: 8,
+      groupCommitMs: 16,
       logReplicaUpdates: false,
       syncMaster: false,
     });
