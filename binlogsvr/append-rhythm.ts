@@ -6,6 +6,8 @@ export const STEADY_APPENDS = 8;
 export const MISS_COST = 200;
 /** The cost if the stream stopped as soon as a message was held, which suggests that the client waits for a replica. */
 export const EARLY_MISS_COST = 2000;
+/** Sync waits for the sessions of an append with several commits (sync/group-commit.ts), so a pause is longer then. */
+export const GROUP_PAUSES = 2;
 /** The cap on credit, so that even a long stream can afford only a few misses in a row. */
 const CREDIT_MAX = 5 * MISS_COST;
 
@@ -18,7 +20,8 @@ const CREDIT_MAX = 5 * MISS_COST;
  * percent for any workload.
  */
 export class AppendRhythm {
-  readonly pauseMs: number;
+  readonly #lonePauseMs: number;
+  #isGroup = false;
   #activeAt = Number.NEGATIVE_INFINITY;
   #run = 0;
   #credit = 0;
@@ -27,7 +30,12 @@ export class AppendRhythm {
 
   /** Appends and their decisions that are closer together than `pauseMs` form a stream. */
   constructor(pauseMs: number) {
-    this.pauseMs = pauseMs;
+    this.#lonePauseMs = pauseMs;
+  }
+
+  /** How long nothing must happen for the stream to have paused. */
+  get pauseMs(): number {
+    return this.#isGroup ? GROUP_PAUSES * this.#lonePauseMs : this.#lonePauseMs;
   }
 
   get isSteady(): boolean {
@@ -39,8 +47,9 @@ export class AppendRhythm {
     return this.#activeAt + this.pauseMs;
   }
 
-  proposed(now: number): void {
+  proposed(now: number, isGroup: boolean): void {
     this.#active(now);
+    this.#isGroup = isGroup;
     this.#run += 1;
     if (this.#credit < CREDIT_MAX) this.#credit += 1;
     if (this.#run > STEADY_APPENDS && this.#credit >= 0) this.#steadyFor += 1;

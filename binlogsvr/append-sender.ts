@@ -62,6 +62,7 @@ export class AppendSender {
   #urgent: InstanceId = NO_INSTANCE;
   /** The followers whose messages are sent at the end of this turn of the event loop. */
   readonly #due = new Set<Follower>();
+  #isGroup = false;
   #cancelTimer: (() => void) | null = null;
 
   /** `voters` returns the number of voters, including this node. */
@@ -75,6 +76,11 @@ export class AppendSender {
     this.#clock = clock;
     this.#voters = voters;
     this.#rhythm = new AppendRhythm(pauseMs);
+  }
+
+  /** Called before an append is proposed. A group is an append that several sessions wait for. */
+  proposing(isGroup: boolean): void {
+    this.#isGroup = isGroup;
   }
 
   accept(to: NodeId, accept: Accept): void {
@@ -141,7 +147,7 @@ export class AppendSender {
         this.#newest = instance;
         this.#votes = [];
         this.#proposedAt = this.#clock.now();
-        this.#rhythm.proposed(this.#proposedAt);
+        this.#rhythm.proposed(this.#proposedAt, this.#isGroup);
       }
     }
     return entries.length === 1 && entries[0]?.instance === this.#newest && this.#newest > this.#urgent;

@@ -34,5 +34,5 @@ export const DEFAULT_PACE: UpkeepPace = {
   sampleInstances: 256,
   purgeMargin: PURGE_MARGIN,
   floorsMs: 10_000,
-  pauseMs: 5,
+  pauseMs: 10,
 };

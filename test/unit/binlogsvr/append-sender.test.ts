@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { epochOf, instanceId, makeBallot, type NodeId, nodeId } from '../../../base/brands.ts';
-import { STEADY_APPENDS } from '../../../binlogsvr/append-rhythm.ts';
+import { GROUP_PAUSES, STEADY_APPENDS } from '../../../binlogsvr/append-rhythm.ts';
 import { AppendSender, BUNDLE_BYTES_MAX, BUNDLE_PAUSES } from '../../../binlogsvr/append-sender.ts';
 import type { Message } from '../../../binlogsvr/paxos/types.ts';
 import { encodeValue } from '../../../binlogsvr/state/value-codec.ts';
@@ -122,6 +122,22 @@ test.each([3, 5])('in a steady stream of %i voters only a majority gets a messag
   const needed = voters >> 1;
   expect(counts.slice(0, needed)).toEqual(Array(needed).fill(100));
   for (const count of counts.slice(needed)) expect(Math.abs(count - 100 / BUNDLE_MS)).toBeLessThanOrEqual(1);
+});
+
+test.each([
+  { isGroup: true, commitMessages: 0 },
+  { isGroup: false, commitMessages: 40 },
+])('only groups form a stream although sync waits between them (%o)', ({ isGroup, commitMessages }) => {
+  const leader = new Leader();
+  leader.sender.proposing(isGroup);
+  for (let i = 0; i < 3 * STEADY_APPENDS + 20; i += 1) {
+    if (i === 3 * STEADY_APPENDS) leader.sent.length = 0;
+    leader.pass(GROUP_PAUSES * PAUSE_MS - 1);
+    leader.commit();
+  }
+  expect(leader.sent.filter(({ message }) => message.kind === 'commit')).toHaveLength(commitMessages);
+  leader.pass(GROUP_PAUSES * PAUSE_MS + 1);
+  expect([...leader.knows.values()]).toEqual([leader.proposed, leader.proposed]);
 });
 
 test('the end of a stream reaches every follower after one pause', () => {
