@@ -160,13 +160,18 @@ export class NodeServices {
     });
     replicatedLog.events.onProgress((from, message) => this.#candidates.heard(from, message));
     this.feed = new ViewFeed(clock, () => this.view());
+    let writtenEpoch = 0;
     replicatedLog.onApplied((applied, state) => {
       this.#tracker.applied(applied, state, clock.now());
       meters.applied(applied);
       const event = logEvent(applied, state);
       if (event !== null) log.event(event.kind, event.what, event.facts);
       this.#candidates.applied(applied);
-      if (applied.value.kind === 'append') this.feed.progressed();
+      // The agent records when the first write of an epoch happened.
+      if (state.lastTransactionIndex === state.appliedIndex && state.epoch !== writtenEpoch) {
+        writtenEpoch = state.epoch;
+        this.feed.sendSoon();
+      }
     });
     replicatedLog.events.onInstalled((state) => this.#tracker.installed(state, clock.now()));
     replicatedLog.events.onChange(() => {
@@ -397,12 +402,10 @@ export class NodeServices {
   }
 
   setSyncStatus(status: SyncStatus): void {
-    // The status that follows each append changes only counters. They are sent with the view that the append has
-    // already scheduled.
+    // The status that follows each append changes only counters. They are sent with the next heartbeat.
     const isCount = this.#sync !== null && status.appends !== this.#sync.appends && status.state === this.#sync.state;
     this.#sync = status;
-    if (isCount) this.feed.progressed();
-    else this.feed.touch();
+    if (!isCount) this.feed.touch();
   }
 
   /** Takes a NodePids (base/ipc.ts) as JSON. */

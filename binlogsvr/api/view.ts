@@ -76,7 +76,7 @@ export function buildView(facts: ViewFacts): View {
 
 /**
  * Returns true if the views differ in something that a subscriber may be waiting for. Such a change is pushed at once.
- * The log's position changes with every append and is pushed at a limited rate.
+ * The log's position, times, counters and lease renewals wait for the next heartbeat.
  */
 export function differsUrgently(a: View, b: View): boolean {
   return (
@@ -99,14 +99,6 @@ export function differsUrgently(a: View, b: View): boolean {
     differ(a.agent, b.agent, 'gtidExecuted') ||
     differ(a.sync, b.sync, 'ackedTransactions', 'ackedMs', 'appends', 'repeatedAcks', 'delayMs')
   );
-}
-
-/**
- * Returns true if the log, or this node's mysqld, has made progress. The only other non-urgent differences are times,
- * counters and lease renewals, which happen twice a second and which no subscriber waits for.
- */
-export function differsInProgress(a: View, b: View): boolean {
-  return a.appendSeq !== b.appendSeq || a.agent?.gtidExecuted !== b.agent?.gtidExecuted || a.purged !== b.purged;
 }
 
 /** Returns true if the objects differ in any field other than those in `but`. */

@@ -17,7 +17,7 @@ import { SkippedTransactions } from './skipped-transactions.ts';
 export const BLOCK_MS_MAX = 100;
 
 /** The load is over when nothing has arrived for this long. */
-export const SILENCE_MS_MAX = 45;
+export const SILENCE_MS_MAX = 70;
 
 /** Tells whether row transactions arrive fast enough that waiting for a batch pays. */
 export class LoadGauge {
@@ -41,8 +41,10 @@ export class LoadGauge {
   }
 }
 
-/** Under load the log is read at this interval, instead of after every append. */
+/** Under load the log is read at this interval for a consumer, instead of after every append. */
 export const FEED_EVERY_MS = 25;
+/** The same for a mysqld that gets batches. Each read wakes its receiver, its coordinator and a worker. */
+export const BATCH_EVERY_MS = 50;
 
 /**
  * Who is waiting for the node's own mysqld.
@@ -161,7 +163,9 @@ export class DumpFeed {
 
   /** Waits until events() should be called again. */
   wait(signal: AbortSignal): Promise<void> {
-    return this.#underLoad ? delay(this.#options.clock, FEED_EVERY_MS, signal) : this.#stream.wait(signal);
+    if (!this.#underLoad) return this.#stream.wait(signal);
+    const { clock, consumer } = this.#options;
+    return delay(clock, consumer ? FEED_EVERY_MS : BATCH_EVERY_MS, signal);
   }
 
   /** An older build that cloned a replica with open holes would apply the members of those batches a second time. */

@@ -10,7 +10,7 @@ import { DEFAULT_PACE, type UpkeepPace } from '../upkeep-pace.ts';
  * Whatever was applied since the last save is applied again after a crash. A node that restarts without a majority
  * knows only the saved part to be chosen.
  */
-const SAVE_EVERY_MS = 100;
+const SAVE_EVERY_MS = 500;
 /** The interval while the log receives nothing but lease renewals. */
 const SAVE_SELDOM_MS = 1_000;
 const SAVE_EVERY_APPLIES = 256;

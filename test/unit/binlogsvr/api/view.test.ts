@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { epochOf, monoMs, nodeId } from '../../../../base/brands.ts';
 import type { Clock } from '../../../../base/ports.ts';
 import { buildView, differsUrgently, type ViewFacts } from '../../../../binlogsvr/api/view.ts';
-import { PROGRESS_MS, ViewFeed } from '../../../../binlogsvr/api/view-feed.ts';
+import { HEARTBEAT_MS, ViewFeed } from '../../../../binlogsvr/api/view-feed.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { MembershipView, SyncStatus, View } from '../../../../proto/binlogsvr-types.ts';
@@ -127,23 +127,21 @@ test('subscribers get it at once, what is urgent in the same turn, and slow ones
   expect(slow.length).toBe(1);
   ready();
   expect(slow.at(-1)?.epoch).toBe(5);
-  // Progress of the log is sent after a delay.
-  facts = { ...facts, state: { ...facts.state, appendSeq: 1 } };
+  // The log's progress, times and counters are sent only with the heartbeat.
+  facts = { ...facts, state: { ...facts.state, appendSeq: 1 }, lagMs: facts.lagMs + 1 };
   feed.touch();
   await turn();
   const before = quick.length;
-  advance(PROGRESS_MS);
+  advance(HEARTBEAT_MS - 1);
+  expect(quick.length).toBe(before);
+  advance(1);
   expect(quick.length).toBe(before + 1);
-  expect(quick.at(-1)?.appendSeq).toBe(1);
-  // Times and counters are sent only with the heartbeat.
-  facts = { ...facts, lagMs: facts.lagMs + 1 };
-  feed.touch();
-  await turn();
-  advance(PROGRESS_MS);
-  expect(quick.length).toBe(before + 1);
-  advance(500);
+  expect(quick.at(-1)).toMatchObject({ appendSeq: 1, lagMs: facts.lagMs });
+  advance(HEARTBEAT_MS);
   expect(quick.length).toBe(before + 2);
-  expect(quick.at(-1)?.lagMs).toBe(facts.lagMs);
+  feed.sendSoon();
+  await turn();
+  expect(quick.length).toBe(before + 3);
   remove();
   feed.close();
 });

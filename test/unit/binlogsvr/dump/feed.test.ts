@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
 import { BATCH_BYTES_MAX } from '../../../../binlogsvr/dump/batcher.ts';
-import { type DumpFeed, FEED_EVERY_MS, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
+import { BATCH_EVERY_MS, type DumpFeed, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
 import { batchHoles, markerUuid } from '../../../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { without } from '../../../script/steps.ts';
@@ -110,10 +110,10 @@ describe('when transactions are sent', () => {
     expect(batchesIn(sent)).toEqual(['18-34', '35-51']);
     expect(feed.at).toBeNull();
     const waited = feed.wait(new AbortController().signal);
-    await log.clock.pass(FEED_EVERY_MS);
+    await log.clock.pass(BATCH_EVERY_MS);
     await waited;
     expect(await unitsOf(feed)).toEqual([]);
-    await log.clock.pass(FEED_EVERY_MS);
+    await log.clock.pass(BATCH_EVERY_MS);
     expect(rowsIn(await unitsOf(feed))).toEqual(range(52, 60));
     expect(feed.at).not.toBeNull();
   });
