@@ -57,6 +57,11 @@ const PROBE_EVERY_MS = 200;
 const PROBE_CALM_MS = 400;
 /** While somebody waits for the next answer (an election, a promotion). */
 const PROBE_HURRIED_MS = 20;
+/**
+ * The replication channel costs mysqld more to report than all the rest of a probe. While mysqld keeps executing
+ * transactions, its applier evidently works, so the channel is read only this often.
+ */
+export const CHANNEL_EVERY_MS = 750;
 /** A master whose probe is this late is pinged, before its renewals would stop (health.ts). */
 const OVERDUE_MS = 600;
 /**
@@ -89,6 +94,8 @@ type Watched = {
   lastHeard: MonoMs;
   probe: Probe | null;
   channel: Channel | null;
+  /** Until then the probes leave out the channel. */
+  channelDueAt: number;
   waitingSince: MonoMs | null;
   loginBlockedSince: MonoMs | null;
   /** GTIDs it no longer counts as executed. */
@@ -141,6 +148,7 @@ export class MysqldWatch {
       lastHeard: now,
       probe: null,
       channel: null,
+      channelDueAt: now,
       waitingSince: null,
       loginBlockedSince: null,
       lost: '',
@@ -298,6 +306,7 @@ export class MysqldWatch {
   /** Runs a probe that starts after this call. Returns null if mysqld does not answer. */
   async probeNow(): Promise<Probe | null> {
     if (this.#probing !== null) await this.#probing;
+    if (this.#watched !== null) this.#watched.channelDueAt = 0;
     return await this.#probe();
   }
 
@@ -325,16 +334,20 @@ export class MysqldWatch {
     const watched = this.#watched;
     if (watched === null) return null;
     const wasUnsynced = watched.unsynced;
+    const keepsChannel = !this.#mode.hurried && this.#clock.now() < watched.channelDueAt;
     try {
       const [answer, channel] = await Promise.all([
         this.#admin.probe(),
-        this.#mode.channel ? this.#admin.channel().catch(() => watched.channel) : null,
+        this.#mode.channel ? this.#channelOf(watched, keepsChannel) : null,
       ]);
       // The marker may have come or gone while the probe was under way.
       const judged = wasUnsynced || watched.unsynced ? answer : pinSyncBinlog(answer);
       const probe = withBatchHoles(judged, watched.attachedWith);
       watched.lost ||= lostBetween(watched.probe?.gtidExecuted ?? '', probe.gtidExecuted);
-      if (watched.probe?.gtidExecuted !== probe.gtidExecuted) watched.advancedAt = this.#clock.now();
+      const advanced = watched.probe?.gtidExecuted !== probe.gtidExecuted;
+      if (advanced) watched.advancedAt = this.#clock.now();
+      if (!advanced || watched.probe === null || !this.#mode.channel) watched.channelDueAt = 0;
+      else if (!keepsChannel) watched.channelDueAt = this.#clock.now() + CHANNEL_EVERY_MS;
       watched.probe = probe;
       watched.channel = channel;
       watched.lastAnswer = this.#clock.now();
@@ -355,6 +368,10 @@ export class MysqldWatch {
       if (watched === this.#watched) this.#changed();
       return null;
     }
+  }
+
+  async #channelOf(watched: Watched, keepsChannel: boolean): Promise<Channel | null> {
+    return keepsChannel ? watched.channel : await this.#admin.channel().catch(() => watched.channel);
   }
 
   #pingIn(ms: number, watched: Watched): void {

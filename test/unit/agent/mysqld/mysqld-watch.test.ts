@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { HEALTH_AGE_MS_MAX } from '../../../../agent/health.ts';
 import type { MysqldAdmin } from '../../../../agent/mysqld/mysqld-admin.ts';
-import { BUSY_MS_MAX, MysqldWatch } from '../../../../agent/mysqld/mysqld-watch.ts';
+import { BUSY_MS_MAX, CHANNEL_EVERY_MS, MysqldWatch } from '../../../../agent/mysqld/mysqld-watch.ts';
 import { watchMode } from '../../../../agent/mysqld/watch-mode.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import type { AgentRole } from '../../../../proto/binlogsvr-types.ts';
@@ -11,12 +11,15 @@ import { probe, view } from '../decide-cases.ts';
 /** A watch of a mysqld that has answered everything for a while. */
 async function watching(role: AgentRole) {
   const clock = new HandClock();
-  const mysqld = { probes: true, pings: true, pinged: 0, answer: probe() };
+  const mysqld = { probes: true, pings: true, pinged: 0, channelReads: 0, answer: probe() };
   const answer = <T>(does: boolean, value: T): Promise<T> =>
     does ? Promise.resolve(value) : Promise.reject(new Error('no answer'));
   const admin: Pick<MysqldAdmin, 'probe' | 'channel' | 'ping'> = {
     probe: () => answer(mysqld.probes, mysqld.answer),
-    channel: async () => null,
+    channel: async () => {
+      mysqld.channelReads += 1;
+      return null;
+    },
     ping: () => {
       mysqld.pinged += 1;
       return answer(mysqld.pings, undefined);
@@ -37,6 +40,30 @@ async function watching(role: AgentRole) {
   };
   return { mysqld, watch, silence };
 }
+
+test('the channel is read seldom while mysqld advances, and at once when it stops or somebody asks', async () => {
+  const { mysqld, watch, silence } = await watching('replica');
+  watch.tune(watchMode('replica', view(), 5, false));
+  const [uuid] = mysqld.answer.gtidExecuted.split(':');
+  let last = 1000;
+  const advance = async (ms: number): Promise<void> => {
+    for (let passed = 0; passed < ms; passed += 100) {
+      mysqld.answer = probe({ gtidExecuted: `${uuid}:1-${last++}` });
+      await silence(100);
+    }
+  };
+  const readsDuring = async (work: () => Promise<unknown>): Promise<number> => {
+    const before = mysqld.channelReads;
+    await work();
+    return mysqld.channelReads - before;
+  };
+  await advance(1000);
+  expect(await readsDuring(() => advance(10 * CHANNEL_EVERY_MS))).toBeOneOf([9, 10]);
+  expect(await readsDuring(() => watch.probeNow())).toBe(1);
+  await advance(400);
+  await silence(400);
+  expect(await readsDuring(() => silence(1000))).toBe(5);
+});
 
 test('a master that answers its probes is not pinged', async () => {
   const { mysqld } = await watching('master');
