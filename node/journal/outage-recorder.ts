@@ -2,6 +2,7 @@ import { readFileSync, statSync } from 'node:fs';
 import { utimes, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { Stall, StallNews } from '../../agent/stalls/stall-news.ts';
+import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { durationText } from '../../base/text/wording.ts';
@@ -17,6 +18,8 @@ import { causeOfStall } from './stall-cause.ts';
 
 /** The cause is looked up this late, so that the lookup takes no processor time from a quick failover. */
 const LOOK_AFTER_MS = 1_000;
+/** If writes resume before that, the clients that have waited for them get this long to themselves. */
+const LOOK_AFTER_RESUME_MS = 200;
 const ASK_MS = 1_000;
 /** How often the state file is touched while writes work, and the cause is looked up again while they do not. */
 const TICK_MS = 5_000;
@@ -71,6 +74,7 @@ export class OutageRecorder {
   /** Lookups and writes run one at a time, so that entries keep their order. */
   #work: Promise<void> = Promise.resolve();
   #waiting = 0;
+  readonly #closing = new AbortController();
   #cancelLook: () => void = () => {};
   #cancelTick: () => void = () => {};
 
@@ -122,6 +126,7 @@ export class OutageRecorder {
 
   /** Records the start of a period whose cause has not been looked up yet. */
   async close(): Promise<void> {
+    this.#closing.abort();
     this.#cancelLook();
     this.#cancelTick();
     this.#pauses.stop();
@@ -170,15 +175,19 @@ export class OutageRecorder {
   }
 
   #resumed(master: LastMaster, at = this.#o.clock.wall()): void {
-    const { self } = this.#o;
+    const { self, clock } = this.#o;
     const [outage, saved] = [this.#outage, this.#saved];
     this.#resumedAt = at;
     this.#outage = null;
     this.#saved = null;
     this.#cancelLook();
+    const waited = delay(clock, LOOK_AFTER_RESUME_MS, this.#closing.signal).catch(() => {});
     this.#queue(async () => {
       if (outage !== null) {
-        if (outage.cause === null) await this.#explain(outage);
+        if (outage.cause === null) {
+          await waited;
+          await this.#explain(outage);
+        }
         const stop = { since: outage.since, cause: outage.cause?.text ?? '', ...stallFact(outage) };
         this.#recordEnd(master, at, outage.last.epoch, stop, true);
       } else if (saved !== null && master.node === self && (saved.stop !== undefined || saved.epoch !== master.epoch)) {
