@@ -31,12 +31,21 @@ export interface Killer {
   visit<T>(target: Backend, act: (backend: BackendSession) => Promise<T>): Promise<T>;
 }
 
+/** The sessions among which an id is looked up: all, or those of the killer's account that came through this node. */
+type Scope = 'all' | 'own';
+
+type Rows = OwnAnswer['rows'];
 type Result = 'killed' | 'absent' | 'unreachable' | Buffer;
 
 /** Kills a client's statement or connection on all servers. Returns the ERR packet for the killer, or null for OK. */
 export async function killSession(killer: Killer, what: 'QUERY' | 'CONNECTION', id: number): Promise<Buffer | null> {
   const { master, replicas } = killer.killTargets;
-  const on = (target: Backend): Promise<Result> => killOn(killer, target, what, id);
+  const scope = master === null ? 'all' : await scopeOf(killer, master, id);
+  if (scope === 'ambiguous') {
+    const message = `Unknown thread id: ${id} (several sessions have this id, so none was killed)`;
+    return encodeErr({ errno: NO_SUCH_THREAD, sqlState: 'HY000', message });
+  }
+  const on = (target: Backend): Promise<Result> => killOn(killer, target, what, id, scope);
   const onMaster = master === null ? Promise.resolve<Result>('absent') : on(master);
   // A session that loses its replica repeats its read elsewhere, unless it has lost its master first.
   if (what === 'CONNECTION') await onMaster;
@@ -62,10 +71,25 @@ export async function sessionIdOf(killer: Killer, threadId: number): Promise<num
   }
 }
 
-async function killOn(killer: Killer, target: Backend, what: string, id: number): Promise<Result> {
+/**
+ * Ids are random, so two sessions can have the same one. The master shows that, because every session is connected to
+ * it. A replica may know only the wrong one of the two.
+ */
+async function scopeOf(killer: Killer, master: Backend, id: number): Promise<Scope | 'ambiguous'> {
+  try {
+    const all = await findAsPort(killer, master, 'PROCESSLIST_ID', hasId(id));
+    if (all !== null && all.length <= 1) return 'all';
+    return (await findAsKiller(killer, master, 'PROCESSLIST_ID', hasId(id))).length <= 1 ? 'own' : 'ambiguous';
+  } catch (error) {
+    if (error instanceof PhxError) return 'all';
+    throw error;
+  }
+}
+
+async function killOn(killer: Killer, target: Backend, what: string, id: number, scope: Scope): Promise<Result> {
   let threadId: number | null = null;
   try {
-    threadId = await threadIdOf(killer, target, id);
+    threadId = await threadIdOf(killer, target, id, scope);
     if (threadId === null) return 'absent';
     await killer.visit(target, (backend) => backend.query(`KILL ${what} ${threadId}`));
     return 'killed';
@@ -80,27 +104,42 @@ async function killOn(killer: Killer, target: Backend, what: string, id: number)
   }
 }
 
-const threadIdOf = (killer: Killer, target: Backend, id: number): Promise<number | null> =>
-  findOne(killer, target, 'PROCESSLIST_ID', `ATTR_VALUE = '${id}'`);
+const hasId = (id: number): string => `ATTR_VALUE = '${id}'`;
 
-/**
- * Null unless exactly one session matches. The port's own account sees all sessions. Where it cannot be used, the
- * killer's account still sees its own sessions that come from the same host, which means through this node.
- */
-async function findOne(killer: Killer, target: Backend, column: string, condition: string): Promise<number | null> {
-  const queryOf = (table: string): string =>
-    `SELECT /*+ MAX_EXECUTION_TIME(5000) SET_VAR(sql_big_selects = ON) */ CONVERT(${column} USING binary) ` +
-    `FROM performance_schema.${table} WHERE ATTR_NAME = '${SESSION_ATTRIBUTE}' AND ${condition} LIMIT 2`;
-  let rows = await killer.queryAsPort(target, queryOf('session_connect_attrs')).catch((error: unknown) => {
-    if (error instanceof ServerRefused) return null;
-    throw error;
-  });
-  if (rows === null || rows.length > 1) {
-    ({ rows } = await killer.visit(target, (backend) => backend.query(queryOf('session_account_connect_attrs'))));
-  }
+const threadIdOf = (killer: Killer, target: Backend, id: number, scope: Scope = 'all'): Promise<number | null> =>
+  findOne(killer, target, 'PROCESSLIST_ID', hasId(id), scope);
+
+/** Null unless exactly one session matches. */
+async function findOne(
+  killer: Killer,
+  target: Backend,
+  column: string,
+  condition: string,
+  scope: Scope = 'all',
+): Promise<number | null> {
+  let rows = scope === 'all' ? await findAsPort(killer, target, column, condition) : null;
+  if (rows === null || rows.length > 1) rows = await findAsKiller(killer, target, column, condition);
   const found = rows.length === 1 ? Number(rows[0]?.[0]) : 0;
   return Number.isInteger(found) && found > 0 ? found : null;
 }
+
+/** The port's own account sees all sessions. Returns null where it cannot be used. */
+function findAsPort(killer: Killer, target: Backend, column: string, condition: string): Promise<Rows | null> {
+  return killer.queryAsPort(target, queryOf('session_connect_attrs', column, condition)).catch((error: unknown) => {
+    if (error instanceof ServerRefused) return null;
+    throw error;
+  });
+}
+
+/** The killer's account sees its own sessions that come from the same host, which means through this node. */
+async function findAsKiller(killer: Killer, target: Backend, column: string, condition: string): Promise<Rows> {
+  const sql = queryOf('session_account_connect_attrs', column, condition);
+  return (await killer.visit(target, (backend) => backend.query(sql))).rows;
+}
+
+const queryOf = (table: string, column: string, condition: string): string =>
+  `SELECT /*+ MAX_EXECUTION_TIME(5000) SET_VAR(sql_big_selects = ON) */ CONVERT(${column} USING binary) ` +
+  `FROM performance_schema.${table} WHERE ATTR_NAME = '${SESSION_ATTRIBUTE}' AND ${condition} LIMIT 2`;
 
 const NO_SUCH_THREAD = 1094;
 const TOO_MANY_CONNECTIONS: ReadonlySet<number> = new Set([1040, 1203, 1226]);

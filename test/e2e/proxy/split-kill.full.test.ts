@@ -105,6 +105,26 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     for (const connection of [victim, killer, stranger]) await connection.end();
   });
 
+  it('spares a session whose id another one has too', async () => {
+    await using proxy = await servers.proxy({ ownPasswords: () => ['own'] });
+    const [bystander, killer] = [await dial(proxy, plain), await dial(proxy, plain)];
+    const id = bystander.threadId;
+    // The twin has not read anything yet, so the replica knows only the bystander.
+    const twin = await dial(proxy, {
+      ...plain,
+      port: servers.master.port,
+      connectAttributes: { phxsql_session: String(id) },
+    });
+    const spared = read(bystander);
+    await running(servers.replica, 1);
+    await expect(killer.query(`KILL QUERY ${id}`)).rejects.toMatchObject({ errno: 1094 });
+    await running(servers.replica, 1);
+    await twin.end();
+    await eventually('the id is unique again', 20_000, () => killer.query(`KILL QUERY ${id}`));
+    expect(await spared).toMatchObject({ errno: 1317 });
+    for (const connection of [bystander, killer]) await connection.end();
+  });
+
   it('works while there is no master', async () => {
     await using proxy = await servers.proxy();
     const [victim, killer] = [await dial(proxy, plain), await dial(proxy, plain)];
