@@ -206,7 +206,7 @@ function decideSettle(mysqld: Running): Action {
     if (mysqld.silentMs > SILENT_MS_MAX) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
     return wait('mysqld does not answer yet');
   }
-  if (!mysqld.probe.superReadOnly) return kill('mysqld is open for writes and not the master');
+  if (!mysqld.probe.superReadOnly) return kill('mysqld accepts writes although this node is not the master');
   if (mysqld.waitingMs > 0) return kill('commits wait for an ack on a mysqld that is not the master', true);
   if (mysqld.probe.pinned !== '') return kill(`mysqld has changed settings: ${mysqld.probe.pinned}`);
   const { difference, sure } = mysqld.xa ?? NO_DIFFERENCE;
@@ -240,7 +240,11 @@ function decideReplica(o: Observation): Action {
   // (docs/SCHEDULES.md 29).
   if (ownsOpenEpoch(o)) {
     if (o.stoodUpon !== view.epoch - 1 && ruleHolds('only-who-stood-promotes')) {
-      return { do: 'release', epoch: view.epoch, reason: `this mysqld did not stand for epoch ${view.epoch}` };
+      return {
+        do: 'release',
+        epoch: view.epoch,
+        reason: `this mysqld was not a candidate in the election for epoch ${view.epoch}`,
+      };
     }
     if (o.suspended) return { do: 'release', epoch: view.epoch, reason: 'the machine was suspended' };
     return { do: 'promote', epoch: view.epoch, gtidSet: view.gtidSet };
@@ -262,7 +266,10 @@ function decideReplica(o: Observation): Action {
       return wait('no master; applying the rest of the log before standing for election');
     }
     const why = lock === '' ? '' : ` (${lock})`;
-    return { do: 'closeReaders', reason: `no master, and nothing executed for ${seconds(stalledMs)}${why}` };
+    return {
+      do: 'closeReaders',
+      reason: `there is no master, and mysqld has executed nothing for ${seconds(stalledMs)}${why}`,
+    };
   }
   if (unlogged !== null) return restartToLog(o, unlogged, XA_TURN_MS, 'before it stands for election');
   return { do: 'stand', epoch: view.epoch, gtidExecuted: mysqld.probe.gtidExecuted };
@@ -319,7 +326,7 @@ export function troubleOfReplica(o: Observation): Action | null {
   if (diverged !== null) return { do: 'fail', reason: diverged, cure: 'reprovision' };
   if (mysqld.relation === 'extra' && mysqld.judged) {
     // The local store may just be behind, as after damage. So settle asks a majority before it judges.
-    return { do: 'settle', reason: `mysqld has executed what this store does not know: ${mysqld.extra}` };
+    return { do: 'settle', reason: `mysqld has executed transactions that this node has not stored: ${mysqld.extra}` };
   }
   const channel = mysqld.channel;
   if (failedInBatches(channel) && o.attachedMs > UNBATCH_MS && o.view?.needsClone === '') {
@@ -362,12 +369,12 @@ function decideBaseline(o: Observation, probe: Probe, view: View): Action {
   const wanted = o.bootstrapSet;
   if (relate(probe.gtidExecuted, wanted).relation !== 'equal' && ruleHolds('founder-is-empty')) {
     if (wanted === '') {
-      return wait('the log is empty but this mysqld holds transactions: only an empty one can found a cluster');
+      return wait('the log is empty but this mysqld holds transactions: only an empty one can start a new cluster');
     }
     return wait(`the adopted server has executed ${probe.gtidExecuted}, not the ${wanted} it was adopted with`);
   }
   const turn = o.index * BASELINE_STAGGER_MS;
-  if (o.emptyLogMs < turn) return wait('the log is empty; waiting for a node listed earlier to found the cluster');
+  if (o.emptyLogMs < turn) return wait('the log is empty; waiting for a node listed earlier to bootstrap the cluster');
   return { do: 'baseline', gtidSet: wanted };
 }
 
@@ -421,7 +428,8 @@ function decideMaster(o: Observation): Action {
   if (probe?.superReadOnly) return { do: 'demote', epoch, release: true, reason: 'super_read_only was switched on' };
   if (to !== 0 && id !== o.handOverDone && o.unhealthy === null) return { do: 'handOver', id, epoch, to };
   if (o.followerIsDue && o.unhealthy === null) return { do: 'followSource' };
-  if (o.unhealthy !== null) return wait(`master of epoch ${epoch}; does not renew: ${o.unhealthy.reason}`);
+  if (o.unhealthy !== null)
+    return wait(`master of epoch ${epoch}; the lease is not being renewed, because ${o.unhealthy.reason}`);
   if (view === null) return wait(`master of epoch ${epoch}; binlogsvr does not answer`);
   // Without a majority no node could do better, and with one another node takes over. The log will show which.
   if (o.unanswered) {

@@ -52,7 +52,7 @@ export async function follow(context: AgentContext): Promise<void> {
   const view = await views.refresh().catch(asUnsafe("compare mysqld's transactions with the log"));
   const { relation, extra } = relate(probe.gtidExecuted, view.gtidSet);
   if (relation === 'extra')
-    throw new MysqldUnsafeError(`mysqld has executed transactions the store does not know: ${extra}`);
+    throw new MysqldUnsafeError(`mysqld has executed transactions that this node has not stored: ${extra}`);
   // A master's set has no holes. If this agent adopted the master, nothing has said so yet.
   watch.holesJudged(probe.gtidExecuted);
   await attach(context);

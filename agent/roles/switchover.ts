@@ -98,7 +98,7 @@ async function undo(context: AgentContext, { epoch, to, id }: SwitchoverOrder, r
   const { admin, watch, views, options, log, timeline } = context;
   log.event('switchover', 'the switchover was rolled back', { epoch, to, id, reason });
   const { view } = views;
-  if (watch.pid === null) throw new MysqldUnsafeError(`mysqld ended while it was being handed over: ${reason}`);
+  if (watch.pid === null) throw new MysqldUnsafeError(`mysqld ended during the switchover: ${reason}`);
   if (view !== null && !(view.open && view.epoch === epoch && view.master === options.self.id)) {
     // The epoch was lost meanwhile. A commit that kept mysqld from closing now waits for ever, as do all behind it.
     await quiesce(context, 0);

@@ -8,7 +8,7 @@ export function objectionToTakeOver(o: Observation): string | null {
   if (mysqld.state === 'none' || mysqld.probe === null || view === null) return 'mysqld does not answer yet';
   const trouble = troubleOfReplica(o);
   if (trouble !== null) return 'reason' in trouble ? trouble.reason : trouble.do;
-  if (mysqld.channel?.applier !== true || mysqld.channel.receiver !== 'ON') return 'its replication does not run';
+  if (mysqld.channel?.applier !== true || mysqld.channel.receiver !== 'ON') return 'its replication is not running';
   const objection = electable(o, mysqld, view);
   if (objection !== null) return objection;
   // Under load this passes in a moment, so any other reason is reported first.

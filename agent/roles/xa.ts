@@ -37,14 +37,14 @@ export function xaDifference(
   const here = new Set(prepared);
   const gone = log.prepared.find(({ xid, gtid }) => !here.has(xid) && executed.contains(gtid));
   if (gone !== undefined) {
-    const where = `the log holds XA transaction ${gone.xid} prepared (${gone.gtid}), mysqld does not`;
+    const where = `the log holds XA transaction ${gone.xid} prepared (${gone.gtid}), but mysqld does not`;
     return { kind: 'gone', words: `${where}: it was resolved here alone` };
   }
   if (!log.complete || (log.last !== '' && !executed.contains(log.last))) return null;
   const known = new Set(log.prepared.map(({ xid }) => xid));
   const more = prepared.find((xid) => !known.has(xid));
   if (more === undefined) return null;
-  return { kind: 'more', words: `mysqld holds XA transaction ${more} prepared, the log does not` };
+  return { kind: 'more', words: `mysqld holds XA transaction ${more} prepared, but the log does not` };
 }
 
 /** A difference, and whether it has lasted. XA RECOVER shows a step only a moment after it was executed. */
@@ -73,5 +73,5 @@ export function xaUnlogged(
   const found = new Set([...prepared, ...(view.xa?.prepared ?? []).map(({ xid }) => xid)]);
   if (found.size === 0) return null;
   const [first] = found;
-  return `XA transactions are prepared (${first}${found.size > 1 ? ` and ${found.size - 1} more` : ''}), whose end this mysqld would not log`;
+  return `XA transactions are prepared (${first}${found.size > 1 ? ` and ${found.size - 1} more` : ''}), and this mysqld would not write their commit or rollback to its binlog`;
 }

@@ -33,7 +33,7 @@ export function candidacy(view: View): string {
   if (agent === null || !agentAlive) return 'its agent does not report';
   if (agent.role !== 'replica') return `it is ${agent.role}`;
   if (needsClone !== '') return needsClone;
-  if (!agent.ioRunning || !agent.sqlRunning) return 'its replication does not run';
+  if (!agent.ioRunning || !agent.sqlRunning) return 'its replication is not running';
   return membership?.standRefusal ?? '';
 }
 

@@ -142,7 +142,7 @@ export class Switchover {
     const id = this.#freshId();
     const undone = (): AgentReport | null => (agent()?.undoneId === id ? agent() : null);
     const ended = (): boolean => over() || undone() !== null;
-    log.info('hands over', { to, epoch, id });
+    log.info('a switchover was ordered', { to, epoch, id });
     orders.handOver(to, epoch, id);
     try {
       await succession.until([to], epoch, ended, deadline);

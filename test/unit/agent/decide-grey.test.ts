@@ -31,7 +31,7 @@ table('no master, and this replica lacks something of the log', [
   ['it executes a large transaction', lagging({ stalledMs: 9_900 }), 'wait', /applying the rest of the log/],
   ['it waits for a lock, not for long', locked({ stalledMs: 1_900 }), 'wait', /applying the rest of the log/],
   ['it waits for a lock', locked({ stalledMs: 2_100 }), 'closeReaders', /2.1 s \(Waiting for table metadata lock\)/],
-  ['nothing moves, and no lock shows', lagging({ stalledMs: 10_100 }), 'closeReaders', /nothing executed for 10.1 s$/],
+  ['nothing moves, and no lock shows', lagging({ stalledMs: 10_100 }), 'closeReaders', /executed nothing for 10.1 s$/],
   [
     'nothing moves, but there is a master',
     observe({ mysqld: running({ relation: 'behind', stalledMs: 60_000 }) }),

@@ -110,7 +110,7 @@ table('replica', [
     'elected, but by a stand of another mysqld (29)',
     observe({ view: mine({ epoch: 6 }), stoodUpon: -1 }),
     'release',
-    /did not stand/,
+    /was not a candidate/,
   ],
   ['elected upon an older stand (29)', observe({ view: mine({ epoch: 7 }), stoodUpon: 5 }), 'release', null],
   ['elected and suspended', observe({ view: mine({ epoch: 6 }), stoodUpon: 5, suspended: true }), 'release', null],
@@ -244,7 +244,7 @@ table('master', [
     'disk stalls',
     asMaster({ unhealthy: { reason: 'the datadir has not taken a write', sinceMs: 500 } }),
     'wait',
-    /does not renew: the datadir/,
+    /not being renewed, because the datadir/,
   ],
   [
     'disk stalls beyond the lease',

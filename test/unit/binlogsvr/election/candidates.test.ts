@@ -104,7 +104,7 @@ describe('the least-lagged candidate', () => {
   test('is none that may not be elected, cannot be now, or is silent', async () => {
     const { clock, candidates, says } = world();
     for (const node of [1, 4, 5]) says(node, 100);
-    says(2, 100, 'its replication does not run');
+    says(2, 100, 'its replication is not running');
     expect(candidates.least()).toBeNull();
     says(3, 100);
     expect(candidates.least()?.node).toBe(3);

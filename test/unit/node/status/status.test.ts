@@ -212,7 +212,8 @@ describe('status', () => {
   it('says why', () => {
     expect(merge(DOWN).nodes.map((node) => node.reason)).toEqual(['no answer', 'not asked', 'not asked']);
     expect(merge(master(), DOWN, DOWN).nodes[0]?.reason).toBe('master that does not serve: no majority of nodes is up');
-    const stalled = 'master of epoch 4; does not renew: no write to the data directory has succeeded for 2000 ms';
+    const stalled =
+      'master of epoch 4; the lease is not being renewed, because no write to the data directory has succeeded for 2000 ms';
     expect(merge(master({ leaseRemainingMs: 0 }, { reason: stalled }), up(2), up(3)).nodes[0]?.reason).toBe(
       `master that does not serve: its lease is over; ${stalled}`,
     );
