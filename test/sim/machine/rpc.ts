@@ -163,6 +163,7 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
           return;
         }
         const push = (view: View): boolean => {
+          if (!server.process.alive) return true;
           lastAt = Math.max(lastAt, this.#kernel.now + this.#delay());
           if (!this.#path.back()) return true;
           this.#kernel.post(lastAt - this.#kernel.now, () => {
@@ -228,8 +229,10 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
         }
         forget = server.process.onDeath(broken);
         server.process.deliver(() => {
-          const done = (value: T): void => answer(() => resolve(value));
-          const failed = (error: unknown): void => answer(() => reject(error));
+          // A kill cannot interrupt JavaScript, so the server's code runs on until its next wait. It sends nothing.
+          const send = (act: () => void): void => (server.process.alive ? answer(act) : undefined);
+          const done = (value: T): void => send(() => resolve(value));
+          const failed = (error: unknown): void => send(() => reject(error));
           try {
             const value = work(server.services, timeoutMs * SERVER_SHARE);
             if (value instanceof Promise) value.then(done, failed);
