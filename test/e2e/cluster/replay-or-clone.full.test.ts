@@ -25,6 +25,8 @@ test.runIf(FULL)('a node without data replays a short log, and clones where the 
 
   // The row that a reader holds stands in for a long log: the replay gets no further, and the data is small.
   await cluster.sql(master.rw, inserts);
+  // The reader must not get its lock on the old data, while the last rows are still on their way.
+  await cluster.converged();
   const started = startWithoutData();
   const reader = await eventually(
     'the table is there, and not all of its rows',
