@@ -80,6 +80,7 @@ export class TestCluster implements AsyncDisposable {
   readonly offset: number;
   /** The status collector and the files it was made from. It is replaced when nodes are added or removed. */
   #collector: { readonly written: string; readonly asks: StatusCollector } | null = null;
+  #destroying: Promise<void> | null = null;
 
   private constructor(dir: string, offset: number) {
     this.dir = dir;
@@ -401,7 +402,15 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Destroys the cluster. With PHXSQL_TEST_KEEP=1 it is only stopped, so that a failure can be investigated. */
-  async destroy(): Promise<void> {
+  /** Calls that overlap share one `cluster destroy`. */
+  destroy(): Promise<void> {
+    this.#destroying ??= this.#destroy().finally(() => {
+      this.#destroying = null;
+    });
+    return this.#destroying;
+  }
+
+  async #destroy(): Promise<void> {
     await this.#collector?.asks.close();
     this.#collector = null;
     if (process.env['PHXSQL_TEST_KEEP']) {

@@ -20,6 +20,7 @@ import { setup } from '../../support/build.ts';
 import { runToEnd, TestCluster } from '../../support/cluster.ts';
 import { median } from '../../support/workloads/writers.ts';
 import { positive, positives } from '../flags.ts';
+import { startCluster } from '../start-cluster.ts';
 import { table } from '../table.ts';
 
 const MIB = 1024 * 1024;
@@ -58,7 +59,7 @@ async function measured(...args: readonly string[]): Promise<Cost> {
 
 setup();
 using work = mkdtempDisposableSync(join(tmpdir(), 'phx-bench-backup-'));
-await using cluster = await TestCluster.start({
+await using cluster = await startCluster({
   config: SETTINGS,
   program: process.env['PHXSQL_TEST_PROGRAM'] as string,
 });

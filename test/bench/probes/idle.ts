@@ -8,10 +8,10 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { TestCluster } from '../../support/cluster.ts';
 import { commitNow, loadAverage } from '../machine.ts';
 import { childrenCpuSeconds, cpuBetween, type Usage, usageOf } from '../proc-usage.ts';
 import { processesOf } from '../rigs/ours.ts';
+import { startCluster } from '../start-cluster.ts';
 
 const { values: flags } = parseArgs({
   options: {
@@ -22,7 +22,7 @@ const { values: flags } = parseArgs({
 });
 
 const began = performance.now();
-const cluster = await TestCluster.start();
+const cluster = await startCluster();
 try {
   const processes = processesOf(await cluster.healthy());
   const up = usageOf(processes);

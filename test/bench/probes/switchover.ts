@@ -19,8 +19,9 @@ import { type LastFailover, lastFailover } from '../../../node/status/last-failo
 import { requestSwitchover } from '../../../node/status/request-switchover.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
-import { kill, runToEnd, TestCluster } from '../../support/cluster.ts';
+import { kill, runToEnd } from '../../support/cluster.ts';
 import { longestGap, Writers } from '../../support/workloads/writers.ts';
+import { startCluster } from '../start-cluster.ts';
 
 const { values: flags } = parseArgs({
   options: {
@@ -45,7 +46,7 @@ const CUT = [1053, 2002, 2003, 2006, 2013];
 
 type Run = { gapMs: number; errors: readonly string[]; timeline: LastFailover | null };
 
-const cluster = await TestCluster.start();
+const cluster = await startCluster();
 const source = statusSourceOf(cluster.dir, existingCluster(cluster.dir));
 const collector = new StatusCollector(source, systemClock);
 let load: ChildProcess | null = null;

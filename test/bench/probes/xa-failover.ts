@@ -9,11 +9,12 @@
  */
 import { setTimeout as pause } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { TestCluster } from '../../support/cluster.ts';
+import type { TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 import { longestGap } from '../../support/workloads/writers.ts';
 import { XaWriters } from '../../support/workloads/xa-writers.ts';
 import { loadAverage } from '../machine.ts';
+import { startCluster } from '../start-cluster.ts';
 
 const { values: flags } = parseArgs({
   options: {
@@ -43,7 +44,7 @@ async function gapOfOneKill(cluster: TestCluster, writers: XaWriters): Promise<n
 async function series(logReplicaUpdates: boolean): Promise<number> {
   const setting = `log_replica_updates = ${logReplicaUpdates}`;
   console.log(`${setting}: killing the master's mysqld ${flags.kills} times`);
-  await using cluster = await TestCluster.start({ config: `[replication]\n${setting}\n` });
+  await using cluster = await startCluster({ config: `[replication]\n${setting}\n` });
   const writers = await XaWriters.start(cluster, Number(flags.clients), HOLD_MS);
   const gaps: number[] = [];
   try {

@@ -3,8 +3,9 @@ import { type AddressInfo, createServer } from 'node:net';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { parse, stringify, type TomlTable } from 'smol-toml';
 import { MachineTarget } from '../../chaos/machine-target.ts';
-import { kill, type Status, TestCluster } from '../../support/cluster.ts';
+import { kill, type Status, type TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
+import { startCluster } from '../start-cluster.ts';
 import { ACCOUNT, ACCOUNT_STATEMENTS, CATCH_UP_MS_MAX, type Rig, type RigProcess, type RunningRig } from './rig.ts';
 
 const CATCH_UP_POLL_MS = 10;
@@ -29,8 +30,7 @@ export function withSettings(settings: string, more: Readonly<Record<string, Tom
 export async function startOurs(
   options?: Parameters<typeof TestCluster.start>[0],
 ): Promise<RunningRig & Readonly<{ cluster: TestCluster }>> {
-  const cluster = await TestCluster.start(options);
-  const down = downAtInterrupt(cluster);
+  const cluster = await startCluster(options);
   const { rw, split } = await cluster.master();
   for (const statement of ACCOUNT_STATEMENTS) await cluster.sql(rw, statement);
   await cluster.healthy();
@@ -42,28 +42,13 @@ export async function startOurs(
     catchUp: () => caughtUp(cluster),
     withReplicaStopped: (write) => withReplicaStopped(cluster, write),
     failing: { start: async () => new BorrowedTarget(cluster), port: 'rw' },
-    down,
+    down: () => cluster.destroy(),
   };
 }
 
 /** Does faults to a cluster that its rig takes down. */
 class BorrowedTarget extends MachineTarget {
   protected override async destroyCluster(): Promise<void> {}
-}
-
-const started: (() => Promise<void>)[] = [];
-
-/** A cluster runs in the background, where Ctrl-C does not reach it. The result destroys it, once. */
-function downAtInterrupt(cluster: TestCluster): () => Promise<void> {
-  let destroyed: Promise<void> | undefined;
-  const down = (): Promise<void> => {
-    destroyed ??= cluster.destroy();
-    return destroyed;
-  };
-  if (started.push(down) === 1) {
-    process.once('SIGINT', () => void Promise.allSettled(started.map((each) => each())).then(() => process.exit(130)));
-  }
-  return down;
 }
 
 export function processesOf({ nodes, master }: Status): readonly RigProcess[] {
