@@ -39,7 +39,7 @@ export const SIM_PIECE: Piece = {
   unitsPerRun: SEEDS_PER_RUN,
   run: simulate,
   rest() {
-    pool?.close();
+    pool?.[Symbol.dispose]();
     pool = null;
   },
 };

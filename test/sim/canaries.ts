@@ -7,7 +7,7 @@ import { someStayAway } from './plans/away-plan.ts';
 import { drawWorld } from './plans/faults.ts';
 import { drawMembers } from './plans/members-plan.ts';
 import { drawUpkeep } from './plans/upkeep-plan.ts';
-import { runInPool } from './pool.ts';
+import type { Pool } from './pool.ts';
 import { runSeed, type SeedJob, type SeedOutcome, type WorldName } from './seed.ts';
 
 /**
@@ -68,7 +68,7 @@ export function isCaught({ by, saying }: Canary, found: Caught | null): boolean 
 /** Returns the first seed that fails with the rule off and passes with it on, or null if there is none in range. */
 export async function hunt(
   { world, rule, seeds, among = () => true, besides }: Canary,
-  processes: number,
+  pool: Pool,
   wanted: (done: number) => boolean = () => true,
 ): Promise<Caught | null> {
   const make = (seed: number): SeedJob => ({ seed, world, rulesOff: [rule] });
@@ -84,7 +84,7 @@ export async function hunt(
       yield make(seed);
     }
   };
-  for await (const outcome of runInPool(jobs(), processes)) {
+  for await (const outcome of pool.run(jobs())) {
     done += 1;
     waiting.set(outcome.seed, outcome);
     for (const [seed, known] of waiting) {

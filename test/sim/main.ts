@@ -10,7 +10,7 @@ import { availableParallelism } from 'node:os';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { CANARIES, type Canary, type Caught, hunt, isCaught } from './canaries.ts';
 import { commitNow } from './commit.ts';
-import { runInPool } from './pool.ts';
+import { Pool, runInPool } from './pool.ts';
 import { runSeed, type SeedJob, type SeedOutcome, WORLD_NAMES, type WorldName, worldOf } from './seed.ts';
 import { shrink } from './shrink.ts';
 import { Tally } from './tally.ts';
@@ -211,10 +211,11 @@ async function runCanaries(): Promise<number> {
   const chosen = CANARIES.filter(({ rule }) => options.rule.length === 0 || options.rule.includes(rule));
   const missed: string[] = [];
   const results = [];
+  using pool = new Pool(options.jobs);
   for (const canary of chosen) {
     if (interrupted) break;
     const started = performance.now();
-    const found = await hunt(canary, options.jobs, (done) => {
+    const found = await hunt(canary, pool, (done) => {
       progress(`${canary.rule}: ${done} of at most ${canary.seeds} seeds`);
       return !interrupted;
     });

@@ -47,7 +47,7 @@ function bundleWorker(): string {
 }
 
 /** Processes that run seeds. Reuse them: they speed up over their first 2,000 seeds, while V8 compiles hot code. */
-export class Pool {
+export class Pool implements Disposable {
   readonly #workers: readonly ChildProcess[];
   #heard: (worker: ChildProcess, outcome: SeedOutcome) => void = () => {};
   #wake: () => void = () => {};
@@ -70,15 +70,17 @@ export class Pool {
   }
 
   /**
-   * Yields outcomes as they arrive, in any order. Only one run may be active, and the pool cannot be reused after a run
-   * that was not consumed to its end.
+   * Yields outcomes as they arrive, in any order. Only one run may be active. If the consumer stops early, the jobs
+   * that the workers already have are finished, and their outcomes are dropped.
    * @throws Error if a worker process exited
    */
   async *run(jobs: Iterable<SeedJob>): AsyncGenerator<SeedOutcome, void, undefined> {
     const iterator = jobs[Symbol.iterator]();
     const outcomes: SeedOutcome[] = [];
     let open = 0;
+    let wanted = true;
     const feed = (worker: ChildProcess): void => {
+      if (!wanted) return;
       const next = iterator.next();
       if (next.done === true) return;
       open += 1;
@@ -92,21 +94,27 @@ export class Pool {
     };
     if (this.#broken !== null) throw this.#broken;
     for (const worker of this.#workers) for (let i = 0; i < AHEAD; i += 1) feed(worker);
-    for (;;) {
-      const outcome = outcomes.shift();
-      if (outcome !== undefined) {
-        yield outcome;
-        continue;
+    try {
+      while (open > 0 || outcomes.length > 0) {
+        const outcome = outcomes.shift();
+        if (outcome !== undefined) yield outcome;
+        else if (this.#broken !== null) throw this.#broken;
+        else await this.#news();
       }
-      if (open === 0) return;
-      if (this.#broken !== null) throw this.#broken;
-      await new Promise<void>((resolve) => {
-        this.#wake = resolve;
-      });
+    } finally {
+      wanted = false;
+      while (open > 0 && this.#broken === null) await this.#news();
     }
   }
 
-  close(): void {
+  /** Resolves when a worker has sent an outcome or has exited. */
+  #news(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#wake = resolve;
+    });
+  }
+
+  [Symbol.dispose](): void {
     for (const worker of this.#workers) {
       worker.removeAllListeners();
       worker.kill('SIGKILL');
@@ -116,10 +124,6 @@ export class Pool {
 
 /** Runs the jobs in `size` new processes, which are killed at the end, even if the consumer stops early. */
 export async function* runInPool(jobs: Iterable<SeedJob>, size: number): AsyncGenerator<SeedOutcome, void, undefined> {
-  const pool = new Pool(size);
-  try {
-    yield* pool.run(jobs);
-  } finally {
-    pool.close();
-  }
+  using pool = new Pool(size);
+  yield* pool.run(jobs);
 }

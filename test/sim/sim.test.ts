@@ -3,11 +3,11 @@
 import { execFileSync } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import { expect, it } from 'vitest';
+import { afterAll, expect, it } from 'vitest';
 import { CANARIES, hunt, isCaught } from './canaries.ts';
 import { commitNow } from './commit.ts';
 import { DEAF_MASTER } from './plans/mysql-faults.ts';
-import { runInPool } from './pool.ts';
+import { Pool } from './pool.ts';
 import { runSeed, type SeedJob, WORLD_NAMES } from './seed.ts';
 import { shrink } from './shrink.ts';
 import { Tally } from './tally.ts';
@@ -38,6 +38,9 @@ const HAPPENS = [
 /** The first seed of this test. It avoids those of `npm run sim`, which starts at 1. */
 const FIRST = 100_000;
 
+const pool = new Pool(availableParallelism());
+afterAll(() => pool[Symbol.dispose]());
+
 function* jobs(seeds: number): Generator<SeedJob> {
   for (let seed = FIRST; seed < FIRST + seeds; seed += 1) yield { seed };
 }
@@ -52,7 +55,7 @@ it(`${SEEDS} seeds: nothing acknowledged is lost, no stale read, well again afte
   const failed: string[] = [];
   const counts = new Tally();
   let passed = 0;
-  for await (const { seed, failure, result } of runInPool(jobs(SEEDS), availableParallelism())) {
+  for await (const { seed, failure, result } of pool.run(jobs(SEEDS))) {
     if (failure !== null) failed.push(await tellOf(seed, failure, failed.length === 0));
     if (result === null) continue;
     passed += 1;
@@ -79,7 +82,7 @@ it.each(WORLD_NAMES)(
       const again = await runSeed({ ...job(seed), trace: true });
       expect(again.trace).toEqual(traced.trace);
     }
-    for await (const { seed, result, failure } of runInPool(seeds.map(job), 2)) {
+    for await (const { seed, result, failure } of pool.run(seeds.map(job))) {
       expect(result?.digest ?? failure).toBe(here.get(seed));
     }
   },
@@ -99,7 +102,7 @@ it('and in another time zone and language, with other hashes and no optimising c
 it.each(CANARIES)(
   'the simulator notices that $rule is switched off, within $seeds seeds, by its checker: $by',
   async (canary) => {
-    const found = await hunt(canary, availableParallelism());
+    const found = await hunt(canary, pool);
     expect(isCaught(canary, found), JSON.stringify(found)).toBe(true);
   },
   600_000,
