@@ -15,21 +15,24 @@ const e2e = {
 /** These end-to-end tests can run in parallel, because they mostly wait and measure no times. */
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
-  'test/e2e/{agent,mysqld,package,page}/**/*.test.ts',
-  'test/e2e/cluster/{adopt,reprovision}.test.ts',
+  'test/e2e/{agent,mysqld,package,page,proxy}/**/*.test.ts',
+  'test/e2e/cluster/{adopt,reprovision,split}.test.ts',
 ];
 
+const QUICK = ['test/*.test.ts', 'test/{unit,script,sim,chaos}/**/*.test.ts'];
+
 /**
- * These quick tests change nothing that another file could notice, so a worker loads the modules once for all of them.
- * Loading them for each file would take longer than most of the tests do.
+ * A worker loads the modules once for all other quick tests, because loading them for each file would take longer than
+ * most of the tests do. These files get a process of their own. They change the environment, replace a global function,
+ * or run the simulator.
  */
-const SHARE_MODULES = [
-  'test/script/**/*.test.ts',
-  'test/unit/{base,mysql,proto,sync}/**/*.test.ts',
-  'test/unit/binlogsvr/{api,election,log,members,paxos,peers,state}/*.test.ts',
-  'test/unit/agent/{applier,mysqld,roles,tasks}/*.test.ts',
-  'test/unit/{agent,binlogsvr}/*.test.ts',
-  'test/unit/node/{config,metrics,status}/*.test.ts',
+const ISOLATED = [
+  'test/*.test.ts',
+  'test/sim/**/*.test.ts',
+  'test/chaos/inflict.test.ts',
+  'test/unit/cli/{local/cluster,commands/cluster/init-hosts}.test.ts',
+  'test/unit/node/{journal/journal,monitor/access,monitor/hooks}.test.ts',
+  'test/unit/support/small-disk.test.ts',
 ];
 
 const unit = {
@@ -47,15 +50,8 @@ const unit = {
 export default defineConfig({
   test: {
     projects: [
-      {
-        test: {
-          ...unit,
-          name: 'unit',
-          include: ['test/*.test.ts', 'test/{unit,sim,chaos}/**/*.test.ts'],
-          exclude: SHARE_MODULES,
-        },
-      },
-      { test: { ...unit, name: 'unit-shared', include: SHARE_MODULES, isolate: false } },
+      { test: { ...unit, name: 'unit', include: ISOLATED } },
+      { test: { ...unit, name: 'unit-shared', include: QUICK, exclude: ISOLATED, isolate: false } },
       {
         test: {
           ...e2e,

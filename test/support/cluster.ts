@@ -144,11 +144,12 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Of two test files that start clusters side by side (vitest.config.ts), one has to call this. VITEST_POOL_ID cannot
-   * tell them apart, because two workers can get the same one at the start of a group.
+   * Each test file that starts clusters side by side with others (vitest.config.ts) needs a range of its own. A file that
+   * does not call this has range 0. VITEST_POOL_ID cannot tell the files apart, because two workers can get the same
+   * one at the start of a group.
    */
-  static useSecondPortRange(): void {
-    portOffset += 2000;
+  static usePortRange(range: 1 | 2): void {
+    portOffset += range * 1000;
   }
 
   /** Wraps a cluster that was created some other way. */

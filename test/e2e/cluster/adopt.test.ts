@@ -19,7 +19,7 @@ describe('an existing server becomes node 1 of a cluster', () => {
   let cluster: TestCluster | null = null;
 
   beforeAll(async () => {
-    TestCluster.useSecondPortRange();
+    TestCluster.usePortRange(2);
     home = mkdtempSync(join(tmpdir(), 'phx-e2e-adopt-'));
     server = await PlainServer.make(home);
   });
