@@ -30,7 +30,7 @@ import { LeaseKeeper } from './roles/lease-keeper.ts';
 import { GivenUp, openForWrites, promote } from './roles/promotion.ts';
 import { move } from './roles/roles.ts';
 import { stopMysqld } from './roles/shutdown.ts';
-import { handOver } from './roles/switchover.ts';
+import { switchOver } from './roles/switchover.ts';
 import { TakeOver } from './roles/take-over.ts';
 import { StallWatch } from './stalls/stall-watch.ts';
 import { SourceFollower } from './standby/follower.ts';
@@ -119,7 +119,7 @@ class AgentRunner implements Agent {
   #trustedUntil: number;
   #stoodUpon = -1;
   /** The last switchover order, and the reason if it was undone. */
-  #handedOver = { id: 0, undone: '' };
+  #lastSwitchover = { id: 0, undone: '' };
   #attachedAt: MonoMs;
   readonly #emptyLog: ConditionTimer;
   readonly #wanted: ConditionTimer;
@@ -233,8 +233,8 @@ class AgentRunner implements Agent {
       incarnation: this.#incarnation,
       takesOver: this.#takeOver.epoch,
       takeOverObjection: this.#takeOver.objection,
-      undoneId: this.#handedOver.undone === '' ? 0 : this.#handedOver.id,
-      undoneReason: this.#handedOver.undone,
+      undoneId: this.#lastSwitchover.undone === '' ? 0 : this.#lastSwitchover.id,
+      undoneReason: this.#lastSwitchover.undone,
       turns: this.#context.timeline.accounts,
       mysqlVersion: this.#recloner?.mysqlVersion ?? '',
       cloneBase: copyBase,
@@ -339,7 +339,7 @@ class AgentRunner implements Agent {
       mysqld,
       stoodUpon: this.#stoodUpon,
       masterEpoch: this.#masterEpoch,
-      handOverDone: this.#handedOver.id,
+      lastSwitchoverId: this.#lastSwitchover.id,
       unhealthy: this.#keeper.unhealthy,
       unanswered: this.#keeper.unanswered,
       suspended: this.#suspend.look(),
@@ -424,10 +424,10 @@ class AgentRunner implements Agent {
         this.#suspend.forget();
         await demote(context, action.epoch, action.release, action.reason);
         return this.#leave();
-      case 'handOver': {
-        this.#handedOver = { id: action.id, undone: '' }; // Whatever the outcome, the order is not run twice.
-        this.#handedOver = { id: action.id, undone: await handOver(context, action) };
-        if (this.#handedOver.undone === '') this.#leave();
+      case 'switchOver': {
+        this.#lastSwitchover = { id: action.id, undone: '' }; // Whatever the outcome, the order is not run twice.
+        this.#lastSwitchover = { id: action.id, undone: await switchOver(context, action) };
+        if (this.#lastSwitchover.undone === '') this.#leave();
         return await context.views.push();
       }
       case 'reprovision':

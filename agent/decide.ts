@@ -52,7 +52,7 @@ export type Observation = Readonly<{
   /** The epoch mysqld is open in (role master) or being opened for. */
   masterEpoch: number;
   /** The last switchover order that was carried out or undone. */
-  handOverDone: number;
+  lastSwitchoverId: number;
   /** Why the lease keeper is not renewing the lease, and since when; null while it is. */
   unhealthy: Readonly<{ reason: string; sinceMs: number }> | null;
   /** Set when the log has accepted none of the lease keeper's renewals for a whole lease. */
@@ -120,7 +120,7 @@ export type Action =
   /** Stop being master: with SQL if no commit waits, otherwise with SIGKILL. `release` also closes the epoch. */
   | Readonly<{ do: 'demote'; epoch: number; release: boolean; reason: string }>
   /** A planned switchover: mysqld is closed, `to` is made master. */
-  | Readonly<{ do: 'handOver'; id: number; epoch: number; to: number }>
+  | Readonly<{ do: 'switchOver'; id: number; epoch: number; to: number }>
   /** Have the dump server repair the DELETE at which the applier has stopped, and attach the applier again. */
   | Readonly<{ do: 'repairDeletes'; reason: string }>
   | Readonly<{ do: 'fail'; reason: string; cure: Remedy }>
@@ -426,7 +426,7 @@ function decideMaster(o: Observation): Action {
   if (o.suspended) return { do: 'demote', epoch, release: true, reason: 'the machine was suspended' };
   const { handOverTo: to = 0, handOverId: id = 0 } = view?.membership ?? {};
   if (probe?.superReadOnly) return { do: 'demote', epoch, release: true, reason: 'super_read_only was switched on' };
-  if (to !== 0 && id !== o.handOverDone && o.unhealthy === null) return { do: 'handOver', id, epoch, to };
+  if (to !== 0 && id !== o.lastSwitchoverId && o.unhealthy === null) return { do: 'switchOver', id, epoch, to };
   if (o.followerIsDue && o.unhealthy === null) return { do: 'followSource' };
   if (o.unhealthy !== null)
     return wait(`master of epoch ${epoch}; the lease is not being renewed, because ${o.unhealthy.reason}`);

@@ -131,8 +131,8 @@ export class NodeServices {
       },
       succession: this.#succession,
       orders: {
-        handOver: (to, epoch, id) => {
-          this.#candidacy.handOver(to, epoch, id);
+        orderSwitchover: (to, epoch, id) => {
+          this.#candidacy.orderSwitchover(to, epoch, id);
           this.feed.touch();
         },
         withdraw: (id) => {
@@ -141,7 +141,7 @@ export class NodeServices {
         },
       },
     });
-    replicatedLog.membership.handOver = this.#switchover.leave.bind(this.#switchover);
+    replicatedLog.membership.switchover = this.#switchover.leave.bind(this.#switchover);
     replicatedLog.events.onSuccession((from, message) => this.#succession.heard(from, message));
     this.#preparedXa = new PreparedXaWatch(replicatedLog, clock, log);
     this.#cloneHold = new CloneHold(replicatedLog.retention.purger, log);

@@ -25,7 +25,7 @@ const OPEN_MS_MAX = 5_000;
 export type SwitchoverOrder = Readonly<{ id: number; epoch: number; to: number }>;
 
 /** '' if the epoch is over. Otherwise the reason why the switchover was undone and this node is still master. */
-export type HandedOver = string;
+export type UndoReason = string;
 
 /**
  * Runs the master's side of a planned switchover. mysqld stays up and becomes a replica of its successor.
@@ -39,7 +39,7 @@ export type HandedOver = string;
  *
  * @throws MysqldUnsafeError if mysqld has to be killed
  */
-export async function handOver(context: AgentContext, order: SwitchoverOrder): Promise<HandedOver> {
+export async function switchOver(context: AgentContext, order: SwitchoverOrder): Promise<UndoReason> {
   const { log, options, clock, timeline, admin } = context;
   const { epoch, to } = order;
   timeline.former.mark('asked');
@@ -94,7 +94,7 @@ async function drained(context: AgentContext, probe: Probe): Promise<void> {
 }
 
 /** Opens mysqld again. Nothing was proposed, and the lease has been renewed all the while. */
-async function undo(context: AgentContext, { epoch, to, id }: SwitchoverOrder, reason: string): Promise<HandedOver> {
+async function undo(context: AgentContext, { epoch, to, id }: SwitchoverOrder, reason: string): Promise<UndoReason> {
   const { admin, watch, views, options, log, timeline } = context;
   log.event('switchover', 'the switchover was rolled back', { epoch, to, id, reason });
   const { view } = views;

@@ -29,7 +29,7 @@ export class Candidacy {
   readonly #clock: Clock;
   /** Since when a new master is wanted, by this node's clock. */
   #wantedSince: number | null = null;
-  #handOver: Readonly<{ to: NodeId; epoch: number; id: number; until: number }> | null = null;
+  #switchover: Readonly<{ to: NodeId; epoch: number; id: number; until: number }> | null = null;
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -46,7 +46,7 @@ export class Candidacy {
     const wanted = !state.open || facts.takeoverInMs <= 0;
     this.#wantedSince = wanted ? (this.#wantedSince ?? now) : null;
     const seat = memberAt(state, self);
-    const order = this.#handOver;
+    const order = this.#switchover;
     const mine = order !== null && order.id !== 0 && state.open && state.master === self && state.epoch === order.epoch;
     return {
       kind: facts.removed ? 'removed' : seat === undefined ? 'none' : kindOf(seat),
@@ -61,15 +61,15 @@ export class Candidacy {
   }
 
   /** Orders the agent to switch over, and keeps this node from campaigning again for a while. */
-  handOver(to: NodeId, epoch: number, id: number): void {
-    this.#handOver = { to, epoch, id, until: this.#clock.now() + LEAVE_MS };
+  orderSwitchover(to: NodeId, epoch: number, id: number): void {
+    this.#switchover = { to, epoch, id, until: this.#clock.now() + LEAVE_MS };
   }
 
   /**
    * Cancels an order that has not begun. An order that has ended the epoch still delays this node's next campaign.
    */
   withdraw(id: number): void {
-    if (this.#handOver?.id === id) this.#handOver = { ...this.#handOver, id: 0 };
+    if (this.#switchover?.id === id) this.#switchover = { ...this.#switchover, id: 0 };
   }
 
   #refusal({ self, state, seriesObjection }: CandidacyFacts, now: number): string {
@@ -79,7 +79,7 @@ export class Candidacy {
       return `this node is ${unelectable(seat)}`;
     }
     if (seriesObjection) return seriesObjection;
-    const leaving = this.#handOver;
+    const leaving = this.#switchover;
     const lately = leaving !== null && now < leaving.until && state.epoch === leaving.epoch;
     return lately ? `it is switching over to node ${leaving.to}` : '';
   }

@@ -18,7 +18,7 @@ const END_MS = 10_000;
 
 /** The order to the agent of this node, as its view shows it. */
 export interface SwitchoverOrders {
-  handOver(to: NodeId, epoch: number, id: number): void;
+  orderSwitchover(to: NodeId, epoch: number, id: number): void;
   withdraw(id: number): void;
 }
 
@@ -81,7 +81,7 @@ export class Switchover {
   async leave(to: NodeId, timeoutMs: number): Promise<void> {
     const now = this.#p.clock.now();
     const { epoch } = this.#p.state();
-    await this.#alone(`handing over to node ${to}`, () =>
+    await this.#alone(`switching over to node ${to}`, () =>
       this.#carryOut(to, epoch, now + timeoutMs * READY_SHARE, now + timeoutMs),
     );
   }
@@ -143,7 +143,7 @@ export class Switchover {
     const undone = (): AgentReport | null => (agent()?.undoneId === id ? agent() : null);
     const ended = (): boolean => over() || undone() !== null;
     log.info('a switchover was ordered', { to, epoch, id });
-    orders.handOver(to, epoch, id);
+    orders.orderSwitchover(to, epoch, id);
     try {
       await succession.until([to], epoch, ended, deadline);
     } finally {

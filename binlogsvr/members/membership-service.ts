@@ -70,8 +70,8 @@ export class Membership {
   }
 
   /** Sets how a master switches over before it removes itself. Without this, the master refuses. */
-  set handOver(handOver: Switchover) {
-    this.#switchover = handOver;
+  set switchover(switchover: Switchover) {
+    this.#switchover = switchover;
   }
 
   /** Every connected peer's last hello. */

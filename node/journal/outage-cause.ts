@@ -34,9 +34,9 @@ export function causeOfOutage(
   }
   const left = ofMaster.findLast(({ kind, facts }) => kind === 'role' && facts['from'] === 'master');
   // The switchover that made this node master may be recent too.
-  const handedOver = ({ kind, facts, at }: JournalEntry): boolean =>
+  const isSwitchover = ({ kind, facts, at }: JournalEntry): boolean =>
     kind === 'switchover' && facts['side'] === 'former' && at >= (left?.at ?? 0);
-  if (ofMaster.some(handedOver)) return cause(`planned switchover from node ${last.node}`);
+  if (ofMaster.some(isSwitchover)) return cause(`planned switchover from node ${last.node}`);
   if (left !== undefined) return cause(`node ${last.node} stopped being the master: ${String(left.facts['reason'])}`);
   const former = status.nodes.find(({ id }) => id === last.node);
   if (former?.reachable !== true) return cause(`${master} is unreachable`);

@@ -74,7 +74,7 @@ export async function runMonitor(): Promise<void> {
     const tls = http.tls || readTokens !== null ? shown : null;
     const action: SwitchoverAction = {
       token,
-      handOver: async (to) => {
+      switchOver: async (to) => {
         const { requestSwitchover } = await import('../status/request-switchover.ts');
         const asked = new StatusCollector(admin, clock);
         try {

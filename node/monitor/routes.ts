@@ -36,7 +36,7 @@ export type Routes = Readonly<Record<string, Handler>>;
 
 const READ_ONLY: SwitchoverAction = {
   token: null,
-  handOver: async () => {
+  switchOver: async () => {
     throw new InvariantError('a switchover without a token');
   },
 };

@@ -10,7 +10,7 @@ export type SwitchoverAction = Readonly<{
   /** Null turns switchover over HTTP off. */
   token: string | null;
   /** Performs the switchover. `to` is 0 for the most up-to-date replica. */
-  handOver: (to: number) => Promise<Readonly<{ result: string; reason?: string }>>;
+  switchOver: (to: number) => Promise<Readonly<{ result: string; reason?: string }>>;
 }>;
 
 /**
@@ -19,7 +19,7 @@ export type SwitchoverAction = Readonly<{
  */
 export async function switchoverAnswer(
   request: HttpRequest,
-  { token, handOver }: SwitchoverAction,
+  { token, switchOver }: SwitchoverAction,
 ): Promise<HttpResponse> {
   if (token === null) return json(403, { reason: 'Switchover over HTTP is off. Set [http] token_file to turn it on.' });
   if (request.shouldUseTls) return requireTls(request);
@@ -29,7 +29,7 @@ export async function switchoverAnswer(
   const to = targetOf(request.body);
   if (to === null) return json(400, { reason: 'The body must be {"to": N}, with 0 for the most up-to-date replica.' });
   try {
-    const outcome = await handOver(to);
+    const outcome = await switchOver(to);
     return json(outcome.result === 'done' ? 200 : 409, withText(outcome));
   } catch (error) {
     if (!(error instanceof PhxError)) throw error;

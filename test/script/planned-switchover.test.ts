@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { AgentContext } from '../../agent/context.ts';
 import { decide } from '../../agent/decide.ts';
 import { MysqldUnsafeError } from '../../agent/errors.ts';
-import { handOver } from '../../agent/roles/switchover.ts';
+import { switchOver } from '../../agent/roles/switchover.ts';
 import { epochOf, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { DEFAULT_LEASE } from '../../base/topology.ts';
@@ -47,7 +47,7 @@ async function planned() {
   world.at(1).onApplied(({ value, accepted }) => {
     if (value.kind === 'transfer' && accepted) sessionsAtTransfer = mysqld.sessions;
   });
-  const undone = await world.done(handOver(context, ORDER));
+  const undone = await world.done(switchOver(context, ORDER));
   await world.until('all know', () => world.allApplied(world.at(1).state.appliedIndex));
   return { undone, sessionsAtTransfer, role: context.role(), masters: masters(world), killed: mysqld.journal };
 }
@@ -82,7 +82,7 @@ async function lostAnswer() {
     await call();
     throw new PhxError('UNAVAILABLE', 'the connection broke');
   });
-  const undone = await world.done(handOver(context, ORDER));
+  const undone = await world.done(switchOver(context, ORDER));
   return { undone, open: mysqld.sessions && mysqld.writable, role: context.role(), epoch: world.at(1).state.epoch };
 }
 
@@ -100,14 +100,14 @@ test('if there was none, the epoch is given back: nobody waits for its lease', a
   const { world, context, mysqld } = await openMaster(() =>
     Promise.reject(new PhxError('UNAVAILABLE', 'the connection broke')),
   );
-  expect(await world.done(handOver(context, ORDER))).toBe('');
+  expect(await world.done(switchOver(context, ORDER))).toBe('');
   expect({ role: context.role(), open: mysqld.sessions }).toEqual({ role: 'replica', open: false });
   expect(world.at(1).state).toMatchObject({ epoch: 1, open: false });
 });
 
 test('refused before anything was proposed, it is undone, and the lease was never given up', async () => {
   const { world, context, mysqld } = await openMaster();
-  const undone = await world.done(handOver(context, { ...ORDER, to: 9 }));
+  const undone = await world.done(switchOver(context, { ...ORDER, to: 9 }));
   expect(undone).toMatch(/node 9 cannot take over/);
   expect({ role: context.role(), open: mysqld.sessions && mysqld.writable }).toEqual({ role: 'master', open: true });
   expect(holders(world)).toEqual([1]);
@@ -117,7 +117,7 @@ test('what still waits for its ack undoes it', async () => {
   const { world, context, mysqld } = await openMaster();
   // T1 is executed but not in the log, as if sync were down.
   mysqld.commit(T(1));
-  expect(await world.done(handOver(context, ORDER))).toMatch(/the log holds/);
+  expect(await world.done(switchOver(context, ORDER))).toMatch(/the log holds/);
   expect({ role: context.role(), open: mysqld.sessions && mysqld.writable }).toEqual({ role: 'master', open: true });
   expect(holders(world)).toEqual([1]);
 });
@@ -134,12 +134,12 @@ test('what still waits for its ack undoes it', async () => {
 async function epochEndsMeanwhile(commitWaits: boolean) {
   const { world, context, mysqld } = await openMaster();
   mysqld.write(T(1));
-  const handing = handOver(context, ORDER).catch((error: unknown) => error);
+  const switching = switchOver(context, ORDER).catch((error: unknown) => error);
   await world.run(300);
   await world.done(world.lease(1).fence(1, true, 1000));
   await world.done(context.views.refresh());
   if (!commitWaits) mysqld.written = []; // T1 was rolled back.
-  return { end: await world.done(handing), role: context.role(), open: mysqld.sessions || mysqld.writable };
+  return { end: await world.done(switching), role: context.role(), open: mysqld.sessions || mysqld.writable };
 }
 
 test('a hand-over whose epoch ended meanwhile does not make a replica of a mysqld on which a commit waits', async () => {

@@ -133,7 +133,7 @@ export function agentOf(world: World, node: number): ScriptedAgent {
     mysqld: watch.facts(view().gtidSet, clock.now(), view().xa),
     stoodUpon: -1,
     masterEpoch: 0,
-    handOverDone: 0,
+    lastSwitchoverId: 0,
     unhealthy: null,
     suspended: false,
     failure: '',

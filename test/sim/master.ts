@@ -123,7 +123,7 @@ export class ScriptedMaster {
   /** The epoch that this process agreed to take over from. If the switchover succeeds, it is master of the next one. */
   #agreed = 0;
   /** The last switchover order, and the reason if it was undone. */
-  #handedOver = { id: 0, undone: '' };
+  #lastSwitchover = { id: 0, undone: '' };
   #tenureUuid = '';
   #gno = 0;
 
@@ -168,7 +168,7 @@ export class ScriptedMaster {
         if (this.#epoch !== 0) {
           const { handOverTo: to = 0, handOverId: id = 0 } = view.membership ?? {};
           if (view.epoch > this.#epoch || (view.epoch === this.#epoch && !view.open)) this.#stepDown('the view');
-          else if (to !== 0 && id !== this.#handedOver.id) await this.#handOver(id, to);
+          else if (to !== 0 && id !== this.#lastSwitchover.id) await this.#switchOver(id, to);
         } else if (!view.baseline) {
           await delay(process.clock, node * 40);
           if (this.#view?.baseline === false) await client.baseline('', CALL_MS);
@@ -195,10 +195,10 @@ export class ScriptedMaster {
    * Follows the agent's steps: close, wait for writes in flight, and transfer. If the transfer is refused, it reopens.
    * If the outcome is unknown, it releases the epoch.
    */
-  async #handOver(id: number, to: number): Promise<void> {
+  async #switchOver(id: number, to: number): Promise<void> {
     const { client, tally, process } = this.#o;
     const epoch = this.#epoch;
-    this.#handedOver = { id, undone: '' };
+    this.#lastSwitchover = { id, undone: '' };
     this.#closed = true;
     const until = process.clock.now() + DRAIN_MS;
     while (this.#writing && process.clock.now() < until) await delay(process.clock, 5);
@@ -209,7 +209,7 @@ export class ScriptedMaster {
         this.#stepDown(`handed over to node ${to}`);
         return;
       }
-      this.#handedOver = { id, undone: refusal };
+      this.#lastSwitchover = { id, undone: refusal };
       this.#closed = false;
       await this.#tell();
     } catch (error) {
@@ -443,7 +443,7 @@ export class ScriptedMaster {
   async #tell(): Promise<void> {
     const { client, data } = this.#o;
     const epoch = this.#epoch;
-    const { id, undone } = this.#handedOver;
+    const { id, undone } = this.#lastSwitchover;
     const report: AgentReport = {
       ...REPORT,
       role: epoch === 0 ? 'replica' : 'master',

@@ -152,7 +152,7 @@ describe.skipIf(CHROMIUM === null)(`the status page${CHROMIUM === null ? ' (no c
       'http',
       {
         token: TOKEN,
-        handOver: async (to) => {
+        switchOver: async (to) => {
           asked.push(to);
           return { result: 'done', to: 1, epoch: 8, reason: '' };
         },

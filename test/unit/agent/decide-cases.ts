@@ -89,7 +89,7 @@ export const observe = (change: Partial<Observation> = {}): Observation => ({
   mysqld: running(),
   stoodUpon: -1,
   masterEpoch: 0,
-  handOverDone: 0,
+  lastSwitchoverId: 0,
   unhealthy: null,
   suspended: false,
   failure: '',

@@ -225,10 +225,10 @@ table('empty log', [
 
 table('master', [
   ['all well', asMaster(), 'wait', /master of epoch 5$/],
-  ['to hand over', asMaster({ view: mine(seat({ handOverTo: 3, handOverId: 7 })) }), 'handOver', null],
+  ['to switch over', asMaster({ view: mine(seat({ handOverTo: 3, handOverId: 7 })) }), 'switchOver', null],
   [
-    'to hand over, which was undone',
-    asMaster({ view: mine(seat({ handOverTo: 3, handOverId: 7 })), handOverDone: 7 }),
+    'to switch over, which was undone',
+    asMaster({ view: mine(seat({ handOverTo: 3, handOverId: 7 })), lastSwitchoverId: 7 }),
     'wait',
     /master of epoch 5$/,
   ],

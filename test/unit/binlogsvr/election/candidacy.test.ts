@@ -74,7 +74,7 @@ describe('standing for election', () => {
 
   test('a master that hands over is told so while it is master, and does not stand again at once', () => {
     const standing = new Candidacy(clock);
-    standing.handOver(nodeId(2), 3, 7);
+    standing.orderSwitchover(nodeId(2), 3, 7);
     expect(standing.view(facts())).toMatchObject({ handOverTo: 2, handOverId: 7 });
     const after = standing.view(facts({ state: state({ open: false }) }));
     expect(after.handOverTo).toBe(0);

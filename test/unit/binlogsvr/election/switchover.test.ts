@@ -59,7 +59,7 @@ class Trio {
   /** What node 1's agent does with an order. */
   onOrder: (to: NodeId, id: number) => void = (to) => this.transferred(to);
   readonly #at: Record<number, Succession> = {};
-  readonly handOver: Switchover;
+  readonly service: Switchover;
 
   constructor() {
     for (const node of [1, 2, 3]) {
@@ -76,7 +76,7 @@ class Trio {
         changed: () => {},
       });
     }
-    this.handOver = new Switchover({
+    this.service = new Switchover({
       self: nodeId(1),
       clock: this.clock,
       log: silentLogger,
@@ -86,8 +86,8 @@ class Trio {
       agent: () => this.agents[1] as AgentReport | null,
       succession: this.succession,
       orders: {
-        handOver: (to, epoch, id) => {
-          this.standing.handOver(to, epoch, id);
+        orderSwitchover: (to, epoch, id) => {
+          this.standing.orderSwitchover(to, epoch, id);
           this.onOrder(to, id);
         },
         withdraw: (id) => this.standing.withdraw(id),
@@ -121,7 +121,7 @@ beforeEach(() => {
 
 describe('a switchover', () => {
   test('to a node that has agreed and is close behind', async () => {
-    expect(await trio.of(trio.handOver.switchover(3, 5000))).toEqual({
+    expect(await trio.of(trio.service.switchover(3, 5000))).toEqual({
       accepted: true,
       code: '',
       reason: '',
@@ -133,7 +133,7 @@ describe('a switchover', () => {
 
   test('to the freshest, if none is named', async () => {
     trio.executed[2] = 5;
-    expect(await trio.of(trio.handOver.switchover(0, 5000))).toMatchObject({ accepted: true, master: 3 });
+    expect(await trio.of(trio.service.switchover(0, 5000))).toMatchObject({ accepted: true, master: 3 });
   });
 
   test('to a node that only comes close, and agrees, while it is waited for', async () => {
@@ -143,7 +143,7 @@ describe('a switchover', () => {
       trio.lagMs[2] = 10;
       trio.agents[2] = { takesOver: 3 };
     });
-    expect(await trio.of(trio.handOver.switchover(2, 5000))).toMatchObject({ accepted: true, master: 2 });
+    expect(await trio.of(trio.service.switchover(2, 5000))).toMatchObject({ accepted: true, master: 2 });
   });
 
   test.each([
@@ -168,14 +168,14 @@ describe('a switchover', () => {
   ])('is refused, with nothing done: %s', async (_, to, change, reason) => {
     change(trio);
     trio.onOrder = () => expect.unreachable('nothing may be closed');
-    const outcome = await trio.of(trio.handOver.switchover(to, 2000));
+    const outcome = await trio.of(trio.service.switchover(to, 2000));
     expect(outcome).toMatchObject({ accepted: false, code: 'MEMBER_REFUSED', master: 1, epoch: 3 });
     expect((outcome as { reason: string }).reason).toMatch(reason);
   });
 
   test('another node says whom to ask', async () => {
     trio.transferred(2);
-    expect(await trio.of(trio.handOver.switchover(3, 2000))).toMatchObject({
+    expect(await trio.of(trio.service.switchover(3, 2000))).toMatchObject({
       accepted: false,
       code: 'NOT_LEADER',
       ask: 2,
@@ -187,7 +187,7 @@ describe('a switchover', () => {
       trio.agents[1] = { undoneId: id, undoneReason: 'a statement holds the lock' };
       trio.succession.reported();
     };
-    expect(await trio.of(trio.handOver.switchover(2, 2000))).toMatchObject({
+    expect(await trio.of(trio.service.switchover(2, 2000))).toMatchObject({
       accepted: false,
       reason: 'undone, node 1 goes on as master: a statement holds the lock',
     });
@@ -197,14 +197,14 @@ describe('a switchover', () => {
 
   test('whose end nobody hears of is unknown', async () => {
     trio.onOrder = () => {};
-    expect(await trio.of(trio.handOver.switchover(2, 2000))).toBe('TIMEOUT');
+    expect(await trio.of(trio.service.switchover(2, 2000))).toBe('TIMEOUT');
   });
 
   test('one at a time', async () => {
     trio.onOrder = () => {};
-    const first = trio.handOver.switchover(2, 2000);
+    const first = trio.service.switchover(2, 2000);
     first.catch(() => {});
-    expect(await trio.of(trio.handOver.switchover(3, 2000), 100)).toMatchObject({ accepted: false, code: 'BUSY' });
+    expect(await trio.of(trio.service.switchover(3, 2000), 100)).toMatchObject({ accepted: false, code: 'BUSY' });
     await trio.clock.run(30_000);
   });
 });

@@ -206,7 +206,7 @@ describe('changes under load', () => {
     const load = new Load(world);
     await world.run(100);
     const lease = world.lease(1);
-    world.at(1).membership.handOver = async (to, timeoutMs) => {
+    world.at(1).membership.switchover = async (to, timeoutMs) => {
       const { epoch, lastTransactionIndex } = world.at(1).state;
       const transfer = (upTo: number): Promise<boolean> =>
         lease.transfer(epoch, to, upTo, timeoutMs).then(

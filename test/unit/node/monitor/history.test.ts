@@ -45,7 +45,7 @@ it('forgets what is older than an hour', () => {
 it('a switchover needs a token that is configured and sent', async () => {
   const ask = (token: string | null, authorization: string | undefined, body = '{"to":2}') => {
     const question = { method: 'POST', path: '/switchover', query: new URLSearchParams(), authorization, body };
-    return switchoverAnswer(question, { token, handOver: async (to) => ({ result: to === 2 ? 'done' : 'refused' }) });
+    return switchoverAnswer(question, { token, switchOver: async (to) => ({ result: to === 2 ? 'done' : 'refused' }) });
   };
   const codes = [
     await ask(null, 'Bearer null'),
