@@ -7,18 +7,12 @@ export type Runtime = Readonly<{ flags: readonly string[]; env: Readonly<Record<
  */
 const young = (mib: number): string => `--max-semi-space-size=${mib}`;
 
-/**
- * The old generation may grow by this much between two full collections. V8's own choice for a small heap is a tenth,
- * so under load it would pause for a full collection every few seconds.
- */
-const OLD_GROWTH = '--heap-growing-percent=60';
-
 /** For components that no binlog passes through. */
 export const SMALL_RUNTIME: Runtime = { flags: [young(4)], env: {} };
 
 /** The binlog that it reads and writes under load is in the young generation too. */
 export const BINLOGSVR_RUNTIME: Runtime = {
-  flags: [young(16), OLD_GROWTH],
+  flags: [young(16)],
   env: {
     // With libuv's four threads, a read of the store would wait behind the writes.
     UV_THREADPOOL_SIZE: '16',
