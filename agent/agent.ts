@@ -459,7 +459,9 @@ class AgentRunner implements Agent {
     if (!this.#stopping) this.#tasks.look();
     if (!this.#stopping) this.#recloner?.watchReplay(this.#context);
     this.#rest.wake();
-    if (this.#takeOver.epoch !== 0) void this.#context.views.push(); // The master is waiting for our progress.
+    // The master is waiting for our progress. The answer is also the view that this probe has to be compared with.
+    const { views } = this.#context;
+    if ((views.view?.membership?.takesOver ?? 0) !== 0) void views.push().then(() => this.#rest.wake());
   }
 
   async #stand(epoch: number): Promise<void> {

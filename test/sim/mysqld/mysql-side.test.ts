@@ -374,3 +374,33 @@ describe('a replica that is sent batches', () => {
     expect([before > 0, stops()]).toEqual([true, before]);
   });
 });
+
+describe('a planned switchover under load', () => {
+  /** Returns the simulated time from the master's last acknowledgement until the log names the successor. */
+  async function msUntilTransfer(seed: number): Promise<number> {
+    const cluster = new Cluster(3, seed);
+    const { kernel } = cluster;
+    const { node, side } = await cluster.masterServes();
+    await cluster.write();
+    let ackedAt = 0;
+    const writing = side.mysqld.connect(cluster.client).then(async (session) => {
+      for (let n = 0; ; n += 1) {
+        await session.write({ load: String(n) });
+        ackedAt = kernel.now;
+      }
+    });
+    writing.catch(() => {});
+    await kernel.runUntil(kernel.now + 1_000 + 17 * seed);
+    const { services, process } = node.server!;
+    const { epoch } = services.replicatedLog.state;
+    process.deliver(() => void services.switchover(0, 5_000).catch(() => {}));
+    await cluster.until('the next epoch', () => services.replicatedLog.state.epoch > epoch);
+    return kernel.now - ackedAt;
+  }
+
+  it("finds a successor that agrees, and does not wait for that node's next regular report", async () => {
+    const times = [];
+    for (let seed = 1; seed <= 12; seed += 1) times.push(Math.round(await msUntilTransfer(seed)));
+    expect(Math.max(...times)).toBeLessThan(60);
+  });
+});
