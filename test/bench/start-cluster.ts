@@ -9,9 +9,11 @@ async function destroyAllAndExit(): Promise<void> {
   process.exit(130);
 }
 
-/** Starts a cluster that is destroyed if the benchmark is interrupted with Ctrl-C. */
+/** Starts a cluster that is destroyed if the benchmark is interrupted or terminated. */
 export function startCluster(options?: Parameters<typeof TestCluster.start>[0]): Promise<TestCluster> {
   const cluster = TestCluster.start(options);
-  if (started.push(cluster) === 1) process.once('SIGINT', () => void destroyAllAndExit());
+  if (started.push(cluster) === 1) {
+    for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => void destroyAllAndExit());
+  }
   return cluster;
 }
