@@ -1,7 +1,7 @@
 /** Lists the backups in a target. This needs no key. */
 import { PhxError } from '../base/errors.ts';
+import { inParallel } from '../base/parallel.ts';
 import { BACKUPS, folderOf, isBackupId, MANIFEST, type Manifest, parseManifest } from './manifest.ts';
-import { inParallel } from './parallel.ts';
 import { readIfThere, type StoredObject, type Target } from './target/target.ts';
 
 const MANIFESTS_AT_ONCE = 8;

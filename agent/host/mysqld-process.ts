@@ -1,7 +1,12 @@
+import { readFileSync } from 'node:fs';
 import { readdir, readFile, readlink, stat } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
+import { inParallel } from '../../base/parallel.ts';
 import { isMissing } from './datadir/durable-file.ts';
+
+/** A failover waits for the search for mysqlds, so this many command lines are read at a time. */
+const READS_AT_ONCE = 16;
 
 /**
  * Returns the pids of every mysqld that was started with our option file: the supervisor's child, or an orphan of an
@@ -9,11 +14,23 @@ import { isMissing } from './datadir/durable-file.ts';
  */
 export async function findMysqlds(defaultsFile: string): Promise<readonly number[]> {
   const found: number[] = [];
-  for (const entry of await readdir('/proc')) {
-    if (!/^\d+$/.test(entry)) continue;
-    if (isOurMysqld(await commandLine(Number(entry)), defaultsFile)) found.push(Number(entry));
-  }
+  const pids = (await readdir('/proc')).filter((entry) => /^\d+$/.test(entry)).map(Number);
+  await inParallel(pids.filter(mayBeProgram), READS_AT_ONCE, async (pid) => {
+    if (await runsWith(pid, defaultsFile)) found.push(pid);
+  });
   return found;
+}
+
+/**
+ * Most processes of a large machine are kernel threads, which have no memory of their own. Unlike a command line, the
+ * size can be read without waiting for the process, and so without the thread pool.
+ */
+function mayBeProgram(pid: number): boolean {
+  try {
+    return !readFileSync(`/proc/${pid}/statm`, 'utf8').startsWith('0 ');
+  } catch {
+    return true;
+  }
 }
 
 /** `pid` is a mysqld that was started with our option file. */

@@ -13,7 +13,7 @@ import {
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { inParallel } from '../parallel.ts';
+import { inParallel } from '../../base/parallel.ts';
 import { blocksOf } from './blocks.ts';
 import { type Bytes, byName, chunksOf, MissingObjectError, type StoredObject, type Target } from './target.ts';
 import type { S3Location } from './target-url.ts';

@@ -3,9 +3,9 @@ import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
-import { inParallel } from '../../../backup/parallel.ts';
 import { openTarget } from '../../../backup/target/open-target.ts';
 import { readIfThere, type Target } from '../../../backup/target/target.ts';
+import { inParallel } from '../../../base/parallel.ts';
 import { type S3Server, startS3Server } from '../../support/s3-server.ts';
 import { FULL } from '../../support/tier.ts';
 

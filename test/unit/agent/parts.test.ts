@@ -1,7 +1,8 @@
+import { spawn } from 'node:child_process';
 import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { DiskProbe } from '../../../agent/disk-probe.ts';
 import { type Health, objection } from '../../../agent/health.ts';
 import { writtenIn } from '../../../agent/host/disk-writes.ts';
@@ -352,6 +353,18 @@ describe('processes and locks', () => {
     expect(await runsWith(process.pid, join(dir, 'my.cnf'))).toBe(false);
     expect(await startTicks(process.pid)).toBeGreaterThan(0);
     expect(await startTicks(2 ** 30)).toBeNull();
+  });
+
+  test('every mysqld with our option file is found', async () => {
+    const myCnf = join(dir, 'my.cnf');
+    const start = (file: string) =>
+      spawn('sh', ['-c', 'read line', 'sh', `--defaults-file=${file}`], { argv0: 'mysqld' });
+    const ours = Array.from({ length: 20 }, () => start(myCnf));
+    const other = start(`${myCnf}.other`);
+    onTestFinished(() => {
+      for (const child of [...ours, other]) child.kill();
+    });
+    expect(new Set(await findMysqlds(myCnf))).toEqual(new Set(ours.map(({ pid }) => pid)));
   });
 
   test('the mark of an open mysqld names one process', async () => {
