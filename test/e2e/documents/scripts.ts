@@ -402,6 +402,7 @@ export const DEVELOPERS: readonly Step[] = [
   until('npm run bench -- --only consistency --seconds 4', /\d/),
   // The run above was stopped before its first pass, so there is nothing to report.
   { command: 'npm run bench -- --report', codes: [2] },
+  until('npm run bench -- --soak', /inserts\/s/),
   until('npm run bench:switchover', /\d/),
   until('npm run bench:proposals', /\d/),
   until('npm run bench:codecs', /ns|µs/),
