@@ -5,12 +5,13 @@ import { Kernel } from './kernel.ts';
 import { Machine, SimProcess } from './process.ts';
 import { SimBinlogsvrClient } from './rpc.ts';
 
-test('a subscription ends with a frozen server that dies before it has read the request', async () => {
+/** Returns a client and the process of its server. A message between them takes `delayMs`. */
+function connect(delayMs: number, services: object = {}) {
   const kernel = new Kernel(1);
   const machine = new Machine(kernel, 'node 1');
-  const server = { process: new SimProcess(kernel, 'binlogsvr', machine), services: {} as NodeServices };
+  const server = { process: new SimProcess(kernel, 'binlogsvr', machine), services: services as NodeServices };
   const caller = new SimProcess(kernel, 'agent', machine);
-  const profile = { delayMs: [1, 1], requestLost: 0, replyLost: 0 } as const;
+  const profile = { delayMs: [delayMs, delayMs], requestLost: 0, replyLost: 0 } as const;
   const client = new SimBinlogsvrClient(
     kernel,
     caller,
@@ -18,6 +19,11 @@ test('a subscription ends with a frozen server that dies before it has read the 
     () => profile,
     new Tally(),
   );
+  return { kernel, server, client };
+}
+
+test('a subscription ends with a frozen server that dies before it has read the request', async () => {
+  const { kernel, server, client } = connect(1);
   server.process.freeze(1000);
   let ended: unknown = null;
   client
@@ -32,24 +38,12 @@ test('a subscription ends with a frozen server that dies before it has read the 
 });
 
 test('a server that is killed while it handles a call does not answer it', async () => {
-  const kernel = new Kernel(1);
-  const machine = new Machine(kernel, 'node 1');
-  const process = new SimProcess(kernel, 'binlogsvr', machine);
-  const barrier = async () => {
-    process.kill('killed');
+  const barrier = async (): Promise<object> => {
+    server.process.kill('killed');
     return {};
   };
-  const server = { process, services: { barrier } as unknown as NodeServices };
-  const caller = new SimProcess(kernel, 'agent', machine);
-  // The answer would arrive at once, and so before the news of the broken connection.
-  const profile = { delayMs: [0, 0], requestLost: 0, replyLost: 0 } as const;
-  const client = new SimBinlogsvrClient(
-    kernel,
-    caller,
-    () => server,
-    () => profile,
-    new Tally(),
-  );
+  // Without a delay, an answer would arrive before the client notices the broken connection.
+  const { kernel, server, client } = connect(0, { barrier });
   const outcome = client.barrier(1000).catch((error: unknown) => error);
   await kernel.runUntil(200);
   expect(await outcome).toMatchObject({ code: 'UNAVAILABLE' });

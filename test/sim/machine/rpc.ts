@@ -229,10 +229,10 @@ export class SimBinlogsvrClient implements BinlogsvrClient {
         }
         forget = server.process.onDeath(broken);
         server.process.deliver(() => {
-          // A kill cannot interrupt JavaScript, so the server's code runs on until its next wait. It sends nothing.
-          const send = (act: () => void): void => (server.process.alive ? answer(act) : undefined);
-          const done = (value: T): void => send(() => resolve(value));
-          const failed = (error: unknown): void => send(() => reject(error));
+          // A simulated kill cannot interrupt JavaScript, so a dead server may still finish the call. deliver() then
+          // drops its answer.
+          const done = (value: T): void => server.process.deliver(() => answer(() => resolve(value)));
+          const failed = (error: unknown): void => server.process.deliver(() => answer(() => reject(error)));
           try {
             const value = work(server.services, timeoutMs * SERVER_SHARE);
             if (value instanceof Promise) value.then(done, failed);
