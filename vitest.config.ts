@@ -22,9 +22,8 @@ const SIDE_BY_SIDE = [
 const QUICK = ['test/*.test.ts', 'test/{unit,script,sim,chaos}/**/*.test.ts'];
 
 /**
- * A worker loads the modules once for all other quick tests, because loading them for each file would take longer than
- * most of the tests do. These files get a process of their own. They change the environment, replace a global function,
- * or run the simulator.
+ * Each of these files gets a process of its own, because it changes the environment, replaces a global function or runs
+ * the simulator. All other quick tests share their worker's modules, which take longer to load than most tests to run.
  */
 const ISOLATED = [
   'test/*.test.ts',

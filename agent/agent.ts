@@ -459,7 +459,8 @@ class AgentRunner implements Agent {
     if (!this.#stopping) this.#tasks.look();
     if (!this.#stopping) this.#recloner?.watchReplay(this.#context);
     this.#rest.wake();
-    // The master is waiting for our progress. The answer is also the view that this probe has to be compared with.
+    // During a switchover the master waits for this node's progress, so each probe is reported at once. binlogsvr
+    // answers with a fresh view. Without one, mysqld seems to be ahead of the log, and this node would not agree.
     const { views } = this.#context;
     if ((views.view?.membership?.takesOver ?? 0) !== 0) void views.push().then(() => this.#rest.wake());
   }

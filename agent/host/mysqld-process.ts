@@ -22,8 +22,8 @@ export async function findMysqlds(defaultsFile: string): Promise<readonly number
 }
 
 /**
- * Most processes of a large machine are kernel threads, which have no memory of their own. Unlike a command line, the
- * size can be read without waiting for the process, and so without the thread pool.
+ * Returns false for a kernel thread, which has no memory of its own. On a large machine, most processes are kernel
+ * threads. Reading a command line can block while its process hangs, but reading the size cannot, so it is synchronous.
  */
 function mayBeProgram(pid: number): boolean {
   try {

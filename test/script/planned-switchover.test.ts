@@ -142,7 +142,7 @@ async function epochEndsMeanwhile(commitWaits: boolean) {
   return { end: await world.done(switching), role: context.role(), open: mysqld.sessions || mysqld.writable };
 }
 
-test('a hand-over whose epoch ended meanwhile does not make a replica of a mysqld on which a commit waits', async () => {
+test('a switchover whose epoch ended meanwhile does not make a replica of a mysqld on which a commit waits', async () => {
   expect(await epochEndsMeanwhile(true)).toEqual({
     end: new MysqldUnsafeError('commits are waiting that can no longer reach the log'),
     role: 'demoting',

@@ -402,8 +402,10 @@ export class TestCluster implements AsyncDisposable {
     );
   }
 
-  /** Destroys the cluster. With PHXSQL_TEST_KEEP=1 it is only stopped, so that a failure can be investigated. */
-  /** Calls that overlap share one `cluster destroy`. */
+  /**
+   * Destroys the cluster. With PHXSQL_TEST_KEEP=1 it is only stopped, so that a failure can be investigated. A call
+   * during another one waits for that one.
+   */
   destroy(): Promise<void> {
     this.#destroying ??= this.#destroy().finally(() => {
       this.#destroying = null;
