@@ -5,7 +5,7 @@ import { FAULTS } from './failover.ts';
 import { cellsOf, median, type Results, type Summary, summarise, titleOfRun, workOf } from './matrix.ts';
 import { RIGS } from './rigs/all.ts';
 import type { Workload } from './sysbench.ts';
-import { GAP_MS_MAX, judge, masterPssMiB, OURS, PSS_MIB_MAX, TARGETS } from './targets.ts';
+import { judge, masterPssMiB, OURS, RELEASED, TARGETS } from './targets.ts';
 
 /** The set-up that all ratios refer to. */
 const BASE = 'semi-sync';
@@ -91,21 +91,25 @@ function targetTable(results: Results): string {
   return rows.length === 0 ? '' : table(['target', 'PhxSQL', 'the other', 'ratio', 'must', 'aim'], rows);
 }
 
-/** Our write gaps and our memory, beside their bounds. */
+/** Our median write gap may not exceed the longest of the release, nor may we need more memory than it did. */
 function boundTable(results: Results): string {
-  const ours = results.passes.filter(({ rig }) => rig === OURS);
   const rows = Object.entries(FAULTS).flatMap(([kind, title]) => {
-    const gaps = ours.flatMap(({ gapsMs }) => gapsMs?.[kind] ?? []);
-    if (gaps.length === 0) return [];
-    const most = GAP_MS_MAX[kind]!;
-    return [[`ms without a write: ${title}`, withSpread(gaps), `${round(most)} ${verdict(median(gaps) <= most)}`]];
+    const [ours, released] = [gapsOf(results, OURS, kind), gapsOf(results, RELEASED, kind)];
+    if (ours.length === 0 || released.length === 0) return [];
+    const met = median(ours) <= Math.max(...released);
+    return [[`ms without a write: ${title}`, withSpread(ours), withSpread(released), verdict(met)]];
   });
-  const pss = masterPssMiB(results);
-  if (pss !== null) {
+  const [ours, released] = [masterPssMiB(results, OURS), masterPssMiB(results, RELEASED)];
+  if (ours !== null && released !== null) {
     const title = "MiB (PSS) of the master's node without mysqld, the most of any run";
-    rows.push([title, round(pss), `${PSS_MIB_MAX} ${verdict(pss <= PSS_MIB_MAX)}`]);
+    rows.push([title, round(ours), round(released), verdict(ours <= released)]);
   }
-  return rows.length === 0 ? '' : table(['write gaps and memory', 'PhxSQL (least–most)', 'at most'], rows);
+  const heading = ['write gaps and memory', 'PhxSQL (least–most)', 'release 0.1.0', 'no worse'];
+  return rows.length === 0 ? '' : table(heading, rows);
+}
+
+function gapsOf({ passes }: Results, rig: string, fault: string): readonly number[] {
+  return passes.filter((pass) => pass.rig === rig).flatMap(({ gapsMs }) => gapsMs?.[fault] ?? []);
 }
 
 function withSpread(values: readonly number[]): string {
@@ -131,14 +135,11 @@ function ownCostTable(results: Results): string {
   return rows.length === 0 ? '' : table([...heading, ...cpu], rows);
 }
 
-function gapTable({ passes }: Results): string {
-  const rigs = [...new Set(passes.filter(({ gapsMs }) => gapsMs !== undefined).map(({ rig }) => rig))];
+function gapTable(results: Results): string {
+  const rigs = [...new Set(results.passes.filter(({ gapsMs }) => gapsMs !== undefined).map(({ rig }) => rig))];
   const rows = Object.entries(FAULTS).map(([kind, title]) => [
     title,
-    ...rigs.map((name) => {
-      const gaps = passes.filter(({ rig }) => rig === name).flatMap(({ gapsMs }) => gapsMs?.[kind] ?? []);
-      return withSpread(gaps);
-    }),
+    ...rigs.map((name) => withSpread(gapsOf(results, name, kind))),
   ]);
   return rigs.length === 0 ? '' : table(['ms without an acknowledged write (least–most)', ...rigs.map(titleOf)], rows);
 }

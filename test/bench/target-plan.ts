@@ -1,18 +1,20 @@
 import { type Plan, type Run, sameRun, type Work } from './matrix.ts';
 import type { Workload } from './sysbench.ts';
-import { GAPS, OURS, type Side, TARGETS } from './targets.ts';
+import { GAPS, OURS, RELEASED, type Side, TARGETS } from './targets.ts';
 
 /** Set-ups that are compared with each other follow each other closely, because a machine's speed drifts. */
 const RIG_ORDER = [
   'haproxy',
   'phxsql-session',
   'phxsql-global',
+  RELEASED,
   OURS,
   'semi-sync',
   'semi-sync-haproxy',
   'semi-sync-tuned',
   'group-replication',
 ];
+const GAP_RIGS = [RELEASED, OURS];
 /** Their table takes long to load, so they stay up for all their rounds. */
 const KEPT_UP = ['small-pool', 'small-pool-unbatched'];
 /** Inserts come last, so the other workloads find tables of the same size in every set-up. */
@@ -33,7 +35,7 @@ export function targetPlan({ names, threads, rounds, seconds }: TargetChoice): P
     .filter((side) => !('run' in side) || (threads?.includes(side.run.threads) ?? true));
   const failover = names.includes(GAPS);
   const rigs = [...RIG_ORDER, ...KEPT_UP].filter(
-    (rig) => sides.some((side) => side.rig === rig) || (failover && rig === OURS),
+    (rig) => sides.some((side) => side.rig === rig) || (failover && GAP_RIGS.includes(rig)),
   );
   const work = Object.fromEntries(rigs.map((rig) => [rig, workFor(rig, sides, failover)]));
   const runs = Object.values(work).flatMap((each) => each.runs);
@@ -55,7 +57,7 @@ function workFor(rig: string, all: readonly Side[], failover: boolean): Work {
   return {
     runs: runs.filter((run, i) => runs.findIndex((other) => sameRun(run, other)) === i).sort(byOrder),
     backlogs: sides.flatMap((side) => ('backlog' in side ? [side.backlog] : [])),
-    gaps: failover && rig === OURS,
+    gaps: failover && GAP_RIGS.includes(rig),
   };
 }
 

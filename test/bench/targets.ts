@@ -3,6 +3,7 @@ import { BACKLOGS, type BacklogKind } from './probes/backlog.ts';
 import type { Workload } from './sysbench.ts';
 
 export const OURS = 'phxsql';
+export const RELEASED = 'release';
 
 /** One figure of one set-up: that of a run of sysbench, or the rate at which a replica works off a backlog. */
 export type Side = Readonly<{ rig: string } & ({ run: Run } | { backlog: BacklogKind })>;
@@ -15,7 +16,7 @@ export type Target = Readonly<{
   ours: Side;
   peer: Side;
   measure: 'tps' | 'latencyMs';
-  /** Null for a row that only shows a cost. */
+  /** Null for a row that only informs. */
   must: number | null;
   aim: number | null;
 }>;
@@ -25,8 +26,8 @@ function throughput(
   name: string,
   workload: Workload,
   [rig, peerTitle]: readonly [string, string],
-  musts: readonly [number, number],
-  aim: number,
+  musts: readonly [number, number] | null,
+  aim: number | null,
   port: Pick<Run, 'port'> = {},
 ): readonly Target[] {
   return [16, 64].map((threads, i) => ({
@@ -35,7 +36,7 @@ function throughput(
     ours: { rig: OURS, run: { workload, threads, ...port } },
     peer: { rig, run: { workload, threads } },
     measure: 'tps',
-    must: musts[i]!,
+    must: musts?.[i] ?? null,
     aim,
   }));
 }
@@ -82,6 +83,7 @@ export const TARGETS: readonly Target[] = [
   ...throughput('insert', 'oltp_insert', SEMI_SYNC, [1.5, 1.7], 2.2),
   ...throughput('insert-tuned', 'oltp_insert', ['semi-sync-tuned', 'tuned semi-sync'], [1, 1], 1.3),
   ...throughput('insert-group', 'oltp_insert', ['group-replication', 'Group Replication'], [2, 2], 3),
+  ...throughput('insert-release', 'oltp_insert', [RELEASED, 'release 0.1.0'], null, null),
   ...throughput('write-only', 'oltp_write_only', SEMI_SYNC, [1.15, 1.15], 1.5),
   ...throughput('read-write', 'oltp_read_write', ['semi-sync-haproxy', 'semi-sync behind HAProxy'], [1, 1], 1.25),
   latency('latency', "one client's insert latency, to semi-sync's", {}, 1.25, 1),
@@ -106,16 +108,6 @@ export const TARGETS: readonly Target[] = [
 /** The name under which `--only` measures the write gaps. */
 export const GAPS = 'gaps';
 export const TARGET_NAMES: readonly string[] = [...new Set(TARGETS.map(({ name }) => name)), GAPS];
-
-/** Write gaps may not grow. These are the longest of three rounds of release 0.1.0 on two cores, by fault. */
-export const GAP_MS_MAX: Readonly<Record<string, number>> = {
-  switchover: 278,
-  'term-mysqld': 554,
-  'kill-mysqld': 353,
-  'pause-node': 3352,
-};
-/** Nor may memory: this is what our processes on the master's node had under load in release 0.1.0. */
-export const PSS_MIB_MAX = 419;
 
 export type Verdict = Readonly<{
   ours: number;
@@ -154,9 +146,9 @@ export function ownPssMiB(pss: Readonly<Record<string, number>>, side: 'master' 
 }
 
 /** The most that our processes on the master's node had at the end of any run, or null if there was no run. */
-export function masterPssMiB({ passes }: Results): number | null {
+export function masterPssMiB({ passes }: Results, rig: string): number | null {
   const sums = passes
-    .filter(({ rig }) => rig === OURS)
+    .filter((pass) => pass.rig === rig)
     .flatMap(({ cells }) => cells.map(({ pss }) => ownPssMiB(pss, 'master')));
   return sums.length === 0 ? null : Math.max(...sums);
 }

@@ -4,6 +4,7 @@ import { groupReplication } from './group-replication.ts';
 import { haproxy, semiSyncHaproxy } from './haproxy.ts';
 import { mysqlRouter } from './mysql-router.ts';
 import { ours } from './ours.ts';
+import { release } from './release.ts';
 import type { Rig } from './rig.ts';
 import { semiSync, semiSyncTuned } from './semi-sync.ts';
 import { single } from './single.ts';
@@ -30,7 +31,7 @@ export const MATRIX_RIGS: readonly Rig[] = [
   mysqlRouter,
   ours,
 ];
-export const RIGS: readonly Rig[] = [...MATRIX_RIGS, ...CONSISTENCY_RIGS, smallPool, smallPoolUnbatched];
+export const RIGS: readonly Rig[] = [...MATRIX_RIGS, ...CONSISTENCY_RIGS, release, smallPool, smallPoolUnbatched];
 
 export function rigNamed(name: string): Rig {
   const rig = RIGS.find((each) => each.name === name);

@@ -1,8 +1,7 @@
-import { type ChildProcess, execFile, execFileSync, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
@@ -11,27 +10,18 @@ import { BIN, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/faults/diverge.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
+import { inHistory, RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
 
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 /** Earlier builds of PhxSQL, from this repository's history. */
 const OLDER_BUILDS = [
   // The released build. Its stores have format 1 or 2.
-  { commit: '1edcc8c', knowsMaintenance: true },
+  { commit: RELEASE, knowsMaintenance: true },
   // A build from before XA PREPAREs were filled in, and before certificates and metrics.
   { commit: '5d0212e', knowsMaintenance: false },
 ] as const;
-
-const inHistory = (commit: string): boolean => {
-  try {
-    execFileSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT, stdio: 'ignore' });
-    return true;
-  } catch {
-    return false; // This is a shallow clone, or not a git clone at all.
-  }
-};
 
 for (const { commit, knowsMaintenance } of OLDER_BUILDS) {
   const obstacle = !FULL
@@ -58,10 +48,7 @@ function rollingUpgrade(commit: string, knowsMaintenance: boolean): void {
   let writers: Writers;
 
   beforeAll(async () => {
-    mkdirSync(older);
-    const archive = execFileSync('git', ['archive', commit], { cwd: ROOT, maxBuffer: 1 << 28 });
-    execFileSync('tar', ['-x', '-C', older], { input: archive });
-    symlinkSync(join(ROOT, 'node_modules'), join(older, 'node_modules'));
+    unpackBuild(commit, older);
     const offset = TestCluster.nextOffset();
     cluster = TestCluster.at(dir, offset);
     await olderCli(['cluster', 'start', '--nodes', '3', '--port-offset', String(offset), '--detach']);

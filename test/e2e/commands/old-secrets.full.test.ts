@@ -1,27 +1,22 @@
-import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempDisposableSync, mkdtempSync, symlinkSync, writeFileSync } from 'node:fs';
+import { mkdtempDisposableSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { prepareCluster } from '../../../cli/local/cluster-prepare.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
+import { inHistory, RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { FULL } from '../../support/tier.ts';
 
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
-const RELEASE = '1edcc8c';
-const HAS_RELEASE = spawnSync('git', ['cat-file', '-e', RELEASE], { cwd: ROOT }).status === 0;
 const SECRET = '5'.repeat(64);
 
-test.runIf(FULL && HAS_RELEASE)(
+test.runIf(FULL && inHistory(RELEASE))(
   'a cluster whose secret was a comment is upgraded node by node, and warns',
   async () => {
     using older = mkdtempDisposableSync(join(tmpdir(), 'phx-e2e-release-'));
-    const archive = execFileSync('git', ['archive', RELEASE], { cwd: ROOT, maxBuffer: 1 << 28 });
-    execFileSync('tar', ['-x', '-C', older.path], { input: archive });
-    symlinkSync(join(ROOT, 'node_modules'), join(older.path, 'node_modules'));
+    unpackBuild(RELEASE, older.path);
     await using cluster = TestCluster.at(mkdtempSync(join(tmpdir(), 'phx-e2e-')), TestCluster.nextOffset());
     const { lock } = await prepareCluster(
       cluster.dir,

@@ -1,0 +1,25 @@
+// Unpacks an earlier build of PhxSQL from this repository's history.
+
+import { execFileSync, spawnSync } from 'node:child_process';
+import { mkdirSync, symlinkSync } from 'node:fs';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+
+/** The commit of release 0.1.0. */
+export const RELEASE = '1edcc8c';
+
+/** Returns false in a shallow clone that lacks the commit, and outside a git clone. */
+export function inHistory(commit: string): boolean {
+  return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0;
+}
+
+/** The build uses this checkout's packages. Returns the path of its bin/phxsql.js. */
+export function unpackBuild(commit: string, folder: string): string {
+  mkdirSync(folder, { recursive: true });
+  const archive = execFileSync('git', ['archive', commit], { cwd: ROOT, maxBuffer: 1 << 28 });
+  execFileSync('tar', ['-x', '-C', folder], { input: archive });
+  symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
+  return join(folder, 'bin', 'phxsql.js');
+}
