@@ -22,6 +22,9 @@ export function keepCompiledCode(): void {
     return; // Without a home directory the program runs without the cache.
   }
   enableCompileCache(dir);
+  // Our child processes then have the cache from their first file on. In a checkout that spares each of them loading
+  // Node's TypeScript compiler, which would stay in its memory.
+  process.env.NODE_COMPILE_CACHE ??= dir;
   // A component often ends by SIGKILL, so the cache is written early rather than at exit.
   setTimeout(flushCompileCache, FLUSH_MS).unref();
 }

@@ -71,6 +71,18 @@ describe('phxsql', () => {
     expect(from(BIN).status, 'a home that is none').toBe(0);
   });
 
+  it('starts processes that need no TypeScript compiler once their code is cached', () => {
+    const tell = "process.on('exit', () => console.error(process.moduleLoadList.some((name) => /amaro/.test(name))))";
+    const parent = `
+      const { keepCompiledCode } = await import(${JSON.stringify(join(dirname(ENTRY), 'compile-cache.ts'))});
+      const { spawnSync } = await import('node:child_process');
+      keepCompiledCode();
+      const args = ${JSON.stringify(['--import', `data:text/javascript,${tell}`, ENTRY, '--version'])};
+      for (const _ of [1, 2]) spawnSync(process.execPath, args, { stdio: 'inherit' });`;
+    const options = { env: { HOME: arena.dir }, encoding: 'utf8', timeout: 60_000 } as const;
+    expect(spawnSync(process.execPath, ['--input-type=module', '-e', parent], options).stderr).toBe('true\nfalse\n');
+  });
+
   it('writes what nobody else can read', async () => {
     const node = fork(ENTRY, ['internal', 'monitor'], { stdio: 'ignore' });
     try {
