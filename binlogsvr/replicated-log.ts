@@ -502,7 +502,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     const { state, applied } = apply(this.#state, instance, value);
     this.#state = state;
     this.#leases.applied(value, applied.accepted, state);
-    this.#applied.push({ instance, ballot: CHOSEN_BALLOT, value: bytes }, value);
+    this.#applied.push({ instance, ballot: CHOSEN_BALLOT, value: bytes }, value, now);
     this.#saver.applied(state, bytes.length, now);
     this.events.applied(applied, state);
     this.#proposals.applied(bytes, applied, now);

@@ -11,17 +11,18 @@ import { decodeValue } from '../state/value-codec.ts';
 import type { LogValue } from '../state/values.ts';
 import { firstRetained, type LogStore } from '../store/store-port.ts';
 
-/** The size of the cache of recently applied, decoded values. It serves up-to-date replicas and lagging peers. */
-export const CACHE_BYTES_MAX = 32 * 1024 * 1024;
 /**
- * The number of entries is limited too. A small value can keep 8 KiB of memory alive, because it shares a buffer with
- * values that arrived at the same time. An idle cluster adds two values a second.
+ * A value stays in the cache for this long, which is enough for every reader that keeps up. The others read the store.
+ * Values that stay longer reach V8's old generation, where several times their size piles up before it is freed.
  */
+export const CACHE_MS = 300;
+export const CACHE_BYTES_MAX = 32 * 1024 * 1024;
+/** A small value can keep 8 KiB of memory alive, because it shares a buffer with values that arrived with it. */
 export const CACHE_ENTRIES_MAX = 4096;
 
 export type LogFile = NonNullable<ReplicatedState['file']>;
 export type LogEntry = Readonly<{ instance: InstanceId; value: LogValue }>;
-type Cached = Readonly<{ entry: Entry; value: LogValue }>;
+type Cached = Readonly<{ entry: Entry; value: LogValue; appliedAt: number }>;
 
 /** Reads the applied part of the log. Recent values come from memory and older ones from the store. */
 export class AppliedLog {
@@ -42,13 +43,14 @@ export class AppliedLog {
     this.#repair = repair;
   }
 
-  push(entry: Entry, value: LogValue): void {
+  push(entry: Entry, value: LogValue, now: number): void {
     invariant(entry.instance === this.#first + this.#cached.length - this.#head, 'applied log has a gap');
-    this.#cached.push({ entry, value });
+    this.#cached.push({ entry, value, appliedAt: now });
     this.#bytes += entry.value.length;
     while (
       (this.#bytes > CACHE_BYTES_MAX && this.#cached.length - this.#head > 1) ||
-      this.#cached.length - this.#head > CACHE_ENTRIES_MAX
+      this.#cached.length - this.#head > CACHE_ENTRIES_MAX ||
+      now - (this.#cached[this.#head] as Cached).appliedAt > CACHE_MS
     ) {
       this.#bytes -= (this.#cached[this.#head] as Cached).entry.value.length;
       this.#cached[this.#head] = undefined as unknown as Cached;

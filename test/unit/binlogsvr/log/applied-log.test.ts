@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest';
 import { instanceId } from '../../../../base/brands.ts';
-import { AppliedLog, CACHE_ENTRIES_MAX } from '../../../../binlogsvr/log/applied-log.ts';
+import { AppliedLog, CACHE_ENTRIES_MAX, CACHE_MS } from '../../../../binlogsvr/log/applied-log.ts';
 import { encodeValue } from '../../../../binlogsvr/state/value-codec.ts';
 import type { LogStore } from '../../../../binlogsvr/store/store-port.ts';
 import { entry } from '../paxos/paxos-script.ts';
 
-test('small values are kept in memory up to a number, not to the bytes they have', async () => {
+/** `asked` lists the instances that were read from the store. */
+function emptyLog() {
   const asked: number[] = [];
   const store = {
     read: async (from: number) => {
@@ -16,11 +17,29 @@ test('small values are kept in memory up to a number, not to the bytes they have
   const log = new AppliedLog(store, instanceId(0), async () => {});
   const value = { kind: 'fence', epoch: 1, released: false } as never;
   const bytes = encodeValue(value);
+  const push = (instance: number, now: number) =>
+    log.push({ ...entry(instance, 1 as never, ''), value: bytes }, value, now);
+  return { log, asked, push };
+}
+
+test('small values are kept in memory up to a number, not to the bytes they have', async () => {
+  const { log, asked, push } = emptyLog();
   const last = instanceId(2 * CACHE_ENTRIES_MAX);
-  for (let i = 1; i <= last; i += 1) log.push({ ...entry(i, 1 as never, ''), value: bytes }, value);
+  for (let i = 1; i <= last; i += 1) push(i, 0);
   const oldest = instanceId(last - CACHE_ENTRIES_MAX + 1);
   expect(await log.read(oldest, last, 1e9)).toHaveLength(CACHE_ENTRIES_MAX);
   expect(asked).toEqual([]);
   await log.read(instanceId(oldest - 1), last, 1e9);
   expect(asked).toEqual([oldest - 1]);
+});
+
+test('a value leaves memory once it is old, and is then read from the store', async () => {
+  const { log, asked, push } = emptyLog();
+  push(1, 0);
+  push(2, 1);
+  push(3, CACHE_MS + 1);
+  expect(await log.read(instanceId(2), instanceId(3), 1e9)).toHaveLength(2);
+  expect(asked).toEqual([]);
+  await log.read(instanceId(1), instanceId(3), 1e9);
+  expect(asked).toEqual([1]);
 });
