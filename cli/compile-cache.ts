@@ -22,8 +22,8 @@ export function keepCompiledCode(): void {
     return; // Without a home directory the program runs without the cache.
   }
   enableCompileCache(dir);
-  // Our child processes then have the cache from their first file on. In a checkout that spares each of them loading
-  // Node's TypeScript compiler, which would stay in its memory.
+  // With this variable, a child process uses the cache before it loads any file. Otherwise each process that runs from
+  // a checkout would load Node's TypeScript compiler and keep it in memory.
   process.env.NODE_COMPILE_CACHE ??= dir;
   // A component often ends by SIGKILL, so the cache is written early rather than at exit.
   setTimeout(flushCompileCache, FLUSH_MS).unref();

@@ -5,7 +5,7 @@ import { FAULTS } from './failover.ts';
 import { cellsOf, median, type Results, type Summary, summarise, titleOfRun, workOf } from './matrix.ts';
 import { RIGS } from './rigs/all.ts';
 import type { Workload } from './sysbench.ts';
-import { judge, masterPssMiB, OURS, RELEASED, TARGETS } from './targets.ts';
+import { GAP_MS_MAX, judge, masterPssMiB, OURS, PSS_MIB_MAX, RELEASED, TARGETS } from './targets.ts';
 
 /** The set-up that all ratios refer to. */
 const BASE = 'semi-sync';
@@ -91,20 +91,32 @@ function targetTable(results: Results): string {
   return rows.length === 0 ? '' : table(['target', 'PhxSQL', 'the other', 'ratio', 'must', 'aim'], rows);
 }
 
-/** Our median write gap may not exceed the longest of the release, nor may we need more memory than it did. */
+/** Our write gaps and our memory must stay within fixed bounds, and within the most that the release had in this run. */
 function boundTable(results: Results): string {
-  const rows = Object.entries(FAULTS).flatMap(([kind, title]) => {
-    const [ours, released] = [gapsOf(results, OURS, kind), gapsOf(results, RELEASED, kind)];
-    if (ours.length === 0 || released.length === 0) return [];
-    const met = median(ours) <= Math.max(...released);
-    return [[`ms without a write: ${title}`, withSpread(ours), withSpread(released), verdict(met)]];
-  });
-  const [ours, released] = [masterPssMiB(results, OURS), masterPssMiB(results, RELEASED)];
-  if (ours !== null && released !== null) {
-    const title = "MiB (PSS) of the master's node without mysqld, the most of any run";
-    rows.push([title, round(ours), round(released), verdict(ours <= released)]);
-  }
-  const heading = ['write gaps and memory', 'PhxSQL (least–most)', 'release 0.1.0', 'no worse'];
+  const row = (title: string, ours: readonly number[], most: number, released: readonly number[]): string[][] => {
+    if (ours.length === 0) return [];
+    const within = (bound: number): string => verdict(median(ours) <= bound);
+    const beside = released.length === 0 ? '' : `${withSpread(released)} ${within(Math.max(...released))}`;
+    return [[title, withSpread(ours), `${round(most)} ${within(most)}`, beside]];
+  };
+  const pssOf = (rig: string): number[] => [masterPssMiB(results, rig)].filter((mib) => mib !== null);
+  const rows = [
+    ...Object.entries(FAULTS).flatMap(([kind, title]) =>
+      row(
+        `ms without a write: ${title}`,
+        gapsOf(results, OURS, kind),
+        GAP_MS_MAX[kind]!,
+        gapsOf(results, RELEASED, kind),
+      ),
+    ),
+    ...row(
+      "MiB (PSS) of the master's node without mysqld, the most of any run",
+      pssOf(OURS),
+      PSS_MIB_MAX,
+      pssOf(RELEASED),
+    ),
+  ];
+  const heading = ['write gaps and memory', 'PhxSQL (least–most)', 'at most', 'release 0.1.0 in this run'];
   return rows.length === 0 ? '' : table(heading, rows);
 }
 

@@ -109,6 +109,16 @@ export const TARGETS: readonly Target[] = [
 export const GAPS = 'gaps';
 export const TARGET_NAMES: readonly string[] = [...new Set(TARGETS.map(({ name }) => name)), GAPS];
 
+/** Write gaps may not grow. These are the longest of three rounds of release 0.1.0 on two cores, by fault. */
+export const GAP_MS_MAX: Readonly<Record<string, number>> = {
+  switchover: 278,
+  'term-mysqld': 554,
+  'kill-mysqld': 353,
+  'pause-node': 3352,
+};
+/** Nor may memory: this is what our processes on the master's node had under load in release 0.1.0. */
+export const PSS_MIB_MAX = 419;
+
 export type Verdict = Readonly<{
   ours: number;
   peer: number;

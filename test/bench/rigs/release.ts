@@ -5,7 +5,7 @@ import { inHistory, RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { ours, startOurs } from './ours.ts';
 import type { Rig } from './rig.ts';
 
-/** The released PhxSQL with its default settings. Its write gaps and its memory are the bounds for ours. */
+/** The released PhxSQL with its default settings. Our write gaps and our memory are compared with its own. */
 export const release: Rig = {
   name: 'release',
   title: 'PhxSQL 0.1.0',

@@ -162,16 +162,19 @@ describe('the report', () => {
     const pss = { 'mysqld master': 900, 'agent master': 400, 'proxy master': 350, 'agent replicas': 80 };
     const ours = pass('phxsql', 1, [cell(1), { ...cell(1), pss }]);
     const released = (mib: number): Pass => pass('release', 1, [{ ...cell(1), pss: { 'agent master': mib } }]);
-    expect(of(ours, released(749))).toContain('| 750 | 749 | **missed** |');
-    expect(of(ours, released(750))).toContain('| 750 | 750 | met |');
+    expect(of(ours)).toContain('| 750 | 419 **missed** |');
+    expect(of(ours, released(749))).toContain('| 750 | 419 **missed** | 749 **missed** |');
+    expect(of(ours, released(750))).toContain('| 750 | 419 **missed** | 750 met |');
   });
 
   test('our median write gap may not exceed the longest of the release', () => {
     const gaps = (rig: string, all: readonly number[]): Pass[] =>
       all.map((ms, i) => ({ ...pass(rig, i + 1, []), gapsMs: { switchover: ms } }));
     const released = gaps('release', [80, 90, 70]);
-    expect(of(...gaps('phxsql', [90, 70, 300]), ...released)).toContain('| 90 (70–300) | 80 (70–90) | met |');
-    expect(of(...gaps('phxsql', [91, 70, 300]), ...released)).toContain('| 91 (70–300) | 80 (70–90) | **missed** |');
+    expect(of(...gaps('phxsql', [90, 70, 300]), ...released)).toContain('| 90 (70–300) | 278 met | 80 (70–90) met |');
+    expect(of(...gaps('phxsql', [91, 70, 300]), ...released)).toContain(
+      '| 91 (70–300) | 278 met | 80 (70–90) **missed** |',
+    );
   });
 
   test('writing into the page replaces the earlier tables and nothing else', () => {
