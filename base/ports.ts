@@ -17,6 +17,12 @@ export interface Clock {
   soon(fire: () => void): void;
 }
 
+/**
+ * Returns how many times longer than usual a node may hold work back to merge it with more. It is above 1 while the
+ * processors are busy: clients then pause for longer between their commits, and saved work speeds them up.
+ */
+export type WaitFactor = () => number;
+
 /** A structured logger with fixed keys. The programs use pino, and tests use a silent one. */
 export interface Logger {
   debug(message: string, fields?: Readonly<Record<string, unknown>>): void;

@@ -21,7 +21,7 @@ const CREDIT_MAX = 5 * MISS_COST;
  */
 export class AppendRhythm {
   readonly #lonePauseMs: number;
-  #isGroup = false;
+  #pauseMs: number;
   #activeAt = Number.NEGATIVE_INFINITY;
   #run = 0;
   #credit = 0;
@@ -31,11 +31,12 @@ export class AppendRhythm {
   /** Appends and their decisions that are closer together than `pauseMs` form a stream. */
   constructor(pauseMs: number) {
     this.#lonePauseMs = pauseMs;
+    this.#pauseMs = pauseMs;
   }
 
   /** How long nothing must happen for the stream to have paused. */
   get pauseMs(): number {
-    return this.#isGroup ? GROUP_PAUSES * this.#lonePauseMs : this.#lonePauseMs;
+    return this.#pauseMs;
   }
 
   get isSteady(): boolean {
@@ -47,9 +48,9 @@ export class AppendRhythm {
     return this.#activeAt + this.pauseMs;
   }
 
-  proposed(now: number, isGroup: boolean): void {
+  proposed(now: number, isGroup: boolean, waitFactor: number): void {
     this.#active(now);
-    this.#isGroup = isGroup;
+    this.#pauseMs = this.#lonePauseMs * waitFactor * (isGroup ? GROUP_PAUSES : 1);
     this.#run += 1;
     if (this.#credit < CREDIT_MAX) this.#credit += 1;
     if (this.#run > STEADY_APPENDS && this.#credit >= 0) this.#steadyFor += 1;

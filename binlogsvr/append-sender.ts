@@ -63,6 +63,7 @@ export class AppendSender {
   /** The followers whose messages are sent at the end of this turn of the event loop. */
   readonly #due = new Set<Follower>();
   #isGroup = false;
+  #waitFactor = 1;
   #cancelTimer: (() => void) | null = null;
 
   /** `voters` returns the number of voters, including this node. */
@@ -79,8 +80,9 @@ export class AppendSender {
   }
 
   /** Called before an append is proposed. A group is an append that several sessions wait for. */
-  proposing(isGroup: boolean): void {
+  proposing(isGroup: boolean, waitFactor = 1): void {
     this.#isGroup = isGroup;
+    this.#waitFactor = waitFactor;
   }
 
   accept(to: NodeId, accept: Accept): void {
@@ -147,7 +149,7 @@ export class AppendSender {
         this.#newest = instance;
         this.#votes = [];
         this.#proposedAt = this.#clock.now();
-        this.#rhythm.proposed(this.#proposedAt, this.#isGroup);
+        this.#rhythm.proposed(this.#proposedAt, this.#isGroup, this.#waitFactor);
       }
     }
     return entries.length === 1 && entries[0]?.instance === this.#newest && this.#newest > this.#urgent;

@@ -4,7 +4,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Server } from '@grpc/grpc-js';
 import { PhxError, reasonOf } from '../base/errors.ts';
-import type { Clock, Logger, Random } from '../base/ports.ts';
+import type { Clock, Logger, Random, WaitFactor } from '../base/ports.ts';
 import { freeDiskBytes, requireFreeDisk } from '../base/system/disk-space.ts';
 import { type LeaseTimes, type NodeAddress, rpcAddress, type Security } from '../base/topology.ts';
 import type { AgentReport, NodeStatus, SyncStatus, View } from '../proto/binlogsvr-types.ts';
@@ -46,6 +46,7 @@ export type BinlogsvrOptions = Readonly<{
   clock: Clock;
   random: Random;
   log: Logger;
+  waitFactor?: WaitFactor;
   /** True if this node does not bootstrap a cluster, but asks the nodes that it knows to add it as a learner. */
   join?: boolean;
   /**
@@ -118,6 +119,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
       random,
       log,
       lease,
+      waitFactor: options.waitFactor,
       addresses: new Map(nodes.map((node) => [node.id, addressOf(node)])),
       ...(options.listenMs === undefined ? {} : { listenMs: options.listenMs }),
       ...(options.join ? { join: addressOf(self) } : {}),

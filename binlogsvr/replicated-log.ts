@@ -2,7 +2,7 @@
 
 import type { InstanceId, NodeId } from '../base/brands.ts';
 import { reasonOf } from '../base/errors.ts';
-import type { Clock, Logger, Random } from '../base/ports.ts';
+import type { Clock, Logger, Random, WaitFactor } from '../base/ports.ts';
 import type { LeaseTimes } from '../base/topology.ts';
 import type { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { PeerStatus } from '../proto/binlogsvr-types.ts';
@@ -64,6 +64,8 @@ export type ReplicatedLogOptions = RetentionOptions &
     runs?: Software;
     /** Voters that an operator has declared permanently lost (force-quorum.ts). Their votes are not waited for. */
     lost?: readonly StoreName[];
+    /** Stretches the pause that ends a stream of appends. The default is 1. */
+    waitFactor?: WaitFactor | undefined;
     /** Receives the metrics. */
     meters?: LogMeters;
     /** Called when the store has failed. The process must exit: an acceptor that cannot store votes must not answer. */
@@ -330,7 +332,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
    */
   propose(value: LogValue, lane: Lane, timeoutMs: number): Promise<Applied> {
     this.#leases.proposing(value);
-    if (value.kind === 'append') this.#appends.proposing(value.items.length > 1);
+    if (value.kind === 'append') this.#appends.proposing(value.items.length > 1, this.#options.waitFactor?.());
     return this.#proposals.submit(encodeValue(value), lane, timeoutMs, this.#options.clock.now());
   }
 

@@ -2,7 +2,7 @@
 
 import { delay, unlessAborted } from '../base/async.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
-import type { Clock, Logger } from '../base/ports.ts';
+import type { Clock, Logger, WaitFactor } from '../base/ports.ts';
 import { encodeAck } from '../mysql/protocol/semi-sync.ts';
 import type { SyncStatus } from '../proto/binlogsvr-types.ts';
 import { AckPacer, type FlowOptions } from './ack-pacer.ts';
@@ -34,6 +34,8 @@ export type SyncOptions = Readonly<{
   flow?: FlowOptions;
   /** The longest time that an append waits for more commits (group-commit.ts). By default it does not wait. */
   groupCommitMs?: number;
+  /** Stretches `groupCommitMs`. The default is 1. */
+  waitFactor?: WaitFactor;
   clock: Clock;
   log: Logger;
   onStatus: (status: SyncStatus) => void;
@@ -173,7 +175,8 @@ export class Sync {
       if (this.#status.state !== 'attached') attached();
       ack(reader.applied());
       const ended = now();
-      group.appended(batch.transactions, reader.waiting, ended - began, ended, this.#options.groupCommitMs ?? 0);
+      const waitMsMax = (this.#options.groupCommitMs ?? 0) * (this.#options.waitFactor?.() ?? 1);
+      group.appended(batch.transactions, reader.waiting, ended - began, ended, waitMsMax);
       this.meters.appended(batch, ended);
       this.#countAppend(batch.transactions);
       if (paused && reader.pendingBytes < PENDING_BYTES_MAX / 2) {

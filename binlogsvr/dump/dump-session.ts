@@ -7,7 +7,7 @@ import { type SecureContext, TLSSocket } from 'node:tls';
 import { BATCH_USER } from '../../base/accounts.ts';
 import { LinkedAbort } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { Clock, Logger } from '../../base/ports.ts';
+import type { Clock, Logger, WaitFactor } from '../../base/ports.ts';
 import { encodeHeartbeat } from '../../mysql/binlog/binlog-event.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { AUTH_PLUGIN, FAST_AUTH_OK, verifyCachingSha2 } from '../../mysql/protocol/auth.ts';
@@ -71,6 +71,8 @@ export type DumpServerOptions = Readonly<{
   barrier?: (timeoutMs: number) => Promise<void>;
   /** Returns who is waiting for the node's own mysqld. Without it, that mysqld is sent no batches. */
   waiting?: () => Waiting;
+  /** Stretches the time for which transactions wait for their batch. The default is 1. */
+  waitFactor?: WaitFactor;
   /** Lists the clients other than the node's own mysqld. */
   consumers?: Pick<Consumers, 'attach'>;
   /** Counts the rows that are sent. */
@@ -440,7 +442,7 @@ export class DumpSession {
       await flush();
     };
     try {
-      const { source, ownSource = source, totals, repaired, waiting, clock, log } = this.#options;
+      const { source, ownSource = source, totals, repaired, waiting, waitFactor, clock, log } = this.#options;
       // The agent has checked the GTIDs of the node's own mysqld.
       const start = own ? asked : await this.#shared.log.checkedStart(asked);
       const stream = await DumpFeed.open(own ? ownSource : source, start, {
@@ -449,7 +451,7 @@ export class DumpSession {
         // mysqlbinlog asks for NONE.
         crc: checksum.toUpperCase() === 'CRC32',
         ...(totals === undefined || !own ? {} : { totals }),
-        ...(own && this.#user === BATCH_USER && waiting !== undefined ? { batches: { waiting } } : {}),
+        ...(own && this.#user === BATCH_USER && waiting !== undefined ? { batches: { waiting, waitFactor } } : {}),
         ...(own && repaired !== undefined ? { repaired } : {}),
         outsideReplica: !own && this.#replicaUuid !== '',
         clock,

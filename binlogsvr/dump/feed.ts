@@ -1,7 +1,7 @@
 // Decides what each binlog client is sent, and when.
 
 import { delay } from '../../base/async.ts';
-import type { Clock, Logger } from '../../base/ports.ts';
+import type { Clock, Logger, WaitFactor } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { BLOCK_TRANSACTIONS } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -26,17 +26,21 @@ export class LoadGauge {
   #count = 0;
   #loaded = false;
 
-  /** Records the transactions that have arrived since the last call. Returns whether the stream is under load now. */
-  update(arrived: number, now: number): boolean {
+  /**
+   * Records the transactions that have arrived since the last call. Returns whether the stream is under load now. Both
+   * time limits are multiplied by `waitFactor`.
+   */
+  update(arrived: number, now: number, waitFactor: number): boolean {
+    const blockMsMax = BLOCK_MS_MAX * waitFactor;
     this.#count += arrived;
     const elapsed = now - this.#since;
-    if (this.#count >= BLOCK_TRANSACTIONS || elapsed > BLOCK_MS_MAX) {
-      this.#loaded = this.#count * BLOCK_MS_MAX >= elapsed * BLOCK_TRANSACTIONS;
+    if (this.#count >= BLOCK_TRANSACTIONS || elapsed > blockMsMax) {
+      this.#loaded = this.#count * blockMsMax >= elapsed * BLOCK_TRANSACTIONS;
       this.#since = now;
       this.#count = 0;
     }
     if (arrived > 0) this.#arrivedAt = now;
-    else if (now - this.#arrivedAt > SILENCE_MS_MAX) this.#loaded = false;
+    else if (now - this.#arrivedAt > SILENCE_MS_MAX * waitFactor) this.#loaded = false;
     return this.#loaded;
   }
 }
@@ -57,7 +61,7 @@ export type Waiting = 'nobody' | 'election' | 'readers';
 export type FeedOptions = DumpStreamOptions &
   Readonly<{
     /** Present if the client is the node's own mysqld and has asked for batches. */
-    batches?: Readonly<{ waiting: () => Waiting }>;
+    batches?: Readonly<{ waiting: () => Waiting; waitFactor?: WaitFactor | undefined }>;
     /** Present if the client is the node's own mysqld. */
     repaired?: RepairedTables;
     /** True if the client is a MySQL replica outside the cluster, where no agent closes holes in gtid_executed. */
@@ -156,7 +160,7 @@ export class DumpFeed {
     // A consumer pauses after every read that found something, so a lone commit still reaches it at once.
     this.#underLoad = consumer
       ? arrived > 0
-      : joins && this.#gauge.update(arrived, clock.now()) && waiting === 'nobody';
+      : joins && this.#gauge.update(arrived, clock.now(), batches?.waitFactor?.() ?? 1) && waiting === 'nobody';
     const rest = this.#underLoad ? this.#batcher.endBatch() : this.#batcher.flush();
     if (rest.length > 0) yield rest;
   }

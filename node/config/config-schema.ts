@@ -331,7 +331,7 @@ export const replicationSchema = z.strictObject({
     .max(100)
     .default(DEFAULT_GROUP_COMMIT_MS)
     .describe(
-      'While several sessions commit, an append to the log waits for the sessions that were just answered, and at most this long. 0: it never waits.',
+      'While several sessions commit, an append to the log waits for the sessions that were just answered, and at most this long, or 2.5 times as long while the processors are busy. 0: it never waits.',
     ),
   log_replica_updates: z
     .boolean()

@@ -7,6 +7,7 @@ import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { ToBinlogsvr } from '../../base/ipc.ts';
 import { mysqldServerId, syncServerId } from '../../base/server-ids.ts';
+import { processorWaitFactor } from '../../base/system/processor-load.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { systemRandom } from '../../base/system/system-random.ts';
 import { startBinlogsvr } from '../../binlogsvr/binlogsvr.ts';
@@ -71,6 +72,7 @@ export async function runBinlogsvr(): Promise<void> {
   const log = createLogger('binlogsvr', node, 1, journal);
   const live = new LiveConfig(config);
   const clock = systemClock;
+  const waitFactor = processorWaitFactor(clock);
   watchSupervisor(questions, clock, log);
   const witness = config.join?.kind === 'witness';
   let holds: VerifyHolds | null = null;
@@ -89,6 +91,7 @@ export async function runBinlogsvr(): Promise<void> {
     clock,
     random: systemRandom,
     log,
+    waitFactor,
     configChecksum: Buffer.from(configChecksum(config), 'hex'),
     version: version(),
     mysqlVersion: witness ? '' : readMysqlInstall(config).version,
@@ -159,6 +162,7 @@ export async function runBinlogsvr(): Promise<void> {
     store: gate,
     flow: { policy: live.part(({ flow }) => flow), candidateLagMs: binlogsvr.candidateLagMs },
     groupCommitMs: config.replication.groupCommitMs,
+    waitFactor,
     clock,
     log,
     onStatus: binlogsvr.setSyncStatus,
@@ -200,6 +204,7 @@ export async function runBinlogsvr(): Promise<void> {
         totals: binlogsvr.rowTotals,
         repaired: binlogsvr.repairedTables,
         waiting: binlogsvr.waiting,
+        waitFactor,
         consumers: replicatedLog.retention.consumers,
         clock,
         log,

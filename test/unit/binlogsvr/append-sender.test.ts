@@ -140,6 +140,22 @@ test.each([
   expect([...leader.knows.values()]).toEqual([leader.proposed, leader.proposed]);
 });
 
+test.each([
+  { waitFactor: 2.5, commitMessages: 0 },
+  { waitFactor: 1, commitMessages: 40 },
+])('a client that a busy machine slows down still forms a stream (%o)', ({ waitFactor, commitMessages }) => {
+  const leader = new Leader();
+  leader.sender.proposing(false, waitFactor);
+  for (let i = 0; i < 3 * STEADY_APPENDS + 20; i += 1) {
+    if (i === 3 * STEADY_APPENDS) leader.sent.length = 0;
+    leader.pass(2 * PAUSE_MS);
+    leader.commit();
+  }
+  expect(leader.sent.filter(({ message }) => message.kind === 'commit')).toHaveLength(commitMessages);
+  leader.pass(waitFactor * PAUSE_MS + 1);
+  expect([...leader.knows.values()]).toEqual([leader.proposed, leader.proposed]);
+});
+
 test('the end of a stream reaches every follower after one pause', () => {
   const leader = steady();
   expect(Math.floor(leader.waitForFollowers())).toBe(PAUSE_MS);

@@ -1,7 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
+import { BUSY_WAIT_FACTOR } from '../../../../base/system/processor-load.ts';
 import { BATCH_BYTES_MAX } from '../../../../binlogsvr/dump/batcher.ts';
-import { BATCH_EVERY_MS, type DumpFeed, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
+import { BATCH_EVERY_MS, type DumpFeed, SILENCE_MS_MAX, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
 import { batchHoles, markerUuid } from '../../../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { without } from '../../../script/steps.ts';
@@ -103,6 +104,23 @@ describe('when transactions are sent', () => {
       expect((await unitsOf(feed)).map(({ events }) => Buffer.concat(events))).toEqual([log.written.get(gno)]);
       await log.clock.pass(10);
     }
+  });
+
+  test.each([
+    { everyMs: 10, formed: ['18-34', '35-51'] },
+    { everyMs: 20, formed: [] },
+  ])('on a busy machine a lower rate is enough for batches, but not any rate (%o)', async ({ everyMs, formed }) => {
+    const log = await RowLog.make();
+    const feed = await log.feed('', { batches: { waiting: () => 'nobody', waitFactor: () => BUSY_WAIT_FACTOR } });
+    const sent: Unit[] = [];
+    for (let i = 0; i < 60; i += 1) {
+      await log.commit(1, { dependsOn: 1 });
+      sent.push(...(await unitsOf(feed)));
+      await log.clock.pass(everyMs);
+    }
+    expect(batchesIn(sent)).toEqual(formed);
+    await log.clock.pass(BUSY_WAIT_FACTOR * SILENCE_MS_MAX);
+    expect(rowsIn([...sent, ...(await unitsOf(feed))])).toEqual(range(1, 60));
   });
 
   test('under load batches form, no heartbeat runs ahead of them, and the rest goes two intervals after the load ends', async () => {

@@ -1,0 +1,47 @@
+/** Tells whether the machine's processors are busy, in which case a node waits longer to merge its work. */
+import { readFileSync } from 'node:fs';
+import type { Clock, WaitFactor } from '../ports.ts';
+
+export const BUSY_WAIT_FACTOR = 2.5;
+export const SAMPLE_EVERY_MS = 250;
+/** The two shares lie apart, because longer waits themselves lower the load. */
+const BUSY_FROM = 0.6;
+const BUSY_UNTIL = 0.4;
+
+type Ticks = Readonly<{ idle: number; all: number }>;
+
+/**
+ * Returns the wait factor of this machine. It reads /proc/stat only when it is asked, so it costs nothing at rest. A
+ * container's CPU quota does not show there, and neither does anything if the file cannot be read. The factor is 1 then.
+ */
+export function processorWaitFactor(clock: Clock, readStat: () => string = readProcStat): WaitFactor {
+  let before = ticksIn(readStat());
+  let sampledAt = clock.now();
+  let isBusy = false;
+  return () => {
+    const now = clock.now();
+    if (now - sampledAt >= SAMPLE_EVERY_MS) {
+      const ticks = ticksIn(readStat());
+      const busyShare = 1 - (ticks.idle - before.idle) / (ticks.all - before.all);
+      isBusy = busyShare >= (isBusy ? BUSY_UNTIL : BUSY_FROM);
+      before = ticks;
+      sampledAt = now;
+    }
+    return isBusy ? BUSY_WAIT_FACTOR : 1;
+  };
+}
+
+function readProcStat(): string {
+  try {
+    return readFileSync('/proc/stat', 'latin1');
+  } catch {
+    return '';
+  }
+}
+
+/** The first line sums all processors: user, nice, system, idle, iowait, irq, softirq, steal, and guests' parts of those. */
+function ticksIn(stat: string): Ticks {
+  const fields = stat.split(/\s+/, 9).slice(1).map(Number);
+  const [, , , idle = Number.NaN, iowait = 0] = fields;
+  return { idle: idle + iowait, all: fields.reduce((sum, ticks) => sum + ticks, 0) };
+}
