@@ -5,8 +5,8 @@ import { NO_CLUSTER_SETTINGS } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
 import { invariant, unreachable } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { parseGtid } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { GtidSetBuilder } from '../../mysql/gtid/gtid-set-builder.ts';
 import { compareSeries, seriesOf } from '../election/mysql-series.ts';
 import { afterTransaction } from './disabled-events.ts';
 import { LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
@@ -169,7 +169,7 @@ class AppendDraft {
   readonly #appendSeq: number;
   readonly #isStandby: boolean;
   readonly #transactions: Transaction[] = [];
-  #gtidSet: GtidSet;
+  readonly #gtids: GtidSetBuilder;
   #file: ReplicatedState['file'];
   #chunk: ReplicatedState['chunk'];
   #lastTransactionIndex: InstanceId;
@@ -181,7 +181,7 @@ class AppendDraft {
     this.#epoch = epoch;
     this.#appendSeq = state.appendSeq + 1;
     this.#isStandby = state.source !== '';
-    this.#gtidSet = state.gtidSet;
+    this.#gtids = new GtidSetBuilder(state.gtidSet);
     this.#file = state.file;
     this.#chunk = state.chunk;
     this.#lastTransactionIndex = state.lastTransactionIndex;
@@ -202,7 +202,7 @@ class AppendDraft {
     return {
       change: {
         appendSeq: this.#appendSeq,
-        gtidSet: this.#gtidSet,
+        gtidSet: this.#gtids.set,
         file: this.#file,
         chunk: this.#chunk,
         lastTransactionIndex: this.#lastTransactionIndex,
@@ -215,9 +215,9 @@ class AppendDraft {
 
   #addPart(part: Extract<AppendItem, { kind: 'part' }>): Refusal | null {
     const { gtid } = part;
-    const parsed = gtidsOf(() => parseGtid(gtid));
-    if ('code' in parsed) return parsed;
-    if (this.#gtidSet.contains(parsed)) return refuse('NOT_SUCCESSOR', `the log already holds transaction ${gtid}`);
+    const isKnown = gtidsOf(() => this.#gtids.contains(gtid));
+    if (typeof isKnown !== 'boolean') return isKnown;
+    if (isKnown) return refuse('NOT_SUCCESSOR', `the log already holds transaction ${gtid}`);
     // A first chunk while a transaction is unfinished begins anew: the reader of the master's binlog was restarted and
     // asked for everything after the completed transactions. Refusing it would leave this epoch stuck.
     if (!part.first && this.#chunk?.gtid !== gtid) {
@@ -235,10 +235,9 @@ class AppendDraft {
     if (crc !== part.crc) {
       return refuse('NOT_SUCCESSOR', `transaction ${gtid} has checksum ${crc}, its last chunk says ${part.crc}`);
     }
-    const gtidSet = this.#gtidSet.add(parsed);
-    const outOfOrder = this.#isStandby ? judgeSourceGtid(this.#gtidSet, gtidSet, gtid) : null;
+    const outOfOrder = this.#isStandby ? judgeSourceGtid(this.#gtids.set, this.#gtids.set.add(gtid), gtid) : null;
     if (outOfOrder !== null) return outOfOrder;
-    this.#gtidSet = gtidSet;
+    this.#gtids.add(gtid);
     this.#chunk = null;
     this.#lastTransactionIndex = this.#instance;
     this.#xa = afterXaStep(this.#xa, part.xa, gtid, before.firstInstance);
