@@ -420,6 +420,7 @@ export class DumpSession {
         cork: () => socket.cork(),
         uncork: () => socket.uncork(),
         drained: () => once(socket, 'drain', { signal: this.#gone.signal }),
+        isFlushed: () => socket.writable && socket.writableLength === 0,
       },
       1,
     );

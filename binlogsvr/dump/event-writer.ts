@@ -39,6 +39,8 @@ export const GATHER_BYTES = 64 * 1024;
 const COPIED_BYTES_MAX = 8 * 1024;
 /** A larger run is split into its events, so that large ones are not copied. */
 const COPIED_RUN_BYTES_MAX = GATHER_BYTES;
+/** This holds the runs that DumpStream yields at once, unless an append is unusually large. */
+const SPARE_BYTES = 4 * GATHER_BYTES;
 
 /** The header of a packet, and the marker. */
 const FRAME_BYTES = 5;
@@ -50,6 +52,8 @@ export type EventSocket = Readonly<{
   cork: () => void;
   uncork: () => void;
   drained: () => Promise<unknown>;
+  /** Returns true if the socket is open and no longer needs any buffer that was written to it. */
+  isFlushed?: () => boolean;
 }>;
 
 /**
@@ -63,6 +67,7 @@ export class EventWriter {
   #pieces: Buffer[] = [];
   #bytes = 0;
   #written = 0;
+  #spare: Buffer | null = null;
 
   /** `sequence` is the sequence number of the first packet. */
   constructor(socket: EventSocket, sequence: number) {
@@ -120,7 +125,7 @@ export class EventWriter {
   #gatherRuns(runs: readonly Buffer[]): void {
     if (runs.length === 0) return;
     const frameBytes = FRAME_BYTES * runs.reduce((sum, run) => sum + countEvents(run), 0);
-    const out = Buffer.allocUnsafe(runs.reduce((sum, run) => sum + run.length, frameBytes));
+    const out = this.#allocate(runs.reduce((sum, run) => sum + run.length, frameBytes));
     let end = frameBytes;
     for (const run of runs) {
       out.set(run, end);
@@ -139,6 +144,14 @@ export class EventWriter {
     this.#bytes += out.length;
   }
 
+  /** Fresh memory costs a page fault for every 4 KiB, so a backlog is sent from the same memory again and again. */
+  #allocate(bytes: number): Buffer {
+    const isFree = this.#pieces.length === 0 && this.#socket.isFlushed?.() === true;
+    if (!isFree || bytes < GATHER_BYTES || bytes > SPARE_BYTES) return Buffer.allocUnsafe(bytes);
+    this.#spare ??= Buffer.allocUnsafeSlow(SPARE_BYTES);
+    return this.#spare.subarray(0, bytes);
+  }
+
   /** Writes what was gathered. */
   async flush(): Promise<void> {
     if (this.#pieces.length === 0) return;
@@ -150,7 +163,7 @@ export class EventWriter {
     let room = true;
     for (const piece of joined(pieces)) room = this.#socket.write(piece);
     this.#socket.uncork();
-    if (!room) await this.#socket.drained();
+    if (!room && this.#socket.isFlushed?.() !== true) await this.#socket.drained();
   }
 }
 

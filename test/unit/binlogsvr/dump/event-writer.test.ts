@@ -104,6 +104,38 @@ test('events that come in runs are framed like single ones, whatever their sizes
   }
 });
 
+test('memory is used again only after a slow socket has let go of it', async () => {
+  const random = new Prng(3);
+  const held: Buffer[] = [];
+  const received: Buffer[] = [];
+  const memories = new Set<ArrayBufferLike>();
+  const release = (): void => void received.push(...held.splice(0).map((piece) => Buffer.from(piece)));
+  const socket: EventSocket = {
+    write(piece) {
+      memories.add(piece.buffer);
+      held.push(piece);
+      return true;
+    },
+    cork() {},
+    uncork() {},
+    drained: async () => {},
+    isFlushed: () => held.length === 0,
+  };
+  const writer = new EventWriter(socket, 250);
+  const events: Buffer[] = [];
+  for (let round = 0; round < 40; round += 1) {
+    const runs = Array.from({ length: 70 + random.below(40) }, () => event(1000, random.below(256)));
+    for (const run of runs) run.writeUInt32LE(run.length, 9);
+    events.push(...runs);
+    await writer.pushRuns(runs);
+    if (random.chance(2, 3)) release();
+  }
+  release();
+  expect(Buffer.concat(received).equals(framed(events))).toBe(true);
+  expect(memories.size).toBeGreaterThan(1);
+  expect(memories.size).toBeLessThan(25);
+});
+
 test('a run that ends within an event is refused', async () => {
   const cut = event(40, 0);
   cut.writeUInt32LE(41, 9);
