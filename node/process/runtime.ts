@@ -12,7 +12,12 @@ export const SMALL_RUNTIME: Runtime = { flags: [young(4)], env: {} };
 
 /** The binlog that it reads and writes under load is in the young generation too. */
 export const BINLOGSVR_RUNTIME: Runtime = {
-  flags: [young(16)],
+  flags: [
+    young(16),
+    // Once V8 has seen the objects from one place in the code survive, it allocates them in the old generation. They
+    // then keep their binlog buffers alive until the next full collection, and up to 64 MiB of those pile up.
+    '--no-allocation-site-pretenuring',
+  ],
   env: {
     // With libuv's four threads, a read of the store would wait behind the writes.
     UV_THREADPOOL_SIZE: '16',
