@@ -1,5 +1,5 @@
 import { fork, type SpawnSyncReturns, spawn, spawnSync } from 'node:child_process';
-import { once, once } from 'node:events';
+import { once } from 'node:events';
 import {
   chmodSync,
   cpSync,
@@ -86,30 +86,33 @@ describe('phxsql', () => {
   it.each([
     { isSent: true, outcome: 'given' },
     { isSent: false, outcome: 'read' },
-  ])('a component that loads slowly reads the file only if no configuration is sent (%o)', async ({ isSent, outcome }) => {
-    const slowProxy = `
+  ])(
+    'a component that loads slowly reads the file only if no configuration is sent (%o)',
+    async ({ isSent, outcome }) => {
+      const slowProxy = `
       import { heedConfig } from '../config/live-config.ts';
       Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2100);
       export const runProxy = () => void process.on('message', (config) => {
         heedConfig(config);
         setTimeout(() => process.send('given'), 200);
       });`;
-    const hooks = `
+      const hooks = `
       import { registerHooks } from 'node:module';
       registerHooks({ load(url, context, next) {
         if (url.endsWith('/node/config/config.ts')) process.send('read');
         if (!url.endsWith('/node/main/proxy.ts')) return next(url, context);
         return { format: 'module', source: ${JSON.stringify(slowProxy)}, shortCircuit: true };
       } });`;
-    const execArgv = ['--import', `data:text/javascript,${encodeURIComponent(hooks)}`];
-    const node = fork(ENTRY, ['internal', 'proxy', '--config', 'node.toml'], { execArgv, stdio: 'ignore' });
-    try {
-      if (isSent) node.send({});
-      expect((await once(node, 'message'))[0]).toBe(outcome);
-    } finally {
-      node.kill('SIGKILL');
-    }
-  });
+      const execArgv = ['--import', `data:text/javascript,${encodeURIComponent(hooks)}`];
+      const node = fork(ENTRY, ['internal', 'proxy', '--config', 'node.toml'], { execArgv, stdio: 'ignore' });
+      try {
+        if (isSent) node.send({});
+        expect((await once(node, 'message'))[0]).toBe(outcome);
+      } finally {
+        node.kill('SIGKILL');
+      }
+    },
+  );
 
   it('writes what nobody else can read', async () => {
     const node = fork(ENTRY, ['internal', 'monitor'], { stdio: 'ignore' });
