@@ -12,7 +12,7 @@ type Ticks = Readonly<{ idle: number; all: number }>;
 
 /**
  * Returns the wait factor of this machine. It reads /proc/stat only when it is asked, so it costs nothing at rest. A
- * container's CPU quota does not show there, and neither does anything if the file cannot be read. The factor is 1 then.
+ * container's CPU quota does not show there. If the file cannot be read, the factor is 1.
  */
 export function processorWaitFactor(clock: Clock, readStat: () => string = readProcStat): WaitFactor {
   let before = ticksIn(readStat());
