@@ -209,9 +209,7 @@ export class GtidSet {
 
   /** Returns the set with the numbers `first` to `last` of one prefix added. */
   addRange(sid: string, first: number, last: number): GtidSet {
-    return this.#with(sid, (list) =>
-      list.at(-1) === first - 1 ? list.with(-1, last) : intervals.union(list, [first, last]),
-    );
+    return this.#with(sid, (list) => intervals.addRange(list, first, last));
   }
 
   union(other: GtidSet): GtidSet {

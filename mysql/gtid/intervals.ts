@@ -41,6 +41,11 @@ export function add(intervals: Intervals, n: number): Intervals {
   return grown;
 }
 
+/** Adds the numbers `first` to `last`. Usually they directly follow the highest number in the set. */
+export function addRange(intervals: Intervals, first: number, last: number): Intervals {
+  return intervals.at(-1) === first - 1 ? intervals.with(-1, last) : union(intervals, [first, last]);
+}
+
 /** Sorts and merges intervals that may be in any order and may overlap or touch. */
 export function normalise(pairs: Intervals): Intervals {
   let sorted = true;
