@@ -18,8 +18,8 @@ export interface Clock {
 }
 
 /**
- * Returns how many times longer than usual a node may hold work back to merge it with more. It is above 1 while the
- * processors are busy: clients then pause for longer between their commits, and saved work speeds them up.
+ * Returns the factor by which a node lengthens its waits for more commits. It is above 1 while the processors are busy,
+ * because commits then arrive further apart, and grouping them saves processor time that clients need.
  */
 export type WaitFactor = () => number;
 

@@ -23,7 +23,7 @@ export type UpkeepPace = Readonly<{
    * refused, and each write is an fsync that commits wait behind.
    */
   floorsMs: number;
-  /** Appends closer together than this form a stream. No message waits through a longer pause (append-rhythm.ts). */
+  /** Appends closer together than this form a stream. append-rhythm.ts lengthens it for groups and on a busy machine. */
   pauseMs: number;
 }>;
 

@@ -4,14 +4,14 @@ import type { Clock, WaitFactor } from '../ports.ts';
 
 export const BUSY_WAIT_FACTOR = 2.5;
 export const SAMPLE_EVERY_MS = 250;
-/** The two shares lie apart, because longer waits themselves lower the load. */
+/** Longer waits lower the load, so with a single threshold the factor would switch back and forth. */
 const BUSY_FROM = 0.6;
 const BUSY_UNTIL = 0.4;
 
 type Ticks = Readonly<{ idle: number; all: number }>;
 
 /**
- * Returns the wait factor of this machine. It reads /proc/stat only when it is asked, so it costs nothing at rest. A
+ * Returns the wait factor of this machine. It reads /proc/stat when it is asked, at most once in SAMPLE_EVERY_MS. A
  * container's CPU quota does not show there. If the file cannot be read, the factor is 1.
  */
 export function processorWaitFactor(clock: Clock, readStat: () => string = readProcStat): WaitFactor {
@@ -39,7 +39,10 @@ function readProcStat(): string {
   }
 }
 
-/** The first line sums all processors: user, nice, system, idle, iowait, irq, softirq, steal, and guests' parts of those. */
+/**
+ * The first line has the totals of all processors: user, nice, system, idle, iowait, irq, softirq and steal. The guest
+ * times that follow are left out, because user and nice already include them.
+ */
 function ticksIn(stat: string): Ticks {
   const fields = stat.split(/\s+/, 9).slice(1).map(Number);
   const [, , , idle = Number.NaN, iowait = 0] = fields;
