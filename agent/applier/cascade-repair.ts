@@ -99,7 +99,7 @@ export class CascadeRepair {
    * is no list left to try, mayHelp turns false.
    */
   async tryNext({ admin, views, watch, log }: AgentContext): Promise<boolean> {
-    const channel = await admin.channel();
+    const channel = await admin.channelForWork(KEYS_MS_MAX);
     const error = channel?.applierError;
     if (channel === null || error === undefined || !this.mayHelp(channel)) {
       await watch.probeNow();

@@ -186,11 +186,15 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   }
 
   async channel(): Promise<Channel | null> {
-    const [connections = [], appliers = [], errors = [], blocked = []] = await this.#run(
-      this.#channel,
-      CHANNEL_SQL,
-      PROBE_MS_MAX,
-    );
+    return this.#channelIn(await this.#run(this.#channel, CHANNEL_SQL, PROBE_MS_MAX));
+  }
+
+  async channelForWork(deadlineMs: number): Promise<Channel | null> {
+    return this.#channelIn(await this.work(CHANNEL_SQL, deadlineMs));
+  }
+
+  #channelIn(answers: readonly (readonly Row[])[]): Channel | null {
+    const [connections = [], appliers = [], errors = [], blocked = []] = answers;
     this.#logComplaints(errors);
     const named = connections.filter((row) => row['channel'] !== '');
     // A standby's master may have the source's channel, which must not hide another.

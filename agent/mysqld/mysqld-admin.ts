@@ -80,8 +80,13 @@ export interface MysqldAdmin {
   probe(): Promise<Probe>;
   /** Runs the cheapest possible read on its own connection. Unlike a probe, it never waits for another session. */
   ping(): Promise<void>;
-  /** null: no channel is configured. A channel beside ours is an error of its own (docs/SCHEDULES.md 9.17). */
+  /**
+   * Reads the channel for a probe, and returns null if none is configured. A channel beside ours is an error of its own
+   * (docs/SCHEDULES.md 9.17). Rejects with BUSY while the previous read is running.
+   */
   channel(): Promise<Channel | null>;
+  /** Reads the channel on the connection of `work`, so that a probe that is under way cannot make it fail. */
+  channelForWork(deadlineMs: number): Promise<Channel | null>;
   /** Runs the statements of a role change in one round trip. A missed deadline drops the connection. */
   work(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]>;
   /** Runs background statements on their own connection. Rejects with BUSY while the previous ones are running. */

@@ -320,7 +320,7 @@ export async function takeOffline({ admin, log }: AgentContext): Promise<void> {
 
 /** Attaches mysqld to the local dump server. A healthy channel, as after an adoption, is left alone. */
 export async function attach({ admin, options, watch }: AgentContext): Promise<void> {
-  const channel = await admin.channel().catch(asUnsafe('read the replication status'));
+  const channel = await admin.channelForWork(ATTACH_MS_MAX).catch(asUnsafe('read the replication status'));
   if (channel !== null && channel.receiver !== 'OFF' && channel.applier && channel.error === '') return;
   if (channel?.refusal) watch.triesAgain();
   const { logsReplicated = false, semiSync } = watch.probe ?? {};

@@ -147,9 +147,11 @@ export class BatchedApply {
   }
 
   async #resumeBatches(): Promise<void> {
-    const { admin, log, options } = this.#context;
+    const { admin, log, options, watch } = this.#context;
     this.#unbatched = null;
     await admin.runInBackground(askForBatches(options.security), STATEMENT_MS_MAX);
     log.info('mysqld is sent batches again');
+    // The probes may otherwise keep the channel as it was before, and the receiver would be restarted once more.
+    await watch.probeNow();
   }
 }

@@ -131,6 +131,7 @@ export class ScriptedMysqld implements MysqldServer {
       logsReplicated: this.logsReplicated,
     }),
     channel: async () => null,
+    channelForWork: async () => null,
     work: async (statements) => {
       for (const statement of statements) {
         if (/rpl_semi_sync_source_enabled = ON/.test(statement)) this.#semiSync = true;

@@ -136,6 +136,7 @@ export class MortalLife {
       },
       probe: this.#still(() => real.probe()),
       channel: this.#still(() => real.channel()),
+      channelForWork: this.#still((deadlineMs) => real.channelForWork(deadlineMs)),
       work: this.#still((statements, deadlineMs) => real.work(statements, deadlineMs)),
       runInBackground: this.#still((statements, deadlineMs) => real.runInBackground(statements, deadlineMs)),
       ping: this.#still(() => real.ping()),

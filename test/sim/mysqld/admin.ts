@@ -68,10 +68,16 @@ export class SimAdmin implements MysqldAdmin {
   }
 
   channel(): Promise<Channel | null> {
-    return this.#channel.run(PROBE_MS_MAX, ({ mysqld: { replica } }) => {
-      if (!replica.configured) return null;
-      return { receiver: replica.receiver, applier: replica.applier, error: replica.error, batched: replica.batched };
-    });
+    return this.#channel.run(PROBE_MS_MAX, ({ mysqld }) => channelOf(mysqld));
+  }
+
+  async channelForWork(deadlineMs: number): Promise<Channel | null> {
+    try {
+      return await this.#work.run(deadlineMs, ({ mysqld }) => channelOf(mysqld));
+    } catch (error) {
+      this.#work.destroy();
+      throw error;
+    }
   }
 
   work(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
@@ -104,6 +110,11 @@ export class SimAdmin implements MysqldAdmin {
       mysqld.commits.semiSync.waiting > 0 ? [{ user: 'app', host: 'localhost', statement: 'COMMIT' }] : [],
     );
   }
+}
+
+function channelOf({ replica }: ScriptedMysqld): Channel | null {
+  if (!replica.configured) return null;
+  return { receiver: replica.receiver, applier: replica.applier, error: replica.error, batched: replica.batched };
 }
 
 async function runOn(lane: Lane, statements: readonly string[], deadlineMs: number): Promise<(readonly Row[])[]> {

@@ -178,7 +178,7 @@ test('refusals are counted while nothing gets executed, and meanwhile nobody is 
   mysqld.sessions = true;
   const refusal = 'applier error 1064: syntax';
   const tryAgain = async (): Promise<void> => {
-    mysqld.admin.channel = async () => ({ receiver: 'ON', applier: false, error: refusal, refusal });
+    mysqld.admin.channelForWork = async () => ({ receiver: 'ON', applier: false, error: refusal, refusal });
     await world.done(attach(context));
     mysqld.admin.channel = async () => ({ receiver: 'ON', applier: true, error: '' });
     await world.done(context.watch.probeNow());

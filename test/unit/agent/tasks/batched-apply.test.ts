@@ -57,7 +57,12 @@ describe('an applier error', () => {
 
   test('is followed by batches again only once mysqld has got past what the log held then', async () => {
     const said: string[] = [];
-    const watch = { pid: 1, probe: probe({ gtidExecuted: `${A}:1-5` }), channel: channel({ batched: false }) };
+    const watch = {
+      pid: 1,
+      probe: probe({ gtidExecuted: `${A}:1-5` }),
+      channel: channel({ batched: false }),
+      probeNow: async () => (watch.channel = channel({ batched: true })),
+    };
     const views = { view: view({ gtidSet: `${A}:1-9` }) };
     const admin = {
       runInBackground: async (statements: string[]) => statements.map((sql) => (said.push(sql) ? [] : [])),
@@ -75,6 +80,8 @@ describe('an applier error', () => {
     expect(await asksForBatches()).toBe(false);
     watch.probe = probe({ gtidExecuted: `${A}:1-9` });
     expect(await asksForBatches()).toBe(true);
+    await asksForBatches();
+    expect(said.filter((sql) => sql === 'STOP REPLICA IO_THREAD')).toHaveLength(1);
   });
 });
 
