@@ -8,7 +8,7 @@
  * The first two are packed files (target/packed.ts). A folder without a manifest is not a backup.
  */
 import { createHash, randomBytes } from 'node:crypto';
-import { z } from 'zod';
+import * as z from 'zod';
 import { PhxError } from '../base/errors.ts';
 import { replaySettingsShape } from './replay-settings.ts';
 

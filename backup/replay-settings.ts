@@ -2,7 +2,7 @@
  * The settings that change what a replayed transaction does, and that the binlog does not record. A backup notes their
  * values, so that a restore builds the same tables and indexes as the cluster did.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Row } from '../agent/mysqld/mysqld-admin.ts';
 
 /** These decide which words go into a FULLTEXT index. */

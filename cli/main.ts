@@ -1,54 +1,31 @@
-import { PhxError, reasonOf } from '../base/errors.ts';
-import { InvariantError } from '../base/invariant.ts';
+// The entry point of the program. It runs either a background process or a command.
+
 import { keepCompiledCode } from './compile-cache.ts';
-import { isVerbose, say, setVerbose } from './output.ts';
+import { exitOnError, fail } from './exit.ts';
+
+type Load = () => Promise<unknown>;
 
 /**
- * The entry point of the program, and the only place where an error becomes an exit status:
- *   0 success · 1 an operating error (for status: no master) · 2 wrong usage · 70 a bug
+ * Supervisors and `cluster start --detach` run these as `phxsql internal NAME`. Loading one runs it. The arguments
+ * after NAME show in a process list which node a process belongs to.
  */
-const EXIT_ERROR = 1;
-const EXIT_USAGE = 2;
-const EXIT_BUG = 70;
+const INTERNAL: Readonly<Record<string, Load>> = {
+  binlogsvr: () => import('./processes/binlogsvr.ts'),
+  agent: () => import('./processes/agent.ts'),
+  monitor: () => import('./processes/monitor.ts'),
+  archiver: () => import('./processes/archiver.ts'),
+  proxy: () => import('./processes/proxy.ts'),
+  manager: () => import('./processes/manager.ts'),
+};
 
-function fail(error: unknown): never {
-  if (error instanceof PhxError) {
-    say(`phxsql: ${error.message}${error.hint === undefined ? '' : `\nhint: ${error.hint}`}`);
-    process.exit(EXIT_ERROR);
-  }
-  if (isCommanderError(error)) process.exit(error.exitCode === 0 ? 0 : EXIT_USAGE); // it printed the error itself
-  if (isBrokenPipe(error)) process.exit(EXIT_ERROR); // the reader of our output is gone
-  const what = error instanceof InvariantError ? 'a broken assumption, please report it' : 'an unexpected error';
-  if (!isVerbose()) {
-    say(`phxsql: ${what}: ${reasonOf(error)}\nhint: run the command with --verbose to see the stack trace`);
-    process.exit(EXIT_BUG);
-  }
-  const stack = error instanceof Error ? error.stack : reasonOf(error);
-  process.stderr.write(`phxsql: ${what}\n${stack ?? ''}\n`);
-  if (error instanceof Error && error.cause !== undefined) process.stderr.write(`cause: ${reasonOf(error.cause)}\n`);
-  process.exit(EXIT_BUG);
+/** A background process does not load the commands that people use, so that a node starts sooner. */
+async function run(args: readonly string[]): Promise<void> {
+  const [command, second = ''] = args;
+  if (command === 'internal') await INTERNAL[second]?.();
+  else if (command === 'node' && second === '--config' && args.length === 3) await import('./processes/supervisor.ts');
+  else await exitOnError(async () => (await import('./program.ts')).run(process.argv));
 }
 
-/** commander is loaded later, so its errors are recognised by their code and not by their class. */
-function isCommanderError(error: unknown): error is { exitCode: number } {
-  return (
-    error instanceof Error && 'code' in error && String(error.code).startsWith('commander.') && 'exitCode' in error
-  );
-}
-
-function isBrokenPipe(error: unknown): boolean {
-  return error instanceof Error && 'code' in error && error.code === 'EPIPE';
-}
-
-process.on('uncaughtException', fail);
-process.on('unhandledRejection', fail);
 process.umask(0o077); // only the node's user may read its files, above all the log, which holds every row
 keepCompiledCode(); // before anything else is loaded
-try {
-  const [, , command, ...rest] = process.argv;
-  setVerbose(command === 'internal'); // the output of a background process goes to its log
-  if (command === 'internal') await (await import('./internal.ts')).startInternal(rest);
-  else await (await import('./program.ts')).run(process.argv);
-} catch (error) {
-  fail(error);
-}
+await run(process.argv.slice(2)).catch(fail);

@@ -1,14 +1,14 @@
 import { cpSync, globSync, mkdirSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { build } from 'esbuild';
+import { build, type Plugin } from 'esbuild';
 import { WITH_MACHINE_CODE } from './machine-code.ts';
 import { withoutRuleSwitches } from './rule-switches.ts';
 
 /**
- * `npm run build` bundles the program and its imports into a few files in dist/. A node starts half a dozen processes,
- * and reading several hundred source files took half of their start-up time. The .proto files and the status page are
- * copied as they are, and packages with machine code stay separate. Types are checked by `npm run typecheck`, not here.
+ * `npm run build` bundles the program and its imports into dist/. A node starts half a dozen processes, and reading
+ * several hundred source files took half of their start-up time. The .proto files and the status page are copied as
+ * they are, and packages with machine code stay separate. Types are checked by `npm run typecheck`, not here.
  *
  * An argument names another output folder. That one is not emptied first, because processes may be running from it.
  */
@@ -16,29 +16,67 @@ const root = fileURLToPath(new URL('..', import.meta.url));
 const [, , folder = 'dist'] = process.argv;
 const out = join(root, folder, 'cli');
 
-if (folder === 'dist') rmSync(join(root, folder), { recursive: true, force: true });
-await build({
-  absWorkingDir: root,
-  entryPoints: ['cli/main.ts'],
-  outdir: out,
-  bundle: true,
-  // Each command still loads only the code that it needs.
-  splitting: true,
-  chunkNames: 'part-[hash]',
-  format: 'esm',
-  platform: 'node',
-  target: 'node24',
-  external: WITH_MACHINE_CODE,
-  legalComments: 'eof',
-  logLevel: 'warning',
-  plugins: [withoutRuleSwitches],
-  // This drops the branches that only run while a rule is switched off.
-  minifySyntax: true,
-  // Bundled CommonJS packages call require() for Node's own modules.
-  banner: {
-    js: "import { createRequire as requireFor } from 'node:module'; const require = requireFor(import.meta.url);",
+/** The background processes that cli/main.ts loads. */
+const PROCESSES = ['supervisor', 'binlogsvr', 'agent', 'proxy', 'monitor', 'archiver', 'manager'];
+
+/**
+ * Each background process has a bundle of its own. If it shared its code with the commands, it would load that code in
+ * about a hundred pieces.
+ */
+const withoutProcesses: Plugin = {
+  name: 'without-processes',
+  setup(build): void {
+    build.onResolve({ filter: /^\.\/processes\/\w+\.ts$/ }, ({ path }) => ({
+      path: `./${basename(path, '.ts')}.js`,
+      external: true,
+    }));
   },
-});
+};
+
+/**
+ * An `import` of one of Node's modules evaluates all of its exports, so that node:http, for example, loads a WebSocket
+ * client. With `require` only the exports that are used get evaluated.
+ */
+const requiringNodeModules: Plugin = {
+  name: 'requiring-node-modules',
+  setup(build): void {
+    build.onResolve({ filter: /^node:/ }, ({ path, kind }) =>
+      kind === 'import-statement' ? { path, namespace: 'required' } : undefined,
+    );
+    build.onLoad({ filter: /./, namespace: 'required' }, ({ path }) => ({
+      contents: `module.exports = require(${JSON.stringify(path)});`,
+    }));
+  },
+};
+
+async function bundle(entry: string, plugins: readonly Plugin[]): Promise<void> {
+  await build({
+    absWorkingDir: root,
+    entryPoints: [entry],
+    outdir: out,
+    bundle: true,
+    // Code that is imported on demand is still loaded only then.
+    splitting: true,
+    chunkNames: 'part-[hash]',
+    format: 'esm',
+    platform: 'node',
+    target: 'node24',
+    external: WITH_MACHINE_CODE,
+    legalComments: 'eof',
+    logLevel: 'warning',
+    plugins: [withoutRuleSwitches, ...plugins],
+    // This drops the branches that only run while a rule is switched off.
+    minifySyntax: true,
+    // Bundled CommonJS packages call require() for Node's own modules.
+    banner: {
+      js: "import { createRequire as requireFor } from 'node:module'; const require = requireFor(import.meta.url);",
+    },
+  });
+}
+
+if (folder === 'dist') rmSync(join(root, folder), { recursive: true, force: true });
+for (const name of PROCESSES) await bundle(`cli/processes/${name}.ts`, [requiringNodeModules]);
+await bundle('cli/main.ts', [withoutProcesses]);
 mkdirSync(out, { recursive: true });
 cpSync(join(root, 'node', 'monitor', 'page'), join(out, 'page'), { recursive: true });
 for (const file of globSync('proto/*.proto', { cwd: root })) cpSync(join(root, file), join(out, basename(file)));

@@ -1,10 +1,27 @@
-import { readFileSync } from 'node:fs';
+import { accessSync, constants, readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
 /** The program's entry point in this installation: cli/main.ts in a checkout, or dist/cli/main.js in a package. */
 export const ENTRY = fileURLToPath(
   new URL(import.meta.url.endsWith('.ts') ? '../cli/main.ts' : './main.js', import.meta.url),
 );
+
+/**
+ * Returns the flag with which `node` starts from the snapshot that deploy/newer-node.sh has put beside it, if there is
+ * one. The builds from nodejs.org have theirs built in. Without one, Node compiles its own modules at each start.
+ */
+export function snapshotFlags(node = process.execPath): readonly string[] {
+  const file = `${node}-${process.version}.snapshot`;
+  try {
+    accessSync(file, constants.R_OK);
+    return [`--snapshot-blob=${file}`];
+  } catch {
+    return [];
+  }
+}
+
+/** Returns the arguments with which this Node.js runs `phxsql ARGS`. */
+export const programArgs = (...args: readonly string[]): string[] => [...snapshotFlags(), ENTRY, ...args];
 
 /** Returns the version in package.json. */
 export function version(): string {

@@ -8,7 +8,7 @@ import type { Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
 import { RetryLaterError } from '../errors.ts';
 import { masterSettings } from '../mysqld/applier-settings.ts';
-import { GRANT_ROWS_SQL, GrantTableCheck, rescueScript } from '../mysqld/grant-tables.ts';
+import { GRANT_ROWS_SQL, GrantTableCheck, rescueScript, SERVICE_ACCOUNTS } from '../mysqld/grant-tables.ts';
 import type { UserSettings } from '../mysqld/my-cnf.ts';
 import { type MysqldAdmin, sqlErrno } from '../mysqld/mysqld-admin.ts';
 import type { MysqldStartup } from '../mysqld/mysqld-server.ts';
@@ -99,7 +99,8 @@ export class LocalStartup implements MysqldStartup {
     const answers = await admin.work(statements, STATEMENT_MS_MAX).catch(refusedAs(null));
     if (answers === null) return false;
     // The master repairs the accounts that only other nodes use, and a new cluster may not have them yet.
-    return new GrantTableCheck(security).damaged(answers.slice(marker.length)).some(({ host }) => host === 'localhost');
+    const local = SERVICE_ACCOUNTS.filter(({ host }) => host === 'localhost');
+    return new GrantTableCheck(security).damaged(answers.slice(marker.length), local).length > 0;
   }
 
   #startAgain(reason: string): void {

@@ -59,14 +59,12 @@ export class GrantTableCheck {
     this.#security = security;
   }
 
-  /** The service accounts that are missing or unusable, given the answers to GRANT_ROWS_SQL. */
-  damaged([
-    users = [],
-    dynamic = [],
-    schemas = [],
-    tables = [],
-  ]: readonly (readonly Row[])[]): readonly ServiceAccount[] {
-    return SERVICE_ACCOUNTS.filter((account) => {
+  /** Returns those of `accounts` that are missing or unusable, given the answers to GRANT_ROWS_SQL. */
+  damaged(
+    [users = [], dynamic = [], schemas = [], tables = []]: readonly (readonly Row[])[],
+    accounts = SERVICE_ACCOUNTS,
+  ): readonly ServiceAccount[] {
+    return accounts.filter((account) => {
       const own = (rows: readonly Row[]): readonly Row[] =>
         rows.filter(
           (row) => (row['User'] ?? row['USER']) === account.user && (row['Host'] ?? row['HOST']) === account.host,

@@ -42,7 +42,8 @@ const BARRIER_MS_MAX = 3_000;
 /** A last transaction of many GiB has to be read from the log in full. The supervisor kills a binlogsvr that hangs. */
 const COMPARE_MS_MAX = 300_000;
 const ATTACH_MS_MAX = 10_000;
-const CONNECT_EVERY_MS = 25;
+/** Each attempt takes processor time from the start that it waits for, so they get rarer as that takes longer. */
+const CONNECT_EVERY_MS = { min: 25, max: 150, shareOfWait: 0.02 };
 const WAITERS_MS_MAX = 500;
 
 /**
@@ -236,8 +237,10 @@ async function untilItAnswers(context: AgentContext, { pid }: MysqldProcess, exi
         throw new NeedsRepairError(`${error.message}: is this the data directory of another cluster?`, 'reprovision');
       }
     }
-    context.say(`mysqld has been starting for ${Math.round((clock.now() - began) / 1000)} s`);
-    await delay(clock, CONNECT_EVERY_MS);
+    const waitedMs = clock.now() - began;
+    context.say(`mysqld has been starting for ${Math.round(waitedMs / 1000)} s`);
+    const { min, max, shareOfWait } = CONNECT_EVERY_MS;
+    await delay(clock, Math.min(max, Math.max(min, waitedMs * shareOfWait)));
   }
 }
 

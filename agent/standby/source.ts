@@ -4,7 +4,7 @@
  *
  *   following ──phxsql promote──► promoting ──the master has stopped following──► '' (for good)
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { addressText } from '../../base/text/wording.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 

@@ -3,7 +3,7 @@
  * written after the files that it names, so a reader can tell when the newest files are missing. A slow writer may set
  * it back, which only makes the next writer archive some transactions a second time.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';

@@ -1,5 +1,5 @@
 /** Encodes and decodes a snapshot (PurgePoint) for transfer to a peer. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { instanceId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { stateFromJson } from '../state/state-machine.ts';

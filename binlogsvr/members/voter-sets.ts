@@ -1,6 +1,6 @@
 // The history of the cluster's voters.
 
-import { z } from 'zod';
+import * as z from 'zod';
 import { type InstanceId, instanceId, nodeId } from '../../base/brands.ts';
 import { sameStores, votersOf } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';

@@ -1,5 +1,5 @@
 /** The named holds in the replicated state. Each keeps the log on every node for one reader that may be away. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type InstanceId, instanceId } from '../../base/brands.ts';
 
 /**

@@ -1,5 +1,5 @@
 import { crc32 } from '@node-rs/crc32';
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Epoch, epochOf, type InstanceId, instanceId, NO_EPOCH, NO_INSTANCE, nodeId } from '../../base/brands.ts';
 import { NO_CLUSTER_SETTINGS } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';

@@ -1,5 +1,5 @@
 /** Tracks the XA transactions that are prepared in the log. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { type InstanceId, instanceId, NO_INSTANCE } from '../../base/brands.ts';
 import type { XaStep } from '../../mysql/binlog/xa.ts';
 

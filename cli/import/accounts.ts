@@ -1,5 +1,5 @@
 /** Turns the rows of a dump's grant tables into account statements, which go through the log like any others. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { ROOT_DYNAMIC_PRIVILEGES, ROOT_PRIVILEGES } from '../../agent/mysqld/accounts.ts';
 import { PRIVILEGE_COLUMNS } from '../../agent/mysqld/service-accounts.ts';
 import { sqlText } from '../../agent/mysqld/sql-text.ts';

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import type { NodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
-import { ENTRY } from '../../node/entry.ts';
+import { programArgs } from '../../node/entry.ts';
 import { writeAtomically } from '../../node/files.ts';
 import { Child } from '../../node/process/child.ts';
 import { Launcher } from '../../node/process/launcher.ts';
@@ -166,7 +166,7 @@ export async function endAllOf(dir: string, clock: Clock): Promise<void> {
 }
 
 export function nodeCommand(dir: string, node: NodeId): { file: string; args: readonly string[] } {
-  return { file: process.execPath, args: [ENTRY, 'node', '--config', configFileOf(dir, node)] };
+  return { file: process.execPath, args: programArgs('node', '--config', configFileOf(dir, node)) };
 }
 
 const managerFileOf = (dir: string): string => join(dir, 'run', 'manager.json');

@@ -4,7 +4,7 @@ import { closeSync, mkdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 import type { NodeConfig } from '../../node/config/config.ts';
-import { ENTRY } from '../../node/entry.ts';
+import { programArgs } from '../../node/entry.ts';
 import { openLog } from '../../node/files.ts';
 import { readLivePids } from '../../node/process/pids-file.ts';
 import { identify, processesOf, signalProcess } from '../../node/process/processes.ts';
@@ -25,7 +25,7 @@ export function startNode(config: NodeConfig): StartedNode {
   mkdirSync(logDir, { recursive: true, mode: 0o700 });
   const logFile = join(logDir, 'supervisor.log');
   const output = openLog(logFile);
-  const child = spawn(process.execPath, [ENTRY, 'node', '--config', config.file], {
+  const child = spawn(process.execPath, programArgs('node', '--config', config.file), {
     stdio: ['ignore', output, output],
     detached: true,
   });

@@ -1,5 +1,5 @@
 /** Lists the settings of the schema for the manual and for the example configuration. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { fileSchema } from '../../node/config/config-schema.ts';
 
 /** One setting of the configuration file, as the schema has it. */

@@ -1,6 +1,6 @@
 /** Saves the progress of `phxsql verify` in a file, so that an interrupted run can resume. */
 import { readFileSync, rmSync } from 'node:fs';
-import { z } from 'zod';
+import * as z from 'zod';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { writeAtomically } from '../../node/files.ts';
 

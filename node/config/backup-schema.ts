@@ -1,6 +1,6 @@
 /** The [backup] section: where the log is archived, and when backups are taken and removed. */
 import { resolve } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { parseSchedule, SCHEDULE_FORMS, type Schedule } from '../../backup/archive/schedule.ts';
 import { parseTargetUrl } from '../../backup/target/target-url.ts';
 import { adviceOf } from '../../base/errors.ts';

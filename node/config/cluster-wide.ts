@@ -4,7 +4,7 @@
  */
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { checkUserSettings, type UserSettings } from '../../agent/mysqld/my-cnf.ts';
 import { type ClusterSetting, type ClusterSettings, NO_CLUSTER_SETTINGS } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { DEFAULT_RECLONE_POLICY } from '../../agent/recovery/reclone-plan.ts';
 import { NODE_ID_MAX } from '../../base/brands.ts';
 import { CANDIDATE_LAG_MS_MIN, DEFAULT_FLOW, DELAY_MS_MAX } from '../../base/flow-policy.ts';

@@ -1,5 +1,5 @@
 /** The [server] section: what each node sets up in its MySQL and that no my.cnf can express. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ServerSettings } from '../../agent/mysqld/server-objects.ts';
 
 const component = z

@@ -1,6 +1,6 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { StoreName } from '../../binlogsvr/state/store-name.ts';
 import { writeAtomically } from '../files.ts';

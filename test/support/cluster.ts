@@ -10,6 +10,7 @@ import { type Connection, createConnection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { existingCluster, statusSourceOf } from '../../cli/local/cluster-dir.ts';
+import { snapshotFlags } from '../../node/entry.ts';
 import { allPids } from '../../node/process/pids-file.ts';
 import { StatusCollector } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
@@ -175,7 +176,7 @@ export class TestCluster implements AsyncDisposable {
     const began = Date.now();
     try {
       const options = { env: this.#env, timeout: timeoutMs, maxBuffer: 1 << 24 };
-      return (await run(process.execPath, [this.#program, ...args], options)).stdout;
+      return (await run(process.execPath, [...snapshotFlags(), this.#program, ...args], options)).stdout;
     } catch (error) {
       // The error's message includes only stderr, so add stdout.
       const { message, code, signal, stdout } = error as ExecFileException & { stdout: string };

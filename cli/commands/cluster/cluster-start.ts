@@ -7,7 +7,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf, shellWord } from '../../../base/text/wording.ts';
-import { ENTRY } from '../../../node/entry.ts';
+import { programArgs } from '../../../node/entry.ts';
 import { openLog } from '../../../node/files.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { rotateLogs } from '../../../node/log-rotation.ts';
@@ -109,7 +109,7 @@ async function startDetached(prepared: PreparedCluster, timeoutSeconds: number, 
   const output = openLog(logFile);
   const env = { ...process.env, [MARK]: dir };
   const hopeless = watchFirstStart(dir, cluster);
-  const manager = spawn(process.execPath, [ENTRY, 'internal', 'manager', '--dir', dir], {
+  const manager = spawn(process.execPath, programArgs('internal', 'manager', '--dir', dir), {
     stdio: ['ignore', output, output],
     detached: true,
     env,

@@ -17,7 +17,7 @@ import { markSecretsAsClean } from '../../../node/config/old-secrets.ts';
 import { ReloadedFile } from '../../../node/config/reloaded-file.ts';
 import { readText } from '../../../node/config/secret-file.ts';
 import { keepStartedFile } from '../../../node/config/started-file.ts';
-import { ENTRY } from '../../../node/entry.ts';
+import { programArgs } from '../../../node/entry.ts';
 import { writeAtomically } from '../../../node/files.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { bannerOf, takesProxyHeaders } from '../../../node/install/mysqld-probe.ts';
@@ -108,7 +108,7 @@ export async function runNode(file: string): Promise<void> {
 function componentOf(name: string, config: NodeConfig, { flags, env } = SMALL_RUNTIME): Command {
   return {
     file: process.execPath,
-    args: [...flags, ENTRY, 'internal', name, '--config', config.file],
+    args: [...flags, ...programArgs('internal', name, '--config', config.file)],
     env: { ...process.env, ...env },
   };
 }

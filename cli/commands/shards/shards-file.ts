@@ -1,7 +1,7 @@
 // Reads the TOML file that says which clusters are the shards, and how the tables are spread over them.
 
 import { dirname, resolve } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { PhxError } from '../../../base/errors.ts';
 import { parseLenientToml, withLine } from '../../../node/config/input/lenient-toml.ts';
 import { describeIssue } from '../../../node/config/input/schema-faults.ts';

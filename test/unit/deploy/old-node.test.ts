@@ -1,10 +1,11 @@
 import { spawnSync } from 'node:child_process';
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { transformSync } from 'esbuild';
 import { afterAll, expect, test } from 'vitest';
+import { snapshotFlags } from '../../../node/entry.ts';
 
 const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const { scripts } = JSON.parse(readFileSync(join(ROOT, 'package.json'), 'utf8')) as { scripts: Record<string, string> };
@@ -48,6 +49,28 @@ test('an installed package runs under the Node.js that its installation download
     stdout: `${installed}/dist/cli/main.js status\n`,
     stderr: '',
   });
+});
+
+test('the installation puts a start-up snapshot beside the Node.js that it downloaded, unless making one fails', () => {
+  /** Installs with a downloaded Node.js that first runs `before`, and returns the flags that it is then started with. */
+  const install = (name: string, before: string): readonly string[] => {
+    const checkout = join(dir, name);
+    const node = join(checkout, 'cache', 'node-24', 'bin', 'node');
+    for (const part of ['bin', 'deploy', 'package.json'])
+      cpSync(join(dir, part), join(checkout, part), { recursive: true });
+    mkdirSync(dirname(node), { recursive: true });
+    writeFileSync(node, `#!/bin/sh\n${before}\nNODE_OPTIONS= exec '${process.execPath}' "$@"`, { mode: 0o755 });
+    const env = { PHXSQL_CACHE: join(checkout, 'cache'), PATH: `${join(dir, 'path')}:/usr/bin:/bin` };
+    expect(run(`cd ${name} && sh deploy/newer-node.sh`, env)).toEqual({ status: 0, stdout: '', stderr: '' });
+    expect(readdirSync(dirname(node))).toHaveLength(1 + snapshotFlags(node).length);
+    return snapshotFlags(node);
+  };
+  expect(install('fails', `case "$2" in --build-snapshot) echo half >"\${1#*=}"; exit 1 ;; esac`)).toEqual([]);
+  // Older releases of Node.js 24 cannot make the default snapshot.
+  const direct = ['--snapshot-blob', join(dir, 'direct'), '--build-snapshot', 'node:generate_default_snapshot'];
+  const flags = install('works', '');
+  expect(flags).toHaveLength(spawnSync(process.execPath, direct).status === 0 ? 1 : 0);
+  expect(spawnSync(process.execPath, [...flags, '-p', '6 * 7'], { encoding: 'utf8' }).stdout).toBe('42\n');
 });
 
 test('a checkout without its dependencies says how to install them', () => {

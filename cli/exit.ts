@@ -1,0 +1,51 @@
+import { PhxError, reasonOf } from '../base/errors.ts';
+import { InvariantError } from '../base/invariant.ts';
+import { isVerbose, say } from './output.ts';
+
+/**
+ * This is the only place where an error becomes an exit status:
+ *   0 success · 1 an operating error (for status: no master) · 2 wrong usage · 70 a bug
+ */
+const EXIT_ERROR = 1;
+const EXIT_USAGE = 2;
+const EXIT_BUG = 70;
+
+/** Runs the program. Any error that it throws, at once or later, ends the process. */
+export async function exitOnError(run: () => Promise<void>): Promise<void> {
+  process.on('uncaughtException', fail);
+  process.on('unhandledRejection', fail);
+  try {
+    await run();
+  } catch (error) {
+    fail(error);
+  }
+}
+
+export function fail(error: unknown): never {
+  if (error instanceof PhxError) {
+    say(`phxsql: ${error.message}${error.hint === undefined ? '' : `\nhint: ${error.hint}`}`);
+    process.exit(EXIT_ERROR);
+  }
+  if (isCommanderError(error)) process.exit(error.exitCode === 0 ? 0 : EXIT_USAGE); // it printed the error itself
+  if (isBrokenPipe(error)) process.exit(EXIT_ERROR); // the reader of our output is gone
+  const what = error instanceof InvariantError ? 'a broken assumption, please report it' : 'an unexpected error';
+  if (!isVerbose()) {
+    say(`phxsql: ${what}: ${reasonOf(error)}\nhint: run the command with --verbose to see the stack trace`);
+    process.exit(EXIT_BUG);
+  }
+  const stack = error instanceof Error ? error.stack : reasonOf(error);
+  process.stderr.write(`phxsql: ${what}\n${stack ?? ''}\n`);
+  if (error instanceof Error && error.cause !== undefined) process.stderr.write(`cause: ${reasonOf(error.cause)}\n`);
+  process.exit(EXIT_BUG);
+}
+
+/** commander is loaded later, so its errors are recognised by their code and not by their class. */
+function isCommanderError(error: unknown): error is { exitCode: number } {
+  return (
+    error instanceof Error && 'code' in error && String(error.code).startsWith('commander.') && 'exitCode' in error
+  );
+}
+
+function isBrokenPipe(error: unknown): boolean {
+  return error instanceof Error && 'code' in error && error.code === 'EPIPE';
+}

@@ -1,0 +1,4 @@
+import { runArchiver } from '../../node/main/archiver.ts';
+import { runInternal } from './run-internal.ts';
+
+await runInternal(runArchiver);
