@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url));
 const GENERATOR = join(ROOT, 'node_modules', '.bin', 'proto-loader-gen-types');
-/** These match the options in proto/loader.ts. */
+/** These match the options in proto/messages.ts. */
 const OPTIONS = ['--longs=Number', '--enums=String', '--defaults', '--oneofs', '--arrays', '--includeComments'];
 const HEADER = '// `npm run proto` generates this file from binlogsvr.proto. Do not edit it.\n';
 

@@ -25,8 +25,9 @@ import type {
   TailTransaction,
   View,
 } from './binlogsvr-types.ts';
+import { clientClasses } from './client-classes.ts';
 import { type Answered, type AskCall, type Asked, RequestStream } from './request-stream.ts';
-import { authMetadata, channelCredentials, clientOptions, serviceClass } from './rpc-channel.ts';
+import { authMetadata, channelCredentials, clientOptions } from './rpc-channel.ts';
 import { fromServiceError } from './rpc-errors.ts';
 
 const COMPARE_BATCH = 1000;
@@ -69,8 +70,7 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   constructor(address: string, security: Security, node: number | null) {
     this.address = address;
-    const Binlogsvr = serviceClass('binlogsvr.proto', 'Binlogsvr');
-    const Admin = serviceClass('binlogsvr.proto', 'Admin');
+    const { Binlogsvr, Admin } = clientClasses();
     const credentials = channelCredentials(security, node);
     const options = clientOptions(address);
     const binlogsvr = new Binlogsvr(address, credentials, options);

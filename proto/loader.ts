@@ -1,30 +1,34 @@
-/** The one place that opens .proto files. Names become camelCase, and bytes become Buffers. */
-import { fileURLToPath } from 'node:url';
+// Loads the services that binlogsvr serves.
+
 import { makeClientConstructor, type ServiceClientConstructor } from '@grpc/grpc-js';
 import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
-import protobuf from 'protobufjs';
+import type protobuf from 'protobufjs';
+import { AS_OBJECTS, loadMessages, pathOfProto } from './messages.ts';
 
-const path = (file: string): string => fileURLToPath(new URL(file, import.meta.url));
+const loaded = new Map<string, ReturnType<typeof loadServices>>();
 
-/** Absent fields get their default. `npm run proto` generates the types for the same options. */
-const AS_OBJECTS = { longs: Number, enums: String, defaults: true, oneofs: true, arrays: true };
+/** Returns the client class of `phxsql.<package>.<service>`. Its `service` is the definition for a server. */
+export function serviceClass(
+  file: 'paxos.proto' | 'binlogsvr.proto',
+  service: 'Peer' | 'Binlogsvr' | 'Admin',
+): ServiceClientConstructor {
+  let services = loaded.get(file);
+  if (services === undefined) {
+    services = loadServices(file);
+    loaded.set(file, services);
+  }
+  return services[service] as ServiceClientConstructor;
+}
 
 /** Returns the client class of each service in the file, by the name of the service. */
-export function loadServices(
-  file: 'paxos.proto' | 'binlogsvr.proto',
-): Readonly<Record<string, ServiceClientConstructor>> {
+function loadServices(file: 'paxos.proto' | 'binlogsvr.proto'): Readonly<Record<string, ServiceClientConstructor>> {
   const clients: Record<string, ServiceClientConstructor> = {};
-  for (const [fullName, definition] of Object.entries(loadSync(path(file), AS_OBJECTS))) {
+  for (const [fullName, definition] of Object.entries(loadSync(pathOfProto(file), AS_OBJECTS))) {
     if ('format' in definition) continue; // This is a message, not a service.
     const name = fullName.slice(fullName.lastIndexOf('.') + 1);
     clients[name] = makeClientConstructor(file === 'paxos.proto' ? withFastFrames(definition) : definition, name);
   }
   return clients;
-}
-
-/** Returns the message types of a file, for encoding without gRPC. */
-export function loadMessages(file: 'log-value.proto' | 'paxos.proto'): protobuf.Root {
-  return new protobuf.Root().loadSync(path(file), { keepCase: false });
 }
 
 /** These messages can be read as they are decoded. The others rely on the conversion for fields that are absent. */

@@ -2,20 +2,12 @@
 
 import { timingSafeEqual } from 'node:crypto';
 import type { PeerCertificate } from 'node:tls';
-import {
-  ChannelCredentials,
-  type ChannelOptions,
-  experimental,
-  Metadata,
-  ServerCredentials,
-  type ServiceClientConstructor,
-} from '@grpc/grpc-js';
+import { ChannelCredentials, type ChannelOptions, experimental, Metadata, ServerCredentials } from '@grpc/grpc-js';
 import { rpcToken } from '../base/accounts.ts';
 import { PhxError } from '../base/errors.ts';
 import { isLoopback, type Security } from '../base/topology.ts';
 import { BoundedCredentials } from './bounded-credentials.ts';
 import { describeIdentity, identityOf } from './identity.ts';
-import { loadServices } from './loader.ts';
 import { UNAUTHENTICATED } from './rpc-errors.ts';
 import { certificateFiles } from './tls-files.ts';
 
@@ -66,21 +58,6 @@ export const SERVER_OPTIONS: ChannelOptions = {
   // A second server on the same port must fail instead of sharing it.
   'grpc.so_reuseport': 0,
 };
-
-const loaded = new Map<string, ReturnType<typeof loadServices>>();
-
-/** Returns the client class of `phxsql.<package>.<service>`. Its `service` is the definition for a server. */
-export function serviceClass(
-  file: 'paxos.proto' | 'binlogsvr.proto',
-  service: 'Peer' | 'Binlogsvr' | 'Admin',
-): ServiceClientConstructor {
-  let services = loaded.get(file);
-  if (services === undefined) {
-    services = loadServices(file);
-    loaded.set(file, services);
-  }
-  return services[service] as ServiceClientConstructor;
-}
 
 /**
  * Returns client credentials that accept only the certificate of `node`, or of any node if that is null. Host names and

@@ -24,7 +24,7 @@ const ADAPTERS: readonly RegExp[] = [
 ];
 
 /** Reads what is part of this package, once: the same everywhere. */
-const CONSTANT: readonly string[] = ['proto/loader.ts'];
+const CONSTANT: readonly string[] = ['proto/messages.ts'];
 
 /** Packages that give the same answer to the same question; null: whatever they export. */
 const PACKAGES: Readonly<Record<string, readonly string[] | null>> = {

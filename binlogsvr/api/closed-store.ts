@@ -5,13 +5,8 @@ import { delay } from '../../base/async.ts';
 import { type ErrorCode, PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
-import {
-  type IncomingCall,
-  objectionTo,
-  SERVER_OPTIONS,
-  serverCredentials,
-  serviceClass,
-} from '../../proto/rpc-channel.ts';
+import { serviceClass } from '../../proto/loader.ts';
+import { type IncomingCall, objectionTo, SERVER_OPTIONS, serverCredentials } from '../../proto/rpc-channel.ts';
 import { toServiceError } from '../../proto/rpc-errors.ts';
 
 /** The interval between attempts to open a store whose disk is full or failing. */

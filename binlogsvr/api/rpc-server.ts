@@ -29,8 +29,9 @@ import type {
   TailTransaction,
   View,
 } from '../../proto/binlogsvr-types.ts';
+import { serviceClass } from '../../proto/loader.ts';
 import type { Answer, Answered, Asked, Question } from '../../proto/request-stream.ts';
-import { type Callers, type IncomingCall, objectionTo, serviceClass } from '../../proto/rpc-channel.ts';
+import { type Callers, type IncomingCall, objectionTo } from '../../proto/rpc-channel.ts';
 import { toServiceError } from '../../proto/rpc-errors.ts';
 import type { NodeServices } from '../node-services.ts';
 import type { ReplicatedLog } from '../replicated-log.ts';

@@ -5,6 +5,7 @@ import { type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
 import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
+import { serviceClass } from '../../proto/loader.ts';
 import {
   authMetadata,
   CHANNEL_OPTIONS,
@@ -12,7 +13,6 @@ import {
   type IncomingCall,
   nodeOf,
   objectionTo,
-  serviceClass,
 } from '../../proto/rpc-channel.ts';
 import { toServiceError } from '../../proto/rpc-errors.ts';
 import { addressToPlain } from '../state/member-codec.ts';

@@ -4,7 +4,7 @@ import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
 import { unreachable } from '../../base/invariant.ts';
 import { type XaStep, XID_CHARS_MAX } from '../../mysql/binlog/xa.ts';
-import { loadMessages } from '../../proto/loader.ts';
+import { loadMessages } from '../../proto/messages.ts';
 import { memberFromPlain, memberToPlain, type PlainMember, RULES, ruleFromPlain } from './member-codec.ts';
 import { holdsFromPlain, type PlainHold } from './named-holds.ts';
 import type { AppendItem, LogValue } from './values.ts';

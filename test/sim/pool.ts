@@ -40,7 +40,7 @@ function bundleWorker(): string {
     platform: 'node',
     target: 'node24',
     // Only the loader of .proto files uses import.meta.url.
-    define: { 'import.meta.url': JSON.stringify(new URL('../../proto/loader.ts', import.meta.url)) },
+    define: { 'import.meta.url': JSON.stringify(new URL('../../proto/messages.ts', import.meta.url)) },
   });
   renameSync(draft, file);
   return file;

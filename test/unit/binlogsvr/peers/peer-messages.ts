@@ -1,7 +1,7 @@
 import { instanceId } from '../../../../base/brands.ts';
 import { fromWire, toWire, type WireMessage } from '../../../../binlogsvr/peers/peer-codec.ts';
 import type { PeerMessage } from '../../../../binlogsvr/peers/peer-transport.ts';
-import { serviceClass } from '../../../../proto/rpc-channel.ts';
+import { serviceClass } from '../../../../proto/loader.ts';
 import { accepted, B1, B2 } from '../store/log-store-values.ts';
 
 const { Exchange: exchange } = serviceClass('paxos.proto', 'Peer').service;
