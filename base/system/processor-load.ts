@@ -8,7 +8,8 @@ export const SAMPLE_EVERY_MS = 250;
 const BUSY_FROM = 0.6;
 const BUSY_UNTIL = 0.4;
 
-type Ticks = Readonly<{ idle: number; all: number }>;
+/** Processor time since the machine started. `stolen` is the time that its hypervisor gave to others. */
+export type Ticks = Readonly<{ idle: number; stolen: number; all: number }>;
 
 /**
  * Returns the wait factor of this machine. It reads /proc/stat when it is asked, at most once in SAMPLE_EVERY_MS. A
@@ -31,7 +32,7 @@ export function processorWaitFactor(clock: Clock, readStat: () => string = readP
   };
 }
 
-function readProcStat(): string {
+export function readProcStat(): string {
   try {
     return readFileSync('/proc/stat', 'latin1');
   } catch {
@@ -43,8 +44,8 @@ function readProcStat(): string {
  * The first line has the totals of all processors: user, nice, system, idle, iowait, irq, softirq and steal. The guest
  * times that follow are left out, because user and nice already include them.
  */
-function ticksIn(stat: string): Ticks {
+export function ticksIn(stat: string): Ticks {
   const fields = stat.split(/\s+/, 9).slice(1).map(Number);
-  const [, , , idle = Number.NaN, iowait = 0] = fields;
-  return { idle: idle + iowait, all: fields.reduce((sum, ticks) => sum + ticks, 0) };
+  const [, , , idle = Number.NaN, iowait = 0, , , stolen = 0] = fields;
+  return { idle: idle + iowait, stolen, all: fields.reduce((sum, ticks) => sum + ticks, 0) };
 }

@@ -2,6 +2,7 @@ import type { Cell, Run } from './matrix.ts';
 import { cpuBetween, usageOf } from './proc-usage.ts';
 import type { RunningRig } from './rigs/rig.ts';
 import type { SlowFsync } from './slow-fsync.ts';
+import { watchStolenTime } from './stolen-time.ts';
 import { measure, USUAL_TABLES } from './sysbench.ts';
 
 /** What a run with `slowFsync` adds to every sync, as a network disk would. */
@@ -13,7 +14,9 @@ export async function measureCell(rig: RunningRig, run: Run, seconds: number): P
   if (endpoint === undefined) throw new Error('This set-up has no statement-aware port.');
   const processes = await rig.processes();
   const before = usageOf(processes);
+  const stolenShare = watchStolenTime();
   const result = await measure(endpoint, run.workload, run.threads, seconds, USUAL_TABLES, run.autocommit);
+  const stolen = stolenShare();
   const catchUpMs = await rig.catchUp();
   // A replica that is behind has its processor time still to spend on these transactions.
   const after = usageOf(await rig.processes());
@@ -24,6 +27,7 @@ export async function measureCell(rig: RunningRig, run: Run, seconds: number): P
     rss: Object.fromEntries(after.rss),
     pss: Object.fromEntries(after.pss),
     catchUpMs,
+    stolen,
   };
 }
 

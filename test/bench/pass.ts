@@ -5,6 +5,7 @@ import { type Cell, type Pass, type Plan, titleOfRun, workOf } from './matrix.ts
 import { BACKLOGS, type BacklogKind, type BacklogResult, measureBacklog } from './probes/backlog.ts';
 import type { Rig, RunningRig } from './rigs/rig.ts';
 import { SlowFsync } from './slow-fsync.ts';
+import { percent } from './stolen-time.ts';
 import { measure, prepare } from './sysbench.ts';
 
 const FSYNC_PROBE_MS = 200;
@@ -100,7 +101,7 @@ function describe(cell: Cell): string {
       .map(([role, value]) => `${role} ${value.toFixed(digits)}`)
       .join(', ');
   return [
-    `${titleOfRun(cell)}: ${tps.toFixed(0)} tps, ${latencyMs.avg} ms, p99 ${latencyMs.p99} ms, replicas ${cell.catchUpMs} ms behind`,
+    `${titleOfRun(cell)}: ${tps.toFixed(0)} tps, ${latencyMs.avg} ms, p99 ${latencyMs.p99} ms, replicas ${cell.catchUpMs} ms behind, ${percent(cell.stolen ?? 0)} stolen`,
     `CPU µs each: ${each(cell.cpu, 1e6, 0)}`,
     ...(cell.delayedSyncs === undefined ? [] : [`delayed syncs each: ${each(cell.delayedSyncs, 1, 2)}`]),
   ].join('\n      ');

@@ -4,6 +4,7 @@ import { barChart } from './chart.ts';
 import { FAULTS } from './failover.ts';
 import { cellsOf, median, type Results, type Summary, summarise, titleOfRun, workOf } from './matrix.ts';
 import { RIGS } from './rigs/all.ts';
+import { percent, STOLEN_SHARE_MAX } from './stolen-time.ts';
 import type { Workload } from './sysbench.ts';
 import { GAP_MS_MAX, judge, masterPssMiB, OURS, PSS_MIB_MAX, RELEASED, TARGETS } from './targets.ts';
 
@@ -19,7 +20,7 @@ export function report(results: Results): string {
     results.plan.work === undefined
       ? [lossTable, throughputTable, sustainedTable, gapTable, costTable, memoryTable]
       : [ownCostTable];
-  return [machineText, targetTable, boundTable, ...details]
+  return [machineText, stolenTimeText, targetTable, boundTable, ...details]
     .map((part) => part(results))
     .filter((part) => part !== '')
     .join('\n\n');
@@ -72,6 +73,22 @@ function machineText({ machine, plan, passes }: Results): string {
       ? []
       : [`Our nodes had these settings: \`${plan.settings.trim().replaceAll('\n', ' ')}\``]),
   ].join('\n');
+}
+
+/** Says for each set-up how many of its runs the hypervisor disturbed. Those runs still count. */
+function stolenTimeText({ plan, passes }: Results): string {
+  const sharesOf = (rig: string): number[] =>
+    passes.filter((pass) => pass.rig === rig).flatMap(({ cells }) => cells.flatMap(({ stolen }) => stolen ?? []));
+  const all = plan.rigs.flatMap(sharesOf);
+  if (all.length === 0) return '';
+  const most = `The hypervisor took up to ${percent(Math.max(...all))} of the processors' time during a run.`;
+  const counts = plan.rigs.flatMap((rig) => {
+    const shares = sharesOf(rig);
+    const disturbed = shares.filter((share) => share > STOLEN_SHARE_MAX).length;
+    return disturbed === 0 ? [] : [`${disturbed} of ${shares.length} for ${titleOf(rig)}`];
+  });
+  if (counts.length === 0) return most;
+  return `${most} **It took more than ${percent(STOLEN_SHARE_MAX)} in some runs:** ${counts.join('; ')}.`;
 }
 
 const verdict = (met: boolean): string => (met ? 'met' : '**missed**');

@@ -2,6 +2,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { median } from './matrix.ts';
 import { usageOf } from './proc-usage.ts';
 import type { RunningRig } from './rigs/rig.ts';
+import { percent, watchStolenTime } from './stolen-time.ts';
 import { intervalRates, prepare } from './sysbench.ts';
 import { table } from './table.ts';
 import { ownPssMiB } from './targets.ts';
@@ -24,6 +25,7 @@ export async function soak(rig: RunningRig, threads: number, intervals: number, 
     "PSS MiB: ours on the master's node",
     'on both others',
     'three mysqlds',
+    'stolen',
   );
   const lags: number[] = [];
   let over = false;
@@ -36,13 +38,14 @@ export async function soak(rig: RunningRig, threads: number, intervals: number, 
   const print = async (): Promise<void> => {
     // One second more, because sysbench does not report an interval that ends together with the run.
     const rates = intervalRates(rig.endpoint, 'oltp_insert', threads, intervals * seconds + 1, seconds);
+    const stolenShare = watchStolenTime();
     for await (const { second, tps } of rates) {
       const pss = Object.fromEntries(usageOf(await rig.processes()).pss);
       const mysqlds = (pss['mysqld master'] ?? 0) + (pss['mysqld replicas'] ?? 0);
       const seen = lags.splice(0);
       const lag = seen.length === 0 ? ['none came back', ''] : [median(seen), Math.max(...seen)];
       const memory = [ownPssMiB(pss, 'master'), ownPssMiB(pss, 'replicas'), mysqlds].map(Math.round);
-      row(second, Math.round(tps), ...lag, ...memory);
+      row(second, Math.round(tps), ...lag, ...memory, percent(stolenShare()));
     }
   };
   await Promise.all([

@@ -11,6 +11,7 @@ import { type Cell, cellsOf, median, type Pass, type Plan, passesLeft, summarise
 import { cpuBetween, cpuSeconds } from '../../bench/proc-usage.ts';
 import { report, writeIntoPage } from '../../bench/report.ts';
 import { SlowFsync } from '../../bench/slow-fsync.ts';
+import { watchStolenTime } from '../../bench/stolen-time.ts';
 import { parseSysbench } from '../../bench/sysbench.ts';
 import { targetPlan } from '../../bench/target-plan.ts';
 import { judge, TARGET_NAMES, TARGETS } from '../../bench/targets.ts';
@@ -193,6 +194,22 @@ describe('the report', () => {
     expect(around(written)).toBe(around(page));
   });
 
+  test('it names the set-ups whose runs lost time to the hypervisor, and those runs still count', () => {
+    const withStolen = (ours: readonly number[], theirs: readonly number[]): string => {
+      const passes = [
+        ...ours.map((stolen, i) => pass('phxsql', i + 1, [{ ...cell(stolen > 0.05 ? 50 : 200), stolen }])),
+        ...theirs.map((stolen, i) => pass('semi-sync', i + 1, [{ ...cell(100), stolen }])),
+      ];
+      return report({ plan: { ...PLAN, rigs: ['phxsql', 'semi-sync'] }, machine: {} as Machine, passes });
+    };
+    const disturbed = withStolen([0.27, 0, 0.06], [0, 0.05, 0.01]);
+    expect(disturbed).toContain('up to 27 %');
+    expect(disturbed).toContain('more than 5 % in some runs:** 2 of 3 for PhxSQL.\n');
+    expect(disturbed).toContain('| 50/s | 100/s | 0.50× |');
+    expect(withStolen([0.01], [0.05])).toContain("up to 5 % of the processors' time during a run.\n");
+    expect(beside(cell(150), cell(100))).not.toContain('hypervisor');
+  });
+
   test('write gaps are medians of the rounds', () => {
     const passes = [90, 70, 300].map((ms, i) => ({ ...pass('phxsql', i + 1, []), gapsMs: { switchover: ms } }));
     expect(of(...passes, pass('semi-sync', 1, []))).toContain('| a planned switchover | 90 (70–300) |\n');
@@ -280,6 +297,17 @@ test('CPU time of a role that was not there before counts in full, that of one w
   };
   expect(Object.fromEntries(cpuBetween(before, after))).toEqual({ x: 0, y: 2 });
   expect(cpuSeconds(process.pid)).toBeGreaterThan(0);
+});
+
+test('stolen time is a share of all processor time since the previous look', () => {
+  const stats = [
+    'cpu  100 0 100 100 0 0 0 500 0 0',
+    'cpu  140 0 120 110 5 0 0 525 40 0',
+    'cpu  240 0 120 110 5 0 0 525 40 0',
+    'cpu  240 0 120 110 5 0 0 525 40 0',
+  ];
+  const stolenShare = watchStolenTime(() => stats.shift()!);
+  expect([stolenShare(), stolenShare(), stolenShare()]).toEqual([0.25, 0, 0]);
 });
 
 test('a chart has a bar for each value and escapes its words', () => {
