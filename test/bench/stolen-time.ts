@@ -1,11 +1,11 @@
-// Measures how much processor time a virtual machine loses to other guests of its host.
+// Measures how much processor time a virtual machine loses to its hypervisor.
 
 import { readProcStat, ticksIn } from '../../base/system/processor-load.ts';
 
-/** A run that lost more than this share of the processors' time counts as disturbed. */
+/** The report counts the runs that lost more than this share of the processors' time. */
 export const STOLEN_SHARE_MAX = 0.05;
 
-/** Returns a function that tells which share of the processors' time was stolen since its previous call, or this one. */
+/** Starts measuring. Each call of the returned function gives the stolen share of the time since the last look. */
 export function watchStolenTime(readStat: () => string = readProcStat): () => number {
   let before = ticksIn(readStat());
   return () => {
