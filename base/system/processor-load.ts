@@ -8,8 +8,8 @@ export const SAMPLE_EVERY_MS = 250;
 const BUSY_FROM = 0.6;
 const BUSY_UNTIL = 0.4;
 
-/** Processor time since the machine started. `stolen` is the time that its hypervisor gave to others. */
-export type Ticks = Readonly<{ idle: number; stolen: number; all: number }>;
+/** The processor time since the machine started. `stolen` is the part that the hypervisor took (steal time). */
+type Ticks = Readonly<{ idle: number; stolen: number; all: number }>;
 
 /**
  * Returns the wait factor of this machine. It reads /proc/stat when it is asked, at most once in SAMPLE_EVERY_MS. A

@@ -46,7 +46,7 @@ export type Cell = Run &
     pss: Readonly<Record<string, number>>;
     /** How long the replicas took after it to execute what they lacked. */
     catchUpMs: number;
-    /** The share of the processors' time that the hypervisor gave to others. Older results lack it. */
+    /** The share of the processors' time that the hypervisor took. Older results lack it. */
     stolen?: number;
     /** With `slowFsync`: how many syncs were delayed, by role. */
     delayedSyncs?: Readonly<Record<string, number>>;

@@ -75,7 +75,7 @@ function machineText({ machine, plan, passes }: Results): string {
   ].join('\n');
 }
 
-/** Says for each set-up how many of its runs the hypervisor disturbed. Those runs still count. */
+/** Says for each set-up how many runs lost more than STOLEN_SHARE_MAX. Those runs still count in the medians. */
 function stolenTimeText({ plan, passes }: Results): string {
   const sharesOf = (rig: string): number[] =>
     passes.filter((pass) => pass.rig === rig).flatMap(({ cells }) => cells.flatMap(({ stolen }) => stolen ?? []));

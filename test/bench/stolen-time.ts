@@ -5,7 +5,7 @@ import { readProcStat, ticksIn } from '../../base/system/processor-load.ts';
 /** The report counts the runs that lost more than this share of the processors' time. */
 export const STOLEN_SHARE_MAX = 0.05;
 
-/** Starts measuring. Each call of the returned function gives the stolen share of the time since the last look. */
+/** Returns a function that gives the share of time stolen since its last call. The first call counts from now. */
 export function watchStolenTime(readStat: () => string = readProcStat): () => number {
   let before = ticksIn(readStat());
   return () => {
