@@ -159,7 +159,7 @@ export function encodePacket(payload: Uint8Array | readonly Uint8Array[], sequen
     while (from < piece.length) {
       if (room === 0) header();
       const count = Math.min(room, piece.length - from);
-      out.set(piece.subarray(from, from + count), at);
+      out.set(count === piece.length ? piece : piece.subarray(from, from + count), at);
       at += count;
       from += count;
       room -= count;

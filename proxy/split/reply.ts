@@ -39,6 +39,12 @@ export type FollowUp = Readonly<{
 }>;
 
 /**
+ * What the client gets for a packet that was read whole: another packet, the same one, or nothing for now. An unchanged
+ * packet stays in the received chunk, so a usual result is sent on without being cut up and joined again.
+ */
+type Forwarded = Buffer | 'unchanged' | null;
+
+/**
  * Packets pass unchanged, except for statement ids, the session changes in OK packets, and what `amend` corrects.
  *
  *   results:  first ─OK─► (more? first : done)          first ─ERR─► done
@@ -138,7 +144,7 @@ export class Reply {
     let from = 0;
     let at = 0;
     const flush = (): void => {
-      if (at > from) out.push(chunk.subarray(from, at));
+      if (at > from) out.push(at - from === chunk.length ? chunk : chunk.subarray(from, at));
       from = at;
     };
     const keep = (): Buffer[] => {
@@ -170,12 +176,15 @@ export class Reply {
           this.#columnsLeft = marker + 1;
         } else if (this.#mustBeWhole(length, marker)) {
           if (chunk.length - at < HEADER_BYTES + length) return keep();
-          flush();
-          const payload = chunk.subarray(at + HEADER_BYTES, at + HEADER_BYTES + length);
+          const end = at + HEADER_BYTES + length;
+          const payload = chunk.subarray(at + HEADER_BYTES, end);
           const packet = this.#stage === 'followUp' ? this.#followedUp(payload) : this.#whole(payload, sequence);
-          if (packet !== null) out.push(packet);
-          at += HEADER_BYTES + length;
-          from = at;
+          if (packet !== 'unchanged') {
+            flush();
+            if (packet !== null) out.push(packet);
+            from = end;
+          }
+          at = end;
           continue;
         }
         if (this.#stage === 'columns') this.#columnsLeft -= 1;
@@ -225,8 +234,7 @@ export class Reply {
     else this.#stage = this.#options.shape === 'prepared' ? 'done' : 'rows';
   }
 
-  /** Returns the packet for the client, or null if there is none now. */
-  #whole(payload: Buffer, sequence: number): Buffer | null {
+  #whole(payload: Buffer, sequence: number): Forwarded {
     const marker = payload[0];
     this.#lastSequence = sequence;
     if (marker === 0xff) {
@@ -237,7 +245,7 @@ export class Reply {
     const { shape, eofPackets, optionalMetadata = false } = this.#options;
     if (shape === 'text') {
       this.#stage = 'done';
-      return encodePacket(payload, sequence);
+      return 'unchanged';
     }
     if (this.#stage === 'columnsEof') return this.#columnsEof(parseEofAsOk(payload), sequence);
     if (shape === 'prepared') return encodePacket(this.#prepared(payload), sequence);
@@ -253,7 +261,7 @@ export class Reply {
       this.#described = described;
       this.#beginList(columns);
     }
-    return encodePacket(payload, sequence);
+    return 'unchanged';
   }
 
   /** Handles the first packet of the answer to COM_STMT_PREPARE. */
@@ -269,18 +277,18 @@ export class Reply {
     return copy;
   }
 
-  #columnsEof(eof: TrackedOk, sequence: number): Buffer | null {
+  #columnsEof(eof: TrackedOk, sequence: number): Forwarded {
     // The columns of a cursor end with a single EOF packet.
     if (this.#options.shape === 'results' && (eof.status & SERVER_STATUS.CURSOR_EXISTS) !== 0) {
       return this.#endEof(eof, sequence);
     }
     this.#outParameters = (eof.status & SERVER_STATUS.PS_OUT_PARAMS) !== 0;
     this.#listEnded();
-    return this.#eofPacket(eof, sequence);
+    return this.#forwardEof(eof, sequence);
   }
 
   /** Handles an EOF packet that ends a result. */
-  #endEof(eof: TrackedOk, sequence: number): Buffer | null {
+  #endEof(eof: TrackedOk, sequence: number): Forwarded {
     const { shape, followUp, onOk } = this.#options;
     // MySQL ends OUT parameters with a bare EOF packet, although an OK packet follows.
     const more = this.#outParameters || (eof.status & SERVER_STATUS.MORE_RESULTS) !== 0;
@@ -293,7 +301,7 @@ export class Reply {
     // COM_SET_OPTION and COM_DEBUG run no SQL, so they leave nothing to report.
     onOk(eof, shape === 'ok');
     this.#stage = more ? 'first' : 'done';
-    return this.#eofPacket(eof, sequence);
+    return this.#forwardEof(eof, sequence);
   }
 
   /** Handles an OK packet, including the one that ends a result set under DEPRECATE_EOF. */
@@ -321,13 +329,17 @@ export class Reply {
     }
     const { eof, sequence } = this.#lastEof;
     this.#options.onOk({ ...eof, changes: ok?.changes ?? [] }, ok !== null);
-    return this.#eofPacket(eof, sequence);
+    return eofPacket(this.#options.amend?.(eof) ?? eof, sequence);
   }
 
-  #eofPacket(received: TrackedOk, sequence: number): Buffer {
-    const { status, warnings } = this.#options.amend?.(received) ?? received;
-    return encodePacket(encodeEof(status, warnings), sequence);
+  #forwardEof(received: TrackedOk, sequence: number): Forwarded {
+    const eof = this.#options.amend?.(received) ?? received;
+    return eof === received ? 'unchanged' : eofPacket(eof, sequence);
   }
+}
+
+function eofPacket({ status, warnings }: TrackedOk, sequence: number): Buffer {
+  return encodePacket(encodeEof(status, warnings), sequence);
 }
 
 /** Answers to reads end with the same bytes until their server commits something, so the last one parsed is kept. */

@@ -50,6 +50,16 @@ function packets(bytes: Buffer): { sequence: number; payload: Buffer }[] {
 const RESULT = framed(Buffer.from([2]), COLUMN, COLUMN, row('a'), row('b'), END);
 
 describe('an answer on its way to the client', () => {
+  it('is not copied unless one of its EOF packets is corrected', () => {
+    const resultWith = (last: Buffer) => framed(Buffer.from([1]), COLUMN, EOF, row('a'), last);
+    const amend = (ok: TrackedOk) => (ok.warnings === 0 ? ok : { ...ok, warnings: 9 });
+    const pass = (bytes: Buffer) =>
+      new Reply({ shape: 'results', eofPackets: true, tracks: false, shown: (ok) => ok, onOk() {}, amend }).push(bytes);
+    const plain = resultWith(EOF);
+    expect(pass(plain).map((piece) => piece === plain)).toEqual([true]);
+    expect(Buffer.concat(pass(resultWith(encodeEof(2, 1))))).toEqual(resultWith(encodeEof(2, 9)));
+  });
+
   it.each([1, 2, 3, 4, 5, 7, 1000])('passes as it is, in pieces of %i bytes', (piece) => {
     const { reply, out, oks } = relay(RESULT, { piece });
     expect(out).toEqual(RESULT);
