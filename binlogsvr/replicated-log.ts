@@ -100,12 +100,11 @@ const TICK_MS = 50;
 const holdsAppend = ({ value }: Chosen): boolean => isAppend(value);
 
 /**
- * Decides when the store's write starts. A follower's write is the slowest step of a commit. So the leader sends an
- * append before it starts its own write, and a follower starts writing before it applies the values that the same
- * accept reported as chosen.
+ * Decides when the store's write starts. The writes are the slowest steps of a commit. So the leader's runs while it
+ * sends the append, and a follower's runs while it applies the values that the same accept reported as chosen.
  */
 function writeStartOf(input: Input, { chosen }: Effects): WriteStart {
-  if (input.kind === 'propose' && isAppend(input.value)) return 'after sending';
+  if (input.kind === 'propose' && isAppend(input.value)) return 'now';
   return input.kind === 'message' && chosen.length > 0 ? 'now' : 'after this frame';
 }
 

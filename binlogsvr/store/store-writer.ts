@@ -12,9 +12,8 @@ import type { LogStore } from './store-port.ts';
  *
  * - 'now': before the caller goes on, so that its remaining work overlaps the write.
  * - 'after this frame': in a microtask, so that the messages of one frame share a write.
- * - 'after sending': at the end of the event loop's turn, when HTTP/2 has put this turn's messages on the wire.
  */
-export type WriteStart = 'now' | 'after this frame' | 'after sending';
+export type WriteStart = 'now' | 'after this frame';
 
 /**
  * Group commit for acceptor records. One synced write runs at a time and carries all records that are waiting. The
@@ -76,9 +75,8 @@ export class StoreWriter {
   }
 
   async #run(start: WriteStart): Promise<void> {
-    if (start === 'after sending') await new Promise<void>((resolve) => this.#clock.soon(resolve));
     // Without a write to wait for, `done` would be called from within add().
-    else if (start !== 'now' || this.#records.length === 0 || !ruleHolds('ack-after-fsync')) await null;
+    if (start !== 'now' || this.#records.length === 0 || !ruleHolds('ack-after-fsync')) await null;
     while ((this.#records.length > 0 || this.#after.length > 0) && !this.#stopped) {
       const records = this.#records;
       const after = this.#after;
