@@ -169,7 +169,15 @@ export class DumpFeed {
   wait(signal: AbortSignal): Promise<void> {
     if (!this.#underLoad) return this.#stream.wait(signal);
     const { clock, consumer } = this.#options;
-    return delay(clock, consumer ? FEED_EVERY_MS : BATCH_EVERY_MS, signal);
+    return consumer ? delay(clock, FEED_EVERY_MS, signal) : this.#waitForBatches(signal);
+  }
+
+  /** A busy machine skips every second read, unless somebody has begun to wait for mysqld meanwhile. */
+  async #waitForBatches(signal: AbortSignal): Promise<void> {
+    const { clock, batches } = this.#options;
+    await delay(clock, BATCH_EVERY_MS, signal);
+    const isBusy = (batches?.waitFactor?.() ?? 1) > 1;
+    if (isBusy && batches?.waiting() === 'nobody') await delay(clock, BATCH_EVERY_MS, signal);
   }
 
   /** An older build that cloned a replica with open holes would apply the members of those batches a second time. */

@@ -84,9 +84,9 @@ describe('which transactions are joined', () => {
 
 describe('when transactions are sent', () => {
   /** Commits one transaction every 2 ms, and returns the feed once it holds some back. */
-  async function underLoad(waiting: () => Waiting): Promise<{ log: RowLog; feed: DumpFeed; sent: Unit[] }> {
+  async function underLoad(waiting: () => Waiting, factor = 1): Promise<{ log: RowLog; feed: DumpFeed; sent: Unit[] }> {
     const log = await RowLog.make();
-    const feed = await log.feed('', { batches: { waiting } });
+    const feed = await log.feed('', { batches: { waiting, waitFactor: () => factor } });
     const sent: Unit[] = [];
     for (let i = 0; i < 60; i += 1) {
       await log.commit(1, { dependsOn: 1 });
@@ -134,6 +134,20 @@ describe('when transactions are sent', () => {
     await log.clock.pass(BATCH_EVERY_MS);
     expect(rowsIn(await unitsOf(feed))).toEqual(range(52, 60));
     expect(feed.at).not.toBeNull();
+  });
+
+  test.each([
+    { who: 'nobody', intervals: 2 },
+    { who: 'election', intervals: 1 },
+    { who: 'readers', intervals: 1 },
+  ] as const)('a busy machine skips a read only while nobody waits (%o)', async ({ who, intervals }) => {
+    let waiting: Waiting = 'nobody';
+    const { log, feed } = await underLoad(() => waiting, BUSY_WAIT_FACTOR);
+    const began = log.clock.now();
+    const ended = feed.wait(new AbortController().signal).then(() => log.clock.now());
+    waiting = who;
+    for (let i = 0; i < 3; i += 1) await log.clock.pass(BATCH_EVERY_MS);
+    expect((await ended) - began).toBe(intervals * BATCH_EVERY_MS);
   });
 
   test.each(['election', 'readers'] as const)('nothing is held back from %s', async (who) => {
