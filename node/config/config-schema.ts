@@ -188,6 +188,12 @@ export const proxySchema = z.strictObject({
     .describe(
       "Passes the client's address to mysqld in a PROXY header. Only Percona Server accepts that, from the hosts in proxy_protocol_networks in [mysqld]. It then refuses connections without a header from those hosts, so phxsql verify and CLONE fail there. A node that lost its data can clone only from a mysqld that was restarted without proxy_protocol_networks.",
     ),
+  batch_scheduling: z
+    .boolean()
+    .default(true)
+    .describe(
+      "The proxy and mysqld run under Linux's SCHED_BATCH policy, so they do not interrupt each other for every packet. This raises the throughput of a busy machine, but short statements can take longer while long queries occupy the cores. With false they inherit the node's policy.",
+    ),
 });
 
 const perSecond = z.number().positive().max(1_000_000);

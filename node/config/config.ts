@@ -102,6 +102,7 @@ export type HttpConfig = Readonly<{
 
 export type ProxyConfig = Readonly<{
   workers: number;
+  batchScheduling: boolean;
   limits: Omit<ProxyLimits, 'backendConnectMs' | 'greetingMs' | 'leaseLostMs'>;
   /** Networks whose connections begin with a PROXY header. */
   headersFrom: readonly string[];
@@ -299,6 +300,7 @@ function localAddressOf(listen: string): string {
 function proxyConfig({ proxy }: DerivedConfig): ProxyConfig {
   return {
     workers: proxy.workers,
+    batchScheduling: proxy.batch_scheduling,
     limits: {
       connectionsMax: proxy.max_connections,
       addressConnectionsMax: proxy.max_connections_per_address,

@@ -6,6 +6,7 @@ import { reasonOf } from '../../base/errors.ts';
 import type { FromAgent, ToAgent } from '../../base/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { closeOutput, outputTo } from '../files.ts';
+import type { Scheduling } from './batch-scheduling.ts';
 import type { Launcher } from './launcher.ts';
 import { identify, type ProcessId, signalProcess } from './processes.ts';
 
@@ -16,6 +17,7 @@ import { identify, type ProcessId, signalProcess } from './processes.ts';
  */
 export type MysqldOptions = Readonly<{
   launcher: Launcher;
+  scheduled: Scheduling;
   clock: Clock;
   log: Logger;
   /** Called when it starts or exits, to tell the agent and write the pid file. */
@@ -52,7 +54,7 @@ export class MysqldChild {
   }
 
   start(request: Extract<FromAgent, { kind: 'startMysqld' }>): void {
-    const { launcher, clock, log, changed } = this.#options;
+    const { launcher, scheduled, clock, log, changed } = this.#options;
     if (this.#process !== null) {
       log.warn('ignored a request to start mysqld, which is already running', { child: this.pid });
       changed();
@@ -64,12 +66,12 @@ export class MysqldChild {
     let child: ChildProcess;
     try {
       child = launcher.spawn(
-        {
+        scheduled({
           file: request.file,
           args: request.args,
           cwd: request.cwd,
           env: mysqldEnv({ ...process.env, PHXSQL_ROOT_PASSWORD: '' }),
-        },
+        }),
         ['ignore', output, output],
       );
     } catch (error) {

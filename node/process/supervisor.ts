@@ -13,6 +13,7 @@ import { heedLevel, isLevelMessage, type LevelMessage } from '../log-level.ts';
 import { isMeasureAnswer, isMeasureQuestion, type MeasureAnswer } from '../metrics/measures.ts';
 import { ProcessMeasures } from '../metrics/of-process.ts';
 import type { NodeNews, ToMonitor } from '../monitor/news.ts';
+import { INHERITED_SCHEDULING, type Scheduling } from './batch-scheduling.ts';
 import { Child } from './child.ts';
 import type { Command } from './launcher.ts';
 import { Launcher } from './launcher.ts';
@@ -53,6 +54,8 @@ export type SupervisorOptions = Readonly<{
   clock: Clock;
   log: Logger;
   launcher?: Launcher;
+  /** Sets the scheduling policy of the proxy workers and mysqld. By default they inherit the supervisor's. */
+  scheduled?: Scheduling;
   /** How often each component is asked whether it is alive. Default: liveness.ts. */
   askEveryMs?: number;
 }>;
@@ -96,13 +99,13 @@ export class Supervisor {
   constructor(options: SupervisorOptions) {
     this.#options = options;
     this.#config = options.config;
-    const { clock, log, nodeDir } = options;
+    const { clock, log, nodeDir, scheduled = INHERITED_SCHEDULING } = options;
     mkdirSync(join(nodeDir, 'log'), { recursive: true });
     const launcher = options.launcher ?? new Launcher(nodeDir, log);
     const logFile = (name: string): string => join(nodeDir, 'log', `${name}.log`);
     const common = { launcher, clock, log };
     const asked = options.askEveryMs === undefined ? {} : { askEveryMs: options.askEveryMs };
-    this.#mysqld = new MysqldChild({ ...common, changed: () => this.#mysqldChanged() });
+    this.#mysqld = new MysqldChild({ ...common, scheduled, changed: () => this.#mysqldChanged() });
     const component = (
       name: string,
       command: Command,
@@ -152,7 +155,7 @@ export class Supervisor {
     this.#proxies = options.proxies.map((command, i) => {
       const name = options.proxies.length === 1 ? 'proxy' : `proxy-${i + 1}`;
       const fromProxy = (message: unknown, child: Child): Promise<void> => this.#fromProxy(child, message);
-      return component(name, command, { up: lastView, message: fromProxy }, PROXY_PATIENCE);
+      return component(name, scheduled(command), { up: lastView, message: fromProxy }, PROXY_PATIENCE);
     });
     const fromMonitor = (message: unknown): void => this.#fromMonitor(message);
     this.#monitor = component('monitor', options.monitor, { up: lastView, message: fromMonitor });

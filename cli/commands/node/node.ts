@@ -25,6 +25,7 @@ import { JournalFile } from '../../../node/journal/journal-file.ts';
 import { rotateLogs } from '../../../node/log-rotation.ts';
 import { createLogger } from '../../../node/logger.ts';
 import { mysqlFileOfNode, readMysqlInstall } from '../../../node/node-dir.ts';
+import { batchScheduling, INHERITED_SCHEDULING } from '../../../node/process/batch-scheduling.ts';
 import { DirLock } from '../../../node/process/dir-lock.ts';
 import { checkMounts, checkOwnName } from '../../../node/process/host-checks.ts';
 import type { Command } from '../../../node/process/launcher.ts';
@@ -85,6 +86,7 @@ export async function runNode(file: string): Promise<void> {
     proxies: proxyCommands(componentOf('proxy', config), config, log),
     monitor: componentOf('monitor', config),
     archiver: componentOf('archiver', config),
+    scheduled: config.proxy.batchScheduling ? batchScheduling(log) : INHERITED_SCHEDULING,
     startFeed: (deliver) => startFeed(config, log, deliver),
     clock: systemClock,
     log,

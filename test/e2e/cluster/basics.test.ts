@@ -4,6 +4,7 @@ import { BUSY_MS_MAX } from '../../../agent/mysqld/mysqld-watch.ts';
 import { METRIC_NAMES } from '../../../node/metrics/catalogue.ts';
 import { findProgram } from '../../../node/process/launcher.ts';
 import { kill, runToEnd, TestCluster } from '../../support/cluster.ts';
+import { policyOf, SCHED_BATCH } from '../../support/scheduling.ts';
 import { count } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { ACCOUNTS, DEFINITIONS, SESSION } from './statements.ts';
@@ -17,6 +18,12 @@ describe('a running cluster', () => {
   });
   afterAll(async () => {
     await cluster?.destroy();
+  });
+
+  test('the proxy and mysqld run under SCHED_BATCH, but not the processes that keep the lease', async () => {
+    const { pids } = await cluster.master();
+    for (const pid of [pids.mysqld, ...pids.proxy]) expect(policyOf(pid)).toBe(SCHED_BATCH);
+    for (const pid of [pids.binlogsvr, pids.agent]) expect(policyOf(pid)).toBe(policyOf(process.pid));
   });
 
   test('status --json has the field names that scripts rely on', async () => {

@@ -3,6 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { silentLogger } from '../../../../base/ports.ts';
+import { INHERITED_SCHEDULING } from '../../../../node/process/batch-scheduling.ts';
 import { Child } from '../../../../node/process/child.ts';
 import { Launcher } from '../../../../node/process/launcher.ts';
 import { MysqldChild } from '../../../../node/process/mysqld-child.ts';
@@ -53,7 +54,11 @@ it('a process whose log cannot be opened runs without', async () => {
 it('a mysqld there was no memory for is told as one that ended at once, and can be asked for again', async () => {
   using at = arrange('', 1);
   const told: unknown[] = [];
-  const mysqld: MysqldChild = new MysqldChild({ ...at.common, changed: () => void told.push(mysqld.state()) });
+  const mysqld: MysqldChild = new MysqldChild({
+    scheduled: INHERITED_SCHEDULING,
+    ...at.common,
+    changed: () => void told.push(mysqld.state()),
+  });
   const request = { kind: 'startMysqld', ...command, cwd: '/', logFile: NO_PLACE } as const;
   mysqld.start(request);
   expect(told).toEqual([{ kind: 'mysqld', pid: null, startedAt: null, exit: { pid: 0, code: 127, signal: null } }]);
