@@ -13,6 +13,7 @@ const RIG_ORDER = [
   'semi-sync-haproxy',
   'semi-sync-tuned',
   'group-replication',
+  'semi-sync-detached',
 ];
 const GAP_RIGS = [RELEASED, OURS];
 /** Their table takes long to load, so they stay up for all their rounds. */

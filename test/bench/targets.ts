@@ -78,6 +78,7 @@ function consistencyCost(level: string, rig: string): readonly Target[] {
 }
 
 const SEMI_SYNC = ['semi-sync', 'semi-sync'] as const;
+const DETACHED = ['semi-sync-detached', 'detached semi-sync'] as const;
 
 export const TARGETS: readonly Target[] = [
   ...throughput('insert', 'oltp_insert', SEMI_SYNC, [1.5, 1.7], 2.2),
@@ -85,6 +86,8 @@ export const TARGETS: readonly Target[] = [
   ...throughput('insert-group', 'oltp_insert', ['group-replication', 'Group Replication'], [2, 2], 3),
   ...throughput('insert-release', 'oltp_insert', [RELEASED, 'release 0.1.0'], null, null),
   ...throughput('write-only', 'oltp_write_only', SEMI_SYNC, [1.15, 1.15], 1.5),
+  ...throughput('detached', 'oltp_insert', DETACHED, null, null),
+  ...throughput('detached', 'oltp_write_only', DETACHED, null, null),
   ...throughput('read-write', 'oltp_read_write', ['semi-sync-haproxy', 'semi-sync behind HAProxy'], [1, 1], 1.25),
   latency('latency', "one client's insert latency, to semi-sync's", {}, 1.25, 1),
   latency('latency-slow-fsync', 'the same with 1 ms added to every fsync', { slowFsync: true }, 0.8, 0.6),

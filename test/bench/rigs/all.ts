@@ -6,7 +6,7 @@ import { mysqlRouter } from './mysql-router.ts';
 import { ours } from './ours.ts';
 import { release } from './release.ts';
 import type { Rig } from './rig.ts';
-import { semiSync, semiSyncTuned } from './semi-sync.ts';
+import { semiSync, semiSyncDetached, semiSyncTuned } from './semi-sync.ts';
 import { single } from './single.ts';
 import { smallPool, smallPoolUnbatched } from './small-pool.ts';
 
@@ -31,7 +31,14 @@ export const MATRIX_RIGS: readonly Rig[] = [
   mysqlRouter,
   ours,
 ];
-export const RIGS: readonly Rig[] = [...MATRIX_RIGS, ...CONSISTENCY_RIGS, release, smallPool, smallPoolUnbatched];
+export const RIGS: readonly Rig[] = [
+  ...MATRIX_RIGS,
+  ...CONSISTENCY_RIGS,
+  semiSyncDetached,
+  release,
+  smallPool,
+  smallPoolUnbatched,
+];
 
 export function rigNamed(name: string): Rig {
   const rig = RIGS.find((each) => each.name === name);

@@ -73,6 +73,7 @@ export class PeerMysqld {
   readonly serverId: number;
   readonly #settings: readonly string[];
   readonly #env: NodeJS.ProcessEnv;
+  readonly #detached: boolean;
   #child: ChildProcess | null = null;
   #root: Promise<Connection> | null = null;
 
@@ -82,7 +83,9 @@ export class PeerMysqld {
     serverId: number,
     settings: readonly string[],
     env: NodeJS.ProcessEnv,
+    detached: boolean,
   ) {
+    this.#detached = detached;
     this.#env = env;
     this.dir = dir;
     this.port = port;
@@ -95,9 +98,10 @@ export class PeerMysqld {
     serverId: number,
     settings: readonly string[] = [],
     env: NodeJS.ProcessEnv = {},
+    { detached = false }: Readonly<{ detached?: boolean }> = {},
   ): Promise<PeerMysqld> {
     const dir = mkdtempSync(join(tmpdir(), 'phx-bench-'));
-    const server = new PeerMysqld(dir, await freePort(), serverId, settings, env);
+    const server = new PeerMysqld(dir, await freePort(), serverId, settings, env, detached);
     cpSync(await template(), server.#datadir, { recursive: true });
     rmSync(join(server.#datadir, 'auto.cnf'), { force: true }); // Each server needs its own server_uuid.
     await server.start();
@@ -131,6 +135,7 @@ export class PeerMysqld {
       stdio: ['ignore', output, output],
       env: mysqldEnv({ ...process.env, ...this.#env }),
       cwd: this.dir,
+      detached: this.#detached,
     });
     closeSync(output);
     child.once('exit', () => {

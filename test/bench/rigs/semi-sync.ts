@@ -23,7 +23,7 @@ export const semiSync: Rig = {
   title: 'semi-sync trio',
   mayLose:
     'acknowledged commits, if the source does not come back: a replica acks what it has written to its relay log, not what is on disk',
-  up: ({ env }) => trio(env, []),
+  up: ({ env }) => trio(env),
 };
 
 /** The same with the relaxed replica settings that users commonly choose, and as many appliers as ours have. */
@@ -33,15 +33,34 @@ export const semiSyncTuned: Rig = {
   mayLose:
     'the same; and a replica that lost its power is to be rebuilt by hand: its binlog and its tables are not on disk in step',
   up: ({ env }) =>
-    trio(env, ['sync_binlog=0', 'innodb_flush_log_at_trx_commit=2'], ', REQUIRE_ROW_FORMAT=1, GTID_ONLY=1'),
+    trio(env, {
+      relaxed: ['sync_binlog=0', 'innodb_flush_log_at_trx_commit=2'],
+      channel: ', REQUIRE_ROW_FORMAT=1, GTID_ONLY=1',
+    }),
+};
+
+/**
+ * Plain semi-sync, with each mysqld started through setsid() as ours are. Linux's autogroup scheduling then shares the
+ * processors by server instead of by thread, so the master's many threads cannot crowd out the replicas.
+ */
+export const semiSyncDetached: Rig = {
+  name: 'semi-sync-detached',
+  title: 'semi-sync trio, detached',
+  mayLose: semiSync.mayLose,
+  up: ({ env }) => trio(env, { detached: true }),
 };
 
 /** `relaxed` holds further settings for the replicas, and `channel` further options for their channels. */
-async function trio(env: NodeJS.ProcessEnv, relaxed: readonly string[], channel = ''): Promise<RunningRig> {
+type Variant = Readonly<{ relaxed?: readonly string[]; channel?: string; detached?: boolean }>;
+
+async function trio(
+  env: NodeJS.ProcessEnv,
+  { relaxed = [], channel = '', detached = false }: Variant = {},
+): Promise<RunningRig> {
   const [source, ...replicas] = await Promise.all([
-    PeerMysqld.start(1, SOURCE, env),
-    PeerMysqld.start(2, [...REPLICA, ...relaxed], env),
-    PeerMysqld.start(3, [...REPLICA, ...relaxed], env),
+    PeerMysqld.start(1, SOURCE, env, { detached }),
+    PeerMysqld.start(2, [...REPLICA, ...relaxed], env, { detached }),
+    PeerMysqld.start(3, [...REPLICA, ...relaxed], env, { detached }),
   ]);
   await source.query("CREATE USER repl@'%' IDENTIFIED BY 'repl'", "GRANT REPLICATION SLAVE ON *.* TO repl@'%'");
   for (const replica of replicas) {
