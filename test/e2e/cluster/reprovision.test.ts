@@ -11,8 +11,8 @@ import { count, FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 
 /**
- * The log is purged beyond 1 MiB, and beyond 20 MiB even if a node needs it. Clones are slow enough for a test to act
- * in the middle of one.
+ * The log is purged beyond 1 MiB, and beyond 20 MiB even if a node needs it. Clones are throttled, so that a test
+ * can act in the middle of one.
  */
 const CONFIG = `
 [log]
@@ -58,6 +58,17 @@ describe('a node with unusable data recovers by itself', () => {
       throw new Error(`${state}: ${said}`);
     });
 
+  /**
+   * Makes the clones of the current test last several seconds. MySQL first checks its bandwidth limit after 100 ms, and
+   * then sleeps for at most a second (Thread_Info::throttle), so a small clone can end before it shows any progress.
+   * An empty table with a large file adds nothing to the log.
+   */
+  async function lengthenClones(): Promise<void> {
+    const run = async (sql: string): Promise<void> => void (await cluster.sql((await cluster.master()).rw, sql));
+    await run('CREATE TABLE data.ballast (id INT PRIMARY KEY) AUTOEXTEND_SIZE = 64M');
+    onTestFinished(() => run('DROP TABLE data.ballast'));
+  }
+
   test('a diverged replica sets its data aside and clones the other replica', async () => {
     const node = await replica();
     const other = (await cluster.replicas()).find(({ id }) => id !== node.id) as NodeStatus;
@@ -86,6 +97,7 @@ describe('a node with unusable data recovers by itself', () => {
   test.each(strikes.slice(0, count(strikes.length, 0)))(
     '%s is killed in the middle of a clone: it begins again',
     async (_, strike) => {
+      await lengthenClones();
       const node = await replica();
       await diverge(cluster, node, 2000);
       await reason(node.id, /clones from node \d: [1-9]\d? % /);
@@ -99,6 +111,7 @@ describe('a node with unusable data recovers by itself', () => {
   test.runIf(FULL)(
     'if the node of the donor dies during a clone and stays down, the clone restarts from another donor',
     async () => {
+      await lengthenClones();
       const node = await replica();
       const before = reasonsOf(node.id).length;
       await diverge(cluster, node, 2500);
@@ -122,6 +135,7 @@ describe('a node with unusable data recovers by itself', () => {
   test.runIf(FULL)(
     'if the log passes its cap during a clone, the part that the clone will need is not purged',
     async () => {
+      await lengthenClones();
       const node = await replica();
       const before = reasonsOf(node.id).length;
       const { rw } = await cluster.master();
