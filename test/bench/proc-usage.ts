@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { statFieldsOf } from '../support/process-stat.ts';
 import type { RigProcess } from './rigs/rig.ts';
 
 /** USER_HZ: clock ticks per second in /proc/PID/stat, 100 on every Linux that runs Node. */
@@ -35,9 +36,7 @@ export const childrenCpuSeconds = (): number => ticksOf('self', 13) / TICKS_PER_
 
 /** Adds two neighbouring fields. utime and stime are the 12th and 13th after the name, and cutime and cstime follow. */
 function ticksOf(pid: number | 'self', first: number): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-  // The name is in parentheses and may hold anything.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const fields = statFieldsOf(pid);
   return Number(fields[first]) + Number(fields[first + 1]);
 }
 

@@ -1,10 +1,8 @@
-import { readFileSync } from 'node:fs';
+import { statFieldsOf } from './process-stat.ts';
 
 export const SCHED_BATCH = 3;
 
-/** Returns the scheduling policy of a process, which is field 41 of its stat file. */
+/** Returns the scheduling policy of a process, which is the 39th field after its name. Throws if it is not running. */
 export function policyOf(pid: number | null | undefined): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-  const fromThirdField = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return Number(fromThirdField[41 - 3]);
+  return Number(statFieldsOf(pid!)[38]);
 }
