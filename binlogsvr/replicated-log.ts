@@ -100,8 +100,8 @@ const TICK_MS = 50;
 const holdsAppend = ({ value }: Chosen): boolean => isAppend(value);
 
 /**
- * Decides when the store's write starts. The writes are the slowest steps of a commit. So the leader's runs while it
- * sends the append, and a follower's runs while it applies the values that the same accept reported as chosen.
+ * Decides when the store's write starts. The writes are the slowest steps of a commit. So the leader writes while it
+ * sends the append, and a follower writes while it applies the values that the same accept reported as chosen.
  */
 function writeStartOf(input: Input, { chosen }: Effects): WriteStart {
   if (input.kind === 'propose' && isAppend(input.value)) return 'now';

@@ -172,7 +172,7 @@ export class DumpFeed {
     return consumer ? delay(clock, FEED_EVERY_MS, signal) : this.#waitForBatches(signal);
   }
 
-  /** A busy machine skips every second read, unless somebody has begun to wait for mysqld meanwhile. */
+  /** On a busy machine the log is read half as often, unless an election or a session is waiting for this mysqld. */
   async #waitForBatches(signal: AbortSignal): Promise<void> {
     const { clock, batches } = this.#options;
     await delay(clock, BATCH_EVERY_MS, signal);

@@ -192,7 +192,7 @@ export const proxySchema = z.strictObject({
     .boolean()
     .default(true)
     .describe(
-      "The proxy and mysqld run under Linux's SCHED_BATCH policy, so they do not interrupt each other for every packet. This raises the throughput of a busy machine, but short statements can take longer while long queries occupy the cores. With false they inherit the node's policy.",
+      "The proxy and mysqld run under Linux's SCHED_BATCH policy, so they do not interrupt each other for every packet. This raises the throughput of a busy machine, but short statements can take longer while long queries occupy the cores. If this is false, they keep the scheduling policy that the node was started with.",
     ),
 });
 
