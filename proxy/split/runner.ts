@@ -192,7 +192,7 @@ export class Runner {
   /** What no replica answers goes to the master. */
   async #runOnReplica(meaning: Statement, shape: ReplyShape, job: Job): Promise<void> {
     const { views } = this.#servers;
-    let reach = meaning.tables.length === 0 ? REACH.ROWS : views.known(meaning.tables, this.#reader);
+    let reach = meaning.tables.length === 0 ? REACH.ROWS : views.knownOrRefresh(meaning.tables, this.#reader);
     for (let tries = 0; tries < REPLICAS_TRIED_MAX && !this.#needsMaster(meaning, reach ?? REACH.ROWS); tries += 1) {
       let replica: BackendSession | null = null;
       let outcome: Outcome;

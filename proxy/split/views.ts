@@ -20,7 +20,7 @@ import { Watermark } from './watermark.ts';
  */
 export class ViewCache {
   readonly #functions: KnownFunctions;
-  readonly #entries = new Map<string, Readonly<{ reach: Reach; at: MonoMs; executed: Watermark }>>();
+  readonly #entries = new Map<string, Entry>();
   /** The definition that each view had last, and what SHOW CREATE VIEW gave just before it was read. */
   readonly #views = new Map<string, Readonly<{ meaning: Statement; digest: string | null }>>();
   /** A replica that has not executed this may show definitions from before the last DDL. */
@@ -42,7 +42,25 @@ export class ViewCache {
     for (const table of tables) {
       const cached = this.#cached(table, reader);
       if (cached === null) return null;
-      reach = furthest(reach, cached);
+      reach = furthest(reach, cached.reach);
+    }
+    return reach;
+  }
+
+  /**
+   * Works like `known`, but returns null to the first reader of an entry that will soon expire. That reader looks the
+   * name up while the others still use the entry. Otherwise every session would query information_schema at once.
+   */
+  knownOrRefresh(tables: readonly TableName[], reader: Reader): Reach | null {
+    let reach: Reach | null = REACH.ROWS;
+    for (const table of tables) {
+      const cached = this.#cached(table, reader);
+      if (cached === null) return null;
+      if (!cached.isRefreshing && expiresSoon(cached, reader)) {
+        cached.isRefreshing = true;
+        reach = null;
+      }
+      if (reach !== null) reach = furthest(reach, cached.reach);
     }
     return reach;
   }
@@ -59,11 +77,11 @@ export class ViewCache {
     return reach;
   }
 
-  #cached(table: TableName, reader: Reader): Reach | null {
+  #cached(table: TableName, reader: Reader): Entry | null {
     const entry = this.#entries.get(keyOf(table, reader));
     if (entry === undefined || reader.now - entry.at >= CACHE_MS) return null;
     const trusted = reader.trusts !== null && entry.executed.covers(reader.trusts);
-    return trusted || !ruleHolds('stateful-reads-look-views-up') ? entry.reach : null;
+    return trusted || !ruleHolds('stateful-reads-look-views-up') ? entry : null;
   }
 
   /** Null if the account sees no such table. */
@@ -71,8 +89,10 @@ export class ViewCache {
     const { reader, replica, visited } = search;
     if (table.schema === '') return null;
     const key = keyOf(table, reader);
-    const known = visited.has(key) ? visited.get(key) : (this.#cached(table, reader) ?? undefined);
+    const known = visited.get(key);
     if (known !== undefined) return known;
+    const cached = this.#cached(table, reader);
+    if (cached !== null && !expiresSoon(cached, reader)) return cached.reach;
     if (isSystemSchema(table.schema) || visited.size >= TABLES_MAX) return REACH.SESSION;
     visited.set(key, REACH.SESSION);
     const { executed } = replica;
@@ -81,9 +101,10 @@ export class ViewCache {
     if (kind !== null && kind !== 'table') reach = await this.#judge(table, kind, search);
     visited.set(key, reach);
     const lasts = kind === 'table' || reach === REACH.SESSION || !ruleHolds('views-are-looked-up-for-each-read');
-    if (reach !== null && lasts && executed.covers(this.#afterDdl)) {
+    if (reach === null || !lasts) this.#entries.delete(key);
+    else if (executed.covers(this.#afterDdl)) {
       if (this.#entries.size >= ENTRIES_MAX) this.#entries.clear();
-      this.#entries.set(key, { reach, at: reader.now, executed });
+      this.#entries.set(key, { reach, at: reader.now, executed, isRefreshing: false });
     }
     return reach;
   }
@@ -122,6 +143,9 @@ export class ViewCache {
   }
 }
 
+/** What a name reached at time `at`, on a replica that had executed `executed`. */
+type Entry = { readonly reach: Reach; readonly at: MonoMs; readonly executed: Watermark; isRefreshing: boolean };
+
 /** The lookups for one read. `visited` has their results, so that each name is asked for once. */
 type Search = Readonly<{ reader: Reader; replica: BackendSession; visited: Map<string, Reach | null> }>;
 
@@ -155,9 +179,13 @@ export type Reader = Readonly<{
 
 /** A table that gives way to a view through another worker or port counts as a table for at most this long. */
 const CACHE_MS = 1000;
+/** An entry of this age is looked up again, which leaves a busy replica time to answer before it expires. */
+const REFRESH_MS = 800;
 const ENTRIES_MAX = 50_000;
 const VIEWS_MAX = 5000;
 const TABLES_MAX = 200;
+
+const expiresSoon = ({ at }: Entry, { now }: Reader): boolean => now - at >= REFRESH_MS;
 
 const furthest = (a: Reach, b: Reach): Reach => (a > b ? a : b);
 

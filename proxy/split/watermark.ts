@@ -34,13 +34,14 @@ export class Watermark {
   }
 
   covers(other: Watermark): boolean {
+    if (this === other || other.isNone) return true;
     for (const [sid, gno] of other.#newest) if ((this.#newest.get(sid) ?? 0) < gno) return false;
     return true;
   }
 
   /** Returns the higher of both numbers for each UUID. */
   with(other: Watermark): Watermark {
-    if (this === other || this.covers(other)) return this;
+    if (this.covers(other)) return this;
     if (other.covers(this)) return other;
     const newest = new Map(this.#newest);
     for (const [sid, gno] of other.#newest) newest.set(sid, Math.max(newest.get(sid) ?? 0, gno));
