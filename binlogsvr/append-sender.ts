@@ -28,6 +28,8 @@ type Follower = {
   bundled: InstanceId;
   /** True if sessions on this follower's MySQL are waiting for their writes to arrive. */
   hasReaders: boolean;
+  /** Until this time the follower may become master by a switchover. */
+  successorUntil: number;
 };
 
 /**
@@ -109,7 +111,7 @@ export class AppendSender {
       this.#chosen = chosenUpTo;
       this.#rhythm.chosen(this.#clock.now());
     }
-    const mayWait = isNews && this.#rhythm.isSteady && !follower.hasReaders && follower.told >= this.#urgent;
+    const mayWait = isNews && this.#rhythm.isSteady && !this.#isAwaited(follower) && follower.told >= this.#urgent;
     if (chosenUpTo > follower.told) follower.told = chosenUpTo;
     if (follower.held?.ballot !== ballot || !mayWait) this.#flushAccept(follower, commit);
     const { held } = follower;
@@ -131,6 +133,16 @@ export class AppendSender {
   /** While a follower has readers that wait for GTIDs, no message to it is held back. */
   setReaders(node: NodeId, hasReaders: boolean): void {
     this.#follower(node).hasReaders = hasReaders;
+  }
+
+  /**
+   * Holds no message back from `node` for the next `ms`. A switchover stops the clients and then waits until the
+   * successor has executed their last commit, so any delay of that commit would add to the write gap.
+   */
+  expectSuccessor(node: NodeId, ms: number): void {
+    const follower = this.#follower(node);
+    follower.successorUntil = this.#clock.now() + ms;
+    this.#flush(follower);
   }
 
   /** Sends all held messages. */
@@ -155,10 +167,16 @@ export class AppendSender {
     return entries.length === 1 && entries[0]?.instance === this.#newest && this.#newest > this.#urgent;
   }
 
-  #mayBundle({ node, heldSince, bundled, hasReaders }: Follower, { entries }: Accept): boolean {
+  /** Tells whether readers or a switchover wait for the newest append to reach this follower. */
+  #isAwaited({ hasReaders, successorUntil }: Follower): boolean {
+    return hasReaders || this.#proposedAt < successorUntil;
+  }
+
+  #mayBundle(follower: Follower, { entries }: Accept): boolean {
+    const { node, heldSince, bundled } = follower;
     return (
       this.#rhythm.isSteady &&
-      !hasReaders &&
+      !this.#isAwaited(follower) &&
       this.#quickest.length === this.#voters() >> 1 &&
       !this.#quickest.includes(node) &&
       bundled !== this.#newest &&
@@ -214,7 +232,15 @@ export class AppendSender {
   #follower(node: NodeId): Follower {
     let follower = this.#followers.get(node);
     if (follower === undefined) {
-      follower = { node, held: null, heldSince: 0, told: NO_INSTANCE, bundled: NO_INSTANCE, hasReaders: false };
+      follower = {
+        node,
+        held: null,
+        heldSince: 0,
+        told: NO_INSTANCE,
+        bundled: NO_INSTANCE,
+        hasReaders: false,
+        successorUntil: Number.NEGATIVE_INFINITY,
+      };
       this.#followers.set(node, follower);
     }
     return follower;

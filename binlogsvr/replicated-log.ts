@@ -10,6 +10,7 @@ import { AppendSender } from './append-sender.ts';
 import { Conditions } from './conditions.ts';
 import { Campaigner } from './election/campaigner.ts';
 import { Leases } from './election/leases.ts';
+import { WORD_MS_MAX } from './election/succession.ts';
 import { AppliedLog, type LogEntry, type LogFile } from './log/applied-log.ts';
 import { LogRetention, type RetentionOptions } from './log/log-retention.ts';
 import type { LogSource } from './log/log-source.ts';
@@ -449,6 +450,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
         return;
       case 'successorAsk':
       case 'successorSays':
+        if (message.kind === 'successorSays') this.#appends.expectSuccessor(from, WORD_MS_MAX);
         this.events.succession(from, message);
         return;
       case 'progress':

@@ -186,6 +186,19 @@ test('a follower with waiting readers gets everything at once, also in a steady 
   expect(leader.knows.get(THREE)).toBeLessThan(leader.proposed);
 });
 
+test('nothing is held back from a possible successor until the time for its switchover has passed', () => {
+  const leader = steady();
+  expect(leader.knows.get(THREE)).toBeLessThan(leader.proposed);
+  leader.sender.expectSuccessor(THREE, 50);
+  for (let i = 0; i < 40; i += 1) {
+    expect([leader.accepted.get(THREE)?.at(-1), leader.knows.get(THREE)]).toEqual([leader.proposed, leader.proposed]);
+    expect(leader.knows.get(TWO)).toBe(leader.proposed - 1);
+    leader.stream(1);
+  }
+  leader.stream(20);
+  expect(leader.knows.get(THREE)).toBeLessThan(leader.proposed);
+});
+
 test('a follower that stalls delays one commit, and the other one takes its place', () => {
   const leader = steady();
   leader.answering = [THREE];
