@@ -199,7 +199,8 @@ export class ClusterWatch implements AsyncDisposable {
     this.#known = learn(this.#known, event);
     if (this.#known.configVersion !== configVersion) this.#watchAll();
     const holder = leaseHolderOf(this.#known);
-    const asked = holder === null ? '' : `${holder}/${this.#known.epoch}`;
+    // A successor has no lease before its first renewal, so it is asked again as soon as it accepts writes.
+    const asked = holder === null ? '' : `${holder}/${this.#known.epoch}/${this.#known.claimed}`;
     if (asked !== this.#asked) {
       this.#asked = asked;
       this.#ask();

@@ -210,6 +210,19 @@ describe('ClusterWatch', () => {
     expect(server(1).subscriptions).toBe(2);
   });
 
+  it('asks a successor for its lease as soon as it accepts writes', async () => {
+    const clock = new HandClock();
+    const { watch, server, last } = start(3, 3, clock);
+    await using _watch = watch;
+    server(2).lease = () => ({ node: 2, epoch: 3, remainingMs: 0 });
+    server(1).push(replica(1, 3, 2));
+    await until(() => server(2).asks === 1, 'the first request for the lease');
+    server(2).lease = () => ({ node: 2, epoch: 3, remainingMs: 2500 });
+    server(2).push(master(2, 3));
+    await until(() => last().master !== null, 'a master, although the clock stands still');
+    expect(last().master?.node).toBe(2);
+  });
+
   it('does not believe a stranger at a node address', async () => {
     const { watch, server, last } = start();
     await using _watch = watch;
