@@ -1,6 +1,7 @@
 import { startAgent } from '../../../agent/agent.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { DEFAULT_FLOW } from '../../../base/flow-policy.ts';
+import type { WaitFactor } from '../../../base/ports.ts';
 import type { Prng } from '../../../base/prng.ts';
 import type { LeaseTimes } from '../../../base/topology.ts';
 import type { Waiting } from '../../../binlogsvr/dump/feed.ts';
@@ -57,7 +58,7 @@ export class MysqlSide {
     const before = node.onServer;
     const onServer = (server: Server): void => {
       before?.(server);
-      this.#served = { server, log: new ServedLog(server) };
+      this.#served = { server, log: new ServedLog(server, node.waitFactor) };
       this.#startSync(server.process, server.services);
     };
     node.onServer = onServer;
@@ -79,6 +80,7 @@ export class MysqlSide {
       store: appendStoreOf(services.replicatedLog),
       flow: { policy: DEFAULT_FLOW, candidateLagMs: () => services.candidateLagMs },
       groupCommitMs: DEFAULT_GROUP_COMMIT_MS,
+      waitFactor: node.waitFactor,
       clock: process.clock,
       log: simLogger(kernel, process.name),
       onStatus: (status) => services.setSyncStatus(status),
@@ -112,8 +114,10 @@ class ServedLog implements LogSource {
   readonly #process: SimProcess;
   readonly #log: LogSource;
   readonly #services: Server['services'];
+  readonly waitFactor: WaitFactor;
 
-  constructor({ process, services }: Server) {
+  constructor({ process, services }: Server, waitFactor: WaitFactor) {
+    this.waitFactor = waitFactor;
     this.#process = process;
     this.#log = services.replicatedLog;
     this.#services = services;

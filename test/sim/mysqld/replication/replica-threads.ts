@@ -2,6 +2,7 @@
 
 import { LinkedAbort } from '../../../../base/async.ts';
 import { reasonOf } from '../../../../base/errors.ts';
+import type { WaitFactor } from '../../../../base/ports.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { EventSplitter } from '../../../../binlogsvr/dump/event-splitter.ts';
 import { DumpFeed, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
@@ -32,7 +33,7 @@ type ReplicaHost = Readonly<{
 }>;
 
 /** The log, together with the information on who is waiting for this node's mysqld. */
-export type DumpSource = LogSource & Readonly<{ waiting?: Waiting }>;
+export type DumpSource = LogSource & Readonly<{ waiting?: Waiting; waitFactor?: WaitFactor }>;
 
 /** The connection to the source failed. Unlike an error that the source sends, this is retried for ever. */
 class LostSource extends Error {}
@@ -175,7 +176,9 @@ export class ReplicaThreads {
     lost.catch(() => {});
     try {
       const has = this.#relay.reduce((set, { gtid }) => set.add(gtid), this.#mysqld.executed);
-      const batches = this.batched ? { batches: { waiting: () => source.waiting ?? 'nobody' } } : {};
+      const batches = this.batched
+        ? { batches: { waiting: () => source.waiting ?? 'nobody', waitFactor: source.waitFactor } }
+        : {};
       const options = { serverId: DUMP_SERVER_ID, crc: true, clock: process.clock, log: silentLogger, ...batches };
       const stream = await Promise.race([DumpFeed.open(source, { kind: 'gtid', has }, options), lost]);
       this.#receiver = 'ON';
