@@ -29,17 +29,20 @@ export async function killAndReap(options: KillOptions): Promise<void> {
   const began = clock.now();
   const end = began + KILL_MS_MAX;
   const killed = new Set<number>();
+  const killOnce = (pid: number, orphan: boolean): void => {
+    if (killed.has(pid)) return;
+    killed.add(pid);
+    log.warn('killing mysqld', { mysqld: pid, orphan });
+    if (orphan) processes.kill(pid);
+    else processes.signal(pid, 'SIGKILL');
+  };
   for (;;) {
     const child = processes.current()?.pid ?? null;
+    // A failover waits for this process to end, so it is killed before the slow search for others.
+    if (child !== null) killOnce(child, false);
     const alive = new Set(await processes.find());
     if (child !== null) alive.add(child);
-    for (const pid of alive) {
-      if (killed.has(pid)) continue;
-      killed.add(pid);
-      log.warn('killing mysqld', { mysqld: pid, orphan: pid !== child });
-      if (pid === child) processes.signal(pid, 'SIGKILL');
-      else processes.kill(pid);
-    }
+    for (const pid of alive) killOnce(pid, pid !== child);
     const holders = alive.size === 0 ? await processes.lockHolders() : [];
     if (alive.size === 0 && (holders.length === 0 || !ruleHolds('cut-waits-for-the-lock'))) return;
     const who = [...alive, ...holders].join(', ');
