@@ -466,6 +466,9 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       case 'learned':
         this.retention.repairs.learned(from, storeId, message.entries);
         break;
+      case 'prepare':
+        this.#campaigner.heardPrepare();
+        break;
       case 'nack':
         this.#campaigner.refused(message.reason);
         break;

@@ -19,6 +19,8 @@ const CAMPAIGN_JITTER_MS = 150;
 const AUTO_CAMPAIGN_JITTER_MS = 50;
 /** Once others may take over, the master first waits this long, plus up to 100% jitter. */
 const AUTO_CAMPAIGN_BACKOFF_MS = 300;
+/** Another candidate gets this long after its prepare to be elected, before this node campaigns against it. */
+export const RIVAL_MS = 100;
 
 /** What a candidate knows and can do. */
 export type CampaignPort = Readonly<{
@@ -49,6 +51,8 @@ export class Campaigner {
   #campaign: Readonly<{ at: number; appliedIndex: number }> | null = null;
   /** Calls of lead() under way. */
   #wanting = 0;
+  /** The last prepare of another candidate, and the epoch that was closed then. */
+  #rival: Readonly<{ at: number; epoch: number }> | null = null;
 
   constructor(port: CampaignPort) {
     this.#p = port;
@@ -67,15 +71,19 @@ export class Campaigner {
   }
 
   async #lead(timeoutMs: number): Promise<void> {
-    const { clock, random, conditions, leading, campaigning } = this.#p;
+    const { clock, random, conditions, state, leading, campaigning } = this.#p;
     const deadline = clock.now() + timeoutMs;
+    const rival = this.#rival;
+    if (rival?.epoch === state().epoch && clock.now() < rival.at + RIVAL_MS) {
+      await conditions.wait(() => leading() || state().epoch !== rival.epoch, Math.min(deadline, rival.at + RIVAL_MS));
+    }
     for (;;) {
       if (leading()) return;
       const voteless = this.#p.voteless();
       if (voteless !== null) throw new PhxError('NO_QUORUM', `lead: this node may not vote: ${voteless}`);
       const leaseLeft = this.#leaseOfAnother();
       if (leaseLeft > 0) {
-        const { master } = this.#p.state();
+        const { master } = state();
         throw new PhxError('LEASE_RUNS', `lead: the lease of node ${master} runs for up to ${Math.ceil(leaseLeft)} ms`);
       }
       if (clock.now() >= deadline) throw this.#failed(timeoutMs);
@@ -86,6 +94,15 @@ export class Campaigner {
         await conditions.wait(leading, Math.min(deadline, pause));
       }
     }
+  }
+
+  /**
+   * Records a prepare of another node. Between two epochs that node is a candidate, and a campaign against it could
+   * depose it just after its election, while it attaches sync. Each lead() waits only once, so a rival cannot block it.
+   */
+  heardPrepare(): void {
+    const { open, epoch } = this.#p.state();
+    if (!open) this.#rival = { at: this.#p.clock.now(), epoch };
   }
 
   refused(reason: NackReason): void {
