@@ -40,7 +40,7 @@ import type { DumpSlots } from './dump-slots.ts';
 import { type DumpStart, RUNS_BYTES } from './dump-stream.ts';
 import type { DumpedLog } from './dumped-log.ts';
 import { EventWriter } from './event-writer.ts';
-import { DumpFeed, type Waiting } from './feed.ts';
+import { DumpFeed, type OnChange, type Waiting } from './feed.ts';
 import type { RowTotals } from './row-totals.ts';
 
 export type DumpServerOptions = Readonly<{
@@ -71,6 +71,8 @@ export type DumpServerOptions = Readonly<{
   barrier?: (timeoutMs: number) => Promise<void>;
   /** Returns who is waiting for the node's own mysqld. Without it, that mysqld is sent no batches. */
   waiting?: () => Waiting;
+  /** Tells the feed of that mysqld when an election may have begun. */
+  onChange?: OnChange;
   /** Stretches the time for which transactions wait for their batch. The default is 1. */
   waitFactor?: WaitFactor;
   /** Lists the clients other than the node's own mysqld. */
@@ -443,7 +445,7 @@ export class DumpSession {
       await flush();
     };
     try {
-      const { source, ownSource = source, totals, repaired, waiting, waitFactor, clock, log } = this.#options;
+      const { source, ownSource = source, totals, repaired, waiting, waitFactor, onChange, clock, log } = this.#options;
       // The agent has checked the GTIDs of the node's own mysqld.
       const start = own ? asked : await this.#shared.log.checkedStart(asked);
       const stream = await DumpFeed.open(own ? ownSource : source, start, {
@@ -452,7 +454,9 @@ export class DumpSession {
         // mysqlbinlog asks for NONE.
         crc: checksum.toUpperCase() === 'CRC32',
         ...(totals === undefined || !own ? {} : { totals }),
-        ...(own && this.#user === BATCH_USER && waiting !== undefined ? { batches: { waiting, waitFactor } } : {}),
+        ...(own && this.#user === BATCH_USER && waiting !== undefined
+          ? { batches: { waiting, waitFactor, onChange } }
+          : {}),
         ...(own && repaired !== undefined ? { repaired } : {}),
         outsideReplica: !own && this.#replicaUuid !== '',
         clock,

@@ -1,6 +1,6 @@
 // Decides what each binlog client is sent, and when.
 
-import { delay } from '../../base/async.ts';
+import { delay, LinkedAbort } from '../../base/async.ts';
 import type { Clock, Logger, WaitFactor } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { BLOCK_TRANSACTIONS } from '../../mysql/gtid/batch-gtids.ts';
@@ -58,10 +58,17 @@ export const BATCH_EVERY_MS = 50;
  */
 export type Waiting = 'nobody' | 'election' | 'readers';
 
+/** Subscribes to changes of the log other than appends, and returns a function that unsubscribes. */
+export type OnChange = (listener: () => void) => () => void;
+
 export type FeedOptions = DumpStreamOptions &
   Readonly<{
     /** Present if the client is the node's own mysqld and has asked for batches. */
-    batches?: Readonly<{ waiting: () => Waiting; waitFactor?: WaitFactor | undefined }>;
+    batches?: Readonly<{
+      waiting: () => Waiting;
+      waitFactor?: WaitFactor | undefined;
+      onChange?: OnChange | undefined;
+    }>;
     /** Present if the client is the node's own mysqld. */
     repaired?: RepairedTables;
     /** True if the client is a MySQL replica outside the cluster, where no agent closes holes in gtid_executed. */
@@ -172,12 +179,25 @@ export class DumpFeed {
     return consumer ? delay(clock, FEED_EVERY_MS, signal) : this.#waitForBatches(signal);
   }
 
-  /** On a busy machine the log is read half as often, unless an election or a session is waiting for this mysqld. */
+  /**
+   * On a busy machine the log is read half as often, unless an election or a session is waiting for this mysqld. The end
+   * of an epoch cuts the wait short, because no node can campaign before it has executed what is held back here.
+   */
   async #waitForBatches(signal: AbortSignal): Promise<void> {
     const { clock, batches } = this.#options;
-    await delay(clock, BATCH_EVERY_MS, signal);
-    const isBusy = (batches?.waitFactor?.() ?? 1) > 1;
-    if (isBusy && batches?.waiting() === 'nobody') await delay(clock, BATCH_EVERY_MS, signal);
+    using early = new LinkedAbort(signal);
+    const unsubscribe = batches?.onChange?.(() => {
+      if (batches.waiting() === 'election') early.abort();
+    });
+    try {
+      await delay(clock, BATCH_EVERY_MS, early.signal);
+      const isBusy = (batches?.waitFactor?.() ?? 1) > 1;
+      if (isBusy && batches?.waiting() === 'nobody') await delay(clock, BATCH_EVERY_MS, early.signal);
+    } catch (error) {
+      if (signal.aborted || !early.signal.aborted) throw error;
+    } finally {
+      unsubscribe?.();
+    }
   }
 
   /** An older build that cloned a replica with open holes would apply the members of those batches a second time. */

@@ -204,6 +204,7 @@ export async function runBinlogsvr(): Promise<void> {
         totals: binlogsvr.rowTotals,
         repaired: binlogsvr.repairedTables,
         waiting: binlogsvr.waiting,
+        onChange: (listener) => replicatedLog.events.onChange(listener),
         waitFactor,
         consumers: replicatedLog.retention.consumers,
         clock,

@@ -4,7 +4,7 @@ import { DEFAULT_FLOW } from '../../../base/flow-policy.ts';
 import type { WaitFactor } from '../../../base/ports.ts';
 import type { Prng } from '../../../base/prng.ts';
 import type { LeaseTimes } from '../../../base/topology.ts';
-import type { Waiting } from '../../../binlogsvr/dump/feed.ts';
+import type { OnChange, Waiting } from '../../../binlogsvr/dump/feed.ts';
 import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
 import { appendStoreOf } from '../../../sync/append-store.ts';
 import { DEFAULT_GROUP_COMMIT_MS } from '../../../sync/group-commit.ts';
@@ -131,6 +131,7 @@ class ServedLog implements LogSource {
     return this.#log.state;
   }
 
+  readonly onChange: OnChange = (listener) => this.#services.replicatedLog.events.onChange(listener);
   readonly readLog: LogSource['readLog'] = (from, maxBytes) => this.#within(() => this.#log.readLog(from, maxBytes));
   readonly waitApplied: LogSource['waitApplied'] = (beyond, signal) =>
     this.#within(() => this.#log.waitApplied(beyond, signal));

@@ -5,7 +5,7 @@ import { reasonOf } from '../../../../base/errors.ts';
 import type { WaitFactor } from '../../../../base/ports.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { EventSplitter } from '../../../../binlogsvr/dump/event-splitter.ts';
-import { DumpFeed, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
+import { DumpFeed, type OnChange, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
 import type { LogSource } from '../../../../binlogsvr/log/log-source.ts';
 import { TransactionAssembler } from '../../../../mysql/binlog/transaction-stream.ts';
 import type { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
@@ -33,7 +33,7 @@ type ReplicaHost = Readonly<{
 }>;
 
 /** The log, together with the information on who is waiting for this node's mysqld. */
-export type DumpSource = LogSource & Readonly<{ waiting?: Waiting; waitFactor?: WaitFactor }>;
+export type DumpSource = LogSource & Readonly<{ waiting?: Waiting; waitFactor?: WaitFactor; onChange?: OnChange }>;
 
 /** The connection to the source failed. Unlike an error that the source sends, this is retried for ever. */
 class LostSource extends Error {}
@@ -177,7 +177,13 @@ export class ReplicaThreads {
     try {
       const has = this.#relay.reduce((set, { gtid }) => set.add(gtid), this.#mysqld.executed);
       const batches = this.batched
-        ? { batches: { waiting: () => source.waiting ?? 'nobody', waitFactor: source.waitFactor } }
+        ? {
+            batches: {
+              waiting: () => source.waiting ?? 'nobody',
+              waitFactor: source.waitFactor,
+              onChange: source.onChange,
+            },
+          }
         : {};
       const options = { serverId: DUMP_SERVER_ID, crc: true, clock: process.clock, log: silentLogger, ...batches };
       const stream = await Promise.race([DumpFeed.open(source, { kind: 'gtid', has }, options), lost]);

@@ -2,7 +2,8 @@ import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
 import { BUSY_WAIT_FACTOR } from '../../../../base/system/processor-load.ts';
 import { BATCH_BYTES_MAX } from '../../../../binlogsvr/dump/batcher.ts';
-import { BATCH_EVERY_MS, type DumpFeed, SILENCE_MS_MAX, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
+import { BATCH_EVERY_MS, type OnChange, SILENCE_MS_MAX, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
+import { LogListeners } from '../../../../binlogsvr/log-listeners.ts';
 import { batchHoles, markerUuid } from '../../../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { without } from '../../../script/steps.ts';
@@ -84,9 +85,9 @@ describe('which transactions are joined', () => {
 
 describe('when transactions are sent', () => {
   /** Commits one transaction every 2 ms, and returns the feed once it holds some back. */
-  async function underLoad(waiting: () => Waiting, factor = 1): Promise<{ log: RowLog; feed: DumpFeed; sent: Unit[] }> {
+  async function underLoad(waiting: () => Waiting, factor = 1, onChange?: OnChange) {
     const log = await RowLog.make();
-    const feed = await log.feed('', { batches: { waiting, waitFactor: () => factor } });
+    const feed = await log.feed('', { batches: { waiting, waitFactor: () => factor, onChange } });
     const sent: Unit[] = [];
     for (let i = 0; i < 60; i += 1) {
       await log.commit(1, { dependsOn: 1 });
@@ -148,6 +149,29 @@ describe('when transactions are sent', () => {
     waiting = who;
     for (let i = 0; i < 3; i += 1) await log.clock.pass(BATCH_EVERY_MS);
     expect((await ended) - began).toBe(intervals * BATCH_EVERY_MS);
+  });
+
+  test('the end of an epoch ends the wait for a batch, but another change of the log does not', async () => {
+    let waiting: Waiting = 'nobody';
+    const listeners = new LogListeners();
+    const { log, feed } = await underLoad(() => waiting, 1, listeners.onChange.bind(listeners));
+    const began = log.clock.now();
+    const ended = feed.wait(new AbortController().signal).then(() => log.clock.now());
+    listeners.changed();
+    await log.clock.pass(5);
+    waiting = 'election';
+    listeners.changed();
+    await log.clock.pass(BATCH_EVERY_MS);
+    expect((await ended) - began).toBe(5);
+    expect(rowsIn(await unitsOf(feed))).toEqual(range(52, 60));
+  });
+
+  test('the wait for a batch is cancelled when the client leaves', async () => {
+    const { feed } = await underLoad(() => 'nobody');
+    const client = new AbortController();
+    const waited = feed.wait(client.signal);
+    client.abort();
+    await expect(waited).rejects.toMatchObject({ code: 'CANCELLED' });
   });
 
   test.each(['election', 'readers'] as const)('nothing is held back from %s', async (who) => {
