@@ -41,7 +41,7 @@ export type ProxyWorkerOptions = Readonly<{
   /** The statement-aware port, if the node has one. */
   split?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
   /** If set, the master serves the read-only port while no replica is healthy, in connections that cannot write. */
-  readOnlyFallback?: Readonly<{ limits: SplitLimits; settings: SplitSettings }>;
+  readOnlyFallback?: Readonly<{ limits: SplitLimits; settings: SplitSettings; floor?: ReadFloor }>;
   /** For the worker's own queries. The default is that of the statement-aware port. */
   serverAccess?: ServerAccess;
   /** This is fastClock in production, because it is read for every chunk. */

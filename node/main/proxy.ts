@@ -43,7 +43,7 @@ export async function runProxy(): Promise<void> {
       ? { confirm: (ticket: number) => request({ kind: 'confirm', ticket }) }
       : {}),
     ...(split === undefined ? {} : { split: { ...relay, floor } }),
-    ...(fallsBack ? { readOnlyFallback: fallbackOptions(relay.settings, live) } : {}),
+    ...(fallsBack ? { readOnlyFallback: fallbackOptions(relay.settings, live, position) } : {}),
     serverAccess: relay.settings,
     clock: fastClock,
     log,
@@ -63,14 +63,19 @@ function request(message: FromProxy): void {
   process.send?.(message, undefined, undefined, () => {});
 }
 
-/** The read-only port borrows the statement-aware port's certificates, but not its access rules or rate limits. */
-function fallbackOptions(
+/**
+ * The read-only port borrows the statement-aware port's certificates, but not its access rules or rate limits. A session
+ * that loses its replica needs the end of the log, or the next replica could show it older data.
+ */
+export function fallbackOptions(
   settings: SplitSettings,
   live: LiveConfig,
+  position: LogPosition,
 ): NonNullable<ProxyWorkerOptions['readOnlyFallback']> {
   return {
     limits: live.part(({ split, proxy }) => ({ ...DEFAULT_SPLIT_LIMITS, ...split.limits, ...proxy.limits })),
     settings: { ...settings, requireTls: false, access: [], rates: [] },
+    floor: readFloorFor('session', position, 'alone'),
   };
 }
 

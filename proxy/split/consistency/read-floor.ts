@@ -28,7 +28,7 @@ export interface ReadFloor {
   acknowledging(executed: Watermark | null): void;
 }
 
-/** For ports that promise nothing about what a read sees of other connections, or after its replica was lost. */
+/** This floor promises nothing about what a read sees of other connections, or after its replica was lost. */
 export const NO_FLOOR: ReadFloor = {
   bindsMaster: false,
   current: () => Watermark.NONE,
