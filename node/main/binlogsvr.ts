@@ -77,7 +77,7 @@ export async function runBinlogsvr(): Promise<void> {
   watchSupervisor(questions, clock, log);
   const witness = config.join?.kind === 'witness';
   let holds: VerifyHolds | null = null;
-  // The supervisor's first messages go only to the listeners that are added in the same turn as the first one.
+  // Queued messages are delivered once, just after the first listener is added. A later listener would miss the pids.
   const masterStop = new MasterStop();
   process.on('message', (message: ToBinlogsvr) => masterStop.heard(message));
   const source = new DumpSource(live, log);

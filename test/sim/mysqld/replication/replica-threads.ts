@@ -2,8 +2,7 @@
 
 import { LinkedAbort } from '../../../../base/async.ts';
 import { reasonOf } from '../../../../base/errors.ts';
-import type { WaitFactor } from '../../../../base/ports.ts';
-import { silentLogger } from '../../../../base/ports.ts';
+import { silentLogger, type WaitFactor } from '../../../../base/ports.ts';
 import { EventSplitter } from '../../../../binlogsvr/dump/event-splitter.ts';
 import { DumpFeed, type OnChange, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
 import type { LogSource } from '../../../../binlogsvr/log/log-source.ts';
