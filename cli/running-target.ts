@@ -1,4 +1,4 @@
-import { execFile } from 'node:child_process';
+import { type ExecFileException, execFile } from 'node:child_process';
 import { cpSync, existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -180,23 +180,25 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
 
   async #addMember(): Promise<number> {
     const before = new Set((await this.#collector.collect(STATUS_MS)).nodes.map(({ id }) => id));
-    await this.#member('add');
+    await this.runMemberCommand('add');
     const added = (await this.#collector.collect(STATUS_MS)).nodes.find(({ id }) => !before.has(id));
     if (added === undefined) throw new PhxError('UNAVAILABLE', 'no node lists the member that was added');
     return added.id;
   }
 
   async #removeMember(node: number): Promise<void> {
-    await this.#member('remove', String(node), '--delete-data');
+    await this.runMemberCommand('remove', String(node), '--delete-data');
   }
 
   /** Runs `phxsql member` as an operator would. The command itself retries until its timeout. */
-  async #member(...args: readonly string[]): Promise<void> {
+  protected async runMemberCommand(...args: readonly string[]): Promise<void> {
     const command = [ENTRY, 'member', ...args, '--dir', this.#dir ?? '', '--timeout', String(MEMBERS_MS / 1000)];
     try {
       await promisify(execFile)(process.execPath, command, { timeout: MEMBERS_MS + 10_000 });
     } catch (error) {
-      throw new PhxError('UNAVAILABLE', `member ${args[0]}: ${reasonOf(error).slice(-500)}`, { cause: error });
+      const { signal } = error as ExecFileException;
+      const reason = signal ? `the command was killed by ${signal}` : reasonOf(error).slice(-500);
+      throw new PhxError('UNAVAILABLE', `member ${args[0]}: ${reason}`, { cause: error });
     }
   }
 }

@@ -7,13 +7,14 @@ import { TestCluster } from '../support/cluster.ts';
 /** Three or five nodes on this machine, started as a user starts them. Their network and disks cannot be faulted. */
 export class MachineTarget extends RunningTarget {
   readonly cluster: TestCluster;
+  #restarted = Promise.resolve();
 
   constructor(cluster: TestCluster) {
     const credentials = { user: 'root', password: readFileSync(passwordFileOf(cluster.dir), 'utf8').trim() };
     super('machine', statusSourceOf(cluster.dir, existingCluster(cluster.dir)), credentials, cluster.dir, {
-      restartAll: async () => {
-        await cluster.killAll();
-        await cluster.resume();
+      restartAll: () => {
+        this.#restarted = restartAll(cluster);
+        return this.#restarted;
       },
     });
     this.cluster = cluster;
@@ -37,7 +38,24 @@ export class MachineTarget extends RunningTarget {
     }
   }
 
+  /** A command that starts during a restart is refused before it changes anything, so it is run again afterwards. */
+  protected override async runMemberCommand(...args: readonly string[]): Promise<void> {
+    try {
+      await super.runMemberCommand(...args);
+    } catch (error) {
+      if (!String(error).includes(`${this.cluster.dir} is not running`)) throw error;
+      await this.#restarted;
+      await super.runMemberCommand(...args);
+    }
+  }
+
   protected destroyCluster(): Promise<void> {
     return this.cluster.destroy();
   }
+}
+
+/** Kills the cluster and starts it again. The `phxsql member` command of another fault keeps running. */
+async function restartAll(cluster: TestCluster): Promise<void> {
+  await cluster.killAll((pid) => cluster.owns(pid, '\0member\0'));
+  await cluster.resume();
 }

@@ -323,10 +323,10 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /** Kills all processes of the cluster at once, including its manager. */
-  async killAll(): Promise<void> {
-    const pids = await this.processes();
-    for (const pid of pids) kill(pid);
-    await eventually('all processes gone', 10_000, async () => (await this.processes()).length === 0);
+  async killAll(isSpared = (_pid: number) => false): Promise<void> {
+    const victims = async () => (await this.processes()).filter((pid) => !isSpared(pid));
+    for (const pid of await victims()) kill(pid);
+    await eventually('all processes gone', 10_000, async () => (await victims()).length === 0);
   }
 
   /** The pid of the manager, which acts as the nodes' init system and restarts a node whose supervisor died. */
