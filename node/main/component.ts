@@ -1,5 +1,5 @@
 /** What every component's process does for its supervisor: it answers it, stops on a signal, and dies with it. */
-import { isAliveMessage } from '../../base/ipc.ts';
+import { isAliveMessage, type ToBinlogsvr } from '../../base/ipc.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { heedConfig, isConfigMessage } from '../config/live-config.ts';
 import { heedLevel, isLevelMessage } from '../log-level.ts';
@@ -40,13 +40,16 @@ export type Questions = () => number;
 
 /**
  * Answers the supervisor's liveness checks and requests for metrics from the start. Node buffers messages only until
- * the first listener, so other messages are kept here until the component adds its own.
+ * the first listener, so other messages are kept here until the component adds its own. The supervisor sends the
+ * node's pids only when they change, so a listener that is added later still gets the last ones.
  */
 export function answerSupervisor(name: string, samples: () => readonly Sample[] = () => []): Questions {
   const early: unknown[] = [];
   const own = new ProcessMeasures(name);
   let questions = 0;
+  let lastPids: unknown = null;
   process.on('message', (message: unknown) => {
+    if ((message as ToBinlogsvr | null)?.kind === 'pids') lastPids = message;
     if (isAliveMessage(message)) {
       questions += 1;
       say(message);
@@ -59,9 +62,10 @@ export function answerSupervisor(name: string, samples: () => readonly Sample[] 
       say({ kind: 'measures', process: name, round: message.round, samples: counted } satisfies MeasureAnswer);
     } else if (process.listenerCount('message') === 1 && early.length < EARLY_MESSAGES_MAX) early.push(message);
   });
-  process.on('newListener', (event) => {
+  process.on('newListener', (event, listener: (message: unknown) => void) => {
     if (event !== 'message') return;
     process.nextTick(() => {
+      if (lastPids !== null && !early.includes(lastPids)) listener(lastPids);
       for (const message of early.splice(0)) process.emit('message', message, undefined);
     });
   });
