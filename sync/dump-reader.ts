@@ -74,6 +74,11 @@ export class DumpReader {
     this.#wall = wall;
   }
 
+  /** The binlog file that the stream has reached. */
+  get file(): string {
+    return this.#file;
+  }
+
   get pendingBytes(): number {
     return this.#pendingBytes;
   }

@@ -4,7 +4,13 @@ import { createConnection, type Socket } from 'node:net';
 import { PhxError } from '../base/errors.ts';
 import { AUTH_PLUGIN, FAST_AUTH_OK, FULL_AUTH, scrambleCachingSha2, scrambleNative } from '../mysql/protocol/auth.ts';
 import { CAPABILITY } from '../mysql/protocol/capabilities.ts';
-import { BINLOG_DUMP_HEARTBEAT_V2, COMMAND, encodeBinlogDumpGtid, encodeQuery } from '../mysql/protocol/command.ts';
+import {
+  BINLOG_DUMP_HEARTBEAT_V2,
+  BINLOG_DUMP_NON_BLOCK,
+  COMMAND,
+  encodeBinlogDumpGtid,
+  encodeQuery,
+} from '../mysql/protocol/command.ts';
 import { encodeHandshakeResponse, parseAuthSwitch, parseHandshake } from '../mysql/protocol/handshake.ts';
 import { encodePacket, PacketReader } from '../mysql/protocol/packet.ts';
 import { isErr, isOk, parseErr } from '../mysql/protocol/result.ts';
@@ -95,9 +101,10 @@ export class MysqldSource implements SourceConnection {
     if (!isOk(reply)) throw new PhxError('MYSQL_PROTOCOL', 'mysqld does not answer a ping with OK');
   }
 
-  startDump({ onPacket, ...from }: DumpRequest): void {
+  startDump({ onPacket, stopsAtEnd, ...from }: DumpRequest): void {
     this.#onPacket = onPacket;
-    this.#write(encodeBinlogDumpGtid({ ...from, flags: BINLOG_DUMP_HEARTBEAT_V2, position: 4 }), 0);
+    const flags = BINLOG_DUMP_HEARTBEAT_V2 | (stopsAtEnd ? BINLOG_DUMP_NON_BLOCK : 0);
+    this.#write(encodeBinlogDumpGtid({ ...from, flags, position: 4 }), 0);
   }
 
   /**

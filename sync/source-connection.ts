@@ -1,5 +1,13 @@
 // The interface of sync's connection to mysqld. mysqld-source.ts has the real implementation.
 
+/**
+ * Returns the user variables that a replica sets before its dump, under their present and their former names. The
+ * replica uses semi-sync if the SQL expression `isSemiSync` is true.
+ */
+export const replicaVariables = (isSemiSync: string): string =>
+  `@rpl_semi_sync_replica=${isSemiSync}, @rpl_semi_sync_slave=${isSemiSync}, ` +
+  "@source_binlog_checksum='CRC32', @master_binlog_checksum='CRC32'";
+
 export type DumpRequest = Readonly<{
   serverId: number;
   /**
@@ -10,6 +18,8 @@ export type DumpRequest = Readonly<{
   file: string;
   /** The transactions that mysqld should not send. */
   gtidSet: Uint8Array;
+  /** If set, mysqld sends EOF at the end of its binlog instead of waiting for more. */
+  stopsAtEnd?: true;
   /** Receives every later packet, in order. */
   onPacket: (payload: Buffer) => void;
 }>;

@@ -11,8 +11,9 @@ import type { BinlogPosition } from './dump-reader.ts';
 import { DumpReader, PENDING_BYTES_MAX } from './dump-reader.ts';
 import { GroupCommit } from './group-commit.ts';
 import { SyncMeters } from './meters.ts';
-import type { ConnectSource, SourceConnection } from './source-connection.ts';
+import { type ConnectSource, replicaVariables, type SourceConnection } from './source-connection.ts';
 import { SpareConnection } from './spare-connection.ts';
+import { leaveStandingAcks } from './standing-acks.ts';
 
 /**
  * The heartbeat period requested from mysqld. It limits how long a client waits if its ack was lost with an old
@@ -20,6 +21,11 @@ import { SpareConnection } from './spare-connection.ts';
  */
 const HEARTBEAT_MS = 250;
 const RETRY_MS = 50;
+/**
+ * mysqld counts a dropped stream as a replica until its next heartbeat fails and its ack receiver wakes up. It must
+ * never count three (standing-acks.ts), so a stream starts at least this long after the last but one was dropped.
+ */
+const DROPPED_STREAM_MS = 1_500;
 
 export type SyncOptions = Readonly<{
   /** The server id that sync uses as a replica. It must differ from that of every mysqld. */
@@ -52,7 +58,8 @@ export type SyncTarget = Readonly<{ epoch: number; socketPath: string }>;
  *
  * A stream is never repaired. After any error sync drops it, asks the store for its state (`settle`), and starts a new
  * stream exactly there, in the binlog file that the log is in. That file must therefore be known. So the first stream
- * of an epoch counts as attached, and mysqld is opened for writes, only once its file is in the log.
+ * of an epoch counts as attached, and mysqld is opened for writes, only once its file is in the log. Before that file
+ * is appended, sync leaves its standing acks in mysqld (standing-acks.ts).
  *
  * An ack is sent only on the stream that its transaction came from. mysqld's ack receiver may not notice a new stream
  * until a poll that it began on the old one has ended, which takes up to 1 s (semisync_source_ack_receiver).
@@ -105,6 +112,9 @@ export class Sync {
   }
 
   async #stayAttached(target: SyncTarget, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    let lastDroppedAt = Number.NEGATIVE_INFINITY;
+    let nextStreamAt = Number.NEGATIVE_INFINITY;
     while (!signal.aborted) {
       try {
         this.#report({ state: 'connecting', epoch: target.epoch, reason: 'waiting for the state of the log' });
@@ -113,21 +123,25 @@ export class Sync {
         const state = await unlessAborted(signal, 'sync detached', this.#options.store.settle(target.epoch));
         this.#report({ state: 'connecting', reason: 'connecting to mysqld' });
         const connection = await this.#spare.take(signal);
-        await this.#ship(connection, target.epoch, state, signal);
+        await this.#ship(connection, target, state, signal).finally(() => {
+          nextStreamAt = lastDroppedAt + DROPPED_STREAM_MS;
+          lastDroppedAt = clock.now();
+        });
       } catch (error) {
         if (signal.aborted) break;
         const reason = reasonOf(error);
         this.#options.log.warn('sync stream ended', { epoch: target.epoch, reason });
         this.#report({ state: 'connecting', reason });
       }
-      await delay(this.#options.clock, RETRY_MS, signal).catch(() => {});
+      await delay(clock, Math.max(RETRY_MS, nextStreamAt - clock.now()), signal).catch(() => {});
     }
     this.#report({ state: 'detached', epoch: 0, reason: 'not the master' });
   }
 
   /** Runs one stream from the dump command to its end. The promise always rejects. */
-  #ship(connection: SourceConnection, epoch: number, state: StoreState, signal: AbortSignal): Promise<never> {
-    const { clock } = this.#options;
+  #ship(connection: SourceConnection, target: SyncTarget, state: StoreState, signal: AbortSignal): Promise<never> {
+    const { clock, connect } = this.#options;
+    const { epoch, socketPath } = target;
     const now = (): number => clock.now();
     const file = state.file?.epoch === epoch ? state.file.name : '';
     const reader = new DumpReader(file, now, () => clock.wall());
@@ -144,6 +158,15 @@ export class Sync {
     connection.onClose(fail);
     // The target may have changed since the spare connection was taken.
     if (signal.aborted) onAbort();
+
+    const gtidSet = state.gtidSet.encode();
+    const firstFile = Promise.withResolvers<string>();
+    const logIn = (stop: AbortSignal): Promise<SourceConnection> => connect(socketPath, stop);
+    let standingAcks =
+      file === ''
+        ? leaveStandingAcks({ logIn, stream: connection, firstFile: firstFile.promise, gtidSet, clock })
+        : null;
+    standingAcks?.catch(fail);
 
     const send = (position: BinlogPosition): void => {
       if (connection.alive) connection.sendAck(encodeAck(position.file, position.position));
@@ -167,6 +190,12 @@ export class Sync {
       scheduled = false;
       const batch = reader.take();
       if (batch === null) return;
+      if (standingAcks !== null) {
+        firstFile.resolve(reader.file);
+        await standingAcks;
+        standingAcks = null;
+        if (!connection.alive) return;
+      }
       const began = now();
       const result = await this.#options.store.append(epoch, follows, batch.items);
       if (!connection.alive) return;
@@ -203,14 +232,14 @@ export class Sync {
 
     const begin = async (): Promise<void> => {
       await connection.query(
-        `SET @rpl_semi_sync_replica=1, @rpl_semi_sync_slave=1, @source_binlog_checksum='CRC32', @master_binlog_checksum='CRC32', ` +
+        `SET ${replicaVariables('1')}, ` +
           `@source_heartbeat_period=${HEARTBEAT_MS * 1e6}, @master_heartbeat_period=${HEARTBEAT_MS * 1e6}, ` +
           `@replica_uuid='${this.#options.replicaUuid}', @slave_uuid='${this.#options.replicaUuid}'`,
       );
       connection.startDump({
         serverId: this.#options.serverId,
         file,
-        gtidSet: state.gtidSet.encode(),
+        gtidSet,
         onPacket: (payload) => {
           const { pendingBytes } = reader;
           const repeat = reader.packet(payload);

@@ -5,7 +5,9 @@
  *   DEFAULTS  suit several nodes on one machine. The [mysqld] section can override them.
  * Numbers in parentheses refer to docs/SCHEDULES.md.
  */
+
 import { atLeast, type MysqlVersion } from '../../base/mysql-install.ts';
+import { SEMI_SYNC_REPLICA_COUNT } from '../../base/server-ids.ts';
 import { BINLOG_FILE_BYTES_MAX } from '../../mysql/binlog/binlog-file.ts';
 
 export type Setting = Readonly<{
@@ -51,7 +53,8 @@ export const PINNED: readonly Setting[] = [
   on(SEMI_SYNC),
   word('rpl_semi_sync_source_timeout', SEMI_SYNC_TIMEOUT_MS),
   word('rpl_semi_sync_source_wait_point', 'AFTER_SYNC'),
-  word('rpl_semi_sync_source_wait_for_replica_count', '1'),
+  // Only sync's ack is ever missing from this count (sync/standing-acks.ts).
+  word('rpl_semi_sync_source_wait_for_replica_count', String(SEMI_SYNC_REPLICA_COUNT)),
   on('rpl_semi_sync_source_wait_no_replica'),
   off('replication_sender_observe_commit_only'),
   on('replication_optimize_for_static_plugin_config'),

@@ -292,7 +292,7 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
 }
 
 /**
- * mysqld rolls back what was cut from its binlog, unless it had already committed it, as a clean SHUTDOWN does. If the
+ * mysqld rolls back what was cut from its binlog, unless it had already committed it because semi-sync was off. If the
  * log has given that GTID to another transaction, comparing sets cannot show the difference, so it is checked here.
  */
 async function checkRolledBack({ server }: AgentContext, gtidExecuted: string): Promise<void> {

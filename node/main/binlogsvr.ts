@@ -37,7 +37,6 @@ import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './
 import { DumpSource } from './dump-source.ts';
 import { SingleNodeBootstrap } from './lone-bootstrap.ts';
 import { readLostVoters, writeLostVoters } from './lost-voters.ts';
-import { MasterStop } from './master-stop.ts';
 import { sendSettingsToSupervisor } from './settings-messages.ts';
 import { VerifyHolds } from './verify-holds.ts';
 
@@ -77,9 +76,6 @@ export async function runBinlogsvr(): Promise<void> {
   watchSupervisor(questions, clock, log);
   const witness = config.join?.kind === 'witness';
   let holds: VerifyHolds | null = null;
-  // Queued messages are delivered once, just after the first listener is added. A later listener would miss the pids.
-  const masterStop = new MasterStop();
-  process.on('message', (message: ToBinlogsvr) => masterStop.heard(message));
   const source = new DumpSource(live, log);
   const binlogsvr = await startBinlogsvr({
     cluster,
@@ -215,7 +211,6 @@ export async function runBinlogsvr(): Promise<void> {
         log,
       });
   onStop(STOP_MS.binlogsvr, log, async () => {
-    masterStop.beforeSyncCloses(sync.status, log);
     await sync.close();
     await dump?.close();
     await binlogsvr.close();

@@ -206,7 +206,7 @@ export class TestMysqld implements AsyncDisposable {
     await this.#end('SIGKILL');
   }
 
-  /** Shuts down cleanly, which commits the transactions that wait for an ack. */
+  /** Shuts down cleanly. That never ends while a commit waits for an ack. */
   async stop(): Promise<void> {
     await this.#end('SIGTERM');
   }

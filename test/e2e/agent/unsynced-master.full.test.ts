@@ -3,6 +3,7 @@ import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { switchOff } from '../../../base/rules.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { WAIT_FOR_ONE_ACK } from '../../support/faults/diverge.ts';
 import { BINLOG_FILES, type PowerCut, powerCutUnavailable, REDO_FILES } from '../../support/power-cut/disk.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -251,6 +252,9 @@ describe.runIf(FULL && powerCutUnavailable === null)('a master that syncs only t
       const release = await waiting(insert());
       node.store.electOther(2);
       release();
+      const stopper = await node.admin();
+      await stopper.query(WAIT_FOR_ONE_ACK);
+      await stopper.end();
       node.host.signal(0, 'SIGTERM');
       await eventually('mysqld has ended', WELL_MS_MAX, () => node.host.current() === null);
       await node.cutPower(cut);

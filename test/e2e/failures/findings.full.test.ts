@@ -18,6 +18,7 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 import { nodePaths } from '../../../agent/host/node-paths.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { BIN, kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import { WAIT_FOR_ONE_ACK } from '../../support/faults/diverge.ts';
 import { StrayMysqld } from '../../support/faults/stray-mysqld.ts';
 import { startTestMysqld } from '../../support/mysqld.ts';
 import { PlainServer } from '../../support/plain-server.ts';
@@ -170,6 +171,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
       await waitsForAck(stopper);
       await write();
       expect(GtidSet.parse((await cluster.status()).gtid).contains(gtid)).toBe(true);
+      await stopper.query(WAIT_FOR_ONE_ACK);
       stopper.query('SHUTDOWN').catch(() => {});
       await eventually('mysqld ended', 20_000, () => !existsSync(`/proc/${slave.pids.mysqld}/cmdline`));
     } finally {
@@ -234,7 +236,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     expect(readFileSync(agentLog, 'utf8').slice(before)).not.toContain('re-clon');
   });
 
-  test('4: a clean SHUTDOWN of the master commits unacknowledged transactions, so its data is set aside and re-cloned', async () => {
+  test('4: a master with a lowered replica count commits unacknowledged transactions, so its data is set aside and re-cloned', async () => {
     const before = await cluster.converged();
     const [master] = await masterAndReplica();
     const [writer, stopper] = [await cluster.admin(master.id), await cluster.admin(master.id)];
@@ -244,6 +246,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     try {
       writer.query("INSERT INTO f.t VALUES (-4, 'never acknowledged')").catch(() => {});
       await waitsForAck(stopper);
+      await stopper.query(WAIT_FOR_ONE_ACK);
       stopper.query('SHUTDOWN').catch(() => {});
       await eventually('mysqld ended', 30_000, () => !existsSync(`/proc/${master.pids.mysqld}/cmdline`));
     } finally {

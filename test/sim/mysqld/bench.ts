@@ -1,6 +1,7 @@
 // The test bench for the scripted mysqld.
 
 import { epochOf } from '../../../base/brands.ts';
+import { PLACEHOLDER_SERVER_IDS } from '../../../base/server-ids.ts';
 import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
 import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { encodeAck } from '../../../mysql/protocol/semi-sync.ts';
@@ -85,6 +86,7 @@ export class Bench {
   async up() {
     this.node.start();
     await this.until(() => this.node.listening !== null);
+    for (const id of PLACEHOLDER_SERVER_IDS) this.mysqld.commits.semiSync.ackInAdvance(id);
     return this.mysqld;
   }
 

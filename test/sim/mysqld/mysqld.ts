@@ -260,8 +260,8 @@ export class ScriptedMysqld {
   }
 
   /**
-   * Handles SIGTERM or SHUTDOWN. Waiting transactions commit, and their clients lose their connections
-   * (docs/SCHEDULES.md 9.6).
+   * Handles SIGTERM or SHUTDOWN. Waiting transactions commit, and their clients lose their connections. That is harder on
+   * recovery than a real shutdown, which keeps them waiting unless semi-sync is turned off (docs/SCHEDULES.md 9.6).
    */
   async shutDown(): Promise<void> {
     if (this.#phase === 'stopping') return;

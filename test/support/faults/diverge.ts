@@ -2,6 +2,9 @@ import { existsSync } from 'node:fs';
 import { kill, type NodeStatus, type TestCluster } from '../cluster.ts';
 import { eventually } from '../wait.ts';
 
+/** After this statement, a shutdown commits the transactions that wait for an ack (docs/SCHEDULES.md 9.6). */
+export const WAIT_FOR_ONE_ACK = 'SET GLOBAL rpl_semi_sync_source_wait_for_replica_count = 1';
+
 /**
  * Makes the MySQL of `node` commit a row to data.t that is not in the log. The row is written with super_read_only off,
  * and a clean SHUTDOWN commits it. `unseen` runs before the agent can notice.
@@ -25,6 +28,7 @@ export async function diverge(
       );
       return (rows as unknown[]).length > 0;
     });
+    await stopper.query(WAIT_FOR_ONE_ACK);
     stopper.query('SHUTDOWN').catch(() => {});
     await eventually('mysqld ended', 20_000, () => !existsSync(`/proc/${node.pids.mysqld}/cmdline`));
     unseen();

@@ -1,5 +1,6 @@
 // The scripted mysqld's wait for semi-sync acks.
 
+import { SEMI_SYNC_REPLICA_COUNT } from '../../../../base/server-ids.ts';
 import type { BinlogPosition } from '../../../../sync/dump-reader.ts';
 
 /** Compares as the server does: first the file names as strings, then the positions (docs/SCHEDULES.md 9.9). */
@@ -19,6 +20,8 @@ export class SemiSync {
   /** These count the waits that ended with an ack and without one. */
   acked = 0;
   unacked = 0;
+  /** The server ids that have acknowledged the whole binlog in advance. */
+  readonly #standing = new Set<number>();
   #reply: BinlogPosition | null = null;
   #wanted: BinlogPosition | null = null;
   #release: (() => void) | null = null;
@@ -30,6 +33,11 @@ export class SemiSync {
 
   ack(position: BinlogPosition): void {
     if (!reaches(this.#reply, position)) this.#reply = position;
+    this.#look();
+  }
+
+  ackInAdvance(serverId: number): void {
+    this.#standing.add(serverId);
     this.#look();
   }
 
@@ -50,7 +58,8 @@ export class SemiSync {
   #look(): void {
     const release = this.#release;
     if (release === null || this.#wanted === null) return;
-    if (!this.off && !reaches(this.#reply, this.#wanted)) return;
+    const acks = this.#standing.size + Number(reaches(this.#reply, this.#wanted));
+    if (!this.off && acks < SEMI_SYNC_REPLICA_COUNT) return;
     if (this.off) this.unacked += 1;
     else this.acked += 1;
     this.#release = null;

@@ -20,6 +20,7 @@ import type { ScriptedMysqld } from '../mysqld.ts';
 const MAGIC_BYTES = 4;
 const PLAIN = Buffer.from([0, 0xef, 0]);
 const ACK_WANTED = Buffer.from([0, 0xef, 1]);
+const EOF = Buffer.from([0xfe, 0, 0, 0, 0]);
 const HEARTBEAT_DEFAULT_MS = 30_000;
 
 /** The sync account's connection. It runs a few SET statements and then a dump with semi-sync acks. */
@@ -63,6 +64,12 @@ export class SimSource implements SourceConnection {
     connection.toServer.send(() => {
       const heartbeatMs = periodNs === undefined ? HEARTBEAT_DEFAULT_MS : Number(periodNs) / 1e6;
       const send = (payloads: readonly Buffer[]): void => connection.toClient.send(() => this.#deliver(payloads));
+      if (options.stopsAtEnd) {
+        // Only sync's placeholders ask for this, and they ignore the events.
+        if (options.file.startsWith('~/')) mysqld.commits.semiSync.ackInAdvance(options.serverId);
+        send([EOF]);
+        return;
+      }
       const dump = new DumpThread(mysqld, {
         file: options.file,
         has: GtidSet.decode(options.gtidSet),

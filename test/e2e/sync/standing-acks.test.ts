@@ -1,0 +1,88 @@
+import { setTimeout as pause } from 'node:timers/promises';
+import { expect, onTestFinished, test } from 'vitest';
+import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
+import { silentLogger } from '../../../base/ports.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { mysqldSource } from '../../../sync/mysqld-source.ts';
+import { Sync } from '../../../sync/sync.ts';
+import { MemoryLog } from '../../support/fakes/memory-log.ts';
+import { startTestMysqld, TEST_SYNC_PASSWORD } from '../../support/mysqld.ts';
+import { FULL } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
+
+const CASES: [string, string, string[]][] = [
+  ['not confirmed', 'with standing acks', []],
+  ['confirmed', 'if mysqld waits for one ack', ['rpl_semi_sync_source_wait_for_replica_count=1']],
+];
+
+/** Starts a real mysqld with sync attached. */
+async function startMaster(cnfOverrides: string[] = []) {
+  const mysqld = await startTestMysqld({ cnfOverrides });
+  onTestFinished(() => mysqld[Symbol.asyncDispose]());
+  const log = MemoryLog.elected();
+  const sync = new Sync({
+    serverId: 900_001,
+    replicaUuid: '00000000-0000-0000-0000-0000000000aa',
+    connect: mysqldSource({ user: INTERNAL_ACCOUNTS.sync, password: TEST_SYNC_PASSWORD }),
+    pid: process.pid,
+    store: log,
+    clock: systemClock,
+    log: silentLogger,
+    onStatus() {},
+  });
+  onTestFinished(() => sync.close());
+  sync.setTarget({ epoch: 1, socketPath: mysqld.socket });
+  await eventually('sync attaches', 10_000, () => sync.status.state === 'attached');
+  await mysqld.query('SET GLOBAL read_only = OFF; CREATE DATABASE d; CREATE TABLE d.t (id INT PRIMARY KEY)');
+  const status = async (name: string) =>
+    Number((await mysqld.query(`SHOW GLOBAL STATUS LIKE 'Rpl_semi_sync_source_${name}'`))[0]!.Value);
+
+  /** Starts an insert, and returns once it waits for its ack. */
+  const waitingInsert = async () => {
+    const outcome = mysqld.query('INSERT INTO d.t VALUES (1)').then(
+      () => 'confirmed',
+      () => 'not confirmed',
+    );
+    await eventually('the insert waits', 5_000, async () => (await status('wait_sessions')) === 1);
+    return { outcome };
+  };
+  return { mysqld, log, sync, status, waitingInsert };
+}
+
+// A shutdown closes the clients' sockets after 2 s, or after 10 s if a dump thread is running.
+test.each(CASES)('a commit that waits during a shutdown without sync is %s %s', async (expected, _, overrides) => {
+  const { mysqld, sync, status, waitingInsert } = await startMaster(overrides);
+  await sync.close();
+  await eventually('mysqld has no replica', 5_000, async () => (await status('clients')) === 0);
+  const { outcome } = await waitingInsert();
+  process.kill(mysqld.pid, 'SIGTERM');
+  expect(await outcome).toBe(expected);
+});
+
+test.runIf(FULL).each(CASES)(
+  'a commit that waits during a shutdown without a majority is %s %s',
+  async (expected, _, overrides) => {
+    const { mysqld, log, waitingInsert } = await startMaster(overrides);
+    log.gate = new Promise(() => {});
+    const { outcome } = await waitingInsert();
+    process.kill(mysqld.pid, 'SIGTERM');
+    expect(await outcome).toBe(expected);
+  },
+);
+
+test('mysqld never counts three replicas while every stream fails', async () => {
+  const { log, status, waitingInsert } = await startMaster();
+  const append = log.append;
+  let failures = 0;
+  log.append = async () => {
+    failures += 1;
+    throw new Error('the append failed');
+  };
+  const { outcome } = await waitingInsert();
+  while (failures < 5) {
+    expect(await status('clients')).toBeLessThan(3);
+    await pause(10);
+  }
+  log.append = append;
+  expect(await outcome).toBe('confirmed');
+});
