@@ -396,7 +396,7 @@ export function electable(o: Observation, mysqld: Running, view: View): string |
 function decideMaster(o: Observation): Action {
   const { mysqld, view, masterEpoch: epoch } = o;
   if (mysqld.state === 'none' || mysqld.condemned) return kill("the master's mysqld has exited");
-  // A shutdown blocks writes for seconds, or forever if a commit waits for an ack (docs/SCHEDULES.md 9.6).
+  // A shutdown blocks writes for seconds, or forever if a commit never gets its ack (docs/SCHEDULES.md 9.6).
   if (mysqld.shuttingDown) return kill("the master's mysqld is being shut down");
   if (view !== null && !(ownsOpenEpoch(o) && view.epoch === epoch)) {
     return { do: 'demote', epoch, release: false, reason: `epoch ${epoch} is over: ${describe(view)}` };

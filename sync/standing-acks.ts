@@ -20,7 +20,7 @@ import { type DumpRequest, replicaVariables, type SourceConnection } from './sou
  * opens the file. A dump from this folder therefore acknowledges every binlog file before it sends its first event.
  */
 const FOLDER_THAT_SORTS_LAST = '~/';
-/** With a lower count, the standing acks alone would confirm every commit. The placeholders then acknowledge nothing. */
+/** The placeholders use semi-sync only if this holds. With a lower count, their acks alone would confirm commits. */
 const COUNT_IS_RIGHT = `(@@GLOBAL.rpl_semi_sync_source_wait_for_replica_count = ${SEMI_SYNC_REPLICA_COUNT})`;
 /** This name sorts before every binlog file. */
 const ACK_OF_NOTHING = encodeAck('0', 0);

@@ -23,7 +23,7 @@ const HEARTBEAT_MS = 250;
 const RETRY_MS = 50;
 /**
  * mysqld counts a dropped stream as a replica until its next heartbeat fails and its ack receiver wakes up. It must
- * never count three (standing-acks.ts), so a stream starts at least this long after the last but one was dropped.
+ * never count three (standing-acks.ts), so a new stream waits until at most one was dropped within this time.
  */
 const DROPPED_STREAM_MS = 1_500;
 

@@ -13,7 +13,7 @@ const POLL_MS = 10;
 
 /**
  * Stops mysqld because the operator is stopping the node. It shuts down cleanly if no commit waits for an ack, and is
- * killed otherwise, because a shutdown would wait for those commits forever (docs/SCHEDULES.md 9.6). `epoch`
+ * killed otherwise, because a shutdown could wait for those commits forever (docs/SCHEDULES.md 9.6). `epoch`
  * is the one in which the node is master, or 0.
  */
 export async function stopMysqld(context: AgentContext, epoch: number): Promise<void> {

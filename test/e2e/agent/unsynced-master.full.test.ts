@@ -245,7 +245,7 @@ describe.runIf(FULL && powerCutUnavailable === null)('a master that syncs only t
   });
 
   test.each([CUTS[0], CUTS[1]] as typeof CUTS)(
-    'a SHUTDOWN commits a transaction that the log refuses, and then %s: the node does not serve',
+    'a lowered replica count commits a transaction that the log refuses, and then %s: the node does not serve',
     async (_, cut) => {
       replaceNodeAfterwards();
       await node.stopAgent('abandon');

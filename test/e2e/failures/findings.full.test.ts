@@ -159,7 +159,7 @@ describe.runIf(FULL)('what went wrong in drafts of the protocol', () => {
     await equal();
   });
 
-  test('10: a clean SHUTDOWN commits a different transaction under a GTID that is in the log', async () => {
+  test('10: a replica with a lowered replica count commits a different transaction under a GTID that is in the log', async () => {
     const [master, slave] = await masterAndReplica();
     const gtid = await nextOwn(master);
     const [writer, stopper] = [await cluster.admin(slave.id), await cluster.admin(slave.id)];

@@ -57,7 +57,7 @@ test('10a: what a replica logged of what the log sent it is held by its number: 
 });
 
 /*
- * 10a, committed: as above, but mysqld has already committed X, because a clean SHUTDOWN commits waiting transactions.
+ * 10a, committed: as above, but mysqld has already committed X, because its shutdown turned semi-sync off.
  *
  * The truncation removes X from the binlog, but MySQL has executed the GTID T3, which is also in the log.
  */

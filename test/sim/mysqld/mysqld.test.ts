@@ -271,7 +271,7 @@ describe('ends', () => {
     20_000,
   );
 
-  it('a clean SHUTDOWN commits the waiting transactions, and no truncation undoes that (9.6)', async () => {
+  it('a shutdown without semi-sync commits the waiting transactions, and no truncation undoes that (9.6)', async () => {
     const bench = new Bench();
     const { writes } = await waiting(bench);
     bench.node.terminate();

@@ -163,7 +163,7 @@ export class MysqlFaults {
     return true;
   }
 
-  /** SHUTDOWN commits the transactions that wait for an ack. That can ruin the server, so only one per world is hit. */
+  /** The simulated SHUTDOWN commits waiting transactions. That can ruin the server, so only one per world is hit. */
   #shutDown(node: SimNode): boolean {
     if (this.#poisoned === null ? !this.#mayLose(node) : this.#poisoned !== node) return false;
     const mysqld = this.#of(node);

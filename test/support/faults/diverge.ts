@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { kill, type NodeStatus, type TestCluster } from '../cluster.ts';
 import { eventually } from '../wait.ts';
 
-/** After this statement, a shutdown commits the transactions that wait for an ack (docs/SCHEDULES.md 9.6). */
+/** Lets waiting commits through: at once if mysqld has standing acks, or else at its shutdown (SCHEDULES.md 9.6). */
 export const WAIT_FOR_ONE_ACK = 'SET GLOBAL rpl_semi_sync_source_wait_for_replica_count = 1';
 
 /**
