@@ -93,7 +93,7 @@ export async function judgeMysql(node: number, socketPath: string, clusterSecret
             'grants',
             node,
             `accounts that could bypass the log: ${accountsText(grants)}`,
-            'REVOKE these privileges. With them, SET sql_log_bin=0 or SHUTDOWN can leave data on one node that the others lack.',
+            'REVOKE these privileges. With them, SET sql_log_bin=0 can leave data on one node only, and SHUTDOWN can stop the master.',
           ),
     ];
   } catch (error) {
