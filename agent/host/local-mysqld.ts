@@ -27,7 +27,7 @@ import { claimServerUuid, writeServerUuid } from './datadir/server-uuid.ts';
 import { SkippedFile } from './datadir/skipped-file.ts';
 import { deleteDiscarded, discardBinlog, markUnsynced, syncNewestBinlog } from './datadir/unsynced-binlog.ts';
 import { sectorsWritten } from './disk-writes.ts';
-import { mysqldComplaint } from './mysqld-complaint.ts';
+import { correctPageSizeComplaint, mysqldComplaint } from './mysqld-complaint.ts';
 import { findMysqlds, kill, lockHolders, runsWith } from './mysqld-process.ts';
 import { LocalStartup } from './mysqld-startup.ts';
 import { type NodePaths, nodePaths } from './node-paths.ts';
@@ -135,8 +135,8 @@ export class LocalMysqld implements MysqldServer {
     return this.#paths.errorLog;
   }
 
-  complaint(): Promise<string> {
-    return mysqldComplaint(this.#paths.errorLog);
+  async complaint(): Promise<string> {
+    return correctPageSizeComplaint(await mysqldComplaint(this.#paths.errorLog), this.#paths.datadir);
   }
 
   async ensureDatadir(creating: () => void): Promise<void> {

@@ -1,11 +1,14 @@
 // Finds in mysqld's output the reason why it failed.
 
 import { open } from 'node:fs/promises';
+import { join } from 'node:path';
+import { pageSizeOf } from './datadir/file-header.ts';
 
 const TAIL_BYTES = 64 * 1024;
 /** `2026-01-01T00:00:00.000000Z 0 [ERROR] [MY-010262] [Server] Can't start server: …` */
 const ERROR_LINE = /^\S+ \d+ \[ERROR\] \[MY-\d+\] \[\w+\] (.*)$/;
 const BEGINNING = /\[MY-010116\]/;
+const PAGE_SIZE_MISMATCH = /^Data file ('.*') uses page size \d+, but the innodb_page_size start-up parameter is (\d+)/;
 const TEXT_MAX = 300;
 
 /** Returns the first error of the last start in this error log, or ''. Later errors follow from the first. */
@@ -39,4 +42,14 @@ export async function mysqldComplaint(errorLog: string): Promise<string> {
   } catch {
     return '';
   }
+}
+
+/**
+ * mysqld blames innodb_page_size when the header of its system tablespace is damaged. If the data dictionary has the
+ * configured page size, this returns a complaint about the damage instead.
+ */
+export function correctPageSizeComplaint(complaint: string, datadir: string): string {
+  const [, file, configured] = PAGE_SIZE_MISMATCH.exec(complaint) ?? [];
+  if (file === undefined || pageSizeOf(join(datadir, 'mysql.ibd')) !== configured) return complaint;
+  return `Data file ${file} is damaged: its header states another page size than that of mysql.ibd`;
 }

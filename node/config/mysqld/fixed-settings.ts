@@ -1,6 +1,6 @@
 /** Finds settings that contradict an existing data directory. MySQL fixes them when it creates the directory. */
-import { closeSync, openSync, readSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import { pageSizeOf, readHead } from '../../../agent/host/datadir/file-header.ts';
 import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
 import { parseSize } from '../input/units.ts';
 import { parseSwitch } from '../input/values.ts';
@@ -18,8 +18,6 @@ export type FixedSettings = Readonly<Record<FixedName, string>>;
 
 export const FIXED_NAMES = Object.keys(DEFAULTS) as readonly FixedName[];
 
-/** FSP_SPACE_FLAGS in the first page of a tablespace. Bits 6 to 9 hold the page size; 0 stands for 16 KiB. */
-const SPACE_FLAGS_OFFSET = 54;
 /** The data dictionary's properties are the first thing that MySQL writes into mysql.ibd. */
 const DICTIONARY_HEAD_BYTES = 4 * 1024 * 1024;
 
@@ -44,14 +42,14 @@ export function fixedSettingFaults(
   datadir: string,
   lastGood: UserSettings | null,
 ): readonly string[] {
-  const dictionary = head(join(datadir, 'mysql.ibd'), DICTIONARY_HEAD_BYTES);
+  const dictionary = readHead(join(datadir, 'mysql.ibd'), DICTIONARY_HEAD_BYTES);
   if (dictionary.length === 0) return [];
   const wanted = fixedSettingsOf(settings);
   const before = lastGood === null ? null : fixedSettingsOf(lastGood);
   const systemFile = basename((before ?? wanted).innodb_data_file_path.split(':')[0] ?? '');
   const actual: Readonly<Record<FixedName, string | undefined>> = {
     lower_case_table_names: /LCTN=(\d);/.exec(dictionary.toString('latin1'))?.[1] ?? before?.lower_case_table_names,
-    innodb_page_size: pageSizeOf(join(datadir, systemFile)) ?? before?.innodb_page_size,
+    innodb_page_size: agreedPageSize(datadir, systemFile) ?? before?.innodb_page_size,
     innodb_data_file_path: before?.innodb_data_file_path,
   };
   return FIXED_NAMES.filter((name) => actual[name] !== undefined && actual[name] !== wanted[name]).map(
@@ -61,24 +59,8 @@ export function fixedSettingFaults(
   );
 }
 
-function pageSizeOf(file: string): string | undefined {
-  const page = head(file, SPACE_FLAGS_OFFSET + 4);
-  if (page.length < SPACE_FLAGS_OFFSET + 4) return undefined;
-  const shift = (page.readUInt32BE(SPACE_FLAGS_OFFSET) >>> 6) & 0xf;
-  return String(shift === 0 ? 16_384 : 512 << shift);
-}
-
-/** Empty if the file cannot be read. */
-function head(file: string, bytes: number): Buffer {
-  try {
-    const descriptor = openSync(file, 'r');
-    try {
-      const buffer = Buffer.allocUnsafe(bytes);
-      return buffer.subarray(0, readSync(descriptor, buffer, 0, bytes, 0));
-    } finally {
-      closeSync(descriptor);
-    }
-  } catch {
-    return Buffer.alloc(0);
-  }
+/** If the files disagree, one of them is damaged, and that is no fault of the settings. */
+function agreedPageSize(datadir: string, systemFile: string): string | undefined {
+  const size = pageSizeOf(join(datadir, systemFile));
+  return size === pageSizeOf(join(datadir, 'mysql.ibd')) ? size : undefined;
 }

@@ -1,0 +1,29 @@
+// Reads the beginning of InnoDB's data files.
+
+import { closeSync, openSync, readSync } from 'node:fs';
+
+/** FSP_SPACE_FLAGS in the first page of a tablespace. Bits 6 to 9 hold the page size; 0 stands for 16 KiB. */
+const SPACE_FLAGS_OFFSET = 54;
+
+/** Returns the page size that a file's header states. A damaged header can state any size. */
+export function pageSizeOf(file: string): string | undefined {
+  const page = readHead(file, SPACE_FLAGS_OFFSET + 4);
+  if (page.length < SPACE_FLAGS_OFFSET + 4) return undefined;
+  const shift = (page.readUInt32BE(SPACE_FLAGS_OFFSET) >>> 6) & 0xf;
+  return String(shift === 0 ? 16_384 : 512 << shift);
+}
+
+/** The result is empty if the file cannot be read. */
+export function readHead(file: string, bytes: number): Buffer {
+  try {
+    const descriptor = openSync(file, 'r');
+    try {
+      const buffer = Buffer.allocUnsafe(bytes);
+      return buffer.subarray(0, readSync(descriptor, buffer, 0, bytes, 0));
+    } finally {
+      closeSync(descriptor);
+    }
+  } catch {
+    return Buffer.alloc(0);
+  }
+}
