@@ -1,4 +1,3 @@
-import { setTimeout as pause } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
 import { silentLogger } from '../../../base/ports.ts';
@@ -79,10 +78,13 @@ test('mysqld never counts three replicas while every stream fails', async () => 
     throw new Error('the append failed');
   };
   const { outcome } = await waitingInsert();
-  while (failures < 5) {
-    expect(await status('clients')).toBeLessThan(3);
-    await pause(10);
-  }
+  const counts: number[] = [];
+  const countReplicas = async () => {
+    counts.push(await status('clients'));
+    return failures >= 5;
+  };
+  await eventually('five streams fail', 30_000, countReplicas, 10);
+  expect(Math.max(...counts)).toBeLessThan(3);
   log.append = append;
   expect(await outcome).toBe('confirmed');
 });
