@@ -98,6 +98,8 @@ export const RULES = {
   'batches-need-every-member': "no batch is sent before the log says that every member's build supports them",
   'batch-waits-for-its-dependencies':
     'a batch runs only after every batch that holds a transaction on which one of its members depends',
+  'merged-insert-passes-no-dependency':
+    'within a batch, an insert moves ahead only of transactions that it does not depend on',
   'batch-members-are-not-sent-again':
     'a client of the dump port does not get the rows of transactions that it holds as members of a batch',
   'marker-comes-before-empty-transactions':

@@ -1,6 +1,7 @@
 // Merges small row transactions into batches, which the node's own mysqld applies faster.
 
 import { EVENT_TYPE, isGtidEvent } from '../../mysql/binlog/binlog-event.ts';
+import { mergeStatements } from '../../mysql/binlog/merged-statement.ts';
 import {
   asRowTransaction,
   clockOf,
@@ -49,8 +50,8 @@ const follows = (last: RowTransaction, next: RowTransaction): boolean =>
   next.gno === last.gno + 1 && next.clock.sequence === last.clock.sequence + 1 && sameServer(last, next);
 
 /**
- * Joins consecutive row transactions into batches for the node's own mysqld: one GTID event, one BEGIN, the table maps
- * and row events of all members, one XID. Everything else passes in its place, with a new logical clock at most.
+ * Joins consecutive row transactions into batches for the node's own mysqld: one GTID event, one BEGIN, the merged
+ * statements of all members, one XID. Everything else passes in its place, with a new logical clock at most.
  *
  *      transaction ──► block, until it has 17 ──► batch, up to 8 blocks ──► events
  *
@@ -95,9 +96,7 @@ export class Batcher {
     const [first, last] = [members[0], members.at(-1)];
     if (first === undefined || last === undefined || opener === undefined) return [];
     this.#batch = new Run();
-    const body = [opener.events[1] as Buffer];
-    for (const { events } of members) for (let i = 2; i < events.length - 1; i += 1) body.push(events[i] as Buffer);
-    body.push(last.events.at(-1) as Buffer);
+    const body = [opener.events[1] as Buffer, ...mergeStatements(members), last.events.at(-1) as Buffer];
     const clock = this.#clock.next(first.clock.sequence, last.clock.sequence, lastCommitted);
     const bodyBytes = body.reduce((sum, event) => sum + event.length, 0);
     return [editGtidEvent(first.events[0] as Buffer, { clock, gno: last.gno, bodyBytes }), ...body];

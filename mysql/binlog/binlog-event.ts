@@ -129,6 +129,13 @@ export function eventCrc(event: Uint8Array): number {
   );
 }
 
+/** Writes the size and the checksum of an event whose bytes were edited, and returns it. */
+export function sealEvent(event: Buffer): Buffer {
+  event.writeUInt32LE(event.length, SIZE_AT);
+  event.writeUInt32LE(eventCrc(event), event.length - EVENT_CRC_BYTES);
+  return event;
+}
+
 function corrupt(message: string, hint?: string): PhxError {
   return new PhxError('BINLOG_CORRUPT', `read binlog: ${message}`, hint === undefined ? {} : { hint });
 }

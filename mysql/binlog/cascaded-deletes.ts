@@ -11,19 +11,14 @@ import { ByteReader } from '../byte-reader.ts';
 import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, encodeEvent, parseEventHeader } from './binlog-event.ts';
 import { RowCounter } from './row-count.ts';
 import { clockOf, editGtidEvent, typeOfEvent } from './row-transaction.ts';
+import { ROWS_FLAG, rowsFlagsOf, TABLE_ID_BYTES, tableIdOf, withRowsFlag } from './rows-event.ts';
 
 /** A table with a primary key, and the tables whose deletes cascade into it. All are named as by qualifiedName. */
 export type CascadeChild = Readonly<{ table: string; ancestors: readonly string[] }>;
 
 export const qualifiedName = (schema: string, table: string): string => JSON.stringify([schema, table]);
 
-/** The body of a rows event begins with: table id u48 | flags u16. */
-const TABLE_ID_BYTES = 6;
-const FLAGS_AT = EVENT_HEADER_BYTES + TABLE_ID_BYTES;
-const ENDS_STATEMENT = 0x01;
-const NO_FOREIGN_KEY_CHECKS = 0x02;
-/** From MySQL 9.6 on the master logs the rows that a cascade changes. */
-const CASCADES_ARE_LOGGED = 0x10;
+const { ENDS_STATEMENT, NO_FOREIGN_KEY_CHECKS, CASCADES_ARE_LOGGED } = ROWS_FLAG;
 
 const ROWS_EVENTS: ReadonlySet<number | undefined> = new Set([
   EVENT_TYPE.WRITE_ROWS,
@@ -42,7 +37,7 @@ type Ancestors = ReadonlyMap<string, readonly string[]>;
  */
 export function repairCascadedDeletes(events: readonly Buffer[], children: readonly CascadeChild[]): Buffer[] {
   const ancestors: Ancestors = new Map(children.map(({ table, ancestors }) => [table, ancestors]));
-  const maps = new Map<string, TableMap>();
+  const maps = new Map<number | null, TableMap>();
   const out: Buffer[] = [];
   let changes: Change[] = [];
   const keep = (kept: readonly Buffer[]): void => {
@@ -68,7 +63,7 @@ function repairStatement(changes: readonly Change[], ancestors: Ancestors): read
   const events = logged
     ? withoutSecondDeletes(withoutCascading(changes, ancestors), ancestors)
     : childrenFirst(changes, ancestors);
-  return events.map((event, i) => withFlag(event, ENDS_STATEMENT, i === events.length - 1));
+  return events.map((event, i) => withRowsFlag(event, ENDS_STATEMENT, i === events.length - 1));
 }
 
 /**
@@ -83,7 +78,7 @@ function withoutCascading(changes: readonly Change[], ancestors: Ancestors): rea
     const { table, event } = change;
     if (!isDelete(event)) return change;
     const marked = childFollows.has(table)
-      ? { ...change, event: withFlag(event, NO_FOREIGN_KEY_CHECKS, true) }
+      ? { ...change, event: withRowsFlag(event, NO_FOREIGN_KEY_CHECKS, true) }
       : change;
     if (hasFlag(event, NO_FOREIGN_KEY_CHECKS)) for (const each of ancestors.get(table) ?? []) childFollows.add(each);
     return marked;
@@ -161,13 +156,6 @@ function withLength(events: Buffer[], original: readonly Buffer[]): Buffer[] {
   return events.with(0, editGtidEvent(head, { clock, bodyBytes: bodyBytes(events) }));
 }
 
-function withFlag(event: Buffer, flag: number, on: boolean): Buffer {
-  if (hasFlag(event, flag) === on) return event;
-  const body = Buffer.from(bodyOf(event));
-  body[TABLE_ID_BYTES] = (body[TABLE_ID_BYTES] ?? 0) ^ flag;
-  return withBody(event, body);
-}
-
 /** table id u48 | flags u16 | then schema and table, each as: length u8, text, 0 */
 function tableOf(map: Buffer): string {
   const reader = new ByteReader(bodyOf(map), 'table map event', 'BINLOG_CORRUPT');
@@ -179,7 +167,6 @@ function tableOf(map: Buffer): string {
 
 const bodyOf = (event: Buffer): Buffer => event.subarray(EVENT_HEADER_BYTES, event.length - EVENT_CRC_BYTES);
 const withBody = (event: Buffer, body: Buffer): Buffer => encodeEvent({ ...parseEventHeader(event), body });
-const tableIdOf = (event: Buffer): string => event.toString('hex', EVENT_HEADER_BYTES, FLAGS_AT);
-const hasFlag = (event: Buffer, flag: number): boolean => ((event[FLAGS_AT] ?? 0) & flag) !== 0;
+const hasFlag = (event: Buffer, flag: number): boolean => (rowsFlagsOf(event) & flag) !== 0;
 const isDelete = (event: Buffer): boolean => typeOfEvent(event) === EVENT_TYPE.DELETE_ROWS;
 const isUpdate = (event: Buffer): boolean => !isDelete(event) && typeOfEvent(event) !== EVENT_TYPE.WRITE_ROWS;

@@ -2,7 +2,7 @@
 
 import { uuidToBytes } from '../gtid/gtid.ts';
 import { encodeLenenc } from '../lenenc.ts';
-import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, eventCrc } from './binlog-event.ts';
+import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, sealEvent } from './binlog-event.ts';
 
 /*
  * This file reads and rewrites the few event fields that batched apply needs. It uses fixed offsets because it runs for
@@ -13,7 +13,6 @@ import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, eventCrc } from './bin
  *   server versions … | CRC-32
  */
 const TYPE_AT = 4;
-const SIZE_AT = 9;
 const UUID_AT = EVENT_HEADER_BYTES + 1;
 const GNO_AT = UUID_AT + 16;
 const LAST_COMMITTED_AT = GNO_AT + 8 + 1;
@@ -143,9 +142,7 @@ export function editGtidEvent(event: Buffer, { clock, uuid, gno, bodyBytes }: Gt
   if (gno !== undefined) writeNumber(out, gno, GNO_AT);
   writeNumber(out, clock.lastCommitted, LAST_COMMITTED_AT);
   writeNumber(out, clock.sequence, SEQUENCE_AT);
-  out.writeUInt32LE(out.length, SIZE_AT);
-  out.writeUInt32LE(eventCrc(out), out.length - EVENT_CRC_BYTES);
-  return out;
+  return sealEvent(out);
 }
 
 /**

@@ -17,6 +17,7 @@ import {
   parseXid,
 } from '../../mysql/binlog/binlog-event.ts';
 import { BinlogFileScanner } from '../../mysql/binlog/binlog-file.ts';
+import { mergeStatements } from '../../mysql/binlog/merged-statement.ts';
 import { asRowTransaction, clockOf, editGtidEvent } from '../../mysql/binlog/row-transaction.ts';
 import { TransactionAssembler } from '../../mysql/binlog/transaction-stream.ts';
 import { formatGtid, parseGtid } from '../../mysql/gtid/gtid.ts';
@@ -223,7 +224,9 @@ export function mysqlTargets(samples: MysqlSamples): readonly FuzzTarget[] {
       run(bytes) {
         const events = repairedEvents(bytes).map((event) => Buffer.from(event));
         for (const [i, head] of events.entries()) {
-          asRowTransaction([head, ...events.slice(i + 1, i + 5)]);
+          const transaction = asRowTransaction([head, ...events.slice(i + 1, i + 5)]);
+          if (transaction !== null)
+            for (const event of mergeStatements([transaction, transaction])) checkEventCrc(event);
           if (clockOf(head) === null) continue;
           checkEventCrc(editGtidEvent(head, { clock: { lastCommitted: 1, sequence: 2 }, bodyBytes: 300 }));
         }

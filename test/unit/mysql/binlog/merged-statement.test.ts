@@ -1,0 +1,140 @@
+import { expect, test } from 'vitest';
+import { Prng } from '../../../../base/prng.ts';
+import { checkEventCrc, EVENT_TYPE, encodeEvent } from '../../../../mysql/binlog/binlog-event.ts';
+import { mergeStatements, STATEMENT_TABLES_MAX } from '../../../../mysql/binlog/merged-statement.ts';
+import type { RowTransaction } from '../../../../mysql/binlog/row-transaction.ts';
+import { fullRowsAt } from '../../../../mysql/binlog/rows-event.ts';
+import { without } from '../../../script/steps.ts';
+
+const TYPES = { '+': EVENT_TYPE.WRITE_ROWS, '~': EVENT_TYPE.UPDATE_ROWS, '-': EVENT_TYPE.DELETE_ROWS } as const;
+const event = (type: number, body: readonly number[]) => encodeEvent({ type, serverId: 1, body: Buffer.from(body) });
+const idOf = (table: string) => [table.charCodeAt(0), 0, 0, 0, 0, 0];
+
+/**
+ * Encodes one word. Every table has a single TINYINT column, and `A` is table `a` under another id.
+ *
+ *      a       the table map of a            +a12    inserts rows 1 and 2        ~a12    updates row 1 to 2
+ *      a*      another map with that id      -a1     deletes row 1               "       the statement's SQL text
+ *
+ * After a rows event, `.` ends the statement, `!` turns foreign key checks off, `?` leaves the column out of the
+ * bitmap, and `p` names a partition.
+ */
+function encodeWord(word: string): Buffer {
+  if (word === '"') return event(EVENT_TYPE.ROWS_QUERY, [...Buffer.from('\x08INSERT 1 1 1')]);
+  const [, kind = '', table = '', rows = '', marks = ''] = /^([-+~]?)(\D)(\d*)(.*)$/.exec(word) ?? [];
+  const name = table.toLowerCase().charCodeAt(0);
+  if (kind === '') {
+    return event(EVENT_TYPE.TABLE_MAP, [...idOf(table), 1, 0, 1, 100, 0, 1, name, 0, 1, 1, 0, marks.length]);
+  }
+  const flags = (marks.includes('.') ? 1 : 0) | (marks.includes('!') ? 2 : 0);
+  const extra = marks.includes('p') ? [5, 0, 1, 7, 0] : [2, 0];
+  const bitmaps = [...(kind === '~' ? [0xff] : []), marks.includes('?') ? 0xfe : 0xff];
+  const values = [...rows].flatMap((row) => [0, Number(row)]);
+  return event(TYPES[kind as '+'], [...idOf(table), flags, 0, ...extra, 1, ...bitmaps, ...values]);
+}
+
+const encode = (text: string): Buffer[] => text.split(' ').map(encodeWord);
+
+function member(body: readonly Buffer[], sequence: number, lastCommitted: number): RowTransaction {
+  const events = [event(EVENT_TYPE.GTID, []), event(EVENT_TYPE.QUERY, []), ...body, event(EVENT_TYPE.XID, [])];
+  return { gno: sequence, clock: { sequence, lastCommitted }, context: { modes: '', timeZone: '' }, bytes: 0, events };
+}
+
+/** `|` separates transactions, which are numbered from 1. One that ends with `@2` depends on the first two. */
+function merge(text: string): Buffer[] {
+  const members = text.split(' | ').map((transaction, i) => {
+    const [body = '', lastCommitted = '0'] = transaction.split(' @');
+    return member(encode(body), i + 1, Number(lastCommitted));
+  });
+  return mergeStatements(members);
+}
+
+test.each([
+  ['a +a1. | b +b2. | a +a3. | b +b4.', 'a b +a13 +b24.'],
+  ['a +a1. | a +a2. @1 | a +a3. @2', 'a +a123.'],
+  ['a ~a12. b -b1. | a ~a23.', 'a b ~a12 -b1 ~a23.'],
+  ['a -a1. | a -a2.', 'a -a1 -a2.'],
+  ['a b c +a1 +b1. | c +c1.', 'a b c +a1 +b1 +c1.'],
+  ['a +a1!. | a +a2!.', 'a +a12!.'],
+  ['a +a1p. | a +a2. | a +a3p. | a +a4p.', 'a +a1p +a2 +a34p.'],
+])('%s becomes the single statement %s', (from, to) => {
+  expect(merge(from)).toEqual(encode(to));
+});
+
+test.each([
+  ['a change of its table', 'a +a1. | a -a1. | a +a1.', 'a +a1 -a1 +a1.'],
+  ['its own transaction', 'a +a1. | b +b1. a +a2.', 'a b +a1 +b1 +a2.'],
+  ['a transaction that it depends on', 'a +a1. | b +b1. | a +a2. @2', 'a b +a1 +b1 +a2.'],
+])('an insert does not pass %s', (_, from, to) => {
+  expect(merge(from)).toEqual(encode(to));
+});
+
+test('without merged-insert-passes-no-dependency a child row could be inserted before its parent', () => {
+  without('merged-insert-passes-no-dependency');
+  expect(merge('c +c1. | p +p2. | c +c2. @2')).toEqual(encode('c p +c12 +p2.'));
+});
+
+test.each([
+  ['has other flags', 'a +a1. | a +a2!. | a +a3.'],
+  ['has events with different flags', 'a +a1. | a b -b1! -a1. | a +a3.'],
+  ['has rows that lack a column', 'a +a1. | a ~a12?. | a +a3.'],
+  ['carries its SQL text', 'a +a1. | " a +a2. | a +a3.'],
+  ['knows a table under another id', 'a +a1. | A +A2. | a +a3.'],
+  ['describes a table differently', 'a +a1. | a* +a2. | a +a3.'],
+  ['has rows without a table map', 'a +a1. | +b2. | a +a3.'],
+  ['does not end', 'a +a1. | a +a2 | a +a3.'],
+])('a statement that %s is not merged with its neighbours', (_, text) => {
+  expect(merge(text)).toEqual(encode(text.replaceAll(' | ', ' ')));
+});
+
+test('a statement has a bounded number of tables', () => {
+  const tables = Array.from({ length: STATEMENT_TABLES_MAX + 1 }, (_, i) => String.fromCharCode(95 + i));
+  const events = merge(tables.map((table) => `${table} +${table}1.`).join(' | '));
+  const last = tables.at(-1);
+  expect(events.findIndex((each) => each[4] !== EVENT_TYPE.TABLE_MAP)).toBe(STATEMENT_TABLES_MAX);
+  expect(events.slice(-2)).toEqual(encode(`${last} +${last}1.`));
+});
+
+test.each([1, 7, 8, 9, 250, 251, 1017])(
+  'the rows of a table with %i columns are found, if they are whole',
+  (columns) => {
+    const count = columns < 251 ? [columns] : [0xfc, columns & 0xff, columns >> 8];
+    const withColumns = (present: number) => {
+      const bitmap = Array.from({ length: Math.ceil(columns / 8) }, (_, i) => 2 ** Math.min(8, present - 8 * i) - 1);
+      return event(EVENT_TYPE.WRITE_ROWS, [...idOf('a'), 1, 0, 2, 0, ...count, ...bitmap, 0, 0]);
+    };
+    expect(fullRowsAt(withColumns(columns))).toBe(withColumns(columns).length - 6);
+    expect(fullRowsAt(withColumns(columns - 1))).toBeNull();
+  },
+);
+
+test('for any transactions, each row comes once, and after every row that it must follow', () => {
+  for (let seed = 1; seed <= 300; seed += 1) {
+    const random = new Prng(seed);
+    const rows: { table: string; sequence: number; lastCommitted: number }[] = [];
+    const members = Array.from({ length: 1 + random.below(40) }, (_, i) => {
+      const lastCommitted = random.chance(1, 2) ? 0 : random.below(i + 1);
+      const statements = Array.from({ length: 1 + random.below(3) }, () => {
+        const table = random.pick([...'abc']);
+        const type = random.chance(4, 5) ? EVENT_TYPE.WRITE_ROWS : EVENT_TYPE.DELETE_ROWS;
+        const row = rows.push({ table, sequence: i + 1, lastCommitted }) - 1;
+        const flags = random.chance(1, 20) ? 3 : 1;
+        return [encodeWord(table), event(type, [...idOf(table), flags, 0, 2, 0, 1, 1, 0, row])];
+      });
+      return member(statements.flat(), i + 1, lastCommitted);
+    });
+    const order = mergeStatements(members).flatMap((each) => {
+      checkEventCrc(each);
+      const rowsAt = fullRowsAt(each);
+      return rowsAt === null ? [] : [...each.subarray(rowsAt, -4)].filter((_, i) => i % 2 === 1);
+    });
+    expect(order.toSorted((a, b) => a - b)).toEqual([...rows.keys()]);
+    const overtaken = rows.flatMap(({ table, sequence, lastCommitted }, row) =>
+      rows
+        .slice(0, row)
+        .filter((_, earlier) => order.indexOf(earlier) > order.indexOf(row))
+        .filter((other) => other.table === table || other.sequence === sequence || other.sequence <= lastCommitted),
+    );
+    expect(overtaken, `seed ${seed}`).toEqual([]);
+  }
+});
