@@ -13,7 +13,7 @@ import { Leases } from './election/leases.ts';
 import { WORD_MS_MAX } from './election/succession.ts';
 import { AppliedLog, type LogEntry, type LogFile } from './log/applied-log.ts';
 import { LogRetention, type RetentionOptions } from './log/log-retention.ts';
-import type { LogSource } from './log/log-source.ts';
+import type { Judged, LogSource } from './log/log-source.ts';
 import { StateSaver } from './log/state-saver.ts';
 import { LogListeners } from './log-listeners.ts';
 import { newestState } from './members/config-state.ts';
@@ -353,6 +353,10 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     return this.#applied.read(from, this.#state.appliedIndex, maxBytes);
   }
 
+  judgedAt(instance: InstanceId): Judged | undefined {
+    return this.#applied.judgedAt(instance);
+  }
+
   async waitApplied(beyond: InstanceId, signal: AbortSignal): Promise<void> {
     await this.#conditions.wait(() => this.#state.appliedIndex > beyond, Number.POSITIVE_INFINITY, signal);
   }
@@ -508,7 +512,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     const { state, applied } = apply(this.#state, instance, value);
     this.#state = state;
     this.#leases.applied(value, applied.accepted, state);
-    this.#applied.push({ instance, ballot: CHOSEN_BALLOT, value: bytes }, value, now);
+    const judged = { state, accepted: applied.accepted };
+    this.#applied.push({ instance, ballot: CHOSEN_BALLOT, value: bytes }, value, judged, now);
     this.#saver.applied(state, bytes.length, now);
     this.events.applied(applied, state);
     this.#proposals.applied(bytes, applied, now);

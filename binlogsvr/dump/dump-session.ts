@@ -449,7 +449,7 @@ export class DumpSession {
       // The agent has checked the GTIDs of the node's own mysqld.
       const start = own ? asked : await this.#shared.log.checkedStart(asked);
       const stream = await DumpFeed.open(own ? ownSource : source, start, {
-        ...(own ? {} : { consumer: true, readBytes: OUTSIDE_READ_BYTES, judged: this.#shared.log.judged }),
+        ...(own ? {} : { consumer: true, readBytes: OUTSIDE_READ_BYTES }),
         serverId: ownId,
         // mysqlbinlog asks for NONE.
         crc: checksum.toUpperCase() === 'CRC32',
@@ -470,7 +470,7 @@ export class DumpSession {
       for (;;) {
         for await (const events of stream.events()) {
           if (events.length === 0) await beat(stream);
-          else await (own ? writer.push(events) : writer.pushRuns(events));
+          else await writer.pushRuns(events);
           if (!own && (events.length === 0 || writer.takeWritten(RUNS_BYTES))) await this.#shared.takeTurn();
         }
         await flush();

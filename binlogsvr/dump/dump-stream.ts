@@ -10,7 +10,7 @@ import {
   parseEventHeader,
 } from '../../mysql/binlog/binlog-event.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { LogSource } from '../log/log-source.ts';
+import type { Judged, LogSource } from '../log/log-source.ts';
 import { apply } from '../state/state-machine.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { AppendItem, AppendValue, LogValue } from '../state/values.ts';
@@ -22,9 +22,6 @@ const READ_BYTES_MAX = 4 * 1024 * 1024;
 
 /** A piece of runs ends at this size. With their frames they then fit into a buffer that malloc reuses (128 KiB). */
 export const RUNS_BYTES = 96 * 1024;
-
-/** Streams that are at most this far from the end of the log share their work. */
-const SHARED_INSTANCES = 1024;
 
 /**
  * Where a replica wants to start: after the GTIDs it has (auto-position), or at a position in a file (older tools).
@@ -45,15 +42,9 @@ export type DumpStreamOptions = Readonly<{
   totals?: RowTotals;
   /** The most log bytes that are read and worked through at once. */
   readBytes?: number;
-  /** Lets the streams of one node run the state machine only once over the values that the log keeps in memory. */
-  judged?: JudgedAppends;
 }>;
 
 type Entries = Awaited<ReturnType<LogSource['readLog']>>;
-
-/** The state after an append, and whether the append was accepted. */
-type Judged = Readonly<{ state: ReplicatedState; accepted: boolean }>;
-export type JudgedAppends = WeakMap<AppendValue, Judged>;
 
 /** MySQL's error message for a file that was purged. */
 export const NO_SUCH_FILE = 'Could not find first log file name in binary log index file';
@@ -93,8 +84,8 @@ export function dumpFileName(epoch: number, file: string): string {
  * the start of each of a master's files, where logical clocks restart (docs/SCHEDULES.md 19).
  *
  * Only values that the state machine accepted are served. To know which those are, the stream runs the same pure state
- * machine over the log, starting from a sampled state. A transaction in chunks is skipped until its last chunk is
- * applied, and is then read again from its first chunk.
+ * machine over the log, starting from a sampled state, unless the log still remembers the result. A transaction in
+ * chunks is skipped until its last chunk is applied, and is then read again from its first chunk.
  */
 export class DumpStream {
   readonly #source: LogSource;
@@ -165,10 +156,10 @@ export class DumpStream {
    * Yields the events of the applied log in pieces, and returns at its end. An empty piece means that there is nothing
    * to send for the moment, and always lies between two transactions.
    *
-   * `inRuns` is asked before the pieces of each read of the log. If it returns true, a piece may hold many
-   * transactions, each in a single buffer. That is much faster for a caller that does not look at the events.
+   * With `inRuns`, a piece may hold many transactions, each in a single buffer. That is much faster than a piece for
+   * each transaction.
    */
-  async *events(inRuns: () => boolean = () => false): AsyncGenerator<Buffer[]> {
+  async *events({ inRuns = false } = {}): AsyncGenerator<Buffer[]> {
     if (!this.#began && this.#state.file !== null && this.#fileWanted(this.#state.file.epoch, this.#state.file.name)) {
       yield this.#begin(await this.#source.formatDescriptionOf(this.#state.file), true);
     }
@@ -177,19 +168,18 @@ export class DumpStream {
       const entries: Entries = await (ahead ?? this.#readAfter(this.#state.appliedIndex));
       const last = entries.at(-1);
       if (last === undefined) return;
-      const mayJoin = inRuns();
       // Runs are sent about as fast as the store reads them, so the next read begins now.
-      ahead = mayJoin && last.instance < this.#source.state.appliedIndex ? this.#readAfter(last.instance) : null;
+      ahead = inRuns && last.instance < this.#source.state.appliedIndex ? this.#readAfter(last.instance) : null;
       ahead?.catch(() => {}); // The error is thrown in the next round.
       if (!this.#has.isEmpty && this.#has.isSubsetOf(this.#state.gtidSet)) this.#has = GtidSet.EMPTY;
       let runs: Buffer[] = [];
       let runBytes = 0;
       for (const { instance, value } of entries) {
         const before = this.#state;
-        const { state, accepted } = this.#judge(instance, value);
+        const { state, accepted } = this.#source.judgedAt?.(instance) ?? this.#judge(instance, value);
         this.#state = state;
         if (value.kind !== 'append' || !accepted) continue;
-        const added = mayJoin ? this.#addRuns(value, runs) : null;
+        const added = inRuns ? this.#addRuns(value, runs) : null;
         runBytes += added ?? 0;
         if (added !== null && runBytes < RUNS_BYTES) continue;
         if (runs.length > 0) yield runs;
@@ -208,15 +198,8 @@ export class DumpStream {
   }
 
   #judge(instance: InstanceId, value: LogValue): Judged {
-    const { judged } = this.#options;
-    const known = value.kind === 'append' ? judged?.get(value) : undefined;
-    if (known?.state.appliedIndex === instance) return known;
     const { state, applied } = apply(this.#state, instance, value);
-    const result = { state, accepted: applied.accepted };
-    // Older values are decoded anew for each stream, so no other stream would find them.
-    if (value.kind === 'append' && this.#source.state.appliedIndex - instance < SHARED_INSTANCES)
-      judged?.set(value, result);
-    return result;
+    return { state, accepted: applied.accepted };
   }
 
   /** Adds the transactions of `value` to `runs` if all of them are whole and wanted. Returns their size, or null. */
@@ -229,6 +212,7 @@ export class DumpStream {
       if (item.kind !== 'part') continue;
       runs.push(Buffer.from(item.events.buffer, item.events.byteOffset, item.events.length));
       bytes += item.events.length;
+      this.#countRows(item);
     }
     const last = runs.at(-1);
     if (last !== undefined && items.length > 0) {
@@ -305,14 +289,15 @@ export class DumpStream {
     }
   }
 
-  #whole({ gtid, events: bytes }: AppendItem & { kind: 'part' }): Buffer[] {
-    const events = new EventSplitter().push(bytes);
-    if (bytes.length >= COUNTED_BYTES_MIN) {
-      const counter = this.#options.totals?.counter(gtid);
-      counter?.push(events);
-      counter?.done();
-    }
-    return this.#transaction(gtid, events);
+  #whole(part: AppendItem & { kind: 'part' }): Buffer[] {
+    this.#countRows(part);
+    return this.#transaction(part.gtid, new EventSplitter().push(part.events));
+  }
+
+  #countRows({ gtid, events }: AppendItem & { kind: 'part' }): void {
+    const counter = events.length < COUNTED_BYTES_MIN ? undefined : this.#options.totals?.counter(gtid);
+    counter?.push(new EventSplitter().push(events));
+    counter?.done();
   }
 
   #transaction(gtid: string, events: Buffer[]): Buffer[] {

@@ -9,7 +9,7 @@ import type { SourceVariables } from '../../mysql/source/relay-interface.ts';
 import type { Table } from '../../mysql/source/table.ts';
 import type { LogSource } from '../log/log-source.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
-import { type DumpStart, type JudgedAppends, purgedOf } from './dump-stream.ts';
+import { type DumpStart, purgedOf } from './dump-stream.ts';
 import { binlogTable } from './files/binlog-tables.ts';
 import { LogFiles } from './files/log-files.ts';
 import { checkedStart, type StartContext } from './files/requested-start.ts';
@@ -27,7 +27,6 @@ export type DumpedLogOptions = Pick<SourceFacts, 'serverId' | 'serverUuid' | 'ho
   }>;
 
 export class DumpedLog {
-  readonly judged: JudgedAppends = new WeakMap();
   readonly #options: DumpedLogOptions;
   readonly #context: StartContext;
 

@@ -54,3 +54,13 @@ export function eventSizeAt(events: Buffer, at: number): number {
     throw new PhxError('STORE_CORRUPT', `read binlog event: size ${size}`);
   return size;
 }
+
+/** Splits a buffer of whole events. @throws PhxError STORE_CORRUPT if an event's size is invalid */
+export function eventsOf(run: Buffer): Buffer[] {
+  const events: Buffer[] = [];
+  for (let at = 0, end = 0; at < run.length; at = end) {
+    end = at + eventSizeAt(run, at);
+    events.push(run.subarray(at, end));
+  }
+  return events;
+}

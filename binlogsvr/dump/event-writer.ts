@@ -1,7 +1,7 @@
 // Frames binlog events as MySQL packets and writes them to a binlog client.
 
 import { PACKET_PAYLOAD_MAX } from '../../mysql/protocol/packet.ts';
-import { eventSizeAt } from './event-splitter.ts';
+import { eventSizeAt, eventsOf } from './event-splitter.ts';
 
 /** The marker for a packet that holds an event, as opposed to an error or the end of the dump. */
 const OK = Buffer.from([0]);
@@ -165,14 +165,6 @@ export class EventWriter {
     this.#socket.uncork();
     if (!room && this.#socket.isFlushed?.() !== true) await this.#socket.drained();
   }
-}
-
-function eventsOf(run: Buffer): Buffer[] {
-  const events: Buffer[] = [];
-  for (let at = 0; at < run.length; at += (events.at(-1) as Buffer).length) {
-    events.push(run.subarray(at, at + eventSizeAt(run, at)));
-  }
-  return events;
 }
 
 function countEvents(run: Buffer): number {

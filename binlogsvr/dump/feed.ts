@@ -11,6 +11,7 @@ import { BatchedSeed, possibleBatchMembers } from './batched-seed.ts';
 import { Batcher } from './batcher.ts';
 import { DeleteRepair, RepairedTables } from './delete-repair.ts';
 import { type DumpStart, DumpStream, type DumpStreamOptions } from './dump-stream.ts';
+import { eventSizeAt, eventsOf } from './event-splitter.ts';
 import { SkippedTransactions } from './skipped-transactions.ts';
 
 /** Transactions are held back only while a block fills within this time, which takes 170 transactions a second. */
@@ -82,6 +83,8 @@ export type FeedOptions = DumpStreamOptions &
     log: Logger;
   }>;
 
+const holdsSeveralEvents = (run: Buffer): boolean => eventSizeAt(run, 0) < run.length;
+
 /**
  * The stream for one client of the dump port. BatchedSeed skips what the client already holds from batches.
  *
@@ -143,26 +146,17 @@ export class DumpFeed {
     const waiting = batches?.waiting();
     const joins = waiting !== undefined && waiting !== 'readers' && this.#allMembersKnowBatches;
     let arrived = 0;
-    let unchanged = false;
-    const inRuns = (): boolean => {
-      unchanged = consumer && this.#seed.isDone && this.#source.state.skipped === '';
-      return unchanged;
-    };
-    for await (const piece of this.#stream.events(inRuns)) {
-      if (unchanged) {
+    for await (const piece of this.#stream.events({ inRuns: true })) {
+      if (consumer && this.#seed.isDone && this.#source.state.skipped === '') {
         arrived += piece.length;
         yield piece;
         continue;
       }
-      if (piece.length > 0) arrived += 1;
-      for (const kept of this.#skipped.push(piece, this.#source.state.skipped)) {
-        for (const seeded of kept.length === 0 ? [kept] : this.#seed.push(kept)) {
-          for (const each of this.#repair.push(seeded)) {
-            const ready = batches === undefined || each.length === 0 ? each : this.#batcher.push(each, joins);
-            if (ready.length > 0 || each.length === 0) yield ready;
-          }
-        }
-      }
+      const parts = piece.some(holdsSeveralEvents) ? piece.map(eventsOf) : [piece];
+      const ready = parts.flatMap((part) => this.#edited(part, joins));
+      if (ready.length > 0) yield ready;
+      if (piece.length > 0) arrived += parts.length;
+      else yield piece;
     }
     // A consumer pauses after every read that found something, so a lone commit still reaches it at once.
     this.#underLoad = consumer
@@ -170,6 +164,20 @@ export class DumpFeed {
       : joins && this.#gauge.update(arrived, clock.now(), batches?.waitFactor?.() ?? 1) && waiting === 'nobody';
     const rest = this.#underLoad ? this.#batcher.endBatch() : this.#batcher.flush();
     if (rest.length > 0) yield rest;
+  }
+
+  /** Passes the events of one transaction, or of a part of one, through all stages. Returns what is ready to be sent. */
+  #edited(events: Buffer[], joins: boolean): Buffer[] {
+    const ready: Buffer[] = [];
+    for (const kept of this.#skipped.push(events, this.#source.state.skipped)) {
+      for (const seeded of kept.length === 0 ? [kept] : this.#seed.push(kept)) {
+        for (const each of this.#repair.push(seeded)) {
+          const isBatched = this.#options.batches !== undefined && each.length > 0;
+          for (const event of isBatched ? this.#batcher.push(each, joins) : each) ready.push(event);
+        }
+      }
+    }
+    return ready;
   }
 
   /** Waits until events() should be called again. */

@@ -57,6 +57,7 @@ export class SnapshotHold {
         while (this.#hold !== null && beyond >= this.#hold.at && !signal.aborted) await this.#nextEnd(signal);
         return source.waitApplied(beyond, signal);
       },
+      judgedAt: (instance) => source.judgedAt?.(instance),
       formatDescriptionOf: (file) => source.formatDescriptionOf(file),
       sampleFor: (set) => source.sampleFor(set),
       sampleWhile: (holds) => source.sampleWhile(holds),

@@ -10,6 +10,7 @@ import type { ReplicatedState } from '../state/state-types.ts';
 import { decodeValue } from '../state/value-codec.ts';
 import type { LogValue } from '../state/values.ts';
 import { firstRetained, type LogStore } from '../store/store-port.ts';
+import type { Judged } from './log-source.ts';
 
 /**
  * A value stays in the cache for this long, which is enough for every reader that keeps up. The others read the store.
@@ -22,7 +23,7 @@ export const CACHE_ENTRIES_MAX = 4096;
 
 export type LogFile = NonNullable<ReplicatedState['file']>;
 export type LogEntry = Readonly<{ instance: InstanceId; value: LogValue }>;
-type Cached = Readonly<{ entry: Entry; value: LogValue; appliedAt: number }>;
+type Cached = Readonly<{ entry: Entry; value: LogValue; judged: Judged; appliedAt: number }>;
 
 /** Reads the applied part of the log. Recent values come from memory and older ones from the store. */
 export class AppliedLog {
@@ -43,9 +44,9 @@ export class AppliedLog {
     this.#repair = repair;
   }
 
-  push(entry: Entry, value: LogValue, now: number): void {
+  push(entry: Entry, value: LogValue, judged: Judged, now: number): void {
     invariant(entry.instance === this.#first + this.#cached.length - this.#head, 'applied log has a gap');
-    this.#cached.push({ entry, value, appliedAt: now });
+    this.#cached.push({ entry, value, judged, appliedAt: now });
     this.#bytes += entry.value.length;
     while (
       (this.#bytes > CACHE_BYTES_MAX && this.#cached.length - this.#head > 1) ||
@@ -61,6 +62,11 @@ export class AppliedLog {
       this.#cached = this.#cached.slice(this.#head);
       this.#head = 0;
     }
+  }
+
+  /** Returns what applying the value led to, as long as that value is in the cache. */
+  judgedAt(instance: InstanceId): Judged | undefined {
+    return instance < this.#first ? undefined : this.#cached[this.#head + instance - this.#first]?.judged;
   }
 
   /** Empties the cache after a snapshot has replaced the log up to `appliedIndex`. */

@@ -6,7 +6,7 @@ import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
-import type { LogSource } from './log-source.ts';
+import type { Judged, LogSource } from './log-source.ts';
 
 /** The longest hold. A caller that needs more time takes a new hold. */
 export const HOLD_MS_MAX = 15_000;
@@ -93,6 +93,10 @@ export class LogHold implements LogSource {
     const entries = await this.#options.source.readLog(from, maxBytes);
     const at = this.#hold?.at;
     return at === undefined ? entries : entries.filter(({ instance }) => instance <= at);
+  }
+
+  judgedAt(instance: InstanceId): Judged | undefined {
+    return this.#options.source.judgedAt?.(instance);
   }
 
   async waitApplied(beyond: InstanceId, signal: AbortSignal): Promise<void> {

@@ -123,16 +123,19 @@ test('an unknown position is refused, but only after this node has caught up wit
   expect(rowsIn(await eventsFrom(log, { kind: 'gtid', has: foreign }))).toEqual([8]);
 });
 
-test('a consumer gets the same bytes in runs as a replica gets event by event, and the same heartbeat', async () => {
+test('a consumer and a replica get the same bytes and heartbeat in runs as the stream gives event by event', async () => {
   const log = await threeFiles();
   await log.commit(40);
   for (const start of [at(1, endOf(log, 1)), { kind: 'gtid', has: GtidSet.parse(`${UUID}:1-2:5:9`) } as const]) {
-    const read = async (consumer: boolean): Promise<unknown> => {
-      const options = { ...OPTIONS, consumer, judged: dumped(log).judged, clock: log.clock, log: silentLogger };
-      const feed = await DumpFeed.open(log, start, options);
-      return [Buffer.concat((await Array.fromAsync(feed.events())).flat()).toString('hex'), feed.at];
-    };
-    expect(await read(true)).toEqual(await read(false));
+    const read = async (from: DumpFeed | DumpStream): Promise<unknown> => [
+      Buffer.concat((await Array.fromAsync(from.events())).flat()).toString('hex'),
+      from.at,
+    ];
+    const eventByEvent = await read(await DumpStream.open(log, start, OPTIONS));
+    for (const consumer of [true, false]) {
+      const options = { ...OPTIONS, consumer, clock: log.clock, log: silentLogger };
+      expect(await read(await DumpFeed.open(log, start, options))).toEqual(eventByEvent);
+    }
   }
 });
 

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import { instanceId } from '../../../../base/brands.ts';
 import { AppliedLog, CACHE_ENTRIES_MAX, CACHE_MS } from '../../../../binlogsvr/log/applied-log.ts';
+import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import { encodeValue } from '../../../../binlogsvr/state/value-codec.ts';
 import type { LogStore } from '../../../../binlogsvr/store/store-port.ts';
 import { entry } from '../paxos/paxos-script.ts';
@@ -17,8 +18,10 @@ function emptyLog() {
   const log = new AppliedLog(store, instanceId(0), async () => {});
   const value = { kind: 'fence', epoch: 1, released: false } as never;
   const bytes = encodeValue(value);
-  const push = (instance: number, now: number) =>
-    log.push({ ...entry(instance, 1 as never, ''), value: bytes }, value, now);
+  const push = (instance: number, now: number) => {
+    const judged = { state: { ...initialState(), appliedIndex: instanceId(instance) }, accepted: true };
+    log.push({ ...entry(instance, 1 as never, ''), value: bytes }, value, judged, now);
+  };
   return { log, asked, push };
 }
 
@@ -42,4 +45,13 @@ test('a value leaves memory once it is old, and is then read from the store', as
   expect(asked).toEqual([]);
   await log.read(instanceId(1), instanceId(3), 1e9);
   expect(asked).toEqual([1]);
+});
+
+test('the state after a value is remembered as long as the value is', () => {
+  const { log, push } = emptyLog();
+  push(1, 0);
+  push(2, 1);
+  push(3, CACHE_MS + 1);
+  const remembered = [1, 2, 3, 4].map((instance) => log.judgedAt(instanceId(instance))?.state.appliedIndex);
+  expect(remembered).toEqual([undefined, 2, 3, undefined]);
 });
