@@ -16,7 +16,7 @@ const e2e = {
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
   'test/e2e/{agent,mysqld,package,page,proxy}/**/*.test.ts',
-  'test/e2e/cluster/{adopt,reprovision,split}.test.ts',
+  'test/e2e/cluster/{adopt,reprovision,row-apply,split}.test.ts',
 ];
 
 const QUICK = ['test/*.test.ts', 'test/{unit,script,sim,chaos}/**/*.test.ts'];

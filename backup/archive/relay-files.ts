@@ -6,6 +6,7 @@ import { DeleteRepair, type RepairedTables } from '../../binlogsvr/dump/delete-r
 import { SkippedTransactions } from '../../binlogsvr/dump/skipped-transactions.ts';
 import { encodePreviousGtids, encodeRotate, parseEventHeader } from '../../mysql/binlog/binlog-event.ts';
 import { BINLOG_MAGIC } from '../../mysql/binlog/binlog-file.ts';
+import { withoutReplicaCascades } from '../../mysql/binlog/replaced-parents.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Part, Transaction } from './transactions.ts';
 
@@ -83,7 +84,7 @@ export class RelayWriter {
   #pass(piece: Buffer[]): void {
     for (const kept of this.#skipped.push(piece, this.#options.skipped)) {
       for (const each of this.#repair.push(kept)) {
-        if (each.length > 0) this.#keep(this.#batcher.push(each, this.#options.batches));
+        if (each.length > 0) this.#keep(this.#batcher.push(withoutReplicaCascades(each), this.#options.batches));
       }
     }
   }

@@ -3,6 +3,7 @@
 import { delay, LinkedAbort } from '../../base/async.ts';
 import type { Clock, Logger, WaitFactor } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { withoutReplicaCascades } from '../../mysql/binlog/replaced-parents.ts';
 import { BLOCK_TRANSACTIONS } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { LogSource } from '../log/log-source.ts';
@@ -171,7 +172,8 @@ export class DumpFeed {
     const ready: Buffer[] = [];
     for (const kept of this.#skipped.push(events, this.#source.state.skipped)) {
       for (const seeded of kept.length === 0 ? [kept] : this.#seed.push(kept)) {
-        for (const each of this.#repair.push(seeded)) {
+        for (const repaired of this.#repair.push(seeded)) {
+          const each = this.#options.consumer ? repaired : withoutReplicaCascades(repaired);
           const isBatched = this.#options.batches !== undefined && each.length > 0;
           for (const event of isBatched ? this.#batcher.push(each, joins) : each) ready.push(event);
         }

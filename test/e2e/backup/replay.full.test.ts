@@ -98,6 +98,7 @@ describe.runIf(FULL)('replaying the archive', () => {
       'CREATE EVENT shop.paused ON SCHEDULE EVERY 1 DAY STARTS NOW() + INTERVAL 1 DAY DISABLE DO DO 1',
       'INSERT INTO shop.parent VALUES (1), (2), (3)',
       'INSERT INTO shop.child VALUES (1, 1), (2, 2), (3, 3)',
+      'REPLACE INTO shop.parent VALUES (3)',
       'CALL shop.fill(1000, 1100)',
       'USE shop',
       'DELETE p, c FROM parent p JOIN child c ON c.p = p.id WHERE p.id = 1',
