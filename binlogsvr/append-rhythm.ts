@@ -17,7 +17,8 @@ const CREDIT_MAX = 5 * MISS_COST;
  * Timing alone cannot tell. A client that waits for each of its writes on a replica also writes at short intervals, but
  * it stops when its commit message is held back. So each append earns one credit, each useless wait costs many, and
  * messages are held only while the balance is not negative. That keeps the share of delayed commits far below one
- * percent for any workload.
+ * percent for any workload. An append that is several times as large as those before the last miss earns several times
+ * as much. Otherwise one miss of a lone session would slow down a later load of many sessions for half a minute.
  */
 export class AppendRhythm {
   readonly #lonePauseMs: number;
@@ -25,6 +26,9 @@ export class AppendRhythm {
   #activeAt = Number.NEGATIVE_INFINITY;
   #run = 0;
   #credit = 0;
+  /** The most commits that an append has had in the newest stream, and in the stream of the last miss. */
+  #largest = 1;
+  #largestAtMiss = 1;
   /** The number of appends since the stream became steady. */
   #steadyFor = 0;
 
@@ -48,11 +52,12 @@ export class AppendRhythm {
     return this.#activeAt + this.pauseMs;
   }
 
-  proposed(now: number, isGroup: boolean, waitFactor: number): void {
+  proposed(now: number, commits: number, waitFactor: number): void {
     this.#active(now);
-    this.#pauseMs = this.#lonePauseMs * waitFactor * (isGroup ? GROUP_PAUSES : 1);
+    this.#largest = this.#run === 0 ? commits : Math.max(this.#largest, commits);
+    this.#pauseMs = this.#lonePauseMs * waitFactor * (commits > 1 ? GROUP_PAUSES : 1);
     this.#run += 1;
-    if (this.#credit < CREDIT_MAX) this.#credit += 1;
+    this.#credit = Math.min(CREDIT_MAX, this.#credit + Math.max(1, commits / this.#largestAtMiss));
     if (this.#run > STEADY_APPENDS && this.#credit >= 0) this.#steadyFor += 1;
   }
 
@@ -62,13 +67,17 @@ export class AppendRhythm {
 
   /** Records that a commit message was held back for an append that did not come. */
   newsWaitedInVain(): void {
-    this.#credit -= this.#steadyFor <= 2 ? EARLY_MISS_COST : MISS_COST;
-    this.#interrupt();
+    this.#miss(this.#steadyFor <= 2 ? EARLY_MISS_COST : MISS_COST);
   }
 
   /** Records that a commit needed the vote of a follower whose accept had been held back. */
   voteWasLate(): void {
-    this.#credit -= MISS_COST;
+    this.#miss(MISS_COST);
+  }
+
+  #miss(cost: number): void {
+    this.#credit -= cost;
+    this.#largestAtMiss = this.#largest;
     this.#interrupt();
   }
 

@@ -64,7 +64,7 @@ export class AppendSender {
   #urgent: InstanceId = NO_INSTANCE;
   /** The followers whose messages are sent at the end of this turn of the event loop. */
   readonly #due = new Set<Follower>();
-  #isGroup = false;
+  #commits = 1;
   #waitFactor = 1;
   #cancelTimer: (() => void) | null = null;
 
@@ -81,9 +81,9 @@ export class AppendSender {
     this.#rhythm = new AppendRhythm(pauseMs);
   }
 
-  /** Called before an append is proposed. A group is an append that several sessions wait for. */
-  proposing(isGroup: boolean, waitFactor = 1): void {
-    this.#isGroup = isGroup;
+  /** Called before an append is proposed, with the number of commits that wait for it. */
+  proposing(commits: number, waitFactor = 1): void {
+    this.#commits = Math.max(1, commits);
     this.#waitFactor = waitFactor;
   }
 
@@ -161,7 +161,7 @@ export class AppendSender {
         this.#newest = instance;
         this.#votes = [];
         this.#proposedAt = this.#clock.now();
-        this.#rhythm.proposed(this.#proposedAt, this.#isGroup, this.#waitFactor);
+        this.#rhythm.proposed(this.#proposedAt, this.#commits, this.#waitFactor);
       }
     }
     return entries.length === 1 && entries[0]?.instance === this.#newest && this.#newest > this.#urgent;

@@ -332,7 +332,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
    */
   propose(value: LogValue, lane: Lane, timeoutMs: number): Promise<Applied> {
     this.#leases.proposing(value);
-    if (value.kind === 'append') this.#appends.proposing(value.items.length > 1, this.#options.waitFactor?.());
+    if (value.kind === 'append') this.#appends.proposing(value.items.length, this.#options.waitFactor?.());
     return this.#proposals.submit(encodeValue(value), lane, timeoutMs, this.#options.clock.now());
   }
 

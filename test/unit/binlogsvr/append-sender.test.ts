@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { epochOf, instanceId, makeBallot, type NodeId, nodeId } from '../../../base/brands.ts';
-import { GROUP_PAUSES, STEADY_APPENDS } from '../../../binlogsvr/append-rhythm.ts';
+import { EARLY_MISS_COST, GROUP_PAUSES, STEADY_APPENDS } from '../../../binlogsvr/append-rhythm.ts';
 import { AppendSender, BUNDLE_BYTES_MAX, BUNDLE_PAUSES } from '../../../binlogsvr/append-sender.ts';
 import type { Message } from '../../../binlogsvr/paxos/types.ts';
 import { encodeValue } from '../../../binlogsvr/state/value-codec.ts';
@@ -125,11 +125,11 @@ test.each([3, 5])('in a steady stream of %i voters only a majority gets a messag
 });
 
 test.each([
-  { isGroup: true, commitMessages: 0 },
-  { isGroup: false, commitMessages: 40 },
-])('only groups form a stream although sync waits between them (%o)', ({ isGroup, commitMessages }) => {
+  { commits: 2, commitMessages: 0 },
+  { commits: 1, commitMessages: 40 },
+])('only groups form a stream although sync waits between them (%o)', ({ commits, commitMessages }) => {
   const leader = new Leader();
-  leader.sender.proposing(isGroup);
+  leader.sender.proposing(commits);
   for (let i = 0; i < 3 * STEADY_APPENDS + 20; i += 1) {
     if (i === 3 * STEADY_APPENDS) leader.sent.length = 0;
     leader.pass(GROUP_PAUSES * PAUSE_MS - 1);
@@ -145,7 +145,7 @@ test.each([
   { waitFactor: 1, commitMessages: 40 },
 ])('a client that a busy machine slows down still forms a stream (%o)', ({ waitFactor, commitMessages }) => {
   const leader = new Leader();
-  leader.sender.proposing(false, waitFactor);
+  leader.sender.proposing(1, waitFactor);
   for (let i = 0; i < 3 * STEADY_APPENDS + 20; i += 1) {
     if (i === 3 * STEADY_APPENDS) leader.sent.length = 0;
     leader.pass(2 * PAUSE_MS);
@@ -171,6 +171,26 @@ test.each([1, 3, 12, 50])('a client that waits for a replica after every %i writ
   }
   // An append takes a millisecond here.
   expect(waited / 20_000).toBeLessThan(writes === 1 ? 0.004 : 0.03);
+});
+
+test.each([
+  { before: 1, after: 1, earns: 1 },
+  { before: 1, after: 50, earns: 50 },
+  { before: 50, after: 50, earns: 1 },
+  { before: 50, after: 1, earns: 1 },
+])('only appends with more commits than before a miss make up for it sooner (%o)', ({ before, after, earns }) => {
+  const appends = (EARLY_MISS_COST - STEADY_APPENDS * before) / earns;
+  const leader = new Leader();
+  leader.sender.proposing(before);
+  leader.stream(STEADY_APPENDS);
+  leader.sender.proposing(1);
+  leader.stream(1);
+  expect(leader.waitForFollowers()).toBeGreaterThan(0);
+  leader.sender.proposing(after);
+  leader.sent.length = 0;
+  leader.stream(2 * appends);
+  const unmerged = leader.sent.filter(({ to, message }) => to === TWO && message.kind === 'commit').length;
+  expect(Math.abs(unmerged - appends)).toBeLessThanOrEqual(STEADY_APPENDS + 2);
 });
 
 test('a follower with waiting readers gets everything at once, also in a steady stream', () => {
