@@ -138,8 +138,7 @@ export const RULES = {
   'refused-setting-is-not-damage': 'a node whose mysqld refuses a setting keeps its data',
   'skip-needs-no-master': 'a transaction is skipped only while no epoch is open',
   'skipped-changes-are-removed': 'a node whose data has the changes of a skipped transaction is re-cloned',
-  'replace-does-not-cascade-on-replicas':
-    'a replica does not follow foreign keys from the deletion in a REPLACE if the master logs its cascades',
+  'logged-cascades-are-not-followed': 'a replica does not check or follow foreign keys if the master logs its cascades',
   'delete-repair-ends-at-ddl': 'deletes are repaired only while the keys of their tables are known',
   'former-master-stays-offline': 'a former master accepts readers only after its lease has expired at every proxy',
   'release-after-closing': 'the epoch of a running mysqld is released only after all its sessions are closed',

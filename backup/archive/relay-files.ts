@@ -6,7 +6,7 @@ import { DeleteRepair, type RepairedTables } from '../../binlogsvr/dump/delete-r
 import { SkippedTransactions } from '../../binlogsvr/dump/skipped-transactions.ts';
 import { encodePreviousGtids, encodeRotate, parseEventHeader } from '../../mysql/binlog/binlog-event.ts';
 import { BINLOG_MAGIC } from '../../mysql/binlog/binlog-file.ts';
-import { withoutReplicaCascades } from '../../mysql/binlog/replaced-parents.ts';
+import { withReplicaFlags } from '../../mysql/binlog/logged-cascades.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Part, Transaction } from './transactions.ts';
 
@@ -84,13 +84,13 @@ export class RelayWriter {
   #pass(piece: Buffer[]): void {
     for (const kept of this.#skipped.push(piece, this.#options.skipped)) {
       for (const each of this.#repair.push(kept)) {
-        if (each.length > 0) this.#keep(this.#batcher.push(withoutReplicaCascades(each), this.#options.batches));
+        if (each.length > 0) this.#keep(this.#batcher.push(each, this.#options.batches));
       }
     }
   }
 
-  #keep(events: readonly Buffer[]): void {
-    for (const event of events) {
+  #keep(events: Buffer[]): void {
+    for (const event of withReplicaFlags(events)) {
       this.#events.push(event);
       this.#eventBytes += event.length;
     }

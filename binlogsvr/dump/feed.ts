@@ -3,7 +3,7 @@
 import { delay, LinkedAbort } from '../../base/async.ts';
 import type { Clock, Logger, WaitFactor } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { withoutReplicaCascades } from '../../mysql/binlog/replaced-parents.ts';
+import { withReplicaFlags } from '../../mysql/binlog/logged-cascades.ts';
 import { BLOCK_TRANSACTIONS } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { LogSource } from '../log/log-source.ts';
@@ -155,7 +155,7 @@ export class DumpFeed {
       }
       const parts = piece.some(holdsSeveralEvents) ? piece.map(eventsOf) : [piece];
       const ready = parts.flatMap((part) => this.#edited(part, joins));
-      if (ready.length > 0) yield ready;
+      if (ready.length > 0) yield consumer ? ready : withReplicaFlags(ready);
       if (piece.length > 0) arrived += parts.length;
       else yield piece;
     }
@@ -164,7 +164,7 @@ export class DumpFeed {
       ? arrived > 0
       : joins && this.#gauge.update(arrived, clock.now(), batches?.waitFactor?.() ?? 1) && waiting === 'nobody';
     const rest = this.#underLoad ? this.#batcher.endBatch() : this.#batcher.flush();
-    if (rest.length > 0) yield rest;
+    if (rest.length > 0) yield withReplicaFlags(rest);
   }
 
   /** Passes the events of one transaction, or of a part of one, through all stages. Returns what is ready to be sent. */
@@ -172,8 +172,7 @@ export class DumpFeed {
     const ready: Buffer[] = [];
     for (const kept of this.#skipped.push(events, this.#source.state.skipped)) {
       for (const seeded of kept.length === 0 ? [kept] : this.#seed.push(kept)) {
-        for (const repaired of this.#repair.push(seeded)) {
-          const each = this.#options.consumer ? repaired : withoutReplicaCascades(repaired);
+        for (const each of this.#repair.push(seeded)) {
           const isBatched = this.#options.batches !== undefined && each.length > 0;
           for (const event of isBatched ? this.#batcher.push(each, joins) : each) ready.push(event);
         }

@@ -11,21 +11,14 @@ import { ByteReader } from '../byte-reader.ts';
 import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, encodeEvent, parseEventHeader } from './binlog-event.ts';
 import { RowCounter } from './row-count.ts';
 import { clockOf, editGtidEvent, typeOfEvent } from './row-transaction.ts';
-import { ROWS_FLAG, rowsFlagsOf, TABLE_ID_BYTES, tableIdOf, withRowsFlag } from './rows-event.ts';
+import { isRowsEvent, ROWS_FLAG, rowsFlagsOf, TABLE_ID_BYTES, tableIdOf, withRowsFlag } from './rows-event.ts';
 
 /** A table with a primary key, and the tables whose deletes cascade into it. All are named as by qualifiedName. */
 export type CascadeChild = Readonly<{ table: string; ancestors: readonly string[] }>;
 
 export const qualifiedName = (schema: string, table: string): string => JSON.stringify([schema, table]);
 
-const { ENDS_STATEMENT, NO_FOREIGN_KEY_CHECKS, CASCADES_ARE_LOGGED } = ROWS_FLAG;
-
-const ROWS_EVENTS: ReadonlySet<number | undefined> = new Set([
-  EVENT_TYPE.WRITE_ROWS,
-  EVENT_TYPE.UPDATE_ROWS,
-  EVENT_TYPE.PARTIAL_UPDATE_ROWS,
-  EVENT_TYPE.DELETE_ROWS,
-]);
+const { ENDS_STATEMENT, CASCADES_ARE_LOGGED } = ROWS_FLAG;
 
 type TableMap = Readonly<{ table: string; event: Buffer }>;
 type Change = Readonly<{ table: string; map: Buffer; event: Buffer }>;
@@ -45,7 +38,7 @@ export function repairCascadedDeletes(events: readonly Buffer[], children: reado
     changes = [];
   };
   for (const event of events) {
-    const map = ROWS_EVENTS.has(typeOfEvent(event)) ? maps.get(tableIdOf(event)) : undefined;
+    const map = isRowsEvent(event) ? maps.get(tableIdOf(event)) : undefined;
     if (map === undefined) {
       if (typeOfEvent(event) === EVENT_TYPE.TABLE_MAP) maps.set(tableIdOf(event), { table: tableOf(event), event });
       keep([...changes.map((change) => change.event), event]);
@@ -60,30 +53,8 @@ export function repairCascadedDeletes(events: readonly Buffer[], children: reado
 
 function repairStatement(changes: readonly Change[], ancestors: Ancestors): readonly Buffer[] {
   const logged = changes.some(({ event }) => hasFlag(event, CASCADES_ARE_LOGGED));
-  const events = logged
-    ? withoutSecondDeletes(withoutCascading(changes, ancestors), ancestors)
-    : childrenFirst(changes, ancestors);
+  const events = logged ? withoutSecondDeletes(changes, ancestors) : childrenFirst(changes, ancestors);
   return events.map((event, i) => withRowsFlag(event, ENDS_STATEMENT, i === events.length - 1));
-}
-
-/**
- * The master marks the rows of a logged cascade, so that the replica does not cascade from them again. The mark belongs
- * to an event, and is missing if such a row joins the event of a row that the statement deleted itself. The replica
- * then removes the row's children before their own, logged deletion. So the mark is added wherever such a deletion
- * follows.
- */
-function withoutCascading(changes: readonly Change[], ancestors: Ancestors): readonly Change[] {
-  const childFollows = new Set<string>();
-  const backwards = changes.toReversed().map((change) => {
-    const { table, event } = change;
-    if (!isDelete(event)) return change;
-    const marked = childFollows.has(table)
-      ? { ...change, event: withRowsFlag(event, NO_FOREIGN_KEY_CHECKS, true) }
-      : change;
-    if (hasFlag(event, NO_FOREIGN_KEY_CHECKS)) for (const each of ancestors.get(table) ?? []) childFollows.add(each);
-    return marked;
-  });
-  return backwards.reverse();
 }
 
 /**

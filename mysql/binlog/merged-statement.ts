@@ -2,8 +2,17 @@
 
 import { ruleHolds } from '../../base/rules.ts';
 import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, sealEvent } from './binlog-event.ts';
+import { replicaFlagsOf } from './logged-cascades.ts';
 import { type RowTransaction, typeOfEvent } from './row-transaction.ts';
-import { fullRowsAt, ROWS_FLAG, ROWS_FLAGS_AT, rawTableNameOf, rowsFlagsOf, tableIdOf } from './rows-event.ts';
+import {
+  fullRowsAt,
+  isRowsEvent,
+  ROWS_FLAG,
+  ROWS_FLAGS_AT,
+  rawTableNameOf,
+  rowsFlagsOf,
+  tableIdOf,
+} from './rows-event.ts';
 
 /** A replica opens all tables of a statement at once, and compares each table map with all earlier ones. */
 export const STATEMENT_TABLES_MAX = 32;
@@ -20,7 +29,7 @@ export const STATEMENT_TABLES_MAX = 32;
  *      map a, map b, insert a a, insert b, update b
  *
  * A statement stays as it is if its rows lack columns, if it carries its SQL text, or if its events have different
- * flags, as those of a logged cascade do.
+ * flags.
  */
 export function mergeStatements(members: readonly RowTransaction[]): Buffer[] {
   const out: Buffer[] = [];
@@ -38,9 +47,7 @@ export function mergeStatements(members: readonly RowTransaction[]): Buffer[] {
 }
 
 const endsStatement = (event: Buffer): boolean =>
-  typeOfEvent(event) !== EVENT_TYPE.TABLE_MAP &&
-  typeOfEvent(event) !== EVENT_TYPE.ROWS_QUERY &&
-  (rowsFlagsOf(event) & ROWS_FLAG.ENDS_STATEMENT) !== 0;
+  isRowsEvent(event) && (rowsFlagsOf(event) & ROWS_FLAG.ENDS_STATEMENT) !== 0;
 
 /** Divides the events between a transaction's BEGIN and its XID. */
 function statementsOf({ events }: RowTransaction): Buffer[][] {
@@ -83,7 +90,7 @@ class MergedStatement {
   add(statement: readonly Buffer[], member: RowTransaction): boolean {
     const last = statement.at(-1) as Buffer;
     if (!endsStatement(last)) return false;
-    const flags = this.#flags ?? rowsFlagsOf(last);
+    const flags = this.#flags ?? replicaFlagsOf(last);
     const newTables = this.#newTablesOf(statement);
     if (newTables === null) return false;
     const rows = statement.slice(statement.findIndex((event) => typeOfEvent(event) !== EVENT_TYPE.TABLE_MAP));
@@ -91,7 +98,7 @@ class MergedStatement {
       const id = tableIdOf(event);
       const isMapped = this.#tables.has(id) || newTables.some(({ map }) => tableIdOf(map) === id);
       if (!isMapped || fullRowsAt(event) === null) return false;
-      if ((rowsFlagsOf(event) | ROWS_FLAG.ENDS_STATEMENT) !== flags) return false;
+      if ((replicaFlagsOf(event) | ROWS_FLAG.ENDS_STATEMENT) !== flags) return false;
     }
     this.#flags = flags;
     for (const table of newTables) this.#tables.set(tableIdOf(table.map), table);
@@ -179,7 +186,7 @@ function encodeChange({ events, rowsAt }: Change, isLast: boolean): Buffer {
     const event = events[i] as Buffer;
     at += event.copy(out, at, rowsAt, endOfBody(event));
   }
-  const flags = rowsFlagsOf(first);
+  const flags = replicaFlagsOf(first);
   out.writeUInt16LE(isLast ? flags | ROWS_FLAG.ENDS_STATEMENT : flags & ~ROWS_FLAG.ENDS_STATEMENT, ROWS_FLAGS_AT);
   return sealEvent(out);
 }

@@ -25,6 +25,15 @@ export const ROWS_FLAG = {
 /** The first byte of a length-encoded integer that goes on for two more. A table has at most 4,096 columns. */
 const TWO_BYTE_LENENC = 0xfc;
 
+const ROWS_EVENTS: ReadonlySet<number | undefined> = new Set([
+  EVENT_TYPE.WRITE_ROWS,
+  EVENT_TYPE.UPDATE_ROWS,
+  EVENT_TYPE.PARTIAL_UPDATE_ROWS,
+  EVENT_TYPE.DELETE_ROWS,
+]);
+
+export const isRowsEvent = (event: Buffer): boolean => ROWS_EVENTS.has(typeOfEvent(event));
+
 /** Returns the id of the table that a table map or a rows event is about, or null if the event is too short. */
 export function tableIdOf(event: Buffer): number | null {
   return event.length < AFTER_FLAGS_AT + EVENT_CRC_BYTES ? null : event.readUIntLE(EVENT_HEADER_BYTES, TABLE_ID_BYTES);

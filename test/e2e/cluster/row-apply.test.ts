@@ -77,24 +77,36 @@ async function expectSameRowsWithoutErrors(schema: string): Promise<void> {
   }
 }
 
-test.each(['CASCADE', 'SET NULL', 'RESTRICT'])(
-  "a REPLACE of a parent leaves the master's children on every replica, with ON DELETE %s",
-  async (rule) => {
-    const schema = rule.replace(' ', '_').toLowerCase();
-    const { rw } = await cluster.master();
-    await cluster.sql(
-      rw,
-      `CREATE DATABASE \`${schema}\`; USE \`${schema}\`; CREATE TABLE p (id INT PRIMARY KEY, v INT);
-       CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE ${rule});
-       INSERT INTO p VALUES (1, 1), (2, 1); INSERT INTO c VALUES (1, 1), (2, 2)`,
-    );
-    // Before MySQL 9.6 the master follows the foreign key, and so refuses the statement under RESTRICT.
-    await cluster.sql(rw, `REPLACE INTO \`${schema}\`.p VALUES (1, 2), (2, 2)`).catch((error) => {
-      expect([rule, error.errno]).toEqual(['RESTRICT', 1451]);
-    });
-    await expectSameRowsWithoutErrors(schema);
-  },
-);
+const family = (rule: string) => `CREATE TABLE p (id INT PRIMARY KEY, v INT);
+  CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE ${rule});
+  INSERT INTO p VALUES (1, 1), (2, 1); INSERT INTO c VALUES (1, 1), (2, 2)`;
+const REPLACE_PARENTS = 'REPLACE INTO p VALUES (1, 2), (2, 2)';
+
+// From MySQL 9.6 on, a replica that followed the foreign keys would get other rows or an error from each of these.
+test.each([
+  ['replace_cascade', family('CASCADE'), REPLACE_PARENTS],
+  ['replace_set_null', family('SET NULL'), REPLACE_PARENTS],
+  ['replace_restrict', family('RESTRICT'), REPLACE_PARENTS],
+  [
+    'replace_in_a_cycle',
+    `CREATE TABLE t (id INT PRIMARY KEY, u INT UNIQUE, p INT, FOREIGN KEY (p) REFERENCES t (id) ON DELETE SET NULL);
+     INSERT INTO t VALUES (2, 6, NULL), (3, NULL, NULL)`,
+    'REPLACE INTO t VALUES (3, 6, 2)',
+  ],
+  [
+    'delete_ignore',
+    `CREATE TABLE p (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE CASCADE);
+     CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE RESTRICT);
+     INSERT INTO p VALUES (4, NULL), (6, NULL), (2, 6); INSERT INTO c VALUES (1, 2)`,
+    'DELETE IGNORE FROM p WHERE id IN (4, 6)',
+  ],
+])("replicas get the master's rows whatever it makes of foreign keys (%s)", async (schema, tables, statement) => {
+  const { rw } = await cluster.master();
+  await cluster.sql(rw, `CREATE DATABASE ${schema}; USE ${schema}; ${tables}`);
+  // Older versions refuse some of these statements.
+  await cluster.sql(rw, `USE ${schema}; ${statement}`).catch((error) => expect([1451, 1452]).toContain(error.errno));
+  await expectSameRowsWithoutErrors(schema);
+});
 
 test('a replica applies merged statements on all kinds of tables', async () => {
   const master = await cluster.master();

@@ -16,8 +16,8 @@ const idOf = (table: string) => [table.charCodeAt(0), 0, 0, 0, 0, 0];
  *      a       the table map of a            +a12    inserts rows 1 and 2        ~a12    updates row 1 to 2
  *      a*      another map with that id      -a1     deletes row 1               "       the statement's SQL text
  *
- * After a rows event, `.` ends the statement, `!` turns foreign key checks off, `?` leaves the column out of the
- * bitmap, and `p` names a partition.
+ * After a rows event, `.` ends the statement, `!` turns foreign key checks off, `L` says that the master logs its
+ * cascades, `?` leaves the column out of the bitmap, and `p` names a partition.
  */
 function encodeWord(word: string): Buffer {
   if (word === '"') return event(EVENT_TYPE.ROWS_QUERY, [...Buffer.from('\x08INSERT 1 1 1')]);
@@ -26,7 +26,7 @@ function encodeWord(word: string): Buffer {
   if (kind === '') {
     return event(EVENT_TYPE.TABLE_MAP, [...idOf(table), 1, 0, 1, 100, 0, 1, name, 0, 1, 1, 0, marks.length]);
   }
-  const flags = (marks.includes('.') ? 1 : 0) | (marks.includes('!') ? 2 : 0);
+  const flags = (marks.includes('.') ? 1 : 0) | (marks.includes('!') ? 2 : 0) | (marks.includes('L') ? 0x10 : 0);
   const extra = marks.includes('p') ? [5, 0, 1, 7, 0] : [2, 0];
   const bitmaps = [...(kind === '~' ? [0xff] : []), marks.includes('?') ? 0xfe : 0xff];
   const values = [...rows].flatMap((row) => [0, Number(row)]);
@@ -56,6 +56,7 @@ test.each([
   ['a -a1. | a -a2.', 'a -a1 -a2.'],
   ['a b c +a1 +b1. | c +c1.', 'a b c +a1 +b1 +c1.'],
   ['a +a1!. | a +a2!.', 'a +a12!.'],
+  ['a +a1L. | a b -b1L! -a1L.', 'a b +a1L! -b1L! -a1L!.'],
   ['a +a1p. | a +a2. | a +a3p. | a +a4p.', 'a +a1p +a2 +a34p.'],
 ])('%s becomes the single statement %s', (from, to) => {
   expect(merge(from)).toEqual(encode(to));
