@@ -139,6 +139,7 @@ export const RULES = {
   'skip-needs-no-master': 'a transaction is skipped only while no epoch is open',
   'skipped-changes-are-removed': 'a node whose data has the changes of a skipped transaction is re-cloned',
   'logged-cascades-are-not-followed': 'a replica does not check or follow foreign keys if the master logs its cascades',
+  'unmapped-cascades-are-followed': 'a replica runs a cascade itself if the master logged its rows without a table map',
   'delete-repair-ends-at-ddl': 'deletes are repaired only while the keys of their tables are known',
   'former-master-stays-offline': 'a former master accepts readers only after its lease has expired at every proxy',
   'release-after-closing': 'the epoch of a running mysqld is released only after all its sessions are closed',

@@ -6,7 +6,7 @@ import { DeleteRepair, type RepairedTables } from '../../binlogsvr/dump/delete-r
 import { SkippedTransactions } from '../../binlogsvr/dump/skipped-transactions.ts';
 import { encodePreviousGtids, encodeRotate, parseEventHeader } from '../../mysql/binlog/binlog-event.ts';
 import { BINLOG_MAGIC } from '../../mysql/binlog/binlog-file.ts';
-import { withReplicaFlags } from '../../mysql/binlog/logged-cascades.ts';
+import { LoggedCascades } from '../../mysql/binlog/logged-cascades.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Part, Transaction } from './transactions.ts';
 
@@ -29,6 +29,7 @@ export class RelayWriter {
   readonly #skipped = new SkippedTransactions();
   readonly #repair: DeleteRepair;
   readonly #batcher = new Batcher();
+  readonly #cascades = new LoggedCascades();
   #events: Uint8Array[] = [BINLOG_MAGIC];
   #eventBytes = 0;
   #created = false;
@@ -89,8 +90,8 @@ export class RelayWriter {
     }
   }
 
-  #keep(events: Buffer[]): void {
-    for (const event of withReplicaFlags(events)) {
+  #keep(events: readonly Buffer[]): void {
+    for (const event of this.#cascades.push(events)) {
       this.#events.push(event);
       this.#eventBytes += event.length;
     }

@@ -3,7 +3,7 @@
 import { delay, LinkedAbort } from '../../base/async.ts';
 import type { Clock, Logger, WaitFactor } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { withReplicaFlags } from '../../mysql/binlog/logged-cascades.ts';
+import { LoggedCascades } from '../../mysql/binlog/logged-cascades.ts';
 import { BLOCK_TRANSACTIONS } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { LogSource } from '../log/log-source.ts';
@@ -89,7 +89,7 @@ const holdsSeveralEvents = (run: Buffer): boolean => eventSizeAt(run, 0) < run.l
 /**
  * The stream for one client of the dump port. BatchedSeed skips what the client already holds from batches.
  *
- *      log ──► DumpStream ──► BatchedSeed ──► Batcher (own mysqld only) ──► client
+ *      log ──► DumpStream ──► BatchedSeed ──► Batcher and LoggedCascades (own mysqld only) ──► client
  */
 export class DumpFeed {
   readonly #source: LogSource;
@@ -97,6 +97,7 @@ export class DumpFeed {
   readonly #seed: BatchedSeed;
   readonly #options: FeedOptions;
   readonly #batcher = new Batcher();
+  readonly #cascades = new LoggedCascades();
   readonly #gauge = new LoadGauge();
   readonly #skipped = new SkippedTransactions();
   readonly #repair: DeleteRepair;
@@ -155,7 +156,7 @@ export class DumpFeed {
       }
       const parts = piece.some(holdsSeveralEvents) ? piece.map(eventsOf) : [piece];
       const ready = parts.flatMap((part) => this.#edited(part, joins));
-      if (ready.length > 0) yield consumer ? ready : withReplicaFlags(ready);
+      if (ready.length > 0) yield consumer ? ready : this.#cascades.push(ready);
       if (piece.length > 0) arrived += parts.length;
       else yield piece;
     }
@@ -164,7 +165,7 @@ export class DumpFeed {
       ? arrived > 0
       : joins && this.#gauge.update(arrived, clock.now(), batches?.waitFactor?.() ?? 1) && waiting === 'nobody';
     const rest = this.#underLoad ? this.#batcher.endBatch() : this.#batcher.flush();
-    if (rest.length > 0) yield withReplicaFlags(rest);
+    if (rest.length > 0) yield this.#cascades.push(rest);
   }
 
   /** Passes the events of one transaction, or of a part of one, through all stages. Returns what is ready to be sent. */

@@ -16,6 +16,8 @@ import {
 
 /** A replica opens all tables of a statement at once, and compares each table map with all earlier ones. */
 export const STATEMENT_TABLES_MAX = 32;
+/** How rawTableNameOf begins for the schema `mysql`. MySQL refuses to lock some of its tables together with others. */
+const SYSTEM_SCHEMA = '\x05mysql\0';
 
 /**
  * Returns the table maps and rows events that replace those of `members`, which commit together.
@@ -28,8 +30,8 @@ export const STATEMENT_TABLES_MAX = 32;
  *      map a, insert a │ map b, insert b │ map a, insert a │ map b, update b
  *      map a, map b, insert a a, insert b, update b
  *
- * A statement stays as it is if its rows lack columns, if it carries its SQL text, or if its events have different
- * flags.
+ * A statement stays as it is if its rows lack columns or a table map, if it carries its SQL text, if its events have
+ * different flags, or if it has a system table or too many tables.
  */
 export function mergeStatements(members: readonly RowTransaction[]): Buffer[] {
   const out: Buffer[] = [];
@@ -129,6 +131,7 @@ class MergedStatement {
         continue;
       }
       const name = rawTableNameOf(map);
+      if (name.startsWith(SYSTEM_SCHEMA)) return null;
       const others = [...this.#tables.values(), ...added];
       if (others.length === STATEMENT_TABLES_MAX || others.some((table) => table.name === name)) return null;
       added.push({ map, name, newest: -1 });
@@ -164,7 +167,8 @@ class MergedStatement {
 
 /**
  * Only inserts share an event. In a table without a key, a replica looks for all updated or deleted rows of an event in
- * one scan, so it would not keep their order. The extra data before the rows names their partition.
+ * one scan, so it would not keep their order. The extra data before the rows must be equal too, because it names their
+ * partition.
  */
 function takesRowsOf(change: Change, event: Buffer, rowsAt: number): boolean {
   const first = change.events[0] as Buffer;

@@ -41,6 +41,7 @@ const INTERLUDES = [
   'SET binlog_rows_query_log_events = OFF, foreign_key_checks = OFF',
   'SET foreign_key_checks = ON',
   'FLUSH LOCAL TABLES',
+  "INSERT INTO mysql.time_zone (Use_leap_seconds) VALUES ('N')",
 ];
 
 function statement(random: Prng): string {
@@ -82,8 +83,8 @@ const family = (rule: string) => `CREATE TABLE p (id INT PRIMARY KEY, v INT);
   INSERT INTO p VALUES (1, 1), (2, 1); INSERT INTO c VALUES (1, 1), (2, 2)`;
 const REPLACE_PARENTS = 'REPLACE INTO p VALUES (1, 2), (2, 2)';
 
-// From MySQL 9.6 on, a replica that followed the foreign keys would get other rows or an error from each of these.
 test.each([
+  // From MySQL 9.6 on, a replica that followed the foreign keys would get other rows or an error from these.
   ['replace_cascade', family('CASCADE'), REPLACE_PARENTS],
   ['replace_set_null', family('SET NULL'), REPLACE_PARENTS],
   ['replace_restrict', family('RESTRICT'), REPLACE_PARENTS],
@@ -99,6 +100,20 @@ test.each([
      CREATE TABLE c (id INT PRIMARY KEY, p INT, FOREIGN KEY (p) REFERENCES p (id) ON DELETE RESTRICT);
      INSERT INTO p VALUES (4, NULL), (6, NULL), (2, 6); INSERT INTO c VALUES (1, 2)`,
     'DELETE IGNORE FROM p WHERE id IN (4, 6)',
+  ],
+  // In these two the master logs the children without a table map, so a replica has to run the cascade itself.
+  [
+    'nested_triggers',
+    `${family('CASCADE')}; CREATE TABLE x (id INT PRIMARY KEY); CREATE TABLE y (id INT PRIMARY KEY);
+     CREATE TRIGGER x AFTER INSERT ON x FOR EACH ROW BEGIN UPDATE p SET v = 2; INSERT INTO y VALUES (NEW.id); END;
+     CREATE TRIGGER y AFTER INSERT ON y FOR EACH ROW DELETE FROM p WHERE id = NEW.id`,
+    'INSERT INTO x VALUES (1)',
+  ],
+  [
+    'prepared_without_checks',
+    `${family('CASCADE')}; CREATE TABLE x (id INT);
+     CREATE TRIGGER p AFTER DELETE ON p FOR EACH ROW INSERT INTO x VALUES (OLD.id)`,
+    `SET foreign_key_checks = 0; PREPARE s FROM 'DELETE FROM p WHERE id = 1'; SET foreign_key_checks = 1; EXECUTE s`,
   ],
 ])("replicas get the master's rows whatever it makes of foreign keys (%s)", async (schema, tables, statement) => {
   const { rw } = await cluster.master();

@@ -1,33 +1,60 @@
 import { expect, test } from 'vitest';
 import { EVENT_TYPE, encodeEvent } from '../../../../mysql/binlog/binlog-event.ts';
-import { withReplicaFlags } from '../../../../mysql/binlog/logged-cascades.ts';
+import { LoggedCascades } from '../../../../mysql/binlog/logged-cascades.ts';
 import { ROWS_FLAG } from '../../../../mysql/binlog/rows-event.ts';
 import { without } from '../../../script/steps.ts';
 
 const { CASCADES_ARE_LOGGED: LOGGED, ENDS_STATEMENT: END, NO_FOREIGN_KEY_CHECKS: UNCHECKED } = ROWS_FLAG;
 const { DELETE_ROWS, PARTIAL_UPDATE_ROWS, QUERY, TABLE_MAP, UPDATE_ROWS, WRITE_ROWS } = EVENT_TYPE;
+const [PARENT, CHILD] = [7, 8];
 
-const event = (type: number, flags: number): Buffer =>
-  encodeEvent({ type, serverId: 1, body: Buffer.from([7, 0, 0, 0, 0, 0, flags, 0, 2, 0, 1, 1, 0, 5]) });
+const event = (type: number, flags: number, table = PARENT): Buffer =>
+  encodeEvent({ type, serverId: 1, body: Buffer.from([table, 0, 0, 0, 0, 0, flags, 0, 2, 0, 1, 1, 0, 5]) });
 const statement = (flags: number): Buffer[] => [
+  event(TABLE_MAP, 0),
   ...[DELETE_ROWS, UPDATE_ROWS, PARTIAL_UPDATE_ROWS].map((type) => event(type, flags)),
   event(WRITE_ROWS, flags | END),
 ];
+const cascade = (maps: readonly number[], parentFlags: number): Buffer[] => [
+  ...maps.map((table) => event(TABLE_MAP, 0, table)),
+  event(DELETE_ROWS, LOGGED | UNCHECKED, CHILD),
+  event(DELETE_ROWS, parentFlags | END),
+];
+
+/** A large transaction arrives in pieces, so each event is passed on its own. */
+function flagged(events: readonly Buffer[]): Buffer[] {
+  const stage = new LoggedCascades();
+  return events.flatMap((each) => stage.push([each]));
+}
 
 test('rows with logged cascades are applied without foreign key checks, and the original events are not changed', () => {
   const events = statement(LOGGED);
-  expect(withReplicaFlags(events)).toEqual(statement(LOGGED | UNCHECKED));
+  expect(flagged(events)).toEqual(statement(LOGGED | UNCHECKED));
   expect(events).toEqual(statement(LOGGED));
 });
 
 test('without logged-cascades-are-not-followed a replica would follow the foreign keys', () => {
   without('logged-cascades-are-not-followed');
-  expect(withReplicaFlags(statement(LOGGED))).toEqual(statement(LOGGED));
+  expect(flagged(statement(LOGGED))).toEqual(statement(LOGGED));
+});
+
+test('only a statement whose children have no table map keeps its checks', () => {
+  const mapped = (flags: number) => cascade([PARENT, CHILD], flags);
+  expect(flagged([...mapped(LOGGED), ...cascade([PARENT], LOGGED), ...mapped(LOGGED)])).toEqual([
+    ...mapped(LOGGED | UNCHECKED),
+    ...cascade([PARENT], LOGGED),
+    ...mapped(LOGGED | UNCHECKED),
+  ]);
+});
+
+test('without unmapped-cascades-are-followed a replica would keep those children', () => {
+  without('unmapped-cascades-are-followed');
+  expect(flagged(cascade([PARENT], LOGGED))).toEqual(cascade([PARENT], LOGGED | UNCHECKED));
 });
 
 test.each([
-  ['the rows of a master that does not log its cascades', statement(0)],
+  ['the rows of a master that does not log its cascades', [...statement(0), ...statement(UNCHECKED)]],
   ['other events with the same bit at that place', [event(QUERY, LOGGED), event(TABLE_MAP, LOGGED)]],
 ])('%s stay as they are', (_, events) => {
-  expect(withReplicaFlags(events)).toBe(events);
+  expect(flagged(events)).toEqual(events);
 });

@@ -11,7 +11,7 @@ const event = (type: number, body: readonly number[]) => encodeEvent({ type, ser
 const idOf = (table: string) => [table.charCodeAt(0), 0, 0, 0, 0, 0];
 
 /**
- * Encodes one word. Every table has a single TINYINT column, and `A` is table `a` under another id.
+ * Encodes one word. Every table has a single TINYINT column. `A` is table `a` under another id, and `$` is a system table.
  *
  *      a       the table map of a            +a12    inserts rows 1 and 2        ~a12    updates row 1 to 2
  *      a*      another map with that id      -a1     deletes row 1               "       the statement's SQL text
@@ -24,7 +24,8 @@ function encodeWord(word: string): Buffer {
   const [, kind = '', table = '', rows = '', marks = ''] = /^([-+~]?)(\D)(\d*)(.*)$/.exec(word) ?? [];
   const name = table.toLowerCase().charCodeAt(0);
   if (kind === '') {
-    return event(EVENT_TYPE.TABLE_MAP, [...idOf(table), 1, 0, 1, 100, 0, 1, name, 0, 1, 1, 0, marks.length]);
+    const schema = Buffer.from(table === '$' ? '\x05mysql' : '\x01d');
+    return event(EVENT_TYPE.TABLE_MAP, [...idOf(table), 1, 0, ...schema, 0, 1, name, 0, 1, 1, 0, marks.length]);
   }
   const flags = (marks.includes('.') ? 1 : 0) | (marks.includes('!') ? 2 : 0) | (marks.includes('L') ? 0x10 : 0);
   const extra = marks.includes('p') ? [5, 0, 1, 7, 0] : [2, 0];
@@ -83,6 +84,7 @@ test.each([
   ['knows a table under another id', 'a +a1. | A +A2. | a +a3.'],
   ['describes a table differently', 'a +a1. | a* +a2. | a +a3.'],
   ['has rows without a table map', 'a +a1. | +b2. | a +a3.'],
+  ['has a system table', 'a +a1. | $ +$2. | a +a3.'],
   ['does not end', 'a +a1. | a +a2 | a +a3.'],
 ])('a statement that %s is not merged with its neighbours', (_, text) => {
   expect(merge(text)).toEqual(encode(text.replaceAll(' | ', ' ')));
