@@ -28,7 +28,9 @@ class Planted extends FullWorld {
     const rest = (): Promise<void> => this.kernel.runUntil(this.kernel.now + 100);
     await super.verifyEnd();
     await rest();
-    const node = this.nodes.find((each) => this.seatOf(each) !== undefined && each.id !== this.newest()?.master);
+    const replicas = this.nodes.filter((each) => this.seatOf(each) !== undefined && each.id !== this.newest()?.master);
+    // A former master may still be closed to clients, and then serves nothing wrong.
+    const node = replicas.find(({ id }) => this.sides.get(id)?.mysqld.listening?.offlineMode === false);
     const side = this.sides.get(node?.id ?? 0);
     if (node === undefined || side === undefined) throw new Error(`seed ${SEED} ends without a replica: take another`);
     this.#damage(node, side.mysqld.disk.engine);
