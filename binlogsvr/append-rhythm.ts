@@ -4,8 +4,13 @@
 export const STEADY_APPENDS = 8;
 /** After a message was held back for nothing, this many appends must pass before another one may be held. */
 export const MISS_COST = 200;
-/** The cost if the stream stopped as soon as a message was held, which suggests that the client waits for a replica. */
+/**
+ * The cost if two streams in a row stopped as soon as a message was held, which suggests that the client waits for a
+ * replica. One such stream suggests nothing, because sessions that commit in bursts produce it by chance.
+ */
 export const EARLY_MISS_COST = 2000;
+/** A stream has stopped early if it was steady for at most this many appends. */
+const EARLY_APPENDS = 2;
 /** Sync waits for the sessions of an append with several commits (sync/group-commit.ts), so a pause is longer then. */
 export const GROUP_PAUSES = 2;
 /** The cap on credit, so that even a long stream can afford only a few misses in a row. */
@@ -31,6 +36,8 @@ export class AppendRhythm {
   #largestAtMiss = 1;
   /** The number of appends since the stream became steady. */
   #steadyFor = 0;
+  /** True if a stream has stopped early, and no later one has lasted longer. */
+  #stoppedEarly = false;
 
   /** Appends and their decisions that are closer together than `pauseMs` form a stream. */
   constructor(pauseMs: number) {
@@ -59,6 +66,7 @@ export class AppendRhythm {
     this.#run += 1;
     this.#credit = Math.min(CREDIT_MAX, this.#credit + Math.max(1, commits / this.#largestAtMiss));
     if (this.#run > STEADY_APPENDS && this.#credit >= 0) this.#steadyFor += 1;
+    if (this.#steadyFor > EARLY_APPENDS) this.#stoppedEarly = false;
   }
 
   chosen(now: number): void {
@@ -67,7 +75,9 @@ export class AppendRhythm {
 
   /** Records that a commit message was held back for an append that did not come. */
   newsWaitedInVain(): void {
-    this.#miss(this.#steadyFor <= 2 ? EARLY_MISS_COST : MISS_COST);
+    const cost = this.#stoppedEarly ? EARLY_MISS_COST : MISS_COST;
+    this.#stoppedEarly = this.#steadyFor <= EARLY_APPENDS;
+    this.#miss(cost);
   }
 
   /** Records that a commit needed the vote of a follower whose accept had been held back. */

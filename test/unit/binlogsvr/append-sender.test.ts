@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { epochOf, instanceId, makeBallot, type NodeId, nodeId } from '../../../base/brands.ts';
-import { EARLY_MISS_COST, GROUP_PAUSES, STEADY_APPENDS } from '../../../binlogsvr/append-rhythm.ts';
+import { EARLY_MISS_COST, GROUP_PAUSES, MISS_COST, STEADY_APPENDS } from '../../../binlogsvr/append-rhythm.ts';
 import { AppendSender, BUNDLE_BYTES_MAX, BUNDLE_PAUSES } from '../../../binlogsvr/append-sender.ts';
 import type { Message } from '../../../binlogsvr/paxos/types.ts';
 import { encodeValue } from '../../../binlogsvr/state/value-codec.ts';
@@ -104,6 +104,14 @@ function steady(voters = 3): Leader {
   return leader;
 }
 
+/** Commits until a message is held back, and then waits for it. Returns the number of appends. */
+function stopAtFirstHeldMessage(leader: Leader): number {
+  const before = leader.proposed;
+  do leader.stream(1);
+  while (leader.waitForFollowers() === 0 && leader.proposed - before < 2 * EARLY_MISS_COST);
+  return leader.proposed - before;
+}
+
 test('a lone commit goes to all followers at once, and so does the news that it was chosen', () => {
   const leader = new Leader();
   for (let i = 0; i < 100; i += 1) {
@@ -173,6 +181,21 @@ test.each([1, 3, 12, 50])('a client that waits for a replica after every %i writ
   expect(waited / 20_000).toBeLessThan(writes === 1 ? 0.004 : 0.03);
 });
 
+test('a stream that stops at its first held message costs much only if the one before it did too', () => {
+  const leader = new Leader();
+  const appends = Array.from({ length: 4 }, () => stopAtFirstHeldMessage(leader));
+  expect(appends).toEqual([STEADY_APPENDS + 1, MISS_COST - STEADY_APPENDS - 1, EARLY_MISS_COST, EARLY_MISS_COST]);
+});
+
+test('messages are still merged under a load whose bursts sometimes end at their first held message', () => {
+  const leader = new Leader();
+  for (let round = 0; round < 5; round += 1) {
+    leader.stream(3 * MISS_COST);
+    leader.waitForFollowers();
+    expect(stopAtFirstHeldMessage(leader)).toBe(STEADY_APPENDS + 1);
+  }
+});
+
 test.each([
   { before: 1, after: 1, earns: 1 },
   { before: 1, after: 50, earns: 50 },
@@ -181,6 +204,12 @@ test.each([
 ])('only appends with more commits than before a miss make up for it sooner (%o)', ({ before, after, earns }) => {
   const appends = (EARLY_MISS_COST - STEADY_APPENDS * before) / earns;
   const leader = new Leader();
+  stopAtFirstHeldMessage(leader);
+  // Lone commits make up for that first miss, so the one below is the second in a row.
+  for (let i = STEADY_APPENDS + 1; i < MISS_COST; i += 1) {
+    leader.commit();
+    leader.pass(PAUSE_MS);
+  }
   leader.sender.proposing(before);
   leader.stream(STEADY_APPENDS);
   leader.sender.proposing(1);
