@@ -133,6 +133,8 @@ export class AdminConnection {
         connectTimeout: CONNECT_MS_MAX,
         // Nothing is ever prepared. By default each connection attempt allocates half a MiB for 16,000 statements.
         maxPreparedStatements: 1,
+        // By default mysql2 captures a stack trace for each statement, in case it fails.
+        trace: false,
       });
       await connection.query({ sql: SESSION_SETTINGS, timeout: CONNECT_MS_MAX });
       return connection;
