@@ -21,6 +21,7 @@ import {
 import { BUSY_WRITERS_SQL, type BusyWriter, busyWritersIn } from '../stalls/busy-writers.ts';
 import { SOURCE_CHANNEL } from '../standby/source-channel.ts';
 import { AdminConnection, isAtConnectionLimit, type MysqlLogin } from './admin-connection.ts';
+import { onSocketRemoved } from './socket-removal.ts';
 
 /** A probe answers within a few ms; one that takes this long counts as no answer. */
 const PROBE_MS_MAX = 800;
@@ -177,6 +178,10 @@ export class SqlMysqldAdmin implements MysqldAdmin {
       flushes: flag('flushes'),
       syncBinlog: Number(rows[0]?.[0]?.['sync_binlog']),
     };
+  }
+
+  onStopsListening(listener: () => void): () => void {
+    return onSocketRemoved(this.#login.socket, this.#log, listener);
   }
 
   async ping(): Promise<void> {

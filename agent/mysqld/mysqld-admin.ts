@@ -78,6 +78,8 @@ export interface MysqldAdmin {
   /** Drops all connections after mysqld has ended. */
   reset(): void;
   probe(): Promise<Probe>;
+  /** Calls `listener` when mysqld seems to have stopped listening. Returns a function that unsubscribes. */
+  onStopsListening?(listener: () => void): () => void;
   /** Runs the cheapest possible read on its own connection. Unlike a probe, it never waits for another session. */
   ping(): Promise<void>;
   /**

@@ -57,6 +57,8 @@ const PROBE_EVERY_MS = 200;
 const PROBE_CALM_MS = 400;
 /** While somebody waits for the next answer (an election, a promotion). */
 const PROBE_HURRIED_MS = 20;
+/** Probes are hurried for this long after mysqld has stopped listening, because it ends its sessions a moment later. */
+const SHUTDOWN_SUSPECTED_MS = 400;
 /**
  * The replication channel costs mysqld more to report than all the rest of a probe. While mysqld keeps executing
  * transactions, its applier evidently works, so the channel is read only this often.
@@ -122,6 +124,8 @@ export class MysqldWatch {
   #mode: WatchMode = { channel: false, pings: false, logins: false, hurried: false, calm: false };
   #cancelTimer: () => void = () => {};
   #cancelPing: () => void = () => {};
+  #unsubscribe: (() => void) | undefined;
+  #hurriedUntil = Number.NEGATIVE_INFINITY;
   #probing: Promise<Probe | null> | null = null;
   #quiet = false;
   #closed = false;
@@ -160,6 +164,14 @@ export class MysqldWatch {
       xa: new XaJudge(),
     };
     this.#quiet = false;
+    this.#unsubscribe?.();
+    this.#unsubscribe = this.#admin.onStopsListening?.(() => this.#lookForShutdown());
+    this.#schedule(0);
+  }
+
+  /** Only mysqld's own answer counts as a shutdown, because anybody could have removed its socket. */
+  #lookForShutdown(): void {
+    this.#hurriedUntil = this.#clock.now() + SHUTDOWN_SUSPECTED_MS;
     this.#schedule(0);
   }
 
@@ -168,6 +180,7 @@ export class MysqldWatch {
     this.#watched = null;
     this.#cancelTimer();
     this.#cancelPing();
+    this.#unsubscribe?.();
     this.#admin.reset();
   }
 
@@ -317,7 +330,7 @@ export class MysqldWatch {
   }
 
   #pauseMs(): number {
-    if (this.#mode.hurried) return PROBE_HURRIED_MS;
+    if (this.#mode.hurried || this.#clock.now() < this.#hurriedUntil) return PROBE_HURRIED_MS;
     const waits = (this.#watched?.probe?.semiSync.waiting ?? 0) > 0;
     return this.#mode.calm && !waits ? PROBE_CALM_MS : PROBE_EVERY_MS;
   }

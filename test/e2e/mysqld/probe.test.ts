@@ -1,19 +1,26 @@
+import { rmSync } from 'node:fs';
 import { createConnection } from 'mysql2/promise';
 import { expect, onTestFinished, test } from 'vitest';
 import { SqlMysqldAdmin } from '../../../agent/host/sql-admin.ts';
+import { MysqldWatch } from '../../../agent/mysqld/mysqld-watch.ts';
 import { attach } from '../../../agent/recovery/recovery.ts';
 import { INTERNAL_ACCOUNTS } from '../../../base/accounts.ts';
-import { silentLogger } from '../../../base/ports.ts';
+import { type Clock, silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
-import { startTestMysqld, TEST_AGENT_PASSWORD } from '../../support/mysqld.ts';
+import { startTestMysqld, TEST_AGENT_PASSWORD, type TestMysqld } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
 
-test('a master answers its probe while CREATE USER waits for its ack and nobody can log in (docs/SCHEDULES.md 13)', async () => {
-  await using server = await startTestMysqld();
+async function connectAdmin(server: TestMysqld) {
   const login = { socket: server.socket, user: INTERNAL_ACCOUNTS.agent, password: TEST_AGENT_PASSWORD };
   const admin = new SqlMysqldAdmin(login, systemClock, silentLogger);
   onTestFinished(() => admin.reset());
   await admin.connect();
+  return admin;
+}
+
+test('a master answers its probe while CREATE USER waits for its ack and nobody can log in (docs/SCHEDULES.md 13)', async () => {
+  await using server = await startTestMysqld();
+  const admin = await connectAdmin(server);
   expect(await admin.probe()).toMatchObject({ superReadOnly: true, prepared: [] });
 
   const client = await createConnection(server.connectionOptions());
@@ -27,10 +34,7 @@ test('a master answers its probe while CREATE USER waits for its ack and nobody 
 
 test('a replica is attached while a probe reads its replication channel', async () => {
   await using server = await startTestMysqld();
-  const login = { socket: server.socket, user: INTERNAL_ACCOUNTS.agent, password: TEST_AGENT_PASSWORD };
-  const admin = new SqlMysqldAdmin(login, systemClock, silentLogger);
-  onTestFinished(() => admin.reset());
-  await admin.connect();
+  const admin = await connectAdmin(server);
   // The channel only has to exist, so it points at the server's own port.
   const options = { self: { dump: server.port }, security: { clusterSecret: 'a secret' } };
   const context = { admin, options, watch: { probe: null, probeNow: async () => null } };
@@ -38,4 +42,32 @@ test('a replica is attached while a probe reads its replication channel', async 
   const [before] = await Promise.all([admin.channel(), attach(context as never)]);
   expect(before).toBeNull();
   expect(await admin.channel()).toMatchObject({ applier: true });
+});
+
+/** Watches `server` with a clock whose longer timers never fire, so only the first probe and hurried ones are made. */
+async function watchWithoutRegularProbes(server: TestMysqld) {
+  const clock: Clock = { ...systemClock, after: (ms, fire) => (ms < 100 ? systemClock.after(ms, fire) : () => {}) };
+  const watch = new MysqldWatch({ admin: await connectAdmin(server), clock, log: silentLogger, changed: () => {} });
+  onTestFinished(() => watch.close());
+  watch.begin(server.pid, 0);
+  await eventually('the first probe', 10_000, () => watch.probe !== null);
+  return watch;
+}
+
+test.each(['SIGTERM', 'SHUTDOWN'])('%s is noticed before the next regular probe', async (how) => {
+  await using server = await startTestMysqld();
+  const watch = await watchWithoutRegularProbes(server);
+  expect(watch.facts(null, 0)).toMatchObject({ shuttingDown: false });
+  if (how === 'SIGTERM') process.kill(server.pid, how);
+  else await server.query(how);
+  await expect.poll(() => watch.facts(null, 0), { timeout: 10_000 }).toMatchObject({ shuttingDown: true });
+});
+
+test('a mysqld whose socket somebody has removed does not count as shutting down', async () => {
+  await using server = await startTestMysqld();
+  const watch = await watchWithoutRegularProbes(server);
+  const before = watch.probe;
+  rmSync(server.socket);
+  await eventually('another probe', 10_000, () => watch.probe !== before);
+  expect(watch.facts(null, 0)).toMatchObject({ shuttingDown: false });
 });

@@ -11,11 +11,20 @@ import { probe, view } from '../decide-cases.ts';
 /** A watch of a mysqld that has answered everything for a while. */
 async function watching(role: AgentRole) {
   const clock = new HandClock();
-  const mysqld = { probes: true, pings: true, pinged: 0, channelReads: 0, answer: probe() };
+  const mysqld = { probes: true, pings: true, probed: 0, pinged: 0, channelReads: 0, answer: probe() };
+  const listeners = new Set<() => void>();
   const answer = <T>(does: boolean, value: T): Promise<T> =>
     does ? Promise.resolve(value) : Promise.reject(new Error('no answer'));
-  const admin: Pick<MysqldAdmin, 'probe' | 'channel' | 'ping'> = {
-    probe: () => answer(mysqld.probes, mysqld.answer),
+  const admin: Pick<MysqldAdmin, 'probe' | 'channel' | 'ping' | 'reset' | 'onStopsListening'> = {
+    reset: () => {},
+    onStopsListening: (listener) => {
+      listeners.add(listener);
+      return () => listeners.delete(listener);
+    },
+    probe: () => {
+      mysqld.probed += 1;
+      return answer(mysqld.probes, mysqld.answer);
+    },
     channel: async () => {
       mysqld.channelReads += 1;
       return null;
@@ -38,7 +47,7 @@ async function watching(role: AgentRole) {
     }
     return longest;
   };
-  return { mysqld, watch, silence };
+  return { mysqld, watch, silence, listeners };
 }
 
 test('the channel is read seldom while mysqld advances, and at once when it stops or somebody asks', async () => {
@@ -63,6 +72,19 @@ test('the channel is read seldom while mysqld advances, and at once when it stop
   await advance(400);
   await silence(400);
   expect(await readsDuring(() => silence(1000))).toBe(5);
+});
+
+test('probes are hurried only for a moment after mysqld has stopped listening', async () => {
+  const { mysqld, watch, silence, listeners } = await watching('master');
+  mysqld.probed = 0;
+  for (const listener of listeners) listener();
+  await silence(500);
+  expect(mysqld.probed).toBeGreaterThanOrEqual(20);
+  mysqld.probed = 0;
+  await silence(2000);
+  expect(mysqld.probed).toBe(5);
+  watch.end();
+  expect(listeners.size).toBe(0);
 });
 
 test('a master that answers its probes is not pinged', async () => {
