@@ -11,6 +11,8 @@ export const MISS_COST = 200;
 export const EARLY_MISS_COST = 2000;
 /** A stream has stopped early if it was steady for at most this many appends. */
 const EARLY_APPENDS = 2;
+/** A pause in a stream of groups costs at most the appends that fit into this many pauses. */
+export const GROUP_MISS_PAUSES = 40;
 /** Sync waits for the sessions of an append with several commits (sync/group-commit.ts), so a pause is longer then. */
 export const GROUP_PAUSES = 2;
 /** The cap on credit, so that even a long stream can afford only a few misses in a row. */
@@ -22,14 +24,17 @@ const CREDIT_MAX = 5 * MISS_COST;
  * Timing alone cannot tell. A client that waits for each of its writes on a replica also writes at short intervals, but
  * it stops when its commit message is held back. So each append earns one credit, each useless wait costs many, and
  * messages are held only while the balance is not negative. That keeps the share of delayed commits far below one
- * percent for any workload. An append that is several times as large as those before the last miss earns several times
- * as much. Otherwise one miss of a lone session would slow down a later load of many sessions for half a minute.
+ * percent for any workload, and useless waits for a replica to a few percent of the time. An append that is several
+ * times as large as those before the last miss earns several times as much. Otherwise one miss of a lone session would
+ * slow down a later load of many sessions for half a minute.
  */
 export class AppendRhythm {
   readonly #lonePauseMs: number;
   #pauseMs: number;
   #activeAt = Number.NEGATIVE_INFINITY;
+  /** The number of appends in the newest stream, and when the first of them was proposed. */
   #run = 0;
+  #runSince = 0;
   #credit = 0;
   /** The most commits that an append has had in the newest stream, and in the stream of the last miss. */
   #largest = 1;
@@ -61,6 +66,7 @@ export class AppendRhythm {
 
   proposed(now: number, commits: number, waitFactor: number): void {
     this.#active(now);
+    if (this.#run === 0) this.#runSince = now;
     this.#largest = this.#run === 0 ? commits : Math.max(this.#largest, commits);
     this.#pauseMs = this.#lonePauseMs * waitFactor * (commits > 1 ? GROUP_PAUSES : 1);
     this.#run += 1;
@@ -75,7 +81,7 @@ export class AppendRhythm {
 
   /** Records that a commit message was held back for an append that did not come. */
   newsWaitedInVain(): void {
-    const cost = this.#stoppedEarly ? EARLY_MISS_COST : MISS_COST;
+    const cost = this.#stoppedEarly ? EARLY_MISS_COST : this.#pauseCost();
     this.#stoppedEarly = this.#steadyFor <= EARLY_APPENDS;
     this.#miss(cost);
   }
@@ -83,6 +89,16 @@ export class AppendRhythm {
   /** Records that a commit needed the vote of a follower whose accept had been held back. */
   voteWasLate(): void {
     this.#miss(MISS_COST);
+  }
+
+  /**
+   * Groups of long transactions make few appends, and they pause by chance about once a second. They would need several
+   * seconds to earn MISS_COST, so their cost is bounded by time.
+   */
+  #pauseCost(): number {
+    const streamMs = this.#activeAt - this.#runSince;
+    if (this.#largest === 1 || !this.isSteady || streamMs === 0) return MISS_COST;
+    return Math.min(MISS_COST, (GROUP_MISS_PAUSES * this.#pauseMs * this.#run) / streamMs);
   }
 
   #miss(cost: number): void {

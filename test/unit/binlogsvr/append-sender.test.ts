@@ -78,8 +78,8 @@ class Leader {
   }
 
   /** Returns how long it took until all followers were told of the last commit. */
-  waitForFollowers(): number {
-    return this.#waitUntil(() => this.followers.every((node) => this.knows.get(node) === this.proposed));
+  waitForFollowers(msMax = PAUSE_MS): number {
+    return this.#waitUntil(() => this.followers.every((node) => this.knows.get(node) === this.proposed), msMax);
   }
 
   pass(ms: number): void {
@@ -87,10 +87,10 @@ class Leader {
     for (let passed = 0; passed < ms; passed += 0.5) this.clock.advance(0.5);
   }
 
-  #waitUntil(holds: () => boolean): number {
+  #waitUntil(holds: () => boolean, msMax = PAUSE_MS): number {
     let waited = 0;
     for (; !holds(); waited += 0.5) {
-      expect(waited).toBeLessThanOrEqual(PAUSE_MS);
+      expect(waited).toBeLessThanOrEqual(msMax);
       this.pass(0.5);
     }
     return waited;
@@ -179,6 +179,33 @@ test.each([1, 3, 12, 50])('a client that waits for a replica after every %i writ
   }
   // An append takes a millisecond here.
   expect(waited / 20_000).toBeLessThan(writes === 1 ? 0.004 : 0.03);
+});
+
+/** Commits bursts of slow groups, and waits for the followers after each. Returns the length of each wait. */
+function slowGroups(leader: Leader, bursts: number, appends: number): number[] {
+  leader.sender.proposing(8);
+  return Array.from({ length: bursts }, () => {
+    for (let i = 0; i < appends; i += 1) {
+      leader.pass(PAUSE_MS);
+      leader.commit();
+    }
+    return leader.waitForFollowers(GROUP_PAUSES * PAUSE_MS);
+  });
+}
+
+test('slow groups that pause now and then still have their messages merged', () => {
+  const leader = new Leader();
+  slowGroups(leader, 10, MISS_COST / 2);
+  const unmerged = leader.sent.filter(({ to, message }) => to === TWO && message.kind === 'commit');
+  expect(unmerged).toHaveLength(10 * (STEADY_APPENDS + 1));
+});
+
+test.each([1, 3, 12, 50])('slow groups that wait for a replica after every %i appends lose little time', (appends) => {
+  const leader = new Leader();
+  const began = leader.clock.now();
+  const waited = slowGroups(leader, 3000 / appends, appends).reduce((sum, ms) => sum + ms);
+  expect(waited).toBeGreaterThan(0);
+  expect(waited / (leader.clock.now() - began)).toBeLessThan(0.03);
 });
 
 test('a stream that stops at its first held message costs much only if the one before it did too', () => {
