@@ -10,6 +10,7 @@ const RIG_ORDER = [
   RELEASED,
   OURS,
   'semi-sync',
+  'ceiling',
   'semi-sync-haproxy',
   'semi-sync-tuned',
   'group-replication',

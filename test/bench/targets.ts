@@ -79,6 +79,7 @@ function consistencyCost(level: string, rig: string): readonly Target[] {
 
 const SEMI_SYNC = ['semi-sync', 'semi-sync'] as const;
 const DETACHED = ['semi-sync-detached', 'detached semi-sync'] as const;
+const CEILING = ['ceiling', 'the ceiling'] as const;
 
 export const TARGETS: readonly Target[] = [
   ...throughput('insert', 'oltp_insert', SEMI_SYNC, [1.5, 1.7], 2.2),
@@ -88,6 +89,8 @@ export const TARGETS: readonly Target[] = [
   ...throughput('write-only', 'oltp_write_only', SEMI_SYNC, [1.15, 1.15], 1.5),
   ...throughput('detached', 'oltp_insert', DETACHED, null, null),
   ...throughput('detached', 'oltp_write_only', DETACHED, null, null),
+  ...throughput('ceiling', 'oltp_insert', CEILING, null, null),
+  ...throughput('ceiling', 'oltp_write_only', CEILING, null, null),
   ...throughput('read-write', 'oltp_read_write', ['semi-sync-haproxy', 'semi-sync behind HAProxy'], [1, 1], 1.25),
   latency('latency', "one client's insert latency, to semi-sync's", {}, 1.25, 1),
   latency('latency-slow-fsync', 'the same with 1 ms added to every fsync', { slowFsync: true }, 0.8, 0.6),

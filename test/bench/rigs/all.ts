@@ -1,7 +1,7 @@
 import { GroupTarget } from '../../chaos/group-target.ts';
 import { CONSISTENCY_RIGS } from './consistency.ts';
 import { groupReplication } from './group-replication.ts';
-import { haproxy, semiSyncHaproxy } from './haproxy.ts';
+import { ceiling, haproxy, semiSyncHaproxy } from './haproxy.ts';
 import { mysqlRouter } from './mysql-router.ts';
 import { ours } from './ours.ts';
 import { release } from './release.ts';
@@ -35,6 +35,7 @@ export const RIGS: readonly Rig[] = [
   ...MATRIX_RIGS,
   ...CONSISTENCY_RIGS,
   semiSyncDetached,
+  ceiling,
   release,
   smallPool,
   smallPoolUnbatched,

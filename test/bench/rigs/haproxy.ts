@@ -5,10 +5,12 @@ import { freePort } from '../../support/mysqld.ts';
 import { type Forwarder, startForwarder } from './forwarder.ts';
 import type { Rig, RunningRig } from './rig.ts';
 import { semiSync } from './semi-sync.ts';
-import { single } from './single.ts';
+import { single, singleUnsynced } from './single.ts';
 
 export const haproxy: Rig = behindHaproxy('haproxy', single);
 export const semiSyncHaproxy: Rig = behindHaproxy('semi-sync-haproxy', semiSync);
+/** This shows what we would reach if the log and both replicas cost nothing. */
+export const ceiling: Rig = behindHaproxy('ceiling', singleUnsynced);
 
 /** HAProxy runs in TCP mode, with its default of one thread per core. */
 function behindHaproxy(name: string, rig: Rig): Rig {
