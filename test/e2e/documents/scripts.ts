@@ -399,6 +399,7 @@ export const DEVELOPERS: readonly Step[] = [
     node test/evidence/chaos-table.ts
     node test/evidence/sim-table.ts`),
   until('npm run bench', /\d/),
+  until('npm run bench -- --only insert,write-only,ceiling,latency', /\d/),
   until('npm run bench -- --only consistency --seconds 4', /\d/),
   // The run above was stopped before its first pass, so there is nothing to report.
   { command: 'npm run bench -- --report', codes: [2] },
