@@ -56,5 +56,7 @@ test.each([
   ['the rows of a master that does not log its cascades', [...statement(0), ...statement(UNCHECKED)]],
   ['other events with the same bit at that place', [event(QUERY, LOGGED), event(TABLE_MAP, LOGGED)]],
 ])('%s stay as they are', (_, events) => {
-  expect(flagged(events)).toEqual(events);
+  const passed = flagged(events);
+  expect(passed).toEqual(events);
+  for (const [i, each] of passed.entries()) expect(each).toBe(events[i]);
 });
