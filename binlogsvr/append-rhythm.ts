@@ -11,8 +11,8 @@ export const MISS_COST = 200;
 export const EARLY_MISS_COST = 2000;
 /** A stream has stopped early if it was steady for at most this many appends. */
 const EARLY_APPENDS = 2;
-/** A pause in a stream of groups costs at most the appends that fit into this many pauses. */
-export const GROUP_MISS_PAUSES = 40;
+/** When concurrent sessions stop committing for a moment, merging resumes within about this many times `pauseMs`. */
+const GROUP_MISS_PAUSES = 40;
 /** Sync waits for the sessions of an append with several commits (sync/group-commit.ts), so a pause is longer then. */
 export const GROUP_PAUSES = 2;
 /** The cap on credit, so that even a long stream can afford only a few misses in a row. */
@@ -92,8 +92,8 @@ export class AppendRhythm {
   }
 
   /**
-   * Groups of long transactions make few appends, and they pause by chance about once a second. They would need several
-   * seconds to earn MISS_COST, so their cost is bounded by time.
+   * Concurrent sessions with long transactions make few appends, and their commits pause by chance about once a second.
+   * They would need several seconds to earn MISS_COST, so their cost is bounded by time.
    */
   #pauseCost(): number {
     const streamMs = this.#activeAt - this.#runSince;

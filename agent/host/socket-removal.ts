@@ -1,4 +1,4 @@
-// Notices when mysqld removes its Unix socket, which is the first thing that it does in a shutdown.
+// Notices when mysqld removes its Unix socket, which it does early in a shutdown.
 
 import { existsSync, watch } from 'node:fs';
 import { basename, dirname } from 'node:path';
