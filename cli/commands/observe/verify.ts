@@ -3,6 +3,10 @@ import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
+import { newProgress, ProgressFile } from '../../../node/check/progress.ts';
+import { Readers } from '../../../node/check/readers.ts';
+import { remedies, remedy } from '../../../node/check/remedy.ts';
+import { differenceText, Verification, type VerifyResult } from '../../../node/check/run.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { absoluteDir } from '../../local/cluster-dir.ts';
@@ -11,10 +15,6 @@ import { maintained } from '../../member/goals.ts';
 import { reach } from '../../member/reach.ts';
 import { print, printJson, say as sayLines } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
-import { type Progress, ProgressFile } from '../../verify/progress.ts';
-import { Readers } from '../../verify/readers.ts';
-import { remedies, remedy } from '../../verify/remedy.ts';
-import { differenceText, Verification, type VerifyResult } from '../../verify/run.ts';
 
 export type VerifyFlags = Readonly<{
   table?: string;
@@ -60,7 +60,7 @@ export async function verify(flags: VerifyFlags): Promise<void> {
     readers,
     file,
     say,
-    progress: before ?? anew(source.cluster, only),
+    progress: before ?? newProgress(source.cluster, only),
     isolate: async (node) => {
       if (flags.reportOnly) return;
       const goal = maintained(node, true, `phxsql maintenance on ${node}`);
@@ -83,18 +83,6 @@ export async function verify(flags: VerifyFlags): Promise<void> {
   else await print(resultText(result, tookMs));
   process.exit(result.differences.length > 0 ? 1 : result.leftOut.size > 0 ? EXIT_INCOMPLETE : 0);
 }
-
-const anew = (cluster: string, only: string): Progress => ({
-  version: 1,
-  cluster,
-  only,
-  began: new Date().toISOString(),
-  done: [],
-  current: null,
-  rows: 0,
-  chunks: 0,
-  differences: [],
-});
 
 export function resultText(result: VerifyResult, tookMs: number): string {
   const { tables, rows, chunks, nodes, snapshots, differences, leftOut } = result;

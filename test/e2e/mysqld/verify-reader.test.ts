@@ -5,9 +5,9 @@ import type { MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { silentLogger } from '../../../base/ports.ts';
-import { definitionDifference } from '../../../cli/verify/definition.ts';
-import { NodeReader } from '../../../cli/verify/node-reader.ts';
-import type { KeyRange, KeyValue, Table } from '../../../cli/verify/table.ts';
+import { definitionDifference } from '../../../node/check/definition.ts';
+import { NodeReader } from '../../../node/check/node-reader.ts';
+import type { KeyRange, KeyValue, Table } from '../../../node/check/table.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
 import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
 

@@ -15,7 +15,7 @@ import type { NodeAddress } from '../../../base/topology.ts';
 import { type Binlogsvr, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
 import { LeaseService } from '../../../binlogsvr/election/lease-service.ts';
 import { LogHold } from '../../../binlogsvr/log/log-hold.ts';
-import { takeSnapshots } from '../../../cli/verify/snapshot.ts';
+import { takeSnapshots } from '../../../node/check/snapshot.ts';
 import { VerifyHolds } from '../../../node/main/verify-holds.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { AppendGate } from '../../../sync/append-gate.ts';

@@ -4,9 +4,9 @@ import type { NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
 import { rpcAddress, type Security } from '../../base/topology.ts';
-import type { Collected, StatusCollector, StatusSource } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { nodesOf } from '../../proto/member-nodes.ts';
+import type { Collected, StatusCollector, StatusSource } from '../status/status-collector.ts';
 import { NodeReader } from './node-reader.ts';
 import type { Held } from './snapshot.ts';
 

@@ -2,7 +2,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import * as z from 'zod';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { writeAtomically } from '../../node/files.ts';
+import { writeAtomically } from '../files.ts';
 
 /** One way in which a node differs from the others. */
 const differenceSchema = z.object({
@@ -36,6 +36,18 @@ const schema = z.object({
   differences: z.array(differenceSchema),
 });
 export type Progress = z.infer<typeof schema>;
+
+export const newProgress = (cluster: string, only: string): Progress => ({
+  version: 1,
+  cluster,
+  only,
+  began: new Date().toISOString(),
+  done: [],
+  current: null,
+  rows: 0,
+  chunks: 0,
+  differences: [],
+});
 
 export class ProgressFile {
   readonly path: string;

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
 import { delay } from '../../../../base/async.ts';
-import type { NodeReader } from '../../../../cli/verify/node-reader.ts';
-import type { ProgressFile } from '../../../../cli/verify/progress.ts';
-import type { Readers } from '../../../../cli/verify/readers.ts';
-import { remedies } from '../../../../cli/verify/remedy.ts';
-import { Verification } from '../../../../cli/verify/run.ts';
-import { tableOf } from '../../../../cli/verify/table.ts';
+import type { NodeReader } from '../../../../node/check/node-reader.ts';
+import type { ProgressFile } from '../../../../node/check/progress.ts';
+import type { Readers } from '../../../../node/check/readers.ts';
+import { remedies } from '../../../../node/check/remedy.ts';
+import { Verification } from '../../../../node/check/run.ts';
+import { tableOf } from '../../../../node/check/table.ts';
 import type { NodeToolClient } from '../../../../proto/binlogsvr-types.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 

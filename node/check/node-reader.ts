@@ -3,7 +3,7 @@ import { type Connection, createConnection, type RowDataPacket } from 'mysql2/pr
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
-import { mysqlTls } from '../../node/status/mysql-tls.ts';
+import { mysqlTls } from '../status/mysql-tls.ts';
 import type { RowHash } from './compare.ts';
 import {
   DEFINITION_SQL,

@@ -30,7 +30,7 @@ export type VerifyOptions = Readonly<{
   load: number;
   clock: Clock;
   readers: Readers;
-  file: ProgressFile;
+  file: Pick<ProgressFile, 'write'>;
   progress: Progress;
   /** Takes a node out of service. It is not called when the master itself differs from the majority. */
   isolate: (node: number) => Promise<void>;

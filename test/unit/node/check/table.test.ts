@@ -1,6 +1,6 @@
 import { describe, expect, it } from 'vitest';
-import { judge, rowDifference } from '../../../../cli/verify/compare.ts';
-import { boundSql, type ColumnRow, checksumSql, keyText, rowsSql, tableOf } from '../../../../cli/verify/table.ts';
+import { judge, rowDifference } from '../../../../node/check/compare.ts';
+import { boundSql, type ColumnRow, checksumSql, keyText, rowsSql, tableOf } from '../../../../node/check/table.ts';
 
 const column = (name: string, type: string): ColumnRow => ({ name, type, charset: null, virtual: false });
 const whole = (name: string) => ({ name, part: null });
