@@ -15,7 +15,14 @@ import type { NodeAddress, Security } from '../../base/topology.ts';
 import { renderMyCnf, type UserSettings } from '../mysqld/my-cnf.ts';
 import { mysqldCommand, mysqldEnv } from '../mysqld/mysqld-command.ts';
 import type { MysqldHost, MysqldProcess } from '../mysqld/mysqld-host.ts';
-import type { LocalBinlog, MysqldProcesses, MysqldServer, StandbyHost, StartOptions } from '../mysqld/mysqld-server.ts';
+import type {
+  LastCommitNote,
+  LocalBinlog,
+  MysqldProcesses,
+  MysqldServer,
+  StandbyHost,
+  StartOptions,
+} from '../mysqld/mysqld-server.ts';
 import { ignoredSettings } from '../mysqld/persisted-settings.ts';
 import { NO_SERVER_SETTINGS, type ServerSettings } from '../mysqld/server-objects.ts';
 import { placeholderFor } from '../tasks/binlog-numbers.ts';
@@ -23,6 +30,8 @@ import { readBinlogFile, readBinlogIndex } from './datadir/binlog-files.ts';
 import { cut, finishCut, readRemoved } from './datadir/binlog-truncator.ts';
 import { initialiseDatadir } from './datadir/datadir.ts';
 import { exists, isMissing, makePrivateDirectory, removeDurably, writeDurably } from './datadir/durable-file.ts';
+import { lastCommitNote } from './datadir/last-commit-note.ts';
+import { requireKnownRedoFormat } from './datadir/redo-log.ts';
 import { claimServerUuid, writeServerUuid } from './datadir/server-uuid.ts';
 import { SkippedFile } from './datadir/skipped-file.ts';
 import { deleteDiscarded, discardBinlog, markUnsynced, syncNewestBinlog } from './datadir/unsynced-binlog.ts';
@@ -67,6 +76,7 @@ export class LocalMysqld implements MysqldServer {
   readonly processes: MysqldProcesses;
   readonly unlogged: NonNullable<MysqldServer['unlogged']>;
   readonly binlog: LocalBinlog;
+  readonly lastCommit: LastCommitNote;
   readonly skipped: SkippedFile;
   readonly startup: LocalStartup;
   readonly standby: StandbyHost;
@@ -102,6 +112,7 @@ export class LocalMysqld implements MysqldServer {
       lockHolders: () => lockHolders(paths.ibdata),
     };
     this.standby = localStandby(paths.fromLog, security);
+    this.lastCommit = lastCommitNote(paths);
     this.skipped = new SkippedFile(paths.skipped);
     this.unlogged = {
       file: paths.unlogged,
@@ -120,7 +131,10 @@ export class LocalMysqld implements MysqldServer {
       removed: () => readRemoved(cutRemoved),
       forgetRemoved: () => removeDurably(cutRemoved),
       isUnsynced: () => exists(paths.unsynced),
-      markUnsynced: () => markUnsynced(paths),
+      markUnsynced: async () => {
+        await requireKnownRedoFormat(paths.datadir);
+        await markUnsynced(paths);
+      },
       markSynced: () => removeDurably(paths.unsynced),
       syncNewest: () => syncNewestBinlog(paths),
       discard: (serverUuid) => discardBinlog(paths, serverUuid),

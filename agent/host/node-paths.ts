@@ -30,6 +30,10 @@ export type NodePaths = Readonly<{
   unsynced: string;
   /** GTIDs that were durable in this data some time ago, including XA PREPAREs that mysqld forgets. */
   noted: string;
+  /** A GTID from the redo log of a crashed master, which mysqld must list when it is back. */
+  lastCommit: string;
+  /** The warning of a node that lost GTIDs in a crash and had no other node to clone from. */
+  lostGtids: string;
   /** The skipped transactions whose changes this data does not contain. */
   skipped: string;
   /** Records that something was written to this data without going through the log. */
@@ -71,6 +75,8 @@ export function nodePaths(dataDir: string): NodePaths {
     fromLog: join(datadir, 'phxsql_gtids_from_log'),
     unwanted: join(datadir, 'phxsql_unwanted'),
     noted: join(datadir, 'phxsql_noted_gtids'),
+    lastCommit: join(datadir, 'phxsql_last_commit'),
+    lostGtids: join(datadir, 'phxsql_lost_gtids'),
     skipped: join(datadir, 'phxsql_skipped_gtids'),
     reprovision: join(runDir, 'reprovision.json'),
     openedMark: join(runDir, 'opened.json'),

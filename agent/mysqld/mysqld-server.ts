@@ -48,6 +48,19 @@ export interface SkippedNote {
   save(gtids: string): Promise<void>;
 }
 
+/** The durable note of a commit that a crashed master's redo log holds (recovery/unlisted-commits.ts). */
+export interface LastCommitNote {
+  /** Reads the redo log and writes the note. mysqld must be dead. */
+  note(): Promise<void>;
+  /** Returns the noted GTID, or ''. */
+  noted(): Promise<string>;
+  forget(): Promise<void>;
+  /** Keeps a warning with the data, until an operator removes it. */
+  warn(text: string): Promise<void>;
+  /** Returns that warning, or ''. */
+  warning(): Promise<string>;
+}
+
 /** What the master of a standby cluster needs (standby/follower.ts). */
 export interface StandbyHost {
   seal(password: string): string;
@@ -118,6 +131,9 @@ export interface MysqldServer {
    */
   note?(gtids: string): Promise<void>;
   noted?(): Promise<string>;
+
+  /** Absent: this server never loses the GTID of a commit. */
+  readonly lastCommit?: LastCommitNote;
 
   /** Absent: this server cannot follow a skip. */
   readonly skipped?: SkippedNote;

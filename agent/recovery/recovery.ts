@@ -19,6 +19,7 @@ import { planCut, type Tail } from './binlog-truncation.ts';
 import { killAndReap } from './kill-and-reap.ts';
 import { closePrefixHoles } from './prefix-holes.ts';
 import { findTail } from './tail-scan.ts';
+import { checkLastCommit, noteLastCommit } from './unlisted-commits.ts';
 import { discardUnsyncedBinlog, resumeSyncing } from './unsynced-master.ts';
 
 /** mysqld exited while it was starting. */
@@ -69,6 +70,7 @@ export async function recover(
   if (suspects) await nameWaiters(context);
   await takeDown(context, reason);
   await server.ensureDatadir(() => context.say('initializing a new data directory'));
+  await noteLastCommit(context);
   // The comparison comes first: it notes what mysqld must not have committed, and only the binlog can tell that.
   await cutTail(context);
   await server.standby?.forgetFromLog();
@@ -260,6 +262,7 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
   let view = await views.refresh().catch((error: unknown) => {
     throw new RetryLaterError(`comparing mysqld's transactions with the log: ${reasonOf(error)}`);
   });
+  if (await checkLastCommit(context, probe, view)) return await settle(context, reason);
   let { relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view));
   if (relation === 'extra' && ruleHolds('extra-behind-barrier')) {
     // A node in doubt does not serve.

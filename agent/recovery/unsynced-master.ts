@@ -48,7 +48,7 @@ export async function markUnsynced({ options, server, watch, clock, log }: Agent
       await withDeadline(clock, MARK_MS_MAX, 'mark the binlog as unsynced', server.binlog.markUnsynced());
     }
   } catch (error) {
-    log.warn('this master will sync each commit, because its marker cannot be written', { reason: reasonOf(error) });
+    log.warn('this master will sync each commit, because it cannot be marked as unsynced', { reason: reasonOf(error) });
     return false;
   }
   watch.setUnsynced(true);
@@ -77,8 +77,7 @@ export async function resumeSyncing({ admin, server, watch, clock }: AgentContex
       await withDeadline(clock, STATEMENT_MS_MAX, 'sync the binlog', server.binlog.syncNewest());
     }
     await server.binlog.markSynced();
-    // After a crash during a rotation only the binlog has all GTIDs (binlogsvr/api/rotation-check.ts), so the marker
-    // must be gone by now.
+    // After a crash during a rotation only the binlog has all GTIDs (unlisted-commits.ts), so the marker goes first.
     if (syncs) await admin.work(FRESH_FILE, STATEMENT_MS_MAX);
   } catch (error) {
     throw new MysqldUnsafeError(`sync what the former master wrote: ${reasonOf(error)}`, error);

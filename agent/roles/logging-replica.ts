@@ -29,7 +29,7 @@ export function startOptions({ options, server }: AgentContext, forXa: boolean):
 /**
  * Returns the statements with which a logging replica's promotion begins. They must have run before the marker of an
  * unsynced master is written. A crash during a rotation is noticed only behind the master's own transactions
- * (binlogsvr/api/rotation-check.ts), so the file with the replicated ones is closed while the binlog is still synced.
+ * (recovery/unlisted-commits.ts), so the file with the replicated ones is closed while the binlog is still synced.
  * It also saves sync from waiting while mysqld reads through that file.
  */
 export function beginPromotionStatements(): readonly string[] {

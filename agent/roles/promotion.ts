@@ -67,7 +67,7 @@ export async function promote(
   }
   void context.expose({ attachEpoch: epoch });
   try {
-    // A standby's master syncs: the check for a crash during a rotation knows only a master's own transactions.
+    // A standby's master syncs: the check for lost GTIDs (recovery/unlisted-commits.ts) knows only a master's own.
     const marked = views.view?.source ? Promise.resolve(false) : markUnsynced(context);
     const fresh = watch.openedFor === 0 ? [] : FRESH_FILE;
     await admin

@@ -179,7 +179,7 @@ export class Housekeeping {
     const kept = (await server.unlogged?.read()) ?? found;
     const remedy = server.unlogged === undefined ? '' : `; if they are equal, remove ${server.unlogged.file}`;
     this.#unlogged = kept === '' ? '' : `${kept}${remedy}`;
-    this.#setup = (await server.startup?.warnings()) ?? [];
+    this.#setup = [...((await server.startup?.warnings()) ?? []), (await server.lastCommit?.warning()) ?? ''];
   }
 
   /** All nodes accept both passwords meanwhile, so the timing does not matter. */

@@ -4,6 +4,10 @@ import { readIfThere, writeDurably } from './durable-file.ts';
 const OWNER = /^# This server_uuid belongs to node (\d+)\.$/m;
 const UUID = /^\s*server[-_]uuid\s*=\s*([0-9a-f-]{36})\s*$/im;
 
+export async function readServerUuid(autoCnf: string): Promise<string | undefined> {
+  return UUID.exec((await readIfThere(autoCnf)) ?? '')?.[1]?.toLowerCase();
+}
+
 export function writeServerUuid(autoCnf: string, uuid: string, owner?: number): Promise<void> {
   const comment = owner === undefined ? '' : `# This server_uuid belongs to node ${owner}.\n`;
   return writeDurably(autoCnf, `${comment}[auto]\nserver-uuid=${uuid}\n`, 0o640);

@@ -4,6 +4,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { prefixHoles } from '../../../binlogsvr/api/prefix-holes.ts';
+import { memberStatus } from '../../../binlogsvr/state/membership.ts';
 import type { Applied } from '../../../binlogsvr/state/state-types.ts';
 import { knowsAllXa } from '../../../binlogsvr/state/unresolved-xa.ts';
 import type { LogValue } from '../../../binlogsvr/state/values.ts';
@@ -35,6 +36,8 @@ export class FakeBinlogsvr implements BinlogsvrClient {
   quorum = true;
   /** Pretends that this store has not heard of the newest transactions until a barrier. */
   behind = false;
+  /** The view names no other member than this node. */
+  alone = false;
   takeoverDue = false;
   /** The last report that the agent has sent. */
   lastReport: AgentReport | null = null;
@@ -119,6 +122,7 @@ export class FakeBinlogsvr implements BinlogsvrClient {
       quorum: this.quorum,
       lagMs: 0,
       needsClone: '',
+      members: state.members.filter(({ node }) => !this.alone || node === this.#node).map(memberStatus),
       xa: { prepared: state.xa.prepared, last: state.xa.last, complete: knowsAllXa(state.xa) },
     };
   }

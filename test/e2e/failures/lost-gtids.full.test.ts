@@ -1,0 +1,80 @@
+// Sends SIGHUP to a cluster's master, and kills it while the rotation saves the GTIDs of its last commits.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { kill, TestCluster } from '../../support/cluster.ts';
+import { StalledGtidSave } from '../../support/faults/stalled-gtid-save.ts';
+import { FULL } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
+
+const TRIES_MAX = 5;
+const LOST = 'lost the GTIDs of its last commits';
+/** The commit waits while binlogsvr is stopped, and the lease must outlast that. */
+const CONFIG = '[lease]\nlease_ms = 6000';
+
+/** Returns the node that crashed, and how many rows were inserted. */
+async function crashDuringRotation(cluster: TestCluster): Promise<{ id: number; rows: number }> {
+  await cluster.sql((await cluster.master()).rw, 'CREATE DATABASE d; CREATE TABLE d.keyless (v INT)');
+  for (let rows = 1; ; rows += 1) {
+    await cluster.converged();
+    const { id, pids } = await cluster.master();
+    const [writer, watcher] = [await cluster.admin(id), await cluster.admin(id)];
+    for (const connection of [writer, watcher]) connection.on('error', () => {});
+    const stall = await StalledGtidSave.begin(() => cluster.admin(id));
+    kill(pids.binlogsvr, 'SIGSTOP');
+    const commit = writer.query('INSERT INTO d.keyless VALUES (1)');
+    try {
+      await eventually('the commit waits for its ack', 2_000, async () => {
+        const [[row]] = (await watcher.query("SHOW STATUS LIKE 'Rpl_semi_sync_source_wait_sessions'")) as unknown as [
+          { Value: string }[],
+        ];
+        return row?.Value === '1';
+      });
+      kill(pids.mysqld, 'SIGHUP');
+      await stall.rotationWaits();
+    } finally {
+      kill(pids.binlogsvr, 'SIGCONT');
+    }
+    await commit;
+    const isReached = await stall.reached();
+    kill(pids.mysqld);
+    stall.end();
+    await eventually('mysqld has restarted', 60_000, async () => {
+      const { mysqld } = (await cluster.node(id)).pids;
+      return mysqld !== null && mysqld !== pids.mysqld;
+    });
+    if (isReached) return { id, rows };
+    expect(rows, "InnoDB's thread always came first").toBeLessThan(TRIES_MAX);
+  }
+}
+
+const rowsOn = async (cluster: TestCluster, id: number): Promise<number> =>
+  (await cluster.adminQuery(id, 'SELECT v FROM d.keyless')).length;
+
+describe.runIf(FULL)('a master that is killed during a rotation that SIGHUP began', () => {
+  test('is re-cloned, and has every row once', async () => {
+    await using cluster = await TestCluster.start({ config: CONFIG });
+    const { id, rows } = await crashDuringRotation(cluster);
+    const log = join(cluster.nodeDir(id), 'log', 'agent.log');
+    await eventually('the former master is cloned', 120_000, () =>
+      new RegExp(`${LOST}.*"msg":"the re-clone has finished"`).test(readFileSync(log, 'utf8')),
+    );
+    const { nodes, warnings } = await cluster.converged();
+    for (const node of nodes) expect(await rowsOn(cluster, node.id), `node ${node.id}`).toBe(rows);
+    expect(warnings.join()).not.toContain(LOST);
+  });
+
+  test('has every row once in a one-node cluster, which says so in status, doctor and events', async () => {
+    await using cluster = await TestCluster.start({ config: CONFIG });
+    for (const { id } of await cluster.replicas()) await cluster.cli(['member', 'remove', String(id), '--delete-data']);
+    const { id, rows } = await crashDuringRotation(cluster);
+    await eventually('the status warns', 60_000, async () => (await cluster.status()).warnings.join().includes(LOST));
+    await cluster.converged();
+    expect(await rowsOn(cluster, id)).toBe(rows);
+    for (const command of ['status', 'doctor', 'events']) {
+      const said = await cluster.refused(command);
+      expect(said.replaceAll(/\s+/g, ' '), command).toContain(LOST);
+    }
+  });
+});
