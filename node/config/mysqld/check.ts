@@ -2,6 +2,7 @@
 import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { nodePaths } from '../../../agent/host/node-paths.ts';
+import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { findMysqld } from '../../install/mysql-provision.ts';
 import { mysqlFileOfNode, readMysqlInstall } from '../../node-dir.ts';
@@ -10,6 +11,7 @@ import { withLine } from '../input/lenient-toml.ts';
 import { readText } from '../secret-file.ts';
 import { FIXED_NAMES, fixedSettingFaults, fixedSettingsOf } from './fixed-settings.ts';
 import { readSettingsRecord } from './last-good.ts';
+import { ignoredLine, unsafeSettings } from './unsafe-settings.ts';
 import { type Verdict, validateWithMysqld } from './validate.ts';
 
 /** The MySQL server that the node runs, or would run if it has never started. */
@@ -31,7 +33,9 @@ export async function checkMysqldSettings(
   const judged = new Map<string, Verdict>();
   const withMysql = configs.filter((config) => config.join?.kind !== 'witness');
   for (const config of withMysql) {
-    const { file, mysqld, dataDir } = config;
+    const { file, dataDir } = config;
+    const { mysqld, ignored } = withoutOldUnsafe(config.mysqld, dataDir);
+    warnings.push(...ignored.map((warning) => `${file}: ${warning}`));
     const { good } = readSettingsRecord(dataDir);
     const found = [...fixedSettingFaults(mysqld, nodePaths(dataDir).datadir, good?.settings ?? null)];
     if (Object.keys(mysqld).length > 0) {
@@ -48,6 +52,23 @@ export async function checkMysqldSettings(
     faults.push(...found.map((fault) => `${file}: ${withLine(fault, readText(file))}`));
   }
   return { faults: faults.length > 0 ? faults : disagreements(withMysql), warnings };
+}
+
+/**
+ * Takes out the unsafe options that the node in `dataDir` has had before. They must not keep it from starting, so they
+ * are only warned of, in `ignored`. New ones stay, and validation refuses them.
+ */
+export function withoutOldUnsafe(
+  settings: UserSettings,
+  dataDir: string,
+): Readonly<{ mysqld: UserSettings; ignored: readonly string[] }> {
+  const known = readSettingsRecord(dataDir).ignored;
+  const hasData = existsSync(nodePaths(dataDir).datadir);
+  const old = unsafeSettings(settings).filter(({ name }) => known?.includes(name) ?? hasData);
+  return {
+    mysqld: Object.fromEntries(Object.entries(settings).filter(([option]) => !old.some(({ name }) => name === option))),
+    ignored: old.map(ignoredLine),
+  };
 }
 
 /** A node clones its data from another one, so all need the same fixed settings. */

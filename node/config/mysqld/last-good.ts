@@ -15,6 +15,8 @@ export type SettingsRecord = Readonly<{
   fromCluster: readonly string[];
   /** mysqld's reason for not starting with the configured settings, while it runs with `good` instead. Else ''. */
   rollback: string;
+  /** The unsafe options of the [mysqld] section that mysqld was started without. Earlier releases omit this. */
+  ignored?: readonly string[];
 }>;
 
 const EMPTY: SettingsRecord = { good: null, started: null, running: {}, fromCluster: [], rollback: '' };

@@ -4,6 +4,7 @@
  * - mysqld starts with the [mysqld] section and, over it, the cluster-wide settings.
  * - If it does not start with them, the next attempt uses the last settings that it served with. So a bad setting
  *   neither keeps the node down nor is taken for damaged data. If that fails too, the attempts alternate.
+ * - An unsafe value is left out, wherever it comes from (unsafe-settings.ts).
  * - A cluster-wide setting that changes while mysqld runs is applied with SET GLOBAL.
  */
 import { isDeepStrictEqual } from 'node:util';
@@ -19,7 +20,8 @@ import { ruleHolds } from '../../../base/rules.ts';
 import type { NodeConfig } from '../config.ts';
 import { parseSize } from '../input/units.ts';
 import { readSettingsRecord, type SettingsRecord, writeSettingsRecord } from './last-good.ts';
-import { byVariable, MYSQLD_PREFIX, mergeOptions } from './option-names.ts';
+import { byVariable, MYSQLD_PREFIX, mergeOptions, variableName } from './option-names.ts';
+import { ignoredLine, unsafeSettings, withoutUnsafe } from './unsafe-settings.ts';
 
 export type KeeperOptions = Readonly<{
   dataDir: string;
@@ -87,6 +89,7 @@ export class SettingsKeeper {
         : [
             `MySQL does not start with its new settings, so it runs with the last good ones. Correct them: ${rollback}`,
           ]),
+      ...unsafeSettings(this.#options.config().mysqld).map(ignoredLine),
       ...failures.map(({ name, reason }) => `The cluster-wide setting ${name} is not in effect: ${reason}`),
       ...(pendingRestart.length === 0
         ? []
@@ -115,7 +118,7 @@ export class SettingsKeeper {
     }
     const wanted = this.#wanted();
     if (!isDeepStrictEqual(this.#rejected, wanted)) this.#rejected = null;
-    const settings = this.#rejected === null || good === null ? wanted : good.settings;
+    const settings = this.#rejected === null || good === null ? wanted : withoutUnsafe(good.settings);
     this.#starts += 1;
     this.#startFailed = false;
     this.#hasServed = false;
@@ -126,6 +129,7 @@ export class SettingsKeeper {
       running: settings,
       fromCluster: [...byVariable(config().clusterWide.mysqld).keys()],
       rollback: this.#rejected === null ? '' : rollback,
+      ignored: unsafeSettings(config().mysqld).map(({ name }) => name),
     });
     this.#report = { ...this.#report, pendingRestart: [], failures: [], rollback: this.#record.rollback };
   }
@@ -142,7 +146,14 @@ export class SettingsKeeper {
     const start = this.#starts;
     const wanted = byVariable(this.#wanted());
     const cluster = byVariable(config.clusterWide.mysqld);
-    for (const variable of new Set([...cluster.keys(), ...this.#record.fromCluster, ...this.#refused.keys()])) {
+    // A mysqld that an earlier release started may run with unsafe values.
+    const unsafe = unsafeSettings(this.#record.running).map(({ name }) => variableName(name));
+    for (const variable of new Set([
+      ...cluster.keys(),
+      ...unsafe,
+      ...this.#record.fromCluster,
+      ...this.#refused.keys(),
+    ])) {
       const value = wanted.get(variable);
       const refused = this.#refused.get(variable);
       if (refused !== undefined && isDeepStrictEqual(refused.value, value)) continue;
@@ -163,6 +174,10 @@ export class SettingsKeeper {
       pendingRestart: refused.filter(({ reason }) => reason === null).map(({ name }) => name),
       failures: [
         ...config.clusterWide.failures,
+        ...unsafeSettings(config.clusterWide.mysqld).map(({ name, reason }) => ({
+          name: `${MYSQLD_PREFIX}${variableName(name)}`,
+          reason: `${reason}. Remove it with \`phxsql config unset\`.`,
+        })),
         ...refused.flatMap(({ name, reason }) => (reason === null ? [] : [{ name, reason }])),
       ],
       rollback: isDeepStrictEqual(wanted, byVariable(this.#record.running)) ? '' : this.#record.rollback,
@@ -171,7 +186,7 @@ export class SettingsKeeper {
 
   #wanted(): UserSettings {
     const { mysqld, clusterWide } = this.#options.config();
-    return mergeOptions([...Object.entries(mysqld), ...Object.entries(clusterWide.mysqld)]);
+    return mergeOptions([mysqld, clusterWide.mysqld].flatMap((settings) => Object.entries(withoutUnsafe(settings))));
   }
 
   /** '' on success, null if only a restart can set it, else mysqld's reason. Rejects if mysqld cannot be reached. */

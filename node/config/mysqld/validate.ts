@@ -9,6 +9,7 @@ import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { runCommand } from '../../../base/system/run-command.ts';
 import { nearest } from '../nearest.ts';
 import { variableName } from './option-names.ts';
+import { unsafeSettings } from './unsafe-settings.ts';
 
 /** Each fault and each warning begins with the name of its setting. */
 export type Verdict = Readonly<{ faults: readonly string[]; warnings: readonly string[] }>;
@@ -28,6 +29,10 @@ const BAD_SWITCH = /boolean value .* not recognized/;
 
 export async function validateWithMysqld(install: MysqlInstall, settings: UserSettings): Promise<Verdict> {
   if (Object.keys(settings).length === 0) return { faults: [], warnings: [] };
+  const unsafe = unsafeSettings(settings).map(
+    ({ name, reason }) => `mysqld.${name}: may not have the value ${settings[name]} (${reason})`,
+  );
+  if (unsafe.length > 0) return { faults: unsafe, warnings: [] };
   await using work = await mkdtempDisposable(join(tmpdir(), 'phxsql-validate-'));
   const run = (tried: UserSettings, mode = ['--validate-config']): Promise<Said> =>
     runMysqld(install, work.path, tried, mode);

@@ -166,6 +166,7 @@ test('the administration procedures refuse bad input, and callers who only have 
   for (const [call, refusal] of [
     ["set_session('sql_log_bin', 0)", /cannot be set here/],
     ["set_global('read_only', 1)", /cannot be set here/],
+    ["set_global('innodb_flush_log_at_timeout', 600)", /cannot be set here/],
     ["set_global('general_log', 'maybe')", /must be ON or OFF/],
     ["set_global('long_query_time', NULL)", /must be a number/],
     ["flush_logs('binary')", /must be one of/],

@@ -5,7 +5,9 @@ import { beforeAll, expect, test } from 'vitest';
 import { initialiseDatadir } from '../../../agent/host/datadir/datadir.ts';
 import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { silentLogger } from '../../../base/ports.ts';
+import { runCommand } from '../../../base/system/run-command.ts';
 import { fixedSettingFaults } from '../../../node/config/mysqld/fixed-settings.ts';
+import { unsafeSettings } from '../../../node/config/mysqld/unsafe-settings.ts';
 import { validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { FULL } from '../../support/tier.ts';
@@ -49,6 +51,73 @@ test("every bad setting is named, with mysqld's reason, and no good one is blame
     expect.stringMatching(/^mysqld.innodb_flush_method: .*Error while setting value 'fast'/),
     expect.stringMatching(/^mysqld.slow_query_log: .*'maybe'/),
   ]);
+});
+
+test.each([
+  ['innodb_flush_log_at_timeout', 600],
+  ['innodb_flush_log_at_timeout', ['1', '11']],
+  ['innodb_flush_method', 'nosync'],
+  ['innodb_checksum_algorithm', 'none'],
+  ['innodb_doublewrite', false],
+  ['innodb_force_recovery', 1],
+  ['innodb_redo_log_encrypt', true],
+  ['tc_heuristic_recover', 'COMMIT'],
+  ['replica_type_conversions', 'ALL_LOSSY'],
+  ['slave_type_conversions', 'ALL_NON_LOSSY'],
+  ['slave_sql_verify_checksum', 0],
+  ['loose_sql_slave_skip_counter', 1],
+  ['loose_rbr_exec_mode', 'IDEMPOTENT'],
+  ['plugin_innodb_data_home_dir', '/elsewhere'],
+])('%s = %s is refused', async (name, value) => {
+  const { faults } = await validateWithMysqld(install, { max_connections: 5, [name]: value });
+  expect(faults).toEqual([expect.stringContaining(`mysqld.${name}: may not have the value ${value}`)]);
+});
+
+test('safe values of the same options are accepted', async () => {
+  const settings = {
+    innodb_flush_log_at_timeout: 10,
+    innodb_flush_method: 'O_DIRECT',
+    innodb_doublewrite: true,
+    innodb_checksum_algorithm: 'strict_crc32',
+    replica_type_conversions: '',
+  };
+  expect((await validateWithMysqld(install, settings)).faults).toEqual([]);
+});
+
+const PREFIXES = [
+  '',
+  'loose-',
+  'plugin-',
+  'loose-plugin-',
+  'skip-',
+  'enable-',
+  'disable-plugin-',
+  'maximum-',
+  'loose-a.',
+];
+test.each([
+  ['innodb-flush-log-at-timeout', ['0', '11', '1K', '+600'], /^(\d|10)$/],
+  ['innodb-flush-method', ['NoS', 'l', '2', '03'], /^(fsync|O_D\w+)$/],
+  ['innodb-doublewrite', ['0', '1', 'OFF', 'detect_o'], /^(ON|TRUE)$/],
+])('no spelling of %s gives mysqld an unsafe value', async (name, values, safe) => {
+  let accepted = 0;
+  for (const [option, value] of PREFIXES.flatMap((prefix) => values.map((each) => [prefix + name, each] as const))) {
+    if (unsafeSettings({ [option]: value }).length > 0) continue;
+    const argv = [
+      ...install.command,
+      '--no-defaults',
+      ...install.baseArgs,
+      `--${option}=${value}`,
+      '--verbose',
+      '--help',
+    ];
+    const { stdout } = await runCommand(argv, { env: process.env, timeoutMs: 60_000 });
+    const taken = new RegExp(`^${name} +(\\S+)$`, 'm').exec(stdout)?.[1];
+    if (taken === undefined) continue; // mysqld refuses it.
+    expect(taken, `${option}=${value}`).toMatch(safe);
+    accepted += 1;
+  }
+  expect(accepted).toBeGreaterThan(0);
 });
 
 test.runIf(FULL)('the data files tell which fixed settings they were created with', async () => {

@@ -6,6 +6,8 @@ import type { UserSettings } from '../../../../agent/mysqld/my-cnf.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { switchOff } from '../../../../base/rules.ts';
 import { readCachedSettings } from '../../../../node/config/cluster-wide.ts';
+import { withoutOldUnsafe } from '../../../../node/config/mysqld/check.ts';
+import { writeSettingsRecord } from '../../../../node/config/mysqld/last-good.ts';
 import { type KeeperOptions, SettingsKeeper } from '../../../../node/config/mysqld/settings-keeper.ts';
 import { ReloadedFile } from '../../../../node/config/reloaded-file.ts';
 
@@ -144,6 +146,56 @@ describe('cluster-wide options of mysqld', () => {
     errors = [];
     await keeper.look(true);
     expect(keeper.report).toMatchObject({ version: 1, failures: [] });
+  });
+});
+
+describe('an unsafe value that an earlier release accepted', () => {
+  const unsafe = { innodb_flush_log_at_timeout: 600, max_connections: 5 };
+  const servedWith = (settings: UserSettings): void => {
+    mkdirSync(join(dataDir, 'mysql'));
+    const good = { settings, mysqlVersion: '8.4.2' };
+    writeSettingsRecord(dataDir, { good, started: settings, running: settings, fromCluster: [], rollback: '' });
+  };
+
+  it("is left out if it is in the node's file, with a warning", async () => {
+    const keeper = await serving(unsafe);
+    expect(keeper.forStart).toEqual({ max_connections: 5 });
+    expect(keeper.warnings).toEqual([expect.stringMatching(/^mysqld.innodb_flush_log_at_timeout is ignored/)]);
+  });
+
+  it("is left out if it is cluster-wide, so the file's value holds", async () => {
+    const keeper = await serving({ innodb_flush_log_at_timeout: 2 });
+    expect(await setForCluster(keeper, { loose_innodb_flush_log_at_timeout: 600 })).toEqual([]);
+    expect(keeper.warnings).toEqual([
+      expect.stringMatching(/innodb_flush_log_at_timeout is not in effect.*config unset/),
+    ]);
+    await keeper.beforeStart();
+    expect(keeper.forStart).toEqual({ innodb_flush_log_at_timeout: 2 });
+  });
+
+  it('is left out of the last good settings', async () => {
+    servedWith(unsafe);
+    const keeper = newAgent({ default_time_zone: 'Mars' });
+    await keeper.beforeStart();
+    keeper.exited(ABORTED);
+    await keeper.beforeStart();
+    expect(keeper.forStart).toEqual({ max_connections: 5 });
+  });
+
+  it('is reset in a mysqld that runs with it', async () => {
+    servedWith(unsafe);
+    config = { mysqld: unsafe, clusterWide: { version: 0, mysqld: {}, failures: [] } };
+    await newAgent(unsafe, true).look(true);
+    expect(statements).toEqual(['innodb_flush_log_at_timeout = DEFAULT']);
+  });
+
+  it('passes validation before and after the upgrade, while a new one does not', async () => {
+    const validated = (settings: UserSettings): UserSettings => withoutOldUnsafe(settings, dataDir).mysqld;
+    expect(validated(unsafe)).toEqual(unsafe);
+    servedWith(unsafe);
+    expect(validated(unsafe)).toEqual({ max_connections: 5 });
+    await serving(unsafe);
+    expect(validated({ ...unsafe, innodb_doublewrite: 0 })).toEqual({ max_connections: 5, innodb_doublewrite: 0 });
   });
 });
 
