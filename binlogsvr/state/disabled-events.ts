@@ -4,45 +4,68 @@
  */
 import { PhxError } from '../../base/errors.ts';
 import {
+  EVENT_CRC_BYTES,
   EVENT_HEADER_BYTES,
   EVENT_TYPE,
   isGtidEvent,
   parseEventHeader,
-  parseQuery,
 } from '../../mysql/binlog/binlog-event.ts';
 import {
   DISABLED_EVENTS_MAX,
   type EventChange,
   type EventName,
+  eventChangesBeforeVersion3,
   eventChangesOf,
+  eventKey,
+  identityOf,
+  quotedName,
 } from '../../mysql/binlog/event-statement.ts';
-import { hasDdlXid } from '../../mysql/binlog/query-status.ts';
+import { type QueryWithStatus, readQueryWithStatus } from '../../mysql/binlog/query-status.ts';
 
 /** MySQL's limit for an identifier. */
 const NAME_CHARS_MAX = 64;
+/** Intvar, Rand and User_var events come before a statement that uses LAST_INSERT_ID(), RAND() or a user variable. */
+const CONTEXT_EVENTS: ReadonlySet<number> = new Set([5, 13, 14]);
 
 /** Each entry is `schema`.`event`, with the backquotes. */
 export type DisabledEvents = readonly string[];
 
-/** The list after the transaction whose bytes are `events`. It is the same object if no event is concerned. */
-export function afterTransaction(disabled: DisabledEvents, events: Uint8Array): DisabledEvents {
-  const ddl = readable(() => definitionIn(events));
-  if (ddl === null) return disabled;
-  return eventChangesOf(ddl.sql, ddl.schema, ddl.changedDictionary).reduce(afterChange, disabled);
+/**
+ * Returns the list after a transaction, which is the same object if no event is concerned. `events` are the
+ * transaction's bytes, of which the end may be missing.
+ */
+export function afterDefinition(disabled: DisabledEvents, events: Uint8Array): DisabledEvents {
+  const query = readable(() => definitionIn(events));
+  if (query === null) return disabled;
+  return eventChangesOf(query).reduce((list, change) => afterChange(list, change, eventKey, identityOf), disabled);
 }
 
-type Definition = Readonly<{ sql: string; schema: string; changedDictionary: boolean }>;
+/** Does the same for a log before version 3, and must not change (event-statement.ts). `events` is complete. */
+export function afterTransaction(disabled: DisabledEvents, events: Uint8Array): DisabledEvents {
+  const query = readable(() => definitionIn(events));
+  if (query === null || !query.isAlone) return disabled;
+  const keyOf = ({ schema, name }: EventName): string => eventKey({ schema, name: name.toLowerCase() });
+  return eventChangesBeforeVersion3(query).reduce((list, change) => afterChange(list, change, keyOf, String), disabled);
+}
 
-/** The statement of a DDL transaction, which follows its GTID event without a BEGIN. Null for any other transaction. */
-function definitionIn(events: Uint8Array): Definition | null {
+/**
+ * Returns the statement of a DDL transaction, which is its last event and has no BEGIN before it, or null for any other
+ * transaction. `isAlone` says that the statement is complete and follows the GTID event directly.
+ */
+function definitionIn(events: Uint8Array): (QueryWithStatus & Readonly<{ isAlone: boolean }>) | null {
   if (events.length < EVENT_HEADER_BYTES) return null;
   const first = parseEventHeader(events);
-  if (!isGtidEvent(first.type) || first.size + EVENT_HEADER_BYTES > events.length) return null;
-  const second = parseEventHeader(events, first.size);
-  if (second.type !== EVENT_TYPE.QUERY || first.size + second.size !== events.length) return null;
-  const query = events.subarray(first.size);
-  const { sql, database } = parseQuery(query);
-  return { sql, schema: database, changedDictionary: hasDdlXid(query) };
+  if (!isGtidEvent(first.type)) return null;
+  for (let at = first.size; at + EVENT_HEADER_BYTES <= events.length; ) {
+    const { type, size } = parseEventHeader(events, at);
+    if (type === EVENT_TYPE.QUERY && at + size >= events.length) {
+      const query = readQueryWithStatus(events.subarray(at, at + size - EVENT_CRC_BYTES));
+      return { ...query, isAlone: at === first.size && at + size === events.length };
+    }
+    if (!CONTEXT_EVENTS.has(type) || size < EVENT_HEADER_BYTES) return null;
+    at += size;
+  }
+  return null;
 }
 
 /** A transaction that cannot be parsed is ignored, because an error here would stop every node. */
@@ -55,9 +78,19 @@ function readable<T>(read: () => T): T | null {
   }
 }
 
-function afterChange(disabled: DisabledEvents, change: EventChange): DisabledEvents {
+/** Two entries name the same event if `identity` returns the same for both. */
+function afterChange(
+  disabled: DisabledEvents,
+  change: EventChange,
+  keyOf: (event: EventName) => string,
+  identity: (key: string) => string,
+): DisabledEvents {
   // A name this long means that the statement was misread. Every node would store it for ever.
   if (namesIn(change).some((name) => name.length > NAME_CHARS_MAX)) return disabled;
+  const without = (list: DisabledEvents, event: EventName): DisabledEvents => {
+    const wanted = identity(keyOf(event));
+    return withoutAny(list, (key) => identity(key) === wanted);
+  };
   switch (change.kind) {
     case 'set':
       if (change.enabled === null) return disabled;
@@ -65,17 +98,14 @@ function afterChange(disabled: DisabledEvents, change: EventChange): DisabledEve
         ? without(disabled, change)
         : [...without(disabled, change), keyOf(change)].slice(-DISABLED_EVENTS_MAX);
     case 'rename': {
-      const kept = without(without(disabled, change.from), change.to);
-      return disabled.includes(keyOf(change.from)) ? [...kept, keyOf(change.to)] : kept;
+      const others = without(disabled, change.from);
+      const kept = without(others, change.to);
+      return others === disabled ? kept : [...kept, keyOf(change.to)];
     }
     case 'drop':
       return without(disabled, change);
-    case 'dropSchema': {
-      const prefix = `${quoted(change.schema)}.`;
-      return disabled.some((key) => key.startsWith(prefix))
-        ? disabled.filter((key) => !key.startsWith(prefix))
-        : disabled;
-    }
+    case 'dropSchema':
+      return withoutAny(disabled, (key) => key.startsWith(`${quotedName(change.schema)}.`));
     default:
       return change satisfies never;
   }
@@ -87,12 +117,7 @@ function namesIn(change: EventChange): readonly string[] {
   return events.flatMap(({ schema, name }) => [schema, name]);
 }
 
-function without(disabled: DisabledEvents, event: EventName): DisabledEvents {
-  const key = keyOf(event);
-  return disabled.includes(key) ? disabled.filter((each) => each !== key) : disabled;
+/** Returns the same list if no entry matches. */
+function withoutAny(disabled: DisabledEvents, matches: (key: string) => boolean): DisabledEvents {
+  return disabled.some(matches) ? disabled.filter((key) => !matches(key)) : disabled;
 }
-
-/** Event names are case-insensitive, and schema names are not. */
-const keyOf = ({ schema, name }: EventName): string => `${quoted(schema)}.${quoted(name.toLowerCase())}`;
-
-const quoted = (name: string): string => `\`${name.replaceAll('`', '``')}\``;

@@ -2,6 +2,9 @@
  * Reads from a statement what it does to the events of the event scheduler. A replica marks every event as
  * REPLICA_SIDE_DISABLED, whatever its state on the source, so only the statements carry that state.
  */
+import type { QueryWithStatus } from './query-status.ts';
+import { type Token, tokensOfQuery } from './statement-tokens.ts';
+
 export type EventChange =
   /** The event was created or altered. `enabled` is null if its state stays as it was. */
   | Readonly<{ kind: 'set'; schema: string; name: string; enabled: boolean | null }>
@@ -14,37 +17,56 @@ export type EventName = Readonly<{ schema: string; name: string }>;
 /** The replicated state lists at most this many disabled events. The next master enables any older ones. */
 export const DISABLED_EVENTS_MAX = 4096;
 
-type Token = Readonly<{ kind: 'word' | 'name' | 'text' | 'sign'; text: string }>;
+/** Returns nothing for a statement that is not about events. */
+export function eventChangesOf(query: QueryWithStatus): readonly EventChange[] {
+  const changes = new StatementReader(tokensOfQuery(query), query.schema).read(query.hasDdlXid);
+  // With lower_case_table_names, a statement may spell a schema in another case than the data dictionary does.
+  const stored = (schema: string): string =>
+    query.updatedSchemas.find((each) => each === schema) ??
+    query.updatedSchemas.find((each) => each.toLowerCase() === schema.toLowerCase()) ??
+    schema;
+  const resolved = <T extends Readonly<{ schema: string }>>(named: T): T => ({
+    ...named,
+    schema: stored(named.schema),
+  });
+  return changes.map((change) =>
+    change.kind === 'rename' ? { ...change, from: resolved(change.from), to: resolved(change.to) } : resolved(change),
+  );
+}
 
-/** The part that matters is never this long. The event's body comes after it, and is not read. */
-const TOKENS_MAX = 10_000;
-/**
- * A cheap test that rules most statements out. Each comment can match in one way only, because with a choice, forty
- * comments would make every node backtrack for ever.
- */
-const MAY_CONCERN_EVENTS = /^(?:\s|\/\*[^*]*\*+(?:[^/*][^*]*\*+)*\/)*(?:\/\*!\d*\s*)?(?:CREATE|ALTER|DROP)\b/i;
+/** The entry of an event in the list of disabled events. */
+export const eventKey = ({ schema, name }: EventName): string => `${quotedName(schema)}.${quotedName(name)}`;
 
-/**
- * Returns nothing for a statement that is not about events. `schema` is the session's default schema, or ''.
- * `changedDictionary` is false for a CREATE EVENT IF NOT EXISTS that found the event, which MySQL logs all the same.
- */
-export function eventChangesOf(statement: string, schema: string, changedDictionary = true): readonly EventChange[] {
-  if (!MAY_CONCERN_EVENTS.test(statement)) return [];
-  return new StatementReader(statement, schema).read(changedDictionary);
+export const quotedName = (name: string): string => `\`${name.replaceAll('`', '``')}\``;
+
+/** The letters that utf8mb3_general_ci compares without case and accents lie in these ranges. */
+const FOLDED = /[a-z\u00b5-\u05ff\u1e00-\u1fff\u2170-\u217f\u24d0-\u24e9\uff41-\uff5a]/g;
+const IRREGULAR: Readonly<Record<string, string>> = { ß: 'S', ϲ: 'Σ', й: 'Й', Й: 'Й' };
+
+/** Returns the same text for all entries that name one event. MySQL compares events' names in utf8mb3_general_ci. */
+export function identityOf(key: string): string {
+  const schema = /^`(?:[^`]|``)*`\./.exec(key)?.[0] ?? '';
+  const name = key.slice(schema.length);
+  if (/^[ -~]*$/.test(name)) return schema + name.toUpperCase();
+  const folded = name.replace(FOLDED, (letter) => {
+    const bare = letter.normalize('NFD').charAt(0);
+    return IRREGULAR[letter] ?? (bare.toUpperCase().length === 1 ? bare.toUpperCase() : bare);
+  });
+  return schema + folded;
 }
 
 class StatementReader {
   readonly #tokens: Iterator<Token>;
   readonly #schema: string;
   #next: Token | null;
-  #taken = 0;
 
-  constructor(statement: string, schema: string) {
-    this.#tokens = tokensOf(statement);
+  constructor(tokens: Iterator<Token>, schema: string) {
+    this.#tokens = tokens;
     this.#schema = schema;
     this.#next = this.#following();
   }
 
+  /** `changedDictionary` is false for a CREATE EVENT IF NOT EXISTS that found the event. */
   read(changedDictionary: boolean): readonly EventChange[] {
     if (this.#skip('DROP')) return this.#drop();
     const creates = this.#skip('CREATE');
@@ -142,11 +164,25 @@ class StatementReader {
   }
 
   #following(): Token | null {
-    this.#taken += 1;
-    if (this.#taken > TOKENS_MAX) return null;
     const { value, done } = this.#tokens.next();
     return done ? null : value;
   }
+}
+
+/*
+ * The rest of this file is how a log before version 3 reads a statement. It knows neither the character set nor the
+ * sql_mode, and misreads some statements. It must not change, because all builds have to reach the same state from the
+ * same log (L2 in docs/SAFETY.md).
+ */
+
+const TOKENS_MAX = 10_000;
+/** Each comment can match in one way only, because with a choice, forty comments would backtrack for ever. */
+const MAY_CONCERN_EVENTS = /^(?:\s|\/\*[^*]*\*+(?:[^/*][^*]*\*+)*\/)*(?:\/\*!\d*\s*)?(?:CREATE|ALTER|DROP)\b/i;
+
+export function eventChangesBeforeVersion3({ statement, schema, hasDdlXid }: QueryWithStatus): readonly EventChange[] {
+  const sql = statement.toString();
+  if (!MAY_CONCERN_EVENTS.test(sql)) return [];
+  return new StatementReader(tokensOf(sql).take(TOKENS_MAX), schema).read(hasDdlXid);
 }
 
 /**

@@ -1,52 +1,84 @@
-/** Reads the status variables of a query event, which lie between its fixed fields and its default schema. */
+/** Reads a query event with its status variables, which lie between its fixed fields and its default schema. */
 import { ByteReader } from '../byte-reader.ts';
 import { EVENT_HEADER_BYTES } from './binlog-event.ts';
 
-/** The thread id, the execution time, the length of the schema's name and the error code. */
-const FIXED_FIELD_BYTES = 11;
-
-const CODE = { TIME_ZONE: 5, CATALOG: 6, INVOKER: 11, UPDATED_SCHEMAS: 12, DDL_XID: 17 } as const;
-/** The size in bytes, by code, of the variables that have a fixed one and can come before DDL_XID. */
-const FIXED_BYTES: Readonly<Record<number, number>> = { 0: 4, 1: 8, 3: 4, 4: 6, 7: 2, 8: 2, 9: 8, 10: 4, 13: 3, 16: 1 };
+const CODE = {
+  SQL_MODE: 1,
+  CHARSET: 4,
+  TIME_ZONE: 5,
+  CATALOG: 6,
+  INVOKER: 11,
+  UPDATED_SCHEMAS: 12,
+  DDL_XID: 17,
+} as const;
+/** The size in bytes, by code, of the other variables that have a fixed one and can come before DDL_XID. */
+const FIXED_BYTES: Readonly<Record<number, number>> = { 0: 4, 3: 4, 7: 2, 8: 2, 9: 8, 10: 4, 13: 3, 16: 1 };
 /** As the number of updated schemas, this means that their names are left out. */
 const TOO_MANY_SCHEMAS = 254;
 
+export type QueryStatus = {
+  /** The session's sql_mode as MySQL's bit mask. */
+  sqlMode: bigint;
+  /** The id of a collation of character_set_client, in which the statement is written. */
+  clientCollation: number;
+  /** The schemas that the statement changed, as the data dictionary spells them. */
+  updatedSchemas: string[];
+  /**
+   * The statement committed a change of the data dictionary, which MySQL logs with an XID. A CREATE … IF NOT EXISTS
+   * that found its object is logged without one.
+   */
+  hasDdlXid: boolean;
+};
+
+export type QueryWithStatus = Readonly<QueryStatus & { schema: string; statement: Buffer }>;
+
 /**
- * Whether the statement committed a change of the data dictionary, which MySQL logs with an XID. A CREATE … IF NOT
- * EXISTS that found its object is logged without one.
- * @throws PhxError if the event is truncated
+ * `event` lacks its checksum, and may lack the end of its statement too.
+ * @throws PhxError if it ends before the statement begins
  */
-export function hasDdlXid(event: Uint8Array): boolean {
+export function readQueryWithStatus(event: Uint8Array): QueryWithStatus {
   const body = new ByteReader(event, 'query event');
-  body.skip(EVENT_HEADER_BYTES + FIXED_FIELD_BYTES);
-  const status = new ByteReader(body.bytes(body.u16()), 'status variables');
-  while (status.remaining > 0) {
-    const code = status.u8();
-    if (code === CODE.DDL_XID) return true;
-    if (!skipValue(status, code)) return false;
-  }
-  return false;
+  body.skip(EVENT_HEADER_BYTES + 8); // The thread id and the execution time follow the header.
+  const schemaBytes = body.u8();
+  body.skip(2); // This is the error code.
+  const variables = new ByteReader(body.bytes(body.u16()), 'status variables');
+  const status: QueryStatus = { sqlMode: 0n, clientCollation: 0, updatedSchemas: [], hasDdlXid: false };
+  while (variables.remaining > 0 && readVariable(variables, status));
+  const schema = body.text(schemaBytes);
+  body.skip(1);
+  return { ...status, schema, statement: body.bytes(body.remaining) };
 }
 
-/** Returns false for an unknown code. MySQL writes the codes that it added later after DDL_XID. */
-function skipValue(status: ByteReader, code: number): boolean {
+/** Returns false at DDL_XID and at an unknown code. MySQL writes the codes that it added later after DDL_XID. */
+function readVariable(variables: ByteReader, status: QueryStatus): boolean {
+  const code = variables.u8();
   switch (code) {
+    case CODE.SQL_MODE:
+      status.sqlMode = variables.u64big();
+      return true;
+    case CODE.CHARSET:
+      status.clientCollation = variables.u16();
+      variables.skip(4);
+      return true;
     case CODE.TIME_ZONE:
     case CODE.CATALOG:
-      status.skip(status.u8());
+      variables.skip(variables.u8());
       return true;
     case CODE.INVOKER:
-      status.skip(status.u8());
-      status.skip(status.u8());
+      variables.skip(variables.u8());
+      variables.skip(variables.u8());
       return true;
     case CODE.UPDATED_SCHEMAS: {
-      const count = status.u8();
-      for (let left = count === TOO_MANY_SCHEMAS ? 0 : count; left > 0; ) if (status.u8() === 0) left -= 1;
+      const count = variables.u8();
+      status.updatedSchemas = Array.from({ length: count === TOO_MANY_SCHEMAS ? 0 : count }, () => variables.cstring());
       return true;
     }
+    case CODE.DDL_XID:
+      status.hasDdlXid = true;
+      return false;
     default: {
       const bytes = FIXED_BYTES[code];
-      if (bytes !== undefined) status.skip(bytes);
+      if (bytes !== undefined) variables.skip(bytes);
       return bytes !== undefined;
     }
   }

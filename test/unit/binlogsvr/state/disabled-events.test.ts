@@ -1,6 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
-import { afterTransaction, type DisabledEvents } from '../../../../binlogsvr/state/disabled-events.ts';
+import {
+  afterDefinition,
+  afterTransaction as afterDefinitionBeforeVersion3,
+  type DisabledEvents,
+} from '../../../../binlogsvr/state/disabled-events.ts';
 import { EVENT_TYPE, encodeEvent } from '../../../../mysql/binlog/binlog-event.ts';
 import { DISABLED_EVENTS_MAX } from '../../../../mysql/binlog/event-statement.ts';
 
@@ -22,12 +26,15 @@ function definition(sql: string, status: Buffer = WITH_XID): Buffer {
   return Buffer.concat([gtid, encodeEvent({ type: EVENT_TYPE.QUERY, serverId: 1, timestamp: 0, body })]);
 }
 
-const following = (...statements: string[]): DisabledEvents =>
-  statements.reduce<DisabledEvents>((disabled, sql) => afterTransaction(disabled, definition(sql)), []);
-
 const EVERY = 'ON SCHEDULE EVERY 1 DAY';
 
-describe('disabled events, by the log', () => {
+describe.each([
+  ['from', afterDefinition],
+  ['before', afterDefinitionBeforeVersion3],
+])('disabled events, %s log version 3', (_, afterTransaction) => {
+  const following = (...statements: string[]): DisabledEvents =>
+    statements.reduce<DisabledEvents>((disabled, sql) => afterTransaction(disabled, definition(sql)), []);
+
   test.each([
     [[`CREATE EVENT e ${EVERY} DO SELECT 1`], []],
     [[`CREATE EVENT e ${EVERY} DISABLE DO SELECT 1`], ['`d`.`e`']],
@@ -82,5 +89,29 @@ describe('disabled events, by the log', () => {
       definition('x').subarray(0, 70),
     ])
       expect(afterTransaction(disabled, bytes)).toBe(disabled);
+  });
+});
+
+describe('only from log version 3 on, the list follows a statement', () => {
+  const disable = definition(`ALTER EVENT e DISABLE DO ${'DO 1; '.repeat(20)}`);
+  const gtidBytes = disable.readUInt32LE(9);
+  const userVariable = encodeEvent({ type: 14, serverId: 1, timestamp: 0, body: Buffer.from('\x01\0\0\0t\x01') });
+
+  test.each([
+    [
+      'that comes after a user variable',
+      Buffer.concat([disable.subarray(0, gtidBytes), userVariable, disable.subarray(gtidBytes)]),
+    ],
+    ['whose end is in a later chunk', disable.subarray(0, -50)],
+  ])('%s', (_, events) => {
+    expect(afterDefinition([], events)).toEqual(['`d`.`e`']);
+    expect(afterDefinitionBeforeVersion3([], events)).toEqual([]);
+  });
+
+  test('that spells the name without its accents', () => {
+    expect(afterDefinition(['`d`.`café`'], definition('ALTER EVENT CAFE ENABLE'))).toEqual([]);
+    expect(afterDefinitionBeforeVersion3(['`d`.`café`'], definition('ALTER EVENT CAFE ENABLE'))).toEqual([
+      '`d`.`café`',
+    ]);
   });
 });

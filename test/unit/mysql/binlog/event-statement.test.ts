@@ -1,9 +1,29 @@
 import { describe, expect, test } from 'vitest';
-import { eventChangesOf } from '../../../../mysql/binlog/event-statement.ts';
+import { Prng } from '../../../../base/prng.ts';
+import {
+  eventChangesBeforeVersion3,
+  eventChangesOf as eventChangesNow,
+} from '../../../../mysql/binlog/event-statement.ts';
+import type { QueryWithStatus } from '../../../../mysql/binlog/query-status.ts';
+
+const query = (sql: string | Buffer, more: Partial<QueryWithStatus> = {}): QueryWithStatus => ({
+  statement: Buffer.from(sql),
+  schema: 'd',
+  sqlMode: 0n,
+  clientCollation: 255,
+  updatedSchemas: [],
+  hasDdlXid: true,
+  ...more,
+});
 
 const set = (name: string, enabled: boolean | null, schema = 'd') => ({ kind: 'set', schema, name, enabled });
 
-describe('statements about events', () => {
+describe.each([
+  ['from', eventChangesNow],
+  ['before', eventChangesBeforeVersion3],
+])('statements about events, %s log version 3', (_, read) => {
+  const eventChangesOf = (sql: string, schema: string) => read(query(sql, { schema }));
+
   test('many comments before something else cost nothing: each node reads them, and again after a restart', () => {
     expect(eventChangesOf(`${'/**/'.repeat(5_000)}ANALYZE TABLE t`, 'd')).toEqual([]);
     // Misread: a comment that is none here, and quotes without an end.
@@ -65,4 +85,36 @@ describe('statements about events', () => {
   ])('nothing is about an event in: %s', (statement) => {
     expect(eventChangesOf(statement, 'd')).toEqual([]);
   });
+});
+
+const AT = 'CREATE EVENT e ON SCHEDULE AT';
+describe('a statement that a log before version 3 misreads, and must go on misreading', () => {
+  test.each([
+    [query('-- why\nALTER EVENT e DISABLE'), [set('e', false)], []],
+    [query(`${AT} @do DISABLE DO DO 1`), [set('e', false)], [set('e', true)]],
+    [query('ALTER EVENT e ON SCHEDULE AT @enable'), [set('e', null)], [set('e', true)]],
+    [query('ALTER DEFINER = root@127.0.0.1 EVENT e DISABLE'), [set('e', false)], []],
+    [query(`${AT} 20370101000000.0DISABLE DO DO 1`), [set('e', false)], [set('e', true)]],
+    [query(`${AT} f('\\') DISABLE DO DO 1`, { sqlMode: 1n << 20n }), [set('e', false)], [set('e', true)]],
+    [query('ALTER EVENT "a""b" DISABLE', { sqlMode: 4n }), [set('a"b', false)], [set('a""b', false)]],
+    [query('ALTER EVENT D.e DISABLE', { updatedSchemas: ['d'] }), [set('e', false)], [set('e', false, 'D')]],
+    [
+      query(Buffer.from('ALTER EVENT é DISABLE', 'latin1'), { clientCollation: 8 }),
+      [set('é', false)],
+      [set('\ufffd', false)],
+    ],
+  ])('number %#', (logged, changes, misread) => {
+    expect(eventChangesNow(logged)).toEqual(changes);
+    expect(eventChangesBeforeVersion3(logged)).toEqual(misread);
+  });
+});
+
+test('no statement makes the reader fail, in any character set', () => {
+  const random = new Prng(1);
+  const pieces = ['ALTER ', 'EVENT ', 'RENAME TO ', 'DO', 'e', '/*!', '/*', '*/', '--', ...'`"\'\\@.(#\n\x95\xff\0'];
+  for (let round = 0; round < 5_000; round += 1) {
+    const sql = Array.from({ length: random.below(12) }, () => pieces[random.below(pieces.length)]).join('');
+    const more = { clientCollation: random.below(256), sqlMode: BigInt(random.below(1 << 21)) };
+    expect(eventChangesNow(query(Buffer.from(`ALTER EVENT ${sql}`, 'latin1'), more)).length).toBeLessThan(3);
+  }
 });

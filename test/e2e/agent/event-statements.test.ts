@@ -1,0 +1,106 @@
+// Compares the list of disabled events, as the log derives it from the binlog, with the state on a real mysqld.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Connection, createConnection } from 'mysql2/promise';
+import { expect, test } from 'vitest';
+import { Prng } from '../../../base/prng.ts';
+import { afterDefinition, type DisabledEvents } from '../../../binlogsvr/state/disabled-events.ts';
+import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
+import { eventKey, identityOf, quotedName } from '../../../mysql/binlog/event-statement.ts';
+import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
+import { count } from '../../support/tier.ts';
+import { randomEventCase, SCHEMAS, VARIABLES_SQL } from './event-generator.ts';
+
+const SEED = Number(process.env['PHXSQL_EVENT_SEED'] ?? 1);
+const STATEMENTS = count(10_000, 600);
+const CREATE_SCHEMAS = SCHEMAS.map((name) => `CREATE DATABASE IF NOT EXISTS ${quotedName(name)}`).join('; ');
+
+async function writableMysqld(lowerCase: number): Promise<TestMysqld> {
+  const server = await startTestMysqld({ settings: { lower_case_table_names: lowerCase } });
+  await server.query(`SET GLOBAL rpl_semi_sync_source_enabled = OFF, read_only = OFF, offline_mode = OFF,
+    sync_binlog = 0, innodb_flush_log_at_trx_commit = 2`);
+  return server;
+}
+
+/** Returns a function that gives the transactions that were logged since its last call. */
+function followBinlog({ datadir }: TestMysqld): () => readonly Buffer[] {
+  const file = join(datadir, readFileSync(join(datadir, 'binlog.index'), 'utf8').trim().split('\n').at(-1) as string);
+  const scanner = new BinlogFileScanner();
+  let read = 0;
+  return () => {
+    const bytes = readFileSync(file);
+    const starts = [...scanner.push(bytes.subarray(read))].map(({ startOffset }) => startOffset);
+    read = bytes.length;
+    return starts.map((start, i) => bytes.subarray(start, starts[i + 1]));
+  };
+}
+
+test.each([0, 1])('random statements disable the same events, with lower_case_table_names = %i', async (lowerCase) => {
+  await using server = await writableMysqld(lowerCase);
+  await using connections = new AsyncDisposableStack();
+  const sessions = new Map<string, Connection>();
+  const sessionIn = async (charset: string): Promise<Connection> => {
+    const session = sessions.get(charset) ?? (await createConnection({ ...server.connectionOptions(), charset }));
+    if (!sessions.has(charset)) connections.defer(() => session.end());
+    sessions.set(charset, session);
+    return session;
+  };
+  const newTransactions = followBinlog(server);
+  const random = new Prng(SEED * 2 + lowerCase);
+  let disabled: DisabledEvents = [];
+  let changes = 0;
+  await server.query(CREATE_SCHEMAS);
+  for (let i = 0; i < STATEMENTS; i += 1) {
+    const generated = randomEventCase(random);
+    const session = await sessionIn(generated.charset);
+    await session.query(`SET sql_mode = '${generated.sqlMode}'; USE shop; ${VARIABLES_SQL}`);
+    try {
+      for (const statement of [...generated.setup, generated.statement]) await session.query(statement);
+    } catch (error) {
+      if ((error as { sqlState?: string }).sqlState === undefined) throw error;
+    }
+    const rows = await server.query<{ schema: string; name: string }>(
+      "SELECT EVENT_SCHEMA AS `schema`, EVENT_NAME AS name FROM information_schema.EVENTS WHERE STATUS <> 'ENABLED'",
+    );
+    const before = disabled;
+    disabled = newTransactions().reduce(afterDefinition, disabled);
+    if (disabled !== before) changes += 1;
+    expect(disabled.map(identityOf).sort(), `seed ${SEED}, statement ${i}: ${JSON.stringify(generated)}`).toEqual(
+      rows.map(eventKey).map(identityOf).sort(),
+    );
+    if (/DATABASE|SCHEMA/.test(JSON.stringify(generated))) await server.query(CREATE_SCHEMAS);
+  }
+  expect(changes).toBeGreaterThan(STATEMENTS / 20);
+});
+
+test('letters that MySQL takes for the same in the name of an event are the same for the log', async () => {
+  await using server = await writableMysqld(0);
+  const rows = await server.query<{ letter: number; weight: string }>(`SET cte_max_recursion_depth = 65536;
+    WITH RECURSIVE letters (letter) AS (SELECT 1 UNION ALL SELECT letter + 1 FROM letters WHERE letter < 65535)
+    SELECT letter, HEX(WEIGHT_STRING(CONVERT(CHAR(letter USING ucs2) USING utf8mb3) COLLATE utf8mb3_general_ci)) AS weight
+    FROM letters WHERE letter NOT BETWEEN 0xD800 AND 0xDFFF`);
+  const identity = (code: number): string => identityOf(eventKey({ schema: 's', name: String.fromCharCode(code) }));
+  const letters = rows.map(({ letter, weight }) => ({ letter: Number(letter), weight: Number.parseInt(weight, 16) }));
+  expect(letters.filter(({ letter, weight }) => identity(letter) !== identity(weight))).toEqual([]);
+  // The reverse holds for the alphabets of today. MySQL keeps some rare letters apart that Unicode has paired since.
+  const isCommon = (code: number): boolean =>
+    code < 0x180 || (code >= 0x388 && code < 0x3cf) || (code >= 0x400 && code < 0x460);
+  const common = letters.filter(({ letter }) => isCommon(letter));
+  expect(new Set(common.map(({ letter }) => identity(letter))).size).toBe(
+    new Set(common.map(({ weight }) => weight)).size,
+  );
+});
+
+test("the lock under which a master sets the events' states keeps out other sessions' ALTER EVENT", async () => {
+  await using server = await writableMysqld(0);
+  await server.query('CREATE DATABASE d; CREATE EVENT d.e ON SCHEDULE EVERY 1 DAY DO DO 1');
+  const keeper = await createConnection(server.connectionOptions());
+  await keeper.query('LOCK INSTANCE FOR BACKUP');
+  await expect(server.query('SET lock_wait_timeout = 1; ALTER EVENT d.e DISABLE')).rejects.toMatchObject({
+    errno: 1205,
+  });
+  await keeper.query('ALTER EVENT d.e ENABLE');
+  await keeper.end();
+  await server.query('ALTER EVENT d.e DISABLE');
+});
