@@ -13,6 +13,7 @@ import { dyingWithUs, runCommand } from '../../base/system/run-command.ts';
 import { decodeText, parsePassword } from '../../base/text/secret-text.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
 import { renderMyCnf, type UserSettings } from '../mysqld/my-cnf.ts';
+import { type Row, sqlErrno } from '../mysqld/mysqld-admin.ts';
 import { mysqldCommand, mysqldEnv } from '../mysqld/mysqld-command.ts';
 import type { MysqldHost, MysqldProcess } from '../mysqld/mysqld-host.ts';
 import type {
@@ -26,6 +27,7 @@ import type {
 import { ignoredSettings } from '../mysqld/persisted-settings.ts';
 import { NO_SERVER_SETTINGS, type ServerSettings } from '../mysqld/server-objects.ts';
 import { placeholderFor } from '../tasks/binlog-numbers.ts';
+import { OVERDUE_SQL } from '../tasks/event-states.ts';
 import { readBinlogFile, readBinlogIndex } from './datadir/binlog-files.ts';
 import { cut, finishCut, readRemoved } from './datadir/binlog-truncator.ts';
 import { initialiseDatadir } from './datadir/datadir.ts';
@@ -50,6 +52,7 @@ const PROBE_BLOCK_BYTES = 4096;
 const START_BYTES_MIN = 64 * 1024 * 1024;
 /** An empty data directory opens in a second or two, but a large buffer pool takes longer. */
 const TRIAL_MS_MAX = 120_000;
+const EVENTS_MS_MAX = 5_000;
 
 export type LocalMysqldOptions = Readonly<{
   self: NodeAddress;
@@ -225,6 +228,14 @@ export class LocalMysqld implements MysqldServer {
     if (placeholder !== null) await writeFile(join(datadir, placeholder), '');
     const { file, args } = mysqldCommand(mysqlInstall, myCnf);
     return host.start({ file, args, cwd: datadir, logFile: outputLog });
+  }
+
+  async overdueEvents(): Promise<readonly Row[]> {
+    const [rows = []] = await this.admin.work([OVERDUE_SQL], EVENTS_MS_MAX).catch((error: unknown) => {
+      if (sqlErrno(error) === null) throw error;
+      return []; // A server that cannot list its events must still be able to become master.
+    });
+    return rows;
   }
 
   unwanted(): Promise<boolean> {

@@ -300,6 +300,10 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     }
   }
 
+  ownConnection(): AdminConnection {
+    return new AdminConnection(this.#login, this.#clock);
+  }
+
   async canLogIn(deadlineMs: number): Promise<boolean> {
     const lane = new AdminConnection(this.#login, this.#clock);
     try {

@@ -93,6 +93,8 @@ export interface MysqldAdmin {
   work(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]>;
   /** Runs background statements on their own connection. Rejects with BUSY while the previous ones are running. */
   runInBackground(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]>;
+  /** Returns a further connection, for a lock that must end with it. It logs in at its first statement. */
+  ownConnection?(): Readonly<{ run: MysqldAdmin['work']; destroy(): void }>;
   /** Whether somebody new can log in, within `deadlineMs`. */
   canLogIn(deadlineMs: number): Promise<boolean>;
   /** Lists the sessions whose commits wait, for the journal. */

@@ -3,7 +3,7 @@
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { BinlogIndex } from '../recovery/binlog-index.ts';
 import type { CutPlan } from '../recovery/binlog-truncation.ts';
-import type { MysqldAdmin } from './mysqld-admin.ts';
+import type { MysqldAdmin, Row } from './mysqld-admin.ts';
 import type { MysqldExit, MysqldProcess } from './mysqld-host.ts';
 
 /** The binlog files on disk. They are truncated or discarded only while no mysqld runs. */
@@ -140,6 +140,9 @@ export interface MysqldServer {
 
   /** Records that something was written without going through the log, for as long as that data exists. */
   unlogged?: Readonly<{ file: string; read: () => Promise<string>; write: (found: string) => Promise<void> }>;
+
+  /** Returns the rows of OVERDUE_SQL (tasks/event-states.ts). Absent: this server has no scheduled events. */
+  overdueEvents?(): Promise<readonly Row[]>;
 
   /** Whether an operator has asked for this data to be replaced (`phxsql node restart --new-data`). */
   unwanted?(): Promise<boolean>;

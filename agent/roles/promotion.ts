@@ -11,6 +11,7 @@ import { DETACH_STATEMENTS, FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica
 import { asUnsafe } from '../recovery/recovery.ts';
 import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
 import { closeBatchHoles } from '../tasks/batched-apply.ts';
+import { overdueStates, setEventStates } from '../tasks/event-states.ts';
 import { probeOf } from './demotion.ts';
 import { beginPromotionStatements } from './logging-replica.ts';
 import { xaDifference, xaUnlogged } from './xa.ts';
@@ -148,12 +149,14 @@ export async function openForWrites(context: AgentContext, epoch: number, signal
 async function open({ admin, server, options, watch, log }: AgentContext): Promise<void> {
   const { writes, clients } = openStatements(watch.standby, server.startup?.masterSettings);
   const missing = await missingAccounts(server);
-  if (missing.length === 0) {
+  const overdue = watch.standby ? [] : overdueStates((await server.overdueEvents?.()) ?? []);
+  if (missing.length === 0 && overdue.length === 0) {
     await admin.work([...writes, ...clients], STATEMENT_MS_MAX);
     return;
   }
   await admin.work(writes, STATEMENT_MS_MAX);
-  await makeAccounts(server, missing, options.security, log);
+  if (missing.length > 0) await makeAccounts(server, missing, options.security, log);
+  await setEventStates(overdue, (statements) => admin.work(statements, STATEMENT_MS_MAX), log);
   await admin.work(clients, STATEMENT_MS_MAX);
 }
 

@@ -15,6 +15,7 @@ import { asUnsafe } from '../recovery/recovery.ts';
 import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
 import { probeOf } from '../roles/demotion.ts';
 import { openStatements } from '../roles/promotion.ts';
+import { EVENTS_SQL, overdueStates, type RunStatements, setEventStates, statesToLog } from '../tasks/event-states.ts';
 import { encodeSource, type Source, sourceIn, sourceName } from './source.ts';
 import {
   connectStatements,
@@ -167,6 +168,7 @@ export class SourceFollower {
       const resealed = encodeSource({ ...source, sealedPassword: host.seal(password) });
       return accepted(await options.client.keepSource?.(this.#seen, resealed, STATEMENT_MS_MAX));
     }
+    if (this.#channel === null) await this.#logDisabledEvents(signal);
     if ((await host.fromLog()) === null) await host.noteFromLog(probe.gtidExecuted);
     this.#address = (this.#address + skip) % source.addresses.length;
     const address = source.addresses[this.#address] as Source['addresses'][number];
@@ -174,6 +176,18 @@ export class SourceFollower {
     await this.#run(connectStatements(source, address, password, this.#channel !== null), STOP_MS_MAX, signal);
     this.#connectedTo = this.#seen;
     log.info('connecting to the source', { address: addressText(address) });
+  }
+
+  /**
+   * The log must learn which events were disabled when the source was copied, before the source alters one of them and
+   * the applier overwrites its state.
+   */
+  async #logDisabledEvents(signal: AbortSignal): Promise<void> {
+    const { log, views } = this.#context;
+    const run: RunStatements = (statements) => this.#run(statements, STATEMENT_MS_MAX, signal);
+    const [rows = []] = await run([EVENTS_SQL]);
+    const unlisted = statesToLog(rows, views.view?.disabledEvents ?? []).filter(({ state }) => state === 'DISABLE');
+    await setEventStates(unlisted, run, log);
   }
 
   /** Repairs the accounts before the log records the promotion, so that any later master finds them in order. */
@@ -192,7 +206,9 @@ export class SourceFollower {
     const context = this.#context;
     const { log, server, views, watch } = context;
     const { writes, clients } = openStatements(false, server.startup?.masterSettings);
-    await this.#run([...writes, ...clients], STATEMENT_MS_MAX, signal).catch(asUnsafe('open mysqld for writes'));
+    const run: RunStatements = (statements) => this.#run(statements, STATEMENT_MS_MAX, signal);
+    await setEventStates(overdueStates((await server.overdueEvents?.()) ?? []), run, log);
+    await run([...writes, ...clients]).catch(asUnsafe('open mysqld for writes'));
     this.#isOpen = true;
     log.event('role', 'the standby cluster accepts writes now', {});
     void views.push();

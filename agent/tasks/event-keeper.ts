@@ -3,17 +3,16 @@
  *
  * A new master first gives each event the state that the replicated log has for it. From then on its MySQL is the
  * authority, and the log is corrected wherever it disagrees. That happens when MySQL disables an event whose schedule
- * has ended, which it does not log, or when a statement spelled a name in another case or character set.
+ * has ended, which it does not log.
  */
-import { PhxError, reasonOf } from '../../base/errors.ts';
 import { DISABLED_EVENTS_MAX } from '../../mysql/binlog/event-statement.ts';
 import { openEpoch, type TaskContext } from '../context.ts';
+import type { Row } from '../mysqld/mysqld-admin.ts';
 import {
   EVENTS_SQL,
   type EventState,
-  eventStatements,
-  RESET_SESSION,
-  showEvent,
+  type RunStatements,
+  setEventStates,
   statesToLog,
   statesToRestore,
 } from './event-states.ts';
@@ -22,6 +21,14 @@ import {
 const STATEMENT_MS_MAX = 5_000;
 const AGAIN_MS = 1_000;
 const COMPARE_EVERY_MS = 10_000;
+/** This lock keeps other sessions' DDL out, and lets the holder's own through. It waits for DDL that has begun. */
+const LOCK = [
+  'SET SESSION lock_wait_timeout = 1',
+  'LOCK INSTANCE FOR BACKUP',
+  'SET SESSION lock_wait_timeout = DEFAULT',
+];
+
+type Choice = (rows: readonly Row[], disabled: readonly string[]) => readonly EventState[];
 
 export class EventKeeper {
   readonly #context: TaskContext;
@@ -29,11 +36,17 @@ export class EventKeeper {
   #restoredIn = 0;
   #restoreDue = Number.NEGATIVE_INFINITY;
   #compareDue = Number.NEGATIVE_INFINITY;
-  /** In how many comparisons in a row the log has had the wrong state of an event. */
-  #disagreements = new Map<string, number>();
+  /** The disagreements that the last comparison tried to correct. */
+  #corrected: ReadonlySet<string> = new Set();
 
   constructor(context: TaskContext) {
     this.#context = context;
+  }
+
+  get warning(): string {
+    return openEpoch(this.#context) !== 0 && isFull(this.#context.views.view?.disabledEvents ?? [])
+      ? `The cluster remembers only ${DISABLED_EVENTS_MAX} disabled events, and the next master would enable older ones. Drop those that you do not need.`
+      : '';
   }
 
   /** The work that is due now, or null. */
@@ -47,50 +60,51 @@ export class EventKeeper {
   }
 
   async #restore(epoch: number): Promise<void> {
-    const { admin, clock, log, views } = this.#context;
+    const { clock, log } = this.#context;
     this.#restoreDue = clock.now() + AGAIN_MS;
-    const [rows = []] = await admin.runInBackground([EVENTS_SQL], STATEMENT_MS_MAX);
-    const events = statesToRestore(rows, views.view?.disabledEvents ?? []);
-    await this.#alter(events, epoch);
+    const events = await this.#alter(statesToRestore, epoch);
     this.#restoredIn = epoch;
     this.#compareDue = clock.now() + COMPARE_EVERY_MS;
-    this.#disagreements.clear();
-    if (events.length > 0) log.info('restored the states of events', { epoch, events: events.length });
+    this.#corrected = new Set();
+    if (events > 0) log.info('restored the states of events', { epoch, events });
+  }
+
+  /** A disagreement that outlasts its correction is left alone, so that no ALTER EVENT is repeated for ever. */
+  async #compare(epoch: number): Promise<void> {
+    this.#compareDue = this.#context.clock.now() + COMPARE_EVERY_MS;
+    const keyOf = ({ name, state }: EventState): string => `${state} ${name}`;
+    let found: readonly EventState[] = [];
+    await this.#alter((rows, disabled) => {
+      // In a full list, each correction would push another event out.
+      found = isFull(disabled) ? [] : statesToLog(rows, disabled);
+      return found.filter((event) => !this.#corrected.has(keyOf(event)));
+    }, epoch);
+    this.#corrected = new Set(found.map(keyOf));
   }
 
   /**
-   * The view of the log may lag behind MySQL, so a disagreement has to show twice. It is corrected only then, and not
-   * again, so that an ALTER EVENT that MySQL refuses is not repeated for ever.
+   * Sets the states that `choose` asks for, and returns their number. A client's ALTER EVENT between our reading and
+   * our own would be undone, so clients' DDL waits meanwhile. If a long DDL is under way, we go on without the lock.
    */
-  async #compare(epoch: number): Promise<void> {
-    const { admin, clock, views } = this.#context;
-    this.#compareDue = clock.now() + COMPARE_EVERY_MS;
-    const [rows = []] = await admin.runInBackground([EVENTS_SQL], STATEMENT_MS_MAX);
-    const disabled = views.view?.disabledEvents ?? [];
-    // In a full list, each correction would push another event out.
-    const events = disabled.length >= DISABLED_EVENTS_MAX ? [] : statesToLog(rows, disabled);
-    const keyOf = ({ name, state }: EventState): string => `${state} ${name}`;
-    const counts = new Map(events.map(keyOf).map((key) => [key, (this.#disagreements.get(key) ?? 0) + 1]));
-    if ([...counts.values()].includes(1)) this.#compareDue = clock.now() + AGAIN_MS;
-    const confirmed = events.filter((event) => counts.get(keyOf(event)) === 2);
-    await this.#alter(confirmed, epoch);
-    this.#disagreements = counts;
-  }
-
-  async #alter(events: readonly EventState[], epoch: number): Promise<void> {
-    const { admin, log } = this.#context;
-    for (const event of events) {
-      if (openEpoch(this.#context) !== epoch) break;
-      try {
-        const shown = (await admin.runInBackground(showEvent(event), STATEMENT_MS_MAX)).at(-1)?.[0];
-        const statements = eventStatements(event, shown);
-        if (statements.length > 0) await admin.runInBackground(statements, STATEMENT_MS_MAX);
-      } catch (error) {
-        // A timeout or a lost connection is tried again. What MySQL refuses, for a missing definer say, is not.
-        if (error instanceof PhxError) throw error;
-        log.warn('cannot set the state of an event', { event: event.name, reason: reasonOf(error) });
+  async #alter(choose: Choice, epoch: number): Promise<number> {
+    const { admin, log, views } = this.#context;
+    let run: RunStatements = (statements) => admin.runInBackground(statements, STATEMENT_MS_MAX);
+    const rows = async (): Promise<readonly Row[]> => (await run([EVENTS_SQL]))[0] ?? [];
+    if (choose(await rows(), views.view?.disabledEvents ?? []).length === 0) return 0;
+    const locker = admin.ownConnection?.();
+    try {
+      if (locker !== undefined && (await locker.run(LOCK, STATEMENT_MS_MAX).catch(() => null)) !== null) {
+        run = (statements) => locker.run(statements, STATEMENT_MS_MAX);
       }
+      // The log has applied whatever MySQL shows, so a view that is taken afterwards is not behind it.
+      const events = choose(await rows(), (await views.refresh()).disabledEvents ?? []);
+      const inThisEpoch = events.values().filter(() => openEpoch(this.#context) === epoch);
+      await setEventStates(inThisEpoch, run, log);
+      return events.length;
+    } finally {
+      locker?.destroy();
     }
-    if (events.length > 0) await admin.runInBackground(RESET_SESSION, STATEMENT_MS_MAX);
   }
 }
+
+const isFull = (disabled: readonly string[]): boolean => disabled.length >= DISABLED_EVENTS_MAX;

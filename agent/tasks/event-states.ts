@@ -1,14 +1,21 @@
-/** Decides which scheduled events need an ALTER EVENT, and writes that statement. event-keeper.ts runs it. */
+/** Decides which scheduled events need an ALTER EVENT, and runs that statement. event-keeper.ts says when. */
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { Logger } from '../../base/ports.ts';
+import { eventKey, identityOf } from '../../mysql/binlog/event-statement.ts';
 import type { Row } from '../mysqld/mysqld-admin.ts';
 import { AGENT_SQL_MODE, sqlText } from '../mysqld/sql-text.ts';
-
-/** This is more than any real server has. */
-const EVENTS_MAX = 10_000;
 
 export const EVENTS_SQL = `SELECT EVENT_SCHEMA AS s, EVENT_NAME AS e, STATUS AS status,
   (EVENT_TYPE = 'ONE TIME' AND ON_COMPLETION = 'PRESERVE'
     AND EXECUTE_AT < CONVERT_TZ(UTC_TIMESTAMP(), '+00:00', TIME_ZONE)) AS past
-  FROM information_schema.EVENTS LIMIT ${EVENTS_MAX}`;
+  FROM information_schema.EVENTS`;
+
+/**
+ * MySQL disables a preserved one-time event when it has run, and does not log that. A copy of the data from before
+ * then still has the event enabled, and its scheduler would run it again.
+ */
+export const OVERDUE_SQL = `${EVENTS_SQL}
+  WHERE STATUS = 'ENABLED' AND ORIGINATOR <> @@server_id AND @@event_scheduler = 'OFF' HAVING past`;
 
 /** Undoes what showEvent and eventStatements change in the session. */
 export const RESET_SESSION: readonly string[] = [
@@ -19,9 +26,12 @@ export const RESET_SESSION: readonly string[] = [
 /** `was` matches the present state as SHOW CREATE EVENT spells it, and `state` is the one to set. */
 export type EventState = Readonly<{ name: string; was: RegExp; state: 'ENABLE' | 'DISABLE' }>;
 
-const nameOf = (row: Row): string => `${quoted(String(row['s']))}.${quoted(String(row['e']))}`;
-/** The name as the replicated state lists it. */
-const keyOf = (row: Row): string => nameOf({ s: row['s'], e: String(row['e']).toLowerCase() });
+const nameOf = (row: Row): string => eventKey({ schema: String(row['s']), name: String(row['e']) });
+const keyOf = (row: Row): string => identityOf(nameOf(row));
+
+/** `rows` answer OVERDUE_SQL. */
+export const overdueStates = (rows: readonly Row[]): readonly EventState[] =>
+  rows.map((row) => ({ name: nameOf(row), was: /^ENABLE$/, state: 'DISABLE' }));
 
 /**
  * The events whose state a new master has to set. An event that came through replication is REPLICA_SIDE_DISABLED
@@ -31,7 +41,7 @@ const keyOf = (row: Row): string => nameOf({ s: row['s'], e: String(row['e']).to
  * An event that was disabled before there was a log, on an adopted server, is logged as disabled for the next master.
  */
 export function statesToRestore(rows: readonly Row[], disabled: readonly string[]): readonly EventState[] {
-  const listed = new Set(disabled);
+  const listed = new Set(disabled.map(identityOf));
   const replicated = rows
     .filter((row) => /^(?:REPLICA_?SIDE|SLAVE_?SIDE)_DISABLED$/.test(String(row['status'])))
     .map((row): EventState => {
@@ -43,7 +53,7 @@ export function statesToRestore(rows: readonly Row[], disabled: readonly string[
 
 /** The events that have another state on this master than in the log. Setting the state again corrects the log. */
 export function statesToLog(rows: readonly Row[], disabled: readonly string[]): readonly EventState[] {
-  const listed = new Set(disabled);
+  const listed = new Set(disabled.map(identityOf));
   return rows.flatMap((row): readonly EventState[] => {
     const isListed = listed.has(keyOf(row));
     if (row['status'] === 'DISABLED' && !isListed) return [{ name: nameOf(row), was: /^DISABLE$/, state: 'DISABLE' }];
@@ -87,4 +97,23 @@ export function eventStatements({ name, was, state }: EventState, shown: Row | u
   ];
 }
 
-const quoted = (name: string): string => `\`${name.replaceAll('`', '``')}\``;
+/** Runs statements on one connection, and returns the rows of each. */
+export type RunStatements = (statements: readonly string[]) => Promise<readonly (readonly Row[])[]>;
+
+/** A timeout or a lost connection is thrown, so that the caller tries again. What MySQL refuses is only logged. */
+export async function setEventStates(
+  events: Iterable<EventState>,
+  run: RunStatements,
+  log: Pick<Logger, 'warn'>,
+): Promise<void> {
+  for (const event of events) {
+    try {
+      const statements = eventStatements(event, (await run(showEvent(event))).at(-1)?.[0]);
+      if (statements.length > 0) await run(statements);
+    } catch (error) {
+      if (error instanceof PhxError) throw error;
+      log.warn('cannot set the state of an event', { event: event.name, reason: reasonOf(error) });
+    }
+    await run(RESET_SESSION);
+  }
+}

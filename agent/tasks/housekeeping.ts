@@ -86,9 +86,14 @@ export class Housekeeping {
   /** The warnings for the status. All nodes have the same tables, so only the master warns about them. */
   get warnings(): readonly string[] {
     const tables = this.#context.role() === 'master' ? this.#slowTables : '';
-    return [tables, this.#unlogged, this.#refused, ...this.#accounts.warnings, ...this.#setup].filter(
-      (warning) => warning !== '',
-    );
+    return [
+      tables,
+      this.#unlogged,
+      this.#refused,
+      this.#events.warning,
+      ...this.#accounts.warnings,
+      ...this.#setup,
+    ].filter((warning) => warning !== '');
   }
 
   /** What the applier executes, as last seen; null unless it is behind. */

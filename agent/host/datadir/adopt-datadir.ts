@@ -249,6 +249,15 @@ export async function changeAccounts(
   if (options.partialRevokes === true || Number(found?.['restricted']) === 1) {
     say('keeping partial_revokes ON, so _ and % in grants are no wildcards; phxsql doctor lists grants without effect');
   } else await server.query('SET GLOBAL partial_revokes = OFF');
+  const [events] = await server.query(
+    "SELECT COUNT(*) AS n FROM information_schema.EVENTS WHERE STATUS LIKE '%SIDE_DISABLED'",
+  );
+  if (Number(events?.['n']) > 0) {
+    say(
+      `warning: this server is or was a replica, so it does not know which of ${events?.['n']} scheduled events are ` +
+        'disabled. The cluster will enable all of them',
+    );
+  }
   for (const statement of internalAccountStatements(options)) await server.query(statement);
   for (const { user, password } of [agentAccount, syncAccount]) {
     await server.query(
