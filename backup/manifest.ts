@@ -36,6 +36,8 @@ const manifestSchema = z.object({
   skipped: z.string().optional(),
   /** The scheduled events that the administrator had disabled. A replica's data marks all events as disabled. */
   disabledEvents: z.array(z.string()).readonly(),
+  /** The log's GTID set when that list was read, which is just after the copy ended. */
+  disabledEventsAt: z.string().optional(),
   /** The settings without which mysqld cannot open the data. */
   settings: z.object({
     lower_case_table_names: z.string(),

@@ -2,7 +2,9 @@
 
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { afterTransaction, type DisabledEvents } from '../../binlogsvr/state/disabled-events.ts';
+import { afterDefinition, type DisabledEvents } from '../../binlogsvr/state/disabled-events.ts';
+import { EVENT_TYPE } from '../../mysql/binlog/binlog-event.ts';
+import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
 import { xaStepOf } from '../../mysql/binlog/xa.ts';
 import { formatGtid, type Gtid, sidOf } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
@@ -21,6 +23,7 @@ export type BackupFacts = Readonly<{
   gtidSet: string;
   finishedAt: string;
   disabledEvents?: DisabledEvents;
+  disabledEventsAt?: string | undefined;
   skipped?: string | undefined;
 }>;
 
@@ -107,6 +110,8 @@ class Planner<Backup extends BackupFacts> {
   #bytes = 0;
   #last: Transaction | null = null;
   #disabledEvents: DisabledEvents;
+  /** The transactions that the backup's list of disabled events already follows from. */
+  readonly #listed: GtidSet;
 
   constructor(archive: Archive, head: Head | null, backup: Backup, stop: StopPoint) {
     this.#archive = archive;
@@ -115,6 +120,7 @@ class Planner<Backup extends BackupFacts> {
     this.#held = GtidSet.parse(backup.gtidSet);
     this.#stop = stop;
     this.#disabledEvents = backup.disabledEvents ?? [];
+    this.#listed = GtidSet.parse(backup.disabledEventsAt ?? '');
   }
 
   /** Returns null if the backup holds transactions from after the stop point. */
@@ -185,8 +191,9 @@ class Planner<Backup extends BackupFacts> {
       this.#pastBackup ||= this.#held.isSubsetOf(this.#reached);
       const fits = this.#pastBackup || preparesXa(part);
       if (!fits && ruleHolds('replay-starts-where-the-backup-ends')) throw this.#foreign(gtid);
-      if (first && events.length === 2) {
-        this.#disabledEvents = afterTransaction(this.#disabledEvents, Buffer.concat(events));
+      const endsInQuery = typeOfEvent(events.at(-1) as Buffer) === EVENT_TYPE.QUERY;
+      if (first && endsInQuery && !this.#listed.contains(gtid)) {
+        this.#disabledEvents = afterDefinition(this.#disabledEvents, Buffer.concat(events));
       }
       this.#transactions += 1;
       this.#bytes += transaction.bytes;

@@ -62,6 +62,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
   try {
     say?.(`Copying the data of node ${donor.node}${donor.master ? ', the master, because no replica can serve' : ''}.`);
     const { settings, ...replaySettings } = await cloneData({ ...options, donor, datadir });
+    const { disabledEvents = [], gtidSet: disabledEventsAt } = await look();
     say?.('Reading the log position from the copy.');
     const held = await settleCopy(
       { install, datadir, settings },
@@ -86,7 +87,8 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
       startedAt: new Date(startedMs).toISOString(),
       gtidSet: held.toString(),
       skipped: before.skipped ?? '',
-      disabledEvents: view.disabledEvents ?? [],
+      disabledEvents,
+      disabledEventsAt,
       settings,
       ...replaySettings,
     };
