@@ -7,13 +7,19 @@ import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 
-/** The commit of release 0.1.0. */
-export const RELEASE = '1edcc8c';
+/** The commit of the newest release. */
+export const RELEASE = '2f0aea64';
+/** The release before it, whose stores have format 1 or 2. */
+export const FIRST_RELEASE = '1edcc8c';
 
 /** Returns false in a shallow clone that lacks the commit, and outside a git clone. */
 export function inHistory(commit: string): boolean {
   return spawnSync('git', ['cat-file', '-e', `${commit}^{commit}`], { cwd: ROOT }).status === 0;
 }
+
+/** Says why the build of a commit cannot be unpacked, or returns null if it can. */
+export const buildUnavailable = (commit: string): string | null =>
+  inHistory(commit) ? null : `commit ${commit} is not in this clone: run git fetch --unshallow`;
 
 /** The build uses this checkout's packages. Returns the path of its bin/phxsql.js. */
 export function unpackBuild(commit: string, folder: string): string {

@@ -1,5 +1,5 @@
-import { type ChildProcess, execFile, spawn } from 'node:child_process';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { execFile } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -10,25 +10,21 @@ import { BIN, TestCluster } from '../../support/cluster.ts';
 import { diverge } from '../../support/faults/diverge.ts';
 import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
 import { testMysqlInstall } from '../../support/mysqld.ts';
-import { inHistory, RELEASE, unpackBuild } from '../../support/older-build.ts';
+import { buildUnavailable, FIRST_RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { Writers } from '../../support/workloads/writers.ts';
+import { RunningNode } from './upgrade-nodes.ts';
 
-/** Earlier builds of PhxSQL, from this repository's history. */
+/** Builds whose stores have to be migrated. upgrade.test.ts upgrades from the newest release. */
 const OLDER_BUILDS = [
-  // The released build. Its stores have format 1 or 2.
-  { commit: RELEASE, knowsMaintenance: true },
+  { commit: FIRST_RELEASE, knowsMaintenance: true },
   // A build from before XA PREPAREs were filled in, and before certificates and metrics.
   { commit: '5d0212e', knowsMaintenance: false },
 ] as const;
 
 for (const { commit, knowsMaintenance } of OLDER_BUILDS) {
-  const obstacle = !FULL
-    ? 'only in test:full'
-    : inHistory(commit)
-      ? ''
-      : `needs commit ${commit}, which is not in this clone (a shallow one: git fetch --unshallow)`;
+  const obstacle = FULL ? (buildUnavailable(commit) ?? '') : 'only in test:full';
   if (FULL && obstacle !== '') console.log(`mixed builds are not tested: ${obstacle}`);
   describe.skipIf(obstacle !== '')(`this build beside ${commit} ${obstacle}`, () =>
     rollingUpgrade(commit, knowsMaintenance),
@@ -340,23 +336,3 @@ describe.skipIf(noMysql !== '')(`MySQL of several versions side by side ${noMysq
     await cluster.converged(120_000);
   });
 });
-
-/** Runs one node as on a separate host, with the build whose command is `bin`. */
-class RunningNode {
-  readonly #child: ChildProcess;
-  #ended = false;
-
-  constructor(dir: string, id: number, bin: string) {
-    const config = join(dir, `node-${id}`, 'node.toml');
-    if (!existsSync(config)) throw new Error(`no ${config}`);
-    this.#child = spawn(process.execPath, [bin, 'node', '--config', config], { stdio: 'ignore' });
-    this.#child.once('exit', () => {
-      this.#ended = true;
-    });
-  }
-
-  async stop(): Promise<void> {
-    if (!this.#ended) this.#child.kill('SIGTERM');
-    await eventually('the node ended', 60_000, () => this.#ended);
-  }
-}

@@ -9,12 +9,12 @@ import {
   powerCutUnavailable,
 } from '../../support/power-cut/disk.ts';
 import { RunLog } from '../../support/run-log.ts';
-import { FULL } from '../../support/tier.ts';
+import { count, FULL, requireInCi } from '../../support/tier.ts';
 import { Bank } from '../../support/workloads/bank.ts';
 
-const CUTS_OF_ONE = Number(process.env['PHXSQL_POWER_CUTS'] ?? 10);
-const CUTS_OF_ALL = CUTS_OF_ONE;
-const SEED = Number(process.env['PHXSQL_POWER_SEED'] ?? Date.now() % 1_000_000);
+const CUTS_OF_ONE = Number(process.env['PHXSQL_POWER_CUTS'] ?? count(10, 0));
+const CUTS_OF_ALL = Number(process.env['PHXSQL_POWER_CUTS'] ?? count(10, 2));
+const SEED = Number(process.env['PHXSQL_POWER_SEED'] ?? (FULL ? Date.now() % 1_000_000 : 1));
 const SERVED_MS_MAX = 60_000;
 const HEALTHY_MS_MAX = 120_000;
 /** Native AIO would bypass the system calls that the simulated disk records. */
@@ -26,14 +26,12 @@ const KEPT: readonly (readonly [string, Omit<PowerCut, 'seed'>])[] = [
   ['nothing', { mercy: 'none' }],
 ];
 
-if (powerCutUnavailable !== null) console.log(`power cuts are not tested: ${powerCutUnavailable}`);
-
 /**
  * Simulates OS crashes. mysqld and the store run on disks that keep what was synced (test/support/power-cut). Of the
  * rest, they keep in turn the binlog, some pages or nothing. Replicas run with the agent's settings: they have no
  * binlog of their own, and flush the redo log once a second.
  */
-describe.runIf(FULL && powerCutUnavailable === null).each([false, true])(
+describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [false])(
   'power cuts under a bank-transfer load, sync_master = %s',
   (syncMaster) => {
     const log = new RunLog('power cuts', SEED);

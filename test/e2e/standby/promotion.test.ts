@@ -1,0 +1,54 @@
+// Makes a standby of a stock MySQL server under load, and promotes it. move.full.test.ts is the long form.
+
+import { mkdtempDisposableSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { eventually } from '../../support/wait.ts';
+import { Application } from './application.ts';
+import { initStandby, StockSource, untilItHas } from './site.ts';
+
+const EVENTS = 'SELECT EVENT_NAME AS name, STATUS AS status FROM information_schema.EVENTS ORDER BY 1';
+
+test('a promoted standby has every row of its source, and runs only the events that the source would', async () => {
+  using home = mkdtempDisposableSync(join(tmpdir(), 'phx-e2e-promotion-'));
+  await using cleanup = new AsyncDisposableStack();
+  const source = await StockSource.make(home.path);
+  cleanup.defer(() => source.server.kill());
+  await source.start();
+  await source.populate();
+  await source.allowFollowing();
+  // The copy has shop.once enabled. It runs on the source afterwards, and MySQL does not log that this disables it.
+  await source.server.query(
+    'SET GLOBAL event_scheduler = OFF',
+    'CREATE TABLE shop.runs (name CHAR(9))',
+    "CREATE EVENT shop.once ON SCHEDULE AT NOW() + INTERVAL 1 SECOND ON COMPLETION PRESERVE DO INSERT INTO shop.runs VALUES ('once')",
+    "CREATE EVENT shop.off ON SCHEDULE EVERY 1 SECOND DISABLE DO INSERT INTO shop.runs VALUES ('off')",
+  );
+  const application = new Application(source.port, 4);
+  cleanup.defer(() => application.stop());
+
+  await using standby = await initStandby(join(home.path, 'standby'), source.url, source.passwordFile);
+  await source.server.query(
+    'SET GLOBAL event_scheduler = ON',
+    'ALTER EVENT shop.off RENAME TO shop.renamed',
+    'CREATE EVENT shop.daily ON SCHEDULE EVERY 1 DAY DO DO 1',
+  );
+  await standby.resume();
+  await eventually('the event has run', 30_000, async () => (await source.server.query('TABLE shop.runs')).length > 0);
+  await untilItHas(standby, await source.executed());
+  const { rw } = await standby.master();
+  await expect(standby.sql(rw, 'INSERT INTO shop.orders VALUES (-1, 0)')).rejects.toMatchObject({ errno: 1290 });
+
+  application.ports.push(rw.port);
+  expect(await standby.cli(['promote', '--stop-source-writes'])).toContain('It has every transaction of the source.');
+  await eventually('writes on the cluster', 30_000, () => (application.ackedAt.get(rw.port) ?? 0) > 100);
+  await application.stop();
+  const rows = await standby.sql<{ id: string }>(rw, "SELECT CONCAT(w, ':', n) AS id FROM shop.orders");
+  expect(new Set(rows.map(({ id }) => id))).toEqual(application.acked);
+  await eventually('the events have the states of the source', 30_000, async () => {
+    expect(await standby.sql(rw, EVENTS)).toEqual(await source.server.query(EVENTS));
+    return true;
+  });
+  expect(await standby.sql(rw, 'TABLE shop.runs')).toEqual([{ name: 'once' }]);
+});
