@@ -17,6 +17,10 @@ export const RULES = {
     'a store erases what a torn write left before it appends, or those bytes could join later records',
   'apply-in-order': 'a value is applied, and so acknowledged, only when every lower instance is chosen',
   'own-above-found': 'a new leader proposes new values only above the highest accepted instance that it found',
+  'chosen-in-order':
+    'a leader counts its proposal as chosen only after every lower instance, because one of those may change the voters',
+  'accept-knows-the-voters':
+    'an acceptor that has applied a change of the voters accepts nothing from a leader that has not applied it',
   'change-travels-alone': 'a change of the voters is the only proposal in flight',
   'phase1-after-membership':
     'phase 1 runs again after a change of the voters, because a ballot is valid only for the voters that elected it',

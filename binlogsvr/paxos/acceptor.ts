@@ -98,8 +98,8 @@ export class Acceptor {
     return leaseRuns && ruleHolds('lease-forbids-strangers') ? 'lease' : null;
   }
 
-  /** Phase 2b. */
-  onAccept(from: NodeId, accept: Accept, effects: Effects): void {
+  /** Phase 2b. `votersSince` is the newest change of the voters that this node has emitted. */
+  onAccept(from: NodeId, accept: Accept, votersSince: InstanceId, effects: Effects): void {
     const { ballot } = accept;
     if (ballot < this.#promised && ruleHolds('accept-needs-promise')) {
       if (!this.mayVote) return;
@@ -109,8 +109,10 @@ export class Acceptor {
     }
     const voted: InstanceId[] = [];
     let settled = false;
+    // Such a leader won its ballot with the former voters, so it says nothing about what the present ones have chosen.
+    const outdated = accept.chosenUpTo < votersSince && ruleHolds('accept-knows-the-voters');
     for (const entry of accept.entries) {
-      if (entry.instance <= this.#window.chosenUpTo) settled = true;
+      if (outdated || entry.instance <= this.#window.chosenUpTo) settled = true;
       else if (this.#accept(ballot, entry, effects)) voted.push(entry.instance);
     }
     if (!this.mayVote) return;

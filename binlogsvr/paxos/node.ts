@@ -207,7 +207,7 @@ export class PaxosNode {
         this.#proposer.onNack(from, message, voter, effects);
         break;
       case 'accept':
-        this.#acceptor.onAccept(from, message, effects);
+        this.#acceptor.onAccept(from, message, this.#proposer.votersSince, effects);
         this.#learner.onCommit(from, message.ballot, message.chosenUpTo, effects);
         this.#learner.onAccepted(message.ballot);
         break;
@@ -254,6 +254,7 @@ export class PaxosNode {
   /** Ends every step. It checks for rival proposers first, then emits chosen values, then advances the proposer. */
   #settle(effects: Effects): void {
     this.#proposer.checkRivals(effects);
+    this.#proposer.countVotes();
     this.#window.drain(effects.chosen);
     this.#proposer.onEmitted(effects.chosen);
     this.#proposer.advance(effects);

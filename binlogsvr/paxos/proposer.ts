@@ -135,6 +135,11 @@ export class Proposer {
     return this.#quorum.voters;
   }
 
+  /** The newest emitted instance that may have changed the voters. */
+  get votersSince(): InstanceId {
+    return this.#votersSince;
+  }
+
   isVoter(node: NodeId): boolean {
     return this.#quorum.has(node);
   }
@@ -202,13 +207,27 @@ export class Proposer {
    */
   onAccepted(from: NodeId, accepted: Accepted, voter: boolean): void {
     if (accepted.ballot !== this.#ballot || this.#state === 'idle' || !voter || !this.isVoter(from)) return;
-    for (const instance of accepted.instances) this.#vote(this.#pipeline.get(instance), from);
+    for (const instance of accepted.instances) this.#pipeline.get(instance)?.votes.add(from);
   }
 
   /** Counts this node's own votes, but only for values that are on disk at exactly the current ballot. */
   onPersisted(): void {
     for (const proposal of this.#pipeline.all()) {
-      if (this.#acceptor.hasVoted(proposal.instance, this.#ballot)) this.#vote(proposal, this.#options.node);
+      if (this.#acceptor.hasVoted(proposal.instance, this.#ballot)) proposal.votes.add(this.#options.node);
+    }
+  }
+
+  /**
+   * Marks the proposals that have a majority as chosen, in instance order. A rival may still get a change of the voters
+   * chosen at a lower instance that is open, and these votes would then be from the wrong voters (docs/SCHEDULES.md 5).
+   */
+  countVotes(): void {
+    for (const { instance, votes } of this.#pipeline.all()) {
+      if (instance > after(this.#window.knownUpTo) && ruleHolds('chosen-in-order')) return;
+      if (!this.#quorum.reached(votes)) continue;
+      const slot = this.#window.get(instance);
+      invariant(slot !== undefined && slot.ballot === this.#ballot, () => `paxos: own proposal ${instance} is gone`);
+      this.#window.markChosen(slot);
     }
   }
 
@@ -398,18 +417,6 @@ export class Proposer {
 
   #sendAccepts(proposals: readonly Proposal[], effects: Effects): void {
     this.#pipeline.send(proposals, this.#others, this.#ballot, this.#window.chosenUpTo, effects);
-  }
-
-  #vote(proposal: Proposal | undefined, node: NodeId): void {
-    if (proposal === undefined) return;
-    proposal.votes.add(node);
-    if (!this.#quorum.reached(proposal.votes)) return;
-    const slot = this.#window.get(proposal.instance);
-    invariant(
-      slot !== undefined && slot.ballot === this.#ballot,
-      () => `paxos: own proposal ${proposal.instance} is gone`,
-    );
-    this.#window.markChosen(slot);
   }
 
   #othersOf({ voters }: Quorum): readonly NodeId[] {

@@ -48,8 +48,8 @@ test('what is chosen behind a hole is not acted upon, and keeps its place before
   expect(script.emitted.get(1)).toEqual(log);
 });
 
-test('without apply-in-order T is acknowledged while a lower instance is open', () => {
-  without('apply-in-order');
+test('without apply-in-order and chosen-in-order T is acknowledged while a lower instance is open', () => {
+  without('apply-in-order', 'chosen-in-order');
   expect(actsOnT(behindAHole())).toBe(true);
 });
 
