@@ -14,6 +14,8 @@ const SAVE_EVERY_MS = 500;
 /** The interval while the log receives nothing but lease renewals. */
 const SAVE_SELDOM_MS = 1_000;
 const SAVE_EVERY_APPLIES = 256;
+/** This bounds the tail, which a restart loads into memory and the next leader has to decide again. */
+export const UNSAVED_BYTES_MAX = 8 * 1024 * 1024;
 const SAMPLE_EVERY_BYTES = 1024 * 1024;
 
 /**
@@ -27,6 +29,7 @@ export class StateSaver {
   #state: ReplicatedState;
   #saved: ReplicatedState;
   #savedAt: MonoMs;
+  #unsavedBytes = 0;
   #sampledIndex: InstanceId;
   #sampledBytes = 0;
   #samples: Sample[] = [];
@@ -62,6 +65,7 @@ export class StateSaver {
 
   applied(state: ReplicatedState, bytes: number, now: MonoMs): void {
     this.#state = state;
+    this.#unsavedBytes += bytes;
     this.#sampledBytes += bytes;
     const due =
       state.appliedIndex - this.#sampledIndex >= this.#pace.sampleInstances || this.#sampledBytes >= SAMPLE_EVERY_BYTES;
@@ -71,7 +75,8 @@ export class StateSaver {
       this.#sampledIndex = state.appliedIndex;
       this.#sampledBytes = 0;
     }
-    if (state.appliedIndex - this.savedIndex >= SAVE_EVERY_APPLIES) this.#save(now);
+    const unsaved = state.appliedIndex - this.savedIndex;
+    if (unsaved >= SAVE_EVERY_APPLIES || this.#unsavedBytes >= UNSAVED_BYTES_MAX) this.#save(now);
     else this.tick(now);
   }
 
@@ -97,6 +102,7 @@ export class StateSaver {
     this.#samples = [];
     this.#saved = state;
     this.#savedAt = now;
+    this.#unsavedBytes = 0;
     this.#saving = this.#store
       .saveState({ appliedIndex: state.appliedIndex, json: stateToJson(state) }, samples)
       .catch((error: unknown) => {
