@@ -38,6 +38,7 @@ export class Outbox {
     const { durableSeq } = this.#store;
     switch (message.kind) {
       case 'promise':
+      case 'promisePart':
         this.#changes.onceSaved(() =>
           this.#transport.send(to, { ...message, durableSeq, leaseAge: this.#leases.age() }),
         );

@@ -22,7 +22,9 @@ import { Removal } from './members/removal.ts';
 import { Voting } from './members/voting.ts';
 import type { LogMeters } from './meters.ts';
 import { Outbox } from './outbox.ts';
+import { DEFAULT_BOUNDS, type PaxosBounds } from './paxos/bounds.ts';
 import { PaxosNode } from './paxos/node.ts';
+import { RivalWait } from './paxos/rival-wait.ts';
 import { CHOSEN_BALLOT, type Chosen, type Effects, type Envelope, type Input } from './paxos/types.ts';
 import { PeerRegistry } from './peers/peer-registry.ts';
 import type { PeerHandler, PeerHello, PeerMessage, PeerTransport, Software } from './peers/peer-transport.ts';
@@ -67,6 +69,8 @@ export type ReplicatedLogOptions = RetentionOptions &
     lost?: readonly StoreName[];
     /** Stretches the pause that ends a stream of appends. The default is 1. */
     waitFactor?: WaitFactor | undefined;
+    /** Only the simulator, whose values are tiny, sets other limits than the defaults. */
+    bounds?: PaxosBounds;
     /** Receives the metrics. */
     meters?: LogMeters;
     /** Called when the store has failed. The process must exit: an acceptor that cannot store votes must not answer. */
@@ -133,6 +137,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   readonly #proposals: Proposals;
   readonly #conditions = new Conditions();
   readonly #campaigner: Campaigner;
+  readonly #rivalWait = new RivalWait();
   readonly #barriers: ReadBarriers;
   readonly retention: LogRetention;
   readonly #leases: Leases;
@@ -175,10 +180,11 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       mayVote: voting.current.mayVote,
       promised: report.promised,
       chosenUpTo: state.appliedIndex,
-      tail: report.tail,
+      tail: report.tail.splice(0),
       noop: encodeValue({ kind: 'noop' }),
       changesVoters,
       random,
+      bounds: options.bounds ?? DEFAULT_BOUNDS,
     });
     this.#writer = new StoreWriter(
       store,
@@ -212,7 +218,9 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     };
     this.#campaigner = new Campaigner({
       ...shared,
-      campaign: () => this.#step({ kind: 'campaign' }),
+      campaign: () => {
+        if (!this.#rivalWait.waits(this.#state.appliedIndex, clock.now())) this.#step({ kind: 'campaign' });
+      },
       giveUp: () => this.#step({ kind: 'giveUp' }),
     });
     this.#barriers = new ReadBarriers(
@@ -478,7 +486,10 @@ export class ReplicatedLog implements LogSource, PeerHandler {
         break;
     }
     const leaseRuns = message.kind === 'prepare' && this.#leases.forbids(from, this.#state);
-    this.#step({ kind: 'message', from, message, voter, leaseRuns });
+    const [reply] = this.#step({ kind: 'message', from, message, voter, leaseRuns }).sendAfterPersist;
+    if (message.kind === 'prepare' && message.takesParts && reply) {
+      this.#rivalWait.replied(message.from, reply.message, this.#options.clock.now());
+    }
   }
 
   #recordHello(hello: PeerHello): void {

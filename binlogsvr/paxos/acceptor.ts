@@ -1,6 +1,8 @@
 import { type Ballot, type InstanceId, NO_BALLOT, type NodeId } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import type { PaxosBounds } from './bounds.ts';
+import { firstThatFit } from './effects.ts';
 import { type LogWindow, type Slot, sameValue } from './log-window.ts';
 import { CHOSEN_BALLOT, type Effects, type Entry, type Message, type ValueBytes } from './types.ts';
 
@@ -14,13 +16,15 @@ type Accept = Extract<Message, { kind: 'accept' }>;
  */
 export class Acceptor {
   readonly #window: LogWindow;
+  readonly #bounds: PaxosBounds;
   #promised: Ballot;
   /** The number of the record that stores `promised`. */
   #promisedRecord = 0;
   mayVote: boolean;
 
-  constructor(window: LogWindow, promised: Ballot, mayVote: boolean) {
+  constructor(window: LogWindow, bounds: PaxosBounds, promised: Ballot, mayVote: boolean) {
     this.#window = window;
+    this.#bounds = bounds;
     this.mayVote = mayVote;
     this.#promised = promised;
     for (const slot of window.slots()) {
@@ -65,7 +69,8 @@ export class Acceptor {
   /**
    * Phase 1b. The acceptor refuses a prepare in these cases:
    * - The ballot is lower than the promised one.
-   * - A lease is running and the sender does not hold it.
+   * - A lease is running and the sender does not hold it, unless this ballot is promised already. A campaign that
+   *   asks for one part after the other thus keeps its promise when one part holds a renewal.
    * - This node may not vote, or the sender's store is not the acceptor bound for its node. The sender counts its own
    *   promise, and its store may have lost earlier promises.
    */
@@ -84,18 +89,30 @@ export class Acceptor {
       this.#promised = ballot;
       this.#promisedRecord = this.#window.recordPromise(ballot, effects);
     }
-    // The promise reports everything above chosenUpTo, whatever `prepare.from` says. The proposer may have restarted
-    // and may know less than when it sent the prepare, so a delayed promise must not omit what it needs now.
-    effects.sendAfterPersist.push({
-      to: from,
-      message: { kind: 'promise', ballot, chosenUpTo: this.#window.chosenUpTo, accepted: this.#window.entries() },
-    });
+    effects.sendAfterPersist.push({ to: from, message: this.#promise(prepare) });
+  }
+
+  /**
+   * A whole promise reports everything above chosenUpTo, whatever the prepare asks for, and a part says where it
+   * begins. The proposer may have restarted and may know less than when it sent the prepare. An older build ignores a
+   * part, so it wins only if a majority can send it whole promises.
+   */
+  #promise({ ballot, from, takesParts }: Prepare): Message {
+    const { chosenUpTo, bytes } = this.#window;
+    const { promiseBytes, wholePromiseBytes } = this.#bounds;
+    const tail = this.#window.entries();
+    if (bytes <= (takesParts ? promiseBytes : wholePromiseBytes)) {
+      return { kind: 'promise', ballot, chosenUpTo, accepted: tail };
+    }
+    const wanted = tail.filter(({ instance }) => instance >= from);
+    const accepted = firstThatFit(wanted, promiseBytes);
+    return { kind: 'promisePart', ballot, chosenUpTo, accepted, from, more: accepted.length < wanted.length };
   }
 
   #refusal(ballot: Ballot, voter: boolean, leaseRuns: boolean): 'ballot' | 'lease' | 'not-voter' | null {
     if (!this.mayVote || !voter) return 'not-voter';
     if (ballot < this.#promised) return 'ballot';
-    return leaseRuns && ruleHolds('lease-forbids-strangers') ? 'lease' : null;
+    return leaseRuns && ballot > this.#promised && ruleHolds('lease-forbids-strangers') ? 'lease' : null;
   }
 
   /** Phase 2b. `votersSince` is the newest change of the voters that this node has emitted. */

@@ -18,6 +18,10 @@ export type PaxosBounds = Readonly<{
   learnPendingBytes: number;
   /** The most bytes of entries that one accept message combines. */
   acceptBytes: number;
+  /** The most bytes of values in one promise. A longer tail is reported in parts, each with at least one value. */
+  promiseBytes: number;
+  /** The most bytes of values in a promise to a proposer of an older build, which needs the whole tail at once. */
+  wholePromiseBytes: number;
 }>;
 
 const MiB = 1024 * 1024;
@@ -26,6 +30,9 @@ export const MAX_IN_FLIGHT_INSTANCES = 64;
 export const MAX_IN_FLIGHT_BYTES = 8 * MiB;
 export const MAX_IN_FLIGHT_LEASE = 8;
 export const ACCEPT_MESSAGE_BYTES_MAX = 4 * MiB;
+const PROMISE_BYTES_MAX = 2 * MiB;
+/** This leaves room for the entries' other fields in a gRPC message of 64 MiB. */
+const WHOLE_PROMISE_BYTES_MAX = 60 * MiB;
 
 /** With these limits a follower can fall two full windows behind its leader before it has to request values. */
 export const DEFAULT_BOUNDS: PaxosBounds = {
@@ -36,9 +43,11 @@ export const DEFAULT_BOUNDS: PaxosBounds = {
   aheadBytes: 32 * MiB,
   learnPendingBytes: 16 * MiB,
   acceptBytes: ACCEPT_MESSAGE_BYTES_MAX,
+  promiseBytes: PROMISE_BYTES_MAX,
+  wholePromiseBytes: WHOLE_PROMISE_BYTES_MAX,
 };
 
-/** An unanswered prepare or accept is resent after this time. For accepts the time doubles up to the maximum. */
+/** An unanswered prepare or accept is resent after this time, which then doubles up to the maximum. */
 export const RESEND_MS = 200;
 export const RESEND_MS_MAX = 1600;
 /** An unanswered `learn` request goes to another peer after this time. The time grows when replies are slow. */

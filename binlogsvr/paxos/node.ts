@@ -62,7 +62,7 @@ export class PaxosNode {
     const bounds = options.bounds ?? DEFAULT_BOUNDS;
     this.#node = options.node;
     this.#window = new LogWindow(options.chosenUpTo, options.tail, bounds);
-    this.#acceptor = new Acceptor(this.#window, options.promised, options.mayVote);
+    this.#acceptor = new Acceptor(this.#window, bounds, options.promised, options.mayVote);
     this.#learner = new Learner(this.#window, bounds, options.random);
     this.#pipeline = new Pipeline(bounds);
     const { node, voters, votersSince = NO_INSTANCE, noop, changesVoters = () => false } = options;
@@ -201,6 +201,7 @@ export class PaxosNode {
         this.#acceptor.onPrepare(from, message, voter, leaseRuns, effects);
         break;
       case 'promise':
+      case 'promisePart':
         this.#proposer.onPromise(from, message, voter);
         break;
       case 'nack':

@@ -3,7 +3,7 @@
 import type { Ballot, InstanceId, NodeId } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { type PaxosBounds, RESEND_MS, RESEND_MS_MAX } from './bounds.ts';
-import { bytesOf } from './effects.ts';
+import { firstThatFit } from './effects.ts';
 import type { Effects, Entry, ValueBytes } from './types.ts';
 
 /** The 'lease' lane carries a few small values that must never wait behind binlog data. */
@@ -111,25 +111,14 @@ export class Pipeline {
     effects: Effects,
   ): void {
     for (const to of nodes) {
-      const missing = proposals.filter((proposal) => !proposal.votes.has(to));
-      for (const entries of pieces(missing, ballot, this.#bounds.acceptBytes)) {
+      let missing: readonly Entry[] = proposals
+        .filter(({ votes }) => !votes.has(to))
+        .map(({ instance, value }) => ({ instance, ballot, value }));
+      while (missing.length > 0) {
+        const entries = firstThatFit(missing, this.#bounds.acceptBytes);
         effects.sendNow.push({ to, message: { kind: 'accept', ballot, entries, chosenUpTo } });
+        missing = missing.slice(entries.length);
       }
     }
   }
-}
-
-/** Splits the proposals into groups of at most `bytesMax` bytes. A larger value forms a group of its own. */
-function pieces(proposals: readonly Proposal[], ballot: Ballot, bytesMax: number): Entry[][] {
-  const out: Entry[][] = [];
-  let piece: Entry[] = [];
-  for (const { instance, value } of proposals) {
-    if (piece.length > 0 && bytesOf(piece) + value.length > bytesMax) {
-      out.push(piece);
-      piece = [];
-    }
-    piece.push({ instance, ballot, value });
-  }
-  if (piece.length > 0) out.push(piece);
-  return out;
 }

@@ -12,18 +12,21 @@ import {
 import { invariant } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { Acceptor } from './acceptor.ts';
-import { CATCH_UP_STALL_MS, RESEND_MS } from './bounds.ts';
+import { CATCH_UP_STALL_MS, RESEND_MS, RESEND_MS_MAX } from './bounds.ts';
 import type { Learner } from './learner.ts';
 import { after, type LogWindow } from './log-window.ts';
 import type { Lane, Pipeline, Proposal } from './pipeline.ts';
 import { Quorum } from './quorum.ts';
 import type { Chosen, Effects, Entry, Message, ValueBytes } from './types.ts';
 
-type Promise1b = Extract<Message, { kind: 'promise' }>;
+type Promise1b = Extract<Message, { kind: 'promise' | 'promisePart' }>;
 type Nack = Extract<Message, { kind: 'nack' }>;
 type Accepted = Extract<Message, { kind: 'accepted' }>;
 
 export type ProposerState = 'idle' | 'preparing' | 'catching-up' | 'filling' | 'leading';
+
+/** What a promise covers if it reports everything that its acceptor holds. */
+const EVERYTHING = Number.MAX_SAFE_INTEGER as InstanceId;
 
 /** The legal transitions. Every active state can go to idle (on 'lost') or to preparing (on a new set of voters). */
 const NEXT = {
@@ -57,6 +60,10 @@ export type ProposerOptions = Readonly<{
  *    │                     │  a new ballot                                                    │
  *    └─────────────────────┴──────────────────────────────────────────────────────────────────┘
  *
+ * A promise may cover only the first part of a long tail. The proposer then fills that part, and returns to `preparing`
+ * with the same ballot to ask for the next. So it holds one part at a time, and what it has decided stays decided if
+ * the campaign is cut short.
+ *
  * The proposer reports 'lost' when it sees a higher ballot, when a majority of promises is no longer possible, when no
  * peer supplies the values that a promise reported as chosen, when a rival's value is chosen, or when this node is no
  * longer a voter.
@@ -76,13 +83,16 @@ export class Proposer {
   #seen: Ballot = NO_BALLOT;
 
   // Phase 1.
-  #promises = new Set<NodeId>();
+  /** For each peer that has promised, the last instance that its promise covers. */
+  #promises = new Map<NodeId, InstanceId>();
   #refusals = new Set<NodeId>();
   /** For each instance, the value with the highest ballot that any promise reported. */
   #found = new Map<InstanceId, Entry>();
   /** The highest instance that any promise reported as chosen. */
   #target: InstanceId = NO_INSTANCE;
   #preparedAt = 0;
+  /** The wait before a prepare is repeated. It grows in silence, because on a slow link each repeat delays the reply. */
+  #resendMs = RESEND_MS;
 
   // Between phase 1 and leading.
   /**
@@ -92,6 +102,8 @@ export class Proposer {
   #catchUp: { mark: number; since: number } = { mark: 0, since: 0 };
   #fillNext: InstanceId = NO_INSTANCE;
   #fillUpTo: InstanceId = NO_INSTANCE;
+  /** The last instance that all promises cover. */
+  #covered: InstanceId = EVERYTHING;
 
   /** The instance of the next new proposal. It is above everything found in phase 1 (docs/SCHEDULES.md 3). */
   #next: InstanceId = NO_INSTANCE;
@@ -182,11 +194,25 @@ export class Proposer {
     // decided before it. Otherwise new members with empty logs could outvote the old ones, and a value that only a few
     // old members hold would be lost with them. A voter that lacks the change learns it, because the prepare told it
     // this node's position, and onTick asks it again.
-    if (promise.chosenUpTo < this.#votersSince && ruleHolds('change-held-by-new-majority')) return;
-    this.#promises.add(from);
+    if (promise.chosenUpTo < this.#votersSince && ruleHolds('change-held-by-new-majority')) {
+      this.#resendMs = RESEND_MS;
+      return;
+    }
+    const covers = this.#coverOf(promise);
+    if (covers <= Math.max(this.#window.chosenUpTo, this.#promises.get(from) ?? NO_INSTANCE)) return;
+    this.#promises.set(from, covers);
     this.#refusals.delete(from);
     if (promise.chosenUpTo > this.#target) this.#target = promise.chosenUpTo;
     for (const entry of promise.accepted) this.#consider(entry);
+  }
+
+  /** Returns the instance up to which the promise tells this node all that it needs, or 0 if it leaves a gap. */
+  #coverOf(promise: Promise1b): InstanceId {
+    if (promise.kind === 'promise') return EVERYTHING;
+    // An earlier process asked for this part. It used the same ballot, and knew more of the log to be chosen.
+    if (promise.from > after(this.#window.chosenUpTo) && ruleHolds('part-leaves-no-gap')) return NO_INSTANCE;
+    if (!promise.more || !ruleHolds('part-covers-only-itself')) return EVERYTHING;
+    return promise.accepted.at(-1)?.instance ?? NO_INSTANCE;
   }
 
   /** The reason `ballot` deposes this proposer at once. `lease` and `not-voter` only withhold that node's promise. */
@@ -199,6 +225,7 @@ export class Proposer {
     }
     if (this.#state !== 'preparing' || this.#promises.has(from)) return;
     this.#refusals.add(from);
+    this.#resendMs = RESEND_MS;
     if (!this.#quorum.possibleWithout(this.#refusals)) this.lose(effects);
   }
 
@@ -277,11 +304,15 @@ export class Proposer {
     }
     if (this.#state === 'filling') {
       this.#fill(effects);
-      if (this.#window.chosenUpTo >= this.#fillUpTo) {
-        this.#found.clear();
-        this.#move('leading');
-        effects.leadership = 'won';
+      if (this.#window.chosenUpTo < this.#fillUpTo) return;
+      if (this.#covered !== EVERYTHING) {
+        this.announce(true, effects);
+        this.#askForPromises(effects);
+        return;
       }
+      this.#found.clear();
+      this.#move('leading');
+      effects.leadership = 'won';
     }
   }
 
@@ -305,8 +336,9 @@ export class Proposer {
 
   onTick(now: number, effects: Effects): void {
     this.#now = now;
-    if (this.#state === 'preparing' && now - this.#preparedAt >= RESEND_MS) {
+    if (this.#state === 'preparing' && now - this.#preparedAt >= this.#resendMs) {
       this.#preparedAt = now;
+      this.#resendMs = Math.min(2 * this.#resendMs, RESEND_MS_MAX);
       for (const to of this.#others) if (!this.#promises.has(to)) this.#sendPrepare(to, effects);
     }
     if (this.#state === 'catching-up') {
@@ -349,16 +381,25 @@ export class Proposer {
     this.#see(this.#acceptor.promised);
     this.#ballot = makeBallot(ballotRound(this.#seen) + 1, this.#options.node);
     this.#see(this.#ballot);
-    this.#move('preparing');
     this.#reset();
-    this.#preparedAt = this.#now;
     this.#acceptor.promiseOwn(this.#ballot, effects);
-    for (const to of this.#others) this.#sendPrepare(to, effects);
+    this.#askForPromises(effects);
+  }
+
+  /** Asks every voter that has not promised this ballot, or whose promise covers nothing that is still open. */
+  #askForPromises(effects: Effects): void {
+    this.#move('preparing');
+    this.#preparedAt = this.#now;
+    for (const to of this.#others) {
+      if ((this.#promises.get(to) ?? NO_INSTANCE) > this.#window.chosenUpTo) continue;
+      this.#promises.delete(to);
+      this.#sendPrepare(to, effects);
+    }
   }
 
   #sendPrepare(to: NodeId, effects: Effects): void {
     const from = after(this.#window.chosenUpTo);
-    effects.sendNow.push({ to, message: { kind: 'prepare', ballot: this.#ballot, from } });
+    effects.sendNow.push({ to, message: { kind: 'prepare', ballot: this.#ballot, from, takesParts: true } });
   }
 
   /**
@@ -366,7 +407,8 @@ export class Proposer {
    * always picks a ballot at which it has not proposed anything yet.
    */
   #isPrepared(): boolean {
-    return this.#acceptor.promiseDurable && this.#quorum.reached(new Set([...this.#promises, this.#options.node]));
+    const promised = new Set([...this.#promises.keys(), this.#options.node]);
+    return this.#acceptor.promiseDurable && this.#quorum.reached(promised);
   }
 
   #consider(entry: Entry): void {
@@ -383,7 +425,8 @@ export class Proposer {
       if (instance > highest && ruleHolds('own-above-found')) highest = instance;
     }
     this.#fillNext = after(this.#window.chosenUpTo);
-    this.#fillUpTo = highest;
+    this.#covered = Math.min(EVERYTHING, ...this.#promises.values()) as InstanceId;
+    this.#fillUpTo = Math.min(highest, this.#covered) as InstanceId;
     this.#next = after(highest);
     this.#announced = NO_INSTANCE;
     this.#move('filling');
@@ -428,10 +471,11 @@ export class Proposer {
   }
 
   #reset(): void {
-    this.#promises = new Set();
+    this.#promises = new Map();
     this.#refusals = new Set();
     this.#found = new Map();
     this.#target = NO_INSTANCE;
+    this.#resendMs = RESEND_MS;
     this.#pipeline.clear();
   }
 

@@ -11,10 +11,22 @@ export const CHOSEN_BALLOT = Number.MAX_SAFE_INTEGER as Ballot;
 
 /** Messages between acceptors, proposers and learners. Paxos Made Simple, section 2.2 and 3. */
 export type Message =
-  /** Phase 1a for every instance from `from` on. */
-  | Readonly<{ kind: 'prepare'; ballot: Ballot; from: InstanceId }>
+  /** Phase 1a for every instance from `from` on. Older builds omit `takesParts`, as they do not know `promisePart`. */
+  | Readonly<{ kind: 'prepare'; ballot: Ballot; from: InstanceId; takesParts?: true }>
   /** Phase 1b. It lists what the acceptor accepted above `chosenUpTo`. All earlier instances are known chosen. */
   | Readonly<{ kind: 'promise'; ballot: Ballot; chosenUpTo: InstanceId; accepted: readonly Entry[] }>
+  /**
+   * Phase 1b from an acceptor that holds too much for one message. It lists what the acceptor accepted from `from` on.
+   * If `more` is true, the list ends early and says nothing about the instances after its last entry.
+   */
+  | Readonly<{
+      kind: 'promisePart';
+      ballot: Ballot;
+      chosenUpTo: InstanceId;
+      accepted: readonly Entry[];
+      from: InstanceId;
+      more: boolean;
+    }>
   /** A refusal. `promised` is the higher ballot that caused it, or 0 if the reason is 'lease' or 'not-voter'. */
   | Readonly<{ kind: 'nack'; ballot: Ballot; promised: Ballot; reason: 'ballot' | 'lease' | 'not-voter' }>
   /** Phase 2a. It also reports up to where the leader knows values to be chosen. All entries carry `ballot`. */
@@ -54,7 +66,7 @@ export type Effects = {
   sendNow: Envelope[];
   /** Records to write and fsync. */
   persist: AcceptorRecord[];
-  /** `promise` and `accepted` messages, to send once the records are on disk. The input `persisted` tells the core. */
+  /** Promises and votes, to send once the records are on disk. The input `persisted` tells the core. */
   sendAfterPersist: Envelope[];
   /** Chosen values in instance order, without a gap. Each one is already durable on this node. */
   chosen: Chosen[];

@@ -4,6 +4,7 @@ import { crc32 } from '@node-rs/crc32';
 import { type Ballot, type InstanceId, instanceId, NO_BALLOT, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { unreachable } from '../../base/invariant.ts';
+import { ruleHolds } from '../../base/rules.ts';
 import { CHOSEN_BALLOT, type Entry, type Holding } from '../paxos/types.ts';
 import { addressFromPlain, type PlainAddress } from '../state/member-codec.ts';
 import { holdsFromPlain, type PlainHold } from '../state/named-holds.ts';
@@ -55,18 +56,14 @@ function entriesCrc(entries: readonly Entry[]): number {
 export function toWire(message: PeerMessage): WireMessage {
   switch (message.kind) {
     case 'prepare':
-      return { prepare: { ballot: message.ballot, from: message.from } };
+      return { prepare: { ballot: message.ballot, from: message.from, takesParts: message.takesParts === true } };
     case 'promise':
-      return {
-        promise: {
-          ballot: message.ballot,
-          chosenUpTo: message.chosenUpTo,
-          accepted: message.accepted,
-          crc: entriesCrc(message.accepted),
-          durableSeq: message.durableSeq,
-          ...(message.leaseAge === null ? {} : { leaseAge: message.leaseAge }),
-        },
-      };
+      return { promise: promiseOut(message) };
+    case 'promisePart': {
+      const promise = promiseOut(message);
+      if (!ruleHolds('part-is-no-promise-to-older-builds')) return { promise };
+      return { promisePart: { promise, from: message.from, more: message.more } };
+    }
     case 'nack':
       return { nack: { ballot: message.ballot, promised: message.promised, reason: message.reason } };
     case 'accept':
@@ -133,9 +130,28 @@ export function toWire(message: PeerMessage): WireMessage {
   }
 }
 
+type PromiseFields = Omit<Extract<PeerMessage, { kind: 'promise' }>, 'kind'>;
+
+function promiseOut({ ballot, chosenUpTo, accepted, durableSeq, leaseAge }: PromiseFields): object {
+  return { ballot, chosenUpTo, accepted, crc: entriesCrc(accepted), durableSeq, ...(leaseAge && { leaseAge }) };
+}
+
+function promiseIn(body: WireBody): PromiseFields {
+  return {
+    ballot: ballotIn(body.ballot),
+    chosenUpTo: instanceIn(body.chosenUpTo),
+    accepted: entriesIn(body.accepted, body.crc),
+    durableSeq: body.durableSeq,
+    leaseAge: body.leaseAge ?? null,
+  };
+}
+
 type WireBody = {
   ballot: number;
   from: number;
+  takesParts: boolean;
+  promise: WireBody | null;
+  more: boolean;
   chosenUpTo: number;
   accepted: WireEntry[];
   entries: WireEntry[];
@@ -178,16 +194,17 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
   const body = wire[kind] as WireBody;
   switch (kind) {
     case 'prepare':
-      return { kind, ballot: ballotIn(body.ballot), from: instanceIn(body.from) };
-    case 'promise':
       return {
         kind,
         ballot: ballotIn(body.ballot),
-        chosenUpTo: instanceIn(body.chosenUpTo),
-        accepted: entriesIn(body.accepted, body.crc),
-        durableSeq: body.durableSeq,
-        leaseAge: body.leaseAge ?? null,
+        from: instanceIn(body.from),
+        ...(body.takesParts && { takesParts: true }),
       };
+    case 'promise':
+      return { kind, ...promiseIn(body) };
+    case 'promisePart':
+      if (!body.promise) throw new PhxError('PEER_REFUSED', 'read part of a promise: it is empty');
+      return { kind, ...promiseIn(body.promise), from: instanceIn(body.from), more: body.more };
     case 'nack': {
       const reason = NACK_REASONS.find((known) => known === body.reason);
       if (reason === undefined) return null;

@@ -2,6 +2,7 @@
 
 import type { InstanceId, NodeId } from '../../base/brands.ts';
 import type { Removal } from '../members/removal.ts';
+import { bytesOf } from '../paxos/effects.ts';
 import type { Holding, Message } from '../paxos/types.ts';
 import type { NamedHold } from '../state/named-holds.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
@@ -11,7 +12,8 @@ import type { Incarnation, StorePosition } from '../store/incarnations.ts';
 /** How long ago the sender first accepted or learned the newest lease value it knows (docs/SCHEDULES.md 17). */
 export type LeaseAge = Readonly<{ epoch: number; renewal: number; incarnation?: number; ageMs: number }>;
 
-type Plain = Exclude<Message, { kind: 'promise' | 'accepted' | 'learned' }>;
+type Promised = Extract<Message, { kind: 'promise' | 'promisePart' }>;
+type Plain = Exclude<Message, Promised | { kind: 'accepted' | 'learned' }>;
 
 /**
  * A piece of the sender's snapshot (store-port.ts), encoded by snapshot-codec.ts. `data` lies at `offset` within
@@ -87,7 +89,7 @@ export type Recalled = Readonly<{ kind: 'recalled'; instance: InstanceId; holdin
 /** Everything that peers send to each other. Some of the core's messages carry extra fields that Outbox adds. */
 export type PeerMessage =
   | Plain
-  | (Extract<Message, { kind: 'promise' }> & Readonly<{ durableSeq: number; leaseAge: LeaseAge | null }>)
+  | (Promised & Readonly<{ durableSeq: number; leaseAge: LeaseAge | null }>)
   | (Extract<Message, { kind: 'accepted' }> & Readonly<{ durableSeq: number }>)
   | (Extract<Message, { kind: 'learned' }> & Readonly<{ leaseAge: LeaseAge | null; firstRetained: number }>)
   | SnapshotPiece
@@ -202,13 +204,6 @@ export interface PeerTransport {
 export function valueBytesOf(message: PeerMessage): number {
   if (message.kind === 'snapshot') return message.data.length;
   if (message.kind === 'recalled') return 'value' in message.holding ? message.holding.value.length : 0;
-  const entries =
-    message.kind === 'accept' || message.kind === 'learned'
-      ? message.entries
-      : message.kind === 'promise'
-        ? message.accepted
-        : [];
-  let bytes = 0;
-  for (const entry of entries) bytes += entry.value.length;
-  return bytes;
+  if (message.kind === 'accept' || message.kind === 'learned') return bytesOf(message.entries);
+  return message.kind === 'promise' || message.kind === 'promisePart' ? bytesOf(message.accepted) : 0;
 }

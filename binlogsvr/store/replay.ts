@@ -12,7 +12,7 @@ import type { DurableHint } from './store-state.ts';
 export type Replayed = Readonly<{
   ledger: Ledger;
   /** The accepted entries above the applied index, in instance order. */
-  tail: readonly Entry[];
+  tail: Entry[];
   amnesia: string | null;
   /** The offset at which the newest group begins in its segment. */
   lastGroupOffset: number;

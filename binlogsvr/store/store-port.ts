@@ -16,9 +16,10 @@ export type OpenReport = Readonly<{
   /**
    * The accepted entries above `applied.appliedIndex` (0 if `applied` is null), in instance order. They need not be
    * chosen or consecutive. They are all that the acceptor must remember above that index. Every instance up to the
-   * index is chosen and can be read from the store.
+   * index is chosen and can be read from the store. The replicated log empties this list, so that the report does not
+   * keep the values in memory after they are applied.
    */
-  tail: readonly Entry[];
+  tail: Entry[];
   /** The newest saved state, which is never older than `base`. If it is null, the whole log is replayed. */
   applied: SavedState | null;
   /** The reason why this store's acceptor may not vote, such as a missing record or a bad checksum, or null. */

@@ -28,6 +28,7 @@ export type Canary = Readonly<{
 }>;
 
 const purges = (seed: number): boolean => drawUpkeep(seed, true).purge !== null;
+const sendsParts = (seed: number): boolean => drawUpkeep(seed, true).bounds.promiseBytes <= 400;
 const goesBack = (seed: number): boolean => drawUpkeep(seed, true).everyMs.has('older disk restored');
 const loses = (seed: number): boolean => someStayAway(seed, true);
 const changes = (seed: number): boolean => drawMembers(seed).operator !== null;
@@ -43,8 +44,9 @@ export const CANARIES: readonly Canary[] = [
   { rule: 'nobody-waits-for-all', by: 'liveness', world: 'log', seeds: 20, among: loses },
   { rule: 'accept-needs-promise', by: 'log', world: 'log', seeds: 1500 },
   { rule: 'highest-ballot-is-taken', by: 'log', world: 'log', seeds: 1500 },
+  { rule: 'part-covers-only-itself', by: 'log', world: 'log', seeds: 300, among: sendsParts },
   { rule: 'ack-after-fsync', by: 'log', world: 'log', seeds: 500 },
-  { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 1000, besides: 'log', among: losesWrites },
+  { rule: 'ack-after-fsync', by: 'disks', world: 'log', seeds: 3000, besides: 'log', among: losesWrites },
   { rule: 'apply-in-order', by: 'code', saying: /apply: instance \d+ after \d+$/, world: 'log', seeds: 20 },
   { rule: 'append-needs-epoch', by: 'history', world: 'log', seeds: 100 },
   { rule: 'stand-needs-all-executed', by: 'election', world: 'log', seeds: 200 },

@@ -8,8 +8,11 @@ import type { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
 import { leaseKeyOf } from '../../binlogsvr/election/lease-clock.ts';
 import { NodeServices } from '../../binlogsvr/node-services.ts';
+import { DEFAULT_BOUNDS } from '../../binlogsvr/paxos/bounds.ts';
+import { valueBytesOf } from '../../binlogsvr/peers/peer-transport.ts';
 import type { ReplicatedLog, ReplicatedLogOptions } from '../../binlogsvr/replicated-log.ts';
 import type { Applied } from '../../binlogsvr/state/state-types.ts';
+import { type Check, checkOf } from './checkers/check.ts';
 import type { LogChecker } from './checkers/log.ts';
 import { peerAddressOf } from './machine/addresses.ts';
 import { type DiskProfile, SimDisk } from './machine/disk.ts';
@@ -27,6 +30,7 @@ import type { Tally } from './tally.ts';
 const APART_MS = 2000;
 /** The supervisor restarts a dead process after a delay in this range. */
 const RESTART_MS: readonly [number, number] = [20, 400];
+const check: Check = checkOf('log');
 
 /** What the nodes of a world share. */
 export type NodeContext = Readonly<{
@@ -43,7 +47,7 @@ export type NodeContext = Readonly<{
   /** The largest clock drift, in parts per million either way. */
   driftMax: number;
   /** The default is production's settings. */
-  upkeep?: Pick<ReplicatedLogOptions, 'purge' | 'pace'>;
+  upkeep?: Pick<ReplicatedLogOptions, 'purge' | 'pace' | 'bounds'>;
   /** Tells whether the machines are busy. By default they never are. */
   waitFactor?: WaitFactor;
 }>;
@@ -226,7 +230,7 @@ export class SimNode {
     const { store, report } = await this.disk.open(process);
     const peers = new SimPeers(network, process, this.id, nodes);
     this.#peers = peers;
-    watchProposals(peers, log, life, (error) => kernel.fail(error));
+    watchMessages(peers, this.#context, life);
     const opening = NodeServices.open(
       {
         self: this.id,
@@ -287,15 +291,22 @@ export class SimNode {
   }
 }
 
-function watchProposals(peers: SimPeers, log: LogChecker, life: string, failed: (error: unknown) => void): void {
+/** Shows each proposal to the log's checker, and checks that no promise exceeds its limit. */
+function watchMessages(peers: SimPeers, { kernel, log, tally, upkeep }: NodeContext, life: string): void {
+  const { promiseBytes } = upkeep?.bounds ?? DEFAULT_BOUNDS;
   const send = peers.send.bind(peers);
   const watched: SimPeers['send'] = (to, message) => {
     send(to, message);
-    if (message.kind !== 'accept') return;
     try {
-      for (const { instance, value } of message.entries) log.proposed(life, message.ballot, instance, value);
+      if (message.kind === 'accept') {
+        for (const { instance, value } of message.entries) log.proposed(life, message.ballot, instance, value);
+      } else if (message.kind === 'promise' || message.kind === 'promisePart') {
+        if (message.kind === 'promisePart' && message.more) tally.add('promise sent in parts');
+        const bytes = valueBytesOf(message);
+        check(bytes <= promiseBytes || message.accepted.length === 1, () => `${life} sent a promise of ${bytes} bytes`);
+      }
     } catch (error) {
-      failed(error);
+      kernel.fail(error);
     }
   };
   peers.send = watched;

@@ -27,6 +27,7 @@ const HAPPENS = [
   'member change: setElection',
   'master removed',
   'mastership handed over',
+  'promise sent in parts',
   'snapshot installed',
   'cloned',
   'instances purged',

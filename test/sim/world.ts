@@ -109,7 +109,7 @@ export abstract class SimWorld {
     this.tally.add(`world of ${size} nodes`);
     this.upkeep = drawUpkeep(seed, kind.purges);
     this.#someStayAway = someStayAway(seed, kind.purges);
-    const { purge, pace, everyMs: storeFaults } = this.upkeep;
+    const { purge, pace, bounds, everyMs: storeFaults } = this.upkeep;
     const plan = { ...drawnPlan, everyMs: new Map([...drawnPlan.everyMs, ...storeFaults, ...(kind.everyMs ?? [])]) };
     const ids: readonly NodeId[] = Array.from({ length: size }, (_, i) => nodeId(i + 1));
     this.network = new SimNetwork(kernel, plan.network, this.tally);
@@ -124,7 +124,7 @@ export abstract class SimWorld {
       diskProfile: plan.disk,
       driftMax: drawDrift(seed),
       waitFactor: drawWaitFactor(seed, () => kernel.now),
-      upkeep: { ...(purge === null ? {} : { purge }), ...(pace === null ? {} : { pace }) },
+      upkeep: { ...(purge === null ? {} : { purge }), ...(pace === null ? {} : { pace }), bounds },
     };
     this.spares = new Map(this.members.spares.map((kind, i) => [size + 1 + i, kind]));
     const all = [...ids, ...[...this.spares.keys()].map(nodeId)];

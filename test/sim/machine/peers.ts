@@ -395,7 +395,8 @@ export function describeMessage(message: PeerMessage): string {
     case 'learned':
       return `learned ${message.entries.map((e) => e.instance).join(',')} chosen ${message.chosenUpTo}`;
     case 'promise':
-      return `promise ballot ${message.ballot} chosen ${message.chosenUpTo} accepted ${message.accepted.map((e) => `${e.instance}@${e.ballot}`).join(',')}`;
+    case 'promisePart':
+      return `${message.kind} ballot ${message.ballot} chosen ${message.chosenUpTo} accepted ${message.accepted.map((e) => `${e.instance}@${e.ballot}`).join(',')}${'more' in message && message.more ? ' and more' : ''}`;
     default:
       return JSON.stringify(message);
   }

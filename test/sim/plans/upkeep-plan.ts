@@ -1,7 +1,8 @@
-// Decides how a world purges its log and which store faults it has.
+// Decides how a world purges its log, how large its promises may be and which store faults it has.
 
 import { Prng } from '../../../base/prng.ts';
 import type { PurgePolicy } from '../../../binlogsvr/log/purge-policy.ts';
+import { DEFAULT_BOUNDS, type PaxosBounds } from '../../../binlogsvr/paxos/bounds.ts';
 import type { UpkeepPace } from '../../../binlogsvr/upkeep-pace.ts';
 import { STORE_FAULTS } from './store-faults.ts';
 
@@ -18,12 +19,15 @@ const SHORT: UpkeepPace = {
 };
 const NO_CAP = 1e9;
 const HOUR_MS = 3_600_000;
+/** The simulated values have tens or hundreds of bytes, so these limits make a promise come in parts. */
+const PROMISE_BYTES = [100, 400, 1500] as const;
 const EVERY_MS = [400, 1000, 2500] as const;
 
 export type UpkeepPlan = Readonly<{
   /** If this is null, nothing is purged. */
   purge: PurgePolicy | null;
   pace: UpkeepPace | null;
+  bounds: PaxosBounds;
   /** The mean time in ms between two faults of each kind in store-faults.ts. A kind that is absent is off. */
   everyMs: ReadonlyMap<string, number>;
 }>;
@@ -37,6 +41,7 @@ export function drawUpkeep(seed: number, purges: boolean): UpkeepPlan {
   return {
     purge: purges ? purge : null,
     pace: (purges && purge !== null) || everyMs.size > 0 ? SHORT : null,
+    bounds: random.chance(1, 2) ? { ...DEFAULT_BOUNDS, promiseBytes: random.pick(PROMISE_BYTES) } : DEFAULT_BOUNDS,
     everyMs,
   };
 }

@@ -10,7 +10,7 @@ import {
 import { Prng } from '../../../../base/prng.ts';
 import { ruleHolds } from '../../../../base/rules.ts';
 import { DEFAULT_BOUNDS, type PaxosBounds } from '../../../../binlogsvr/paxos/bounds.ts';
-import { mergeEffects, noEffects } from '../../../../binlogsvr/paxos/effects.ts';
+import { bytesOf, mergeEffects, noEffects } from '../../../../binlogsvr/paxos/effects.ts';
 import { PaxosNode } from '../../../../binlogsvr/paxos/node.ts';
 import type { AcceptorRecord, Effects, Entry, Envelope, Input, Message } from '../../../../binlogsvr/paxos/types.ts';
 
@@ -23,6 +23,8 @@ export type WorldOptions = Readonly<{
    * possible changes.
    */
   spare?: number;
+  /** The nodes that behave like a build from before promises came in parts. */
+  older?: readonly number[];
   steps: number;
 }>;
 
@@ -64,6 +66,8 @@ const TIGHT: PaxosBounds = {
   aheadBytes: 200,
   learnPendingBytes: 60,
   acceptBytes: 40,
+  promiseBytes: 50,
+  wholePromiseBytes: 150,
 };
 
 type Write = Readonly<{ records: readonly AcceptorRecord[]; after: readonly Envelope[]; upTo: number }>;
@@ -146,6 +150,8 @@ export class PaxosWorld {
 
   /** Instances that were emitted before the world was healed. */
   emittedUnderFaults = 0;
+  /** The number of parts of promises that were sent. */
+  parts = 0;
   /** The number of changes of the set of voters. */
   get changes(): number {
     return this.#configs.length - 1;
@@ -201,10 +207,31 @@ export class PaxosWorld {
     if (!this.#calm && this.#rng.chance(this.#lossPercent, 100)) return;
     if (!this.#calm && this.#rng.chance(5, 100)) this.#network.push(flying);
     if (this.#cut.has(`${flying.from}>${flying.to}`)) return;
-    const { from, message } = flying;
+    const { from } = flying;
+    const message = this.#asHeard(flying);
+    if (message === null) return;
     const leaseRuns = !this.#calm && this.#rng.chance(3, 100);
     const host = this.#host(flying.to);
     this.#step(host, { kind: 'message', from, message, voter: host.config.voters.includes(from), leaseRuns });
+  }
+
+  /** An older build neither sends nor reads `takesParts`, and ignores a part. */
+  #asHeard({ from, to, message }: Flying): Message | null {
+    if (message.kind === 'promisePart' && this.#isOlder(to)) return null;
+    if (message.kind !== 'prepare' || !(this.#isOlder(from) || this.#isOlder(to))) return message;
+    return { kind: 'prepare', ballot: message.ballot, from: message.from };
+  }
+
+  #isOlder(id: NodeId): boolean {
+    return this.#options.older?.includes(id) ?? false;
+  }
+
+  #checkSize(from: NodeId, { to, message }: Envelope): void {
+    if (message.kind !== 'promise' && message.kind !== 'promisePart') return;
+    if (message.kind === 'promisePart') this.parts += 1;
+    const { promiseBytes, wholePromiseBytes } = this.#bounds;
+    const fits = bytesOf(message.accepted) <= (this.#isOlder(to) ? wholePromiseBytes : promiseBytes);
+    check(fits || message.accepted.length === 1 || this.#isOlder(from), `node ${from} sends too large a promise`);
   }
 
   #propose(host: Host): string | null {
@@ -340,6 +367,7 @@ export class PaxosWorld {
   #send(host: Host, envelopes: readonly Envelope[]): void {
     for (const { to, message } of envelopes) {
       check(to !== host.id, `node ${host.id} sends to itself`);
+      this.#checkSize(host.id, { to, message });
       if (this.#calm || this.#network.length < NETWORK_MAX) this.#network.push({ from: host.id, to, message });
     }
   }
@@ -384,7 +412,7 @@ export class PaxosWorld {
       noop: NOOP,
       changesVoters: (value) => Buffer.from(value).toString().startsWith(CHANGE),
       random: this.#rng,
-      bounds: this.#bounds,
+      bounds: this.#isOlder(host.id) ? { ...this.#bounds, wholePromiseBytes: Number.POSITIVE_INFINITY } : this.#bounds,
     });
     for (const other of this.#hosts) {
       if (other !== host) this.#step(other, { kind: 'peerUp', peer: host.id });

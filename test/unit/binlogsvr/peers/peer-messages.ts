@@ -34,6 +34,17 @@ const leaseAge = { epoch: 1, renewal: 2, ageMs: 30, incarnation: 4 };
 export const MESSAGES: readonly PeerMessage[] = [
   { kind: 'prepare', ballot: B1, from: instance },
   { kind: 'promise', ballot: B1, accepted: entries, chosenUpTo, durableSeq: 3, leaseAge },
+  { kind: 'prepare', ballot: B1, from: instance, takesParts: true },
+  {
+    kind: 'promisePart',
+    ballot: B1,
+    accepted: entries,
+    chosenUpTo,
+    from: instance,
+    more: true,
+    durableSeq: 3,
+    leaseAge,
+  },
   { kind: 'nack', ballot: B1, promised: B2, reason: 'ballot' },
   { kind: 'accept', ballot: B1, entries, chosenUpTo },
   { kind: 'accepted', ballot: B1, instances: [instance], durableSeq: 3 },
