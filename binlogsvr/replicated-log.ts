@@ -219,7 +219,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.#campaigner = new Campaigner({
       ...shared,
       campaign: () => {
-        if (!this.#rivalWait.waits(this.#state.appliedIndex, clock.now())) this.#step({ kind: 'campaign' });
+        if (!this.#waitsForRival()) this.#step({ kind: 'campaign' });
       },
       giveUp: () => this.#step({ kind: 'giveUp' }),
     });
@@ -479,6 +479,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
         this.retention.repairs.learned(from, storeId, message.entries);
         break;
       case 'prepare':
+        // A candidate of an older build would depose one that works through a long tail again and again.
+        if (!message.takesParts && (this.#core.campaignsInParts || this.#waitsForRival())) return;
         this.#campaigner.heardPrepare();
         break;
       case 'nack':
@@ -490,6 +492,10 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     if (message.kind === 'prepare' && message.takesParts && reply) {
       this.#rivalWait.replied(message.from, reply.message, this.#options.clock.now());
     }
+  }
+
+  #waitsForRival(): boolean {
+    return this.#rivalWait.waits(this.#state.appliedIndex, this.#options.clock.now());
   }
 
   #recordHello(hello: PeerHello): void {

@@ -107,6 +107,11 @@ export class PaxosNode {
     return this.#proposer.state !== 'idle' && !this.leading;
   }
 
+  /** True while this node's campaign works through a long tail, part by part. */
+  get campaignsInParts(): boolean {
+    return this.#proposer.inParts;
+  }
+
   get proposerState(): ProposerState {
     return this.#proposer.state;
   }

@@ -86,6 +86,8 @@ export class Proposer {
   /** For each peer that has promised, the last instance that its promise covers. */
   #promises = new Map<NodeId, InstanceId>();
   #refusals = new Set<NodeId>();
+  /** The peers that have promised this ballot for any part, and have not promised a higher one since. */
+  #backers = new Set<NodeId>();
   /** For each instance, the value with the highest ballot that any promise reported. */
   #found = new Map<InstanceId, Entry>();
   /** The highest instance that any promise reported as chosen. */
@@ -139,6 +141,11 @@ export class Proposer {
     return this.#votersChange > this.#votersUpTo;
   }
 
+  /** True while this campaign works through a long tail and has not reached its last part. */
+  get inParts(): boolean {
+    return this.#covered !== EVERYTHING;
+  }
+
   get ballot(): Ballot {
     return this.#ballot;
   }
@@ -156,9 +163,9 @@ export class Proposer {
     return this.#quorum.has(node);
   }
 
-  /** Starts a campaign. It does nothing on a leader, or during a campaign that has seen no ballot above its own. */
+  /** Starts a campaign. It does nothing on a leader, or if a campaign is in parts or has seen no higher ballot. */
   campaign(effects: Effects): void {
-    if (this.#state === 'leading' || (this.#state !== 'idle' && this.#seen <= this.#ballot)) return;
+    if (this.#state === 'leading' || this.inParts || (this.#state !== 'idle' && this.#seen <= this.#ballot)) return;
     this.#prepare(effects);
   }
 
@@ -201,6 +208,7 @@ export class Proposer {
     const covers = this.#coverOf(promise);
     if (covers <= Math.max(this.#window.chosenUpTo, this.#promises.get(from) ?? NO_INSTANCE)) return;
     this.#promises.set(from, covers);
+    this.#backers.add(from);
     this.#refusals.delete(from);
     if (promise.chosenUpTo > this.#target) this.#target = promise.chosenUpTo;
     for (const entry of promise.accepted) this.#consider(entry);
@@ -215,12 +223,17 @@ export class Proposer {
     return promise.accepted.at(-1)?.instance ?? NO_INSTANCE;
   }
 
-  /** The reason `ballot` deposes this proposer at once. `lease` and `not-voter` only withhold that node's promise. */
+  /**
+   * The reason `ballot` deposes this proposer at once. `lease` and `not-voter` only withhold that node's promise. A
+   * campaign in parts goes on while a majority backs it, because a candidate of an older build does not wait for it.
+   */
   onNack(from: NodeId, nack: Nack, voter: boolean, effects: Effects): void {
     this.#see(nack.promised);
     if (nack.ballot !== this.#ballot || this.#state === 'idle' || !voter || !this.isVoter(from)) return;
     if (nack.reason === 'ballot') {
-      if (nack.promised > this.#ballot) this.lose(effects);
+      if (nack.promised <= this.#ballot) return;
+      this.#backers.delete(from);
+      if (!this.inParts || !this.#quorum.reached(new Set([...this.#backers, this.#options.node]))) this.lose(effects);
       return;
     }
     if (this.#state !== 'preparing' || this.#promises.has(from)) return;
@@ -305,7 +318,7 @@ export class Proposer {
     if (this.#state === 'filling') {
       this.#fill(effects);
       if (this.#window.chosenUpTo < this.#fillUpTo) return;
-      if (this.#covered !== EVERYTHING) {
+      if (this.inParts) {
         this.announce(true, effects);
         this.#askForPromises(effects);
         return;
@@ -473,6 +486,8 @@ export class Proposer {
   #reset(): void {
     this.#promises = new Map();
     this.#refusals = new Set();
+    this.#backers = new Set();
+    this.#covered = EVERYTHING;
     this.#found = new Map();
     this.#target = NO_INSTANCE;
     this.#resendMs = RESEND_MS;

@@ -22,7 +22,7 @@ const UUID = '3e11fa47-71ca-11e1-9e33-c80aa9429562';
 const MiB = 1024 * 1024;
 /** The time that the agent gives each of its calls. */
 const CALL_MS = 5000;
-const PATIENCE = { timeout: 180_000 };
+const PATIENCE = { timeout: 90_000 };
 
 /** The parts of a build of PhxSQL that these tests use. `store` is the prototype of its log store. */
 export type Build = Readonly<{

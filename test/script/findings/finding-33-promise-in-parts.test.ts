@@ -95,6 +95,19 @@ test('33: A lease that is first seen during a campaign does not withhold the nex
   expect(said(ask(3).sendNow, 'nack')).toMatchObject([{ reason: 'lease', promised: NO_BALLOT }]);
 });
 
+test('33: A campaign in parts survives the higher ballot of a minority, but not that of its majority.', () => {
+  const script = afterPowerCut();
+  script.step(3, { kind: 'campaign' });
+  script.fsync(3);
+  script.deliver(({ to }) => to === 2);
+  script.fsync(2);
+  script.deliver(({ to }) => to === 3);
+  const nack: Message = { kind: 'nack', ballot: script.core(3).promised, promised: ballot(9, 1), reason: 'ballot' };
+  expect(script.step(3, from(1, nack)).leadership).toBeNull();
+  expect(script.core(3).campaignsInParts).toBe(true);
+  expect(script.step(3, from(2, nack)).leadership).toBe('lost');
+});
+
 test('33: A silent acceptor is asked ever more rarely, so that repeated parts do not congest a slow link.', () => {
   const proposer = core(3, [2, 3]);
   proposer.step({ kind: 'campaign' });
