@@ -15,9 +15,12 @@ export const noOtherMysql = (): string =>
     ? ''
     : 'other MySQL versions come by micromamba, which is missing';
 
-/** Installs conda-forge's build of a MySQL `version`, such as `8.4.2`, into the cache. */
+/** Installs conda-forge's build of a MySQL `version`, such as `8.4.2`, into the cache, unless it is there. */
 export async function otherMysql(version: string): Promise<MysqlInstall & { root: string }> {
   const root = join(defaultCacheDir(process.env), `conda-mysql-${version}`);
+  // micromamba deletes the folder before it downloads, even while other tests use it or the network is down.
+  const installed = await probeFolder(root, 'env').catch(() => null);
+  if (installed !== null) return { ...installed, root };
   const packages = ['mysql-server', 'mysql-client'].map((name) => `${name}=${version}`);
   const channel = ['--override-channels', '--channel', 'conda-forge'];
   await promisify(execFile)('micromamba', ['create', '--yes', '--quiet', '--prefix', root, ...channel, ...packages], {
