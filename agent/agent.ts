@@ -7,7 +7,7 @@ import { InvariantError, unreachable } from '../base/invariant.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
 import { ApplierStop } from './applier/applier-stop.ts';
-import { CascadeRepair } from './applier/cascade-repair.ts';
+import { ReplicaRepair } from './applier/replica-repair.ts';
 import { hasNewSkips } from './applier/skips.ts';
 
 import type { Agent, AgentContext, AgentOptions, Exposure } from './context.ts';
@@ -106,7 +106,7 @@ class AgentRunner implements Agent {
   readonly #tasks: TaskRunner;
   readonly #applierStop: ApplierStop;
   readonly #follower: SourceFollower;
-  readonly #cascadeRepair = new CascadeRepair();
+  readonly #repair = new ReplicaRepair();
   #role: AgentRole = 'stopped';
   #reason = 'starts';
   #exposure: Exposure = { servingWrites: false, attachEpoch: 0, reachable: true };
@@ -244,7 +244,7 @@ class AgentRunner implements Agent {
       following: this.#follower.report,
       ddl: this.#tasks.housekeeping.ddl,
       applierError: this.#applierStop.error,
-      repairDeletes: this.#cascadeRepair.request,
+      repairs: this.#repair.request,
       skipped: this.#context.server.skipped?.gtids ?? '',
       dataBytes: this.#tasks.housekeeping.dataBytes,
       readersWait: this.#tasks.batchedApply.readersWait,
@@ -346,7 +346,7 @@ class AgentRunner implements Agent {
       failure: this.#failure,
       cure: this.#cure,
       blockedAt: this.#applierStop.blockedAt,
-      mayRepairDeletes: this.#cascadeRepair.mayHelp(watch.channel),
+      mayRepairRows: this.#repair.mayHelp(watch.channel),
       newSkips: hasNewSkips(this.#context),
       followerIsDue: this.#follower.isDue,
       ...(this.#recloner === null ? {} : { reprovision: this.#recloner.facts(now) }),
@@ -434,8 +434,8 @@ class AgentRunner implements Agent {
         this.#leave();
         this.#startFailure = '';
         return await this.#recloner?.run(context, action.kind, action.reason, this.#applierStop.blockedAt);
-      case 'repairDeletes':
-        if (await this.#cascadeRepair.tryNext(context)) await this.#perform({ do: 'settle', reason: action.reason });
+      case 'repairRows':
+        if (await this.#repair.tryNext(context)) await this.#perform({ do: 'settle', reason: action.reason });
         return;
       case 'fail':
         this.#applierStop.setPermanent(true);

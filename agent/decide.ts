@@ -64,8 +64,8 @@ export type Observation = Readonly<{
   cure?: Remedy;
   /** The GTID at which the applier has stopped for good; '' or absent: there is none. */
   blockedAt?: string;
-  /** The applier's error may be one that applier/cascade-repair.ts can get past. */
-  mayRepairDeletes?: boolean;
+  /** The applier's error may be one that applier/replica-repair.ts can get past. */
+  mayRepairRows?: boolean;
   /** An operator has skipped a transaction, and this node has not followed that yet (applier/skips.ts). */
   newSkips?: boolean;
   /** The master of a standby cluster has to look after its source (standby/follower.ts). */
@@ -121,8 +121,8 @@ export type Action =
   | Readonly<{ do: 'demote'; epoch: number; release: boolean; reason: string }>
   /** A planned switchover: mysqld is closed, `to` is made master. */
   | Readonly<{ do: 'switchOver'; id: number; epoch: number; to: number }>
-  /** Have the dump server repair the DELETE at which the applier has stopped, and attach the applier again. */
-  | Readonly<{ do: 'repairDeletes'; reason: string }>
+  /** Have the dump server repair the transaction at which the applier has stopped, and attach the applier again. */
+  | Readonly<{ do: 'repairRows'; reason: string }>
   | Readonly<{ do: 'fail'; reason: string; cure: Remedy }>
   /** Clone the data from another node, or continue a clone. */
   | Readonly<{ do: 'reprovision'; kind: RecloneKind; reason: string }>;
@@ -321,7 +321,7 @@ export function troubleOfReplica(o: Observation): Action | null {
   const ofXa = sure && ruleHolds('xa-prepared-as-logged') ? difference : null;
   if (ofXa?.kind === 'more') return kill(ofXa.words);
   if (o.newSkips) return { do: 'settle', reason: SKIPPED };
-  if (o.mayRepairDeletes && o.view !== null) return { do: 'repairDeletes', reason: mysqld.channel?.error ?? '' };
+  if (o.mayRepairRows && o.view !== null) return { do: 'repairRows', reason: mysqld.channel?.error ?? '' };
   const diverged = divergence(mysqld) ?? ofXa?.words ?? null;
   if (diverged !== null) return { do: 'fail', reason: diverged, cure: 'reprovision' };
   if (mysqld.relation === 'extra' && mysqld.judged) {

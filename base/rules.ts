@@ -107,6 +107,7 @@ export const RULES = {
     'a batch runs only after every batch that holds a transaction on which one of its members depends',
   'merged-insert-passes-no-dependency':
     'within a batch, an insert moves ahead only of transactions that it does not depend on',
+  'full-text-is-not-batched': 'a transaction that can change a FULLTEXT index commits alone on a replica',
   'batch-members-are-not-sent-again':
     'a client of the dump port does not get the rows of transactions that it holds as members of a batch',
   'marker-comes-before-empty-transactions':

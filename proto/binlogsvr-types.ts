@@ -109,10 +109,11 @@ export type AgentReport = Message<
     settings?: SettingsReport | null;
     ddl?: RunningDdl | null;
     applierError?: ApplierError | null;
-    repairDeletes?: Readonly<{ children: readonly Readonly<{ table: string; ancestors: readonly string[] }>[] }> | null;
+    repairs?: Readonly<{ tables: readonly TableRepair[] }> | null;
   }
 >;
 
+export type TableRepair = Message<Wire.TableRepair>;
 export type Following = Message<Wire.Following, never, { state: 'connecting' | 'following' | 'stopped' | 'promoting' }>;
 
 export type RunningDdl = Message<Wire.RunningDdl>;

@@ -81,9 +81,9 @@ export interface AgentReport {
    */
   'applierError': (ApplierError | null);
   /**
-   * Asks the dump server to repair cascaded deletes in these tables (binlogsvr/dump/delete-repair.ts).
+   * Asks the dump server to repair the rows of these tables (binlogsvr/dump/repaired-tables.ts).
    */
-  'repairDeletes': (RepairDeletes | null);
+  'repairs': (Repairs | null);
   /**
    * The skipped transactions whose changes this node's data does not contain.
    */
@@ -147,11 +147,6 @@ export interface BarrierRequest {
 export interface BaselineRequest {
   'gtidSet': (string);
   'source': (string);
-}
-
-export interface CascadeChild {
-  'table': (string);
-  'ancestors': (string)[];
 }
 
 export interface Certificate {
@@ -655,8 +650,8 @@ export interface RenewRequest {
   'epoch': (number);
 }
 
-export interface RepairDeletes {
-  'children': (CascadeChild)[];
+export interface Repairs {
+  'tables': (TableRepair)[];
 }
 
 export interface RunningDdl {
@@ -780,6 +775,13 @@ export interface SyncStatus {
    * The total time that the acknowledged transactions waited for their acks. Older builds omit this.
    */
   'ackedMs': (number);
+}
+
+export interface TableRepair {
+  'table': (string);
+  'ancestors': (string)[];
+  'hasPrimaryKey': (boolean);
+  'uniqueColumns': (number)[];
 }
 
 export interface TailTransaction {

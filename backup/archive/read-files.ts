@@ -1,9 +1,9 @@
 // Reads transactions back from archived files.
 
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { EventSplitter } from '../../binlogsvr/dump/event-splitter.ts';
 import { EVENT_TYPE, parsePreviousGtids } from '../../mysql/binlog/binlog-event.ts';
 import { BINLOG_MAGIC } from '../../mysql/binlog/binlog-file.ts';
+import { EventSplitter } from '../../mysql/binlog/event-splitter.ts';
 import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { getPacked } from '../target/packed.ts';

@@ -2,11 +2,11 @@
 
 import { open } from 'node:fs/promises';
 import { Batcher } from '../../binlogsvr/dump/batcher.ts';
-import { DeleteRepair, type RepairedTables } from '../../binlogsvr/dump/delete-repair.ts';
+import type { FullTextTables } from '../../binlogsvr/dump/full-text-tables.ts';
 import { SkippedTransactions } from '../../binlogsvr/dump/skipped-transactions.ts';
+import type { ApplierInput } from '../../mysql/binlog/applier/applier-input.ts';
 import { encodePreviousGtids, encodeRotate, parseEventHeader } from '../../mysql/binlog/binlog-event.ts';
 import { BINLOG_MAGIC } from '../../mysql/binlog/binlog-file.ts';
-import { LoggedCascades } from '../../mysql/binlog/logged-cascades.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Part, Transaction } from './transactions.ts';
 
@@ -16,7 +16,9 @@ export type RelayOptions = Readonly<{
   /** Whether small transactions are joined, as they are for the cluster's own replicas (binlogsvr/dump/batcher.ts). */
   batches: boolean;
   skipped: string;
-  repaired: RepairedTables;
+  /** These two go on from one file to the next. */
+  input: ApplierInput;
+  fullText: FullTextTables;
 }>;
 
 /** A finished file. `bytes` is the size that its transactions have in the archive. */
@@ -27,9 +29,7 @@ export class RelayWriter {
   readonly #path: string;
   readonly #options: RelayOptions;
   readonly #skipped = new SkippedTransactions();
-  readonly #repair: DeleteRepair;
   readonly #batcher = new Batcher();
-  readonly #cascades = new LoggedCascades();
   #events: Uint8Array[] = [BINLOG_MAGIC];
   #eventBytes = 0;
   #created = false;
@@ -40,7 +40,6 @@ export class RelayWriter {
   constructor(path: string, first: Transaction, options: RelayOptions) {
     this.#path = path;
     this.#options = options;
-    this.#repair = new DeleteRepair(options.repaired);
     this.#last = first;
     const { serverId } = parseEventHeader(first.description);
     this.#keep([first.description, encodePreviousGtids({ gtidSet: GtidSet.EMPTY, serverId })]);
@@ -76,22 +75,21 @@ export class RelayWriter {
   }
 
   async finish(): Promise<RelayFile> {
-    this.#pass([]);
     this.#keep(this.#batcher.flush());
     await this.write();
     return { path: this.#path, gtids: this.#gtids, last: this.#last, bytes: this.#bytes };
   }
 
   #pass(piece: Buffer[]): void {
-    for (const kept of this.#skipped.push(piece, this.#options.skipped)) {
-      for (const each of this.#repair.push(kept)) {
-        if (each.length > 0) this.#keep(this.#batcher.push(each, this.#options.batches));
-      }
+    const { skipped, input, fullText, batches } = this.#options;
+    for (const kept of this.#skipped.push(piece, skipped)) {
+      const events = input.push(kept);
+      if (events.length > 0) this.#keep(this.#batcher.push(events, fullText.allowsBatch(events) && batches));
     }
   }
 
   #keep(events: readonly Buffer[]): void {
-    for (const event of this.#cascades.push(events)) {
+    for (const event of events) {
       this.#events.push(event);
       this.#eventBytes += event.length;
     }

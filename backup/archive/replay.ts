@@ -4,7 +4,7 @@
  */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { cascadeChildren, FOREIGN_KEYS_SQL, KEYED_TABLES_SQL } from '../../agent/applier/cascade-repair.ts';
+import { RepairSearch } from '../../agent/applier/repair-search.ts';
 import { OfflineServer } from '../../agent/host/offline-server.ts';
 import type { Row } from '../../agent/mysqld/mysqld-admin.ts';
 import {
@@ -16,10 +16,12 @@ import {
 } from '../../agent/tasks/event-states.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { silentLogger } from '../../base/ports.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { countOf, durationText } from '../../base/text/wording.ts';
-import { RepairedTables } from '../../binlogsvr/dump/delete-repair.ts';
-import type { CascadeChild } from '../../mysql/binlog/cascaded-deletes.ts';
+import { FullTextTables } from '../../binlogsvr/dump/full-text-tables.ts';
+import { ApplierInput } from '../../mysql/binlog/applier/applier-input.ts';
+import type { TableRepair } from '../../mysql/binlog/applier/stale-rows.ts';
 import { xidOfRow } from '../../mysql/binlog/xa.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
@@ -31,7 +33,6 @@ import { type RelayFile, RelayWriter } from './relay-files.ts';
 /** Each batch leaves a hole in gtid_executed until its file is done, and MySQL gets slow with very many holes. */
 const RELAY_BYTES = 32 * 1024 * 1024;
 const PROGRESS_EVERY_MS = 5000;
-const ER_KEY_NOT_FOUND = 1032;
 
 export type ReplayOptions = Readonly<{
   install: MysqlInstall;
@@ -106,8 +107,8 @@ async function disableEvents(server: Pick<OfflineServer, 'query'>, { disabledEve
   }
 }
 
-/** How the first relay log file after an error is written. The later ones have batches again. */
-type Retry = Readonly<{ children: readonly CascadeChild[] }>;
+/** The tables that are repaired after an error. The first relay log file of a retry has no batches. */
+type Retry = readonly TableRepair[];
 
 class Replay {
   readonly #server: Pick<OfflineServer, 'query'>;
@@ -133,31 +134,22 @@ class Replay {
   }
 
   /**
-   * After an error the rest is sent again as a replica would get it: first without batches, which also shows the exact
-   * transaction, and then with cascaded deletes repaired. The replay fails when an attempt would repeat an earlier one.
+   * After an error the rest is sent again as a replica would get it: without batches, which also shows the exact
+   * transaction, and with the rows of the failed tables repaired. The replay fails when nothing is left to try.
    */
   async run(): Promise<void> {
-    const tried = new Set<string>();
-    const failedTables = new Set<string>();
+    const search = new RepairSearch();
+    let triedAt = -1;
     let error = await this.#attempt(null);
     while (error !== null) {
-      const missingRow = error.errno === ER_KEY_NOT_FOUND && error.event === 'Delete_rows';
-      if (missingRow) failedTables.add(error.table);
-      const repaired = missingRow ? [await this.#childrenOf([...failedTables])] : [];
       const at = (await this.#applier.executed()).count();
-      const keyOf = (children: readonly CascadeChild[]): string => JSON.stringify([at, children]);
-      const children = [...repaired, []].find((each) => !tried.has(keyOf(each)));
-      if (children === undefined) throw failure(error);
-      tried.add(keyOf(children));
-      if (children.length > 0)
-        this.#options.say?.(`Repairing a DELETE on ${error.table} whose rows a cascade removes.`);
-      error = await this.#attempt({ children });
+      const repairs = await search.next(error, String(at), (sql) => this.#server.query(sql));
+      if (repairs === null && at === triedAt) throw failure(error, this.#plan);
+      triedAt = at;
+      if (repairs !== null)
+        this.#options.say?.(`mysqld rejected a row of ${error.table}. Replaying its changes row by row.`);
+      error = await this.#attempt(repairs ?? []);
     }
-  }
-
-  async #childrenOf(tables: readonly string[]): Promise<readonly CascadeChild[]> {
-    const keys = await this.#server.query(FOREIGN_KEYS_SQL);
-    return cascadeChildren(tables, keys, await this.#server.query(KEYED_TABLES_SQL));
   }
 
   async #attempt(retry: Retry | null): Promise<ApplierError | null> {
@@ -182,8 +174,10 @@ class Replay {
     const { archive, files, last, skipped } = this.#plan;
     const { datadir, signal, relayBytes = RELAY_BYTES } = this.#options;
     if (last === null) return;
-    const repaired = new RepairedTables();
-    repaired.reported({ role: 'replica', mysqldPid: 0, repairDeletes: { children: retry?.children ?? [] } });
+    const input = new ApplierInput(retry ?? []);
+    const ask = async (sql: string) => (await this.#server.query(sql)).map(Object.values);
+    const fullText = new FullTextTables(executed, ask, systemClock, silentLogger);
+    await fullText.learn();
     let writer: RelayWriter | null = null;
     let written = 0;
     const unread = files.filter(({ to }) => to > this.#position);
@@ -194,7 +188,8 @@ class Replay {
         writer ??= new RelayWriter(join(datadir, `${RELAY_NAME}-next-${written % 2}`), transaction, {
           batches: retry === null || written > 0,
           skipped,
-          repaired,
+          input,
+          fullText,
         });
         if (!writer.add(part)) await writer.write();
         const isLast = transaction.position === last.position;
@@ -219,7 +214,12 @@ class Replay {
   }
 }
 
-function failure({ gtid, errno, message }: ApplierError): PhxError {
+function failure({ gtid, errno, message }: ApplierError, plan: ReplayPlan): PhxError {
   const what = `mysqld cannot apply ${gtid === '' ? 'the archive' : gtid} (error ${errno}): ${message}`;
-  return new PhxError('DIVERGED', what, gtid === '' ? {} : { hint: `--before-gtid ${gtid} restores up to there.` });
+  if (gtid === '') return new PhxError('DIVERGED', what);
+  const replayed = plan.gtidSet.subtract(GtidSet.parse(plan.backup.gtidSet));
+  const toSkip = GtidSet.parse(plan.skipped).intersect(replayed).add(gtid);
+  return new PhxError('DIVERGED', what, {
+    hint: `--before-gtid ${gtid} restores up to there. --skip-gtid ${toSkip} restores the rest too, without the changes of that transaction.`,
+  });
 }

@@ -1,17 +1,11 @@
 // Finds transactions by time, table and kind, in the archive or in a node's log.
 
-import { constants, zstdDecompressSync } from 'node:zlib';
-import { EventSplitter } from '../../binlogsvr/dump/event-splitter.ts';
-import {
-  EVENT_CRC_BYTES,
-  EVENT_HEADER_BYTES,
-  EVENT_TYPE,
-  parseQuery,
-  parseTransactionPayload,
-} from '../../mysql/binlog/binlog-event.ts';
+import { EVENT_TYPE, parseQuery } from '../../mysql/binlog/binlog-event.ts';
+import { unpackTransaction } from '../../mysql/binlog/compressed-transaction.ts';
+import { TRANSACTION_CONTROL } from '../../mysql/binlog/ddl-event.ts';
 import { RowCounter } from '../../mysql/binlog/row-count.ts';
 import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
-import { ByteReader } from '../../mysql/byte-reader.ts';
+import { tableIdOf, tableNameOf } from '../../mysql/binlog/rows-event.ts';
 import { formatGtid } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { LogOfNode } from './archive-log.ts';
@@ -36,7 +30,7 @@ export type Criteria = Readonly<{
   minRows?: number | undefined;
 }>;
 
-/** `rows` is null if they cannot be counted, as with partial JSON updates. */
+/** `rows` is null if they cannot be counted, as with a column type that is not known. */
 export type RowChange = Readonly<{ table: string; kind: ChangeKind; rows: number | null }>;
 
 export type Found = Readonly<{
@@ -55,13 +49,9 @@ const ROW_KINDS: ReadonlyMap<number | undefined, ChangeKind> = new Map([
   [EVENT_TYPE.PARTIAL_UPDATE_ROWS, 'update'],
   [EVENT_TYPE.DELETE_ROWS, 'delete'],
 ]);
-const TRANSACTION_CONTROL = /^(BEGIN$|COMMIT$|ROLLBACK\b|SAVEPOINT |XA )/;
 /** The binlog holds password hashes in these statements. */
 const CREDENTIALS = /^((?:CREATE|ALTER) USER\b.*?\bIDENTIFIED|SET PASSWORD)\b.*/is;
-const TABLE_ID_BYTES = 6;
-const UNCOMPRESSED = 255;
 const PAYLOAD_BYTES_MAX = 256 * 1024 * 1024;
-const ZSTD_OPTIONS = { finishFlush: constants.ZSTD_e_flush, maxOutputLength: PAYLOAD_BYTES_MAX };
 
 export async function* searchArchive(archive: Archive, criteria: Criteria): AsyncGenerator<Found> {
   const { sinceMs = 0, untilMs = Number.POSITIVE_INFINITY } = criteria;
@@ -127,16 +117,14 @@ class Summary {
   /** The transaction is compressed and too large to look into, so it may concern any table. */
   isOpaque = false;
   readonly changes = new Map<string, { name: TableName; kind: ChangeKind; rows: number | null }>();
-  readonly #tables = new Map<number, TableName>();
+  readonly #tables = new Map<number | null, TableName>();
   readonly #counter = new RowCounter();
 
-  push(event: Buffer, withCrc = true): void {
+  push(event: Buffer): void {
     const type = typeOfEvent(event);
     if (type === EVENT_TYPE.TRANSACTION_PAYLOAD) this.#unpack(event);
-    else if (type === EVENT_TYPE.QUERY) this.#query(event, withCrc);
-    else if (type === EVENT_TYPE.TABLE_MAP || ROW_KINDS.has(type)) {
-      this.#rows(withCrc ? event : Buffer.concat([event, Buffer.alloc(EVENT_CRC_BYTES)]));
-    }
+    else if (type === EVENT_TYPE.QUERY) this.#query(event);
+    else if (type === EVENT_TYPE.TABLE_MAP || ROW_KINDS.has(type)) this.#rows(event);
   }
 
   of({ gtid, commitMs, bytes }: Transaction): Found {
@@ -153,8 +141,8 @@ class Summary {
     };
   }
 
-  #query(event: Buffer, withCrc: boolean): void {
-    const { sql, database } = parseQuery(event, withCrc);
+  #query(event: Buffer): void {
+    const { sql, database } = parseQuery(event);
     if (TRANSACTION_CONTROL.test(sql)) return;
     this.statement ||= sql.replace(CREDENTIALS, '$1 …');
     this.schema = database;
@@ -164,10 +152,10 @@ class Summary {
     const before = this.#counter.rows;
     this.#counter.push(event);
     const after = this.#counter.rows;
-    const id = event.readUIntLE(EVENT_HEADER_BYTES, TABLE_ID_BYTES);
+    const id = tableIdOf(event);
     const kind = ROW_KINDS.get(typeOfEvent(event));
     if (kind === undefined) {
-      this.#tables.set(id, mappedTable(event));
+      this.#tables.set(id, tableNameOf(event));
       return;
     }
     const name = this.#tables.get(id) ?? { schema: '?', table: '?' };
@@ -178,21 +166,8 @@ class Summary {
   }
 
   #unpack(event: Buffer): void {
-    const { compression, uncompressedBytes, payload } = parseTransactionPayload(event);
-    if (uncompressedBytes > PAYLOAD_BYTES_MAX) {
-      this.isOpaque = true;
-      return;
-    }
-    const events = compression === UNCOMPRESSED ? payload : zstdDecompressSync(payload, ZSTD_OPTIONS);
-    for (const inner of new EventSplitter().push(events)) this.push(inner, false);
+    const events = unpackTransaction(event, PAYLOAD_BYTES_MAX);
+    this.isOpaque = events === null;
+    for (const inner of events ?? []) this.push(inner);
   }
-}
-
-/** A table map's body begins with: table id u48 | flags u16 | schema and table, each as length u8, text, 0. */
-function mappedTable(event: Buffer): TableName {
-  const reader = new ByteReader(event.subarray(EVENT_HEADER_BYTES), 'table map event', 'BINLOG_CORRUPT');
-  reader.skip(TABLE_ID_BYTES + 2);
-  const schema = reader.text(reader.u8());
-  reader.skip(1);
-  return { schema, table: reader.text(reader.u8()) };
 }

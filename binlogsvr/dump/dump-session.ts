@@ -34,13 +34,14 @@ import type { Arrival, SqlRelay } from '../../mysql/source/relay-interface.ts';
 import { sendTable } from '../../mysql/source/table.ts';
 import type { Consumers } from '../log/consumers.ts';
 import type { LogSource } from '../log/log-source.ts';
-import type { RepairedTables } from './delete-repair.ts';
 import { answerQuery, bareStatement, type DumpFacts, heartbeatMsOf } from './dump-queries.ts';
 import type { DumpSlots } from './dump-slots.ts';
 import { type DumpStart, RUNS_BYTES } from './dump-stream.ts';
 import type { DumpedLog } from './dumped-log.ts';
 import { EventWriter } from './event-writer.ts';
 import { DumpFeed, type OnChange, type Waiting } from './feed.ts';
+import type { AskApplier } from './full-text-tables.ts';
+import type { RepairedTables } from './repaired-tables.ts';
 import type { RowTotals } from './row-totals.ts';
 
 export type DumpServerOptions = Readonly<{
@@ -80,6 +81,8 @@ export type DumpServerOptions = Readonly<{
   /** Counts the rows that are sent. */
   totals?: RowTotals;
   repaired?: RepairedTables;
+  /** Queries the node's own mysqld. Without it, no table is taken to have a FULLTEXT index. */
+  askApplier?: AskApplier;
   clock: Clock;
   log: Logger;
 }>;
@@ -455,10 +458,12 @@ export class DumpSession {
         crc: checksum.toUpperCase() === 'CRC32',
         ...(totals === undefined || !own ? {} : { totals }),
         ...(own && this.#user === BATCH_USER && waiting !== undefined
-          ? { batches: { waiting, waitFactor, onChange } }
+          ? { batches: { waiting, waitFactor, onChange, askApplier: this.#options.askApplier } }
           : {}),
         ...(own && repaired !== undefined ? { repaired } : {}),
         outsideReplica: !own && this.#replicaUuid !== '',
+        // Tools that imitate a replica set only @slave_uuid.
+        followsByGtid: asked.kind === 'gtid' && this.#variables.has('replica_uuid'),
         clock,
         log,
       });

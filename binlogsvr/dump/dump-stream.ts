@@ -9,12 +9,12 @@ import {
   formatDescriptionForDump,
   parseEventHeader,
 } from '../../mysql/binlog/binlog-event.ts';
+import { EventSplitter } from '../../mysql/binlog/event-splitter.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Judged, LogSource } from '../log/log-source.ts';
 import { apply } from '../state/state-machine.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { AppendItem, AppendValue, LogValue } from '../state/values.ts';
-import { EventSplitter } from './event-splitter.ts';
 import { COUNTED_BYTES_MIN, type RowTotals } from './row-totals.ts';
 
 /** The most log bytes that one dump holds at a time. */

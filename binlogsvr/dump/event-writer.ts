@@ -1,7 +1,7 @@
 // Frames binlog events as MySQL packets and writes them to a binlog client.
 
+import { eventSizeAt, eventsOf } from '../../mysql/binlog/event-splitter.ts';
 import { PACKET_PAYLOAD_MAX } from '../../mysql/protocol/packet.ts';
-import { eventSizeAt, eventsOf } from './event-splitter.ts';
 
 /** The marker for a packet that holds an event, as opposed to an error or the end of the dump. */
 const OK = Buffer.from([0]);

@@ -3,16 +3,17 @@
 import { delay, LinkedAbort } from '../../base/async.ts';
 import type { Clock, Logger, WaitFactor } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { LoggedCascades } from '../../mysql/binlog/logged-cascades.ts';
+import { ApplierInput } from '../../mysql/binlog/applier/applier-input.ts';
+import { eventSizeAt, eventsOf } from '../../mysql/binlog/event-splitter.ts';
 import { BLOCK_TRANSACTIONS } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { LogSource } from '../log/log-source.ts';
 import { LOG_VERSION_OF } from '../state/log-version.ts';
 import { BatchedSeed, possibleBatchMembers } from './batched-seed.ts';
 import { Batcher } from './batcher.ts';
-import { DeleteRepair, RepairedTables } from './delete-repair.ts';
 import { type DumpStart, DumpStream, type DumpStreamOptions } from './dump-stream.ts';
-import { eventSizeAt, eventsOf } from './event-splitter.ts';
+import { type AskApplier, FullTextTables } from './full-text-tables.ts';
+import type { RepairedTables } from './repaired-tables.ts';
 import { SkippedTransactions } from './skipped-transactions.ts';
 
 /** Transactions are held back only while a block fills within this time, which takes 170 transactions a second. */
@@ -52,6 +53,9 @@ export const FEED_EVERY_MS = 25;
 /** The same for a mysqld that gets batches. Each read wakes its receiver, its coordinator and a worker. */
 export const BATCH_EVERY_MS = 50;
 
+/** A stream waits this long for the list of tables that cannot be batched. */
+const FULL_TEXT_MS_MAX = 500;
+
 /**
  * Who is waiting for the node's own mysqld.
  * - 'election': the node may have to become master, so nothing is held back.
@@ -70,11 +74,17 @@ export type FeedOptions = DumpStreamOptions &
       waiting: () => Waiting;
       waitFactor?: WaitFactor | undefined;
       onChange?: OnChange | undefined;
+      askApplier?: AskApplier | undefined;
     }>;
     /** Present if the client is the node's own mysqld. */
     repaired?: RepairedTables;
     /** True if the client is a MySQL replica outside the cluster, where no agent closes holes in gtid_executed. */
     outsideReplica?: boolean;
+    /**
+     * True if such a replica follows by GTID. It then gets the corrections of ApplierInput too. Other clients keep
+     * track of file positions, which need the master's bytes.
+     */
+    followsByGtid?: boolean;
     /**
      * True if the client is not the node's own mysqld. A buffer in a piece may then hold several events, and under load
      * the log is read only every FEED_EVERY_MS, so that a commit does not pay for waking each client.
@@ -89,7 +99,7 @@ const holdsSeveralEvents = (run: Buffer): boolean => eventSizeAt(run, 0) < run.l
 /**
  * The stream for one client of the dump port. BatchedSeed skips what the client already holds from batches.
  *
- *      log ──► DumpStream ──► BatchedSeed ──► Batcher and LoggedCascades (own mysqld only) ──► client
+ *      log ──► DumpStream ──► BatchedSeed ──► ApplierInput (replicas) ──► Batcher (own mysqld) ──► client
  */
 export class DumpFeed {
   readonly #source: LogSource;
@@ -97,17 +107,25 @@ export class DumpFeed {
   readonly #seed: BatchedSeed;
   readonly #options: FeedOptions;
   readonly #batcher = new Batcher();
-  readonly #cascades = new LoggedCascades();
   readonly #gauge = new LoadGauge();
   readonly #skipped = new SkippedTransactions();
-  readonly #repair: DeleteRepair;
+  readonly #input: ApplierInput;
+  readonly #fullText: FullTextTables | null;
   #underLoad = false;
 
-  private constructor(source: LogSource, stream: DumpStream, holes: GtidSet, options: FeedOptions) {
+  private constructor(
+    source: LogSource,
+    stream: DumpStream,
+    { has, holes }: Readonly<{ has: GtidSet; holes: GtidSet }>,
+    options: FeedOptions,
+  ) {
     this.#source = source;
     this.#stream = stream;
     this.#options = options;
-    this.#repair = new DeleteRepair(options.repaired ?? new RepairedTables());
+    const repairs = options.repaired?.tables ?? [];
+    this.#input = new ApplierInput(repairs, () => options.repaired?.forget(repairs));
+    const ask = options.batches?.askApplier;
+    this.#fullText = ask === undefined ? null : new FullTextTables(has, ask, options.clock, options.log);
     this.#seed = new BatchedSeed(holes, options.outsideReplica === true, (members) =>
       options.log.info('the client holds these transactions from a batch, so their rows are not sent again', {
         gtids: members.toString(),
@@ -125,16 +143,18 @@ export class DumpFeed {
       from = { kind: 'gtid', has: start.has.union(holes.intersect(purged)) };
       holes = holes.subtract(purged);
     }
-    return new DumpFeed(source, await DumpStream.open(source, from, options), holes, options);
+    const has = start.kind === 'gtid' ? start.has : GtidSet.EMPTY;
+    return new DumpFeed(source, await DumpStream.open(source, from, options), { has, holes }, options);
   }
 
   /**
    * The position for a heartbeat. It is null while transactions are held back, because a replica stops if the position
-   * moves backwards.
+   * moves backwards. A replica counts the bytes that it receives, so those that were added here count too.
    */
   get at(): DumpStream['at'] | null {
     const { at } = this.#stream;
-    return at.file === '' || this.#batcher.holds || this.#seed.holds ? null : at;
+    if (at.file === '' || this.#batcher.holds || this.#seed.holds) return null;
+    return { file: at.file, position: at.position + this.#input.addedBytes };
   }
 
   /** The state of the log up to which the feed has read. */
@@ -147,16 +167,20 @@ export class DumpFeed {
     const { batches, consumer = false, clock } = this.#options;
     const waiting = batches?.waiting();
     const joins = waiting !== undefined && waiting !== 'readers' && this.#allMembersKnowBatches;
+    // Without the answer, the start of a backlog would be sent without batches. An election does not wait for it.
+    if (waiting === 'nobody' && this.#fullText?.isDue) {
+      await Promise.race([this.#fullText.learn(), delay(clock, FULL_TEXT_MS_MAX)]);
+    }
     let arrived = 0;
     for await (const piece of this.#stream.events({ inRuns: true })) {
-      if (consumer && this.#seed.isDone && this.#source.state.skipped === '') {
+      if (this.#getsMastersBytes && this.#seed.isDone && this.#source.state.skipped === '') {
         arrived += piece.length;
         yield piece;
         continue;
       }
       const parts = piece.some(holdsSeveralEvents) ? piece.map(eventsOf) : [piece];
       const ready = parts.flatMap((part) => this.#edited(part, joins));
-      if (ready.length > 0) yield consumer ? ready : this.#cascades.push(ready);
+      if (ready.length > 0) yield ready;
       if (piece.length > 0) arrived += parts.length;
       else yield piece;
     }
@@ -165,7 +189,7 @@ export class DumpFeed {
       ? arrived > 0
       : joins && this.#gauge.update(arrived, clock.now(), batches?.waitFactor?.() ?? 1) && waiting === 'nobody';
     const rest = this.#underLoad ? this.#batcher.endBatch() : this.#batcher.flush();
-    if (rest.length > 0) yield this.#cascades.push(rest);
+    if (rest.length > 0) yield rest;
   }
 
   /** Passes the events of one transaction, or of a part of one, through all stages. Returns what is ready to be sent. */
@@ -173,13 +197,20 @@ export class DumpFeed {
     const ready: Buffer[] = [];
     for (const kept of this.#skipped.push(events, this.#source.state.skipped)) {
       for (const seeded of kept.length === 0 ? [kept] : this.#seed.push(kept)) {
-        for (const each of this.#repair.push(seeded)) {
-          const isBatched = this.#options.batches !== undefined && each.length > 0;
-          for (const event of isBatched ? this.#batcher.push(each, joins) : each) ready.push(event);
-        }
+        for (const event of this.#getsMastersBytes ? seeded : this.#forApplier(seeded, joins)) ready.push(event);
       }
     }
     return ready;
+  }
+
+  get #getsMastersBytes(): boolean {
+    return this.#options.consumer === true && this.#options.followsByGtid !== true;
+  }
+
+  #forApplier(logged: Buffer[], joins: boolean): Buffer[] {
+    const events = this.#input.push(logged);
+    if (this.#options.batches === undefined || events.length === 0) return events;
+    return this.#batcher.push(events, (this.#fullText?.allowsBatch(events) ?? true) && joins);
   }
 
   /** Waits until events() should be called again. */

@@ -11,7 +11,7 @@ export class RowTotals {
   readonly #rows = new Map<string, number | null>();
 
   /** Returns a counter for a transaction that is being sent. Call push() with its events and done() after the last. */
-  counter(gtid: string): Readonly<{ push(events: readonly Uint8Array[]): void; done(): void }> {
+  counter(gtid: string): Readonly<{ push(events: readonly Buffer[]): void; done(): void }> {
     const counter = new RowCounter();
     return {
       push: (events) => {

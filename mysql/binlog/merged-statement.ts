@@ -2,11 +2,10 @@
 
 import { ruleHolds } from '../../base/rules.ts';
 import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, sealEvent } from './binlog-event.ts';
-import { replicaFlagsOf } from './logged-cascades.ts';
 import { type RowTransaction, typeOfEvent } from './row-transaction.ts';
 import {
+  endsStatement,
   fullRowsAt,
-  isRowsEvent,
   ROWS_FLAG,
   ROWS_FLAGS_AT,
   rawTableNameOf,
@@ -47,9 +46,6 @@ export function mergeStatements(members: readonly RowTransaction[]): Buffer[] {
   merged.appendTo(out);
   return out;
 }
-
-const endsStatement = (event: Buffer): boolean =>
-  isRowsEvent(event) && (rowsFlagsOf(event) & ROWS_FLAG.ENDS_STATEMENT) !== 0;
 
 /** Divides the events between a transaction's BEGIN and its XID. */
 function statementsOf({ events }: RowTransaction): Buffer[][] {
@@ -92,7 +88,7 @@ class MergedStatement {
   add(statement: readonly Buffer[], member: RowTransaction): boolean {
     const last = statement.at(-1) as Buffer;
     if (!endsStatement(last)) return false;
-    const flags = this.#flags ?? replicaFlagsOf(last);
+    const flags = this.#flags ?? rowsFlagsOf(last);
     const newTables = this.#newTablesOf(statement);
     if (newTables === null) return false;
     const rows = statement.slice(statement.findIndex((event) => typeOfEvent(event) !== EVENT_TYPE.TABLE_MAP));
@@ -100,7 +96,7 @@ class MergedStatement {
       const id = tableIdOf(event);
       const isMapped = this.#tables.has(id) || newTables.some(({ map }) => tableIdOf(map) === id);
       if (!isMapped || fullRowsAt(event) === null) return false;
-      if ((replicaFlagsOf(event) | ROWS_FLAG.ENDS_STATEMENT) !== flags) return false;
+      if ((rowsFlagsOf(event) | ROWS_FLAG.ENDS_STATEMENT) !== flags) return false;
     }
     this.#flags = flags;
     for (const table of newTables) this.#tables.set(tableIdOf(table.map), table);
@@ -190,7 +186,7 @@ function encodeChange({ events, rowsAt }: Change, isLast: boolean): Buffer {
     const event = events[i] as Buffer;
     at += event.copy(out, at, rowsAt, endOfBody(event));
   }
-  const flags = replicaFlagsOf(first);
+  const flags = rowsFlagsOf(first);
   out.writeUInt16LE(isLast ? flags | ROWS_FLAG.ENDS_STATEMENT : flags & ~ROWS_FLAG.ENDS_STATEMENT, ROWS_FLAGS_AT);
   return sealEvent(out);
 }

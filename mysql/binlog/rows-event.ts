@@ -1,5 +1,6 @@
 // The layout of table map events and rows events.
 
+import { ByteReader } from '../byte-reader.ts';
 import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, sealEvent } from './binlog-event.ts';
 import { typeOfEvent } from './row-transaction.ts';
 
@@ -18,6 +19,7 @@ export const AFTER_FLAGS_AT = ROWS_FLAGS_AT + 2;
 export const ROWS_FLAG = {
   ENDS_STATEMENT: 0x01,
   NO_FOREIGN_KEY_CHECKS: 0x02,
+  NO_UNIQUE_CHECKS: 0x04,
   /** From MySQL 9.6 on the master logs the rows that a cascade changes. */
   CASCADES_ARE_LOGGED: 0x10,
 } as const;
@@ -42,12 +44,40 @@ export function tableIdOf(event: Buffer): number | null {
 export const rowsFlagsOf = (event: Buffer): number =>
   (event[ROWS_FLAGS_AT] ?? 0) | ((event[ROWS_FLAGS_AT + 1] ?? 0) << 8);
 
-/** Returns the rows event with one flag set or cleared. It is a copy if that changes anything. */
-export function withRowsFlag(event: Buffer, flag: number, on: boolean): Buffer {
-  if (((rowsFlagsOf(event) & flag) !== 0) === on || tableIdOf(event) === null) return event;
+/** Returns the rows event with these flags. It is a copy if that changes anything. */
+export function withRowsFlags(event: Buffer, flags: number): Buffer {
+  if (rowsFlagsOf(event) === flags || tableIdOf(event) === null) return event;
   const copy = Buffer.from(event);
-  copy.writeUInt16LE(rowsFlagsOf(event) ^ flag, ROWS_FLAGS_AT);
+  copy.writeUInt16LE(flags, ROWS_FLAGS_AT);
   return sealEvent(copy);
+}
+
+/** Does the same for one flag, which it sets or clears. */
+export const withRowsFlag = (event: Buffer, flag: number, on: boolean): Buffer =>
+  withRowsFlags(event, on ? rowsFlagsOf(event) | flag : rowsFlagsOf(event) & ~flag);
+
+export const endsStatement = (event: Buffer): boolean =>
+  isRowsEvent(event) && (rowsFlagsOf(event) & ROWS_FLAG.ENDS_STATEMENT) !== 0;
+
+/** Returns rows events of which only the last one ends the statement, and only if `ends` is true. */
+export const withStatementEnd = (events: readonly Buffer[], ends: boolean): Buffer[] =>
+  events.map((event, i) => withRowsFlag(event, ROWS_FLAG.ENDS_STATEMENT, ends && i === events.length - 1));
+
+/** Returns the schema and the name in a table map. @throws PhxError BINLOG_CORRUPT */
+export function tableNameOf(map: Buffer): Readonly<{ schema: string; table: string }> {
+  const reader = new ByteReader(map, 'table map event', 'BINLOG_CORRUPT');
+  reader.skip(AFTER_FLAGS_AT);
+  const schema = reader.text(reader.u8());
+  reader.skip(1);
+  return { schema, table: reader.text(reader.u8()) };
+}
+
+/** One text for both names, which stays unambiguous if they contain dots. */
+export const qualifiedName = (schema: string, table: string): string => JSON.stringify([schema, table]);
+
+export function qualifiedNameOf(map: Buffer): string {
+  const { schema, table } = tableNameOf(map);
+  return qualifiedName(schema, table);
 }
 
 /** Returns the schema and the name in a table map as raw bytes, which are good only for comparing. */

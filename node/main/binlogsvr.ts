@@ -37,6 +37,7 @@ import { answerSupervisor, dieWithSupervisor, onStop, watchSupervisor } from './
 import { DumpSource } from './dump-source.ts';
 import { SingleNodeBootstrap } from './lone-bootstrap.ts';
 import { readLostVoters, writeLostVoters } from './lost-voters.ts';
+import { askOwnMysqld } from './own-mysqld.ts';
 import { sendSettingsToSupervisor } from './settings-messages.ts';
 import { VerifyHolds } from './verify-holds.ts';
 
@@ -140,7 +141,7 @@ export async function runBinlogsvr(): Promise<void> {
   const gate = new AppendGate(appendStoreOf(replicatedLog), clock);
   holds = new VerifyHolds(held, gate);
 
-  const account = (name: 'sync' | 'replica') => ({
+  const account = (name: 'sync' | 'replica' | 'agent') => ({
     user: INTERNAL_ACCOUNTS[name],
     password: internalPassword(security.clusterSecret, name),
     others: otherPasswords(security, name),
@@ -203,6 +204,7 @@ export async function runBinlogsvr(): Promise<void> {
         source: held,
         totals: binlogsvr.rowTotals,
         repaired: binlogsvr.repairedTables,
+        askApplier: askOwnMysqld(mysqldSource(account('agent')), binlogsvr.onReport),
         waiting: binlogsvr.waiting,
         onChange: (listener) => replicatedLog.events.onChange(listener),
         waitFactor,

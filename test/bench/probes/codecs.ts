@@ -7,7 +7,6 @@
  */
 import { crc32 } from 'node:zlib';
 import { epochOf, instanceId, nodeId } from '../../../base/brands.ts';
-import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
 import { EventWriter } from '../../../binlogsvr/dump/event-writer.ts';
 import { CHOSEN_BALLOT } from '../../../binlogsvr/paxos/types.ts';
 import { apply, initialState } from '../../../binlogsvr/state/state-machine.ts';
@@ -15,6 +14,7 @@ import { decodeValue, encodeValue } from '../../../binlogsvr/state/value-codec.t
 import type { AppendValue } from '../../../binlogsvr/state/values.ts';
 import { encodeGroup, groupBytes, KIND } from '../../../binlogsvr/store/segment-format.ts';
 import { encodeRotate } from '../../../mysql/binlog/binlog-event.ts';
+import { EventSplitter } from '../../../mysql/binlog/event-splitter.ts';
 import { TransactionAssembler } from '../../../mysql/binlog/transaction-stream.ts';
 import { parseGtid } from '../../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';

@@ -128,7 +128,7 @@ describe.runIf(FULL)('replaying the archive', () => {
     );
     expect(replayed).toMatchObject({ gtidSet: await executed(), preparedXa: [] });
     expect(sums).toEqual(await master.query(CHECKSUMS));
-    expect(said).toContain('Repairing a DELETE on shop.child whose rows a cascade removes.');
+    expect(said).toContain('mysqld rejected a row of shop.child. Replaying its changes row by row.');
     expect([users, events]).toEqual([[{ db: 'shop' }], [{ s: 'DISABLED' }]]);
   });
 

@@ -2,7 +2,7 @@
 
 import { epochOf } from '../../../base/brands.ts';
 import { PLACEHOLDER_SERVER_IDS } from '../../../base/server-ids.ts';
-import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
+import { EventSplitter } from '../../../mysql/binlog/event-splitter.ts';
 import type { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { encodeAck } from '../../../mysql/protocol/semi-sync.ts';
 import { DumpReader } from '../../../sync/dump-reader.ts';

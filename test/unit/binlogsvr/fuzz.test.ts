@@ -3,7 +3,6 @@ import { type Ballot, epochOf, instanceId, nodeId } from '../../../base/brands.t
 import { PhxError } from '../../../base/errors.ts';
 import { invariant } from '../../../base/invariant.ts';
 import { answerQuery } from '../../../binlogsvr/dump/dump-queries.ts';
-import { EventSplitter } from '../../../binlogsvr/dump/event-splitter.ts';
 import { apply, initialState, stateFromJson, stateToJson } from '../../../binlogsvr/state/state-machine.ts';
 import { decodeValue, encodeValue } from '../../../binlogsvr/state/value-codec.ts';
 import { peekLeaseKey } from '../../../binlogsvr/state/value-peek.ts';
@@ -22,6 +21,7 @@ import {
 import { GroupReplay } from '../../../binlogsvr/store/replay.ts';
 import { type Content, encodeGroup, groupBytes, KIND, parseSegment } from '../../../binlogsvr/store/segment-format.ts';
 import { FIRST_PLACE } from '../../../binlogsvr/store/segment-writer.ts';
+import { EventSplitter } from '../../../mysql/binlog/event-splitter.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { parseNodeConfig } from '../../../node/config/config.ts';
 import { fuzz, MUTATIONS, SEED } from '../../fuzz/run.ts';

@@ -3,9 +3,9 @@
 import { LinkedAbort } from '../../../../base/async.ts';
 import { reasonOf } from '../../../../base/errors.ts';
 import { silentLogger, type WaitFactor } from '../../../../base/ports.ts';
-import { EventSplitter } from '../../../../binlogsvr/dump/event-splitter.ts';
 import { DumpFeed, type OnChange, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
 import type { LogSource } from '../../../../binlogsvr/log/log-source.ts';
+import { EventSplitter } from '../../../../mysql/binlog/event-splitter.ts';
 import { TransactionAssembler } from '../../../../mysql/binlog/transaction-stream.ts';
 import type { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { Kernel } from '../../machine/kernel.ts';

@@ -1,4 +1,3 @@
-import { EventSplitter } from '../../../../binlogsvr/dump/event-splitter.ts';
 import {
   EVENT_FLAG_IN_USE,
   EVENT_TYPE,
@@ -6,6 +5,7 @@ import {
   encodePreviousGtids,
 } from '../../../../mysql/binlog/binlog-event.ts';
 import { BINLOG_MAGIC, BinlogFileScanner } from '../../../../mysql/binlog/binlog-file.ts';
+import { EventSplitter } from '../../../../mysql/binlog/event-splitter.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { u64le } from '../../../../mysql/lenenc.ts';
 import {

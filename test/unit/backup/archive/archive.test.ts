@@ -16,8 +16,8 @@ import { parseStopPoint, type StopFlags } from '../../../../backup/archive/stop-
 import { keyFrom } from '../../../../backup/target/encryption.ts';
 import { openTarget } from '../../../../backup/target/open-target.ts';
 import { switchOff } from '../../../../base/rules.ts';
-import { EventSplitter } from '../../../../binlogsvr/dump/event-splitter.ts';
 import { BinlogFileScanner } from '../../../../mysql/binlog/binlog-file.ts';
+import { EventSplitter } from '../../../../mysql/binlog/event-splitter.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import { archiveBinlogs, logFacts } from '../../../support/fixtures/archive-binlogs.ts';
 

@@ -57,7 +57,7 @@ test.each([
   ['a -a1. | a -a2.', 'a -a1 -a2.'],
   ['a b c +a1 +b1. | c +c1.', 'a b c +a1 +b1 +c1.'],
   ['a +a1!. | a +a2!.', 'a +a12!.'],
-  ['a +a1L. | a b -b1L! -a1L.', 'a b +a1L! -b1L! -a1L!.'],
+  ['a +a1L!. | a b -b1L! -a1L!.', 'a b +a1L! -b1L! -a1L!.'],
   ['a +a1p. | a +a2. | a +a3p. | a +a4p.', 'a +a1p +a2 +a34p.'],
 ])('%s becomes the single statement %s', (from, to) => {
   expect(merge(from)).toEqual(encode(to));

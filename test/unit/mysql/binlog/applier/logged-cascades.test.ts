@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
-import { EVENT_TYPE, encodeEvent } from '../../../../mysql/binlog/binlog-event.ts';
-import { LoggedCascades } from '../../../../mysql/binlog/logged-cascades.ts';
-import { ROWS_FLAG } from '../../../../mysql/binlog/rows-event.ts';
-import { without } from '../../../script/steps.ts';
+import { ApplierInput } from '../../../../../mysql/binlog/applier/applier-input.ts';
+import { EVENT_TYPE, encodeEvent } from '../../../../../mysql/binlog/binlog-event.ts';
+import { ROWS_FLAG } from '../../../../../mysql/binlog/rows-event.ts';
+import { without } from '../../../../script/steps.ts';
+import { encode } from './rows-text.ts';
 
 const { CASCADES_ARE_LOGGED: LOGGED, ENDS_STATEMENT: END, NO_FOREIGN_KEY_CHECKS: UNCHECKED } = ROWS_FLAG;
 const { DELETE_ROWS, PARTIAL_UPDATE_ROWS, QUERY, TABLE_MAP, UPDATE_ROWS, WRITE_ROWS } = EVENT_TYPE;
@@ -23,7 +24,7 @@ const cascade = (maps: readonly number[], parentFlags: number): Buffer[] => [
 
 /** A large transaction arrives in pieces, so each event is passed on its own. */
 function flagged(events: readonly Buffer[]): Buffer[] {
-  const stage = new LoggedCascades();
+  const stage = new ApplierInput([]);
   return events.flatMap((each) => stage.push([each]));
 }
 
@@ -38,13 +39,27 @@ test('without logged-cascades-are-not-followed a replica would follow the foreig
   expect(flagged(statement(LOGGED))).toEqual(statement(LOGGED));
 });
 
-test('only a statement whose children have no table map keeps its checks', () => {
+test('only a statement whose children have no table map has its cascades run by InnoDB', () => {
   const mapped = (flags: number) => cascade([PARENT, CHILD], flags);
   expect(flagged([...mapped(LOGGED), ...cascade([PARENT], LOGGED), ...mapped(LOGGED)])).toEqual([
     ...mapped(LOGGED | UNCHECKED),
-    ...cascade([PARENT], LOGGED),
+    event(TABLE_MAP, 0),
+    event(DELETE_ROWS, 0, CHILD),
+    event(DELETE_ROWS, END),
     ...mapped(LOGGED | UNCHECKED),
   ]);
+});
+
+test('the checks are on only for a cascade that has rows without a table map, and for the row that caused it', () => {
+  expect(flagged(encode('!g1 -c1 !c2 !x1 -p1 -a1 +a1', LOGGED))).toEqual([
+    ...encode('!g1 !c1', LOGGED),
+    ...encode('-c2 -x1 -p1', 0),
+    ...encode('-a1 +a1', LOGGED | UNCHECKED),
+  ]);
+});
+
+test('a new statement begins where the master turned its checks off or on', () => {
+  expect(flagged(encode('+a1 !p1 -c1', 0))).toEqual(encode('+a1; !p1; -c1', 0));
 });
 
 test('without unmapped-cascades-are-followed a replica would keep those children', () => {

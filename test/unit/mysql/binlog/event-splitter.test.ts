@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { PhxError } from '../../../../base/errors.ts';
 import { Prng } from '../../../../base/prng.ts';
-import { EventSplitter } from '../../../../binlogsvr/dump/event-splitter.ts';
+import { EventSplitter } from '../../../../mysql/binlog/event-splitter.ts';
 
 function event(size: number, fill: number): Buffer {
   const bytes = Buffer.alloc(size, fill);

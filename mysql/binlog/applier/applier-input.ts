@@ -1,0 +1,105 @@
+// Turns a master's binlog events into events from which MySQL's applier gets the master's data.
+
+import { ruleHolds } from '../../../base/rules.ts';
+import { EVENT_TYPE, parseGtidEvent } from '../binlog-event.ts';
+import { unpackTransaction } from '../compressed-transaction.ts';
+import { ddlIn, hasBackslashEscapes, withDdl } from '../ddl-event.ts';
+import { clockOf, editGtidEvent, typeOfEvent } from '../row-transaction.ts';
+import { endsStatement, tableIdOf } from '../rows-event.ts';
+import { withEscapedRequirements } from './account-statement.ts';
+import { LoggedCascades } from './logged-cascades.ts';
+import { withoutChains } from './row-chains.ts';
+import { REPAIR_BYTES_MAX, RowRepair } from './row-repair.ts';
+import type { TableRepair } from './stale-rows.ts';
+import { StatementFlags } from './statement-flags.ts';
+
+/**
+ * The events for every MySQL replica of the dump port, for a restore and for a standby that is stuck pass through this.
+ *
+ *      unpack ──► RowRepair (after an error) ──► split chains ──► LoggedCascades ──► StatementFlags
+ *      an account statement ──► escape what MySQL did not
+ *
+ * A GTID event states the length of its transaction. That is corrected only if the transaction comes in one piece.
+ * Neither the receiver nor the applier relies on it.
+ */
+export class ApplierInput {
+  /** The table maps of the current statement, by their ids. */
+  readonly #maps = new Map<number | null, Buffer>();
+  readonly #flags = new StatementFlags();
+  readonly #cascades = new LoggedCascades();
+  readonly #onDdl: () => void;
+  #repair: RowRepair | null;
+  #addedBytes = 0;
+
+  /** `repairs` describe the tables as they are at the first event, so they end at the first DDL, with `onDdl`. */
+  constructor(repairs: readonly TableRepair[], onDdl: () => void = () => {}) {
+    this.#repair = repairs.length === 0 ? null : new RowRepair(repairs);
+    this.#onDdl = onDdl;
+  }
+
+  /** The events since the last Rotate event have grown by at most this many bytes. */
+  get addedBytes(): number {
+    return this.#addedBytes;
+  }
+
+  /**
+   * Takes the next events, and returns those that are ready. Nothing is held back beyond the end of a statement.
+   * @throws PhxError BINLOG_CORRUPT
+   */
+  push(events: readonly Buffer[]): Buffer[] {
+    const out = this.#edited(events);
+    const [before, after] = [bytesOf(events), bytesOf(out)];
+    if (typeOfEvent(events[0]) === EVENT_TYPE.ROTATE) this.#addedBytes = 0;
+    if (after === before) return out;
+    this.#addedBytes += Math.max(0, after - before);
+    const [head] = out;
+    const clock = head === undefined ? null : clockOf(head);
+    if (head === undefined || clock === null || parseGtidEvent(head).transactionLength !== before) return out;
+    return out.with(0, editGtidEvent(head, { clock, bodyBytes: after - head.length }));
+  }
+
+  #edited(events: readonly Buffer[]): Buffer[] {
+    const out: Buffer[] = [];
+    for (const event of events) {
+      if (typeOfEvent(event) === EVENT_TYPE.TRANSACTION_PAYLOAD) this.#addCompressed(event, out);
+      else this.#add(event, out);
+    }
+    return out;
+  }
+
+  /** A transaction stays compressed if nothing in it changes, or if it is too large to look into. */
+  #addCompressed(payload: Buffer, out: Buffer[]): void {
+    const logged = unpackTransaction(payload, REPAIR_BYTES_MAX) ?? [];
+    const edited = this.#edited(logged);
+    const isSame = edited.length === logged.length && edited.every((event, i) => event === logged[i]);
+    for (const event of isSame ? [payload] : edited) out.push(event);
+  }
+
+  #add(event: Buffer, out: Buffer[]): void {
+    const sql = ddlIn(event);
+    if (sql !== null) out.push(this.#ddl(event, sql));
+    else if (this.#repair === null) this.#addRepaired(event, out);
+    else for (const repaired of this.#repair.push(event)) this.#addRepaired(repaired, out);
+  }
+
+  #addRepaired(event: Buffer, out: Buffer[]): void {
+    const id = tableIdOf(event);
+    if (typeOfEvent(event) === EVENT_TYPE.TABLE_MAP) this.#maps.set(id, event);
+    const map = this.#maps.get(id);
+    for (const part of withoutChains(event, map) ?? [event]) {
+      for (const ready of this.#cascades.push(part, map !== undefined)) this.#flags.push(ready, this.#maps, out);
+    }
+    if (endsStatement(event)) this.#maps.clear();
+  }
+
+  #ddl(event: Buffer, sql: string): Buffer {
+    if (this.#repair !== null && ruleHolds('delete-repair-ends-at-ddl')) {
+      this.#repair = null;
+      this.#onDdl();
+    }
+    const escaped = withEscapedRequirements(sql, hasBackslashEscapes(event));
+    return escaped === sql ? event : withDdl(event, escaped);
+  }
+}
+
+const bytesOf = (events: readonly Buffer[]): number => events.reduce((sum, { length }) => sum + length, 0);

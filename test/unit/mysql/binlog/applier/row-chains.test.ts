@@ -1,0 +1,23 @@
+import { expect, test } from 'vitest';
+import { ApplierInput } from '../../../../../mysql/binlog/applier/applier-input.ts';
+import { encode } from './rows-text.ts';
+
+test.each([
+  ['~s1223', '~s12 ~s23'],
+  ['~s2312', '~s23 ~s12'],
+  ['~s12452367 +a1', '~s1245 ~s2367 +a1'],
+  ['~s123456', '~s123456'],
+  ['~s1212', '~s1212'],
+  ['-s1223', '-s1223'],
+  // This table has only a number.
+  ['~a1223', '~a1223'],
+])('an update is split where a row follows from another: %s becomes %s', (from, to) => {
+  expect(new ApplierInput([]).push(encode(from, 0))).toEqual(encode(to, 0));
+});
+
+test('the bytes that a split adds are counted', () => {
+  const input = new ApplierInput([]);
+  const events = encode('~s122334', 0);
+  const added = Buffer.concat(input.push(events)).length - Buffer.concat(events).length;
+  expect([added > 0, input.addedBytes]).toEqual([true, added]);
+});
