@@ -103,7 +103,12 @@ export const BOOT: readonly Setting[] = [
   { name: 'partial_revokes', value: 'OFF' },
 ];
 
+export const NATIVE_FOREIGN_KEYS = 'innodb_native_foreign_keys';
+export const NATIVE_FOREIGN_KEYS_SINCE: MysqlVersion = [9, 6, 0];
+
 export const DEFAULTS: readonly Setting[] = [
+  // Without it the server logs the rows of cascades, sometimes so that replicas get other rows. Oracle means to remove it.
+  { name: NATIVE_FOREIGN_KEYS, value: 'ON', loose: true, since: NATIVE_FOREIGN_KEYS_SINCE },
   { name: 'binlog_row_image', value: 'FULL' },
   // Older transactions are read from binlogsvr. Nothing but this time limits the size of the binlogs.
   { name: 'binlog_expire_logs_seconds', value: '3600' },

@@ -6,6 +6,7 @@ import { reasonOf } from '../../base/errors.ts';
 import { diskSpace } from '../../base/system/disk-space.ts';
 import { findProgram } from '../../node/process/launcher.ts';
 import { type Finding, fault, ok, warning } from './finding.ts';
+import { judgeCascades } from './logged-cascades.ts';
 import { judgeWildcardGrants } from './wildcard-grants.ts';
 
 /** The checks that can only be made on a node's own machine: its disks, its programs, and its MySQL. */
@@ -79,6 +80,7 @@ export async function judgeMysql(node: number, socketPath: string, clusterSecret
     const grants = await findCurbs(ask);
     return [
       await judgeWildcardGrants(node, ask),
+      await judgeCascades(node, ask),
       engines.length === 0
         ? ok('engines', node, 'all tables are InnoDB')
         : fault(

@@ -39,6 +39,7 @@ import { SingleNodeBootstrap } from './lone-bootstrap.ts';
 import { readLostVoters, writeLostVoters } from './lost-voters.ts';
 import { askOwnMysqld } from './own-mysqld.ts';
 import { sendSettingsToSupervisor } from './settings-messages.ts';
+import { shareForeignKeyMode } from './share-foreign-key-mode.ts';
 import { VerifyHolds } from './verify-holds.ts';
 
 /** The time allowed for sending a call's response before the process exits. */
@@ -130,6 +131,7 @@ export async function runBinlogsvr(): Promise<void> {
   });
 
   sendSettingsToSupervisor(binlogsvr.replicatedLog);
+  if (!witness) void shareForeignKeyMode(config, binlogsvr.replicatedLog, clock, log);
   watchCertificates(() => certificateStatus(security.tls, clock.wall()), clock, log);
 
   const replicatedLog = binlogsvr.replicatedLog;

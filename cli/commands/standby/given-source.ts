@@ -1,6 +1,7 @@
 /** Logs in to the source that an operator has named, and reads what `init --follow` and `follow` need to know. */
 import type { Donor } from '../../../agent/host/standby/copy-source.ts';
 import { sealPassword } from '../../../agent/host/standby/sealed-password.ts';
+import { NATIVE_FOREIGN_KEYS } from '../../../agent/mysqld/mysql-settings.ts';
 import { type Fault, FOREIGN_TABLES_SQL } from '../../../agent/recovery/adoption.ts';
 import { encodeSource, sourceName } from '../../../agent/standby/source.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
@@ -52,6 +53,11 @@ export class GivenSource {
 
   get binlogFaults(): readonly Fault[] {
     return this.#url.kind === 'phxsql' ? [] : binlogFaults(this.facts, this.#login.password);
+  }
+
+  /** Whether the source logs the rows of its cascades, and sends them as they are. A dump port corrects them. */
+  get logsCascades(): boolean {
+    return this.#url.kind === 'mysql' && this.facts.variables[NATIVE_FOREIGN_KEYS] === 'OFF';
   }
 
   /** This opens a new connection, because a copy takes longer than the source may keep an idle one. */

@@ -4,6 +4,7 @@ import { cannotFollow, copySource } from '../../../agent/host/standby/copy-sourc
 import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
 import { normaliseSettingName } from '../../../agent/mysqld/mysql-settings.ts';
 import type { Fault } from '../../../agent/recovery/adoption.ts';
+import { say } from '../../output.ts';
 import { type FirstNode, initFirstNode, type NodeFlags } from '../cluster/init.ts';
 import { GivenSource } from './given-source.ts';
 import { copyFaults, gapFaults, positionFaults } from './source-faults.ts';
@@ -17,6 +18,9 @@ const PART_OF_THE_DATA: Readonly<Record<string, string>> = {
   innodb_data_file_path: 'ibdata1:12M:autoextend',
 };
 
+const LOGGED_CASCADES =
+  'warning: the source runs with innodb_native_foreign_keys = OFF. A REPLACE of a parent row, or a cascade that a trigger starts, can then give this standby other rows, as it can any replica of that server. If the application does that, restart the source with the setting ON first.';
+
 export async function initFollow(flags: FollowOptions): Promise<void> {
   const source = await GivenSource.examine(flags.follow, flags.passwordFile);
   const { variables } = source.facts;
@@ -25,6 +29,7 @@ export async function initFollow(flags: FollowOptions): Promise<void> {
   );
   // The source's GRANT and REVOKE statements must mean the same here.
   const partialRevokes = variables['partial_revokes'] === 'ON';
+  if (source.logsCascades) say(LOGGED_CASCADES);
   await initFirstNode(flags, {
     action: `follow ${source.name}`,
     settings: {

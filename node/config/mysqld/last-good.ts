@@ -17,6 +17,8 @@ export type SettingsRecord = Readonly<{
   rollback: string;
   /** The unsafe options of the [mysqld] section that mysqld was started without. Earlier releases omit this. */
   ignored?: readonly string[];
+  /** See foreign-key-mode.ts. Earlier releases omit this. */
+  keepsLoggedCascades?: boolean;
 }>;
 
 const EMPTY: SettingsRecord = { good: null, started: null, running: {}, fromCluster: [], rollback: '' };

@@ -9,7 +9,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { UserSettings, UserSettingValue } from '../../../agent/mysqld/my-cnf.ts';
-import { DEFAULTS } from '../../../agent/mysqld/mysql-settings.ts';
+import { DEFAULTS, NATIVE_FOREIGN_KEYS } from '../../../agent/mysqld/mysql-settings.ts';
 import { sqlErrno } from '../../../agent/mysqld/mysqld-admin.ts';
 import type { MysqldExit } from '../../../agent/mysqld/mysqld-host.ts';
 import { sqlText } from '../../../agent/mysqld/sql-text.ts';
@@ -19,6 +19,7 @@ import type { Logger } from '../../../base/ports.ts';
 import { ruleHolds } from '../../../base/rules.ts';
 import type { NodeConfig } from '../config.ts';
 import { parseSize } from '../input/units.ts';
+import { LOGGED_CASCADES, ranWithLoggedCascades } from './foreign-key-mode.ts';
 import { readSettingsRecord, type SettingsRecord, writeSettingsRecord } from './last-good.ts';
 import { byVariable, MYSQLD_PREFIX, mergeOptions, variableName } from './option-names.ts';
 import { ignoredLine, unsafeSettings, withoutUnsafe } from './unsafe-settings.ts';
@@ -66,7 +67,8 @@ export class SettingsKeeper {
     // A mysqld that an earlier release started has no record. It runs with what the file says.
     const { mysqld } = options.config();
     const unknown = { started: mysqld, running: mysqld, fromCluster: [], rollback: '' };
-    this.#record = options.isRunning && record.started !== null ? record : { ...record, ...unknown };
+    const { keepsLoggedCascades = ranWithLoggedCascades(options.dataDir, record, options.mysqlVersion) } = record;
+    this.#record = { ...record, ...(options.isRunning && record.started !== null ? {} : unknown), keepsLoggedCascades };
   }
 
   /** What goes into my.cnf and into a new data directory. */
@@ -143,6 +145,12 @@ export class SettingsKeeper {
     }
     const config = this.#options.config();
     if (!this.#hasServed || config === this.#applied) return;
+    if (
+      this.#record.keepsLoggedCascades &&
+      byVariable({ ...config.mysqld, ...config.clusterWide.mysqld }).has(NATIVE_FOREIGN_KEYS)
+    ) {
+      this.#save({ keepsLoggedCascades: false });
+    }
     const start = this.#starts;
     const wanted = byVariable(this.#wanted());
     const cluster = byVariable(config.clusterWide.mysqld);
@@ -186,7 +194,10 @@ export class SettingsKeeper {
 
   #wanted(): UserSettings {
     const { mysqld, clusterWide } = this.#options.config();
-    return mergeOptions([mysqld, clusterWide.mysqld].flatMap((settings) => Object.entries(withoutUnsafe(settings))));
+    const kept = this.#record.keepsLoggedCascades ? LOGGED_CASCADES : {};
+    return mergeOptions(
+      [kept, mysqld, clusterWide.mysqld].flatMap((settings) => Object.entries(withoutUnsafe(settings))),
+    );
   }
 
   /** '' on success, null if only a restart can set it, else mysqld's reason. Rejects if mysqld cannot be reached. */

@@ -5,7 +5,10 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { atLeast, type MysqlVersion, parseMysqlVersion } from '../../../base/mysql-install.ts';
+import { readSettingsRecord } from '../../../node/config/mysqld/last-good.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
+import { testMysqlInstall } from '../../support/mysqld.ts';
 import { buildUnavailable, RELEASE, unpackBuild } from '../../support/older-build.ts';
 import { requireInCi } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -87,6 +90,18 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
     await cluster.converged(120_000);
     for (const id of IDS) expect(await writers.check(id), `node ${id}`).toEqual({ lost: [], invented: [] });
     expect(new Set(await cluster.checksums('shop')).size).toBe(1);
+  });
+
+  test('keeps handling foreign keys as the release did, and stores that for nodes that join later', async () => {
+    const modes = () =>
+      Promise.all(IDS.map((id) => cluster.adminQuery(id, "SHOW GLOBAL VARIABLES LIKE 'innodb_native_foreign_keys'")));
+    const logsCascades = atLeast(parseMysqlVersion(testMysqlInstall().version) as MysqlVersion, [9, 6, 0]);
+    expect(await modes()).toMatchObject(IDS.map(() => (logsCascades ? [{ Value: 'OFF' }] : [])));
+    const isStored = async () => /innodb_native_foreign_keys\W+OFF/.test(await cluster.cli(['config', 'list']));
+    await expect.poll(isStored, { timeout: 30_000, interval: 500 }).toBe(logsCascades);
+    const hasArrived = (id: number) => readSettingsRecord(cluster.nodeDir(id)).keepsLoggedCascades === false;
+    await eventually('every node has the setting', 30_000, () => IDS.every(hasArrived));
+    expect((await cluster.status()).warnings.join()).not.toContain('restart is needed');
   });
 
   test('warns of the unsafe options that it no longer uses, and refuses new ones', async () => {

@@ -28,12 +28,12 @@ afterEach(() => rmSync(dataDir, { recursive: true }));
 const sqlError = (errno: number): Error => Object.assign(new Error(`error ${errno}`), { errno, sqlState: 'HY000' });
 const ABORTED = { pid: 1, code: 1, signal: null };
 
-function newAgent(mysqld: UserSettings, isRunning = false): SettingsKeeper {
+function newAgent(mysqld: UserSettings, isRunning = false, mysqlVersion = '8.4.2'): SettingsKeeper {
   if (!isRunning) config = { mysqld, clusterWide: { version: 0, mysqld: {}, failures: [] } };
   return new SettingsKeeper({
     dataDir,
     isRunning,
-    mysqlVersion: '8.4.2',
+    mysqlVersion,
     config: () => config,
     execute: async (statement) => {
       statements.push(statement.replace('SET GLOBAL ', ''));
@@ -223,4 +223,40 @@ it('a node takes the cluster-wide settings that it can, reports the others, and 
   expect(reloaded.withClusterSettings({ version: 1, values: [] })).toBeNull();
   expect(reloaded.reload()).toMatchObject(expected);
   expect(readCachedSettings(dataDir)).toEqual(settings);
+});
+
+describe('innodb_native_foreign_keys', () => {
+  const OFF = { loose_innodb_native_foreign_keys: 'OFF' };
+  async function startedWith(mysqlVersion: string, mysqld: UserSettings = {}): Promise<UserSettings> {
+    const keeper = newAgent(mysqld, false, mysqlVersion);
+    await keeper.beforeStart();
+    writeFileSync(join(dataDir, 'run', 'my.cnf'), '');
+    await keeper.look(true);
+    return keeper.forStart;
+  }
+  const ranUnderRelease = (mysqlVersion: string | null): void => {
+    writeFileSync(join(dataDir, 'run', 'my.cnf'), '');
+    if (mysqlVersion === null) return;
+    const good = { settings: {}, mysqlVersion };
+    writeSettingsRecord(dataDir, { good, started: {}, running: {}, fromCluster: [], rollback: '' });
+  };
+
+  it('is left at our default on a new node, also after a restart', async () => {
+    expect([await startedWith('9.7.4'), await startedWith('9.7.4')]).toEqual([{}, {}]);
+  });
+
+  it('is left at our default when a node of the release comes from a MySQL without logged cascades', async () => {
+    ranUnderRelease('8.4.2');
+    expect(await startedWith('9.7.4')).toEqual({});
+  });
+
+  it.each(['9.7.4', null])(
+    'stays OFF on a node of an earlier release until it is set (recorded: %s)',
+    async (version) => {
+      ranUnderRelease(version);
+      expect([await startedWith('9.7.4'), await startedWith('9.7.4')]).toEqual([OFF, OFF]);
+      const on = { innodb_native_foreign_keys: true };
+      expect([await startedWith('9.7.4', on), await startedWith('9.7.4')]).toEqual([on, {}]);
+    },
+  );
 });
