@@ -114,7 +114,7 @@ export class LocalMysqld implements MysqldServer {
       kill,
       lockHolders: () => lockHolders(paths.ibdata),
     };
-    this.standby = localStandby(paths.fromLog, security);
+    this.standby = localStandby(paths, security);
     this.lastCommit = lastCommitNote(paths);
     this.skipped = new SkippedFile(paths.skipped);
     this.unlogged = {

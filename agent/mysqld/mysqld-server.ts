@@ -70,7 +70,12 @@ export interface StandbyHost {
   fromLog(): Promise<GtidSet | null>;
   noteFromLog(gtids: string): Promise<void>;
   forgetFromLog(): Promise<void>;
+  /** Copies the first of the `wanted` transactions from the source's relay log (standby/source-repair.ts). */
+  copyRelayLog(wanted: GtidSet, edit: (events: readonly Buffer[]) => readonly Buffer[]): Promise<RelayLogCopy>;
 }
+
+/** Once the channel is removed, `install` makes the copy its only relay log file, and returns that file's name. */
+export type RelayLogCopy = Readonly<{ gtids: GtidSet; install: () => Promise<string> }>;
 
 /** What has to happen between the start of mysqld and its first use (host/mysqld-startup.ts). */
 export interface MysqldStartup {

@@ -24,6 +24,7 @@ import {
   STOP_FOLLOWING,
   sourceChannelIn,
 } from './source-channel.ts';
+import { SourceRepair } from './source-repair.ts';
 import { StandbyAccounts } from './standby-accounts.ts';
 
 const LOOK_EVERY_MS = 500;
@@ -46,6 +47,7 @@ const RETRY_MS = 10_000;
 export class SourceFollower {
   readonly #context: AgentContext;
   readonly #accounts: StandbyAccounts;
+  readonly #repair: SourceRepair;
   #lookDue = Number.NEGATIVE_INFINITY;
   /** The source as the log had it at the last step. A change is acted on at once. */
   #seen = '';
@@ -65,6 +67,7 @@ export class SourceFollower {
   constructor(context: AgentContext) {
     this.#context = context;
     this.#accounts = new StandbyAccounts(context.options.security, context.log);
+    this.#repair = new SourceRepair(context.log);
   }
 
   get isDue(): boolean {
@@ -121,6 +124,7 @@ export class SourceFollower {
     if (source?.promoting !== false) return 'promoting';
     const channel = this.#channel;
     if (channel === null) return 'connecting';
+    if (channel.appliesFile) return 'following';
     if (!channel.applier || channel.receiver === 'OFF') return 'stopped';
     return channel.receiver === 'ON' && this.#error === '' ? 'following' : 'connecting';
   }
@@ -130,6 +134,12 @@ export class SourceFollower {
     const channel = sourceChannelIn(await this.#run(SOURCE_CHANNEL_SQL, LOOK_MS_MAX, signal));
     const before = this.#channel;
     this.#channel = channel;
+    const query: Query = async (sql) => (await this.#run([sql], STOP_MS_MAX, signal))[0] ?? [];
+    if (channel?.appliesFile) {
+      if (!(await this.#repair.end(channel, query))) return;
+      this.#channel = null;
+      return await this.#connect(source, 0, signal);
+    }
     if (channel === null || this.#connectedTo !== this.#seen) return await this.#connect(source, 0, signal);
     this.#received = this.#received.union(channel.received);
     this.#heardAt = Math.max(this.#heardAt, channel.heardAt);
@@ -140,6 +150,8 @@ export class SourceFollower {
       this.#workedAt = clock.now();
       return;
     }
+    const { applier, failure, received } = channel;
+    if (!applier && failure !== null && (await this.#repair.begin(failure, received, this.#host, query))) return;
     const error = channel.applierError || channel.receiverError;
     if (error !== '') this.#setError(error);
     if (channel.applierError !== '' && waitedMs < RETRY_MS) {

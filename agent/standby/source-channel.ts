@@ -1,6 +1,7 @@
 /** The SQL for the replication channel through which the master of a standby cluster follows its source. */
 import { describeApplierError } from '../../base/text/applier-text.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import { parseApplierError } from '../applier/applier-errors.ts';
 import type { Row } from '../mysqld/mysqld-admin.ts';
 import { sqlText } from '../mysqld/sql-text.ts';
@@ -20,6 +21,10 @@ export type SourceChannel = Readonly<{
   /** Each error is '' if there is none. */
   receiverError: string;
   applierError: string;
+  /** The details of `applierError`. */
+  failure: ApplierError | null;
+  /** The channel has no source, and applies a repaired file (source-repair.ts). */
+  appliesFile: boolean;
   received: GtidSet;
   /** When the source last sent anything, in wall-clock milliseconds. It is 0 if the source has sent nothing. */
   heardAt: number;
@@ -30,8 +35,9 @@ export type SourceChannel = Readonly<{
 export const SOURCE_CHANNEL_SQL: readonly string[] = [
   `SELECT SERVICE_STATE AS state, LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message,
           RECEIVED_TRANSACTION_SET AS received, UNIX_TIMESTAMP(LAST_HEARTBEAT_TIMESTAMP) AS heartbeat,
-          UNIX_TIMESTAMP(LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP) AS queued
-     FROM performance_schema.replication_connection_status ${OF_CHANNEL}`,
+          UNIX_TIMESTAMP(LAST_QUEUED_TRANSACTION_END_QUEUE_TIMESTAMP) AS queued, AUTO_POSITION AS auto_position
+     FROM performance_schema.replication_connection_status
+     JOIN performance_schema.replication_connection_configuration USING (CHANNEL_NAME) ${OF_CHANNEL}`,
   `SELECT SERVICE_STATE AS state FROM performance_schema.replication_applier_status ${OF_CHANNEL}`,
   // The earliest transaction comes first. The coordinator only repeats that a worker has failed.
   `SELECT LAST_ERROR_NUMBER AS number, LAST_ERROR_MESSAGE AS message, 0 AS coordinator,
@@ -47,14 +53,17 @@ export const SOURCE_CHANNEL_SQL: readonly string[] = [
 
 /** Reads the answers to SOURCE_CHANNEL_SQL. Returns null if the channel does not exist. */
 export function sourceChannelIn(results: readonly (readonly Row[])[]): SourceChannel | null {
-  const [receiver, applier, failure, applying] = results.map(([row]) => row);
+  const [receiver, applier, failed, applying] = results.map(([row]) => row);
   if (receiver === undefined) return null;
   const state = receiver['state'];
+  const failure = failed === undefined ? null : parseApplierError(failed);
   return {
     receiver: state === 'ON' || state === 'CONNECTING' ? state : 'OFF',
     applier: applier?.['state'] === 'ON',
     receiverError: receiverErrorIn(receiver),
-    applierError: failure === undefined ? '' : describeApplierError(parseApplierError(failure)),
+    applierError: failure === null ? '' : describeApplierError(failure),
+    failure,
+    appliesFile: String(receiver['auto_position']) === '0',
     received: GtidSet.parse(String(receiver['received'] ?? '').replaceAll(/\s/g, '')),
     heardAt: Math.round(1000 * Math.max(Number(receiver['heartbeat'] ?? 0), Number(receiver['queued'] ?? 0))),
     // The source's clock may be ahead of ours.
@@ -101,6 +110,14 @@ export function connectStatements(
     `START REPLICA USER = ${sqlText(user)} PASSWORD = ${sqlText(password)} ${FOR_CHANNEL}`,
   ];
 }
+
+/** MySQL wants a host for every channel. Nothing connects to it, because the receiver is not started. */
+export const applyFileStatements = (file: string): readonly string[] => [
+  `CHANGE REPLICATION SOURCE TO SOURCE_HOST = 'localhost', RELAY_LOG_FILE = ${sqlText(file)}, RELAY_LOG_POS = 4 ${FOR_CHANNEL}`,
+  `START REPLICA SQL_THREAD ${FOR_CHANNEL}`,
+];
+
+export const REMOVE_SOURCE_CHANNEL = `RESET REPLICA ALL ${FOR_CHANNEL}`;
 
 /** A master has no other channel, and without a name this also works if the channel does not exist. */
 export const STOP_FOLLOWING = 'STOP REPLICA';

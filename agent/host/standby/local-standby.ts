@@ -1,11 +1,13 @@
-/** What the master of a standby cluster needs from this machine: the source's password, and one note on disk. */
+/** What the master of a standby cluster needs from this machine: the source's password, a note on disk, and its relay log. */
 import type { Security } from '../../../base/topology.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { StandbyHost } from '../../mysqld/mysqld-server.ts';
 import { exists, readIfThere, removeDurably, writeDurably } from '../datadir/durable-file.ts';
+import type { NodePaths } from '../node-paths.ts';
+import { copyRelayLog } from './relay-log-copy.ts';
 import { sealPassword, unsealPassword } from './sealed-password.ts';
 
-export function localStandby(noteFile: string, security: Security): StandbyHost {
+export function localStandby({ fromLog: noteFile, datadir }: NodePaths, security: Security): StandbyHost {
   return {
     seal: (password) => sealPassword(password, security.clusterSecret),
     unseal: (sealed) => unsealPassword(sealed, security),
@@ -13,6 +15,7 @@ export function localStandby(noteFile: string, security: Security): StandbyHost 
       const text = await readIfThere(noteFile);
       return text === null ? null : GtidSet.parse(text.trim());
     },
+    copyRelayLog: (wanted, edit) => copyRelayLog(datadir, wanted, edit),
     noteFromLog: (gtids) => writeDurably(noteFile, `${gtids}\n`),
     forgetFromLog: async () => {
       if (await exists(noteFile)) await removeDurably(noteFile);

@@ -1,0 +1,71 @@
+/**
+ * Gets the master of a standby cluster past a transaction of its source that the applier rejects.
+ *
+ * The source's binlog reaches that mysqld without passing a dump server. So the agent copies what the relay log holds
+ * into one repaired file, and has the source's channel apply that file in place of its own. Afterwards the channel is
+ * removed, and the follower connects anew.
+ */
+import type { Logger } from '../../base/ports.ts';
+import { ApplierInput } from '../../mysql/binlog/applier/applier-input.ts';
+import type { TableRepair } from '../../mysql/binlog/applier/stale-rows.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { ApplierError } from '../../proto/binlogsvr-types.ts';
+import { RepairSearch } from '../applier/repair-search.ts';
+import type { Query } from '../mysqld/accounts.ts';
+import type { StandbyHost } from '../mysqld/mysqld-server.ts';
+import { applyFileStatements, REMOVE_SOURCE_CHANNEL, type SourceChannel, STOP_FOLLOWING } from './source-channel.ts';
+
+const ER_PARSE_ERROR = 1064;
+
+export class SourceRepair {
+  readonly #search = new RepairSearch();
+  readonly #log: Logger;
+  /** The transactions of the file that is being applied. An agent that starts in the middle does not know them. */
+  #applying = GtidSet.EMPTY;
+  /** The transaction for which nothing is left to try. */
+  #exhausted = '';
+
+  constructor(log: Logger) {
+    this.#log = log;
+  }
+
+  /** Starts applying a repaired file after `error`. Returns false if that cannot help. */
+  async begin(error: ApplierError, received: GtidSet, host: StandbyHost, query: Query): Promise<boolean> {
+    const repairs = error.gtid === this.#exhausted ? null : await this.#repairsFor(error, query);
+    if (repairs === null) return false;
+    await query(STOP_FOLLOWING);
+    const input = new ApplierInput(repairs);
+    const file = await host.copyRelayLog(received.subtract(await executedBy(query)), (events) => input.push(events));
+    if (!file.gtids.contains(error.gtid)) return false;
+    await query(REMOVE_SOURCE_CHANNEL);
+    for (const statement of applyFileStatements(await file.install())) await query(statement);
+    this.#applying = file.gtids;
+    const { gtid, table } = error;
+    this.#log.event('applier', 'the applier rejected a transaction of the source, so it is repaired', { gtid, table });
+    return true;
+  }
+
+  /**
+   * Removes the channel once it is done with the file, and returns whether it has. If the applier has stopped again,
+   * the source sends that transaction once more, and the next attempt begins from there.
+   */
+  async end(channel: SourceChannel, query: Query): Promise<boolean> {
+    if (channel.applier && !this.#applying.isSubsetOf(await executedBy(query))) return false;
+    await query(STOP_FOLLOWING);
+    await query(REMOVE_SOURCE_CHANNEL);
+    return true;
+  }
+
+  async #repairsFor(error: ApplierError, query: Query): Promise<readonly TableRepair[] | null> {
+    const repairs = await this.#search.next(error, error.gtid, query);
+    if (repairs !== null) return repairs;
+    this.#exhausted = error.gtid;
+    // ApplierInput corrects an account statement without being told a table.
+    return error.errno === ER_PARSE_ERROR ? [] : null;
+  }
+}
+
+async function executedBy(query: Query): Promise<GtidSet> {
+  const [row] = await query('SELECT @@GLOBAL.gtid_executed AS gtids');
+  return GtidSet.parse(String(row?.['gtids'] ?? '').replaceAll(/\s/g, ''));
+}
