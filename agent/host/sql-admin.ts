@@ -8,6 +8,7 @@ import { describeApplierError } from '../../base/text/applier-text.ts';
 import { xidOfRow } from '../../mysql/binlog/xa.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import { kindOfApplierError, parseApplierError } from '../applier/applier-errors.ts';
+import { BLOCKED_BY_XA_SQL, blockedByXaIn } from '../applier/blocked-by-xa.ts';
 import { PINNED_PROBE_SQL, pinnedDeviations, SEMI_SYNC } from '../mysqld/mysql-settings.ts';
 import {
   type Channel,
@@ -105,6 +106,8 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   #spareNotBefore = 0;
   /** The applier errors that were logged last. */
   #complaints = '';
+  /** The last probe found prepared XA transactions on a replica. */
+  #hasPrepared = false;
 
   constructor(login: MysqlLogin, clock: Clock, log: Logger) {
     this.#login = login;
@@ -155,6 +158,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     }
     const leftMs = Math.max(1, askedAt + PROBE_MS_MAX - this.#clock.now());
     const [xa] = flag('super_read_only') ? await lane.run([XA_SQL], leftMs) : [];
+    this.#hasPrepared = (xa?.length ?? 0) > 0;
     const status = new Map((rows[1] ?? []).map((row) => [String(row['name']), String(row['value'])]));
     const number = (name: string): number => Number(status.get(name) ?? 0);
     const semiSync: SemiSync = {
@@ -191,15 +195,19 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   }
 
   async channel(): Promise<Channel | null> {
-    return this.#channelIn(await this.#run(this.#channel, CHANNEL_SQL, PROBE_MS_MAX));
+    return this.#channelIn(await this.#run(this.#channel, this.#channelSql, PROBE_MS_MAX));
   }
 
   async channelForWork(deadlineMs: number): Promise<Channel | null> {
-    return this.#channelIn(await this.work(CHANNEL_SQL, deadlineMs));
+    return this.#channelIn(await this.work(this.#channelSql, deadlineMs));
+  }
+
+  get #channelSql(): readonly string[] {
+    return this.#hasPrepared ? [...CHANNEL_SQL, BLOCKED_BY_XA_SQL] : CHANNEL_SQL;
   }
 
   #channelIn(answers: readonly (readonly Row[])[]): Channel | null {
-    const [connections = [], appliers = [], errors = [], blocked = []] = answers;
+    const [connections = [], appliers = [], errors = [], blocked = [], byXa = []] = answers;
     this.#logComplaints(errors);
     const named = connections.filter((row) => row['channel'] !== '');
     // A standby's master may have the source's channel, which must not hide another.
@@ -207,12 +215,13 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     const connection = connections.find((row) => row['channel'] === '');
     if (connection === undefined && foreign === undefined) return null;
     const applier = appliers.find((row) => row['channel'] === '');
-    // A receiver that has stopped has forgotten its user.
-    const batched = connection?.['user'] !== INTERNAL_ACCOUNTS.replica;
+    const stuck = blockedByXaIn(byXa);
+    // A receiver that has stopped has forgotten its user. An attempt without batches would not free a stuck applier.
+    const batched = stuck === null && connection?.['user'] !== INTERNAL_ACCOUNTS.replica;
     const parsed = errors.map(parseApplierError);
     const firstOf = (kind: ReturnType<typeof kindOfApplierError>): ApplierError | undefined =>
       parsed.find((error) => kindOfApplierError(error) === kind);
-    const [conflict, refusal] = [firstOf('conflict'), firstOf('refusal')];
+    const [conflict, refusal] = [stuck ?? firstOf('conflict'), firstOf('refusal')];
     const cause = conflict ?? refusal ?? parsed.find(({ errno }) => errno !== ER_EARLIER_WORKER_FAILED) ?? parsed[0];
     const troubles = [
       foreign === undefined ? '' : `a replication channel '${String(foreign['channel'])}' that is not ours`,
@@ -225,7 +234,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     const state = connection?.['state'];
     return {
       receiver: state === 'ON' || state === 'CONNECTING' ? state : 'OFF',
-      applier: applier?.['state'] === 'ON',
+      applier: applier?.['state'] === 'ON' && stuck === null,
       error: troubles.filter((text) => text !== '').join('; '),
       conflict: conflict === undefined ? '' : describeApplierError(conflict),
       refusal: refusal === undefined ? '' : describeApplierError(refusal),

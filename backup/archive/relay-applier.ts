@@ -29,6 +29,8 @@ export const APPLIER_OPTIONS: readonly string[] = [
   '--replica-preserve-commit-order=ON',
   '--loose-replica-parallel-type=LOGICAL_CLOCK',
   '--replica-exec-mode=STRICT',
+  // A transaction that waits for a prepared XA transaction never gets its lock, and MySQL tries it ten more times.
+  '--innodb-lock-wait-timeout=5',
   '--log-bin-trust-function-creators=ON',
   '--loose-mysql-native-password=ON',
   '--event-scheduler=OFF',

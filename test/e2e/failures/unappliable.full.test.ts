@@ -78,10 +78,10 @@ function withCluster(config: string) {
   };
 }
 
-// Before 9.6 InnoDB ran the cascades, and they were not logged. Later versions can be told to do the same.
+// Before 9.6 InnoDB ran the cascades, and they were not logged. Later versions do the same with our default settings.
 describe.runIf(FULL).each([
-  ['logged cascades', ''],
-  ["InnoDB's cascades", '[mysqld]\nloose_innodb_native_foreign_keys = true\n'],
+  ['logged cascades', '[mysqld]\nloose_innodb_native_foreign_keys = false\n'],
+  ["InnoDB's cascades", ''],
 ])('a DELETE of a row that a cascade has removed, with %s', (_, config) => {
   const scene = withCluster(config);
 
@@ -90,7 +90,7 @@ describe.runIf(FULL).each([
       await scene.run(`d${i}`, `${FAMILY}; ${sql}`);
       await scene.allEqual(`d${i}`);
       expect([sql, await scene.clones()]).toEqual([sql, 0]);
-      expect(await scene.events()).toMatch(new RegExp(`a cascade may have removed a row[^]*"d${i}\\.[cg]"`));
+      expect(await scene.events()).toMatch(new RegExp(`sent again row by row[^]*"d${i}\\.[cg]"`));
     }
     // Only a MySQL that logs its cascades gets this one wrong: it puts rows 30, 10 and 11 of c into one event.
     await scene.run(
@@ -181,6 +181,20 @@ describe.runIf(FULL)('a transaction that no replica can apply', () => {
     expect(readdirSync(cluster.nodeDir(former.id)).join()).toContain('mysql.set-aside-');
     expect(await scene.events()).toMatch(/an operator skipped.*which the cluster has skipped/s);
     expect(await scene.clones()).toBe(3);
+  });
+
+  test('one that waits for a prepared XA transaction is named, and the replicas are re-cloned', async () => {
+    const before = await scene.clones();
+    await scene.run(
+      'prepared',
+      `CREATE TABLE t (id INT, v INT); INSERT INTO t VALUES (1, 1), (2, 2); SET transaction_isolation = 'READ-COMMITTED';
+       XA START 'x'; UPDATE t SET v = 9 WHERE id = 1; XA END 'x'; XA PREPARE 'x'; UPDATE t SET v = 8 WHERE id = 2; XA COMMIT 'x'`,
+    );
+    await scene.allEqual('prepared');
+    expect(await scene.events()).toMatch(
+      /error 1205 in transaction [\w:-]+ on table prepared\.t \(it waits for a row of a prepared XA/,
+    );
+    expect(await scene.clones()).toBe(before + 2);
   });
 
   test('IMPORT TABLESPACE reaches the replicas by a re-clone', async () => {
