@@ -1,7 +1,8 @@
-// Reads the flags that say where a restore stops.
+// Reads the flags that say where a restore stops, and what it leaves out.
 
 import { PhxError } from '../../base/errors.ts';
 import { formatGtid, type Gtid, parseGtid } from '../../mysql/gtid/gtid.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { exactTime, parseTime } from './typed-time.ts';
 
 /** A restore to a time stops before the first transaction that committed later. */
@@ -40,9 +41,22 @@ export function stopText(stop: StopPoint): string {
   return `${stop.kind === 'to-gtid' ? 'after' : 'before'} ${formatGtid(stop.gtid)}`;
 }
 
+/** Reads --skip-gtid. @throws PhxError CONFIG_INVALID */
+export function parseSkipped(text: string | undefined): GtidSet {
+  try {
+    return GtidSet.parse(unquoted(text ?? ''));
+  } catch {
+    throw new PhxError('CONFIG_INVALID', `'${text}' is not a set of GTIDs.`, {
+      hint: 'A set looks like 3e11fa47-71ca-11e1-9e33-c80aa9429562:23:40-42. The failed restore names the one to give.',
+    });
+  }
+}
+
+const unquoted = (text: string): string => text.trim().replaceAll(/^['"]|['"]$/g, '');
+
 function oneGtid(text: string): Gtid {
   try {
-    return parseGtid(text.trim().replaceAll(/^['"]|['"]$/g, ''));
+    return parseGtid(unquoted(text));
   } catch {
     throw new PhxError('CONFIG_INVALID', `'${text}' is not the GTID of one transaction.`, {
       hint: 'A GTID looks like 3e11fa47-71ca-11e1-9e33-c80aa9429562:23. `phxsql log search` finds it.',

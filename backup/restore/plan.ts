@@ -2,6 +2,7 @@
 import { versionFault } from '../../agent/recovery/adoption.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { planReplay, type ReplayPlan } from '../archive/plan.ts';
 import type { StopPoint } from '../archive/stop-point.ts';
 import { type BackupEntry, listBackups } from '../catalog.ts';
@@ -15,6 +16,8 @@ export type RestoreRequest = Readonly<{
   target: Target;
   key: BackupKey | null;
   stop: StopPoint;
+  /** The transactions whose changes are left out. */
+  skip?: GtidSet;
   /** Without it, the newest backup from before the stop point is used. */
   backupId?: string | undefined;
 }>;
@@ -22,14 +25,14 @@ export type RestoreRequest = Readonly<{
 export type RestorePlan = Readonly<{ backup: OpenBackup; replay: ReplayPlan<Manifest> }>;
 
 export async function planRestore(request: RestoreRequest, { signal, say }: Watched = {}): Promise<RestorePlan> {
-  const { target, key, stop, backupId } = request;
+  const { target, key, stop, skip = GtidSet.EMPTY, backupId } = request;
   const entries = candidates((await listBackups(target, signal)).entries, request);
   const manifests = entries.flatMap(({ manifest }) => manifest ?? []);
   const newest = manifests.at(-1);
   if (newest === undefined) throw unreadable(entries.at(-1) as BackupEntry);
   if (newest.keyId !== null) requireKey(`Backup ${newest.id}`, newest.keyId, key);
   say?.('Checking the archive.');
-  const replay = await planReplay({ target, key }, manifests, stop, { signal });
+  const replay = withSkipped(await planReplay({ target, key }, manifests, stop, { signal }), skip);
   // A newer backup with an unreadable manifest may hold transactions that the archive lacks, so it is not skipped.
   const passedOver = entries.find(({ id, manifest }) => manifest === null && id > replay.backup.id);
   if (passedOver !== undefined) throw unreadable(passedOver);
@@ -38,6 +41,22 @@ export async function planRestore(request: RestoreRequest, { signal, say }: Watc
   } catch (error) {
     throw backupId === undefined ? withOtherBackupHint(error) : error;
   }
+}
+
+/** @throws PhxError CONFIG_INVALID unless the replay has all transactions of `skip` */
+function withSkipped(replay: ReplayPlan<Manifest>, skip: GtidSet): ReplayPlan<Manifest> {
+  const { backup, gtidSet, skipped } = replay;
+  const inBackup = skip.intersect(GtidSet.parse(backup.gtidSet));
+  if (!inBackup.isEmpty) {
+    throw new PhxError('CONFIG_INVALID', `Cannot skip ${inBackup}, because backup ${backup.id} holds those changes.`, {
+      hint: OTHER_BACKUP,
+    });
+  }
+  const unknown = skip.subtract(gtidSet);
+  if (!unknown.isEmpty) {
+    throw new PhxError('CONFIG_INVALID', `Cannot skip ${unknown}, because the restore ends with ${gtidSet}.`);
+  }
+  return { ...replay, skipped: GtidSet.parse(skipped).union(skip).toString() };
 }
 
 /** @throws PhxError MYSQL_UNSUITABLE */

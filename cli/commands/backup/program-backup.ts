@@ -111,6 +111,7 @@ function addRestoreCommand(program: Command): void {
     .option('--to-time <time>', "stop at this time, such as '2026-01-31 14:05' (UTC unless it has a zone) or 10m")
     .option('--to-gtid <gtid>', 'stop after this transaction')
     .option('--before-gtid <gtid>', 'stop before this transaction')
+    .option('--skip-gtid <gtids>', 'leave out the changes of these transactions, if mysqld cannot apply them')
     .option('--backup <id>', 'the backup to start from (default: the newest before the stop point)')
     .option('--key-file <file>', KEY_FILE)
     .option('--port-offset <n>', 'with --dir: add this number to every port', portOffset)

@@ -2,7 +2,7 @@
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Replayed } from '../../../backup/archive/replay.ts';
-import { parseStopPoint, type StopFlags } from '../../../backup/archive/stop-point.ts';
+import { parseSkipped, parseStopPoint, type StopFlags } from '../../../backup/archive/stop-point.ts';
 import type { Watched } from '../../../backup/progress.ts';
 import { planRestore, type RestorePlan, requireMysqlFor } from '../../../backup/restore/plan.ts';
 import { requireEmptyNode, restoreNode, settingsNeeded } from '../../../backup/restore/restore.ts';
@@ -41,7 +41,7 @@ import { watching } from './watched.ts';
 
 export type RestoreFlags = TargetFlags &
   StopFlags &
-  Readonly<{ backup?: string; portOffset?: number; settings?: string; json?: true }>;
+  Readonly<{ skipGtid?: string; backup?: string; portOffset?: number; settings?: string; json?: true }>;
 
 /** A place that has been checked and is free. `next` says how to go on after `fill`. */
 type Destination = Readonly<{
@@ -51,15 +51,17 @@ type Destination = Readonly<{
 
 export async function restore(flags: RestoreFlags): Promise<void> {
   const { stop, note } = parseStopPoint(flags);
+  const skip = parseSkipped(flags.skipGtid);
   using chosen = await openChosenTarget(flags, 'from');
   const destination = flags.config === undefined ? await inDirectory(flags) : await asConfigured(flags.config);
   say(note);
   const { backup, replayed } = await watching('The restore was interrupted, and left no data.', async (watched) => {
-    const plan = await planRestore({ ...chosen, stop, backupId: flags.backup }, watched);
+    const plan = await planRestore({ ...chosen, stop, skip, backupId: flags.backup }, watched);
     return { backup: plan.backup.manifest.id, replayed: await destination.fill(plan, watched) };
   });
   const { gtidSet, transactions, lastCommitMs, preparedXa } = replayed;
   for (const xid of preparedXa) say(`warning: XA transaction ${xid} was still prepared, and has been rolled back.`);
+  if (!skip.isEmpty) say(`warning: the changes of ${skip} have been left out.`);
   const lastCommitAt = lastCommitMs === null ? null : new Date(lastCommitMs).toISOString();
   const done = `Restored backup ${backup} and ${countOf(transactions, 'archived transaction')}, up to ${gtidSet}.`;
   const result = { backup, transactions, gtidSet, lastCommitAt, rolledBackXa: preparedXa };
