@@ -1,0 +1,104 @@
+// Statements that a stock replica rejects or gets wrong reach the replicas, a standby cluster and a restore intact.
+
+import { mkdtempDisposableSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { atLeast, type MysqlVersion, parseMysqlVersion } from '../../../base/mysql-install.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import {
+  ACCOUNTS,
+  type Case,
+  REJECTED_CASES,
+  REQUIREMENTS,
+  REQUIREMENTS_SQL,
+  SESSION_CASES,
+  SILENT_CASES,
+} from '../../support/differential/cases.ts';
+import { differenceOf } from '../../support/differential/contents.ts';
+import {
+  beginRestore,
+  contentsAt,
+  countLogged,
+  countRescues,
+  differenceOfReplicas,
+  differencesOfRestore,
+} from '../../support/differential/copies.ts';
+import { testMysqlInstall } from '../../support/mysqld.ts';
+import { initStandby, untilItHas } from '../standby/site.ts';
+
+const canLogCascades = atLeast(parseMysqlVersion(testMysqlInstall().version) as MysqlVersion, [9, 6, 0]);
+const CASES = [...SILENT_CASES, ...REJECTED_CASES, ...SESSION_CASES];
+
+async function commit(cluster: TestCluster, [schema, tables, statement]: Case): Promise<void> {
+  const connection = await cluster.admin((await cluster.master()).id);
+  try {
+    await connection.query(`CREATE DATABASE ${schema}; USE ${schema}; ${tables}`);
+    // InnoDB's own handling of foreign keys refuses some of these statements.
+    await connection.query(statement).catch((error) => expect([1451, 1452, 1761], schema).toContain(error.errno));
+  } finally {
+    connection.destroy();
+  }
+}
+
+describe.each([
+  ["InnoDB's cascades", false],
+  ['logged cascades', true],
+])('with %s', (_, logsCascades) => {
+  test.runIf(canLogCascades || !logsCascades)(
+    "the replicas, a standby and a restore get the master's data without a re-clone",
+    async () => {
+      using home = mkdtempDisposableSync(join(tmpdir(), 'phx-repaired-'));
+      const config = logsCascades ? '[mysqld]\ninnodb_native_foreign_keys = false\n' : '';
+      await using cluster = await TestCluster.start({ config });
+      const master = await cluster.master();
+      const source = `phxsql://127.0.0.1:${master.rw.port}`;
+      await using standby = await initStandby(join(home.path, 'standby'), source, join(cluster.dir, 'cluster.secret'));
+      await standby.resume();
+      using restore = await beginRestore(cluster);
+
+      await cluster.sql(master.rw, ACCOUNTS);
+      for (const each of CASES) {
+        await commit(cluster, each);
+        expect(await differenceOfReplicas(cluster, each[0])).toBeNull();
+        if (SILENT_CASES.includes(each)) expect(await countLogged(cluster, 'appliers stopped'), each[0]).toBe(0);
+      }
+      expect(await countLogged(cluster, 'sent again row by row')).toBeGreaterThanOrEqual(REJECTED_CASES.length);
+      const { gtid, nodes } = await cluster.converged();
+      for (const { id } of nodes) expect(await cluster.adminQuery(id, REQUIREMENTS_SQL)).toEqual(REQUIREMENTS);
+
+      await untilItHas(standby, gtid);
+      await standby.converged();
+      expect(await standby.adminQuery(1, REQUIREMENTS_SQL)).toEqual(REQUIREMENTS);
+      const schemas = CASES.map(([schema]) => schema);
+      for (const schema of schemas) {
+        expect(
+          differenceOf(await contentsAt(cluster, master.id, schema), await contentsAt(standby, 1, schema)),
+        ).toBeNull();
+      }
+      expect(await countRescues(cluster)).toBe(0);
+
+      await restore.use(async (restored) => {
+        expect(await differencesOfRestore(cluster, restored, schemas)).toEqual(new Map());
+        expect(await restored(REQUIREMENTS_SQL)).toEqual(REQUIREMENTS);
+      });
+
+      const findings = JSON.parse(await cluster.cli(['doctor', '--json'])) as Record<string, string>[];
+      expect(findings.find(({ check }) => check === 'cascades')).toMatchObject(
+        logsCascades
+          ? {
+              level: 'warning',
+              what: expect.stringContaining('grandchild_without_a_map.c, grandchild_without_a_map.g'),
+              remedy: expect.stringContaining('phxsql config set mysqld.innodb_native_foreign_keys=ON'),
+            }
+          : { level: 'ok' },
+      );
+      if (!logsCascades) return;
+      await standby.destroy();
+      await cluster.cli(['config', 'set', 'mysqld.innodb_native_foreign_keys=ON']);
+      await cluster.cli(['config', 'apply']);
+      expect(await cluster.cli(['doctor', '--all'])).toContain('InnoDB runs the cascades');
+      expect(await cluster.cli(['doctor'])).not.toContain('cascades');
+    },
+  );
+});
