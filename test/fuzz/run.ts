@@ -5,7 +5,7 @@ import { Prng } from '../../base/prng.ts';
 import { mutate } from './mutate.ts';
 import type { FuzzTarget } from './target.ts';
 
-/** The number of mutations per parser. The evidence tier runs more, 1,000,000 in total. */
+/** The number of mutations per parser. */
 export const MUTATIONS = Number(process.env.PHXSQL_FUZZ_MUTATIONS ?? 800);
 export const SEED = Number(process.env.PHXSQL_FUZZ_SEED ?? 1);
 
