@@ -15,7 +15,10 @@ const CONFIG = '[lease]\nlease_ms = 6000';
 
 /** Returns the node that crashed, and how many rows were inserted. */
 async function crashDuringRotation(cluster: TestCluster): Promise<{ id: number; rows: number }> {
-  await cluster.sql((await cluster.master()).rw, 'CREATE DATABASE d; CREATE TABLE d.keyless (v INT)');
+  await cluster.sql(
+    (await cluster.master()).rw,
+    'DROP DATABASE IF EXISTS d; CREATE DATABASE d; CREATE TABLE d.keyless (v INT)',
+  );
   for (let rows = 1; ; rows += 1) {
     await cluster.converged();
     const { id, pids } = await cluster.master();
@@ -55,14 +58,21 @@ const rowsOn = async (cluster: TestCluster, id: number): Promise<number> =>
 describe.runIf(FULL)('a master that is killed during a rotation that SIGHUP began', () => {
   test('is re-cloned, and has every row once', async () => {
     await using cluster = await TestCluster.start({ config: CONFIG });
-    const { id, rows } = await crashDuringRotation(cluster);
-    const log = join(cluster.nodeDir(id), 'log', 'agent.log');
-    await eventually('the former master is cloned', 120_000, () =>
-      new RegExp(`${LOST}.*"msg":"the re-clone has finished"`).test(readFileSync(log, 'utf8')),
-    );
-    const { nodes, warnings } = await cluster.converged();
-    for (const node of nodes) expect(await rowsOn(cluster, node.id), `node ${node.id}`).toBe(rows);
-    expect(warnings.join()).not.toContain(LOST);
+    // In the second round the master's redo log is one that a clone has begun.
+    for (const round of [1, 2]) {
+      const { id, rows } = await crashDuringRotation(cluster);
+      const log = join(cluster.nodeDir(id), 'log', 'agent.log');
+      const cloned = new RegExp(`${LOST}.*"msg":"the re-clone has finished"`, 'g');
+      await eventually(
+        'the former master is cloned',
+        180_000,
+        () => readFileSync(log, 'utf8').match(cloned)?.length === round,
+      );
+      const { nodes, warnings } = await cluster.converged();
+      for (const node of nodes) expect(await rowsOn(cluster, node.id), `node ${node.id}`).toBe(rows);
+      expect(warnings.join()).not.toContain(LOST);
+      await cluster.cli(['switchover', String(id)]);
+    }
   });
 
   test('has every row once in a one-node cluster, which says so in status, doctor and events', async () => {

@@ -128,6 +128,8 @@ describe.runIf(requireInCi(powerCutUnavailable)).each(FULL ? [false, true] : [fa
         for (const { id } of nodes) expect(await bank.check(id), `node ${id}`).toEqual([]);
         expect(new Set(nodes.map(({ gtidExecuted }) => gtidExecuted)).size).toBe(1);
         expect(new Set(await cluster.checksums('bank')).size).toBe(1);
+        // A master that only lost its last commits needs no re-clone.
+        expect(await cluster.cli(['events'])).not.toContain('lost the GTIDs');
       });
       console.log(
         `power cuts: ${CUTS_OF_ONE} of one node, ${CUTS_OF_ALL} of all; seed ${SEED}; ${taken.lost} changes lost, ${taken.torn} torn, ${taken.names} names; ${bank.book.acknowledged} transfers acknowledged`,
