@@ -1,29 +1,55 @@
+import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { defineConfig } from 'vitest/config';
 
-// This file divides the tests into projects and sets their time limits.
+/*
+ * This file divides the tests into tiers and projects, and sets their time limits. PHXSQL_TIER chooses the files:
+ *
+ *   quick   `npm test`: the tests of single parts except SLOW_PARTS, and the end-to-end files in BASICS
+ *   ci      `npm run test:ci`: all others, except those named *.full.test.ts
+ *   (none)  both of these, so that `npx vitest run FILE` finds any such file
+ *   full    everything, with full counts
+ *
+ * So a new end-to-end file runs in CI and not in `npm test`, unless it is added to BASICS.
+ */
 
-const full = process.env['PHXSQL_TIER'] === 'full';
-/** Files with this ending have tests only in the full tier. Loading them all just to skip them would take a minute. */
-const FULL_ONLY = full ? [] : ['**/*.full.test.ts'];
-const e2e = {
-  globalSetup: 'test/support/build.ts',
-  testTimeout: full ? 3_600_000 : 300_000,
-  hookTimeout: 300_000,
-};
+const tier = process.env['PHXSQL_TIER'];
+const full = tier === 'full';
+
+/** The end-to-end and integration tests of `npm test`. */
+const BASICS = [
+  'test/integration/binlogsvr/three-nodes.test.ts',
+  'test/e2e/cluster/{basics,switchover}.test.ts',
+  'test/e2e/documents/documents.test.ts',
+  'test/e2e/failures/failover.test.ts',
+  'test/e2e/proxy/{accounts,split,split-packets,worker}.test.ts',
+];
+
+/** The tests of single parts that take ten seconds or more. `npm test` leaves them to CI. */
+const SLOW_PARTS = [
+  'test/sim/{sim,ring,checkers/planted,mysqld/mysql-side}.test.ts',
+  'test/unit/agent/host/datadir/tail-cut-power.test.ts',
+  'test/unit/binlogsvr/{log/purge,paxos/paxos-sim}.test.ts',
+  'test/unit/binlogsvr/store/{log-store,log-store-flip,log-store-power}.test.ts',
+  'test/unit/cli/{main,local/cluster}.test.ts',
+  'test/unit/node/{monitor/hooks,process/supervisor}.test.ts',
+  'test/unit/proxy/{admission,split/port}.test.ts',
+];
 
 /** These end-to-end tests can run in parallel, because they mostly wait and measure no times. */
 const SIDE_BY_SIDE = [
   'test/integration/**/*.test.ts',
-  'test/e2e/{agent,mysqld,package,page,proxy}/**/*.test.ts',
-  'test/e2e/cluster/{adopt,reprovision,row-apply,split}.test.ts',
+  'test/e2e/{agent,documents,mysqld,package,page,proxy}/**/*.test.ts',
+  'test/e2e/cluster/{adopt,reprovision,row-apply,split,upgrade,xa-failover}.test.ts',
+  'test/e2e/{backup/point-in-time,failures/power-cut,standby/promotion}.test.ts',
 ];
 
-const QUICK = ['test/*.test.ts', 'test/{unit,script,sim,chaos}/**/*.test.ts'];
+const PARTS = ['test/*.test.ts', 'test/{unit,script,sim,chaos}/**/*.test.ts'];
 
 /**
  * Each of these files gets a process of its own, because it changes the environment, replaces a global function or runs
- * the simulator. All other quick tests share their worker's modules, which take longer to load than most tests to run.
+ * the simulator. All other tests of single parts share their worker's modules, which take longer to load than most
+ * tests to run.
  */
 const ISOLATED = [
   'test/*.test.ts',
@@ -34,6 +60,18 @@ const ISOLATED = [
   'test/unit/support/small-disk.test.ts',
 ];
 
+const filesOf = (patterns: readonly string[]): Set<string> =>
+  new Set(globSync([...patterns], { cwd: import.meta.dirname }));
+const quickFiles = filesOf(PARTS).difference(filesOf(SLOW_PARTS)).union(filesOf(BASICS));
+
+/** Returns the files of this tier that match `patterns` and not `except`. */
+function include(patterns: readonly string[], except: readonly string[] = []): string[] {
+  return [...filesOf(patterns).difference(filesOf(except))].filter((file) => {
+    if (file.endsWith('.full.test.ts')) return full;
+    return tier === 'quick' ? quickFiles.has(file) : tier !== 'ci' || !quickFiles.has(file);
+  });
+}
+
 const unit = {
   maxWorkers: availableParallelism(),
   sequence: { groupOrder: 0 },
@@ -41,24 +79,29 @@ const unit = {
   hookTimeout: 60_000,
 };
 
+const e2e = {
+  globalSetup: 'test/support/build.ts',
+  testTimeout: full ? 3_600_000 : 300_000,
+  hookTimeout: 300_000,
+};
+
 /**
- * Three groups run one after the other. Quick tests run in parallel. Tests with real mysqlds and clusters run two
- * files at a time. Tests that measure times run one file at a time, because all tests share two cores. In the full
+ * Three groups run one after the other. Tests of single parts run in parallel. Tests with real mysqlds and clusters run
+ * two files at a time. Tests that measure times run one file at a time, because all tests share two cores. In the full
  * tier, each end-to-end file has the machine to itself.
  */
 export default defineConfig({
   test: {
     projects: [
-      { test: { ...unit, name: 'unit', include: ISOLATED } },
-      { test: { ...unit, name: 'unit-shared', include: QUICK, exclude: ISOLATED, isolate: false } },
+      { test: { ...unit, name: 'unit', include: include(ISOLATED) } },
+      { test: { ...unit, name: 'unit-shared', include: include(PARTS, ISOLATED), isolate: false } },
       {
         test: {
           ...e2e,
           name: 'e2e',
           sequence: { groupOrder: 1 },
-          include: SIDE_BY_SIDE,
-          exclude: FULL_ONLY,
-          ...(full ? { fileParallelism: false } : { maxWorkers: 2 }),
+          include: include(SIDE_BY_SIDE),
+          ...(full ? { fileParallelism: false } : { maxWorkers: 2, setupFiles: ['test/support/port-range.ts'] }),
         },
       },
       {
@@ -66,15 +109,12 @@ export default defineConfig({
           ...e2e,
           name: 'e2e-timed',
           sequence: { groupOrder: 2 },
-          include: ['test/e2e/**/*.test.ts'],
-          exclude: [...SIDE_BY_SIDE, ...FULL_ONLY],
+          include: include(['test/e2e/**/*.test.ts'], SIDE_BY_SIDE),
           fileParallelism: false,
         },
       },
       // These need PHP, Java, Python and Go, so only `npm run test:clients` runs them.
-      ...(process.env['PHXSQL_TIER'] === 'clients'
-        ? [{ test: { ...e2e, name: 'clients', include: ['test/clients/*.test.ts'] } }]
-        : []),
+      ...(tier === 'clients' ? [{ test: { ...e2e, name: 'clients', include: ['test/clients/*.test.ts'] } }] : []),
     ],
   },
 });

@@ -16,6 +16,7 @@ import { DEFAULT_LEASE, type NodeAddress } from '../../../base/topology.ts';
 import { type DumpServer, startDumpServer } from '../../../binlogsvr/dump/dump-server.ts';
 import { BinlogFileScanner } from '../../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { freePort, REDO_LOG, testMysqlInstall } from '../../support/mysqld.ts';
 import { type CutReport, type PowerCut, PowerCutDisk } from '../../support/power-cut/disk.ts';
 import { eventually } from '../../support/wait.ts';
@@ -101,7 +102,7 @@ export class TestNode implements AsyncDisposable {
       self: this.address,
       listen: this.address.host,
       dataDir: this.dir,
-      templateDir: null,
+      templateDir: join(defaultCacheDir(process.env), 'templates'),
       mysqlInstall: testMysqlInstall(),
       host: this.host,
       security,
