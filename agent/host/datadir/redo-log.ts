@@ -14,8 +14,6 @@ import { isMissing } from './durable-file.ts';
  * - Every 100 ms InnoDB notes on page 5 of the system tablespace up to where it has saved GTIDs
  *   (trx_sys_persist_gtid_num). A GTID can only be lost if such a record follows its commit. The record also shows that
  *   the commit's own records are complete, so recovery applies them.
- *
- * The sizes and offsets are those of storage/innobase/include/log0constants.h.
  */
 
 const FOLDER = '#innodb_redo';
