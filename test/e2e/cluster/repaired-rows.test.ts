@@ -57,27 +57,32 @@ describe.each([
       await standby.resume();
       using restore = await beginRestore(cluster);
 
+      const commitAndCompare = async (cases: readonly Case[]): Promise<void> => {
+        for (const each of cases) {
+          await commit(cluster, each);
+          expect(await differenceOfReplicas(cluster, each[0])).toBeNull();
+          if (SILENT_CASES.includes(each)) expect(await countLogged(cluster, 'appliers stopped'), each[0]).toBe(0);
+        }
+      };
+      // A standby cannot tell the rows of a logged cascade from the others in a child without a key (docs/LIMITS.md).
+      const followed = CASES.filter(([schema]) => !logsCascades || !schema.startsWith('joined_delete_'));
       await cluster.sql(master.rw, ACCOUNTS);
-      for (const each of CASES) {
-        await commit(cluster, each);
-        expect(await differenceOfReplicas(cluster, each[0])).toBeNull();
-        if (SILENT_CASES.includes(each)) expect(await countLogged(cluster, 'appliers stopped'), each[0]).toBe(0);
-      }
-      expect(await countLogged(cluster, 'sent again row by row')).toBeGreaterThanOrEqual(REJECTED_CASES.length);
-      const { gtid, nodes } = await cluster.converged();
-      for (const { id } of nodes) expect(await cluster.adminQuery(id, REQUIREMENTS_SQL)).toEqual(REQUIREMENTS);
-
-      await untilItHas(standby, gtid);
+      await commitAndCompare(followed);
+      await untilItHas(standby, (await cluster.converged()).gtid);
       await standby.converged();
       expect(await standby.adminQuery(1, REQUIREMENTS_SQL)).toEqual(REQUIREMENTS);
-      const schemas = CASES.map(([schema]) => schema);
-      for (const schema of schemas) {
-        expect(
-          differenceOf(await contentsAt(cluster, master.id, schema), await contentsAt(standby, 1, schema)),
-        ).toBeNull();
+      for (const [schema] of followed) {
+        const expected = await contentsAt(cluster, master.id, schema);
+        expect(differenceOf(expected, await contentsAt(standby, 1, schema))).toBeNull();
       }
+      await standby.cli(['cluster', 'stop']);
+
+      await commitAndCompare(CASES.filter((each) => !followed.includes(each)));
+      for (const id of [1, 2, 3]) expect(await cluster.adminQuery(id, REQUIREMENTS_SQL)).toEqual(REQUIREMENTS);
+      expect(await countLogged(cluster, 'sent again row by row')).toBeGreaterThanOrEqual(REJECTED_CASES.length);
       expect(await countRescues(cluster)).toBe(0);
 
+      const schemas = CASES.map(([schema]) => schema);
       await restore.use(async (restored) => {
         expect(await differencesOfRestore(cluster, restored, schemas)).toEqual(new Map());
         expect(await restored(REQUIREMENTS_SQL)).toEqual(REQUIREMENTS);
@@ -94,7 +99,6 @@ describe.each([
           : { level: 'ok' },
       );
       if (!logsCascades) return;
-      await standby.destroy();
       await cluster.cli(['config', 'set', 'mysqld.innodb_native_foreign_keys=ON']);
       await cluster.cli(['config', 'apply']);
       expect(await cluster.cli(['doctor', '--all'])).toContain('InnoDB runs the cascades');

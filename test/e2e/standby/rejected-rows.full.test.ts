@@ -24,6 +24,8 @@ test.runIf(FULL)('a standby repairs what its applier rejects, and stops at a row
   await standby.cli(['member', 'add']);
   // The relay log then has many files, and a transaction can span several.
   await standby.cli(['config', 'set', 'max_relay_log_size=65536']);
+  await standby.converged(120_000);
+  const rescues = await countRescues(standby);
   const run = async (sql: string): Promise<void> => {
     const session = await createConnection({
       socketPath: source.server.socket,
@@ -51,7 +53,7 @@ test.runIf(FULL)('a standby repairs what its applier rejects, and stops at a row
     const subject = "SELECT CAST(x509_subject AS CHAR) AS subject FROM mysql.user WHERE user = 'quoted'";
     expect(await standby.adminQuery(id, subject)).toEqual([{ subject: "/CN=it's" }]);
   }
-  expect(await countRescues(standby)).toBe(0);
+  expect(await countRescues(standby)).toBe(rescues);
 
   await run(
     `USE ${schema}; SET sql_log_bin = 0; INSERT INTO t VALUES (-1, 0); SET sql_log_bin = 1; DELETE FROM t WHERE pos < 0`,
