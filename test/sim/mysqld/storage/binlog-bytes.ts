@@ -41,6 +41,9 @@ export function encodeFormatDescription(serverId: number, timestamp: number, sta
 /** Keys with this prefix are inserted once. An applier that finds one present is applying a transaction twice. */
 export const INSERTED_KEY = 'inserted ';
 
+/** The table id and the flags of a rows event that ends its statement. The dump server reads the flags. */
+const ROWS_HEAD = Buffer.from([1, 0, 0, 0, 0, 0, 1, 0]);
+
 /** Encodes a GTID event, BEGIN, a row event with the writes as JSON, and an XID event, for file offset `start`. */
 export function encodeTransaction(
   transaction: Readonly<{
@@ -57,7 +60,7 @@ export function encodeTransaction(
   const sql = Buffer.from('BEGIN');
   const queryBody = [u32le(1), u32le(0), Buffer.from([0]), u16le(0), u16le(0), Buffer.from([0]), sql];
   const query = encodeEvent({ type: EVENT_TYPE.QUERY, serverId, timestamp, body: Buffer.concat(queryBody) });
-  const body = Buffer.from(JSON.stringify(writes));
+  const body = Buffer.concat([ROWS_HEAD, Buffer.from(JSON.stringify(writes))]);
   const rows = encodeEvent({ type: EVENT_TYPE.WRITE_ROWS, serverId, timestamp, body });
   const xid = encodeEvent({ type: EVENT_TYPE.XID, serverId, timestamp, body: u64le(sequence) });
   const gtid = (length: number): Buffer =>
@@ -111,7 +114,10 @@ export function decodeTransaction(events: readonly Buffer[]): LoggedTransaction 
   const writes: Record<string, string> = {};
   for (const event of events) {
     if (parseEventHeader(event).type !== EVENT_TYPE.WRITE_ROWS) continue;
-    Object.assign(writes, JSON.parse(event.toString('utf8', EVENT_HEADER_BYTES, event.length - EVENT_CRC_BYTES)));
+    Object.assign(
+      writes,
+      JSON.parse(event.toString('utf8', EVENT_HEADER_BYTES + ROWS_HEAD.length, event.length - EVENT_CRC_BYTES)),
+    );
   }
   return { gtid: formatGtid(gtid), writes };
 }
