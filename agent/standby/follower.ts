@@ -151,7 +151,12 @@ export class SourceFollower {
       return;
     }
     const { applier, failure, received } = channel;
-    if (!applier && failure !== null && (await this.#repair.begin(failure, received, this.#host, query))) return;
+    if (failure?.gtid) {
+      // The applier can fail early in a large transaction, and a repair needs all of it.
+      const isWhole = received.contains(failure.gtid);
+      if (applier || (!isWhole && channel.receiver === 'ON')) return;
+      if (isWhole && (await this.#repair.begin(failure, received, this.#host, query))) return;
+    }
     const error = channel.applierError || channel.receiverError;
     if (error !== '') this.#setError(error);
     if (channel.applierError !== '' && waitedMs < RETRY_MS) {
