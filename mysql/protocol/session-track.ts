@@ -156,11 +156,12 @@ export const INITIAL_VARIABLES: readonly string[] = [
 /**
  * Makes a server report every change of the session. It needs no privilege. Assigning a variable to itself changes
  * nothing, but makes the server report its value. Where sessions begin with autocommit off, the status flags say that
- * it is on until it has been on once (MySQL bug 66884). MySQL reads all values of a SET before it assigns any.
+ * it is on until it has been on once (MySQL bug 66884). MySQL reads all values of a SET before it assigns any. A
+ * plain string would be unreadable to it if init_connect had set character_set_connection to ucs2.
  */
 export const TRACK_EVERYTHING =
-  "SET SESSION session_track_gtids='ALL_GTIDS', session_track_system_variables='*', session_track_state_change=ON, " +
-  "session_track_schema=ON, session_track_transaction_info='CHARACTERISTICS', " +
+  "SET SESSION session_track_gtids=ALL_GTIDS, session_track_system_variables=_utf8mb4'*', " +
+  'session_track_state_change=ON, session_track_schema=ON, session_track_transaction_info=CHARACTERISTICS, ' +
   `${INITIAL_VARIABLES.map((name) => `${name}=@@SESSION.${name}`).join(', ')}, ` +
   'autocommit=1, autocommit=@@SESSION.autocommit';
 
@@ -168,4 +169,4 @@ export const TRACK_EVERYTHING =
  * Makes a replica report its executed GTIDs only. Tracking all variables would put statement_id into every answer,
  * which costs time on both sides.
  */
-export const TRACK_GTIDS = "SET SESSION session_track_gtids='ALL_GTIDS', autocommit=1, autocommit=@@SESSION.autocommit";
+export const TRACK_GTIDS = 'SET SESSION session_track_gtids=ALL_GTIDS, autocommit=1, autocommit=@@SESSION.autocommit';

@@ -3,53 +3,52 @@
 import { MAY_READ_LOG_SQL } from '../../base/accounts.ts';
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { SERVER_STATUS } from '../../mysql/protocol/capabilities.ts';
 import { PacketReader } from '../../mysql/protocol/packet.ts';
 import { type QueryResult, ResultReader } from '../../mysql/protocol/result-reader.ts';
 import { encodeQueryFor } from '../../mysql/protocol/statement.ts';
 import { DUMP_VARIABLES } from '../../mysql/source/relay-interface.ts';
 import type { Table } from '../../mysql/source/table.ts';
 import { type BackendSession, ServerRefused } from '../split/backend.ts';
+import { select, waitForGtids } from '../split/own-sql.ts';
 import { Reply } from '../split/reply.ts';
 
-/** The LIMIT overrides the client's sql_select_limit, and the conversion its character_set_results. */
-async function select(server: BackendSession, expressions: readonly string[], waitMs = 0): Promise<(string | null)[]> {
-  const columns = expressions.map((each) => `CONVERT(${each} USING binary)`).join(', ');
-  const { rows } = await server.query(`SELECT /*+ MAX_EXECUTION_TIME(3600000) */ ${columns} LIMIT 1`, waitMs);
-  return [...(rows[0] ?? [])];
-}
-
 /** The log holds the changes of all databases, so only an account with the CDC role may read it. */
-export async function mayReadLog(server: Pick<BackendSession, 'query'>): Promise<boolean> {
-  const { rows } = await server.query(`${MAY_READ_LOG_SQL} LIMIT 1`);
-  return Number(rows[0]?.[0]) > 0 || !ruleHolds('dump-port-needs-the-cdc-role');
+export async function mayReadLog(server: BackendSession): Promise<boolean> {
+  const { status } = (await server.query('DO 0')).ok;
+  const sql = select([`(${MAY_READ_LOG_SQL}) > 0`], { from: 'DUAL' });
+  // MySQL 8.4 cannot parse its own view of the roles in swe7.
+  const { rows } = await server.inUtf8('character_set_client', () => server.query(sql));
+  // With autocommit off, the query has opened a snapshot. Either statement also fetches the report of its hints.
+  await server.query((status & SERVER_STATUS.IN_TRANS) === 0 ? 'ROLLBACK AND NO CHAIN NO RELEASE' : 'DO 0');
+  return rows[0]?.[0] === '1' || !ruleHolds('dump-port-needs-the-cdc-role');
 }
 
 export async function executedOn(server: BackendSession): Promise<string> {
-  return (await select(server, ['@@GLOBAL.gtid_executed']))[0] ?? '';
+  const gtidSet = await server.value('@@GLOBAL.gtid_executed');
+  if (gtidSet !== null) return gtidSet;
+  throw new PhxError('UNAVAILABLE', `node ${server.target.node} did not return its gtid_executed`);
 }
 
 /** Waits until the server lists every GTID of the set, those inside batches too. Rejects with UNAVAILABLE after `ms`. */
 export async function untilExecuted(server: BackendSession, gtidSet: string, ms: number): Promise<void> {
-  const [result] = await select(server, [`WAIT_FOR_EXECUTED_GTID_SET('${gtidSet}', ${ms / 1000})`], ms);
-  if (result === '0') return;
+  if ((await server.query(waitForGtids(gtidSet, ms), ms)).rows[0]?.[0] === '0') return;
   throw new PhxError('UNAVAILABLE', `node ${server.target.node} has not executed the log within ${ms / 1000} s`);
 }
 
 /** The user variables that the client has set for its dump. */
 export async function dumpVariablesOn(server: BackendSession): Promise<Map<string, string>> {
-  const values = await select(
-    server,
-    DUMP_VARIABLES.map((name) => `@${name}`),
-  );
+  const columns = DUMP_VARIABLES.map((name) => `CONVERT(@${name} USING utf8mb4)`);
+  const [values = []] = (await server.query(select(columns))).rows;
   return new Map(DUMP_VARIABLES.flatMap((name, i) => (values[i] == null ? [] : [[name, values[i]] as const])));
 }
 
 /** Runs SHOW GRANTS and adds the replication privileges, because tools refuse to start without them. */
 export async function grantsOn(server: BackendSession): Promise<Table> {
-  const [account] = await select(server, ['CURRENT_USER()']);
+  const account = await server.value('CURRENT_USER()');
   const at = (account ?? '').lastIndexOf('@');
   const name = [account?.slice(0, at), account?.slice(at + 1)].map((part) => `\`${part?.replaceAll('`', '``')}\``);
-  const result = await longQuery(server, 'SHOW GRANTS');
+  const result = await server.inUtf8('character_set_results', () => longQuery(server, 'SHOW GRANTS'));
   const rows = result.kind === 'rows' ? result.rows.map(([grant]) => [grant ?? '']) : [];
   const own = `GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO ${name.join('@')}`;
   return { columns: [{ name: `Grants for ${account}`, type: 'text' }], pieces: [[...rows, [own]]] };

@@ -107,7 +107,7 @@ export class SourceSession implements Guest {
       const { user } = this.#arrival.response;
       this.#host.log.warn(`refused a login on the dump port: the account lacks the role ${CDC_ROLE}`, { user });
       // These are MySQL's words for a wrong password, so the answer does not tell that the password was right.
-      const host = (await server.query("SELECT SUBSTRING_INDEX(USER(), '@', -1) LIMIT 1")).rows[0]?.[0];
+      const host = (await server.value('USER()'))?.split('@').at(-1);
       const hasPassword = this.#arrival.response.authResponse.length > 1;
       const message = `Access denied for user '${user}'@'${host}' (using password: ${hasPassword ? 'YES' : 'NO'})`;
       return encodeErr({ errno: LOGIN_ERROR.ACCESS_DENIED, sqlState: '28000', message });

@@ -20,6 +20,7 @@ import type { LeaseGuard } from '../routing/lease-guard.ts';
 import type { ReadConfirmer, ReadHolder } from '../routing/read-confirmer.ts';
 import type { Backend } from '../routing/view.ts';
 import { BackendLogin, type BackendLoginOptions } from './login/backend-login.ts';
+import { isPlainName, select } from './own-sql.ts';
 import type { Reply } from './reply.ts';
 import { Watermark } from './watermark.ts';
 
@@ -314,6 +315,34 @@ export class BackendSession implements ReadHolder {
     return this.command(this.encodeQuery(sql), sql, waitMs);
   }
 
+  /** Returns the value of an expression. Rejects as `query` does. */
+  async value(expression: string): Promise<string | null> {
+    return (await this.query(select([expression]))).rows[0]?.[0] ?? null;
+  }
+
+  /** Changes the current database, whose name MySQL reads in character_set_client. Rejects as `query` does. */
+  async use(database: string): Promise<void> {
+    const payload = Buffer.concat([Buffer.from([COMMAND.INIT_DB]), Buffer.from(database)]);
+    const use = (): Promise<OwnAnswer> => this.command(payload, 'use database');
+    await (isPlainName(database) ? use() : this.inUtf8('character_set_client', use));
+    this.database = database;
+  }
+
+  /** Sets one of the session's character sets to UTF-8 while `act` runs, for commands that can convert nothing. */
+  async inUtf8<T>(variable: 'character_set_client' | 'character_set_results', act: () => Promise<T>): Promise<T> {
+    const charset = await this.value(`@@SESSION.${variable}`);
+    if (charset === null || charset.startsWith('utf8')) return act();
+    await this.query(`SET SESSION ${variable}=utf8mb4`);
+    try {
+      return await act();
+    } finally {
+      await this.query(`SET SESSION ${variable}=${charset}`).catch((error: unknown) => {
+        this.fail('the settings of the session could not be restored');
+        throw error;
+      });
+    }
+  }
+
   encodeQuery(sql: string): Buffer {
     return encodeQueryFor(sql, this.#attributes);
   }
@@ -345,7 +374,12 @@ export class BackendSession implements ReadHolder {
     return (await this.query('DO 0')).ok;
   }
 
-  /** Does the same after a SELECT of ours, whose own end is enough unless it is an EOF packet. */
+  /** Whether the answer to `report` shows all that the server has executed. It lists no GTIDs if there are none. */
+  isComplete(report: TrackedOk): boolean {
+    return this.learn(report) || this.executed.isNone;
+  }
+
+  /** Returns such an OK packet after a SELECT of ours, whose own end is enough unless it is an EOF packet. */
   async reportAfter({ ok }: OwnAnswer): Promise<TrackedOk> {
     return this.eofPackets ? this.report() : ok;
   }
@@ -367,8 +401,7 @@ export class BackendSession implements ReadHolder {
   async askPacketLimit(): Promise<void> {
     this.packetLimit = Number.POSITIVE_INFINITY;
     try {
-      const { rows } = await this.query('SELECT CONVERT(@@SESSION.max_allowed_packet USING binary) LIMIT 1');
-      this.packetLimit = Number(rows[0]?.[0]) || Number.POSITIVE_INFINITY;
+      this.packetLimit = Number(await this.value('@@SESSION.max_allowed_packet')) || Number.POSITIVE_INFINITY;
     } catch (error) {
       if (!(error instanceof ServerRefused) || error.errno === QUERY_INTERRUPTED) throw error;
     }

@@ -1,5 +1,6 @@
 import { type SessionChange, type TrackedOk, transactionChange } from '../../mysql/protocol/session-track.ts';
 import { type BackendSession, ServerRefused } from './backend.ts';
+import { select } from './own-sql.ts';
 
 /**
  * Decides which session changes a client with CLIENT_SESSION_TRACK sees. The port asks the servers to report
@@ -123,9 +124,11 @@ const KINDS = Object.keys(GOVERNED_BY);
 
 type Defaults = Readonly<{ variables: ReadonlySet<string>; kinds: ReadonlySet<string>; ownGtids: boolean }>;
 
-const DEFAULTS_QUERY = `SELECT ${['system_variables', 'schema', 'state_change', 'gtids', 'transaction_info']
-  .map((name) => `CONVERT(@@GLOBAL.session_track_${name} USING binary)`)
-  .join(', ')} LIMIT 1`;
+const DEFAULTS_QUERY = select(
+  ['system_variables', 'schema', 'state_change', 'gtids', 'transaction_info'].map(
+    (name) => `@@GLOBAL.session_track_${name}`,
+  ),
+);
 
 function parseDefaults([variables, schema, state, gtids, transaction]: readonly (string | null)[]): Defaults {
   const shown = {

@@ -1,5 +1,6 @@
 import type { TrackedOk } from '../../mysql/protocol/session-track.ts';
 import type { BackendSession } from './backend.ts';
+import { literal, select } from './own-sql.ts';
 import type { Statement } from './sql/classify.ts';
 
 /**
@@ -21,16 +22,15 @@ export class EngineSubstitution {
   async allow(master: BackendSession, learn: (ok: TrackedOk) => void): Promise<void> {
     const answer = await master.query(MODES_QUERY);
     learn(await master.reportAfter(answer));
-    const { rows } = answer;
-    const [global, mode] = [rows[0]?.[0] ?? '', rows[0]?.[1] ?? ''];
-    if (global.split(',').some(forbids)) return;
+    const [global, mode] = answer.rows[0] ?? [];
+    if (global == null || mode == null || global.split(',').some(forbids)) return;
     this.#owed = { master, mode };
     const allowing = mode.split(',').filter((name) => !forbids(name));
-    await master.query(`SET SESSION sql_mode='${allowing.join(',')}'`);
+    await master.query(`SET SESSION sql_mode=${literal(allowing.join(','))}`);
   }
 
   async restore(master: BackendSession): Promise<void> {
-    if (this.#owed?.master === master) await master.query(`SET SESSION sql_mode='${this.#owed.mode}'`);
+    if (this.#owed?.master === master) await master.query(`SET SESSION sql_mode=${literal(this.#owed.mode)}`);
     this.#owed = null;
   }
 
@@ -47,7 +47,7 @@ export const isRefusedForEngine = (statement: Statement, error: Buffer | null): 
   statement.selfContained[0] === true;
 
 const DISABLED_ENGINE = 3161;
-const MODES_QUERY = 'SELECT CONVERT(@@GLOBAL.sql_mode USING binary), CONVERT(@@SESSION.sql_mode USING binary) LIMIT 1';
+const MODES_QUERY = select(['@@GLOBAL.sql_mode', '@@SESSION.sql_mode']);
 
 /** MySQL lists the parts of TRADITIONAL beside it, so dropping that name drops nothing else. */
 const forbids = (mode: string): boolean => mode === 'NO_ENGINE_SUBSTITUTION' || mode === 'TRADITIONAL';

@@ -1,7 +1,8 @@
 import { PhxError } from '../../base/errors.ts';
-import { encodeErr, parseErr } from '../../mysql/protocol/result.ts';
+import { encodeErr } from '../../mysql/protocol/result.ts';
 import type { Backend } from '../routing/view.ts';
 import { type BackendSession, type OwnAnswer, ServerRefused } from './backend.ts';
+import { literal, select } from './own-sql.ts';
 
 /**
  * Carries out KILL for sessions of the statement-aware port.
@@ -99,12 +100,13 @@ async function killOn(killer: Killer, target: Backend, what: string, id: number,
     if (error.errno === NO_SUCH_THREAD) return 'absent';
     // A server that does not know the account runs none of its statements. One that is full may well do so.
     if (threadId === null) return TOO_MANY_CONNECTIONS.has(error.errno) ? error.err : 'unreachable';
-    const err = parseErr(error.err);
-    return encodeErr({ ...err, message: err.message.replace(String(threadId), String(id)) });
+    // The message is in the killer's character_set_results.
+    const message = error.err.toString('latin1', MESSAGE_AT).replace(String(threadId), String(id));
+    return Buffer.concat([error.err.subarray(0, MESSAGE_AT), Buffer.from(message, 'latin1')]);
   }
 }
 
-const hasId = (id: number): string => `ATTR_VALUE = '${id}'`;
+const hasId = (id: number): string => `ATTR_VALUE = ${literal(String(id))}`;
 
 const threadIdOf = (killer: Killer, target: Backend, id: number, scope: Scope = 'all'): Promise<number | null> =>
   findOne(killer, target, 'PROCESSLIST_ID', hasId(id), scope);
@@ -132,14 +134,24 @@ function findAsPort(killer: Killer, target: Backend, column: string, condition: 
 }
 
 /** The killer's account sees its own sessions that come from the same host, which means through this node. */
-async function findAsKiller(killer: Killer, target: Backend, column: string, condition: string): Promise<Rows> {
+function findAsKiller(killer: Killer, target: Backend, column: string, condition: string): Promise<Rows> {
   const sql = queryOf('session_account_connect_attrs', column, condition);
-  return (await killer.visit(target, (backend) => backend.query(sql))).rows;
+  return killer.visit(target, (backend) => rowsOf(backend, sql));
 }
 
-const queryOf = (table: string, column: string, condition: string): string =>
-  `SELECT /*+ MAX_EXECUTION_TIME(5000) SET_VAR(sql_big_selects = ON) */ CONVERT(${column} USING binary) ` +
-  `FROM performance_schema.${table} WHERE ATTR_NAME = '${SESSION_ATTRIBUTE}' AND ${condition} LIMIT 2`;
+/** The report takes the query's hints out of the next answer, where they would count as a change of the session. */
+async function rowsOf(backend: BackendSession, sql: string): Promise<Rows> {
+  const answer = await backend.query(sql);
+  if (backend.epoch > 0) await backend.reportAfter(answer);
+  return answer.rows;
+}
 
+function queryOf(table: string, column: string, condition: string): string {
+  const from = `performance_schema.${table} WHERE ATTR_NAME = ${literal(SESSION_ATTRIBUTE)} AND ${condition}`;
+  return select([column], { from, rows: 2 });
+}
+
+/** Where the message of an ERR packet begins. */
+const MESSAGE_AT = 9;
 const NO_SUCH_THREAD = 1094;
 const TOO_MANY_CONNECTIONS: ReadonlySet<number> = new Set([1040, 1203, 1226]);

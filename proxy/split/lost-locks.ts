@@ -48,7 +48,7 @@ export class LostLocks {
     if (this.#awaits === 'nobody') return '';
     try {
       const rows = await accounts.query(target, `SELECT mysql.${STORED_LOCKS_FUNCTION}() LIMIT 1`);
-      if (rows?.[0]?.[0] === '1') return LOST;
+      if (rows !== null && rows[0]?.[0] !== '0') return LOST;
     } catch (error) {
       this.#failures += 1;
       if (error instanceof PhxError && this.#failures >= FAILURES_MAX) return LOST;

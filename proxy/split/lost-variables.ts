@@ -1,4 +1,5 @@
 import type { BackendSession } from './backend.ts';
+import { select } from './own-sql.ts';
 import type { Statement } from './sql/classify.ts';
 
 /**
@@ -38,9 +39,8 @@ export class LostVariables {
   /** The name of a variable that `statement` reads and that has no value on the new master, or ''. */
   async find(statement: Statement, master: BackendSession): Promise<string> {
     const names = statement.variables.read.filter((name) => !this.#set.has(name)).slice(0, NAMES_MAX);
-    const columns = names.map((name) => `CONVERT(@\`${name}\` IS NULL USING binary)`);
-    const { rows } = await master.query(`SELECT ${columns.join(', ')} LIMIT 1`);
-    return names.find((_, i) => rows[0]?.[i] === '1') ?? '';
+    const { rows } = await master.query(select(names.map((name) => `@\`${name}\` IS NULL`)));
+    return names.find((_, i) => rows[0]?.[i] !== '0') ?? '';
   }
 }
 

@@ -161,10 +161,7 @@ export class PreparedStatements {
 /** Changes the settings by which a session reads SQL text. */
 async function changeContext(backend: BackendSession, from: TextContext, to: TextContext): Promise<void> {
   const { database } = to;
-  if (database !== from.database && database !== '') {
-    await backend.command(Buffer.concat([Buffer.from([COMMAND.INIT_DB]), Buffer.from(database)]), 'use database');
-    backend.database = database;
-  }
+  if (database !== from.database && database !== '') await backend.use(database);
   const settings = Object.entries(to.variables).filter(([name, value]) => from.variables[name] !== value);
   if (settings.length > 0 || from.variables['collation_connection'] !== to.variables['collation_connection']) {
     // All are set, because setting one character set changes other variables.

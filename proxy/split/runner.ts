@@ -12,6 +12,7 @@ import { type Exchange, KEEP_WARNINGS, type Outcome, type Outgoing } from './exc
 import { isSessionId, killSession, sessionIdOf } from './kill.ts';
 import { restrictionOf } from './login/restricted-session.ts';
 import { LostVariables } from './lost-variables.ts';
+import { literal } from './own-sql.ts';
 import type { ProtocolError } from './protocol-errors.ts';
 import type { Reply, ReplyShape } from './reply.ts';
 import { type Servers, SessionOver } from './servers.ts';
@@ -157,8 +158,8 @@ export class Runner {
     const backend = this.warningsAt ?? this.#servers.replica;
     if (backend === null) return;
     const { errno, sqlState, message } = parseErr(err);
-    const text = Buffer.from(message.slice(0, SIGNAL_TEXT_MAX)).toString('hex');
-    const signal = `SIGNAL SQLSTATE '${sqlState}' SET MYSQL_ERRNO = ${errno}, MESSAGE_TEXT = _utf8mb4 x'${text}'`;
+    const text = literal(message.slice(0, SIGNAL_TEXT_MAX));
+    const signal = `SIGNAL SQLSTATE '${sqlState}' SET MYSQL_ERRNO = ${errno}, MESSAGE_TEXT = ${text}`;
     this.#lastPrepared = null;
     this.#last = backend;
     await this.#servers

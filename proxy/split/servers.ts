@@ -14,6 +14,7 @@ import { type Killer, SESSION_ATTRIBUTE } from './kill.ts';
 import type { Credentials } from './login/credentials.ts';
 import { restrictionOf } from './login/restricted-session.ts';
 import { LostLocks } from './lost-locks.ts';
+import { isPlainName, select, waitForGtids } from './own-sql.ts';
 import { ReadOnlySession } from './read-only/master-session.ts';
 import { REPORT_COLLATION, type SessionState } from './session-state.ts';
 import { type Statement, UNKNOWN_STATEMENT } from './sql/classify.ts';
@@ -317,7 +318,7 @@ export class Servers implements Killer {
     if (replica === null) return;
     const cancel = this.#host.clock.after(this.#host.limits.backendConnectMs, () => replica.fail('it does not answer'));
     try {
-      await replica.report();
+      if (!replica.isComplete(await replica.report())) return this.dropReplica();
       this.#seen = this.#seen.with(replica.executed);
       this.#replicaUnclear = false;
     } catch (error) {
@@ -446,20 +447,21 @@ export class Servers implements Killer {
     return this.master !== null && this.state.lostWithMaster !== '' && this.now - this.master.usedAt >= SILENT_MS;
   }
 
-  /** Asks the master for its executed GTIDs. Returns false if there is no master. Rejects with SessionOver. */
+  /** Asks the master for its executed GTIDs. Returns false if it is gone or does not say. Rejects with SessionOver. */
   async #askMaster(): Promise<boolean> {
     const { master } = this;
     if (master === null) return false;
     master.usedAt = this.now;
     try {
-      if (this.state.tracking.wantsOwnGtids) {
-        const answer = await master.query(EXECUTED_QUERY);
-        master.executed = master.executed.with(Watermark.of(answer.rows[0]?.[0] ?? ''));
-        this.#learnOwn(await master.reportAfter(answer));
-      } else this.#learnOwn(await master.report());
+      const answer = this.state.tracking.wantsOwnGtids ? await master.query(EXECUTED_QUERY) : null;
+      const report = await (answer === null ? master.report() : master.reportAfter(answer));
+      const selected = answer?.rows[0]?.[0] ?? null;
+      if (selected !== null) master.executed = master.executed.with(Watermark.of(selected));
+      const told = answer === null ? master.isComplete(report) : selected !== null;
+      this.#learnOwn(report);
       await this.settle(master);
-      this.answered(master, true);
-      return true;
+      this.answered(master, told);
+      return told;
     } catch (error) {
       if (master.lost === null) throw error;
       this.#lostWhileAsked(master);
@@ -533,6 +535,8 @@ export class Servers implements Killer {
     const own = [this.master, this.replica].find((each) => each?.target.node === target.node && each.lost === null);
     if (own) {
       try {
+        // The OK of a statement of ours would swallow what the master has yet to report about a failed statement.
+        if (own === this.master) await this.settle(own, true);
         return await act(own);
       } finally {
         if (own.lost !== null) own.onLost(own.lost, null, false);
@@ -593,7 +597,9 @@ export class Servers implements Killer {
     const { credentials, charset, attributes } = this.identity;
     const withheld = this.#readOnly === null ? 0 : CAPABILITY.MULTI_STATEMENTS;
     const capabilities = (this.identity.capabilities & ~withheld) >>> 0;
-    const database = this.state.database;
+    // MySQL reads the name in the login's character set, and only the client's own login has it in that.
+    const asInLogin = isPlainName(this.state.database) || (clientsOwnLogin && !this.state.begun);
+    const database = asInLogin ? this.state.database : '';
     this.#opening = backend;
     const login = (): Promise<Buffer | null> => {
       if (this.#closed) throw new SessionOver('the client is gone');
@@ -606,11 +612,16 @@ export class Servers implements Killer {
     if (refused !== null) return refused;
     if (this.#closed) throw new SessionOver('the client is gone');
     if (this.state.wasReset) await backend.command(Buffer.from([COMMAND.RESET_CONNECTION]));
-    await this.#track(backend).catch((error: unknown) => {
+    try {
+      if (!asInLogin) await backend.use(this.state.database);
+      else if (!isPlainName(database))
+        this.state.database = backend.database = (await backend.value('DATABASE()')) ?? '';
+      await this.#track(backend);
+    } catch (error) {
       // Nothing is tracked in a restricted session, so it stays at its master and ends with it.
       if (this.state.begun || restrictionOf(error) === '') throw error;
       this.state.leave(restrictionOf(error), restrictionOf(error));
-    });
+    }
     return null;
   }
 
@@ -619,7 +630,7 @@ export class Servers implements Killer {
     const { state } = this;
     if (!state.begun) await state.tracking.learnDefaults(backend, this.now);
     const own = backend.epoch > 0 && state.tracking.wantsOwnGtids;
-    const everything = own ? `${TRACK_EVERYTHING}, session_track_gtids='OWN_GTID'` : TRACK_EVERYTHING;
+    const everything = own ? `${TRACK_EVERYTHING}, session_track_gtids=OWN_GTID` : TRACK_EVERYTHING;
     if (state.begun) {
       await backend.query([backend.epoch > 0 ? everything : TRACK_GTIDS, ...state.initialSettings].join(', '));
     } else {
@@ -651,13 +662,7 @@ export class Servers implements Killer {
       replica.toldVersion = -1;
     }
     if (this.#isTold(replica)) return;
-    if (replica.database !== state.database && state.database !== '') {
-      await replica.command(
-        Buffer.concat([Buffer.from([COMMAND.INIT_DB]), Buffer.from(state.database)]),
-        'use database',
-      );
-      replica.database = state.database;
-    }
+    if (replica.database !== state.database && state.database !== '') await replica.use(state.database);
     await this.#restore(replica);
   }
 
@@ -670,11 +675,8 @@ export class Servers implements Killer {
     const deadline = this.now + ms;
     do {
       const leftMs = Math.ceil(deadline - this.now);
-      // MySQL takes a timeout of 0 to mean no timeout.
       const sliceMs = Math.max(1, backend.epoch > 0 ? leftMs : Math.min(leftMs, WAIT_SLICE_MS));
-      const wait = `WAIT_FOR_EXECUTED_GTID_SET('${required.beyond(backend.executed)}', ${sliceMs / 1000})`;
-      // The hint and LIMIT override the client's max_execution_time and sql_select_limit.
-      const answer = await backend.query(`SELECT /*+ MAX_EXECUTION_TIME(${WAIT_MS_MAX}) */ ${wait} LIMIT 1`, sliceMs);
+      const answer = await backend.query(waitForGtids(required.beyond(backend.executed), sliceMs), sliceMs);
       if (answer.rows[0]?.[0] === '0') backend.executed = backend.executed.with(required);
       else await backend.reportAfter(answer);
       if (backend.executed.covers(required)) return true;
@@ -687,7 +689,7 @@ export class Servers implements Killer {
   }
 }
 
-const EXECUTED_QUERY = 'SELECT CONVERT(@@GLOBAL.gtid_executed USING binary) LIMIT 1';
+const EXECUTED_QUERY = select(['@@GLOBAL.gtid_executed']);
 const NO_LOG_END = 'no majority of the nodes confirms where the log ends';
 const RETRY_MS = 100;
 const WAIT_SLICE_MS = 25;
@@ -697,8 +699,6 @@ const FINISH_LOGIN_MS = 1000;
 const LOOK_AGAIN_MS = 500;
 /** How long a master that holds session state may go without a statement. wait_timeout is at least a second. */
 const SILENT_MS = 1000;
-/** Our waits have their own, shorter timeouts. */
-const WAIT_MS_MAX = 3_600_000;
 
 /** The errors that a retry cannot fix. */
 const LASTING: ReadonlySet<ErrorCode> = new Set<ErrorCode>(['MYSQL_AUTH', 'MYSQL_PROTOCOL', 'TOO_LARGE']);

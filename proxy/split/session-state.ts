@@ -2,6 +2,7 @@ import { ruleHolds } from '../../base/rules.ts';
 import { SERVER_STATUS, SESSION_STATUS_FLAGS } from '../../mysql/protocol/capabilities.ts';
 import { INITIAL_VARIABLES, type TrackedOk } from '../../mysql/protocol/session-track.ts';
 import { ClientTracking } from './client-tracking.ts';
+import { literal } from './own-sql.ts';
 import type { Statement } from './sql/classify.ts';
 import type { TextMode } from './sql/lexer.ts';
 
@@ -242,11 +243,9 @@ export class SessionState {
 const UNKNOWN_CHANGE = 'a change of the session that this port does not know';
 
 /** An assignment for a SET statement. */
-export const settingOf = (name: string, value: string): string => `${name}=${literal(name, value)}`;
-
-function literal(name: string, value: string): string {
-  if (name === 'character_set_results' && value === '') return 'NULL';
-  return /^-?\d+(\.\d+)?$/.test(value) ? value : `'${value}'`;
+export function settingOf(name: string, value: string): string {
+  if (name === 'character_set_results' && value === '') return `${name}=NULL`;
+  return `${name}=${/^-?\d+(\.\d+)?$/.test(value) ? value : literal(value)}`;
 }
 
 const CHARACTER_SETS = [

@@ -2,6 +2,7 @@ import { hash } from 'node:crypto';
 import type { MonoMs } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { type BackendSession, QUERY_INTERRUPTED, ServerRefused } from './backend.ts';
+import { isPlainName, select } from './own-sql.ts';
 import { classify, isSystemSchema, type KnownFunctions, type Statement } from './sql/classify.ts';
 import { DEFAULT_TEXT_MODE } from './sql/lexer.ts';
 import type { TableName } from './sql/table-names.ts';
@@ -123,7 +124,8 @@ export class ViewCache {
     if (!replica.executed.covers(this.#afterDdl)) await replica.reportAfter(answer);
     const [type, definition] = answer.rows[0] ?? [];
     this.#views.delete(key);
-    if (type !== 'VIEW') return type === undefined ? null : 'table';
+    if (type === undefined) return null;
+    if (type === 'BASE TABLE') return 'table';
     // Without SHOW VIEW the definition is empty, and an empty statement is not routed as a read.
     const meaning = classify(Buffer.from(definition ?? ''), DEFAULT_TEXT_MODE, this.#functions);
     if (this.#views.size >= VIEWS_MAX) this.#views.clear();
@@ -192,26 +194,22 @@ const furthest = (a: Reach, b: Reach): Reach => (a > b ? a : b);
 const keyOf = ({ schema, name }: TableName, { user, database }: Reader): string =>
   `${user}\0${schema || database}\0${name}`;
 
-/** Null if the name is no longer a view that the account may see, or if it is not the same in all character sets. */
+/** Null if the name is no longer a view that the account may see, or if a character set may have changed some letters. */
 async function digestOfView({ schema, name }: TableName, replica: BackendSession): Promise<string | null> {
-  if (!/^[\w$ -]+$/.test(schema + name)) return null;
+  if (!isPlainName(schema + name)) return null;
   try {
     const text = (await replica.query(`SHOW CREATE VIEW \`${schema}\`.\`${name}\``)).rows[0]?.[1];
-    return typeof text === 'string' ? hash('sha256', text) : null;
+    return typeof text === 'string' && !/[?\ufffd]/.test(text) ? hash('sha256', text) : null;
   } catch (error) {
     if (!(error instanceof ServerRefused) || error.errno === QUERY_INTERRUPTED) throw error;
     return null;
   }
 }
 
-/** The query gives the same bytes whatever character sets, sql_mode and limits the client has set. */
 function definitionQuery({ schema, name }: TableName): string {
   const literal = (text: string): string => `_utf8mb3 X'${Buffer.from(text).toString('hex')}'`;
   const named = (alias: string): string =>
     `${alias}.TABLE_SCHEMA = ${literal(schema)} AND ${alias}.TABLE_NAME = ${literal(name)}`;
-  return (
-    'SELECT /*+ MAX_EXECUTION_TIME(5000) SET_VAR(sql_big_selects = ON) */ ' +
-    'CONVERT(t.TABLE_TYPE USING binary), CONVERT(v.VIEW_DEFINITION USING binary) FROM information_schema.TABLES t ' +
-    `LEFT JOIN information_schema.VIEWS v ON ${named('v')} WHERE ${named('t')} LIMIT 1`
-  );
+  const from = `information_schema.TABLES t LEFT JOIN information_schema.VIEWS v ON ${named('v')} WHERE ${named('t')}`;
+  return select(['t.TABLE_TYPE', 'v.VIEW_DEFINITION'], { from });
 }

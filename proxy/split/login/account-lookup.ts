@@ -7,6 +7,7 @@ import { CAPABILITY, CHARSET_UTF8MB4 } from '../../../mysql/protocol/capabilitie
 import { parseErr } from '../../../mysql/protocol/result.ts';
 import type { Backend } from '../../routing/view.ts';
 import { type BackendHost, BackendSession, type OwnAnswer, ServerRefused } from '../backend.ts';
+import { literal } from '../own-sql.ts';
 import { LOGIN_ERROR } from './login-errors.ts';
 
 export type Account = Readonly<{
@@ -32,6 +33,11 @@ const IDLE_MS = 2000;
 /** A server that refused the port's own account is not asked again for this long. */
 const REFUSED_PAUSE_MS = 30_000;
 const CAPABILITIES = CAPABILITY.SESSION_TRACK | CAPABILITY.DEPRECATE_EOF | CAPABILITY.PLUGIN_AUTH;
+/**
+ * Undoes the server's defaults and its init_connect. With autocommit off, every query would read the snapshot of the
+ * first one, and PAD_CHAR_TO_FULL_LENGTH would add blanks to the names of accounts.
+ */
+const OWN_SETTINGS = 'SET NAMES utf8mb4, autocommit=1, sql_mode=0, sql_big_selects=ON, max_execution_time=0';
 const LOCAL_CLIENT = { address: '127.0.0.1', port: 0 };
 /** These errors say that the server cannot take any login now, and nothing about the port's account. */
 const SERVER_UNAVAILABLE: ReadonlySet<number> = new Set([
@@ -148,8 +154,7 @@ class AccountReader {
         attributes: {},
       });
       if (refused === null) {
-        // With a global autocommit=0, every later query would read the snapshot of the first one.
-        await session.query('SET autocommit=1');
+        await session.query(OWN_SETTINGS);
         return session;
       }
       this.#disconnect();
@@ -170,7 +175,7 @@ function accountsSql(user: string): string {
   return `SELECT SUBSTRING_INDEX(USER(), '@', -1), User, Host, plugin, HEX(authentication_string),
       HEX(User_attributes->>'$.additional_password'), ssl_type, account_locked, password_expired,
       @@require_secure_transport
-    FROM mysql.user WHERE User IN ('', _utf8mb4 x'${Buffer.from(user).toString('hex')}') LIMIT 10000`;
+    FROM mysql.user WHERE User IN ('', ${literal(user)}) LIMIT 10000`;
 }
 
 function accountOf(row: Rows[number]): Account {

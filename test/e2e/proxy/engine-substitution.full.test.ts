@@ -45,6 +45,7 @@ describe.runIf(FULL)('a script with its own sql_mode', () => {
 
   it.each([
     [TRADITIONAL, 'CREATE TABLE made (a INT PRIMARY KEY, t TEXT, FULLTEXT (t)) ENGINE=MyISAM'],
+    [`${TRADITIONAL}, character_set_connection = utf32`, 'CREATE TABLE made (a INT) ENGINE=MyISAM'],
     [TRADITIONAL, 'CREATE TEMPORARY TABLE made (a INT) ENGINE=MEMORY'],
     [`${TRADITIONAL}; CREATE TABLE made (a INT); BEGIN`, 'ALTER TABLE made ENGINE=MyISAM'],
     ["SET sql_mode = 'ANSI_QUOTES,NO_ENGINE_SUBSTITUTION'", 'CREATE TABLE "made" (a INT) /*!50100 ENGINE=MyISAM */'],

@@ -23,7 +23,9 @@ async function without<T>(rule: Rule, run: () => Promise<T>): Promise<T> {
 
 const answering = (answer: (sql: string) => string): BackendSession =>
   ({
-    query: async (sql: string) => ({ rows: [[answer(sql)]] }),
+    query: async (sql: string) => ({ rows: [[answer(sql)]], ok: { status: 0 } }),
+    value: async (sql: string) => answer(sql),
+    inUtf8: (_: string, act: () => unknown) => act(),
     close: () => {},
     executed: Watermark.NONE,
   }) as unknown as BackendSession;

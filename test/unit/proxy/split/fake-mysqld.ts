@@ -183,7 +183,7 @@ export class FakeMysqld implements AsyncDisposable {
 
   #answer(sql: string, deprecateEof: boolean): Buffer {
     if (sql === 'DO 0') return encodePacket(this.#telling, 1);
-    const session = /ATTR_VALUE = '(\d+)'/.exec(sql)?.[1];
+    const session = /ATTR_VALUE = _utf8mb4'(\d+)'/.exec(sql)?.[1];
     if (session !== undefined) {
       const at = this.logins.findIndex(({ attributes }) => attributes?.['phxsql_session'] === session);
       return encodeResultSet(['id'], at < 0 ? [] : [[String(FIRST_ID + at)]], 1, { deprecateEof });

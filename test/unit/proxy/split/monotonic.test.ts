@@ -72,7 +72,9 @@ describe('a session never sees less than it has seen', () => {
   it('at the master, which has not committed yet what a replica has shown', async () => {
     await using at = await session([4, 5, 5]);
     const answer = at.who(MASTER_READ);
-    expect(await asked(at.master, MASTER_READ)).toEqual([expect.stringMatching(/WAIT_FOR_EXECUTED_GTID_SET\('.*:5'/)]);
+    expect(await asked(at.master, MASTER_READ)).toEqual([
+      expect.stringMatching(/WAIT_FOR_EXECUTED_GTID_SET\(_utf8mb4'.*:5'/),
+    ]);
     at.master.executed = 5;
     expect(await answer).toBe('master');
     expect(at.state.barriers).toBe(0);
@@ -88,7 +90,9 @@ describe('a session never sees less than it has seen', () => {
     await using at = await session([4, 5, 6], { backendConnectMs: 300 });
     at.state.frozen = true;
     const answer = at.who(MASTER_READ);
-    expect(await asked(at.master, MASTER_READ)).toEqual([expect.stringMatching(/WAIT_FOR_EXECUTED_GTID_SET\('.*:6'/)]);
+    expect(await asked(at.master, MASTER_READ)).toEqual([
+      expect.stringMatching(/WAIT_FOR_EXECUTED_GTID_SET\(_utf8mb4'.*:6'/),
+    ]);
     at.master.executed = 6;
     expect(await answer).toBe('master');
   });
@@ -112,7 +116,7 @@ describe('a session never sees less than it has seen', () => {
     await using at = await session([5, 5, 4]);
     at.proxy.replicas({ node: 3, port: at.other.port });
     const answer = at.who(READ);
-    expect(await asked(at.other, READ)).toEqual([expect.stringMatching(/WAIT_FOR_EXECUTED_GTID_SET\('.*:5'/)]);
+    expect(await asked(at.other, READ)).toEqual([expect.stringMatching(/WAIT_FOR_EXECUTED_GTID_SET\(_utf8mb4'.*:5'/)]);
     at.other.executed = 5;
     expect(await answer).toBe('other');
   });

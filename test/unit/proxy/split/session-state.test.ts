@@ -29,8 +29,8 @@ describe('what a session consists of', () => {
     state.learn(statement("SET sql_mode=''"), ok(set('sql_mode', '')));
     state.learn(null, ok([{ kind: 'schema', name: 'other' }, { kind: 'state' }]));
     expect(state.restoreStatement(true)).toBe(
-      "SET SESSION character_set_connection='latin1', character_set_results=NULL, max_execution_time=5, sql_mode='', " +
-        "collation_connection='latin1_bin'",
+      "SET SESSION character_set_connection=_utf8mb4'latin1', character_set_results=NULL, max_execution_time=5, sql_mode=_utf8mb4'', " +
+        "collation_connection=_utf8mb4'latin1_bin'",
     );
     expect(state).toMatchObject({ database: 'other', readsAtMaster: '', lostWithMaster: '' });
     state.learn(statement('SET timestamp=1'), ok(set('timestamp', '1.000000')));
@@ -74,9 +74,9 @@ describe('what a session consists of', () => {
     const state = new SessionState('');
     const reported = ok(set('character_set_connection', 'utf8mb3'));
     state.learn(statement("SET NAMES 'utf8' COLLATE 'utf8_bin'"), reported);
-    expect(state.restoreStatement(true)).toContain("collation_connection='utf8_bin'");
+    expect(state.restoreStatement(true)).toContain("collation_connection=_utf8mb4'utf8_bin'");
     state.learn(statement('/*!40101 SET NAMES utf8 */'), reported);
-    expect(state.restoreStatement(true)).toBe("SET SESSION character_set_connection='utf8mb3'");
+    expect(state.restoreStatement(true)).toBe("SET SESSION character_set_connection=_utf8mb4'utf8mb3'");
     expect(state.lostWithMaster).toBe('');
     state.learn(statement('SET CHARACTER SET utf8'), reported);
     expect(state.lostWithMaster).toContain('collation');
@@ -113,7 +113,7 @@ describe('what a session consists of', () => {
     expect(state.textMode).toEqual({ backslashEscapes: false, ansiQuotes: true, charset: 'utf8' });
     state.learn(null, ok(set('character_set_client', 'gbk')));
     expect(state.textMode.charset).toBe('other');
-    expect(state.restoreStatement(true)).toBe("SET SESSION character_set_client='gbk'");
+    expect(state.restoreStatement(true)).toBe("SET SESSION character_set_client=_utf8mb4'gbk'");
   });
 
   it('what a text means: in the order it has to be set in, and after a reset as at first', () => {
