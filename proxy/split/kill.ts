@@ -36,9 +36,12 @@ export interface Killer {
 type Scope = 'all' | 'own';
 
 type Rows = OwnAnswer['rows'];
-type Result = 'killed' | 'absent' | 'unreachable' | Buffer;
+type Result = 'killed' | 'spared' | 'absent' | 'unreachable' | Buffer;
+/** Decides whether the session with this id on this server gets the KILL. */
+type Choice = (backend: BackendSession, threadId: number) => Promise<boolean>;
+type KillOn = (target: Backend, choose?: Choice) => Promise<Result>;
 
-/** Kills a client's statement or connection on all servers. Returns the ERR packet for the killer, or null for OK. */
+/** Kills a client's statement or connection. Returns the ERR packet for the killer, or null for OK. */
 export async function killSession(killer: Killer, what: 'QUERY' | 'CONNECTION', id: number): Promise<Buffer | null> {
   const { master, replicas } = killer.killTargets;
   const scope = master === null ? 'all' : await scopeOf(killer, master, id);
@@ -46,15 +49,36 @@ export async function killSession(killer: Killer, what: 'QUERY' | 'CONNECTION', 
     const message = `Unknown thread id: ${id} (several sessions have this id, so none was killed)`;
     return encodeErr({ errno: NO_SUCH_THREAD, sqlState: 'HY000', message });
   }
-  const on = (target: Backend): Promise<Result> => killOn(killer, target, what, id, scope);
-  const onMaster = master === null ? Promise.resolve<Result>('absent') : on(master);
+  const on: KillOn = (target, choose) => killOn(killer, target, what, id, scope, choose);
+  const masters = master === null ? [] : [master];
+  const onAll = (targets: readonly Backend[]): Promise<Result[]> => Promise.all(targets.map((target) => on(target)));
   // A session that loses its replica repeats its read elsewhere, unless it has lost its master first.
-  if (what === 'CONNECTION') await onMaster;
-  const results = await Promise.all([onMaster, ...replicas.map(on)]);
+  const results =
+    what === 'QUERY'
+      ? await killOnce([...masters, ...replicas], on)
+      : [...(await onAll(masters)), ...(await onAll(replicas))];
   const refusal = results.find((result) => Buffer.isBuffer(result));
   if (refusal !== undefined) return refusal;
   if (results.includes('killed')) return null;
   return encodeErr({ errno: NO_SUCH_THREAD, sqlState: 'HY000', message: `Unknown thread id: ${id}` });
+}
+
+/**
+ * Sends KILL QUERY only to the server where the statement runs. The client may begin its next statement as soon as this
+ * one has ended, and a second KILL could hit that.
+ */
+async function killOnce(targets: readonly Backend[], on: KillOn): Promise<Result[]> {
+  let chosen = false;
+  const ifRunning: Choice = async (backend, threadId) => {
+    const from = `performance_schema.processlist WHERE ID = ${threadId} AND COMMAND <> ${literal('Sleep')}`;
+    if ((await rowsOf(backend, select(['ID'], { from }))).length === 0 || chosen) return false;
+    chosen = true;
+    return true;
+  };
+  const results = await Promise.all(targets.map((target) => on(target, ifRunning)));
+  // The statement may just have moved to the master. MySQL also has to judge the killer's privileges.
+  const idle = targets[results.indexOf('spared')];
+  return chosen || idle === undefined ? results : [...results, await on(idle)];
 }
 
 /** The port's id of the session that the master calls `threadId`, as CONNECTION_ID() and the process list do. */
@@ -87,13 +111,24 @@ async function scopeOf(killer: Killer, master: Backend, id: number): Promise<Sco
   }
 }
 
-async function killOn(killer: Killer, target: Backend, what: string, id: number, scope: Scope): Promise<Result> {
+async function killOn(
+  killer: Killer,
+  target: Backend,
+  what: string,
+  id: number,
+  scope: Scope,
+  choose?: Choice,
+): Promise<Result> {
   let threadId: number | null = null;
   try {
-    threadId = await threadIdOf(killer, target, id, scope);
-    if (threadId === null) return 'absent';
-    await killer.visit(target, (backend) => backend.query(`KILL ${what} ${threadId}`));
-    return 'killed';
+    const found = await threadIdOf(killer, target, id, scope);
+    if (found === null) return 'absent';
+    threadId = found;
+    return await killer.visit(target, async (backend) => {
+      if (choose !== undefined && !(await choose(backend, found))) return 'spared';
+      await backend.query(`KILL ${what} ${found}`);
+      return 'killed';
+    });
   } catch (error) {
     if (!(error instanceof PhxError)) throw error;
     if (!(error instanceof ServerRefused)) return 'unreachable';

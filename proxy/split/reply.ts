@@ -73,7 +73,10 @@ export class Reply {
   #partial: Buffer | null = null;
   /** The EOF packet that waits for the follow-up. */
   #lastEof: Readonly<{ eof: TrackedOk; sequence: number }> | null = null;
-  /** What arrived together with that packet waits too, which saves a write to the client. */
+  /**
+   * What arrived together with that packet or with an error waits too, so that the client gets it in one write, as from
+   * MySQL. After a timeout, Connector/J skips only the bytes that it already has, and takes the rest for the next answer.
+   */
   #held: Buffer[] = [];
   #passed = false;
   #error: Buffer | null = null;
@@ -89,7 +92,7 @@ export class Reply {
     return this.#stage === 'done' && this.#bodyLeft === 0 && !this.#continued;
   }
 
-  /** Part of the answer has gone to the client, so no other server can answer instead. */
+  /** Part of the answer has gone to the client or goes with the error, so no other server can answer instead. */
   get passed(): boolean {
     return this.#passed;
   }
@@ -134,7 +137,9 @@ export class Reply {
       return [];
     }
     if (ready.length > 0) this.#passed = true;
-    return ready;
+    if (this.#error === null) return ready;
+    this.#held = ready;
+    return [];
   }
 
   #scan(received: Buffer): Buffer[] {

@@ -7,7 +7,7 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { TestCluster } from '../support/cluster.ts';
 import { Driver, type Reply } from './driver.ts';
-import { CLIENTS, installWordPress } from './install.ts';
+import { CLIENTS, installWordPress, java } from './install.ts';
 
 type PortName = 'rw' | 'ro' | 'split';
 
@@ -149,6 +149,18 @@ describe('before the switchover', () => {
       expect(await send(client, 'split', 'query', "SET time_zone = '+05:00'")).not.toHaveProperty('errno');
     });
   });
+
+  it.each(['REQUIRED', 'DISABLED'])(
+    'a timeout of Connector/J ends only its own statement, with sslMode %s',
+    async (mode) => {
+      const [program = '', ...args] = [...(await java('Timeouts.java')), String(ports.split), mode];
+      const { stdout } = await promisify(execFile)(program, args, {
+        env: { ...process.env, ...ACCOUNT },
+        timeout: 120_000,
+      });
+      expect(stdout.trim().split('\n')).toEqual(Array.from({ length: 24 }, () => 'cancelled, finished'));
+    },
+  );
 
   it.each(WRITABLE_PORTS)('WordPress installs itself and publishes a post on port %s', async (port) => {
     expect(await runWordPress(port, port, 'install', 'Größer 🐬')).toEqual(wordPressSite(2, 'Größer 🐬'));

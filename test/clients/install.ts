@@ -24,7 +24,7 @@ export type Client = Readonly<{
 export const CLIENTS: readonly Client[] = [
   { name: 'PHP mysqli', install: () => php('mysqli') },
   { name: 'PHP PDO', install: () => php('pdo') },
-  { name: 'Connector/J with HikariCP', install: java },
+  { name: 'Connector/J with HikariCP', install: () => java('Client.java') },
   { name: 'PyMySQL with SQLAlchemy', hasOrm: true, install: () => python('pymysql') },
   { name: 'mysqlclient with SQLAlchemy', compiled: true, hasOrm: true, install: () => python('mysqldb') },
   { name: 'Go-MySQL-Driver', compiled: true, install: go },
@@ -75,8 +75,9 @@ export async function pythonWith(name: string, requirements: string): Promise<re
   return ['env', `PYTHONPATH=${dir}`, 'python3'];
 }
 
-async function java(): Promise<readonly string[]> {
-  return ['java', '-XX:TieredStopAtLevel=1', '-cp', await jars('java', 'java/pom.xml'), source('java/Client.java')];
+/** Returns the command line of a program that uses Connector/J. */
+export async function java(program: string): Promise<readonly string[]> {
+  return ['java', '-XX:TieredStopAtLevel=1', '-cp', await jars('java', 'java/pom.xml'), source(`java/${program}`)];
 }
 
 async function python(dialect: 'pymysql' | 'mysqldb'): Promise<readonly string[]> {

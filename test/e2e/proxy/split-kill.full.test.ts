@@ -1,8 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { connect } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import type { Connection } from 'mysql2/promise';
-import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { type TestMysqld, testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
@@ -123,6 +123,60 @@ describe.runIf(FULL)('KILL through the proxy', () => {
     await eventually('the id is unique again', 20_000, () => killer.query(`KILL QUERY ${id}`));
     expect(await spared).toMatchObject({ errno: 1317 });
     for (const connection of [bystander, killer]) await connection.end();
+  });
+
+  it('KILL QUERY does not hit the next statement, which has begun on a server that the killer reaches later', async () => {
+    await using proxy = await servers.proxy();
+    const [victim, killer] = [await dial(proxy, plain), await dial(proxy, plain)];
+    expect(await who(victim)).toBe('slave');
+    // From here on, a new session on the replica waits for the test.
+    await locker.query("DO GET_LOCK('gate', 0)");
+    await servers.replica.query(`SET GLOBAL init_connect = "DO GET_LOCK('gate', 60), RELEASE_LOCK('gate')"`);
+    onTestFinished(async () => void (await servers.replica.query("SET GLOBAL init_connect = ''")));
+    const sql = 'SELECT 1 FROM who WHERE SLEEP(60)';
+    const first = victim.query(sql).catch((error) => error);
+    await running(servers.master, 1, sql);
+    const kill = killer.query(`KILL QUERY ${victim.threadId}`);
+    expect(await first).toMatchObject({ errno: 1317 });
+    const next = read(victim);
+    await running(servers.replica, 1);
+    await locker.query("DO RELEASE_LOCK('gate')");
+    await kill;
+    await locker.query('UNLOCK TABLES');
+    const outcome = await next;
+    await locker.query('LOCK TABLES blocked WRITE');
+    expect(outcome).not.toBeInstanceOf(Error);
+    for (const connection of [victim, killer]) await connection.end();
+  });
+
+  it.each(['master', 'slave'])(
+    'an interrupted statement on the %s gets its columns and its error in one TLS record',
+    async (hint) => {
+      await using proxy = await servers.proxy();
+      const [victim, killer] = [
+        await dial(proxy, { ...plain, ssl: { rejectUnauthorized: false } }),
+        await dial(proxy, plain),
+      ];
+      const records: Buffer[] = [];
+      const { stream } = (victim as unknown as { connection: { stream: Socket } }).connection;
+      stream.on('data', (record: Buffer) => records.push(record));
+      const sql = `/*phxsql:${hint}*/ SELECT name AS its_column FROM who WHERE SLEEP(60)`;
+      const killed = victim.query(sql).catch((error) => error);
+      await running(hint === 'master' ? servers.master : servers.replica, 1, sql);
+      await killer.query(`KILL QUERY ${victim.threadId}`);
+      await killed;
+      expect(records.map(String)).toEqual([expect.stringMatching(/its_column.*interrupted/s)]);
+      for (const connection of [victim, killer]) await connection.end();
+    },
+  );
+
+  it('KILL QUERY for an idle session succeeds, and does not hit its next statements', async () => {
+    await using proxy = await servers.proxy();
+    const [victim, killer] = [await dial(proxy, plain), await dial(proxy, plain)];
+    expect(await who(victim)).toBe('slave');
+    await killer.query(`KILL QUERY ${victim.threadId}`);
+    expect([await who(victim), await who(victim, 'SELECT name FROM who FOR SHARE')]).toEqual(['slave', 'master']);
+    for (const connection of [victim, killer]) await connection.end();
   });
 
   it('works while there is no master', async () => {

@@ -123,6 +123,12 @@ describe('an answer on its way to the client', () => {
     );
   });
 
+  it('what arrives together with an error is sent together with it', () => {
+    const answer = framed(Buffer.from([1]), COLUMN, row('a'), ERR);
+    const { out, reply } = relay(answer, { piece: answer.length });
+    expect([out.length, reply.errorPacket(ERR)]).toEqual([0, answer]);
+  });
+
   it('an error before the first row, the server’s or ours, comes behind the columns', () => {
     const columns = framed(Buffer.from([2]), COLUMN, COLUMN);
     for (const bytes of [framed(Buffer.from([2]), COLUMN, COLUMN, ERR), columns]) {
