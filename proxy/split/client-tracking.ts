@@ -27,6 +27,11 @@ export class ClientTracking {
     return this.listens && this.#defaults.ownGtids;
   }
 
+  /** False if the client may have switched off the reports of transactions and table locks. */
+  get reportsTransactions(): boolean {
+    return !this.#taken.has(GOVERNED_BY.transaction);
+  }
+
   /** A replica always reports all GTIDs that it has executed, and none of them is a commit of this session. */
   ofReplica(ok: TrackedOk): TrackedOk {
     return this.wantsOwnGtids ? { ...ok, changes: ok.changes.filter(({ kind }) => kind !== 'gtids') } : ok;

@@ -21,6 +21,8 @@ export type Outcome = Readonly<{
   lost: string | null;
   /** The command exceeded max_allowed_packet, so the server has closed. This is the sequence number for the error. */
   oversized?: number | undefined;
+  /** The client has got nothing of a replica's answer, because tables were locked before it began. */
+  discarded?: boolean | undefined;
 }>;
 
 type Hooks = Readonly<{
@@ -126,7 +128,11 @@ export class Exchange {
     });
     this.#current = backend;
     backend.usedAt = this.#servers.now;
+    // A replica has taken its snapshot by the time that it answers.
+    let discarded = backend.epoch === 0 && meaning?.cost === 'read' ? undefined : false;
     const answered = backend.relay(reply, (pieces) => {
+      discarded ??= this.#servers.tablesWereLocked;
+      if (discarded) return;
       if (!this.#channel.writeAll(pieces)) backend.pause(); // The client's 'drain' event resumes it.
       if (!reply.takeFileRequest()) return;
       file = this.#passFile(backend, reply.serverSequence).catch((error: Error) => backend.stopWaiting(error));
@@ -144,7 +150,7 @@ export class Exchange {
       if (file !== null) await file;
     } catch (error) {
       if (backend.lost === null) throw error;
-      if (reply.error === null) return { reply, lost: backend.lost };
+      if (reply.error === null) return { reply, lost: backend.lost, discarded };
       // The server has closed after its error, and only the answer to the follow-up is missing.
       backend.onLost(backend.lost, null, true);
       return { reply, lost: null };
@@ -163,7 +169,7 @@ export class Exchange {
       if (reply.error !== null) this.#warnings = 1;
       else if (shape === 'prepared') this.#warnings = 0;
     }
-    return { reply, lost: null, oversized };
+    return { reply, lost: null, oversized, discarded };
   }
 
   /** The caller sends it right behind a short read, which saves a round trip. */

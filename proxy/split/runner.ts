@@ -42,8 +42,8 @@ const NOTHING_DONE: ReadonlySet<number> = new Set([1046, 1064, 1305]);
 
 /**
  * A read goes to a replica. It goes to the master instead if no replica is there or up to date, if the replica refuses
- * it as a replica, or if that is lost before its first byte. Everything else goes to the master, and so does a long
- * command, which cannot be repeated.
+ * it as a replica, or if that is lost or tables are locked before its first byte. Everything else goes to the master,
+ * and so does a long command, which cannot be repeated.
  *
  * If the master is lost during a command:
  *
@@ -122,11 +122,10 @@ export class Runner {
         // Looking a view up now would replace the warnings and row counts that the statement asks for.
         const unknown = state.fragile === '' ? REACH.ROWS : REACH.SESSION;
         const reach = this.#servers.views.known(meaning.tables, { ...this.#reader, trusts: Watermark.NONE }) ?? unknown;
-        if (meaning.route === 'follow' && !this.#needsMaster(meaning, reach)) return this.runOn(last, shape, job);
-        const why =
-          'this asks about the previous statement, which a replica ran, and also for something that only the master knows';
-        const instead = 'ask for them separately, or begin the previous statement with /*phxsql:master*/';
-        return this.sayError(1105, 'HY000', `${why}: ${instead}`, job.command);
+        if (meaning.route === 'follow' && !this.#needsMaster(meaning, reach)) {
+          return this.runOn(last, shape, job, meaning.tables.length > 0 ? meaning : null);
+        }
+        return this.sayError(1105, 'HY000', NEEDS_TWO_SERVERS, job.command);
       }
     }
     this.#serversLost = 0;
@@ -199,6 +198,7 @@ export class Runner {
       let outcome: Outcome;
       try {
         this.endIfDue();
+        if (!this.#servers.beginRead()) break;
         replica = this.#servers.replicaIfReady() ?? (await this.#servers.readyReplica());
         if (replica === null) break;
         reach ??= await views.lookUp(meaning.tables, this.#reader, replica);
@@ -218,6 +218,10 @@ export class Runner {
       }
       const { reply, lost } = outcome;
       if (outcome.oversized !== undefined) return this.#endOversized(reply, outcome.oversized);
+      if (outcome.discarded === true && reply.error?.readUInt16LE(1) === QUERY_INTERRUPTED) {
+        return this.#sayRefusal(reply.error, job.command);
+      }
+      if (outcome.discarded === true) break;
       if (lost === null) {
         if (reply.error !== null) {
           const errno = reply.error.readUInt16LE(1);
@@ -268,6 +272,7 @@ export class Runner {
         // A query of ours would clear the warnings or row counts that the statement asks for.
         if (!meaning.locksRows && !meaning.follows) await this.#servers.catchUpMaster(master, meaning);
         if (substitutesEngine) await this.#servers.allowEngineSubstitution(master);
+        if (meaning.locksTables) this.#servers.willLockTables();
         outcome = await this.#send(master, shape, meaning, job);
       } catch (error) {
         if (master !== null && master.lost !== null) {
@@ -338,9 +343,13 @@ export class Runner {
     return outgoing instanceof Promise ? outgoing.then(run) : run(outgoing);
   }
 
-  /** Runs a command that only one server can answer, such as a fetch from a cursor or SHOW WARNINGS. */
-  async runOn(backend: BackendSession, shape: ReplyShape, job: Job): Promise<void> {
-    const { reply, lost } = await this.#send(backend, shape, null, job);
+  /**
+   * Runs a command that only one server can answer, such as a fetch from a cursor or SHOW WARNINGS. `read` is its
+   * meaning if it also reads tables.
+   */
+  async runOn(backend: BackendSession, shape: ReplyShape, job: Job, read: Statement | null = null): Promise<void> {
+    const { reply, lost, discarded } = await this.#send(backend, shape, read, job);
+    if (discarded === true) return this.sayError(1105, 'HY000', NEEDS_TWO_SERVERS, job.command);
     if (lost === null) {
       if (reply.error !== null) this.#channel.write(reply.errorPacket(reply.error));
       return;
@@ -487,6 +496,9 @@ export class Runner {
 const keepsWarnings = ({ command }: Job): boolean => KEEP_WARNINGS.has(command.payload[0]!);
 
 const REPLICAS_TRIED_MAX = 2;
+const NEEDS_TWO_SERVERS =
+  'this asks about the previous statement, which a replica ran, and also for something that only the master knows: ' +
+  'ask for them separately, or begin the previous statement with /*phxsql:master*/';
 /** SIGNAL takes no longer message. */
 const SIGNAL_TEXT_MAX = 128;
 const INTERRUPTED = encodeErr({

@@ -76,6 +76,10 @@ export class Servers implements Killer {
   /** The master has closed the session, and nobody has checked yet whether KILL was the reason. */
   #suspectsKill = false;
   #closed = false;
+  /** The session counts among the holders of table locks (consistency/table-locks.ts). */
+  #locksTables = false;
+  /** What TableLocks.poll() returned before the last read on a replica. */
+  #locksAtRead: number | null = 0;
   /**
    * No replica is tried before this time, because one refused the session. It may lack the account or database so far.
    */
@@ -151,6 +155,21 @@ export class Servers implements Killer {
       if (master === null || master.lost === null) throw error;
       this.#lostWhileAsked(master);
     }
+  }
+
+  /** Keeps the node's reads on the master. It is called before a command that may lock tables for writing. */
+  willLockTables(): void {
+    if (this.#locksTables || this.#closed) return;
+    this.#locksTables = true;
+    this.#host.floor.tableLocks.take();
+  }
+
+  /** Called after each command, and at the session's end. */
+  releaseUnlockedTables(): void {
+    if (!this.#locksTables) return;
+    if (!this.#closed && (this.state.tablesLocked || !this.state.tracking.reportsTransactions)) return;
+    this.#locksTables = false;
+    this.#host.floor.tableLocks.release();
   }
 
   /** Logs in on the first server. Returns its ERR packet if it refuses the client. */
@@ -372,6 +391,17 @@ export class Servers implements Killer {
 
   // --- the replica
 
+  /** Called before a replica is chosen for a read. Returns false while a session of this node has locked tables. */
+  beginRead(): boolean {
+    this.#locksAtRead = this.#host.floor.tableLocks.poll();
+    return this.#locksAtRead !== null;
+  }
+
+  /** Whether tables were locked since `beginRead`, so that the replica's snapshot may lie between two of those writes. */
+  get tablesWereLocked(): boolean {
+    return this.#locksAtRead === null || this.#host.floor.tableLocks.poll() !== this.#locksAtRead;
+  }
+
   /** Returns the session on a replica if it can run the next read without any round trip first. */
   replicaIfReady(): BackendSession | null {
     const { replica } = this;
@@ -586,6 +616,7 @@ export class Servers implements Killer {
 
   close(): void {
     this.#closed = true;
+    this.releaseUnlockedTables();
     for (const backend of [this.master, this.replica]) backend?.close();
     // MySQL counts a login that is broken off as a wrong password, so the login gets time to finish.
     if (this.#opening !== null) this.#host.clock.after(FINISH_LOGIN_MS, () => this.#opening?.close());

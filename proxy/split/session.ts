@@ -164,6 +164,7 @@ export class SplitSession {
         !this.#host.readOnly || (await passesReadOnlyGate(command, this.#attributes, this.#servers!, this.#runner!));
       const passed = this.#guest === null ? command : await this.#guest.filter(command, this.#servers!, this.#prepared);
       if (allowed && passed !== null) await this.#serve(passed);
+      this.#servers?.releaseUnlockedTables();
       this.#idle = true;
       this.#runner?.endIfDue();
     }

@@ -11,7 +11,7 @@ import { hasHealthyReplica, type Route, routeRead, routeWrite } from '../routing
 import { NO_VIEW, type ProxyView } from '../routing/view.ts';
 import type { BackendHost } from './backend.ts';
 import { ClientChannel } from './channel.ts';
-import { NO_FLOOR, type ReadFloor } from './consistency/read-floor.ts';
+import { noFloor, type ReadFloor } from './consistency/read-floor.ts';
 import type { SplitHost, SplitLimits } from './host.ts';
 import { Access, type AccessRule } from './login/access.ts';
 import { AccountLookup } from './login/account-lookup.ts';
@@ -149,7 +149,7 @@ export class SplitPort implements SplitHost {
     this.rates = new RateLimits(settings.rates, clock.now());
     this.functions = settings.functions;
     this.requireTls = settings.requireTls;
-    this.floor = options.floor ?? NO_FLOOR;
+    this.floor = options.floor ?? noFloor();
     this.readOnly = options.readOnly ?? false;
     const { headersFrom, log } = options;
     this.#admission = new Admission({

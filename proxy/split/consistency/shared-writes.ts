@@ -13,6 +13,9 @@ const GENERATION_AT = 4;
 const GENERATION_BYTES = 6;
 const LENGTH_AT = 10;
 const GTID_AT = 11;
+/** Behind the slots, each worker has a counter for table-locks.ts. */
+export const LOCK_COUNTER_BYTES = 4;
+export const lockCountersAt = (workers: number): number => workers * SLOT_BYTES;
 
 /** Where a worker finds the shared file, and which of its slots is the worker's own. */
 export type SharedSlot = Readonly<{ fd: number; index: number; workers: number }>;
@@ -26,7 +29,7 @@ export function createSharedFile(workers: number, folder = '/dev/shm'): number {
   const fd = openSync(path, 'wx+', 0o600);
   try {
     unlinkSync(path);
-    writeAt(fd, Buffer.alloc(workers * SLOT_BYTES), 0);
+    writeAt(fd, Buffer.alloc(workers * (SLOT_BYTES + LOCK_COUNTER_BYTES)), 0);
     return fd;
   } catch (error) {
     closeSync(fd);

@@ -39,6 +39,8 @@ export type Statement = Readonly<{
    * under READ COMMITTED it may skip locked rows.
    */
   locksRows: boolean;
+  /** It may be or contain LOCK TABLES … WRITE. */
+  locksTables: boolean;
   /** The session_track_* variables that it names, in lower case. This port depends on them. */
   tracking: readonly string[];
   /** It asks about the previous statement, and perhaps also for something that only the master knows. */
@@ -71,6 +73,7 @@ const NONE: Statement = {
   selfContained: [false],
   usesInsertId: false,
   locksRows: false,
+  locksTables: false,
   tracking: [],
   follows: false,
   stepwise: false,
@@ -92,7 +95,7 @@ export const UNKNOWN_STATEMENT: Statement = {
 };
 
 /** A text that the port has not read to its end. */
-export const UNREAD_STATEMENT: Statement = { ...UNKNOWN_STATEMENT, stepwise: true };
+export const UNREAD_STATEMENT: Statement = { ...UNKNOWN_STATEMENT, stepwise: true, locksTables: true };
 
 const READS: ReadonlySet<string> = new Set(['SELECT', 'WITH', 'TABLE']);
 const WRITES_ROWS: ReadonlySet<string> = new Set(['INSERT', 'REPLACE', 'UPDATE', 'DELETE']);
@@ -160,6 +163,7 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
       follows,
       asksWarnings,
       stepwise: true,
+      locksTables: lexed.doubt === '' ? judged.some((each) => each.locksTables) : mentionsWriteLock(sql),
       selfContained: judged.flatMap((each) => each.selfContained),
       collation: judged.length === 1 ? judged[0]!.collation : null,
     };
@@ -168,7 +172,7 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
     const why = `text with ${lexed.doubt}`;
     // A single SELECT that is refused has done nothing. The mysql client sends `select $$` after each login.
     const stepwise = sql.includes(';') || firstWord(lexed.tokens) !== 'SELECT';
-    return { ...join(all, { ...UNKNOWN_STATEMENT, fragile: why, pins: why }), stepwise };
+    return { ...join(all, { ...UNKNOWN_STATEMENT, fragile: why, pins: why }), stepwise, locksTables: all.locksTables };
   }
   const statement = judgeOne(sql, parts[0] ?? [], known);
   if (lexed.hint === 'master') return { ...statement, route: 'master' };
@@ -179,6 +183,12 @@ export function classify(sql: Buffer, mode: TextMode, known: KnownFunctions = ne
   const tables = tableNames(sql, lexed.tokens, mode);
   if (tables === null) return { ...statement, route: 'master' };
   return tables.length === 0 ? statement : { ...statement, tables };
+}
+
+/** For a text whose words are in doubt. */
+function mentionsWriteLock(sql: Buffer): boolean {
+  const text = sql.toString('latin1');
+  return /LOCK/i.test(text) && /WRITE/i.test(text);
 }
 
 function join(a: Statement, b: Statement): Statement {
@@ -323,7 +333,7 @@ function judgeControl(first: string, tokens: readonly Token[], found: Found): Pa
     case 'XA':
       return leaves('an XA transaction');
     case 'LOCK':
-      return isWord(tokens[1], 'TABLE', 'TABLES') ? NONE : leaves('LOCK');
+      return isWord(tokens[1], 'TABLE', 'TABLES') ? { locksTables: hasWord(tokens, 'WRITE') } : leaves('LOCK');
     case 'FLUSH':
       return hasWord(tokens, 'LOCK', 'EXPORT') ? leaves('FLUSH with a lock') : NONE;
     case 'EXPLAIN':
@@ -453,10 +463,12 @@ function isCte(tokens: readonly Token[], open: number): boolean {
 }
 
 /**
- * The hint for a replica is only obeyed for statements that have the form of a read. A replica refuses to write anyway.
+ * The hint for a replica is only obeyed for statements that have the form of a read. A replica refuses to write anyway,
+ * but it would grant a named lock that another session holds on the master.
  */
 function mayBeHinted(tokens: readonly Token[]): boolean {
   const first = firstWord(tokens);
   if (!READS.has(first) && first !== 'SHOW') return false;
-  return !lookInto(tokens, first, new Set()).writesOrLocks && !hasWord(tokens, 'UPDATE', 'DELETE', 'INSERT');
+  const found = lookInto(tokens, first, new Set());
+  return !found.writesOrLocks && !found.locks && !hasWord(tokens, 'UPDATE', 'DELETE', 'INSERT');
 }

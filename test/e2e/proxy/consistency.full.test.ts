@@ -1,6 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { closeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
+import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { fastClock } from '../../../proxy/relay/fast-clock.ts';
 import { LogPosition } from '../../../proxy/split/consistency/log-position.ts';
@@ -9,6 +10,7 @@ import { createSharedFile } from '../../../proxy/split/consistency/shared-writes
 import { DEFAULT_SPLIT_LIMITS } from '../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../proxy/split/split-port.ts';
 import { FULL } from '../../support/tier.ts';
+import { eventually } from '../../support/wait.ts';
 import { TestWorker } from '../../unit/proxy/fakes.ts';
 import { dial, TwoServers, who } from './two-servers.ts';
 
@@ -81,7 +83,8 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
       const writer = await dial(workers[0], { multipleStatements: true });
       for (const sql of statements.slice(0, -1)) await writer.query(sql);
       await servers.replicate();
-      expect(await readAt(), `before ${statements.join('; ')}`).toEqual(['slave', 'slave']);
+      const before = statements.includes('LOCK TABLES t WRITE') ? 'master' : 'slave';
+      expect(await readAt(), `before ${statements.join('; ')}`).toEqual([before, before]);
       await writer.query(statements.at(-1)!);
       expect(await readAt(), statements.join('; ')).toEqual(['master', 'master']);
       await writer.end();
@@ -98,6 +101,142 @@ describe.runIf(FULL)('consistency across connections and workers', () => {
     await expect(atMaster()).rejects.toThrow('may already be visible on a replica');
     await servers.replicate();
     expect(await atMaster()).toBe('master');
+  });
+
+  describe('table locks', () => {
+    const LOCK = 'LOCK TABLES t WRITE';
+    const READ = 'SELECT name FROM who WHERE (SELECT COUNT(*) FROM t) >= 0';
+
+    async function connect(worker: TestWorker): Promise<Connection> {
+      const connection = await dial(worker, { multipleStatements: true });
+      onTestFinished(() => connection.destroy());
+      return connection;
+    }
+    const waiting = (server: 'master' | 'replica', count: number): Promise<boolean> =>
+      eventually(`${count} sessions that wait on the ${server}`, 10_000, async () => {
+        const sql = "SELECT 1 FROM performance_schema.processlist WHERE STATE LIKE '%lock'";
+        return (await servers[server].query(sql)).length === count;
+      });
+
+    it.each(['session', 'node', 'global'] as const)(
+      '%s: reads on all workers wait, and then see every write',
+      async (level) => {
+        const workers = await node(level);
+        const [writer, ...readers] = [await connect(workers[0]), await connect(workers[0]), await connect(workers[1])];
+        const readAt = (): Promise<string[]> => Promise.all(readers.map((reader) => who(reader, READ)));
+        const idle = await connect(workers[1]);
+        expect(await readAt()).toEqual(['slave', 'slave']);
+        await writer.query(LOCK);
+        await writer.query(INSERT);
+        await servers.replicate();
+        const reads = readAt();
+        await waiting('master', 2);
+        await writer.query(INSERT);
+        await writer.query('UNLOCK TABLES');
+        expect(await reads).toEqual(['master', 'master']);
+        // The lock is gone, but the replica still shows only the first write.
+        expect(await who(idle, READ)).toBe('master');
+        await servers.replicate();
+        expect([...(await readAt()), await who(idle, READ)]).toEqual(['slave', 'slave', 'slave']);
+      },
+    );
+
+    it('count from the start of a query with several statements', async () => {
+      const [first, second] = await node('node');
+      const [writer, gate, reader] = [await connect(first), await connect(first), await connect(second)];
+      await gate.query("DO GET_LOCK('gate', 0)");
+      const written = writer.query(`${LOCK}; ${INSERT}; DO GET_LOCK('gate', 60); ${INSERT}; UNLOCK TABLES`);
+      await waiting('master', 1);
+      await servers.replicate();
+      const read = who(reader, READ);
+      await waiting('master', 2);
+      await gate.query("DO RELEASE_LOCK('gate')");
+      await written;
+      expect(await read).toBe('master');
+    });
+
+    it.each([
+      ['UNLOCK TABLES', (writer: Connection) => writer.query('UNLOCK TABLES')],
+      ['BEGIN', (writer: Connection) => writer.query('BEGIN')],
+      ['a reset', (writer: Connection) => (writer as unknown as { reset(): Promise<void> }).reset()],
+      ['COM_CHANGE_USER', (writer: Connection) => writer.changeUser({ database: 'd' })],
+      ['the connection', (writer: Connection) => writer.destroy()],
+    ])('end with %s', async (_, end) => {
+      const [first, second] = await node('node');
+      const [writer, reader] = [await connect(first), await connect(second)];
+      await writer.query(LOCK);
+      expect(await who(reader)).toBe('master');
+      await end(writer);
+      await eventually('a read on the replica', 10_000, async () => (await who(reader, READ)) === 'slave');
+    });
+
+    it('keep no read from the replica if they are only for reading, or were refused', async () => {
+      const [worker] = await node('node');
+      const [writer, reader] = [await connect(worker), await connect(worker)];
+      await expect(writer.query('LOCK TABLES nothing WRITE')).rejects.toMatchObject({ errno: 1146 });
+      expect(await who(reader, READ)).toBe('slave');
+      await writer.query('LOCK TABLES t READ');
+      expect(await who(reader, READ)).toBe('slave');
+    });
+
+    it('count although the session has switched their reports off', async () => {
+      const [worker] = await node('node');
+      const [writer, reader] = [await connect(worker), await connect(worker)];
+      await writer.query('SET session_track_transaction_info = OFF');
+      await writer.query(LOCK);
+      expect(await who(reader)).toBe('master');
+    });
+
+    it.each([
+      ['runs again on the master', 'master'],
+      ['is not repeated after KILL QUERY', 1317],
+    ])('a read that the replica had not begun before the lock %s', async (_, outcome) => {
+      const [first, second] = await node('node');
+      const [writer, reader] = [await connect(first), await connect(second)];
+      const delayer = await dial(first, { port: servers.replica.port });
+      onTestFinished(() => delayer.destroy());
+      await servers.replica.query('SET GLOBAL super_read_only = OFF');
+      await delayer.query(LOCK);
+      const read = who(reader, READ).catch(({ errno }) => errno);
+      await waiting('replica', 1);
+      await writer.query(`${LOCK}; ${INSERT}; ${INSERT}; UNLOCK TABLES`);
+      if (outcome === 1317) await writer.query(`KILL QUERY ${reader.threadId}`);
+      else await delayer.query('UNLOCK TABLES');
+      expect(await read).toBe(outcome);
+      await servers.replicate();
+      expect(await who(reader)).toBe('slave');
+    });
+
+    it('a read that has to follow the previous statement to the replica gets an error', async () => {
+      const [worker] = await node('node');
+      const [writer, reader] = [await connect(worker), await connect(worker)];
+      expect(await who(reader, READ)).toBe('slave');
+      await writer.query(LOCK);
+      expect(await who(reader, 'SELECT FOUND_ROWS() AS name')).toBe('1');
+      await expect(reader.query('SELECT ROW_COUNT(), v FROM t')).rejects.toMatchObject({ errno: 1105 });
+    });
+
+    it.each([
+      ["DO GET_LOCK('l', 0)", "SELECT GET_LOCK('l', 60)", "DO RELEASE_LOCK('l')"],
+      ["DO GET_LOCK('l', 0)", "/*phxsql:slave*/ SELECT GET_LOCK('l', 60)", "DO RELEASE_LOCK('l')"],
+      [LOCK, 'LOCK TABLES t READ; UNLOCK TABLES', 'UNLOCK TABLES'],
+      [LOCK, 'BEGIN; SELECT COUNT(*) FROM t; COMMIT', 'UNLOCK TABLES'],
+    ])(
+      'a session sees what was written under %s through any port, once it has waited in %s',
+      async (lock, wait, unlock) => {
+        const [worker] = await node('session');
+        const [writer, reader] = [await dial(worker, { port: worker.worker.ports.rw }), await connect(worker)];
+        onTestFinished(() => writer.destroy());
+        expect(await who(reader)).toBe('slave');
+        await writer.query(lock);
+        const waited = reader.query(wait);
+        await waiting('master', 1);
+        await writer.query(INSERT);
+        await writer.query(unlock);
+        await waited;
+        expect(await who(reader)).toBe('master');
+      },
+    );
   });
 
   it('node: ordinary traffic needs no barrier', async () => {

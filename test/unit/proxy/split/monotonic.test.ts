@@ -1,7 +1,7 @@
 import { createConnection, type RowDataPacket } from 'mysql2/promise';
 import { describe, expect, it, onTestFinished } from 'vitest';
 import { switchOff } from '../../../../base/rules.ts';
-import { NO_FLOOR } from '../../../../proxy/split/consistency/read-floor.ts';
+import { noFloor } from '../../../../proxy/split/consistency/read-floor.ts';
 import { DEFAULT_SPLIT_LIMITS, type SplitLimits } from '../../../../proxy/split/host.ts';
 import { DEFAULT_SPLIT_SETTINGS } from '../../../../proxy/split/split-port.ts';
 import { Watermark } from '../../../../proxy/split/watermark.ts';
@@ -33,7 +33,7 @@ async function session([master, replica, other]: readonly [number, number, numbe
   const split = {
     limits: { ...DEFAULT_SPLIT_LIMITS, replicaWaitMs: LONG_MS, masterWaitMs: LONG_MS, ...limits },
     settings: DEFAULT_SPLIT_SETTINGS,
-    floor: { ...NO_FLOOR, logEnd },
+    floor: { ...noFloor(), logEnd },
   };
   const proxy = await TestWorker.start({}, { split });
   proxy.master(1, first.port, 1);

@@ -113,6 +113,22 @@ describe('what a session carries from there on', () => {
   });
 });
 
+describe('table locks that make readers wait', () => {
+  it.each([
+    ['LOCK TABLES a READ, b WRITE', true],
+    ['lock table t low_priority write', true],
+    ['DO 0; LOCK TABLES t WRITE; UPDATE t SET a = 1', true],
+    ['/*!99999 SELECT */ LOCK TABLES t WRITE', true],
+    ['SELECT 1.5FROM t; LOCK TABLES t WRITE', true],
+    ['LOCK TABLES `write` READ /*!32311 LOCAL */', true],
+    ['LOCK TABLES `t` READ /*!32311 LOCAL */', false],
+    ['LOCK TABLES `write` READ', false],
+    ["SELECT 'LOCK TABLES t WRITE'", false],
+  ])('%s: %s', (sql, locksTables) => {
+    expect(judge(sql)).toMatchObject({ locksTables });
+  });
+});
+
 describe('what depends on more than the words', () => {
   it('a question about the previous statement goes to the same server', () => {
     for (const sql of [
