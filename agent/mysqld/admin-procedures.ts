@@ -8,7 +8,7 @@
  *   CALL mysql.phxsql_set_session('innodb_strict_mode', 'OFF')
  *   CALL mysql.phxsql_set_global('slow_query_log', 'ON')      on this mysqld only, until it restarts
  */
-import { STORED_LOCKS_FUNCTION } from '../../mysql/stored-locks.ts';
+import { SESSION_LOCKS_FUNCTION, STORED_LOCKS_FUNCTION } from '../../mysql/stored-locks.ts';
 import { callerMay } from './kill-procedures.ts';
 import { lockFunctionStatements } from './lock-function.ts';
 
@@ -89,7 +89,11 @@ const PROCEDURES = [
   },
 ] as const;
 
-export const ADMIN_PROCEDURES: readonly string[] = [...PROCEDURES.map(({ name }) => name), STORED_LOCKS_FUNCTION];
+export const ADMIN_PROCEDURES: readonly string[] = [
+  ...PROCEDURES.map(({ name }) => name),
+  STORED_LOCKS_FUNCTION,
+  SESSION_LOCKS_FUNCTION,
+];
 
 export const ADMIN_PROCEDURE_STATEMENTS: readonly string[] = PROCEDURES.flatMap(
   ({ name, parameters, comment, body }) => [

@@ -389,9 +389,19 @@ export class BackendSession implements ReadHolder {
    * warnings. Rejects with MYSQL_DOWN.
    */
   restoreRowCount(): Promise<void> {
+    return this.#roundTrip([COMMAND.SET_OPTION, this.multiStatements ? 0 : 1, 0]);
+  }
+
+  /** Rejects with MYSQL_DOWN if the session has ended. Unlike a ping, COM_STATISTICS changes nothing in it. */
+  confirmAlive(): Promise<void> {
+    return this.#roundTrip([COMMAND.STATISTICS]);
+  }
+
+  /** Sends a command that is answered with one packet. */
+  #roundTrip(payload: readonly number[]): Promise<void> {
     return this.#within(0, async () => {
       this.#asking = true;
-      this.#send(Buffer.from([COMMAND.SET_OPTION, this.multiStatements ? 0 : 1, 0]), 0);
+      this.#send(Buffer.from(payload), 0);
       await this.#next();
       this.#asking = false;
     });

@@ -1,7 +1,8 @@
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { STORED_LOCKS_FUNCTION } from '../../mysql/stored-locks.ts';
+import { SESSION_LOCKS_FUNCTION, STORED_LOCKS_FUNCTION } from '../../mysql/stored-locks.ts';
 import type { Backend } from '../routing/view.ts';
+import type { BackendSession } from './backend.ts';
 import type { AccountLookup } from './login/account-lookup.ts';
 import type { Statement } from './sql/classify.ts';
 
@@ -58,6 +59,22 @@ export class LostLocks {
     this.#failures = 0;
     return '';
   }
+}
+
+/**
+ * Returns true if the session certainly holds no named lock. The port's own account looks that up, because the client's
+ * may not, and a query in the session would replace its warnings. Rejects if the session has ended.
+ */
+export async function holdsNoLock(accounts: AccountLookup, master: BackendSession): Promise<boolean> {
+  const sql = `SELECT mysql.${SESSION_LOCKS_FUNCTION}(${master.greeting.connectionId}) LIMIT 1`;
+  const rows = await accounts.query(master.target, sql).catch((error: unknown) => {
+    if (error instanceof PhxError) return null;
+    throw error;
+  });
+  if (rows?.[0]?.[0] !== '0') return false;
+  // A session that a switchover has just ended holds no locks either.
+  await master.confirmAlive();
+  return true;
 }
 
 const LOST = 'the master is gone, and a trigger or view may have taken a lock with GET_LOCK() for this session there';

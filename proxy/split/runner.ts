@@ -303,6 +303,7 @@ export class Runner {
         if (this.#servers.state.collation === 'unknown' && !this.#exchange.hasWarnings && !meaning.follows) {
           await this.#ask(master, () => this.#servers.settle(master));
         }
+        if (meaning.namedLocks) await this.#ask(master, () => this.#servers.lookUpNamedLocks(master));
         return;
       }
       this.#servers.lostInUse(master);
@@ -411,6 +412,7 @@ export class Runner {
     const { state, views } = this.#servers;
     if (error !== null && !meaning.stepwise && NOTHING_DONE.has(error.readUInt16LE(1))) return;
     state.leave(meaning.pins, meaning.fragile);
+    state.namedLocks ||= meaning.namedLocks;
     this.#lostVariables.ran(meaning);
     this.#servers.locks.ran(meaning);
     if (error !== null && meaning.selfContained.includes(false)) state.unreported = true;

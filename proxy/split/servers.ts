@@ -13,7 +13,7 @@ import type { SplitHost } from './host.ts';
 import { type Killer, SESSION_ATTRIBUTE } from './kill.ts';
 import type { Credentials } from './login/credentials.ts';
 import { restrictionOf } from './login/restricted-session.ts';
-import { LostLocks } from './lost-locks.ts';
+import { holdsNoLock, LostLocks } from './lost-locks.ts';
 import { isPlainName, select, waitForGtids } from './own-sql.ts';
 import { ReadOnlySession } from './read-only/master-session.ts';
 import { REPORT_COLLATION, type SessionState } from './session-state.ts';
@@ -167,7 +167,9 @@ export class Servers implements Killer {
   /** Called after each command, and at the session's end. */
   releaseUnlockedTables(): void {
     if (!this.#locksTables) return;
-    if (!this.#closed && (this.state.tablesLocked || !this.state.tracking.reportsTransactions)) return;
+    const { tablesLocked, begun, tracking } = this.state;
+    // Without the master's reports, the locks may last as long as the session.
+    if (!this.#closed && (tablesLocked || !begun || !tracking.reportsTransactions)) return;
     this.#locksTables = false;
     this.#host.floor.tableLocks.release();
   }
@@ -254,6 +256,11 @@ export class Servers implements Killer {
     await this.#checkLocksOn(route.target, route === master).catch((error: unknown) => {
       if (!(error instanceof PhxError)) throw error;
     });
+  }
+
+  /** Called after a statement that may have taken or released a named lock. Rejects if the master is lost. */
+  async lookUpNamedLocks(master: BackendSession): Promise<void> {
+    if (this.state.hasOnlyNamedLocks && (await holdsNoLock(this.#host.accounts, master))) this.state.namedLocks = false;
   }
 
   /** Makes the master substitute a disabled engine in the next statement, if the administrator wants that. */

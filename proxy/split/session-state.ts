@@ -30,7 +30,9 @@ export class SessionState {
   /** The characteristics of the current transaction, or those that SET TRANSACTION has set for the next. */
   characteristics = '';
   pins = '';
-  fragile = '';
+  #fragile = '';
+  /** The session may hold a named lock. Unlike the other reasons to be fragile, this one can end. */
+  namedLocks = false;
   /** Grows with each change that another server would have to copy. */
   version = 0;
   /** A server has reported the session's initial settings. */
@@ -55,6 +57,15 @@ export class SessionState {
 
   constructor(database: string) {
     this.database = database;
+  }
+
+  get fragile(): string {
+    return this.#fragile || (this.namedLocks ? 'user locks' : '');
+  }
+
+  /** Whether named locks are all that makes the session fragile. */
+  get hasOnlyNamedLocks(): boolean {
+    return this.namedLocks && this.#fragile === '';
   }
 
   get inTransaction(): boolean {
@@ -169,7 +180,7 @@ export class SessionState {
   /** Records what a statement may have left, even if it failed. The first reasons are kept. */
   leave(pins: string, fragile: string): void {
     this.pins ||= pins;
-    this.fragile ||= fragile;
+    this.#fragile ||= fragile;
   }
 
   /** Resets the state as COM_RESET_CONNECTION does, which keeps the database. */
@@ -183,7 +194,8 @@ export class SessionState {
     this.tablesLocked = false;
     this.characteristics = '';
     this.pins = '';
-    this.fragile = '';
+    this.#fragile = '';
+    this.namedLocks = false;
     this.#variables.clear();
     this.#resultsCollation = '';
     this.#text = this.#atFirst.text;

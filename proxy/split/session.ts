@@ -335,9 +335,9 @@ export class SplitSession {
     if (!long) return meaning;
     const first = /^\s*([a-z]+)\b/i.exec(text.toString('latin1', 0, 64))?.[1] ?? '';
     if (several || !isOfRows(first.toUpperCase())) return UNREAD_STATEMENT;
-    const { usesInsertId, variables } = meaning;
+    const { usesInsertId, variables, namedLocks } = meaning;
     const fragile = variables.read.length + variables.set.length > 0 ? 'user variables' : '';
-    return { ...UNKNOWN_STATEMENT, pins: '', fragile, usesInsertId, variables };
+    return { ...UNKNOWN_STATEMENT, pins: '', fragile, usesInsertId, variables, namedLocks };
   }
 
   /** Returns null if the statement may run. Otherwise the client is told that it has exceeded a rate limit. */

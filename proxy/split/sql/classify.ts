@@ -41,6 +41,8 @@ export type Statement = Readonly<{
   locksRows: boolean;
   /** It may be or contain LOCK TABLES … WRITE. */
   locksTables: boolean;
+  /** It may take or release a named lock. */
+  namedLocks: boolean;
   /** The session_track_* variables that it names, in lower case. This port depends on them. */
   tracking: readonly string[];
   /** It asks about the previous statement, and perhaps also for something that only the master knows. */
@@ -74,6 +76,7 @@ const NONE: Statement = {
   usesInsertId: false,
   locksRows: false,
   locksTables: false,
+  namedLocks: false,
   tracking: [],
   follows: false,
   stepwise: false,
@@ -138,7 +141,6 @@ const CONTROLS: ReadonlySet<string> = new Set([
 /** Unless they hold a query, these run no stored code. Neither do the CONTROLS. */
 const DEFINES: ReadonlySet<string> = new Set(['CREATE', 'ALTER', 'DROP', 'RENAME', 'TRUNCATE', 'GRANT', 'REVOKE']);
 const TRACKING_VARIABLE = /^SESSION_TRACK_(GTIDS|SCHEMA|STATE_CHANGE|SYSTEM_VARIABLES|TRANSACTION_INFO)$/;
-const USER_LOCKS = 'user locks';
 const SYSTEM_SCHEMAS: ReadonlySet<string> = new Set(['INFORMATION_SCHEMA', 'PERFORMANCE_SCHEMA', 'MYSQL', 'SYS']);
 
 export const isSystemSchema = (name: string): boolean => SYSTEM_SCHEMAS.has(name.toUpperCase());
@@ -198,6 +200,7 @@ function join(a: Statement, b: Statement): Statement {
     pins: a.pins || b.pins,
     fragile: a.fragile || b.fragile,
     usesInsertId: a.usesInsertId || b.usesInsertId,
+    namedLocks: a.namedLocks || b.namedLocks,
     tracking: [...new Set([...a.tracking, ...b.tracking])],
     redefines: a.redefines || b.redefines,
     variables: joinVariables(a.variables, b.variables),
@@ -236,6 +239,7 @@ function judgeOne(sql: Buffer, tokens: readonly Token[], known: KnownFunctions):
   const first = firstWord(tokens);
   const found = lookInto(tokens, first, known);
   let statement = judgeKind(first, tokens, found);
+  if (found.locks) statement = { ...statement, namedLocks: true };
   if (found.userVariables) statement = { ...statement, variables: userVariables(sql, tokens, first) };
   if (!CONTROLS.has(first) && !DEFINES.has(first)) return statement;
   const queries = hasWord(tokens, 'SELECT') || (!DEFINES.has(first) && hasWord(tokens, 'TABLE') && first !== 'SHOW');
@@ -271,10 +275,7 @@ function judgeKind(first: string, tokens: readonly Token[], found: Found): State
     return { ...NONE, ...found.marks, cost: 'write', locksRows };
   }
   if (WRITES.has(first)) return { ...NONE, ...judgeChange(first, tokens, found), cost: 'write' };
-  if (CONTROLS.has(first)) {
-    const control = { ...NONE, ...judgeControl(first, tokens, found) };
-    return found.locks && control.fragile === '' ? { ...control, fragile: USER_LOCKS } : control;
-  }
+  if (CONTROLS.has(first)) return { ...NONE, ...judgeControl(first, tokens, found) };
   if (tokens.length === 0) return NONE;
   if (first === 'GET' && hasWord(tokens, 'DIAGNOSTICS')) {
     return { ...NONE, fragile: 'user variables', follows: true, asksWarnings: true };
@@ -298,7 +299,6 @@ function judgeChange(first: string, tokens: readonly Token[], found: Found): Par
     (first === 'CREATE' && isWord(tokens[1], 'TABLE') && hasWord(tokens, 'SELECT'));
   if (asksFunctions) return marks;
   const { pins, fragile, ...rest } = marks;
-  if (found.locks) return { ...rest, fragile: USER_LOCKS };
   return found.userVariables ? { ...rest, fragile: 'user variables' } : rest;
 }
 
@@ -402,7 +402,7 @@ function lookInto(tokens: readonly Token[], first: string, known: KnownFunctions
     if (token.kind === 'word' && token.text === 'LAST_INSERT_ID') usesInsertId = true;
   });
   const why = unknownFunction === '' ? '' : `the function ${unknownFunction.slice(0, 64)}, which may write`;
-  const fragile = why || (locks ? USER_LOCKS : userVariables ? 'user variables' : '');
+  const fragile = why || (userVariables ? 'user variables' : '');
   return {
     marks: { pins: why, fragile, usesInsertId, tracking, follows, asksWarnings, callsReadFunction },
     userVariables,

@@ -52,6 +52,21 @@ it.runIf(FULL)('KILL QUERY ends a read on a replica through every port of a clus
   expect(JSON.stringify(grants)).toContain('`performance_schema`.`threads`');
 });
 
+it.runIf(FULL)('a switchover ends a session that holds a named lock, and not one that has released it', async () => {
+  const cluster = await TestCluster.start();
+  onTestFinished(() => cluster.destroy());
+  const { split } = (await cluster.healthy()).nodes[0]!;
+  const [holder, pooled] = [await cluster.connect(split!), await cluster.connect(split!)];
+  const told = new Promise((resolve) => holder.on('error', resolve));
+  await holder.query("SELECT GET_LOCK('held', 10)");
+  await pooled.query("SELECT GET_LOCK('released', 10)");
+  await pooled.query("SELECT RELEASE_LOCK('released')");
+  await cluster.cli(['switchover']);
+  expect(String(await told)).toContain('user locks');
+  expect((await pooled.query("SELECT GET_LOCK('held', 0) AS got"))[0]).toEqual([{ got: 1 }]);
+  await pooled.end();
+});
+
 it.runIf(FULL)(
   'a switchover ends a session whose trigger holds a lock, and no id from before it is found',
   async () => {

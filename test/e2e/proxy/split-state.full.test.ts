@@ -50,6 +50,9 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
       CREATE VIEW d.locked AS SELECT IS_USED_LOCK('l') = CONNECTION_ID() AS name;
       CREATE VIEW d.plain AS WITH c AS (SELECT name FROM d.who) SELECT LOWER(name) AS name FROM c;
       CREATE USER reader@'%' IDENTIFIED BY 'r'; GRANT SELECT ON d.* TO reader@'%'`);
+    await servers.both(`${lockFunctionStatements('').join('; ')};
+      CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT ON mysql.user TO phxsql_proxy;
+      GRANT EXECUTE ON mysql.* TO phxsql_proxy`);
   });
   afterAll(() => servers?.[Symbol.asyncDispose]());
 
@@ -252,12 +255,6 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
     const TRIGGER = 'CREATE TRIGGER locks.t BEFORE INSERT ON locks.t FOR EACH ROW';
     const INSERT = 'INSERT INTO locks.t VALUES (1)';
 
-    beforeAll(() =>
-      servers.both(`${lockFunctionStatements('').join('; ')};
-        CREATE USER phxsql_proxy IDENTIFIED BY 'own'; GRANT SELECT ON mysql.user TO phxsql_proxy;
-        GRANT EXECUTE ON mysql.* TO phxsql_proxy`),
-    );
-
     /** Returns a session that has run `statement` and has then lost its master. */
     async function afterFailover(definitions: string, statement: string): Promise<Connection> {
       await servers.both(`DROP DATABASE IF EXISTS locks; CREATE DATABASE locks; CREATE TABLE locks.t (a INT);
@@ -294,6 +291,82 @@ describe.runIf(FULL)('session state that the text of a statement does not show',
       onTestFinished(switchOff('hidden-lock-ends-with-its-master'));
       const connection = await afterFailover(`${TRIGGER} CALL take()`, INSERT);
       expect(await who(connection, "SELECT IS_USED_LOCK('hidden') AS name")).toBe('null');
+    });
+  });
+
+  describe('a named lock that a statement has taken', () => {
+    const [TAKE, RELEASE] = ["SELECT GET_LOCK('n', 10)", "SELECT RELEASE_LOCK('n')"];
+    const HALF_FAILS = "DO GET_LOCK('n', 10), GET_LOCK('', 0)";
+    const INSTRUMENT = "UPDATE performance_schema.setup_instruments SET ENABLED = ? WHERE NAME LIKE '%/sql/mdl'";
+
+    beforeAll(async () => {
+      await servers.both('DROP DATABASE IF EXISTS locks');
+      await servers.master.query("DO GET_LOCK('taken by another session', 0)");
+    });
+
+    /** Returns a session that has run the statements and has then lost its master, and the errors that it gets. */
+    async function afterFailover(statements: readonly string[], how: 'query' | 'execute' = 'query') {
+      const proxy = await servers.proxy({ ownPasswords: () => ['own'] });
+      onTestFinished(() => proxy[Symbol.asyncDispose]());
+      const connection = await dial(proxy);
+      const errors: Error[] = [];
+      connection.on('error', (error) => errors.push(error));
+      for (const sql of statements) {
+        const ran = how === 'query' ? connection.query(sql) : connection.execute(sql);
+        await (sql === HALF_FAILS ? expect(ran).rejects.toMatchObject({ errno: 3057 }) : ran);
+      }
+      // The port looks the locks up after it has answered, and before the next command.
+      await connection.ping();
+      failOver(proxy);
+      return { connection, errors };
+    }
+
+    async function reasonAfter(statements: readonly string[]): Promise<string> {
+      const { errors } = await afterFailover(statements);
+      return eventually('the end of the session', 10_000, () => errors[0]?.message);
+    }
+
+    it.each([
+      [[TAKE, RELEASE]],
+      [[TAKE, TAKE, RELEASE, RELEASE]],
+      [["DO GET_LOCK(CONCAT(DATABASE(), 'ä'), 10), GET_LOCK('n', 10)", 'DO RELEASE_ALL_LOCKS()']],
+      [['SET autocommit = 0', TAKE, 'SELECT * FROM who', RELEASE, 'COMMIT']],
+      [["SELECT GET_LOCK('taken by another session', 0)"]],
+    ])('does not end the session if it is not held any more: %j', async (statements) => {
+      for (const how of ['query', 'execute'] as const) {
+        const { connection } = await afterFailover(statements, how);
+        expect(await who(connection, "SELECT 'alive' AS name")).toBe('alive');
+      }
+    });
+
+    it.each([
+      [[TAKE], 'user locks'],
+      [[TAKE, TAKE, RELEASE], 'user locks'],
+      [[TAKE, "DO GET_LOCK('other', 10)", RELEASE], 'user locks'],
+      [[TAKE, RELEASE, TAKE], 'user locks'],
+      [[HALF_FAILS], 'user locks'],
+      [[`${TAKE} INTO @got`, RELEASE], 'user variables'],
+    ])('ends the session after %j', async (statements, why) => {
+      expect(await reasonAfter(statements)).toContain(why);
+    });
+
+    it('ends the session if performance_schema does not list locks', async () => {
+      await servers.master.query(INSTRUMENT.replace('?', "'NO'"));
+      onTestFinished(async () => void (await servers.master.query(INSTRUMENT.replace('?', "'YES'"))));
+      expect(await reasonAfter([TAKE])).toContain('user locks');
+    });
+
+    it('ends the session if performance_schema does not follow its thread', async () => {
+      const off = "UPDATE performance_schema.threads SET INSTRUMENTED = 'NO' WHERE PROCESSLIST_ID = CONNECTION_ID()";
+      expect(await reasonAfter([off, TAKE])).toContain('user locks');
+    });
+
+    it('leaves the warnings and the row count of its statement', async () => {
+      await using proxy = await servers.proxy({ ownPasswords: () => ['own'] });
+      const connection = await dial(proxy);
+      await connection.query("INSERT IGNORE INTO t (v) VALUES (RELEASE_LOCK('n')), (1 / 0)");
+      expect(await row(connection, 'SELECT ROW_COUNT() AS n, @@warning_count AS w')).toEqual({ n: 2, w: 1 });
+      await connection.end();
     });
   });
 

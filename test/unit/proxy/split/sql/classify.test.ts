@@ -88,7 +88,7 @@ describe('what a session carries from there on', () => {
     ["SELECT @'a b' := 1", '', 'user variables'],
     ['INSERT INTO t VALUES (@a)', '', 'user variables'],
     ['CREATE TEMPORARY TABLE t (a INT)', 'temporary tables', 'temporary tables'],
-    ["SELECT GET_LOCK('a', 1)", '', 'user locks'],
+    ["SELECT GET_LOCK('a', 1), @a", '', 'user variables'],
     ["PREPARE s FROM 'SELECT 1'", '', 'statements prepared by SQL'],
     ['SET ROLE r', 'SET ROLE', 'SET ROLE'],
     ['HANDLER t OPEN', '', 'an open HANDLER'],
@@ -103,13 +103,21 @@ describe('what a session carries from there on', () => {
     ['GIBBERISH', 'a statement this port cannot read', 'a statement this port cannot read'],
     ['INSERT INTO t VALUES (1); CREATE TEMPORARY TABLE u (a INT)', 'temporary tables', 'temporary tables'],
     ['/*!50000 CREATE TEMPORARY TABLE u (a INT) */', 'temporary tables', 'temporary tables'],
-    ["CREATE TABLE t AS SELECT GET_LOCK('a', 1)", '', 'user locks'],
     ['CREATE TABLE t AS SELECT f(1)', 'the function F, which may write', 'the function F, which may write'],
-    ["SHOW TABLES WHERE GET_LOCK('a', 1)", '', 'user locks'],
-    ["KILL GET_LOCK('a', 1)", '', 'user locks'],
     ['SHOW TABLES WHERE f(1)', 'the function F, which may write', 'the function F, which may write'],
   ])('%s', (sql, pins, fragile) => {
     expect(judge(sql)).toMatchObject({ route: 'master', pins, fragile });
+  });
+
+  it.each([
+    "SELECT GET_LOCK('a', 1)",
+    "/*phxsql:slave*/ SELECT GET_LOCK('a', 1)",
+    "CREATE TABLE t AS SELECT GET_LOCK('a', 1)",
+    "SHOW TABLES WHERE GET_LOCK('a', 1)",
+    "KILL GET_LOCK('a', 1)",
+    "DO RELEASE_LOCK('a'); DO 0",
+  ])('%s works with named locks', (sql) => {
+    expect(judge(sql)).toMatchObject({ route: 'master', pins: '', fragile: '', namedLocks: true });
   });
 });
 
