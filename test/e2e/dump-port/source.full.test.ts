@@ -106,6 +106,19 @@ describe.runIf(FULL)('the dump port as a source', () => {
     expect(answers).toEqual([answers[0], answers[0], answers[0]]);
   });
 
+  test("a session's settings change neither the port's answers nor its snapshot", async () => {
+    const [plain, unusual] = [await connect(replica), await connect(replica)];
+    await unusual.query(`SET character_set_connection = utf16, sql_mode = 'ANSI,PAD_CHAR_TO_FULL_LENGTH', autocommit = 0,
+      cte_max_recursion_depth = 0`);
+    const id = await insert();
+    const { File } = await statusOf(plain);
+    const questions = ["SHOW VARIABLES LIKE 'port'", 'SELECT @@server_uuid', `SHOW BINLOG EVENTS IN '${File}' LIMIT 1`];
+    for (const sql of questions) expect(await rowsOf(unusual, sql)).toEqual(await rowsOf(plain, sql));
+    await unusual.query('FLUSH TABLES WITH READ LOCK');
+    expect(await rowsOf(unusual, `SELECT id FROM s.t WHERE id = ${id}`)).toEqual([{ id }]);
+    await unusual.query('UNLOCK TABLES');
+  });
+
   test('SHOW VARIABLES and expressions show the values of the log, in prepared statements too', async () => {
     const connection = await connect(replica);
     expect(await rowsOf(connection, "SHOW GLOBAL VARIABLES LIKE 'LOG_REPLICA_UPDATES';")).toEqual([

@@ -43,6 +43,7 @@ const ATTEMPTS: readonly (readonly string[])[] = [
   ['SET TRANSACTION READ WRITE', 'BEGIN', 'SELECT writes()'],
   ['SET SESSION TRANSACTION READ WRITE', 'BEGIN', 'COMMIT AND CHAIN', 'SELECT writes()'],
   ['SET autocommit = 0, transaction_read_only = 0', 'SELECT writes()'],
+  ['SET character_set_connection = utf32, transaction_read_only = 0', 'SELECT writes()'],
   ['BEGIN', 'SET transaction_read_only = 0', 'BEGIN', 'SELECT writes()'],
   ['SELECT unlocks()', 'COMMIT', 'SELECT writes()'],
   ['SELECT * FROM unlocking_view', 'SHOW WARNINGS', 'COMMIT', 'SELECT * FROM writing_view'],
