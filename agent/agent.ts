@@ -20,9 +20,10 @@ import { describeExit, type MysqldExit } from './mysqld/mysqld-host.ts';
 import { MysqldWatch } from './mysqld/mysqld-watch.ts';
 import { watchMode } from './mysqld/watch-mode.ts';
 
-import { Recloner } from './recovery/reclone.ts';
+import type { Recloner } from './recovery/reclone.ts';
 import { EndedAtStart, openForReads, recover, settle, takeOffline } from './recovery/recovery.ts';
 import { ReportedGtids } from './recovery/reported-gtids.ts';
+import { RepairOrders } from './repair-orders.ts';
 import { composeReport, sameExposure } from './report.ts';
 import { campaignDelayMs, campaignTurn } from './roles/campaign-turn.ts';
 import { closeReaders, demote } from './roles/demotion.ts';
@@ -102,6 +103,7 @@ class AgentRunner implements Agent {
   readonly #takeOver = new TakeOver();
   readonly #incarnation: number;
   readonly #index: number;
+  readonly #orders: RepairOrders | null;
   readonly #recloner: Recloner | null;
   readonly #tasks: TaskRunner;
   readonly #applierStop: ApplierStop;
@@ -182,7 +184,8 @@ class AgentRunner implements Agent {
       health: () => healthOf(watch, this.#disk, views.view),
       lost: (epoch, reason) => this.#onLost(epoch, reason),
     });
-    this.#recloner = options.reprovision === undefined ? null : new Recloner(options.reprovision);
+    this.#orders = options.reprovision === undefined ? null : new RepairOrders(this.#context, options.reprovision);
+    this.#recloner = this.#orders?.recloner ?? null;
     this.#incarnation = clock.wall();
     this.#index = campaignTurn(options, null);
     this.#attachedAt = clock.now();
@@ -238,6 +241,7 @@ class AgentRunner implements Agent {
       turns: this.#context.timeline.accounts,
       mysqlVersion: this.#recloner?.mysqlVersion ?? '',
       cloneBase: copyBase,
+      reclone: this.#orders?.report ?? null,
       warnings: [...this.#follower.warnings, ...this.#tasks.housekeeping.warnings, ...(settings?.warnings ?? [])],
       settings: settings?.report ?? null,
       applying: this.#tasks.housekeeping.applying,
@@ -349,6 +353,7 @@ class AgentRunner implements Agent {
       mayRepairRows: this.#repair.mayHelp(watch.channel),
       newSkips: hasNewSkips(this.#context),
       followerIsDue: this.#follower.isDue,
+      repair: this.#orders?.newOrder(view) ?? null,
       ...(this.#recloner === null ? {} : { reprovision: this.#recloner.facts(now) }),
       trustedMs: Math.max(0, this.#trustedUntil - now),
       attachedMs: now - this.#attachedAt,
@@ -430,10 +435,18 @@ class AgentRunner implements Agent {
         if (this.#lastSwitchover.undone === '') this.#leave();
         return await context.views.push();
       }
+      case 'takeOrder':
+        this.#leave();
+        return await this.#orders?.carryOut(action.order);
       case 'reprovision':
         this.#leave();
         this.#startFailure = '';
-        return await this.#recloner?.run(context, action.kind, action.reason, this.#applierStop.blockedAt);
+        return await this.#recloner?.run(
+          context,
+          this.#orders?.kindOf(action.kind) ?? action.kind,
+          action.reason,
+          this.#applierStop.blockedAt,
+        );
       case 'repairRows':
         if (await this.#repair.tryNext(context)) await this.#perform({ do: 'settle', reason: action.reason });
         return;

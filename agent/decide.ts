@@ -2,7 +2,7 @@ import { unreachable } from '../base/invariant.ts';
 import { ruleHolds } from '../base/rules.ts';
 import type { LeaseTimes } from '../base/topology.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
-import type { AgentRole, View } from '../proto/binlogsvr-types.ts';
+import type { AgentRole, RepairOrder, View } from '../proto/binlogsvr-types.ts';
 import type { Remedy } from './errors.ts';
 import type { Channel, Probe } from './mysqld/mysqld-admin.ts';
 import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
@@ -70,6 +70,8 @@ export type Observation = Readonly<{
   newSkips?: boolean;
   /** The master of a standby cluster has to look after its source (standby/follower.ts). */
   followerIsDue?: boolean;
+  /** An order to replace this replica's data, which has not been taken up yet (repair-orders.ts). */
+  repair?: RepairOrder | null;
   /** Absent: this agent does not replace its node's data. */
   reprovision?: RecloneFacts;
   /**
@@ -124,6 +126,8 @@ export type Action =
   /** Have the dump server repair the transaction at which the applier has stopped, and attach the applier again. */
   | Readonly<{ do: 'repairRows'; reason: string }>
   | Readonly<{ do: 'fail'; reason: string; cure: Remedy }>
+  /** Begin to replace the data of a replica that still works. */
+  | Readonly<{ do: 'takeOrder'; order: RepairOrder }>
   /** Clone the data from another node, or continue a clone. */
   | Readonly<{ do: 'reprovision'; kind: RecloneKind; reason: string }>;
 
@@ -282,6 +286,7 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
   if (!asked && probe.logsReplicated === true && !o.logReplicaUpdates) {
     return kill(`node ${view.master} is master: mysqld no longer needs to log what it replicates`);
   }
+  if (!asked && o.repair) return { do: 'takeOrder', order: o.repair };
   const { cloneIsFaster = '', retryInMs } = o.reprovision ?? {};
   if (!asked && cloneIsFaster !== '' && retryInMs === 0)
     return { do: 'reprovision', kind: 'empty', reason: cloneIsFaster };

@@ -17,6 +17,7 @@ export const EVENT_KINDS = [
   'node', // a node started, was asked to stop, or reloaded its configuration
   'hook',
   'verify',
+  'check', // the background check found that nodes differ, or that they are equal again
   'backup', // a scheduled backup ended, or the log could not be archived
 ] as const;
 export type EventKind = (typeof EVENT_KINDS)[number];
@@ -30,6 +31,7 @@ const WARNINGS: ReadonlySet<EventKind> = new Set([
   'session',
   'store',
   'process',
+  'check',
 ]);
 
 /** Returns the level at which the event appears in the log. */

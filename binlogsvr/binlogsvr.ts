@@ -68,6 +68,8 @@ export type BinlogsvrOptions = Readonly<{
   waitForStore?: boolean;
   /** The operator tools that this node serves over RPC. By default there are none. */
   tools?: NodeTools;
+  /** Whether this node re-clones itself if its data differs from the master's. By default it does not. */
+  repairsItself?: () => boolean;
   /** Voters that are permanently lost (force-quorum.ts). By default there are none. */
   lost?: readonly StoreName[];
   /** Called when the store has failed. The process must then exit with a non-zero status, which is the default. */
@@ -136,6 +138,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
       version: options.version ?? '',
       configChecksum: Buffer.from(options.configChecksum).toString('hex'),
       certificates: () => certificateStatus(security.tls, clock.wall()),
+      repairsItself: options.repairsItself,
     },
   );
   const replicatedLog = services.replicatedLog;

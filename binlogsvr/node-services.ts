@@ -21,6 +21,7 @@ import { needsClone, sureToHave } from './api/needs-clone.ts';
 import { PreparedXaWatch } from './api/prepared-xa.ts';
 import { buildView } from './api/view.ts';
 import { ViewFeed } from './api/view-feed.ts';
+import { CheckKeeper } from './check-keeper.ts';
 import type { Waiting } from './dump/feed.ts';
 import { RepairedTables } from './dump/repaired-tables.ts';
 import { RowTotals } from './dump/row-totals.ts';
@@ -48,13 +49,15 @@ const READERS_LAG_MS_MAX = 700;
 
 type Metered = ReplicatedLogOptions & Readonly<{ meters: LogMeters }>;
 
-/** Facts about the enclosing process, for the status. */
+/** Facts about the enclosing process. */
 export type ProcessFacts = Readonly<{
   pid: number;
   version: string;
   /** The checksum in hexadecimal. */
   configChecksum?: string;
   certificates?: () => readonly CertificateStatus[];
+  /** `[check] repair` is "auto" on this node. */
+  repairsItself?: (() => boolean) | undefined;
 }>;
 
 /**
@@ -65,6 +68,7 @@ export class NodeServices {
   readonly replicatedLog: ReplicatedLog;
   readonly lease: LeaseService;
   readonly feed: ViewFeed;
+  readonly check: CheckKeeper;
   /** The dump server counts here the rows that it sends to mysqld. */
   readonly rowTotals = new RowTotals();
   readonly repairedTables = new RepairedTables();
@@ -159,6 +163,8 @@ export class NodeServices {
       }),
     });
     replicatedLog.events.onProgress((from, message) => this.#candidates.heard(from, message));
+    const { repairsItself = () => false } = process;
+    this.check = new CheckKeeper({ replicatedLog, clock, repairsItself, changed: () => this.feed.touch() });
     this.feed = new ViewFeed(clock, () => this.view());
     let writtenEpoch = 0;
     replicatedLog.onApplied((applied, state) => {
@@ -215,6 +221,7 @@ export class NodeServices {
         isUp: (node, storeId) =>
           replicatedLog.peers().some((peer) => peer.connected && sameStore(peer, { node, storeId })),
       }),
+      repair: this.check.order,
       nowMs: this.#clock.now(),
     });
   }
@@ -287,6 +294,7 @@ export class NodeServices {
       pid: this.#process.pid,
       pidsJson: this.#pidsJson,
       backupJson: this.#backupJson,
+      check: this.check.report,
       version: this.#process.version,
       uptimeMs: this.#clock.now() - this.#startedAt,
       purge: this.replicatedLog.retention.purger.status(),
@@ -338,6 +346,7 @@ export class NodeServices {
     for (const listener of this.#reportListeners) listener(report);
     this.#succession.reported();
     this.#preparedXa.look();
+    this.check.reported(report);
     this.#estimateCatchUp(report);
     this.#candidates.reported();
     this.feed.touch();

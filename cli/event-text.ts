@@ -29,7 +29,7 @@ function headline({ kind, what, facts }: MergedEntry): string {
 
 /** These facts are in the headline already, or are internal. */
 const HIDDEN: ReadonlySet<string> = new Set(
-  'instance instances epoch ballot from to about configVersion side ms'.split(' '),
+  'instance instances epoch ballot from to about configVersion side ms alarm aspect groups'.split(' '),
 );
 /** These facts are messages. Others are data, such as a statement, and are shown as they are. */
 const WORDED: ReadonlySet<string> = new Set(['reason', 'end', 'because', 'cause']);
@@ -46,6 +46,7 @@ const COLOURS: Readonly<Partial<Record<EventKind, Parameters<Paint>[0]>>> = {
   process: 'red',
   store: 'red',
   verify: 'red',
+  check: 'yellow',
 };
 
 export function factText(value: unknown): string {

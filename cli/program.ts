@@ -15,6 +15,7 @@ import {
   addSwitchoverCommand,
   addUpgradeCommand,
 } from './commands/node/program-operate.ts';
+import { addRepairCommand } from './commands/node/program-repair.ts';
 import { addSqlCommand } from './commands/node/program-sql.ts';
 import { addObserveCommands } from './commands/observe/program-observe.ts';
 import { addVerifyCommand } from './commands/observe/program-verify.ts';
@@ -95,6 +96,7 @@ Colours are used only on a terminal. NO_COLOR turns them off.
   addAccountCommands(program);
   addSecretCommands(program);
   addVerifyCommand(program);
+  addRepairCommand(program);
   addBackupCommands(program);
   addShardsCommands(program);
   addCompletionCommand(program);

@@ -1,6 +1,7 @@
 import { oneLine } from '../base/text/one-line.ts';
 import { addressText, durationText, timeText } from '../base/text/wording.ts';
 import { backupText } from '../node/status/backup-status.ts';
+import { checkText } from '../node/status/check-status.ts';
 import { readerTable } from '../node/status/consumer-status.ts';
 import { standbyText } from '../node/status/standby-status.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';
@@ -40,6 +41,7 @@ export function statusLines(status: ClusterStatus, where = ''): readonly StatusL
     ...mastershipText(status),
     ...failoverText(status),
     ...(status.backup === undefined ? [] : [backupText(status.backup)]),
+    ...(status.check === undefined ? [] : [checkText(status.check)]),
     ...(isVerbose() ? [protocolText(status)] : []),
   ];
   const [titles = '', ...rows] = columns(nodeTable(status));
@@ -128,6 +130,6 @@ function shortReason(node: NodeState): string {
 }
 
 export function columns(rows: readonly (readonly string[])[]): readonly string[] {
-  const widths = (rows[0] ?? []).map((_, i) => Math.max(...rows.map((row) => row[i]?.length ?? 0)));
+  const widths = (rows[0] ?? []).map((_, i) => rows.reduce((widest, row) => Math.max(widest, row[i]?.length ?? 0), 0));
   return rows.map((row) => `  ${row.map((cell, i) => cell.padEnd(widths[i] ?? 0)).join('  ')}`.trimEnd());
 }

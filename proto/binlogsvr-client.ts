@@ -183,6 +183,14 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     return (await this.#call<{ held: boolean }>(this.#admin, 'endHold', { id }, timeoutMs)).held;
   }
 
+  async keepCheck(epoch: number, json: string, timeoutMs: number): Promise<void> {
+    await this.#call(this.#binlogsvr, 'keepCheck', { epoch, json }, timeoutMs);
+  }
+
+  async repair(from: number, timeoutMs: number): Promise<number> {
+    return (await this.#call<{ id: number }>(this.#admin, 'repair', { from }, timeoutMs)).id;
+  }
+
   async holdForSnapshot(request: SnapshotHoldRequest, timeoutMs: number): Promise<number> {
     return (await this.#call<{ instance: number }>(this.#admin, 'holdForSnapshot', request, timeoutMs)).instance;
   }

@@ -109,11 +109,15 @@ export type AgentReport = Message<
     settings?: SettingsReport | null;
     ddl?: RunningDdl | null;
     applierError?: ApplierError | null;
+    reclone?: RecloneReport | null;
     repairs?: Readonly<{ tables: readonly TableRepair[] }> | null;
   }
 >;
 
 export type TableRepair = Message<Wire.TableRepair>;
+export type RepairOrder = Message<Wire.RepairOrder>;
+export type RecloneReport = Message<Wire.RecloneReport>;
+export type CheckReport = Message<Wire.CheckReport>;
 export type Following = Message<Wire.Following, never, { state: 'connecting' | 'following' | 'stopped' | 'promoting' }>;
 
 export type RunningDdl = Message<Wire.RunningDdl>;
@@ -138,13 +142,14 @@ export type Applying = Message<Wire.Applying>;
 
 export type View = Message<
   Wire.View,
-  'configVersion' | 'purged' | 'disabledEvents' | 'skipped' | 'logVersion' | 'source',
+  'configVersion' | 'purged' | 'disabledEvents' | 'skipped' | 'logVersion' | 'source' | 'differing',
   {
     membership?: MembershipView | null;
     members?: readonly MemberStatus[];
     agent: AgentReport | null;
     sync: SyncStatus | null;
     xa?: XaView | null;
+    repair?: RepairOrder | null;
   }
 >;
 
@@ -185,6 +190,7 @@ export type NodeStatus = Message<
     preparedXa?: readonly PreparedXaStatus[];
     consumers?: readonly ConsumerStatus[];
     holds?: readonly LogHoldStatus[];
+    check?: CheckReport | null;
   }
 >;
 
@@ -211,7 +217,10 @@ export type HoldReply = Message<Wire.HoldReply>;
 
 /** With 'appends', the master's sync ships nothing new. With 'dump', MySQL is served nothing beyond `index`. */
 export type HoldRequest = Readonly<
-  { ms: number } & ({ what: 'appends' } | ({ what: 'dump' } & Pick<HoldReply, 'epoch' | 'index' | 'appendSeq'>))
+  { ms: number } & (
+    | { what: 'appends' }
+    | ({ what: 'dump'; replaces?: number } & Pick<HoldReply, 'epoch' | 'index' | 'appendSeq'>)
+  )
 >;
 
 export type SnapshotHoldRequest = Message<Wire.SnapshotHoldRequest>;
@@ -222,6 +231,10 @@ export interface NodeToolClient {
   hold(request: HoldRequest, timeoutMs: number): Promise<HoldReply>;
   /** Ends a hold. Returns true if it had lasted until now. */
   endHold(id: number, timeoutMs: number): Promise<boolean>;
+  /** Stores the state of the background check, as the master of `epoch`. @throws PhxError */
+  keepCheck(epoch: number, json: string, timeoutMs: number): Promise<void>;
+  /** Orders a replica to clone the node `from`, and returns the id of the order. @throws PhxError */
+  repair(from: number, timeoutMs: number): Promise<number>;
   /** Ends the dumps of an account at the node's dump port, and returns their number. */
   disconnectConsumer(user: string, timeoutMs: number): Promise<number>;
   /** Returns the instance at which the node's MySQL is held. @throws PhxError BUSY, CANCELLED, UNAVAILABLE */

@@ -97,6 +97,7 @@ export interface AgentReport {
    * Only the master of a standby cluster has this, for as long as it refuses writes.
    */
   'following': (Following | null);
+  'reclone': (RecloneReport | null);
 }
 
 export interface Answer {
@@ -169,6 +170,15 @@ export interface Certificate {
    * CA, and '' that the cluster's CA can issue a new one.
    */
   'renewal': (string);
+}
+
+export interface CheckChange {
+  'epoch': (number);
+  'json': (string);
+}
+
+export interface CheckReport {
+  'json': (string);
 }
 
 export interface ClusterSetting {
@@ -333,19 +343,29 @@ export interface HoldReply {
 
 export interface HoldRequest {
   /**
-   * 'appends' makes the master's node ship nothing new. 'dump' makes a node serve nothing beyond `index`.
+   * 'appends' makes the master's node ship nothing new. 'dump' makes a node serve its MySQL nothing beyond `index`.
    */
   'what': (string);
   /**
    * For 'dump', this and the next two fields come from the reply to the 'appends' hold.
    */
   'epoch': (number);
+  /**
+   * With 0, the node is held where it is.
+   */
   'index': (number);
   'appendSeq': (number);
   /**
    * The hold ends by itself after this time.
    */
   'ms': (number);
+  /**
+   * The id of the 'dump' hold that this one takes over from, or 0.
+   */
+  'replaces': (number);
+}
+
+export interface KeepCheckReply {
 }
 
 export interface LeaseReply {
@@ -559,6 +579,10 @@ export interface NodeStatus {
    * A BackupReport (base/backup-report.ts) as JSON, or '' if the node has no [backup].
    */
   'backupJson': (string);
+  /**
+   * This is absent if the node's release has no background check.
+   */
+  'check': (CheckReport | null);
 }
 
 export interface NoteVerifyReply {
@@ -646,8 +670,31 @@ export interface Question {
   'what'?: "report"|"renew"|"lease"|"position";
 }
 
+export interface RecloneReport {
+  /**
+   * The last order that this agent has taken up, and why it refused it; 0 and '' if there is none.
+   */
+  'orderId': (number);
+  'refusal': (string);
+  /**
+   * Identifies the last clone that this agent has made, for whatever reason, and names its donor. Both are 0 at first.
+   */
+  'cloneId': (number);
+  'donor': (number);
+}
+
 export interface RenewRequest {
   'epoch': (number);
+}
+
+export interface RepairOrder {
+  'id': (number);
+  'from': (number);
+  'automatic': (boolean);
+}
+
+export interface RepairRequest {
+  'from': (number);
 }
 
 export interface Repairs {
@@ -925,6 +972,14 @@ export interface View {
    * What a standby cluster follows (agent/standby/source.ts), or '' in an ordinary cluster.
    */
   'source': (string);
+  /**
+   * The nodes whose data is known to differ from the master's.
+   */
+  'differing': (number)[];
+  /**
+   * The repair that this node's agent is to begin.
+   */
+  'repair': (RepairOrder | null);
 }
 
 export interface Xa {

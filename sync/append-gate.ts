@@ -1,4 +1,4 @@
-// Pauses sync's appends for a moment, for `phxsql verify`.
+// Pauses sync's appends for a moment, so that the nodes' data can be compared.
 
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
@@ -10,7 +10,7 @@ export const GATE_MS_MAX = 1_000;
 type Closed = Readonly<{ id: number; opened: Promise<void>; open: () => void }>;
 
 /**
- * Wraps the store so that `phxsql verify` can pause sync's appends for a moment. Appends that have already started
+ * Wraps the store so that a comparison can pause sync's appends for a moment. Appends that have already started
  * finish and are acknowledged. The master's MySQL therefore stops at one log position, which the replicas will reach
  * too.
  */

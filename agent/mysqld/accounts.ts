@@ -96,6 +96,12 @@ export const TIME_ZONE_TABLES: readonly string[] = ['', '_name', '_transition', 
 );
 const TIME_ZONE_GRANTS = TIME_ZONE_TABLES.map((table) => `GRANT INSERT, DROP ON mysql.${table} TO ${ROOT}`);
 
+const VERIFY_MAY_CALL = `GRANT EXECUTE ON mysql.* TO ${accountName(VERIFY_ACCOUNT)}`;
+
+function unlessRefused(error: unknown): void {
+  if (sqlErrno(error) === null) throw error;
+}
+
 /** What can be missing besides an account. */
 const FIRST_SETUP = 'first setup';
 const KILLS = 'kill procedures';
@@ -156,7 +162,11 @@ export async function makeAccounts(
     log.info(`created ${ROOT}`, { partialRevokes: !wildcards });
   } else if (missing.includes(FIRST_SETUP) && !wildcards) await oneByOne(query, TIME_ZONE_GRANTS);
   if (missing.includes(KILLS)) await oneByOne(query, KILL_PROCEDURE_STATEMENTS);
-  if (missing.includes(ADMIN)) await oneByOne(query, ADMIN_PROCEDURE_STATEMENTS);
+  if (missing.includes(ADMIN)) {
+    // An earlier build created the account without this grant. If damaged grant tables refuse it, their repair adds it.
+    if (!missing.includes(VERIFY_ACCOUNT.user)) await query(VERIFY_MAY_CALL).catch(unlessRefused);
+    await oneByOne(query, ADMIN_PROCEDURE_STATEMENTS);
+  }
   // The grant tables may be damaged, which would make CREATE USER fail. tasks/account-guard.ts repairs them.
   if (marked && !missing.includes(FIRST_SETUP)) return;
   for (const account of REMOTE.filter(({ user }) => missing.includes(user))) {
@@ -217,6 +227,7 @@ function accountStatements(account: ServiceAccount, security: Security, wildcard
       ? [
           `GRANT SELECT, SYSTEM_USER ON *.* TO ${name}`,
           ...HIDDEN_FROM_VERIFY.map((schema) => `REVOKE SELECT ON ${schema}.* FROM ${name}`),
+          VERIFY_MAY_CALL,
         ]
       : grantStatements(account);
   return [

@@ -9,6 +9,7 @@
  *   CALL mysql.phxsql_set_global('slow_query_log', 'ON')      on this mysqld only, until it restarts
  */
 import { SESSION_LOCKS_FUNCTION, STORED_LOCKS_FUNCTION } from '../../mysql/stored-locks.ts';
+import { DESCRIBE_PROCEDURE, describeProcedureStatements } from './describe-procedure.ts';
 import { callerMay } from './kill-procedures.ts';
 import { lockFunctionStatements } from './lock-function.ts';
 
@@ -93,6 +94,7 @@ export const ADMIN_PROCEDURES: readonly string[] = [
   ...PROCEDURES.map(({ name }) => name),
   STORED_LOCKS_FUNCTION,
   SESSION_LOCKS_FUNCTION,
+  DESCRIBE_PROCEDURE,
 ];
 
 export const ADMIN_PROCEDURE_STATEMENTS: readonly string[] = PROCEDURES.flatMap(
@@ -107,4 +109,4 @@ export const ADMIN_PROCEDURE_STATEMENTS: readonly string[] = PROCEDURES.flatMap(
        ${body}
      END`,
   ],
-).concat(lockFunctionStatements(ADMIN_VERSION));
+).concat(lockFunctionStatements(ADMIN_VERSION), describeProcedureStatements(ADMIN_VERSION));

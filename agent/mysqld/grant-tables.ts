@@ -124,7 +124,13 @@ function rewrite(account: ServiceAccount, clusterSecret: string): readonly strin
       account_locked: login === null ? 'Y' : 'N',
     }),
     ...dynamic.map((privilege) => insert('global_grants', { ...key, PRIV: privilege })),
-    ...schemas.map(([schema, privilege]) => insert('db', { ...key, Db: schema, [columnOf(privilege)]: 'Y' })),
+    ...[...Map.groupBy(schemas, ([schema]) => schema)].map(([schema, grants]) =>
+      insert('db', {
+        ...key,
+        Db: schema,
+        ...Object.fromEntries(grants.map(([, privilege]) => [columnOf(privilege), 'Y'])),
+      }),
+    ),
     ...tables.map(([schema, table, privilege]) =>
       insert('tables_priv', { ...key, Db: schema, Table_name: table, Table_priv: privilege }),
     ),

@@ -76,6 +76,8 @@ export const VERIFY_ACCOUNT = ours('verify', '%', {
   schemas: [
     ...HIDDEN_FROM_VERIFY.map((schema) => [schema.replaceAll('_', '\\_'), 'LOCK TABLES'] as const),
     ['%', 'SELECT'],
+    // It calls the procedure of describe-procedure.ts. The others there check their caller, and refuse it.
+    ['mysql', 'EXECUTE'],
   ],
 });
 

@@ -165,6 +165,10 @@ export function registerRpc(
       lease.fence(epoch, release, ms),
     ),
     transfer: unary('own node', ({ epoch, to }: { epoch: number; to: number }, ms) => services.transfer(epoch, to, ms)),
+    keepCheck: unary('own node', async ({ epoch, json }: { epoch: number; json: string }, ms) => {
+      await services.check.write(epoch, json, ms);
+      return {};
+    }),
     barrier: unary('members', ({ timeoutMs }: { timeoutMs: number }, ms) =>
       services.barrier(timeoutMs > 0 ? Math.min(timeoutMs, ms) : ms),
     ),
@@ -229,8 +233,9 @@ export function registerRpc(
       toolsOf(tools).logLevel(level, process);
       return {};
     }),
-    hold: unary('administrators', (request: HoldRequest) => toolsOf(tools).hold(request)),
-    endHold: unary('administrators', ({ id }: { id: number }) => ({ held: toolsOf(tools).endHold(id) })),
+    repair: unary('administrators', ({ from }: { from: number }) => ({ id: services.check.orderRepair(from, false) })),
+    hold: unary('members', (request: HoldRequest) => toolsOf(tools).hold(request)),
+    endHold: unary('members', ({ id }: { id: number }) => ({ held: toolsOf(tools).endHold(id) })),
     holdForSnapshot: unary('nodes', async (request: SnapshotHoldRequest) => {
       const { holdForSnapshot } = toolsOf(tools);
       if (holdForSnapshot === undefined) throw new PhxError('UNAVAILABLE', 'this node has no dump port');

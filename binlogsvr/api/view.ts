@@ -5,10 +5,12 @@ import type {
   AgentReport,
   MemberStatus,
   MembershipView,
+  RepairOrder,
   SyncStatus,
   View,
   XaView,
 } from '../../proto/binlogsvr-types.ts';
+import { differingNodes } from '../state/check-rule.ts';
 import { memberStatus } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import { knowsAllXa } from '../state/unresolved-xa.ts';
@@ -34,6 +36,7 @@ export type ViewFacts = Readonly<{
   needsClone: string;
   purged?: GtidSet;
   membership?: MembershipView;
+  repair?: RepairOrder | null;
   nowMs: number;
 }>;
 
@@ -71,6 +74,8 @@ export function buildView(facts: ViewFacts): View {
     skipped: state.skipped,
     source: state.source,
     logVersion: state.logVersion,
+    differing: differingNodes(state),
+    repair: facts.repair ?? null,
   };
 }
 
@@ -93,6 +98,7 @@ export function differsUrgently(a: View, b: View): boolean {
     a.agentAlive !== b.agentAlive ||
     a.quorum !== b.quorum ||
     a.needsClone !== b.needsClone ||
+    a.repair?.id !== b.repair?.id ||
     a.configVersion !== b.configVersion ||
     differ(a.membership ?? null, b.membership ?? null, 'standInMs') ||
     (a.membership?.standInMs ?? 0) > 0 !== (b.membership?.standInMs ?? 0) > 0 ||

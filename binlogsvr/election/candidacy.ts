@@ -1,11 +1,18 @@
 import type { NodeId } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { MembershipView } from '../../proto/binlogsvr-types.ts';
+import { differingNodes } from '../state/check-rule.ts';
 import { electionOf, isElectable, kindOf, memberAt, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
+import type { Member } from '../state/values.ts';
 
 /** The other nodes give a connected, preferred node this long to campaign first. */
 export const PREFER_MS = 1000;
+/**
+ * A node whose data differs from the master's gives a connected node with the master's data this long to campaign. That
+ * is enough for it to catch up, or for the master to restart its mysqld.
+ */
+export const EQUAL_FIRST_MS = 30_000;
 /** After it has begun a switchover, this node does not campaign for this long. */
 const LEAVE_MS = 10_000;
 
@@ -29,6 +36,8 @@ export class Candidacy {
   readonly #clock: Clock;
   /** Since when a new master is wanted, by this node's clock. */
   #wantedSince: number | null = null;
+  /** Since when this node has been leaving the election to one that has the master's data. */
+  #yieldsSince: number | null = null;
   #switchover: Readonly<{ to: NodeId; epoch: number; id: number; until: number }> | null = null;
 
   constructor(clock: Clock) {
@@ -45,13 +54,18 @@ export class Candidacy {
     const now = this.#clock.now();
     const wanted = !state.open || facts.takeoverInMs <= 0;
     this.#wantedSince = wanted ? (this.#wantedSince ?? now) : null;
+    const equal = wanted ? this.#equalRival(facts) : null;
+    this.#yieldsSince = equal === null ? null : (this.#yieldsSince ?? now);
+    const yields = this.#yieldsSince !== null && now - this.#yieldsSince < EQUAL_FIRST_MS;
     const seat = memberAt(state, self);
     const order = this.#switchover;
     const mine = order !== null && order.id !== 0 && state.open && state.master === self && state.epoch === order.epoch;
     return {
       kind: facts.removed ? 'removed' : seat === undefined ? 'none' : kindOf(seat),
       election: seat === undefined ? 'neutral' : electionOf(seat),
-      standRefusal: this.#refusal(facts, now),
+      standRefusal:
+        this.#refusal(facts, now) ||
+        (yields ? `its data differs from the last master's, so node ${equal} goes first` : ''),
       standInMs: this.#othersPreferred(facts) ? PREFER_MS - (now - (this.#wantedSince ?? now)) : 0,
       handOverTo: mine ? order.to : 0,
       handOverId: mine ? order.id : 0,
@@ -84,13 +98,25 @@ export class Candidacy {
     return lately ? `it is switching over to node ${leaving.to}` : '';
   }
 
-  #othersPreferred({ self, state, isUp }: CandidacyFacts): boolean {
-    const seat = memberAt(state, self);
-    if (seat === undefined || electionOf(seat) === 'prefer') return false;
-    const preferred = state.members.some(
-      (each) =>
-        each.node !== self && electionOf(each) === 'prefer' && isElectable(each) && isUp(each.node, each.storeId),
-    );
+  /** If this node differs from the master, returns a connected node that does not and may be elected. */
+  #equalRival(facts: CandidacyFacts): NodeId | null {
+    return differingNodes(facts.state).includes(facts.self) ? (rivals(facts)[0]?.node ?? null) : null;
+  }
+
+  /** A switchover to this node is no election, so it need not wait. */
+  #othersPreferred(facts: CandidacyFacts): boolean {
+    const seat = memberAt(facts.state, facts.self);
+    if (seat === undefined || electionOf(seat) === 'prefer' || facts.takesOver) return false;
+    const preferred = rivals(facts).some((each) => electionOf(each) === 'prefer');
     return preferred && (this.#wantedSince === null || this.#clock.now() - this.#wantedSince < PREFER_MS);
   }
+}
+
+/** The other members that are connected, may be elected, and are not known to differ from the master. */
+function rivals({ self, state, isUp }: CandidacyFacts): readonly Member[] {
+  const differing = differingNodes(state);
+  return state.members.filter(
+    (each) =>
+      each.node !== self && isElectable(each) && !differing.includes(each.node) && isUp(each.node, each.storeId),
+  );
 }

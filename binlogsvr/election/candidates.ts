@@ -4,6 +4,7 @@ import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import type { Progress } from '../peers/peer-transport.ts';
+import { differingNodes } from '../state/check-rule.ts';
 import { isElectable } from '../state/membership.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import { AppendTimes } from './append-times.ts';
@@ -86,13 +87,16 @@ export class Candidates {
     return least === null ? null : this.#excused.unexcused(least.node, least.lagMs);
   }
 
-  /** The least-lagged node that may be elected; null: there is none, or this node is not the master. */
+  /**
+   * The least-lagged node that may be elected; null: there is none, or this node is not the master. A node that differs
+   * from the master counts only if there is no other.
+   */
   least(): Candidate | null {
     const { self, clock, state } = this.#p;
     const { master, open, members } = state();
     if (!open || master !== self) return null;
     const now = clock.now();
-    let least: Candidate | null = null;
+    const all: Candidate[] = [];
     for (const member of members) {
       const heard = this.#words.get(member.node);
       if (member.node === self || !isElectable(member) || heard === undefined) continue;
@@ -102,8 +106,10 @@ export class Candidates {
       // An estimate from before the node could have seen a large transaction does not include it.
       const knows = !this.hasLargeBeyond(word.executed) || at - (this.#large?.at ?? at) > LOOK_MS;
       const catchUpMs = knows ? word.catchUpMs : null;
-      if (least === null || lagMs < least.lagMs) least = { node: member.node, lagMs, catchUpMs };
+      all.push({ node: member.node, lagMs, catchUpMs });
     }
-    return least;
+    const differing = differingNodes(state());
+    const rank = ({ node }: Candidate): number => Number(differing.includes(node));
+    return all.sort((a, b) => rank(a) - rank(b) || a.lagMs - b.lagMs)[0] ?? null;
   }
 }

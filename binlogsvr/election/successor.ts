@@ -2,6 +2,7 @@
 
 import type { NodeId } from '../../base/brands.ts';
 import type { SuccessorSays } from '../peers/peer-transport.ts';
+import { differingNodes } from '../state/check-rule.ts';
 import { electionOf, isElectable, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Member } from '../state/values.ts';
@@ -22,9 +23,9 @@ export const SUCCESSOR_LAG_MAX = 64;
 export const SUCCESSOR_LAG_MS_MAX = 250;
 
 /**
- * Chooses the successor: an electable, connected member that has the log and, if asked, agrees. Preferred members come
- * first, then the one that is furthest, then the lowest number. The apply rule ensures that its MySQL has executed
- * everything (I4).
+ * Chooses the successor: an electable, connected member that has the log and, if asked, agrees. Members that differ
+ * from the master come last. Among the rest, preferred members come first, then the one that is furthest, then the
+ * lowest number. The apply rule ensures that its MySQL has executed everything (I4).
  */
 export function chooseSuccessor(
   state: ReplicatedState,
@@ -47,7 +48,9 @@ export function chooseSuccessor(
       faults.push(`node ${member.node} is ${Math.round(word.lagMs)} ms behind`);
     else able.push({ member, has: word?.executed ?? has });
   }
-  const rank = (member: Member): number => (electionOf(member) === 'prefer' ? 0 : 1);
+  const differing = differingNodes(state);
+  const rank = (member: Member): number =>
+    (differing.includes(member.node) ? 2 : 0) + (electionOf(member) === 'prefer' ? 0 : 1);
   able.sort((a, b) => rank(a.member) - rank(b.member) || b.has - a.has || a.member.node - b.member.node);
   const best = able[0];
   if (best !== undefined) return { node: best.member.node };

@@ -4,6 +4,7 @@ import { type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AgentReport, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
+import { differingNodes } from '../state/check-rule.ts';
 import { isElectable, memberAt, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Succession } from './succession.ts';
@@ -117,7 +118,12 @@ export class Switchover {
       }));
     const all = (): boolean => nodes.every((node) => succession.wordOf(node, epoch)?.refusal === '');
     await succession.until(nodes, epoch, all, Math.min(readyBy, clock.now() + CHOICE_MS));
-    await succession.until(nodes, epoch, () => choose().node !== null, readyBy);
+    const differing = differingNodes(state());
+    const hasEqual = (): boolean =>
+      electable.some(({ node, storeId }) => !differing.includes(node) && peer(node, storeId).connected);
+    // A node that differs from the master is taken only if no other becomes ready in time.
+    const isGood = (node: NodeId | null): boolean => node !== null && !(differing.includes(node) && hasEqual());
+    await succession.until(nodes, epoch, () => isGood(choose().node), readyBy);
     const chosen = choose();
     if (chosen.node === null) throw refused(`nobody can take over: ${chosen.reason}`);
     return chosen.node;

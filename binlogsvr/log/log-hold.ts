@@ -1,4 +1,4 @@
-// Pauses the stream to the local mysqld at one position, for `phxsql verify`.
+// Pauses the stream to the local mysqld at one position, so that the nodes' data can be compared.
 
 import { unlessAborted } from '../../base/async.ts';
 import type { InstanceId } from '../../base/brands.ts';
@@ -14,16 +14,19 @@ export const HOLD_MS_MAX = 15_000;
 export type LogHoldOptions = Readonly<{
   source: LogSource;
   clock: Clock;
-  /** The same as LogListeners.onChange. */
+  /** This node is about to take over as master. */
+  takesOver?: () => boolean;
+  /** Calls the listener when the epoch or `takesOver` may have changed. */
   onChange: (listener: () => void) => () => void;
 }>;
 
-type Hold = Readonly<{ id: number; epoch: number; at: InstanceId; ended: Promise<void>; end: () => void }>;
+type Place = Readonly<{ epoch: number; at: InstanceId; appendSeq: number }>;
+type Hold = Place & Readonly<{ id: number; ended: Promise<void>; end: () => void }>;
 
 /**
- * A view of the log for this node's MySQL that `phxsql verify` can pause briefly at a given position. Consensus and
- * elections know nothing of a hold: it only delays a reader, as a slow network would. A hold ends on request, on its
- * timeout, or at once when its epoch closes, because a held replica could not execute what it needs to be elected.
+ * A view of the log for this node's MySQL that can be paused briefly at a given position. Consensus and elections know
+ * nothing of a hold: it only delays a reader, as a slow network would. A hold ends on request, on its timeout, or at
+ * once when its epoch closes or a switchover begins, because a held replica could not execute what a master needs.
  *
  *   free ──hold(epoch, at, ms)──► held ──end(id) | ms over | epoch closed──► free
  */
@@ -38,15 +41,18 @@ export class LogHold implements LogSource {
 
   /**
    * Holds the log at `at` and returns the id of the hold. `appendSeq` is the number of appends accepted up to `at`.
+   * The hold with the id `replaces` ends in the same step, so that nothing slips through between the two.
    * @throws PhxError BUSY if another hold is active or the log has advanced; WRONG_EPOCH if the epoch is over
    */
-  hold(where: Readonly<{ epoch: number; at: InstanceId; appendSeq: number }>, ms: number): number {
+  hold(where: Place, ms: number, replaces = 0): number {
     const { clock, onChange } = this.#options;
-    if (this.#hold !== null) throw new PhxError('BUSY', 'hold the log: another hold is active');
+    const before = this.#hold;
+    if (before !== null && before.id !== replaces) throw new PhxError('BUSY', 'hold the log: another hold is active');
     if (!this.#isCurrent(where.epoch)) throw new PhxError('WRONG_EPOCH', `hold the log: epoch ${where.epoch} is over`);
     // Entries after that position may already have been sent to MySQL.
-    if (this.state.appendSeq > where.appendSeq)
+    if ((before ?? this.state).appendSeq > where.appendSeq)
       throw new PhxError('BUSY', 'hold the log: it has already advanced past that position');
+    before?.end();
     const { promise: ended, resolve } = Promise.withResolvers<void>();
     const stop = [
       clock.after(Math.min(ms, HOLD_MS_MAX), () => hold.end()),
@@ -57,8 +63,7 @@ export class LogHold implements LogSource {
     this.#ids += 1;
     const hold: Hold = {
       id: this.#ids,
-      epoch: where.epoch,
-      at: where.at,
+      ...where,
       ended,
       end: () => {
         if (this.#hold !== hold) return;
@@ -80,7 +85,7 @@ export class LogHold implements LogSource {
   }
 
   #isCurrent(epoch: number): boolean {
-    return this.state.open && this.state.epoch === epoch;
+    return this.state.open && this.state.epoch === epoch && this.#options.takesOver?.() !== true;
   }
 
   // --- LogSource ---

@@ -8,7 +8,7 @@ import { FallbackCampaign, type FallbackCampaignPort } from '../election/fallbac
 import { seriesToFinalize } from '../election/mysql-series.ts';
 import { chooseSuccessor } from '../election/successor.ts';
 import type { PeerHello, Software } from '../peers/peer-transport.ts';
-import { LOG_VERSION_OF, logVersionObjection } from '../state/log-version.ts';
+import { LOG_VERSION, LOG_VERSION_OF, logVersionObjection } from '../state/log-version.ts';
 import { judgeMembership, kindOf, memberAt, memberOf, votersOf, votes, wasRemoved } from '../state/membership.ts';
 import type { Applied, ReplicatedState } from '../state/state-types.ts';
 import type { ElectionRule, LogValue, Member } from '../state/values.ts';
@@ -156,12 +156,20 @@ export class Membership {
     );
   }
 
-  /** Records in the log that all members run the new MySQL series. It fails in the same ways as the other changes. */
+  /**
+   * Records in the log that all members run the new MySQL series, and moves the log to the newest version if all of
+   * them know it. It fails in the same ways as the other changes.
+   */
   finalizeUpgrade(own: Software | undefined, timeoutMs: number): Promise<MemberOutcome> {
     return this.#runExclusive('finalizing the upgrade', timeoutMs, async (deadline) => {
       const { self, state, submit } = this.#port;
       const found = seriesToFinalize(self, own, state(), this.connected);
-      if (found.series === null) throw refused(found.reason);
+      const { logVersion, members, check, mysqlSeries } = state();
+      const raises =
+        logVersion < LOG_VERSION && logVersionObjection(LOG_VERSION, self, members, this.connected) === null;
+      if (found.series === null && !(raises && found.isFinal)) throw refused(found.reason);
+      const raised = raises ? await submit({ kind: 'setCheck', ...check }, deadline) : null;
+      if (found.series === null) return { ...(raised as Applied), reason: `MySQL ${mysqlSeries}` };
       const applied = await submit({ kind: 'finalizeUpgrade', mysqlSeries: found.series }, deadline);
       return { ...applied, reason: applied.accepted ? `MySQL ${found.series}` : applied.reason };
     });

@@ -62,6 +62,7 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
       return member(value.to === '' ? 'the standby cluster was promoted' : "the standby's source was updated", 0);
     case 'noop':
     case 'setHolds':
+    case 'setCheck':
     case 'append':
     case 'renew':
       return null;

@@ -32,6 +32,7 @@ export const LOG_VERSION_OF = {
   changeSettings: 2,
   setHolds: 2,
   changeSource: 2,
+  setCheck: 3,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
 /** The newest log version that this build knows. */

@@ -8,6 +8,7 @@ import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { GtidSetBuilder } from '../../mysql/gtid/gtid-set-builder.ts';
 import { compareSeries, seriesOf } from '../election/mysql-series.ts';
+import { judgeCheck } from './check-rule.ts';
 import { afterTransaction } from './disabled-events.ts';
 import { LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
 import { judgeMembership, unelectable } from './membership.ts';
@@ -68,6 +69,7 @@ export function initialState(): ReplicatedState {
     settings: NO_CLUSTER_SETTINGS,
     holds: NO_NAMED_HOLDS,
     source: '',
+    check: { version: 0, json: '' },
   };
 }
 
@@ -126,6 +128,8 @@ function judge(state: ReplicatedState, instance: InstanceId, value: LogValue): V
       return value.version === state.holds.version
         ? { change: { holds: { version: value.version + 1, list: value.list } } }
         : refuse('NOT_SUCCESSOR', `the holds are at version ${state.holds.version}, not ${value.version}`);
+    case 'setCheck':
+      return judgeCheck(state, value);
     case 'changeSource':
       return judgeSource(state, value);
     case 'finalizeUpgrade':
@@ -386,6 +390,7 @@ const StateJson = z.object({
     .object({ version: count, values: z.array(z.object({ name: z.string(), value: z.string() })) })
     .default({ version: 0, values: [] }),
   holds: NamedHoldsJson.default({ version: 0, list: [] }),
+  check: z.object({ version: count, json: z.string() }).default({ version: 0, json: '' }),
 });
 
 /** A fixed order of keys makes equal states give equal bytes. */
@@ -428,6 +433,8 @@ function toSave(
       return state.settings.version === 0 ? undefined : state.settings;
     case 'holds':
       return state.holds.version === 0 ? undefined : state.holds;
+    case 'check':
+      return state.check.version === 0 ? undefined : state.check;
     case 'xa':
       return xaToSave(state.xa, state.lastTransactionIndex);
     default:

@@ -7,7 +7,7 @@ import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { DisabledEvents } from './disabled-events.ts';
 import type { NamedHolds } from './named-holds.ts';
 import type { UnresolvedXa } from './unresolved-xa.ts';
-import type { LogValue, Member } from './values.ts';
+import type { CheckValue, LogValue, Member } from './values.ts';
 
 /** What all nodes agree on after applying the log up to `appliedIndex`. Immutable. */
 export type ReplicatedState = Readonly<{
@@ -56,6 +56,8 @@ export type ReplicatedState = Readonly<{
   holds: NamedHolds;
   /** What a standby cluster follows, or '' in an ordinary cluster (source-rule.ts). */
   source: string;
+  /** What the background check has found, and how far it has come (check-rule.ts). */
+  check: CheckValue;
 }>;
 
 export type Refusal = Readonly<{ code: ErrorCode; reason: string }>;

@@ -7,7 +7,7 @@ import { type XaStep, XID_CHARS_MAX } from '../../mysql/binlog/xa.ts';
 import { loadMessages } from '../../proto/messages.ts';
 import { memberFromPlain, memberToPlain, type PlainMember, RULES, ruleFromPlain } from './member-codec.ts';
 import { holdsFromPlain, type PlainHold } from './named-holds.ts';
-import type { AppendItem, LogValue } from './values.ts';
+import type { AppendItem, CheckValue, LogValue } from './values.ts';
 
 const ValueMessage = loadMessages('log-value.proto').lookupType('phxsql.log.Value');
 
@@ -45,6 +45,7 @@ type ValuePlain = Readonly<{
   setMaintenance?: Readonly<{ node: number; on: boolean; configVersion: number }> | null;
   changeSettings?: SettingsChange | null;
   setHolds?: Readonly<{ version: number; list: readonly PlainHold[] }> | null;
+  setCheck?: CheckValue | null;
   changeSource?: Readonly<{ from: string; to: string }> | null;
   finalizeUpgrade?: Readonly<{ mysqlSeries: string }> | null;
 }>;
@@ -140,6 +141,8 @@ function toPlain(value: LogValue): ValuePlain {
       return { changeSettings: value };
     case 'setHolds':
       return { setHolds: value };
+    case 'setCheck':
+      return { setCheck: value };
     case 'changeSource':
       return { changeSource: value };
     case 'finalizeUpgrade':
@@ -218,6 +221,7 @@ function fromPlain(plain: ValuePlain, length: number): LogValue {
     const list = holdsFromPlain(plain.setHolds.list, (n) => instanceId(count(n)));
     return { kind: 'setHolds', version: count(plain.setHolds.version), list };
   }
+  if (plain.setCheck) return { kind: 'setCheck', version: count(plain.setCheck.version), json: plain.setCheck.json };
   if (plain.changeSource) return { kind: 'changeSource', from: plain.changeSource.from, to: plain.changeSource.to };
   if (plain.noop) return { kind: 'noop' };
   if (plain.skip) return { kind: 'skip', epoch: epochOf(count(plain.skip.epoch)), gtids: plain.skip.gtids };

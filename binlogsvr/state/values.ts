@@ -46,7 +46,12 @@ export type LogValue =
   | (Readonly<{ kind: 'setHolds' }> & NamedHolds)
   /** Replaces the source of a standby cluster. With `to` = '' the cluster stops being a standby (source-rule.ts). */
   | Readonly<{ kind: 'changeSource'; from: string; to: string }>
+  /** Replaces the state of the background check, if that is still at `version` (check-rule.ts). */
+  | (Readonly<{ kind: 'setCheck' }> & CheckValue)
   | MembershipValue;
+
+/** `json` is a CheckState (base/check-state.ts), or '' before the check has reported anything. */
+export type CheckValue = Readonly<{ version: number; json: string }>;
 
 /**
  * A change of who belongs to the cluster. Each names the configuration it changes, so that of two made at the same time

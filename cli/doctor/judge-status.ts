@@ -1,6 +1,7 @@
 import { keyRemedy } from '../../agent/tasks/keyless-tables.ts';
 import type { NodeId } from '../../base/brands.ts';
 import { backupText } from '../../node/status/backup-status.ts';
+import { checkText } from '../../node/status/check-status.ts';
 import type { Reply } from '../../node/status/reply.ts';
 import type { ClusterStatus } from '../../node/status/status.ts';
 import { problemsOf } from '../../node/status/verdict.ts';
@@ -28,6 +29,7 @@ export function judgeStatus(
     ...(status.master === null ? [] : [ok('master', status.master, 'is the master and accepts writes')]),
     ...status.nodes.filter(({ serving }) => serving).map(({ id }) => ok('service', id, 'is in service')),
     ...(status.backup === undefined ? [] : [ok('backup', 0, backupText(status.backup))]),
+    ...(status.check === undefined ? [] : [ok('last pass', 0, checkText(status.check))]),
   ];
 }
 

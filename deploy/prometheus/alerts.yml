@@ -177,6 +177,28 @@ groups:
         annotations:
           summary: "cluster {{ $labels.cluster }} has no recent backup"
           description: "Run phxsql events --kind backup to see why the scheduled backups fail."
+      - alert: PhxsqlNodesDiffer
+        expr: max by (cluster) (phxsql_check_differences) > 0
+        labels:
+          severity: critical
+        annotations:
+          summary: "the nodes of cluster {{ $labels.cluster }} have different data"
+          description: "Run phxsql status, which names the tables, the nodes and the command that repairs them."
+      - alert: PhxsqlCheckStalled
+        expr: max by (cluster) (phxsql_check_stalled) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: "the nodes of cluster {{ $labels.cluster }} are not being compared"
+          description: "Run phxsql status to see why, and when the last pass ended."
+      - alert: PhxsqlCheckOverdue
+        expr: time() - max by (cluster) (phxsql_check_pass_end_timestamp_seconds) > 14 * 86400
+        labels:
+          severity: warning
+        annotations:
+          summary: "the last comparison of the nodes of cluster {{ $labels.cluster }} ended {{ $value | humanizeDuration }} ago"
+          description: "Run phxsql status. If the pass is only slow, raise max_cpu_percent in [check]."
       - alert: PhxsqlCertificateExpires
         expr: phxsql_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels:

@@ -336,6 +336,47 @@ tests:
             exp_annotations:
               summary: "cluster c has no recent backup"
               description: "Run phxsql events --kind backup to see why the scheduled backups fail."
+  - name: a difference between the nodes that is repaired, and a check that stalls
+    interval: 1m
+    input_series:
+      - series: 'phxsql_check_differences{cluster="c", instance="a"}'
+        values: "0x10 1x10 0x100"
+      - series: 'phxsql_check_stalled{cluster="c", instance="a"}'
+        values: "0x30 1x90"
+    alert_rule_test:
+      - eval_time: 15m
+        alertname: PhxsqlNodesDiffer
+        exp_alerts:
+          - exp_labels: {cluster: c, severity: critical}
+            exp_annotations:
+              summary: "the nodes of cluster c have different data"
+              description: "Run phxsql status, which names the tables, the nodes and the command that repairs them."
+      - eval_time: 30m
+        alertname: PhxsqlNodesDiffer
+      - eval_time: 60m
+        alertname: PhxsqlCheckStalled
+      - eval_time: 100m
+        alertname: PhxsqlCheckStalled
+        exp_alerts:
+          - exp_labels: {cluster: c, severity: warning}
+            exp_annotations:
+              summary: "the nodes of cluster c are not being compared"
+              description: "Run phxsql status to see why, and when the last pass ended."
+  - name: no pass of the check has ended for two weeks
+    interval: 1m
+    input_series:
+      - series: 'phxsql_check_pass_end_timestamp_seconds{cluster="c", instance="a"}'
+        values: "-1209000x30"
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: PhxsqlCheckOverdue
+      - eval_time: 20m
+        alertname: PhxsqlCheckOverdue
+        exp_alerts:
+          - exp_labels: {cluster: c, severity: warning}
+            exp_annotations:
+              summary: "the last comparison of the nodes of cluster c ended 14d 0h 10m 0s ago"
+              description: "Run phxsql status. If the pass is only slow, raise max_cpu_percent in [check]."
   - name: processes that are started again and again; three times within an hour may be
     interval: 1m
     input_series:

@@ -1,5 +1,14 @@
 /** Decides which nodes are wrong when their data differs, and describes how their rows differ. */
+import type { Groups } from '../../base/check-state.ts';
 import type { KeyValue } from './table.ts';
+
+/** Puts the nodes that have the same value into one group. */
+export const groupsOf = (values: ReadonlyMap<number, string>): Groups => [
+  ...Map.groupBy(
+    [...values.keys()].sort((a, b) => a - b),
+    (node) => values.get(node),
+  ).values(),
+];
 
 /** The nodes whose value counts as right, and those that differ from them. */
 export type Judgement = Readonly<{ right: readonly number[]; wrong: readonly number[] }>;

@@ -1,12 +1,13 @@
 /**
- * The parts of a table's definition that `phxsql verify` compares, and the statements that read them.
+ * The parts of a table's definition that are compared, and the statements that read them.
  *
  * They come from information_schema. SHOW CREATE TABLE would report differences that are none: it has the next
  * AUTO_INCREMENT value, and it repeats a collation or not depending on how the table was created.
  */
-import { fullName, quoteName } from './table.ts';
+import type { FulltextIndex } from './fulltext.ts';
+import { quoteName } from './table.ts';
 
-/** Maps a part, such as "index `by_name`", to its description. */
+/** Maps a part of a table, such as "index `by_name`", or the name of a stored object, to its description. */
 export type Definition = ReadonlyMap<string, string>;
 
 type Part = Readonly<{ kind: string; from: string; name: string; order: string; facts: string; schemaColumn?: string }>;
@@ -44,10 +45,12 @@ const PARTS: readonly Part[] = [
   },
   {
     kind: 'check',
-    from: 'TABLE_CONSTRAINTS JOIN information_schema.CHECK_CONSTRAINTS USING (CONSTRAINT_SCHEMA, CONSTRAINT_NAME)',
+    from: 'TABLE_CONSTRAINTS t',
     name: `IF(CONSTRAINT_TYPE = 'CHECK', CONSTRAINT_NAME, NULL)`,
     order: '0',
-    facts: 'CHECK_CLAUSE, ENFORCED',
+    // No index leads to a clause, so only a table that has checks should pay for the search.
+    facts: `IF(CONSTRAINT_TYPE = 'CHECK', (SELECT CHECK_CLAUSE FROM information_schema.CHECK_CONSTRAINTS c
+      WHERE c.CONSTRAINT_SCHEMA = t.CONSTRAINT_SCHEMA AND c.CONSTRAINT_NAME = t.CONSTRAINT_NAME), NULL), ENFORCED`,
   },
   {
     kind: 'partition',
@@ -90,39 +93,46 @@ export function definitionOf(rows: readonly Row[]): Map<string, string> {
 const normalised = (facts: string): string =>
   facts.replaceAll('utf8mb3', 'utf8').replaceAll(/\b_[a-z0-9]+(?=\\*')/g, '');
 
-/** The columns of each FULLTEXT index that MATCH can use, by the index's part name. */
-export function fulltextIndexes(rows: readonly Row[]): ReadonlyMap<string, readonly string[]> {
+/** The FULLTEXT indexes that MATCH can use. */
+export function fulltextIndexes(rows: readonly Row[]): readonly FulltextIndex[] {
   const indexes = new Map<string, string[]>();
   for (const { name, facts } of rows.filter(({ kind }) => kind === 'index')) {
     const [type, column, , , , visible] = JSON.parse(String(facts)) as readonly unknown[];
     if (type !== 'FULLTEXT' || visible !== 'YES') continue;
-    const part = `stopwords of index ${quoteName(String(name))}`;
-    indexes.set(part, [...(indexes.get(part) ?? []), String(column)]);
+    indexes.set(String(name), [...(indexes.get(String(name)) ?? []), String(column)]);
   }
-  return indexes;
+  return [...indexes].map(([name, columns]) => ({ name, columns }));
 }
 
-/** InnoDB's default stopwords. */
-const STOPWORDS =
-  'a about an are as at be by com de en for from how i in is it la of on or that the this to was what when where ' +
-  'who will with und www';
+/** MySQL 8.4 and 9.7 store a view with one of these in different words, and an upgrade does not rewrite it. */
+const REWORDED = /\b(?:exists|md5|sha1?)\(| (?:except|intersect) /;
+const FILLERS: ReadonlySet<string> = new Set(['and', 'false', 'is', 'not', 'null', 'where']);
 
-/**
- * Finds a row only if the index holds one of the default stopwords. MySQL does not show which stopwords an index was
- * built with, and it does not replicate the session variables that decide it.
- */
-export function stopwordProbeSql(schema: string, name: string, columns: readonly string[]): string {
-  return `SELECT /*+ MAX_EXECUTION_TIME(10000) */ 1 FROM ${fullName({ schema, name })}
-    WHERE MATCH (${columns.map(quoteName).join(', ')}) AGAINST ('${STOPWORDS}' IN BOOLEAN MODE) LIMIT 1`;
+/** Reduces such a view to the names, values and operators that it uses. 9.7 gives the argument of a hash an alias. */
+function evenedOut(facts: string): string {
+  if (!REWORDED.test(facts)) return facts;
+  const plain = facts.replaceAll(/ AS `(?:[^`]|``)*`(?=\))/g, '').replaceAll('sha1(', 'sha(');
+  return [...new Set(plain.match(/`[^`]*`|\w+|[^\s()]/g)).difference(FILLERS)].sort().join(' ');
+}
+
+/** Reads the rows of mysql.phxsql_describe, which come in any order. */
+export function objectsOf(rows: readonly Row[]): Definition {
+  const objects = [...Map.groupBy(rows, ({ name }) => String(name))].sort(([a], [b]) => (a < b ? -1 : 1));
+  const textOf = (own: readonly Row[]): string =>
+    own
+      .map(({ facts }) => evenedOut(normalised(String(facts))))
+      .sort()
+      .join();
+  return new Map(objects.map(([name, own]) => [name, textOf(own)]));
 }
 
 const NAMED_MAX = 5;
 
-/** Says how `theirs` differs from `right`. It names parts and not their values, which may be users' data. */
-export function definitionDifference(right: Definition, theirs: Definition): string {
+/** Names the parts in which `theirs` differs from `right`, and not their values, which may be users' data. */
+export function differingParts(right: Definition, theirs: Definition): string {
   const parts = [...new Set([...right.keys(), ...theirs.keys()])]
     .filter((part) => right.get(part) !== theirs.get(part))
     .map((part) => `${part}${!theirs.has(part) ? ' (missing)' : right.has(part) ? '' : ' (extra)'}`);
   const more = parts.length > NAMED_MAX ? ` and ${parts.length - NAMED_MAX} more` : '';
-  return `its definition differs: ${parts.slice(0, NAMED_MAX).join(', ')}${more}`;
+  return `${parts.slice(0, NAMED_MAX).join(', ')}${more}`;
 }

@@ -1,7 +1,11 @@
-/** Reads the tables of one node for `phxsql verify`. */
-import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
+/** Reads one node's data for a comparison, and keeps out of the way of DDL while it does. */
+import { type Connection, createConnection } from 'mysql2/promise';
+import { DESCRIBE_PROCEDURE } from '../../agent/mysqld/describe-procedure.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
+import { delay, unlessAborted } from '../../base/async.ts';
+import type { Subject } from '../../base/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
 import { mysqlTls } from '../status/mysql-tls.ts';
 import type { RowHash } from './compare.ts';
@@ -11,185 +15,412 @@ import {
   definitionOf,
   definitionValues,
   fulltextIndexes,
-  stopwordProbeSql,
+  objectsOf,
 } from './definition.ts';
-import { boundSql, checksumSql, type KeyRange, type KeyValue, rowsSql, type Table, tableOf } from './table.ts';
+import type { FulltextIndex } from './fulltext.ts';
+import {
+  boundSql,
+  checksumSql,
+  fullName,
+  type KeyRange,
+  type KeyValue,
+  rowsSql,
+  type Table,
+  tableOf,
+} from './table.ts';
 
 const CONNECT_MS_MAX = 5_000;
 const STATEMENT_MS_MAX = 60_000;
-/** A table without a usable key is read as one chunk, which can take this long. */
-const CHUNK_MS_MAX = 3_600_000;
+/** A statement that has held a table for this long is watched, at the same interval, for DDL that waits behind it. */
+const WATCH_MS = 100;
+const PROBE_MS_MAX = 50;
 const ER_ACCESS_DENIED = 1045;
+const ER_QUERY_TIMEOUT = 3024;
 
 /** These hold no data of users. */
-const SYSTEM_SCHEMAS = ['mysql', 'sys', 'information_schema', 'performance_schema'];
+const USER_TABLES = `information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE'
+  AND TABLE_SCHEMA NOT IN ('mysql', 'sys', 'information_schema', 'performance_schema')`;
+const THIS_TABLE = 'TABLE_SCHEMA = ? AND TABLE_NAME = ?';
+const EXECUTED_SQL = 'SELECT @@GLOBAL.gtid_executed AS gtids';
+/** Tables that changed longer ago than this are compared in their turn. */
+const RECENT_S = 3600;
 
 type Row = Readonly<Record<string, string | number | null>>;
+type SqlError = Partial<Readonly<{ errno: number; sqlState: string }>>;
 
-/** These errors mean that a table was altered or dropped after its definition was read. */
-const CHANGED: ReadonlySet<number> = new Set([1146, 1054, 1412, 1051, 1356]);
-export const isTableChange = (error: unknown): boolean =>
-  CHANGED.has((error as Partial<Readonly<{ errno: number }>>).errno ?? 0);
-/** These errors mean that the server does not know our SQL, so another attempt would not help. */
-const WRONG: ReadonlySet<number> = new Set([1064, 1305, 1046]);
-export const isWrongSql = (error: unknown): boolean =>
-  WRONG.has((error as Partial<Readonly<{ errno: number }>>).errno ?? 0);
-/** A full-text search ran out of its result cache (188) or of its time (3024). */
-const TOO_MANY_MATCHES: ReadonlySet<number> = new Set([188, 3024]);
+/**
+ * A statement has failed although its server works.
+ *
+ *   changed   the table was altered or dropped after the snapshot
+ *   locked    DDL or LOCK TABLES wanted the table, or had it
+ *   slow      the statement has reached its time limit
+ *   refused   any other error
+ *
+ * MySQL's own message is left out, because it may quote a key.
+ */
+export class Obstacle extends Error {
+  override readonly name = 'Obstacle';
+  readonly kind: 'changed' | 'locked' | 'slow' | 'refused';
+  readonly errno: number;
 
-/** A session as `phxsql_verify`. It sees the rows as they were when the snapshot was taken. */
+  constructor(node: number, errno: number, kind = OBSTACLES[errno] ?? 'refused') {
+    super(kind === 'locked' ? `DDL or a lock is in the way on node ${node}` : `MySQL error ${errno} on node ${node}`);
+    this.kind = kind;
+    this.errno = errno;
+  }
+}
+
+const OBSTACLES: Readonly<Record<number, Obstacle['kind']>> = {
+  ...Object.fromEntries([1146, 1054, 1412, 1051, 1049, 1356, 1176, 1191].map((errno) => [errno, 'changed' as const])),
+  1205: 'locked',
+  1213: 'locked',
+  188: 'slow', // A full-text search has used up its result cache.
+  [ER_QUERY_TIMEOUT]: 'slow',
+};
+/** The server is shutting down or going offline, or has ended the session. */
+const SESSION_ENDED: ReadonlySet<number> = new Set([1053, 1317, 1927, 3032, 3169, 4031]);
+
+/** `changedMsAgo` is null, and `bytes` is 0, unless the table was written or created in the last hour. */
+export type ListedTable = Subject & Readonly<{ changedMsAgo: number | null; bytes: number }>;
+
+export type ReaderOptions = Readonly<{
+  security: Security;
+  clock: Clock;
+  /** The time limit of a statement that reads a table. */
+  chunkMs: number;
+}>;
+
+/** A session as `phxsql_verify`. It sees rows and definitions as they were when the snapshot was taken. */
 export class NodeReader {
   readonly node: number;
+  readonly #address: NodeAddress;
+  readonly #options: ReaderOptions;
   readonly #connection: Connection;
+  /** A second session, which watches and ends the first. It is opened when a statement first takes long. */
+  #watcher: Promise<Connection> | null = null;
+  #watch: AbortController | null = null;
+  #gaveWay = false;
+  readonly #closed = new AbortController();
+  #running = 0;
+  #series = '';
+  #busyMs = 0;
+  #roundTripMs = Number.POSITIVE_INFINITY;
 
-  private constructor(node: number, connection: Connection) {
-    this.node = node;
+  private constructor(address: NodeAddress, options: ReaderOptions, connection: Connection) {
+    this.node = address.id;
+    this.#address = address;
+    this.#options = options;
     this.#connection = connection;
-    // A lost connection makes the next statement fail.
-    (connection as unknown as NodeJS.EventEmitter).on('error', () => {});
+    (connection as unknown as NodeJS.EventEmitter).on('error', () => this.close());
   }
 
   /** @throws PhxError UNAVAILABLE, MYSQL_AUTH */
-  static async open({ id, host, mysql }: NodeAddress, security: Security): Promise<NodeReader> {
-    const { clusterSecret, tls } = security;
+  static async open(address: NodeAddress, options: ReaderOptions): Promise<NodeReader> {
+    let reader: NodeReader | undefined;
     try {
-      const connection = await createConnection({
-        host,
-        port: mysql,
-        connectTimeout: CONNECT_MS_MAX,
-        user: INTERNAL_ACCOUNTS.verify,
-        password: internalPassword(clusterSecret, 'verify'),
-        dateStrings: true,
-        supportBigNumbers: true,
-        bigNumberStrings: true,
-        ...(tls?.mysql == null ? {} : mysqlTls(tls, host, mysql)),
-      });
-      const reader = new NodeReader(id, connection);
-      await reader.#run(
-        `SET SESSION time_zone = '+00:00', sql_mode = '', lock_wait_timeout = 5, net_write_timeout = 600`,
-      );
-      await reader.#run('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ');
-      await reader.#requireAccess();
+      reader = new NodeReader(address, options, await logIn(address, options.security));
+      // With wait_timeout, the server closes the snapshot of a caller that has frozen.
+      const [, , [row] = []] = await reader.#run([
+        `SET SESSION time_zone = '+00:00', sql_mode = '', autocommit = 1, lock_wait_timeout = 5, max_execution_time = 0,
+           sql_select_limit = 18446744073709551615, sql_big_selects = 1, information_schema_stats_expiry = 0,
+           net_write_timeout = 600, wait_timeout = ${Math.ceil(options.chunkMs / 1000) + 30}`,
+        'SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ',
+        `SELECT SUBSTRING_INDEX(@@version, '.', 2) AS series`,
+      ]);
+      reader.#series = String(row?.['series']);
+      await reader.requireAccess();
       return reader;
     } catch (error) {
-      const reason = reasonOf(error);
-      if ((error as Partial<Readonly<{ errno: number }>>).errno === ER_ACCESS_DENIED) {
-        throw new PhxError('MYSQL_AUTH', `read node ${id}: ${reason}`, {
+      reader?.close();
+      const { id, host, mysql } = address;
+      if ((error as SqlError).errno === ER_ACCESS_DENIED) {
+        throw new PhxError('MYSQL_AUTH', `read node ${id}: ${reasonOf(error)}`, {
           hint: 'If the account phxsql_verify is missing, run `phxsql switchover`. The next master creates it.',
         });
       }
-      throw new PhxError('UNAVAILABLE', `read node ${id} at ${host}:${mysql}: ${reason}`);
+      throw new PhxError('UNAVAILABLE', `read node ${id} at ${host}:${mysql}: ${reasonOf(error)}`);
     }
   }
 
+  get isOpen(): boolean {
+    return !this.#closed.signal.aborted;
+  }
+
+  /** The release series of its MySQL, such as 8.4. */
+  get series(): string {
+    return this.#series;
+  }
+
   /**
-   * Where the account has a wildcard grant, it sees no table while partial_revokes is ON. That must not pass for a
-   * node without tables.
+   * How long the server has worked on this session's statements. One thread runs a statement, so it cannot have used
+   * more processor time than that.
    */
-  async #requireAccess(): Promise<void> {
-    const [row] = await this.#run(`SELECT @@GLOBAL.partial_revokes AND NOT EXISTS
-      (SELECT 1 FROM information_schema.USER_PRIVILEGES WHERE PRIVILEGE_TYPE = 'SELECT') AS blind`);
-    if (Number(row?.['blind']) !== 1) return;
-    this.destroy();
-    throw new Error('partial_revokes is still ON on that node; run phxsql status to see why');
+  get busyMs(): number {
+    return this.#busyMs;
+  }
+
+  /**
+   * The account sees no table while its grants are damaged, or while partial_revokes is ON and it has a wildcard grant.
+   * That must not pass for a node without tables.
+   * @throws PhxError UNAVAILABLE
+   */
+  async requireAccess(): Promise<void> {
+    const own = `PRIVILEGE_TYPE = 'SELECT' AND GRANTEE = '''${INTERNAL_ACCOUNTS.verify}''@''%'''`;
+    const [[row] = []] = await this.#run([
+      `SELECT EXISTS (SELECT 1 FROM information_schema.USER_PRIVILEGES WHERE ${own}) OR NOT @@GLOBAL.partial_revokes
+         AND EXISTS (SELECT 1 FROM information_schema.SCHEMA_PRIVILEGES WHERE ${own} AND TABLE_SCHEMA = '%') AS sees`,
+    ]);
+    if (Number(row?.['sees']) === 1) return;
+    this.close();
+    throw new PhxError(
+      'UNAVAILABLE',
+      `${INTERNAL_ACCOUNTS.verify} lacks its grants on node ${this.node}, or partial_revokes is still ON there; run phxsql status to see why`,
+    );
   }
 
   async executed(): Promise<string> {
-    const [row] = await this.#run('SELECT @@GLOBAL.gtid_executed AS gtids');
-    return String(row?.['gtids'] ?? '').replaceAll('\n', '');
+    return gtidsIn(await this.#run([EXECUTED_SQL]));
   }
 
-  /** Rolling back to the savepoint after each chunk releases the metadata locks that would block an ALTER. */
-  async snapshot(): Promise<void> {
-    await this.#run('START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY');
-    await this.#run('SAVEPOINT chunk');
+  /**
+   * Opens a snapshot, and returns what the server had executed just afterwards. A snapshot does not hide a later RENAME
+   * or a dropped partition. So `pinned` is locked against DDL at once, until the first statement that reads a table.
+   */
+  async snapshot(pinned: Subject | null = null): Promise<string> {
+    const begin = ['START TRANSACTION WITH CONSISTENT SNAPSHOT, READ ONLY', 'SAVEPOINT chunk'];
+    if (pinned === null) return gtidsIn(await this.#run([...begin, EXECUTED_SQL]));
+    this.#beginWatch(pinned);
+    return gtidsIn(await this.#run([...begin, `SELECT 1 FROM ${fullName(pinned)} LIMIT 0`, EXECUTED_SQL]));
   }
 
+  /** Closes the snapshot. If a statement still runs because another node's has failed, it ends the session. */
   async leave(): Promise<void> {
-    await this.#run('ROLLBACK');
+    this.#endWatch();
+    if (this.#running > 0) await this.#kill();
+    else if (this.isOpen) await this.#run(['ROLLBACK']).catch(() => this.close());
   }
 
-  /** The schema and the name of each table of users. */
-  async tables(): Promise<readonly (readonly [string, string])[]> {
-    const rows = await this.#run(
-      `SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t FROM information_schema.TABLES WHERE TABLE_TYPE = 'BASE TABLE'
-        AND TABLE_SCHEMA NOT IN (${SYSTEM_SCHEMAS.map((name) => `'${name}'`).join(', ')})`,
-    );
-    return rows.map((row) => [String(row['s']), String(row['t'])] as const);
+  /** The tables of users. */
+  async tables(): Promise<readonly Subject[]> {
+    const [rows = []] = await this.#run([`SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t FROM ${USER_TABLES}`]);
+    return rows.map((row) => ({ schema: String(row['s']), name: String(row['t']) }));
+  }
+
+  /** The same with what InnoDB remembers of their last change, which takes ten times as long. */
+  async tablesWithChanges(): Promise<readonly ListedTable[]> {
+    const age = 'TIMESTAMPDIFF(SECOND, COALESCE(UPDATE_TIME, CREATE_TIME), NOW())';
+    const [rows = []] = await this.#run([
+      `SELECT TABLE_SCHEMA AS s, TABLE_NAME AS t, IF(${age} < ${RECENT_S}, CONCAT(${age}, ' ', DATA_LENGTH), NULL) AS recent
+         FROM ${USER_TABLES}`,
+    ]);
+    return rows.map(({ s, t, recent }) => {
+      const [seconds, bytes = 0] = recent === null ? [] : String(recent).split(' ').map(Number);
+      // The times are whole seconds, so the change may be up to a second later than they say.
+      const changedMsAgo = seconds === undefined ? null : Math.max(0, seconds - 1) * 1000;
+      return { schema: String(s), name: String(t), changedMsAgo, bytes };
+    });
+  }
+
+  /** What the server has executed by now, and InnoDB's figures for a table. They are not part of the snapshot. */
+  async present({ schema, name }: Subject): Promise<Readonly<{ gtids: string; unchangedMs: number; bytes: number }>> {
+    const figures = `SELECT TIMESTAMPDIFF(SECOND, UPDATE_TIME, NOW()) AS age, DATA_LENGTH AS bytes
+      FROM information_schema.TABLES WHERE ${THIS_TABLE}`;
+    const results = await this.#run([figures, EXECUTED_SQL], [schema, name]);
+    const { age = null, bytes = 0 } = results[0]?.[0] ?? {};
+    const unchangedMs = age === null ? Number.POSITIVE_INFINITY : (Number(age) - 1) * 1000;
+    return { gtids: gtidsIn(results), unchangedMs, bytes: Number(bytes) };
   }
 
   /** Returns null if there is no such table. */
-  async table(schema: string, name: string): Promise<Table | null> {
-    const columns = await this.#run(
-      `SELECT COLUMN_NAME AS name, DATA_TYPE AS type, CHARACTER_SET_NAME AS charset, EXTRA LIKE 'VIRTUAL GENERATED%' AS computed
-         FROM information_schema.COLUMNS WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? ORDER BY ORDINAL_POSITION`,
-      [schema, name],
+  async table({ schema, name }: Subject): Promise<Table | null> {
+    const [columns = [], primary = []] = await this.#run(
+      [
+        `SELECT COLUMN_NAME AS name, DATA_TYPE AS type, CHARACTER_SET_NAME AS charset, EXTRA LIKE 'VIRTUAL GENERATED%' AS computed
+           FROM information_schema.COLUMNS JOIN (SELECT 1 FROM ${USER_TABLES} AND ${THIS_TABLE} LIMIT 1) AS base
+          WHERE ${THIS_TABLE} ORDER BY ORDINAL_POSITION`,
+        `SELECT COLUMN_NAME AS name, SUB_PART AS part FROM information_schema.STATISTICS
+          WHERE ${THIS_TABLE} AND INDEX_NAME = 'PRIMARY' ORDER BY SEQ_IN_INDEX`,
+      ],
+      [schema, name, schema, name, schema, name],
     );
     if (columns.length === 0) return null;
-    const primary = await this.#run(
-      `SELECT COLUMN_NAME AS name, SUB_PART AS part FROM information_schema.STATISTICS
-        WHERE TABLE_SCHEMA = ? AND TABLE_NAME = ? AND INDEX_NAME = 'PRIMARY' ORDER BY SEQ_IN_INDEX`,
-      [schema, name],
-    );
     return tableOf(
       schema,
       name,
       columns.map((row) => ({
         name: String(row['name']),
         type: String(row['type']).toLowerCase(),
-        charset: row['charset'] === null ? null : String(row['charset']),
+        charset: row['charset'] === null ? null : String(row['charset']).replace('utf8mb3', 'utf8'),
         virtual: Number(row['computed']) === 1,
       })),
       primary.map((row) => ({ name: String(row['name']), part: row['part'] === null ? null : Number(row['part']) })),
     );
   }
 
-  async definition(schema: string, name: string): Promise<Definition> {
-    const rows = await this.#run(DEFINITION_SQL, definitionValues(schema, name));
-    const parts = definitionOf(rows);
-    for (const [part, columns] of fulltextIndexes(rows)) {
-      const indexed = await this.#chunk(stopwordProbeSql(schema, name, columns)).then(
-        (found) => found.length > 0,
-        (error: unknown) => {
-          if (TOO_MANY_MATCHES.has((error as Partial<Readonly<{ errno: number }>>).errno ?? 0)) return true;
-          throw error;
-        },
-      );
-      parts.set(part, indexed ? 'indexed' : 'not indexed');
-    }
-    return parts;
+  async definition({
+    schema,
+    name,
+  }: Subject): Promise<Readonly<{ parts: Definition; fulltext: readonly FulltextIndex[] }>> {
+    const [rows = []] = await this.#run([DEFINITION_SQL], definitionValues(schema, name));
+    return { parts: definitionOf(rows), fulltext: fulltextIndexes(rows) };
+  }
+
+  /** The objects of one of OBJECT_KINDS. */
+  async objects(kind: string): Promise<Definition> {
+    const [rows = []] = await this.#run([`CALL mysql.${DESCRIBE_PROCEDURE}(?)`, 'ROLLBACK TO SAVEPOINT chunk'], [kind]);
+    return objectsOf(rows);
   }
 
   /** The key of the last of the `rows` rows that follow `after`, or null if fewer are left. */
   async bound(table: Table, after: KeyValue | null, rows: number): Promise<KeyValue | null> {
-    const [row] = await this.#chunk(boundSql(table, after, rows));
+    const [[row] = []] = await this.read(table, [boundSql(table, after, rows)]);
     return row === undefined ? null : keyOf(table, row);
   }
 
   async checksum(table: Table, range: KeyRange): Promise<Readonly<{ rows: number; text: string }>> {
-    const [row] = await this.#chunk(checksumSql(table, range));
+    const [[row] = []] = await this.read(table, [checksumSql(table, range)]);
     return { rows: Number(row?.['n']), text: `${row?.['n']}:${row?.['sum']}` };
   }
 
   async rows(table: Table, range: KeyRange): Promise<readonly RowHash[]> {
-    const rows = await this.#chunk(rowsSql(table, range));
+    const [rows = []] = await this.read(table, [rowsSql(table, range)]);
     return rows.map((row) => ({ key: keyOf(table, row), hash: String(row['hash']) }));
   }
 
-  destroy(): void {
-    this.#connection.destroy();
+  /** Runs statements that read `table`. Rolling back to the savepoint releases the lock that would block an ALTER. */
+  async read(table: Subject, statements: readonly string[]): Promise<readonly (readonly Row[])[]> {
+    const { chunkMs } = this.#options;
+    const limited = statements.map((sql) => sql.replace(/^SELECT /, `SELECT /*+ MAX_EXECUTION_TIME(${chunkMs}) */ `));
+    this.#beginWatch(table);
+    try {
+      const results = await this.#run([...limited, 'ROLLBACK TO SAVEPOINT chunk'], [], chunkMs + STATEMENT_MS_MAX);
+      return results.slice(0, -1);
+    } finally {
+      this.#endWatch();
+    }
   }
 
-  async #chunk(sql: string): Promise<readonly Row[]> {
-    const rows = await this.#run(sql, [], CHUNK_MS_MAX);
-    await this.#run('ROLLBACK TO SAVEPOINT chunk');
-    return rows;
+  close(): void {
+    if (!this.isOpen) return;
+    this.#endWatch();
+    // A session that says goodbye does not count as an aborted client.
+    const end = (connection: Connection): unknown => connection.end().catch(() => connection.destroy());
+    if (this.#running === 0) end(this.#connection);
+    else this.#connection.destroy();
+    this.#closed.abort();
+    this.#watcher?.then(end, () => {});
+    this.#watcher = null;
   }
 
-  async #run(sql: string, values: readonly string[] = [], timeout = STATEMENT_MS_MAX): Promise<readonly Row[]> {
-    const [rows] = await this.#connection.query<RowDataPacket[]>({ sql, values: [...values], timeout });
-    return Array.isArray(rows) ? (rows as readonly Row[]) : [];
+  /**
+   * DDL that waits for our lock makes every later statement on the table wait too. So a probe that gets no answer shows
+   * it, without any privilege. On a busy machine one probe may be late for no reason.
+   */
+  #beginWatch(table: Subject): void {
+    if (this.#watch !== null) return;
+    this.#watch = new AbortController();
+    const { signal } = this.#watch;
+    const sql = `SELECT /*+ MAX_EXECUTION_TIME(${PROBE_MS_MAX}) */ 1 FROM ${fullName(table)} LIMIT 0`;
+    const isBlocked = (): Promise<boolean> =>
+      this.#onWatcher(sql).then(
+        () => false,
+        ({ errno }: SqlError) => errno === ER_QUERY_TIMEOUT,
+      );
+    const watch = async (): Promise<void> => {
+      do await delay(this.#options.clock, WATCH_MS, signal);
+      while (!((await isBlocked()) && (await isBlocked())));
+      if (signal.aborted) return;
+      this.#gaveWay = true;
+      await this.#kill();
+    };
+    watch().catch(() => {});
+  }
+
+  #endWatch(): void {
+    this.#watch?.abort();
+    this.#watch = null;
+  }
+
+  /** Closing the connection is not enough, because the server would run the statement to its end. */
+  async #kill(): Promise<void> {
+    if (this.isOpen) await this.#onWatcher(`KILL ${this.#connection.threadId}`).catch(() => {});
+    this.close();
+  }
+
+  async #onWatcher(sql: string): Promise<void> {
+    if (!this.isOpen) throw new PhxError('CANCELLED', 'the session has ended');
+    this.#watcher ??= logIn(this.#address, this.#options.security);
+    const watcher = this.#watcher;
+    try {
+      await (await watcher).query({ sql, timeout: CONNECT_MS_MAX });
+    } catch (error) {
+      if (isAnswer(error)) throw error;
+      if (this.#watcher === watcher) this.#watcher = null;
+      watcher.then(
+        (connection) => connection.destroy(),
+        () => {},
+      );
+      throw error;
+    }
+  }
+
+  /** Runs the statements in one round trip. @throws Obstacle, or PhxError UNAVAILABLE if the session is lost */
+  async #run(
+    statements: readonly string[],
+    values: readonly string[] = [],
+    timeout = STATEMENT_MS_MAX,
+  ): Promise<readonly (readonly Row[])[]> {
+    const { clock } = this.#options;
+    const began = clock.now();
+    this.#running += 1;
+    try {
+      const sql = statements.join(';\n');
+      // mysql2 never answers a statement whose connection was destroyed meanwhile.
+      const answer = this.#connection.query({ sql, values: [...values], timeout });
+      const [result] = await unlessAborted(this.#closed.signal, 'the session has ended', answer);
+      const results = (statements.length === 1 ? [result] : result) as readonly unknown[];
+      this.#roundTripMs = Math.min(this.#roundTripMs, clock.now() - began);
+      return results.map((each) => (Array.isArray(each) ? (each as Row[]) : []));
+    } catch (error) {
+      if (this.#gaveWay) throw new Obstacle(this.node, 0, 'locked');
+      if (isAnswer(error)) throw new Obstacle(this.node, error.errno);
+      this.close();
+      throw new PhxError('UNAVAILABLE', `read node ${this.node}: ${reasonOf(error)}`);
+    } finally {
+      this.#running -= 1;
+      this.#busyMs += Math.max(0, clock.now() - began - this.#roundTripMs);
+    }
   }
 }
+
+/** The server has refused a statement, and the session lives on. */
+function isAnswer(error: unknown): error is Readonly<{ errno: number }> {
+  const { errno, sqlState } = error as SqlError;
+  return errno !== undefined && sqlState !== undefined && !SESSION_ENDED.has(errno);
+}
+
+async function logIn({ host, mysql }: NodeAddress, { clusterSecret, tls }: Security): Promise<Connection> {
+  const connection = await createConnection({
+    host,
+    port: mysql,
+    connectTimeout: CONNECT_MS_MAX,
+    user: INTERNAL_ACCOUNTS.verify,
+    password: internalPassword(clusterSecret, 'verify'),
+    multipleStatements: true,
+    dateStrings: true,
+    supportBigNumbers: true,
+    bigNumberStrings: true,
+    // Nothing is prepared, and nobody reads the stack trace that mysql2 would capture for each statement.
+    maxPreparedStatements: 1,
+    trace: false,
+    ...(tls?.mysql == null ? {} : mysqlTls(tls, host, mysql)),
+  });
+  // A lost connection makes the next statement fail.
+  (connection as unknown as NodeJS.EventEmitter).on('error', () => {});
+  return connection;
+}
+
+const gtidsIn = (results: readonly (readonly Row[])[]): string =>
+  String(results.at(-1)?.[0]?.['gtids'] ?? '').replaceAll('\n', '');
 
 const keyOf = ({ key }: Table, row: Row): KeyValue => key.map((_, i) => String(row[`k${i}`]));

@@ -27,7 +27,7 @@ const schema = z.object({
   /** The value of --table, or '' for all tables. */
   only: z.string(),
   began: z.string(),
-  /** The tables that have been compared. */
+  /** The tables, and the kinds of stored object, that have been compared. */
   done: z.array(z.string()),
   /** The table in progress, and the key up to which it has been compared. */
   current: z.object({ table: z.string(), after: key }).nullable(),

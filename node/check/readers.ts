@@ -1,140 +1,220 @@
-/** Finds the nodes that `phxsql verify` can compare, and connects to them. */
-import { delay } from '../../base/async.ts';
+/** Finds the nodes that can be compared, keeps a session on each, and opens snapshots on them. */
 import type { NodeId } from '../../base/brands.ts';
-import { PhxError } from '../../base/errors.ts';
+import type { Subject } from '../../base/check-state.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import { rpcAddress, type Security } from '../../base/topology.ts';
+import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
+import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
-import { nodesOf } from '../../proto/member-nodes.ts';
+import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
+import { membersIn } from '../status/status.ts';
 import type { Collected, StatusCollector, StatusSource } from '../status/status-collector.ts';
 import { NodeReader } from './node-reader.ts';
-import type { Held } from './snapshot.ts';
+import { type HoldLimits, type Holds, takeSnapshots } from './snapshot.ts';
 
 /** A status request can take this long on a busy machine. */
 const LOOK_MS = 3_000;
 const LAG_MS_MAX = 1_000;
-/** A node that is down or far behind is waited for this long, once. Then the others are compared without it. */
-const WAIT_MS_MAX = 60_000;
-const AGAIN_MS = 500;
 
-export type Opened = Readonly<{ master: Held; replicas: readonly Held[]; leftOut: ReadonlyMap<number, string> }>;
+export type Limits = HoldLimits &
+  Readonly<{
+    /** The time limit of a statement that reads a table. */
+    chunkMs: number;
+    /** A node that is down, behind or hard to hold is waited for this long. Then the others are compared without it. */
+    patienceMs: number;
+    /** Whether nodes of an older build take part. Only an administrator may hold them. */
+    withOlderBuilds: boolean;
+  }>;
+
+/** The limits of `phxsql verify`, which may run far from the master and reads a table without a key in one piece. */
+export const COMMAND_LIMITS: Limits = {
+  masterMs: 800,
+  replicaMs: 12_000,
+  chunkMs: 3_600_000,
+  patienceMs: 60_000,
+  withOlderBuilds: true,
+};
+
+/** The sessions on the nodes that take part, with the master's first, and the reason for each node that does not. */
+export type Opened = Readonly<{
+  epoch: number;
+  readers: readonly [NodeReader, ...NodeReader[]];
+  leftOut: ReadonlyMap<number, string>;
+}>;
+
+/** All readers see the data after `gtids`. `beganAt` is a moment before any of them opened its snapshot. */
+export type Snapshot = Opened & Readonly<{ gtids: GtidSet; beganAt: number; masterHeldMs: number }>;
+
 type Client = ReturnType<typeof createBinlogsvrClient>;
 
-/** Holds a connection to each healthy node that has a MySQL. */
 export class Readers implements AsyncDisposable {
-  readonly #source: StatusSource;
-  readonly #collector: StatusCollector;
+  readonly #security: Security;
+  readonly #collector: Pick<StatusCollector, 'ask'>;
   readonly #clock: Clock;
+  readonly #limits: () => Limits;
   readonly #clients = new Map<string, Client>();
-  /** The nodes that have been waited for in vain. */
-  readonly #givenUp = new Set<number>();
-  #open: readonly NodeReader[] = [];
+  readonly #sessions = new Map<number, Holds & Readonly<{ reader: NodeReader; chunkMs: number }>>();
+  /** Since when each node has taken part in no snapshot although it should. */
+  readonly #absentSince = new Map<number, number>();
+  /** The work of each node's earlier sessions. */
+  readonly #earlierMs = new Map<number, number>();
 
-  constructor(source: StatusSource, collector: StatusCollector, clock: Clock) {
-    this.#source = source;
+  constructor(
+    { security }: Pick<StatusSource, 'security'>,
+    collector: Pick<StatusCollector, 'ask'>,
+    clock: Clock,
+    limits = (): Limits => COMMAND_LIMITS,
+  ) {
+    this.#security = security;
     this.#collector = collector;
     this.#clock = clock;
+    this.#limits = limits;
   }
 
-  /** Opens new connections. @throws PhxError NO_MASTER, MYSQL_DOWN, UNAVAILABLE, MYSQL_AUTH */
-  async open(): Promise<Opened> {
-    this.close();
-    const until = this.#clock.now() + WAIT_MS_MAX;
-    for (;;) {
-      const { nodes, replies } = await this.#collector.ask(LOOK_MS);
-      const faults = faultsOf({ nodes, replies });
-      const master = masterOf(replies);
-      const well = nodes.filter(({ id }) => faults.get(id) === '');
-      const waits = [...faults].filter(([id, fault]) => fault !== '' && !this.#givenUp.has(id));
-      const over = this.#clock.now() > until;
-      if (over) for (const [id] of waits) this.#givenUp.add(id);
-      if (master !== null && faults.get(master) === '' && (waits.length === 0 || over) && well.length > 1) {
-        const readers: NodeReader[] = [];
-        this.#open = readers;
-        const held: Held[] = [];
-        for (const node of well) {
-          const reader = await NodeReader.open(node, this.#source.security);
-          readers.push(reader);
-          held.push({ reader, client: this.#clientOf(rpcAddress(node), this.#source.security, node.id) });
-        }
-        return {
-          master: held.find(({ reader }) => reader.node === master) as Held,
-          replicas: held.filter(({ reader }) => reader.node !== master),
-          leftOut: new Map([...faults].filter(([, fault]) => fault !== '')),
-        };
-      }
-      if (over) {
-        const all = [...faults].map(([id, fault]) => `node ${id} ${fault || 'is healthy'}`).join('; ');
-        throw new PhxError(
-          master === null ? 'NO_MASTER' : 'MYSQL_DOWN',
-          `verify: ${master === null ? 'no master' : 'nothing to compare with'}: ${all}`,
-          {
-            hint: 'Run `phxsql status` to see what each node waits for. Verify resumes when you run it again.',
+  /** How long each node's mysqld has worked for these readers. */
+  get busyMs(): ReadonlyMap<number, number> {
+    const total = new Map(this.#earlierMs);
+    for (const [node, { reader }] of this.#sessions) total.set(node, (total.get(node) ?? 0) + reader.busyMs);
+    return total;
+  }
+
+  look(): Promise<Collected> {
+    return this.#collector.ask(LOOK_MS);
+  }
+
+  /** @throws PhxError BUSY while a node is waited for; NO_MASTER, MYSQL_DOWN, UNAVAILABLE, MYSQL_AUTH */
+  async open({ nodes, replies }: Collected): Promise<Opened> {
+    const statuses = new Map(
+      [...replies].flatMap(([id, reply]) => ('status' in reply ? [[id, reply.status] as const] : [])),
+    );
+    const [newest] = [...statuses.values()].map(({ view }) => view).sort((a, b) => b.epoch - a.epoch);
+    const master = newest?.open ? newest.master : 0;
+    const faults = new Map<number, string>();
+    await Promise.all(
+      withData({ nodes, replies }).map(async (node) => {
+        const reply = replies.get(node.id) ?? { error: 'not asked' };
+        const fault = 'error' in reply ? `does not answer (${reply.error})` : this.#faultOf(reply.status);
+        if (fault !== '') return faults.set(node.id, fault);
+        return this.#connect(node, !statuses.get(node.id)?.check).then(
+          () => faults.set(node.id, ''),
+          (error: unknown) => {
+            if (node.id === master) throw error;
+            faults.set(node.id, `cannot be read (${reasonOf(error)})`);
           },
         );
-      }
-      await delay(this.#clock, AGAIN_MS);
+      }),
+    );
+    const leftOut = new Map([...faults].filter(([, fault]) => fault !== '').sort(([a], [b]) => a - b));
+    const well = [...faults.keys()].filter((id) => !leftOut.has(id)).sort((a, b) => a - b);
+    const all = [...leftOut].map(([id, fault]) => `node ${id} ${fault}`).join('; ') || 'only one node has data';
+    // Node 0 stands for the master while there is none.
+    this.#waitFor(master === 0 ? [0, ...leftOut.keys()] : [...leftOut.keys()], master === 0 ? 'no master' : all);
+    if (!well.includes(master) || well.length < 2) {
+      throw new PhxError(
+        master === 0 ? 'NO_MASTER' : 'MYSQL_DOWN',
+        master === 0 ? 'there is no master' : `there is nothing to compare: ${all}`,
+        { hint: 'Run `phxsql status` to see what each node waits for. Verify resumes when you run it again.' },
+      );
+    }
+    const readerOf = (id: number): NodeReader => this.#sessions.get(id)?.reader as NodeReader;
+    const replicas = well.filter((id) => id !== master).map(readerOf);
+    return { epoch: newest?.epoch ?? 0, readers: [readerOf(master), ...replicas], leftOut };
+  }
+
+  /**
+   * Runs `work` with a snapshot on every node, and closes the snapshots afterwards. `pinned` is a table that no DDL may
+   * change before it is read.
+   * @throws PhxError BUSY if this attempt has failed
+   */
+  async inSnapshot<T>(opened: Opened, pinned: Subject | null, work: (snapshot: Snapshot) => Promise<T>): Promise<T> {
+    const { epoch, readers } = opened;
+    const [master, ...replicas] = readers.map(({ node }) => this.#sessions.get(node) as Holds);
+    const beganAt = this.#clock.now();
+    try {
+      const options = { ...this.#limits(), epoch, clock: this.#clock, pinned };
+      const { gtids, masterHeldMs, missed } = await takeSnapshots(master as Holds, replicas, options);
+      const [first, ...others] = readers;
+      const present = others.filter(({ node }) => !missed.has(node));
+      for (const { node } of [{ node: 0 }, first, ...present]) this.#absentSince.delete(node);
+      const why = [...missed.values()].join('; ');
+      this.#waitFor([...missed.keys()], why);
+      if (present.length === 0) throw new PhxError('UNAVAILABLE', why);
+      const absent = [...missed].map(([node, reason]) => [node, `got no snapshot (${reason})`] as const);
+      const leftOut = new Map([...opened.leftOut, ...absent]);
+      return await work({ epoch, readers: [first, ...present], leftOut, gtids, beganAt, masterHeldMs });
+    } catch (error) {
+      // A hold that was refused, or a master that has changed, is no reason to give up.
+      const isOver = error instanceof PhxError && error.code === 'WRONG_EPOCH';
+      throw isOver ? new PhxError('BUSY', reasonOf(error)) : error;
+    } finally {
+      await Promise.all(readers.map((reader) => reader.leave()));
     }
   }
 
   /** Writes an event into the journals of those of `nodes` that answer. */
   async note(nodes: readonly number[], text: string, facts: Readonly<Record<string, unknown>>): Promise<void> {
-    const { replies } = await this.#collector.ask(LOOK_MS);
-    const known = nodesOf(membersOf(replies), this.#source.nodes).filter(({ id }) => nodes.includes(id));
     await Promise.allSettled(
-      known.map((node) =>
-        this.#clientOf(rpcAddress(node), this.#source.security, node.id).noteVerify(text, facts, LOOK_MS),
-      ),
+      (await this.look()).nodes
+        .filter(({ id }) => nodes.includes(id))
+        .map((node) => this.#clientOf(node).noteVerify(text, facts, LOOK_MS)),
     );
   }
 
-  close(): void {
-    for (const reader of this.#open) reader.destroy();
-    this.#open = [];
+  /** Ends the sessions, and the statements that still run in them. */
+  async close(): Promise<void> {
+    await Promise.all([...this.#sessions.keys()].map((node) => this.#disconnect(node)));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.close();
+    await this.close();
     await Promise.all([...this.#clients.values()].map((client) => client[Symbol.asyncDispose]()));
   }
 
-  #clientOf(address: string, security: Security, node: NodeId): Client {
-    const name = `${node} ${address}`;
-    const client = this.#clients.get(name) ?? createBinlogsvrClient(address, security, node);
+  /** @throws PhxError BUSY unless all of `absent` have been waited for long enough */
+  #waitFor(absent: readonly number[], why: string): void {
+    const now = this.#clock.now();
+    for (const node of absent) if (!this.#absentSince.has(node)) this.#absentSince.set(node, now);
+    const isAwaited = (node: number): boolean => now - (this.#absentSince.get(node) ?? now) < this.#limits().patienceMs;
+    if (absent.some(isAwaited)) throw new PhxError('BUSY', why);
+  }
+
+  /** The reason why a node cannot be compared now, or '' if it can. */
+  #faultOf({ view: { agent, agentAlive }, lagMs, check }: NodeStatus): string {
+    if (!check && !this.#limits().withOlderBuilds) return 'runs an older build';
+    const serves = agent !== null && agentAlive && (agent.servingReads || agent.servingWrites);
+    if (!serves) return `does not serve (${agent?.role ?? 'no agent'})`;
+    return lagMs > LAG_MS_MAX ? `is ${Math.round(lagMs)} ms behind` : '';
+  }
+
+  async #connect(node: NodeAddress, isOlder: boolean): Promise<void> {
+    const { chunkMs } = this.#limits();
+    const session = this.#sessions.get(node.id);
+    if (session?.reader.isOpen && session.chunkMs === chunkMs) return;
+    await this.#disconnect(node.id);
+    const reader = await NodeReader.open(node, { security: this.#security, clock: this.#clock, chunkMs });
+    this.#sessions.set(node.id, { reader, client: this.#clientOf(node), isOlder, chunkMs });
+  }
+
+  async #disconnect(node: number): Promise<void> {
+    const reader = this.#sessions.get(node)?.reader;
+    if (reader === undefined) return;
+    this.#sessions.delete(node);
+    this.#earlierMs.set(node, (this.#earlierMs.get(node) ?? 0) + reader.busyMs);
+    await reader.leave();
+    reader.close();
+  }
+
+  #clientOf(node: NodeAddress): Client {
+    const name = `${node.id} ${rpcAddress(node)}`;
+    const client = this.#clients.get(name) ?? createBinlogsvrClient(rpcAddress(node), this.#security, node.id);
     this.#clients.set(name, client);
     return client;
   }
 }
 
-const statusesOf = (replies: Collected['replies']) =>
-  [...replies.values()].flatMap((reply) => ('status' in reply ? [reply.status] : []));
-
-function membersOf(replies: Collected['replies']) {
-  const newest = statusesOf(replies).sort((a, b) => (b.configVersion ?? 0) - (a.configVersion ?? 0))[0];
-  return newest?.members ?? [];
-}
-
-function masterOf(replies: Collected['replies']): number | null {
-  const newest = statusesOf(replies).sort((a, b) => b.view.epoch - a.view.epoch)[0]?.view;
-  return newest === undefined || !newest.open || newest.master === 0 ? null : newest.master;
-}
-
-/** The reason why each node cannot be compared now, or '' if it can. Witnesses have no data and are left out. */
-function faultsOf({ nodes, replies }: Collected): ReadonlyMap<number, string> {
-  const witnesses = new Set(membersOf(replies).flatMap(({ node, kind }) => (kind === 'witness' ? [node] : [])));
-  const faults = new Map<number, string>();
-  for (const { id } of nodes) {
-    if (witnesses.has(id)) continue;
-    const reply = replies.get(id);
-    if (reply === undefined || 'error' in reply) {
-      faults.set(id, `does not answer (${reply?.error ?? 'not asked'})`);
-      continue;
-    }
-    const { view, lagMs } = reply.status;
-    const { agent } = view;
-    const serves = agent !== null && view.agentAlive && (agent.servingReads || agent.servingWrites);
-    if (!serves) faults.set(id, `does not serve (${agent?.role ?? 'no agent'})`);
-    else faults.set(id, lagMs > LAG_MS_MAX ? `is ${Math.round(lagMs)} ms behind` : '');
-  }
-  return faults;
+/** The members that have a MySQL. */
+export function withData({ nodes, replies }: Collected): readonly NodeAddress[] {
+  const members = membersIn(replies);
+  const hasData = (id: NodeId): boolean => members.some(({ node, kind }) => node === id && kind !== 'witness');
+  return members.length === 0 ? nodes : nodes.filter(({ id }) => hasData(id));
 }

@@ -5,20 +5,21 @@ import type { Difference } from './progress.ts';
 /**
  * Removing the data directory is not enough: the node might replay the log, and with it the cause of the difference.
  */
-export const remedy = (node: number | 'N'): string =>
-  `run phxsql node restart ${node} --new-data on its host, which sets its data aside and clones another node's; then run phxsql maintenance off ${node}`;
+export const remedy = ({ node, master }: Pick<Difference, 'node' | 'master'>): string =>
+  `run phxsql repair ${node} --from ${master}, which sets its data aside and clones node ${master}; then run phxsql maintenance off ${node}`;
 
 /** Returns one line for each thing to do. */
 export function remedies(differences: readonly Difference[]): readonly string[] {
   const [disputed] = differences.filter(isDisputed);
-  const wrong = new Set(differences.filter((each) => !isDisputed(each)).map(({ node }) => node));
-  const lines = [...wrong].map((node) => `node ${node}: ${remedy(node)}`);
+  const wrong = new Map(differences.filter((each) => !isDisputed(each)).map((each) => [each.node, each]));
+  const lines = [...wrong].map(([node, difference]) => `node ${node}: ${remedy(difference)}`);
   if (disputed === undefined) return lines;
+  const { master, right } = disputed;
   return [
     ...lines,
-    `node ${disputed.master}, the master, differs from nodes ${disputed.right.join(', ')}. No node was taken out of service, because ` +
+    `node ${master}, the master, differs from nodes ${right.join(', ')}. No node was taken out of service, because ` +
       "the replicas may all have gone wrong in the same way, and clients wrote and read the master's data. Compare what differs through a read-write port " +
-      "and the replicas' read-only ports. Then run phxsql maintenance on N for each node that is wrong. When all of them are in maintenance, repair one after " +
-      `the other: ${remedy('N')}`,
+      `and the replicas' read-only ports. Then run phxsql repair ${right.join(' ')} --from ${master} if the master is right, ` +
+      `or phxsql repair ${master} --from ${right[0]} if it is wrong`,
   ];
 }

@@ -1,39 +1,36 @@
 /** The main loop of `phxsql verify`. */
+import { OBJECT_KINDS } from '../../agent/mysqld/describe-procedure.ts';
 import { delay } from '../../base/async.ts';
+import { type Subject, subjectText } from '../../base/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
-import { isDisputed, judge, rowDifference } from './compare.ts';
-import { type Definition, definitionDifference } from './definition.ts';
-import { isTableChange, isWrongSql, type NodeReader } from './node-reader.ts';
+import { isDisputed, judge } from './compare.ts';
+import { Comparison, type Mismatch } from './comparison.ts';
+import { Obstacle } from './node-reader.ts';
 import type { Difference, Progress, ProgressFile } from './progress.ts';
-import type { Opened, Readers } from './readers.ts';
-import { takeSnapshots } from './snapshot.ts';
-import { type KeyRange, type KeyValue, keyText, signatureOf, type Table } from './table.ts';
+import type { Opened, Readers, Snapshot } from './readers.ts';
 
 /** A snapshot is renewed after this time, because it keeps InnoDB from purging old row versions. */
 const SNAPSHOT_MS_MAX = 10_000;
-/** The size of a chunk is adjusted so that reading it takes about this long. */
-const CHUNK_MS = 100;
-const CHUNK_ROWS_FIRST = 1_000;
-const CHUNK_ROWS_MIN = 50;
-const CHUNK_ROWS_MAX = 20_000;
-/** A table whose definition differs at this many snapshots counts as different. */
-const TABLE_TRIES_MAX = 5;
-const FAILURES_MAX = 30;
+const OBSTACLES_MAX = 30;
+/** The run ends if it has made no progress for this long. That is longer than the wait for an absent node. */
+const FAILING_MS_MAX = 120_000;
 const AGAIN_MS = 200;
-const AGAIN_MS_MAX = 5_000;
+const AGAIN_MS_MAX = 2_000;
+/** The file lists all finished tables, so writing it after each of thousands would take longer than comparing them. */
+const SAVE_EVERY_MS = 500;
 
 export type VerifyOptions = Readonly<{
-  /** A schema, SCHEMA.TABLE, or '' for all tables. */
+  /** A schema, SCHEMA.TABLE, or '' for all tables and stored objects. */
   only: string;
-  /** The share of the time that is spent reading chunks, in percent. */
+  /** The share of the time that is spent reading, in percent. */
   load: number;
   clock: Clock;
   readers: Readers;
   file: Pick<ProgressFile, 'write'>;
   progress: Progress;
   /** Takes a node out of service. It is not called when the master itself differs from the majority. */
-  isolate: (node: number) => Promise<void>;
+  isolate: (difference: Difference) => Promise<void>;
   say: (line: string) => void;
 }>;
 
@@ -44,37 +41,32 @@ export type VerifyResult = Readonly<{
   nodes: readonly number[];
   /** The nodes that were left out for all or part of the run, with the reason. */
   leftOut: ReadonlyMap<number, string>;
+  /** The tables and kinds of object that could not be compared, with the reason. */
+  skipped: ReadonlyMap<string, string>;
   differences: readonly Difference[];
   snapshots: number;
   /** The longest time for which a snapshot made commits wait. */
   heldMsMax: number;
 }>;
 
-/** A chunk that differed at the previous snapshot. It counts as a difference only if it differs again. */
-type Suspect = Readonly<{ table: string; range: KeyRange }>;
-type Stop = 'time is over' | 'look again';
+/** The name of a kind of stored object has no dot. */
+export const isTableName = (name: string): boolean => name.includes('.');
 
 /**
- * Compares every table on all nodes: first its definition, then its rows, in chunks in key order.
- *
- * Each chunk is compared at one GTID set, and a new snapshot is taken every ten seconds. A chunk that differs is read
- * again at the next snapshot, and only then counts as a difference. After a lost connection or an ALTER, the run
- * continues with a new snapshot. The progress is saved after every chunk.
+ * Compares every table in the order of their names, and then the stored objects. A new snapshot is taken every ten
+ * seconds, and after a lost connection or an ALTER.
  */
 export class Verification {
   readonly #options: VerifyOptions;
   readonly #progress: Progress;
   readonly #leftOut = new Map<number, string>();
+  readonly #skipped = new Map<string, string>();
   readonly #nodes = new Set<number>();
   readonly #isolated = new Set<number>();
-  readonly #tries = new Map<string, number>();
-  /** The tables whose definitions have been compared in this run. */
-  readonly #defined = new Set<string>();
-  #rowsPerChunk = CHUNK_ROWS_FIRST;
-  #suspect: Suspect | null = null;
+  #current: Comparison | null = null;
   #snapshots = 0;
   #heldMsMax = 0;
-  #tableRows = 0;
+  #savedAt = Number.NEGATIVE_INFINITY;
 
   constructor(options: VerifyOptions) {
     this.#options = options;
@@ -89,30 +81,23 @@ export class Verification {
   /** @throws PhxError, after which the next run resumes from the progress file */
   async run(): Promise<VerifyResult> {
     const { clock, readers, say } = this.#options;
-    let failures = 0;
-    let opened: Opened | null = null;
-    for (;;) {
+    let workedAt = clock.now();
+    for (let failures = 0; ; ) {
       try {
-        if (opened === null) {
-          opened = await readers.open();
-          for (const [node, why] of opened.leftOut) {
-            if (!this.#leftOut.has(node)) say(`node ${node} is not compared: it ${why}`);
-            this.#leftOut.set(node, why);
-          }
-          for (const { reader } of [opened.master, ...opened.replicas]) this.#nodes.add(reader.node);
-        }
-        const names = await this.#remaining(opened);
-        if (names.length === 0) return this.#result();
-        await this.#round(opened, names);
+        const opened = await readers.open(await readers.look());
+        this.#noteNodes(opened);
+        const subjects = await this.#remaining(opened);
+        if (subjects.length === 0) return this.#result();
+        await readers.inSnapshot(opened, this.#current?.pinned ?? null, (snapshot) => this.#round(snapshot, subjects));
         failures = 0;
+        workedAt = clock.now();
       } catch (error) {
-        if (error instanceof PhxError && !error.retryable) throw error;
+        if (error instanceof Obstacle) this.#current?.hindered(error);
         // A bug of ours must not be retried like a lost connection.
-        if (error instanceof TypeError || error instanceof RangeError || isWrongSql(error)) throw error;
-        opened = null;
-        readers.close();
+        else if (!(error instanceof PhxError && error.retryable)) throw error;
         failures += 1;
-        if (failures > FAILURES_MAX) {
+        if (failures === 1) workedAt = clock.now();
+        if (clock.now() - workedAt > FAILING_MS_MAX) {
           throw new PhxError('UNAVAILABLE', `verify: failed ${failures} times in a row: ${reasonOf(error)}`, {
             hint: 'verify resumes when you run it again',
           });
@@ -123,226 +108,113 @@ export class Verification {
     }
   }
 
-  /**
-   * The tables that remain, in order, each as JSON of its schema and name. One node may have a table that others lack.
-   */
-  async #remaining({ master, replicas }: Opened): Promise<readonly string[]> {
+  #noteNodes({ readers, leftOut }: Opened): void {
+    for (const [node, why] of leftOut) {
+      if (!this.#leftOut.has(node)) this.#options.say(`node ${node} is not compared: it ${why}`);
+      this.#leftOut.set(node, why);
+    }
+    for (const { node } of readers) this.#nodes.add(node);
+  }
+
+  /** What remains to be compared, with the one in progress first. One node may have a table that the others lack. */
+  async #remaining({ readers }: Opened): Promise<readonly Subject[]> {
     const { only } = this.#options;
-    const lists = await Promise.all([master, ...replicas].map(({ reader }) => reader.tables()));
-    const names = new Map<string, readonly [string, string]>();
-    for (const [schema, name] of lists.flat()) {
-      if (only === '' || only === schema || only === `${schema}.${name}`)
-        names.set(`${schema}.${name}`, [schema, name]);
-    }
-    if (names.size === 0 && only !== '') throw new PhxError('CONFIG_INVALID', `verify: there is no table ${only}`);
-    const done = new Set(this.#progress.done);
-    return [...names.keys()]
-      .filter((name) => !done.has(name))
-      .sort()
-      .map((name) => JSON.stringify(names.get(name)));
+    const listed = (await Promise.all(readers.map((reader) => reader.tables()))).flat();
+    const wanted = listed.filter((table) => only === '' || only === table.schema || only === subjectText(table));
+    if (wanted.length === 0 && only !== '') throw new PhxError('CONFIG_INVALID', `verify: there is no table ${only}`);
+    wanted.sort((a, b) => (subjectText(a) < subjectText(b) ? -1 : 1));
+    const objects = only === '' ? OBJECT_KINDS.map((name) => ({ schema: '', name })) : [];
+    const all = [...(this.#current === null ? [] : [this.#current.subject]), ...wanted, ...objects];
+    const subjects = new Map(all.map((subject) => [subjectText(subject), subject]));
+    for (const name of [...this.#progress.done, ...this.#skipped.keys()]) subjects.delete(name);
+    return [...subjects.values()];
   }
 
-  async #round(opened: Opened, names: readonly string[]): Promise<void> {
-    const { clock } = this.#options;
-    const { master, replicas } = opened;
-    const { masterHeldMs } = await takeSnapshots(master, replicas, clock);
-    this.#snapshots += 1;
-    this.#heldMsMax = Math.max(this.#heldMsMax, masterHeldMs);
-    const until = clock.now() + SNAPSHOT_MS_MAX;
-    const all = [master, ...replicas].map(({ reader }) => reader);
-    let stop: Stop | null = null;
-    for (const each of names) {
-      const [schema, name] = JSON.parse(each) as [string, string];
-      stop = await this.#table(schema, name, master.reader, all, until);
-      if (stop !== null) break;
-    }
-    await Promise.all(all.map((reader) => reader.leave()));
-    if (stop === 'look again') await delay(clock, AGAIN_MS);
-  }
-
-  /** Returns null when the table is finished. */
-  async #table(
-    schema: string,
-    name: string,
-    master: NodeReader,
-    all: readonly NodeReader[],
-    until: number,
-  ): Promise<Stop | null> {
-    const full = `${schema}.${name}`;
-    const tables = await Promise.all(all.map((reader) => reader.table(schema, name)));
-    if (tables.every((table) => table === null)) return this.#done(full, 'dropped meanwhile');
-    const table = tables[0] ?? null;
-    if (table === null || tables.some((each) => each === null || signatureOf(each) !== signatureOf(table))) {
-      // Definitions are not part of a snapshot, so this may be an ALTER on its way through the log.
-      if (this.#triedEnough(full)) return await this.#differentTables(full, master, all, tables);
-      return 'look again';
-    }
-    let after = this.#progress.current?.table === full ? this.#progress.current.after : null;
-    if (after !== null && after.length !== table.key.length) after = null;
-    if (after === null) this.#tableRows = 0;
-    try {
-      if (!(await this.#compareDefinitions(table, master, all))) return 'look again';
-      for (;;) {
-        const next = await this.#chunk(full, table, after, master, all);
-        if (next === 'look again') return next;
-        if (next === null) return this.#done(full, `${this.#tableRows} rows`);
-        after = next;
-        if (this.#options.clock.now() > until) return 'time is over';
-      }
-    } catch (error) {
-      if (!isTableChange(error) || this.#triedEnough(full)) throw error;
-      return 'look again';
-    }
-  }
-
-  /** Returns false if they differ and have to be read again: an ALTER may be on its way through the log. */
-  async #compareDefinitions({ schema, name }: Table, master: NodeReader, all: readonly NodeReader[]): Promise<boolean> {
-    const full = `${schema}.${name}`;
-    if (this.#defined.has(full)) return true;
-    const definitions = new Map(
-      await Promise.all(all.map(async (reader) => [reader.node, await reader.definition(schema, name)] as const)),
-    );
-    const texts = new Map([...definitions].map(([node, parts]) => [node, JSON.stringify([...parts])]));
-    const { right, wrong } = judge(texts, master.node);
-    if (wrong.length > 0 && !this.#triedEnough(full)) return false;
-    this.#defined.add(full);
-    this.#tries.delete(full);
-    const of = (node: number | undefined): Definition => definitions.get(node ?? 0) ?? new Map();
-    for (const node of wrong) {
-      const what = definitionDifference(of(right[0]), of(node));
-      await this.#found({ node, table: full, what, from: null, to: null, right: [...right], master: master.node });
-    }
-    return true;
-  }
-
-  #triedEnough(full: string): boolean {
-    const tries = (this.#tries.get(full) ?? 0) + 1;
-    this.#tries.set(full, tries);
-    return tries > TABLE_TRIES_MAX;
-  }
-
-  /** Returns the last key that was compared, or null at the end of the table. */
-  async #chunk(
-    full: string,
-    table: Table,
-    after: KeyValue | null,
-    master: NodeReader,
-    all: readonly NodeReader[],
-  ): Promise<KeyValue | null | 'look again'> {
+  async #round(snapshot: Snapshot, subjects: readonly Subject[]): Promise<void> {
     const { clock, load } = this.#options;
-    const began = clock.now();
-    const suspect = this.#suspect?.table === full ? this.#suspect : null;
-    const bound = table.key.length === 0 ? null : await master.bound(table, after, this.#rowsPerChunk);
-    const range = suspect?.range ?? { after, upTo: bound };
-    const sums = await Promise.all(all.map((reader) => reader.checksum(table, range)));
-    const tookMs = clock.now() - began;
-    const equal = sums.every(({ text }) => text === sums[0]?.text);
-    if (!equal && suspect === null) {
-      this.#suspect = { table: full, range };
-      return 'look again';
+    this.#noteNodes(snapshot);
+    this.#snapshots += 1;
+    this.#heldMsMax = Math.max(this.#heldMsMax, snapshot.masterHeldMs);
+    const until = clock.now() + SNAPSHOT_MS_MAX;
+    for (const subject of subjects) {
+      const table = subjectText(subject);
+      const after = this.#progress.current?.table === table ? this.#progress.current.after : null;
+      this.#current ??= new Comparison(subject, { clock, after, everyChunk: true, obstaclesMax: OBSTACLES_MAX });
+      const comparison = this.#current;
+      while (!comparison.isDone) {
+        const began = clock.now();
+        const { rows, mismatch, needsSnapshot } = await comparison.step(snapshot);
+        const tookMs = clock.now() - began;
+        if (mismatch !== undefined) await this.#found(table, mismatch, snapshot.readers[0].node);
+        if (rows !== undefined) this.#advance(table, rows, comparison);
+        if (needsSnapshot) return;
+        if (load < 100) await delay(clock, (tookMs * (100 - load)) / load);
+        if (!comparison.isDone && clock.now() > until) return;
+      }
+      this.#finish(table, comparison);
+      if (clock.now() > until) return;
     }
-    this.#suspect = null;
-    const values = new Map(all.map((reader, i) => [reader.node, sums[i]?.text ?? '']));
-    if (!equal) await this.#different(full, table, range, values, master, all);
-    const rows = sums[0]?.rows ?? 0;
-    this.#tableRows += rows;
+  }
+
+  #advance(table: string, rows: number, { after }: Comparison): void {
     this.#progress.rows += rows;
     this.#progress.chunks += 1;
-    this.#progress.current = range.upTo === null ? null : { table: full, after: [...range.upTo] };
-    this.#options.file.write(this.#progress);
-    const factor = Math.min(2, Math.max(0.5, CHUNK_MS / Math.max(1, tookMs)));
-    this.#rowsPerChunk = Math.round(Math.min(CHUNK_ROWS_MAX, Math.max(CHUNK_ROWS_MIN, this.#rowsPerChunk * factor)));
-    if (load < 100) await delay(clock, (tookMs * (100 - load)) / load);
-    return range.upTo;
+    if (after === null) return;
+    this.#progress.current = { table, after: [...after] };
+    this.#save();
   }
 
-  async #different(
-    full: string,
-    table: Table,
-    range: KeyRange,
-    values: ReadonlyMap<number, string>,
-    master: NodeReader,
-    all: readonly NodeReader[],
-  ): Promise<void> {
-    const { right, wrong } = judge(values, master.node);
-    const readerOf = (node: number | undefined): NodeReader => all.find((each) => each.node === node) as NodeReader;
-    const rows = table.key.length === 0 ? [] : await readerOf(right[0]).rows(table, range);
-    for (const node of wrong) {
-      if (table.key.length === 0) {
-        const count = (of: number | undefined): string => (values.get(of ?? 0) ?? '').split(':')[0] ?? '';
-        const what = `its ${count(node)} rows are not the ${count(right[0])} of the others (no primary key)`;
-        await this.#found({ node, table: full, what, from: null, to: null, right: [...right], master: master.node });
-        continue;
-      }
-      const { from, to, changed, missing, extra } = rowDifference(rows, await readerOf(node).rows(table, range));
-      await this.#found({
-        node,
-        table: full,
-        right: [...right],
-        master: master.node,
-        what: `${changed} rows changed, ${missing} missing, ${extra} extra`,
-        from: from === null ? null : keyText(table, from),
-        to: to === null ? null : keyText(table, to),
-      });
-    }
-  }
-
-  async #differentTables(
-    full: string,
-    master: NodeReader,
-    all: readonly NodeReader[],
-    tables: readonly (Table | null)[],
-  ): Promise<null> {
-    const texts = all.map((reader, i): [number, string] => {
-      const table = tables[i] ?? null;
-      return [reader.node, table === null ? 'none' : signatureOf(table)];
-    });
-    const { right, wrong } = judge(new Map(texts), master.node);
-    for (const node of wrong) {
-      const has = (of: number | undefined): boolean => texts.some(([each, text]) => each === of && text !== 'none');
-      const what = !has(node)
-        ? 'it has no such table'
-        : has(right[0])
-          ? 'its columns are others'
-          : 'only it has such a table';
-      await this.#found({ node, table: full, what, from: null, to: null, right: [...right], master: master.node });
-    }
-    return this.#done(full, 'tables differ');
-  }
-
-  async #found(difference: Difference): Promise<void> {
-    const { say, readers, file, isolate } = this.#options;
-    const { node } = difference;
-    this.#progress.differences.push(difference);
-    file.write(this.#progress);
-    say(differenceText(difference));
-    // The event leaves the keys out, because they are users' data.
-    const { from, to, ...facts } = difference;
-    await readers.note([node, ...difference.right], differenceText({ ...difference, from: null, to: null }), facts);
-    if (isDisputed(difference) || this.#isolated.has(node)) return;
-    await isolate(node);
-    this.#isolated.add(node);
-  }
-
-  #done(full: string, what: string): null {
-    const { say, file } = this.#options;
-    this.#progress.done.push(full);
+  #finish(table: string, { skipped, rows }: Comparison): void {
+    this.#current = null;
     this.#progress.current = null;
+    if (skipped === null) this.#progress.done.push(table);
+    else this.#skipped.set(table, skipped.why);
+    this.#save();
+    if (skipped === null) this.#options.say(isTableName(table) ? `${table}: ${rows} rows` : `${table}: compared`);
+  }
+
+  #save(): void {
+    const { clock, file } = this.#options;
+    if (clock.now() - this.#savedAt < SAVE_EVERY_MS) return;
+    this.#savedAt = clock.now();
     file.write(this.#progress);
-    say(`${full}: ${what}`);
-    return null;
+  }
+
+  async #found(table: string, { values, what, keys }: Mismatch, master: number): Promise<void> {
+    const { say, readers, file, isolate } = this.#options;
+    const { right, wrong } = judge(values, master);
+    const [model = master] = right;
+    const differences: Difference[] = [];
+    for (const node of wrong) {
+      // The difference is certain, even if its keys can no longer be read.
+      const found = await keys?.(model, node).catch(() => undefined);
+      const how = found ?? { what: what(model, node), from: null, to: null };
+      differences.push({ node, table, ...how, right: [...right], master });
+    }
+    this.#progress.differences.push(...differences);
+    file.write(this.#progress);
+    for (const difference of differences) {
+      const { from, to, ...facts } = difference;
+      say(differenceText(difference));
+      // The event leaves the keys out, because they are users' data.
+      await readers.note([facts.node, ...right], differenceText({ ...difference, from: null, to: null }), facts);
+      if (isDisputed(difference) || this.#isolated.has(facts.node)) continue;
+      await isolate(difference);
+      this.#isolated.add(facts.node);
+    }
   }
 
   #result(): VerifyResult {
     const { done, rows, chunks, differences } = this.#progress;
     return {
-      tables: done.length,
+      tables: done.filter(isTableName).length,
       rows,
       chunks,
       differences,
       snapshots: this.#snapshots,
       nodes: [...this.#nodes].sort((a, b) => a - b),
       leftOut: this.#leftOut,
+      skipped: this.#skipped,
       heldMsMax: this.#heldMsMax,
     };
   }

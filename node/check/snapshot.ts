@@ -1,95 +1,106 @@
 /** Opens a snapshot on every node at exactly the same GTID set. */
 import { delay } from '../../base/async.ts';
+import type { Subject } from '../../base/check-state.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
+import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { NodeToolClient } from '../../proto/binlogsvr-types.ts';
+import type { HoldReply, NodeToolClient } from '../../proto/binlogsvr-types.ts';
 import type { NodeReader } from './node-reader.ts';
 
-/** Commits wait while the master is held, usually for a few milliseconds. After this time the server ends the hold. */
-const MASTER_MS_MAX = 800;
-/** A replica may need some time to catch up. */
-const REPLICA_MS_MAX = 12_000;
 const CALL_MS = 3_000;
-const POLL_MS = 2;
+/** The other replicas stand still while one is slow to answer. */
+const FIRST_CALL_MS = 500;
+const POLL_MS = { master: 1, replica: 20 } as const;
 
-export type Held = Readonly<{ reader: NodeReader; client: NodeToolClient }>;
-/** The part of `Held` that a snapshot needs. */
-type Holds = Readonly<{
+/** The part of a node that a snapshot needs. */
+export type Holds = Readonly<{
   reader: Pick<NodeReader, 'node' | 'executed' | 'snapshot'>;
   client: Pick<NodeToolClient, 'hold' | 'endHold'>;
+  /** Its build cannot move a hold, so commits wait while its hold is placed. */
+  isOlder?: boolean;
+}>;
+
+/** Each node ends its hold by itself after this time, whatever becomes of the caller. */
+export type HoldLimits = Readonly<{ masterMs: number; replicaMs: number }>;
+
+export type Taken = Readonly<{
+  gtids: GtidSet;
+  /** Commits have waited for at most this long. */
+  masterHeldMs: number;
+  /** The replicas that have no snapshot, with the reason. */
+  missed: ReadonlyMap<number, string>;
 }>;
 
 /**
- * Lets every reader see its node's tables as they are after the same GTIDs, and returns that set.
+ * Lets every reader see its node's data as it is after the same GTIDs.
  *
+ *   replicas  the dump server stops where it is
  *   master    sync sends nothing new, and what it has sent is acknowledged ──► log position N, GTID set G
- *   replicas  the dump server stops at N
  *   master    gtid_executed = G ──► snapshot ──► gtid_executed is still G ──► end of the hold
- *   replicas  each reaches G ──► snapshot ──► end of the hold
+ *   replicas  the dump server goes on to N ──► each reaches G ──► snapshot ──► end of the hold
  *
- * This is exact on the master because no commit is visible before its acknowledgement, and on a replica because it
- * executes only what it was sent. InnoDB makes a commit visible before MySQL lists its GTID, so nothing is half done at
- * G. No table is locked and nothing is written. pt-table-checksum's method would need statement-based logging, and
- * START REPLICA UNTIL would stop an applier that the agent starts again.
- * @throws PhxError BUSY if this attempt failed
+ * So commits wait only for the master's own mysqld, however far away a replica is. This is exact on the master because
+ * no commit is visible before its acknowledgement, and on a replica because it executes only what it was sent. InnoDB
+ * makes a commit visible before MySQL lists its GTID, so nothing is half done at G. Nothing is written.
+ * pt-table-checksum's method would need statement-based logging, and START REPLICA UNTIL would stop an applier that the
+ * agent starts again.
+ * @throws PhxError BUSY if the master has no snapshot, and whatever its reader throws
  */
 export async function takeSnapshots(
   master: Holds,
   replicas: readonly Holds[],
-  clock: Clock,
-): Promise<Readonly<{ gtids: string; masterHeldMs: number }>> {
-  const began = clock.now();
-  const place = await master.client.hold({ what: 'appends', ms: MASTER_MS_MAX }, CALL_MS);
-  const { epoch, index, appendSeq } = place;
-  const gtids = GtidSet.parse(place.gtidSet);
-  const holds: { held: Holds; id: number }[] = [];
-  let masterHeldMs = 0;
-  const end = async ({ reader, client }: Holds, id: number): Promise<void> => {
-    if (!(await client.endHold(id, CALL_MS)))
-      throw new PhxError('BUSY', `hold node ${reader.node}: the hold ended before the snapshot was taken`);
-  };
-  const atRest = async (reader: Holds['reader'], ms: number): Promise<void> => {
-    const until = clock.now() + ms;
-    for (;;) {
-      const executed = GtidSet.parse(await reader.executed());
-      if (executed.equals(gtids)) break;
-      if (!executed.isSubsetOf(gtids)) throw new PhxError('BUSY', `hold node ${reader.node}: it is past the snapshot`);
-      if (clock.now() > until) throw new PhxError('BUSY', `hold node ${reader.node}: it is behind`);
-      await delay(clock, POLL_MS);
-    }
-    await reader.snapshot();
-    if (!GtidSet.parse(await reader.executed()).equals(gtids)) {
-      throw new PhxError('BUSY', `hold node ${reader.node}: it is past the snapshot`);
-    }
-  };
-  try {
-    try {
-      const held = await Promise.allSettled(
-        replicas.map(async (each) => {
-          const { id } = await each.client.hold({ what: 'dump', epoch, index, appendSeq, ms: REPLICA_MS_MAX }, CALL_MS);
-          holds.push({ held: each, id });
-        }),
-      );
-      for (const each of held) if (each.status === 'rejected') throw each.reason;
-      await atRest(master.reader, MASTER_MS_MAX);
-    } finally {
-      masterHeldMs = clock.now() - began;
-      await end(master, place.id);
-    }
-    const seen = await Promise.allSettled(
-      [...holds].map(async (hold) => {
-        await atRest(hold.held.reader, REPLICA_MS_MAX);
-        holds.splice(holds.indexOf(hold), 1);
-        await end(hold.held, hold.id);
-      }),
+  options: HoldLimits & Readonly<{ epoch: number; clock: Clock; pinned?: Subject | null }>,
+): Promise<Taken> {
+  const { epoch, clock, masterMs, replicaMs, pinned = null } = options;
+  const ids = new Map<Holds, number>();
+  const missed = new Map<number, string>();
+  const onEach = (nodes: readonly Holds[], work: (node: Holds) => Promise<void>): Promise<unknown> =>
+    Promise.all(
+      nodes
+        .filter(({ reader }) => !missed.has(reader.node))
+        .map((node) => work(node).catch((error: unknown) => missed.set(node.reader.node, reasonOf(error)))),
     );
-    for (const each of seen) if (each.status === 'rejected') throw each.reason;
-  } catch (error) {
-    if (error instanceof PhxError && error.code !== 'BUSY') throw new PhxError('BUSY', reasonOf(error));
-    throw error;
+  const holdAt = async (node: Holds, { index, appendSeq }: Pick<HoldReply, 'index' | 'appendSeq'>): Promise<void> => {
+    const request = { what: 'dump', epoch, index, appendSeq, ms: replicaMs, replaces: ids.get(node) ?? 0 } as const;
+    ids.set(node, (await node.client.hold(request, index === 0 ? FIRST_CALL_MS : CALL_MS)).id);
+  };
+  const snapshotAt = async (node: Holds, gtids: GtidSet, until: number): Promise<void> => {
+    const { reader, client } = node;
+    const busy = (why: string): PhxError => new PhxError('BUSY', `hold node ${reader.node}: ${why}`);
+    const isThere = (text: string): boolean => {
+      const executed = GtidSet.parse(text);
+      if (!executed.isSubsetOf(gtids)) throw busy('it is past the snapshot');
+      // A replica has the members of a batch before its agent adds their GTIDs.
+      return gtids.subtract(executed).isSubsetOf(node === master ? GtidSet.EMPTY : batchHoles(executed));
+    };
+    while (!isThere(await reader.executed())) {
+      if (clock.now() > until) throw busy(node === master ? 'its commits did not finish in time' : 'it is behind');
+      await delay(clock, node === master ? POLL_MS.master : POLL_MS.replica);
+    }
+    isThere(await reader.snapshot(pinned));
+    const id = ids.get(node) ?? 0;
+    ids.delete(node);
+    if (!(await client.endHold(id, CALL_MS))) throw busy('the hold ended before the snapshot was taken');
+  };
+  const [older, newer] = [replicas.filter(({ isOlder }) => isOlder), replicas.filter(({ isOlder }) => !isOlder)];
+  try {
+    await onEach(newer, (node) => holdAt(node, { index: 0, appendSeq: 0 }));
+    const began = clock.now();
+    const place = await master.client.hold({ what: 'appends', ms: masterMs }, CALL_MS);
+    ids.set(master, place.id);
+    if (place.epoch !== epoch) throw new PhxError('BUSY', `hold node ${master.reader.node}: epoch ${epoch} is over`);
+    const gtids = GtidSet.parse(place.gtidSet);
+    await onEach(older, (node) => holdAt(node, place));
+    // mysqld commits in groups. One that has missed the last append waits for the hold itself, so waiting on is useless.
+    await snapshotAt(master, gtids, clock.now() + masterMs / 4);
+    const masterHeldMs = clock.now() - began;
+    await onEach(replicas, async (node) => {
+      if (!node.isOlder) await holdAt(node, place);
+      await snapshotAt(node, gtids, began + replicaMs);
+    });
+    return { gtids, masterHeldMs, missed };
   } finally {
-    await Promise.allSettled(holds.map(({ held, id }) => held.client.endHold(id, CALL_MS)));
+    await Promise.allSettled([...ids].map(([{ client }, id]) => client.endHold(id, CALL_MS)));
   }
-  return { gtids: place.gtidSet, masterHeldMs };
 }

@@ -1,5 +1,5 @@
 /**
- * The statements that read and hash a table's rows for `phxsql verify`.
+ * The statements that read and hash a table's rows.
  *
  * A row becomes one text. Each column adds its length and its bytes, or 'N' for NULL, or the SHA-256 of a long value.
  * The row's hash is the first 60 bits of that text's SHA-256. A chunk is described by its number of rows and the sum of
@@ -117,15 +117,20 @@ function keyTexts({ key }: Table): string {
     .join(', ');
 }
 
+const KEY_SHAPES = {
+  number: /^-?\d+(\.\d+)?$/,
+  text: /^([0-9A-F]{2})*$/i,
+  bytes: /^([0-9A-F]{2})*$/i,
+  time: /^[-\d :.]+$/,
+};
+
+/** Whether a saved position can be one of this table, which may have been altered since. */
+export const isKeyOf = ({ key }: Table, value: KeyValue): boolean =>
+  value.length === key.length && key.every(({ kind }, i) => KEY_SHAPES[kind].test(value[i] ?? ''));
+
 /** The value may come from the progress file, so it is checked before it goes into a statement. */
 function literal({ name, kind }: KeyColumn, text: string): string {
-  const shape = {
-    number: /^-?\d+(\.\d+)?$/,
-    text: /^([0-9A-F]{2})*$/i,
-    bytes: /^([0-9A-F]{2})*$/i,
-    time: /^[-\d :.]+$/,
-  };
-  if (!shape[kind].test(text)) throw new RangeError(`${JSON.stringify(text)} is no ${kind} of ${name}`);
+  if (!KEY_SHAPES[kind].test(text)) throw new RangeError(`a value of ${name} is no ${kind}`);
   switch (kind) {
     case 'number':
       return text;

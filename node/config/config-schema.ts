@@ -8,6 +8,7 @@ import { networkFault } from '../../proxy/networks.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../proxy/split/host.ts';
 import { DEFAULT_GROUP_COMMIT_MS } from '../../sync/group-commit.ts';
 import { backupSchema } from './backup-schema.ts';
+import { checkSchema } from './check-schema.ts';
 import { serverSchema } from './server-schema.ts';
 
 /**
@@ -505,6 +506,9 @@ export const fileSchema = z.strictObject({
   proxy: proxySchema.prefault({}).describe('The ports that clients connect to.'),
   split: splitSchema.prefault({}).describe('The statement-aware port.'),
   recovery: recoverySchema.prefault({}).describe('How a node with unusable data is re-cloned.'),
+  check: checkSchema
+    .prefault({})
+    .describe("The background check, which compares the nodes' data. Give all nodes the same values."),
   chaos: chaosSchema.prefault({}).describe('Whether phxsql chaos may be run against this cluster.'),
   http: httpSchema.prefault({}).describe('The HTTP port. It is read-only unless token_file is set.'),
   hooks: hooksSchema
@@ -537,6 +541,7 @@ const TABLES: Readonly<Record<string, z.ZodObject>> = {
   proxy: proxySchema,
   split: splitSchema,
   recovery: recoverySchema,
+  check: checkSchema,
   server: serverSchema,
   chaos: chaosSchema,
   http: httpSchema,

@@ -22,6 +22,7 @@ import type { ProxyLimits } from '../../proxy/limits.ts';
 import type { SplitLimits } from '../../proxy/split/host.ts';
 import type { SplitSettings } from '../../proxy/split/split-port.ts';
 import { type BackupConfig, backupConfigOf } from './backup-schema.ts';
+import { type CheckConfig, checkConfigOf } from './check-schema.ts';
 import { type DerivedConfig, takeoverMsMin, withDerived } from './config-derived.ts';
 import { withEnvironment } from './config-env.ts';
 import { type ConfigFile, fileSchema, GiB, HOUR_MS } from './config-schema.ts';
@@ -69,6 +70,8 @@ export type NodeConfig = Readonly<{
   proxy: ProxyConfig;
   split: SplitConfig;
   recovery: ReclonePolicy;
+  /** A supervisor of an older release does not send this. */
+  check?: CheckConfig;
   /** `phxsql chaos` may be run against it. */
   chaosAllowed: boolean;
   http: HttpConfig;
@@ -229,6 +232,7 @@ export function nodeConfigOf(
     backup: backupConfigOf(raw.backup, base),
     proxy: proxyConfig(raw),
     split: splitConfig(raw, at, files),
+    check: checkConfigOf(raw.check),
     recovery: {
       mode: raw.recovery.reprovision,
       divergedData: raw.recovery.diverged_data,

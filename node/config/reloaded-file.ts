@@ -20,6 +20,7 @@ export const RELOADED: ReadonlySet<string> = new Set([
   ...['hooks.on_promote', 'hooks.on_demote', 'hooks.on_failover', 'hooks.on_node_down', 'hooks.timeout_ms'],
   ...['backup.target', 'backup.key_file', 'backup.schedule', 'backup.retention_days'],
   ...['backup.max_lag_ms', 'backup.max_mib_per_s'],
+  ...['check.enabled', 'check.max_cpu_percent', 'check.pause_ms', 'check.max_snapshot_ms', 'check.repair'],
   'chaos.allow',
 ]);
 

@@ -100,6 +100,7 @@ export async function runBinlogsvr(): Promise<void> {
     suspectStore: process.env[DIED_OF] !== undefined,
     waitForStore: true,
     lost: readLostVoters(dataDir),
+    repairsItself: () => live.now.check?.repair === 'auto',
     tools: {
       events: async (since, max) =>
         (await readJournal(dataDir, since, Math.min(max, EVENTS_MAX))).map((entry) => JSON.stringify(entry)),
@@ -138,7 +139,13 @@ export async function runBinlogsvr(): Promise<void> {
   const held = new LogHold({
     source: replicatedLog,
     clock,
-    onChange: (listener) => replicatedLog.events.onChange(listener),
+    takesOver: () => binlogsvr.waiting() === 'election',
+    onChange: (listener) => {
+      const stops = [replicatedLog.events.onChange(listener), replicatedLog.events.onSuccession(listener)];
+      return () => {
+        for (const stop of stops) stop();
+      };
+    },
   });
   const gate = new AppendGate(appendStoreOf(replicatedLog), clock);
   holds = new VerifyHolds(held, gate);
@@ -203,7 +210,7 @@ export async function runBinlogsvr(): Promise<void> {
           },
         },
         tls: security.tls === null ? null : mysqlCertificateFiles(security.tls),
-        source: held,
+        source: replicatedLog,
         totals: binlogsvr.rowTotals,
         repaired: binlogsvr.repairedTables,
         askApplier: askOwnMysqld(mysqldSource(account('agent')), binlogsvr.onReport),

@@ -5,12 +5,14 @@ import { systemClock } from '../../base/system/system-clock.ts';
 import { rpcAddress } from '../../base/topology.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import { certificateFiles, mysqlCertificateFiles } from '../../proto/tls-files.ts';
+import type { CheckConfig } from '../config/check-schema.ts';
 import { givenConfig, LiveConfig } from '../config/live-config.ts';
 import { parseSecret, readSecret } from '../config/secret-file.ts';
 import { version } from '../entry.ts';
 import { JournalFile } from '../journal/journal-file.ts';
 import { OutageRecorder } from '../journal/outage-recorder.ts';
 import { createLogger } from '../logger.ts';
+import { CheckRunner } from '../monitor/check-runner.ts';
 import { HttpServer } from '../monitor/http-server.ts';
 import { Monitor } from '../monitor/monitor.ts';
 import type { ToMonitor } from '../monitor/news.ts';
@@ -22,7 +24,10 @@ import { answerSupervisor, dieWithSupervisor, onStop } from './component.ts';
 
 const SWITCHOVER_MS = 10_000;
 
-/** The monitor process records periods without writes, calls the hooks and, unless that is turned off, serves HTTP. */
+/**
+ * The monitor process records periods without writes, calls the hooks, compares the nodes while this one is master and,
+ * unless that is turned off, serves HTTP.
+ */
 export async function runMonitor(): Promise<void> {
   dieWithSupervisor();
   answerSupervisor('monitor');
@@ -64,6 +69,22 @@ export async function runMonitor(): Promise<void> {
     if (message.kind === 'view') outages.seen(message.view);
     else if (isStallNews(message)) outages.heard(message);
   });
+  const check = new CheckRunner({
+    self: config.node,
+    security,
+    config: live.part((now) => now.check as CheckConfig),
+    collector,
+    save: (epoch, json, timeoutMs) => own.keepCheck(epoch, json, timeoutMs),
+    cpuMs: () => {
+      const { user, system } = process.cpuUsage();
+      return (user + system) / 1000;
+    },
+    clock,
+    log,
+  });
+  process.on('message', (message: ToMonitor) => {
+    if (message.kind === 'view' && config.check !== undefined) check.seen(message.view);
+  });
   const admin = { ...source, security: config.adminSecurity, self: config.node };
   const serve = async (): Promise<HttpServer> => {
     const token = tokenIn(http.tokenFile, 'token_file', log);
@@ -100,6 +121,7 @@ export async function runMonitor(): Promise<void> {
   const server = http.enabled ? await serve() : null;
   monitor.start();
   onStop(STOP_MS.monitor, log, async () => {
+    check.close();
     await Promise.all([monitor.close(), outages.close()]);
     await server?.close();
     await collector.close();

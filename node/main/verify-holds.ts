@@ -5,8 +5,8 @@ import type { HoldReply, HoldRequest } from '../../proto/binlogsvr-types.ts';
 import type { AppendGate } from '../../sync/append-gate.ts';
 
 /**
- * Serves the two kinds of pause that `phxsql verify` asks for. Holds on the dump have positive ids, and holds on
- * appends have negative ones.
+ * Serves the two kinds of pause that a comparison of the nodes asks for. Holds on the dump have positive ids, and holds
+ * on appends have negative ones.
  */
 export class VerifyHolds {
   readonly #log: LogHold;
@@ -28,8 +28,10 @@ export class VerifyHolds {
         return this.#reply(-id);
       }
       case 'dump': {
-        const { epoch, appendSeq, index, ms } = request;
-        return this.#reply(this.#log.hold({ epoch, appendSeq, at: instanceId(index) }, ms));
+        const { epoch, index, ms, replaces } = request;
+        const { state } = this.#log;
+        const [at, { appendSeq }] = index === 0 ? [state.appliedIndex, state] : [instanceId(index), request];
+        return this.#reply(this.#log.hold({ epoch, appendSeq, at }, ms, replaces));
       }
       default:
         request satisfies never;

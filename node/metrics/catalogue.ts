@@ -129,6 +129,18 @@ export const METRICS = {
     'Lag of the most up-to-date replica that could become master (master only); -1 if there is none',
   ),
 
+  // the background check; those about a pass are absent until the first has ended
+  phxsql_check_differences: gauge('Confirmed differences between the nodes that have not been repaired'),
+  phxsql_check_node_differs: gauge("1 while the data of this node is known to differ from the master's"),
+  phxsql_check_stalled: gauge('1 while the check has made no progress for ten minutes'),
+  phxsql_check_pass_end_timestamp_seconds: gauge('Time at which the last pass ended'),
+  phxsql_check_pass_duration_seconds: gauge('Time that the last pass took'),
+  phxsql_check_pass_tables: gauge('Tables that the last pass compared'),
+  phxsql_check_pass_rows: gauge('Rows that the last pass compared'),
+  phxsql_check_pass_differences: gauge('Differences that were known when the last pass ended'),
+  phxsql_check_pass_skipped: gauge('Tables and kinds of stored object that the last pass could not compare'),
+  phxsql_check_pass_nodes_left_out: gauge('Nodes that missed some or all of the last pass'),
+
   // backups and the log archive, on nodes with [backup]
   phxsql_archive_lag_seconds: gauge('Age of the oldest commit that this node does not know to be archived'),
   phxsql_archive_max_lag_seconds: gauge('The lag that max_lag_ms in [backup] allows'),

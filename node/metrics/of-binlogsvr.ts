@@ -3,6 +3,7 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 import type { Sync } from '../../sync/sync.ts';
 import { flag, type Sample } from './measures.ts';
+import { checkSamples } from './of-check.ts';
 import { consumerSamples } from './of-consumers.ts';
 
 /** The metrics of the process that runs binlogsvr and sync, including this node's position in the log. */
@@ -50,6 +51,7 @@ export function binlogsvrSamples(
     ...replicationSamples(said),
     ...flowSamples(said),
     ...consumerSamples(said),
+    ...checkSamples(said),
     ...(sync === null ? [] : syncSamples(sync, now)),
   ];
 }

@@ -4,6 +4,7 @@ import { sentence, shellWord } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { MergedEntry } from '../journal/merge.ts';
+import { checkText } from '../status/check-status.ts';
 import { readerTable } from '../status/consumer-status.ts';
 import { callFailureOf, plainWords } from '../status/plain-words.ts';
 import type { ClusterStatus, NodeState } from '../status/status.ts';
@@ -17,6 +18,8 @@ export type PageData = Readonly<{
   problems: readonly Readonly<{ level: Problem['level']; text: string; next: string }>[];
   /** Why the master became the master. */
   masterReason: string;
+  /** When the nodes were last compared and with what result, or ''. */
+  check: string;
   nodeViews: Readonly<Record<string, NodeView>>;
   /** For each node, how many transactions of the log its MySQL has yet to execute. */
   gaps: Readonly<Record<string, number>>;
@@ -37,6 +40,7 @@ export function pageDataOf(status: ClusterStatus, commandFlags: string): PageDat
     verdict: verdictOf(status, commandFlags),
     problems: problems.map(({ level, next, ...problem }) => ({ level, next, text: plainWords(problemText(problem)) })),
     masterReason: status.mastership?.why ?? '',
+    check: status.check === undefined ? '' : checkText(status.check),
     nodeViews: Object.fromEntries(status.nodes.map((node) => [node.id, nodeViewOf(node, status, problems)])),
     gaps: gapsOf(status),
     readers: readerTable(status),
@@ -48,6 +52,9 @@ function nodeViewOf(node: NodeState, status: ClusterStatus, problems: readonly P
   const cause = causeOf(node, status);
   const reason = cause === '' ? '' : sentence(plainWords(cause));
   if (['down', 'failed', 'removed'].includes(node.state)) return { role, severity: 'critical', reason };
+  if (node.serving && status.check?.differing.includes(node.id)) {
+    return { role, severity: 'warning', reason: `Its data differs from the master's. ${reason}`.trimEnd() };
+  }
   const isHealthy = node.serving && !problems.some((problem) => problem.node === node.id);
   return { role, severity: isHealthy ? 'ok' : 'warning', reason };
 }

@@ -21,6 +21,8 @@ const TIMELINE_MS_MAX = 1500;
 export type SwitchoverResult = Readonly<{
   result: 'done' | 'refused' | 'unknown';
   reason: string;
+  /** Set if the new master's data is known to differ from that of the master before. */
+  warning?: string;
   /** The master before, and the master afterwards as far as that is known. 0 means none. */
   from: number;
   to: number;
@@ -51,6 +53,12 @@ export async function requestSwitchover(
   }
   const began = systemClock.now();
   progress(`Asking the master, node ${before.master}, to switch over${to === 0 ? '' : ` to node ${to}`}.`);
+  const warningOf = (node: number): Pick<SwitchoverResult, 'warning'> =>
+    before.check?.differing.includes(node)
+      ? {
+          warning: `The data of node ${node} differs from that of node ${before.master}. Run \`phxsql status\` to see where.`,
+        }
+      : {};
   const end = async (
     result: SwitchoverResult['result'],
     reason: string,
@@ -58,7 +66,7 @@ export async function requestSwitchover(
   ): Promise<SwitchoverResult> => {
     const tookMs = Math.round(systemClock.now() - began);
     const timeline = result === 'done' ? await awaitTimeline(collector, now.epoch) : null;
-    return { result, reason, from: before.master ?? 0, ...now, tookMs, timeline };
+    return { result, reason, from: before.master ?? 0, ...now, tookMs, timeline, ...warningOf(now.to) };
   };
   let outcome: SwitchoverOutcome;
   try {

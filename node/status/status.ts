@@ -12,6 +12,7 @@ import type {
 import { NO_PIDS } from '../process/pids-file.ts';
 import { applierWarnings, describeDdl } from './applier-status.ts';
 import { type BackupStatus, backupStatusOf } from './backup-status.ts';
+import { type CheckStatus, checkStatusOf } from './check-status.ts';
 import { type Readers, readersOf } from './consumer-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import type { Reply } from './reply.ts';
@@ -45,6 +46,8 @@ export type ClusterStatus = Readonly<{
   standby?: StandbyStatus;
   /** Absent if no node that answers has [backup]. */
   backup?: BackupStatus;
+  /** What the background check has found. Absent if no node answers, or if the master's release has no such check. */
+  check?: CheckStatus;
   /** Risks that do not stop the cluster from serving. `phxsql doctor` and the verdict include all of them. */
   warnings: readonly string[];
   nodes: readonly NodeState[];
@@ -138,6 +141,8 @@ export function mergeStatus(
   const holder = newest === null ? undefined : [...views.values()].find((view) => holdsLease(view, newest));
   const standby = standbyStatusOf(newest, views.get(newest?.master as NodeId));
   const backup = backupStatusOf(replies);
+  const ofCheck = [newest?.master, newest?.node].map((id) => replies.get(id as NodeId));
+  const check = checkStatusOf(ofCheck.find((reply) => reply !== undefined && 'status' in reply)?.status);
   return {
     cluster: cluster.cluster,
     epoch: newest?.epoch ?? 0,
@@ -151,6 +156,7 @@ export function mergeStatus(
     flow: newest === null ? null : flowOf(replies.get(newest.master as NodeId)),
     ...(standby === null ? {} : { standby }),
     ...(backup === null ? {} : { backup }),
+    ...(check === null ? {} : { check }),
     warnings: [
       ...(backup?.warnings ?? []),
       ...applierWarnings([...views.values()]),

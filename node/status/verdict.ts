@@ -1,5 +1,6 @@
 import { addressText, countOf, durationText, nodeList, sentence } from '../../base/text/wording.ts';
 import { isLoopback } from '../../base/topology.ts';
+import { alarmOf, checkWarnings } from './check-status.ts';
 import { holdWarnings } from './consumer-status.ts';
 import { callFailureOf, plainWords } from './plain-words.ts';
 import type { ClusterStatus, NodeNote, NodeState } from './status.ts';
@@ -45,6 +46,16 @@ export function verdictOf(status: ClusterStatus, where = ''): Verdict {
   if (status.master === null) return { severity: 'critical', text: sentence(plainWords(worst.what)), next: worst.next };
   const doctor = `Run \`phxsql doctor${where}\` for details.`;
   const out = status.nodes.filter((node) => !node.serving).map(({ id }) => id);
+  const differences = status.check?.differences ?? [];
+  if (out.length === 0 && differences.length > 0) {
+    const tables = [...new Set(differences.map(({ table }) => table))];
+    const text = `${status.standby ? 'Reads' : 'Writes'} work, but the nodes differ in ${tables[0]}${tables.length > 1 ? ' and more' : ''}.`;
+    return {
+      severity: 'warning',
+      text,
+      next: differences.length === 1 && worst.check === 'check' ? worst.next : doctor,
+    };
+  }
   if (out.length === 0) {
     const text = `The ${status.standby ? 'standby serves reads' : 'cluster accepts writes'}, but has ${countOf(problems.length, 'warning')}.`;
     return { severity: 'warning', text, next: problems.length === 1 && worst.next !== '' ? worst.next : doctor };
@@ -63,6 +74,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...status.nodes.flatMap((node) => node.notes.flatMap((note) => noteProblems(node, note, where))),
     ...status.nodes.flatMap((node) => [...lagProblems(node), ...logProblems(node)]),
     ...failoverProblems(status, where),
+    ...checkProblems(status, where),
     ...holdWarnings(status.holds, where).map((each): Problem => ({ level: 'warning', check: 'log', node: 0, ...each })),
     ...status.warnings.map(warningProblem),
   ];
@@ -185,6 +197,15 @@ function failoverProblems({ master, flow, voters }: ClusterStatus, where: string
   if (flow.delayMs === 0) return [];
   const what = `commits are delayed by up to ${durationText(flow.delayMs)}, so that a replica can catch up`;
   return problem(what, 'Reduce the write load, or change the limits under [flow].');
+}
+
+function checkProblems({ check, master }: ClusterStatus, where: string): readonly Problem[] {
+  if (check === undefined) return [];
+  const alarms = check.differences.map((each) => alarmOf(each, master ?? each.master, check.formerMasters, where));
+  return [
+    ...alarms.map((each): Problem => ({ level: 'error', check: 'check', node: 0, ...each })),
+    ...checkWarnings(check, where).map((each): Problem => ({ level: 'warning', check: 'check', node: 0, ...each })),
+  ];
 }
 
 /** A warning says what to do in its own text. */

@@ -1,20 +1,23 @@
 // Starts, inspects and kills real local clusters for the end-to-end tests.
 
 import { type ExecFileException, execFile, spawn } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
+import type { Aspect } from '../../base/check-state.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { existingCluster, statusSourceOf } from '../../cli/local/cluster-dir.ts';
 import { snapshotFlags } from '../../node/entry.ts';
+import { readJournal } from '../../node/journal/journal-file.ts';
 import { allPids } from '../../node/process/pids-file.ts';
+import type { CheckStatus } from '../../node/status/check-status.ts';
 import { StatusCollector } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
-import type { View } from '../../proto/binlogsvr-types.ts';
+import type { NodeStatus as NodeReply, View } from '../../proto/binlogsvr-types.ts';
 import { eventually } from './wait.ts';
 
 const run = promisify(execFile);
@@ -40,6 +43,7 @@ export type Status = Readonly<{
     candidateLagMs: number | null;
     predictedFailoverMs: number | null;
   }> | null;
+  check?: CheckStatus;
   warnings: readonly string[];
   nodes: readonly NodeStatus[];
 }>;
@@ -73,7 +77,11 @@ export type NodeStatus = Readonly<{
 /** Keeps all ports out of the kernel's ephemeral range (32768-60999). */
 let portOffset = Number(process.env['PHXSQL_TEST_PORT_OFFSET'] ?? 7000);
 
-/** A cluster that is started the way a user starts it, with its own directory and ports. */
+/**
+ * A cluster that is started the way a user starts it, with its own directory and ports. Its background check pauses for
+ * two seconds instead of two minutes, so that it sees what a short test does. An alarm of that check fails the test,
+ * unless the test has called `expectDifferences`.
+ */
 export class TestCluster implements AsyncDisposable {
   readonly dir: string;
   #env: NodeJS.ProcessEnv;
@@ -82,11 +90,12 @@ export class TestCluster implements AsyncDisposable {
   /** The status collector and the files it was made from. It is replaced when nodes are added or removed. */
   #collector: { readonly written: string; readonly asks: StatusCollector } | null = null;
   #destroying: Promise<void> | null = null;
+  readonly #expected: Readonly<{ tables: RegExp; aspect: Aspect | undefined }>[] = [];
 
   private constructor(dir: string, offset: number) {
     this.dir = dir;
     this.offset = offset;
-    this.#env = { ...process.env, PHXSQL_ROOT_PASSWORD: 'test root password' };
+    this.#env = { ...process.env, PHXSQL_ROOT_PASSWORD: 'test root password', PHXSQL_CHECK_PAUSE_MS: '2000' };
   }
 
   /**
@@ -98,6 +107,8 @@ export class TestCluster implements AsyncDisposable {
       nodes?: 3 | 5;
       keepOnFailure?: boolean;
       config?: string;
+      /** Leaves `pause_ms` of the background check to the configuration. */
+      defaultCheck?: boolean;
       /** A folder with a MySQL to use in place of the default one. */
       mysql?: string;
       /** bin/phxsql.js of another checkout. */
@@ -109,6 +120,7 @@ export class TestCluster implements AsyncDisposable {
   ): Promise<TestCluster> {
     const cluster = new TestCluster(mkdtempSync(join(tmpdir(), 'phx-e2e-')), TestCluster.nextOffset());
     cluster.#env = { ...cluster.#env, ...options.startEnv };
+    if (options.defaultCheck) delete cluster.#env['PHXSQL_CHECK_PAUSE_MS'];
     if (options.program !== undefined) cluster.#program = options.program;
     if (options.mysql !== undefined) cluster.#env = { ...cluster.#env, PHXSQL_MYSQLD: options.mysql };
     try {
@@ -288,10 +300,19 @@ export class TestCluster implements AsyncDisposable {
     return (await this.#viewAt(rpc)).agent;
   }
 
-  async #viewAt({ host, port }: HostPort): Promise<View> {
+  /** Returns the state of the background check as the node with this RPC port stores it. */
+  async checkStateAt(rpc: HostPort): Promise<string> {
+    return (await this.#replyAt(rpc)).check?.json ?? '';
+  }
+
+  async #viewAt(rpc: HostPort): Promise<View> {
+    return (await this.#replyAt(rpc)).view;
+  }
+
+  async #replyAt({ host, port }: HostPort): Promise<NodeReply> {
     const { security } = statusSourceOf(this.dir, existingCluster(this.dir));
     await using client = createBinlogsvrClient(`${host}:${port}`, security);
-    return (await client.status(1000)).view;
+    return await client.status(1000);
   }
 
   async socketOf(id: number): Promise<string> {
@@ -337,7 +358,6 @@ export class TestCluster implements AsyncDisposable {
 
   /** Returns the pids of all processes whose command line contains `dir`, by default the cluster's directory. */
   async processes(dir = this.dir): Promise<number[]> {
-    const { readdirSync } = await import('node:fs');
     const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
     return pids.map(Number).filter((pid) => pid !== process.pid && this.owns(pid, dir));
   }
@@ -403,6 +423,44 @@ export class TestCluster implements AsyncDisposable {
     );
   }
 
+  /** Allows alarms about the tables that match, such as `shop.orders` or `accounts`, or only about one aspect of them. */
+  expectDifferences(tables = /./, aspect?: Aspect): void {
+    this.#expected.push({ tables, aspect });
+  }
+
+  /** Waits until a pass of the background check has ended that began after this call, and returns the check's status. */
+  nextPass(): Promise<CheckStatus> {
+    const since = Date.now();
+    return this.untilCheck('a pass', ({ lastPass }) => lastPass !== null && Date.parse(lastPass.beganAt) > since);
+  }
+
+  /** Waits until the status of the background check is as wanted, and returns it. */
+  untilCheck(what: string, holds: (check: CheckStatus) => boolean): Promise<CheckStatus> {
+    const look = async (): Promise<CheckStatus> => {
+      const { check } = await this.status();
+      if (check !== undefined && holds(check)) return check;
+      throw new Error(JSON.stringify(check));
+    };
+    return eventually(what, 240_000, look, 200);
+  }
+
+  /** Throws if a journal holds an alarm that was not expected. `destroy` calls it. */
+  async requireNoAlarm(): Promise<void> {
+    const dirs = existsSync(this.dir) ? readdirSync(this.dir).filter((name) => /^node-\d+$/.test(name)) : [];
+    const journals = await Promise.all(dirs.map((name) => readJournal(join(this.dir, name), 0, 100_000)));
+    const isExpected = (facts: Readonly<Record<string, unknown>>): boolean =>
+      this.#expected.some(
+        ({ tables, aspect = facts['aspect'] }) => tables.test(String(facts['table'])) && aspect === facts['aspect'],
+      );
+    const alarms = journals
+      .flat()
+      .filter(({ kind, facts }) => kind === 'check' && facts['alarm'] === true)
+      .filter(({ facts }) => !isExpected(facts));
+    if (alarms.length === 0) return;
+    const lines = alarms.map(({ at, what }) => `${new Date(at).toISOString()} ${what}`);
+    throw new Error(`The nodes differed. If the test causes that, call expectDifferences.\n${lines.join('\n')}`);
+  }
+
   /**
    * Destroys the cluster. With PHXSQL_TEST_KEEP=1 it is only stopped, so that a failure can be investigated. A call
    * during another one waits for that one.
@@ -417,6 +475,14 @@ export class TestCluster implements AsyncDisposable {
   async #destroy(): Promise<void> {
     await this.#collector?.asks.close();
     this.#collector = null;
+    try {
+      await this.requireNoAlarm();
+    } finally {
+      await this.#remove();
+    }
+  }
+
+  async #remove(): Promise<void> {
     if (process.env['PHXSQL_TEST_KEEP']) {
       await this.cli(['cluster', 'stop']);
       console.log(`kept ${this.dir}`);

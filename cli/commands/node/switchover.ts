@@ -17,6 +17,7 @@ export async function switchover(to: number, flags: SwitchoverOptions): Promise<
   const source = sourceOf(flags);
   const collector = new StatusCollector(source, systemClock);
   const result = await requestSwitchover(source, collector, to, flags.timeout * 1000, say);
+  if (result.warning !== undefined) say(`warning: ${result.warning}`);
   if (flags.json) await printJson(result);
   else await print(worded(describe(result)));
   process.exit(result.result === 'done' ? 0 : result.result === 'refused' ? 1 : EXIT_UNKNOWN);
@@ -41,10 +42,11 @@ export async function makeWay(
     say(`Node ${node} is the last one with MySQL ${series}. Writes pause until it has stopped and another is elected.`);
     return;
   }
-  const { result, reason, to } = await requestSwitchover(source, collector, 0, MAKE_WAY_MS, say);
+  const { result, reason, to, warning } = await requestSwitchover(source, collector, 0, MAKE_WAY_MS, say);
   if (result !== 'done')
     throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, which is the master: ${reason}`);
   say(`Node ${to} is the master now.`);
+  if (warning !== undefined) say(`warning: ${warning}`);
 }
 
 function describe({ result, reason, from, to, tookMs, timeline }: SwitchoverResult): string {

@@ -77,7 +77,8 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
 export function findingsText(findings: readonly Finding[], all: boolean, paint: Paint): string {
   const colours = { ok: 'green', warning: 'yellow', error: 'red' } as const;
   const withLevel = (level: Finding['level']): readonly Finding[] => findings.filter((each) => each.level === level);
-  const shown = [...withLevel('error'), ...withLevel('warning'), ...(all ? withLevel('ok') : [])];
+  const passed = withLevel('ok').filter(({ check }) => all || check === 'last pass');
+  const shown = [...withLevel('error'), ...withLevel('warning'), ...passed];
   const lines = shown.map((finding) => {
     const { level, check, remedy } = finding;
     const next = remedy === '' || remedy === SEE_WARNING ? '' : `\n         -> ${oneLine(remedy)}`;

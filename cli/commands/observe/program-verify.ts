@@ -6,7 +6,9 @@ import type { VerifyFlags } from './verify.ts';
 export function addVerifyCommand(program: Command): void {
   program
     .command('verify')
-    .description('compare the rows and table definitions of all nodes, and take a node that differs out of service')
+    .description(
+      'compare the tables, stored code and accounts of all nodes now, and take a node that differs out of service',
+    )
     .option('--table <name>', 'only SCHEMA.TABLE, or all tables of SCHEMA')
     .option('--load <percent>', 'the share of the time that is spent reading', integer, 50)
     .option('--restart', 'start over, and do not resume an interrupted run')
@@ -17,12 +19,13 @@ export function addVerifyCommand(program: Command): void {
     .addHelpText(
       'after',
       `
+The cluster also makes this comparison by itself, slowly; phxsql status shows the result.
 The cluster keeps serving. Every ten seconds, commits wait a few milliseconds for a snapshot at one GTID set.
 The majority's data counts as right, or the master's if there is no majority. A replica that differs goes into
 maintenance: it keeps its vote, but serves no reads and cannot become master. If the master differs, no node is taken
 out, because all replicas may have gone wrong in the same way. An interrupted run resumes when you start it again.
-Schema mysql is not compared.
-Exit status: 0 if nothing differs, 1 if something does, 3 if nothing differs but a node could not be compared.
+With --table, only tables are compared.
+Exit status: 0 if nothing differs, 1 if something does, 3 if nothing differs but a node or table could not be compared.
 
 Examples:
   phxsql verify

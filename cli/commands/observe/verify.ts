@@ -6,7 +6,7 @@ import { oneLine } from '../../../base/text/one-line.ts';
 import { newProgress, ProgressFile } from '../../../node/check/progress.ts';
 import { Readers } from '../../../node/check/readers.ts';
 import { remedies, remedy } from '../../../node/check/remedy.ts';
-import { differenceText, Verification, type VerifyResult } from '../../../node/check/run.ts';
+import { differenceText, isTableName, Verification, type VerifyResult } from '../../../node/check/run.ts';
 import { readNodeConfig } from '../../../node/config/config.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { absoluteDir } from '../../local/cluster-dir.ts';
@@ -32,7 +32,7 @@ const say = (line: string): void => sayLines(oneLine(line));
 const ISOLATE_MS_MAX = 120_000;
 const EXIT_INCOMPLETE = 3;
 
-/** Exits with 1 on a difference, and with 3 if nothing differs but a node could not be compared. */
+/** Exits with 1 on a difference, and with 3 if nothing differs but a node or table could not be compared. */
 export async function verify(flags: VerifyFlags): Promise<void> {
   if (flags.load < 1 || flags.load > 100) {
     throw new PhxError('CONFIG_INVALID', `verify: --load ${flags.load} is not between 1 and 100`);
@@ -46,7 +46,7 @@ export async function verify(flags: VerifyFlags): Promise<void> {
   if (before !== null) {
     const at = before.current === null ? '' : `, ${before.current.table} under way`;
     say(
-      `resuming the interrupted run: ${before.done.length} tables and ${before.rows} rows are already compared${at} (--restart starts over)`,
+      `resuming the interrupted run: ${before.done.filter(isTableName).length} tables and ${before.rows} rows are already compared${at} (--restart starts over)`,
     );
   }
   const began = systemClock.now();
@@ -61,8 +61,9 @@ export async function verify(flags: VerifyFlags): Promise<void> {
     file,
     say,
     progress: before ?? newProgress(source.cluster, only),
-    isolate: async (node) => {
+    isolate: async (difference) => {
       if (flags.reportOnly) return;
+      const { node } = difference;
       const goal = maintained(node, true, `phxsql maintenance on ${node}`);
       try {
         await reach(goal, { access, clock: systemClock, deadline: systemClock.now() + ISOLATE_MS_MAX, say });
@@ -72,25 +73,29 @@ export async function verify(flags: VerifyFlags): Promise<void> {
         say(`node ${node} stays in service: ${error.message}`);
         return;
       }
-      say(`node ${node} is out of service (maintenance): ${remedy(node)}`);
+      say(`node ${node} is out of service (maintenance): ${remedy(difference)}`);
     },
   });
   const result = await verification.run();
   file.remove();
   const tookMs = Math.round(systemClock.now() - began);
   const heldMsMax = Math.round(result.heldMsMax);
-  if (flags.json) await printJson({ ...result, leftOut: Object.fromEntries(result.leftOut), heldMsMax, tookMs });
+  const [leftOut, skipped] = [Object.fromEntries(result.leftOut), Object.fromEntries(result.skipped)];
+  if (flags.json) await printJson({ ...result, leftOut, skipped, heldMsMax, tookMs });
   else await print(resultText(result, tookMs));
-  process.exit(result.differences.length > 0 ? 1 : result.leftOut.size > 0 ? EXIT_INCOMPLETE : 0);
+  // Stored objects cannot be read under a master of an older build, which is no reason to fail during an upgrade.
+  const isIncomplete = result.leftOut.size > 0 || [...result.skipped.keys()].some(isTableName);
+  process.exit(result.differences.length > 0 ? 1 : isIncomplete ? EXIT_INCOMPLETE : 0);
 }
 
 export function resultText(result: VerifyResult, tookMs: number): string {
-  const { tables, rows, chunks, nodes, snapshots, differences, leftOut } = result;
+  const { tables, rows, chunks, nodes, snapshots, differences, leftOut, skipped } = result;
   const amount = `${tables} tables, ${rows} rows in ${chunks} chunks at ${snapshots} snapshots, in ${(tookMs / 1000).toFixed(1)} s`;
   const wait = `commits waited ${Math.round(result.heldMsMax)} ms at most`;
   const lines = [`compared nodes ${nodes.join(', ')}: ${amount}; ${wait}`];
   for (const [node, why] of leftOut)
     lines.push(`node ${node} was left out of some or all of the comparison: it ${why}`);
+  for (const [name, why] of skipped) lines.push(`${name} could not be compared: ${why}`);
   lines.push(...differences.map(differenceText));
   lines.push(...remedies(differences));
   if (differences.length === 0) lines.push('no difference');

@@ -21,6 +21,7 @@ const EVENT_SEVERITIES = {
   applier: 'warning',
   store: 'critical',
   verify: 'critical',
+  check: 'warning',
 };
 
 const $ = (id) => document.getElementById(id);
@@ -90,7 +91,7 @@ function drawProblems({ problems, verdict }) {
 
 function drawFacts() {
   if (latest === null) return;
-  const { status, masterReason, receivedAt } = latest;
+  const { status, masterReason, check, receivedAt } = latest;
   const { voters, mastership, flow, lease } = status;
   const leaseMs = Math.max(0, lease.remainingMs - (performance.now() - receivedAt));
   const facts = [
@@ -100,6 +101,7 @@ function drawFacts() {
     ["Master's lease", lease.holder && `${(leaseMs / 1000).toFixed(1)} s left`],
   ];
   update($('facts'), ...definitions(facts));
+  update($('check'), ...withCode(check));
 }
 
 function nodeCard(node, { self, gaps, nodeViews }) {
@@ -228,8 +230,9 @@ $('switchover').addEventListener('submit', async (event) => {
       headers: { authorization: `Bearer ${$('token').value.trim()}`, 'content-type': 'application/json' },
       body: JSON.stringify({ to: Number($('target').value) }),
     });
-    const { result, to, reason, text = reason } = await response.json();
-    $('outcome').textContent = result === 'done' ? `Node ${to} is now the master.` : `The switchover failed. ${text}`;
+    const { result, to, reason, warning = '', text = reason } = await response.json();
+    const said = result === 'done' ? `Node ${to} is now the master. ${warning}` : `The switchover failed. ${text}`;
+    update($('outcome'), ...withCode(said.trimEnd()));
   } catch {
     $('outcome').textContent = 'The node did not answer. Check above which node is the master now.';
   }

@@ -130,6 +130,7 @@ describe.runIf(FULL)('a new cluster', () => {
   });
 
   test('verify finds the tables that MySQL has replicated differently, and no others', async () => {
+    cluster.expectDifferences(/^j\.(shares|words)$/);
     await cluster.sql(
       rw,
       `CREATE DATABASE j; USE j;

@@ -30,7 +30,7 @@ describe('a running cluster', () => {
     await cluster.converged();
     const status = await cluster.statusByCommand();
     expect(Object.keys(status).sort()).toEqual(
-      'chosenIndex cluster consumers epoch flow gtid holds lease master mastership nodes verdict voters warnings writesStopped'.split(
+      'check chosenIndex cluster consumers epoch flow gtid holds lease master mastership nodes verdict voters warnings writesStopped'.split(
         ' ',
       ),
     );
@@ -58,6 +58,7 @@ describe('a running cluster', () => {
   });
 
   test('each node reports its role and its metrics over HTTP', async () => {
+    await cluster.untilCheck('the first pass', ({ lastPass }) => lastPass !== null);
     const status = await cluster.converged();
     const seen = new Set<string>();
     for (const { id, http } of status.nodes) {

@@ -275,6 +275,7 @@ describe.runIf(FULL)('replicas that are sent batches', () => {
   test('name the original transaction when the applier fails in a batch, and only then give up their data', async () => {
     await cluster.sql(master.rw, 'INSERT INTO b.keyed (id) VALUES (7)');
     await cluster.converged();
+    cluster.expectDifferences(/^b\.keyed$/);
     const unlogged = 'SET GLOBAL offline_mode = ON; SET sql_log_bin = 0; DELETE FROM b.keyed WHERE id = 7';
     kill(replica.pids.agent, 'SIGSTOP');
     await cluster.adminQuery(

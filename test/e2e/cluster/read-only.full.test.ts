@@ -75,6 +75,7 @@ describe.runIf(FULL)('the read-only ports without one of the replicas', { timeou
 
   test('when the applier of a replica stops with an error', async () => {
     const node = await replica();
+    cluster.expectDifferences(/^data\.gone$/);
     const admin = await cluster.admin(node.id);
     try {
       await admin.query('SET sql_log_bin = 0; SET GLOBAL super_read_only = OFF; DROP TABLE data.gone');

@@ -47,6 +47,7 @@ const ELSEWHERE: Readonly<Record<string, readonly [string, RegExp]>> = {
   follow: ['test/e2e/standby/lost-source.full.test.ts', /'follow', source\.url/],
   init: ['test/e2e/cluster/adopt.test.ts', /'init', '--adopt'/],
   verify: ['test/e2e/commands/verify.full.test.ts', /'verify', '--json'/],
+  repair: ['test/e2e/check/check.full.test.ts', /'repair', '--from'/],
   'shards config': ['test/e2e/commands/shards.full.test.ts', /'shards', 'config'/],
   'shards status': ['test/e2e/commands/shards.full.test.ts', /'shards', 'status'/],
   import: ['test/e2e/commands/import.full.test.ts', /'import', /],

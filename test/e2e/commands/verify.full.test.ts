@@ -2,7 +2,8 @@ import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Connection } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { kill, type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import { type NodeStatus, TestCluster } from '../../support/cluster.ts';
+import { writeUnlogged } from '../../support/faults/unlogged.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
@@ -21,6 +22,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
   let cluster: TestCluster;
   beforeAll(async () => {
     cluster = await TestCluster.start();
+    cluster.expectDifferences(/^v\.(words|keyless|secret)$/);
     const { nodes } = await cluster.converged();
     await cluster.sql(nodes[0]!.rw, VERIFIED_TABLES);
     await cluster.converged();
@@ -35,23 +37,6 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
       const { code = -1, stdout = '', stderr = '' } = error as { code?: number; stdout?: string; stderr?: string };
       if (stdout === '') throw error;
       return { code, found: read(stdout), said: stderr };
-    }
-  };
-  /** Writes past the log. The agent is paused meanwhile, because it would notice that super_read_only is off. */
-  const alter = async (node: number, ...statements: string[]): Promise<void> => {
-    const { nodes, master } = await cluster.healthy();
-    const agent = nodes.find(({ id }) => id === node)!.pids.agent;
-    const changed = statements.join('; ');
-    const connection = await cluster.admin(node);
-    kill(agent, 'SIGSTOP');
-    try {
-      await connection.query('SET SESSION sql_log_bin = 0');
-      await connection.query(
-        master === node ? changed : `SET GLOBAL super_read_only = 0; ${changed}; SET GLOBAL super_read_only = 1`,
-      );
-    } finally {
-      kill(agent, 'SIGCONT');
-      connection.destroy();
     }
   };
   const replicaOf = async (): Promise<NodeStatus> => {
@@ -126,7 +111,12 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
 
   test('a row that was altered behind the cluster is found by its key, and its node goes out of service', async () => {
     const node = await replicaOf();
-    await alter(node.id, 'UPDATE v.words SET n = -1 WHERE n = 417', 'DELETE FROM v.words WHERE n = 419');
+    await writeUnlogged(
+      cluster,
+      node.id,
+      'UPDATE v.words SET n = -1 WHERE n = 417',
+      'DELETE FROM v.words WHERE n = 419',
+    );
     const { code, found, said } = await verify('--table', 'v.words');
     expect(code).toBe(1);
     expect(found.differences).toEqual([
@@ -151,7 +141,7 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
     expect(events[0]!.what).toBe(`node ${node.id} differs in v.words: 1 rows changed, 1 missing, 0 extra`);
 
     // Follow the remedy. The node is re-cloned, and then nothing differs.
-    await cluster.cli(['node', 'restart', String(node.id), '--new-data', '--timeout', '180']);
+    await cluster.cli((/run phxsql (repair \d --from \d)/.exec(said)?.[1] ?? '').split(' '));
     await cluster.converged(180_000);
     await cluster.cli(['maintenance', 'off', String(node.id)]);
     expect((await verify()).code).toBe(0);
@@ -159,7 +149,12 @@ describe.runIf(FULL)('phxsql verify', { timeout: 600_000 }, () => {
 
   test('a master that differs is reported and stays in service, as are missing tables and tables without a key', async () => {
     const master = (await cluster.healthy()).master!;
-    await alter(master, 'INSERT INTO v.keyless VALUES (2, NULL)', 'CREATE TABLE v.secret (id INT PRIMARY KEY)');
+    await writeUnlogged(
+      cluster,
+      master,
+      'INSERT INTO v.keyless VALUES (2, NULL)',
+      'CREATE TABLE v.secret (id INT PRIMARY KEY)',
+    );
     const { code, found, said } = await verify();
     expect(code).toBe(1);
     const what = found.differences.map((each) => [each.node, each.table, each.what]);

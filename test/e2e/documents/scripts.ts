@@ -161,6 +161,9 @@ export const EXAMPLES: readonly Step[] = [
     phxsql verify
     phxsql verify --table shop.orders --load 20
     phxsql verify --json --report-only
+    phxsql events --kind check
+    phxsql repair --from 1
+    phxsql repair 3 --from 1
     phxsql upgrade finalize`),
   aside('mkdir -p /etc/bash_completion.d ~/.config/fish/completions'),
   ...plain(`
@@ -246,6 +249,7 @@ export const SEVERAL_HOSTS: Places = [
         phxsql config check --config /etc/phxsql/node.toml
         phxsql config show --config /etc/phxsql/node.toml --json
         phxsql config set log.keep_hours=7d --config /etc/phxsql/node.toml
+        phxsql repair 3 --from 1
         phxsql verify`),
       ...DUMPS,
     ],

@@ -1,14 +1,17 @@
 import { type Connection, createConnection, type RowDataPacket } from 'mysql2/promise';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { makeAccounts, missingAccounts } from '../../../agent/mysqld/accounts.ts';
+import { OBJECT_KINDS } from '../../../agent/mysqld/describe-procedure.ts';
 import type { MysqldServer } from '../../../agent/mysqld/mysqld-server.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { nodeId } from '../../../base/brands.ts';
 import { silentLogger } from '../../../base/ports.ts';
-import { definitionDifference } from '../../../node/check/definition.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { differingParts } from '../../../node/check/definition.ts';
 import { NodeReader } from '../../../node/check/node-reader.ts';
 import type { KeyRange, KeyValue, Table } from '../../../node/check/table.ts';
 import { startTestMysqld, type TestMysqld } from '../../support/mysqld.ts';
+import { eventually } from '../../support/wait.ts';
 import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
 
 const SECURITY = { clusterSecret: 's'.repeat(64), tls: null };
@@ -31,11 +34,14 @@ describe('the queries of phxsql verify on a real mysqld', () => {
     };
     const made = { admin: { work }, rootPassword: async () => '' } as unknown as MysqldServer;
     await makeAccounts(made, await missingAccounts(made), SECURITY, silentLogger);
-    const address = { rw: 0, ro: 0, dump: 0, rpc: 0, http: 0, mysql: server.port };
-    reader = await NodeReader.open({ id: nodeId(1), host: '127.0.0.1', ...address }, SECURITY);
+    reader = await open(60_000);
   });
+  const open = (chunkMs: number): Promise<NodeReader> => {
+    const address = { id: nodeId(1), host: '127.0.0.1', rw: 0, ro: 0, dump: 0, rpc: 0, http: 0, mysql: server.port };
+    return NodeReader.open(address, { security: SECURITY, clock: systemClock, chunkMs });
+  };
   afterAll(async () => {
-    reader?.destroy();
+    reader?.close();
     admin?.destroy();
     await server?.[Symbol.asyncDispose]();
   });
@@ -52,8 +58,8 @@ describe('the queries of phxsql verify on a real mysqld', () => {
     const tables = await reader.tables();
     expect(tables.length).toBe(6);
     let chunks = 0;
-    for (const [schema, name] of tables) {
-      const table = (await reader.table(schema, name)) as Table;
+    for (const { schema, name } of tables) {
+      const table = (await reader.table({ schema, name })) as Table;
       const whole = await sumOf(table);
       const [[count]] = await admin.query<RowDataPacket[]>('SELECT COUNT(*) AS n FROM ??.??', [schema, name]);
       expect([name, whole[0]]).toEqual([name, BigInt(count!['n'])]);
@@ -79,7 +85,7 @@ describe('the queries of phxsql verify on a real mysqld', () => {
   });
 
   test('a different value in any column gives a different checksum', async () => {
-    const table = (await reader.table('v', 'kinds')) as Table;
+    const table = (await reader.table({ schema: 'v', name: 'kinds' })) as Table;
     const columns = table.columns.filter(({ name, virtual }) => name !== 'id' && !virtual);
     expect(columns.length).toBe(16);
     for (const { name } of columns) {
@@ -96,11 +102,11 @@ describe('the queries of phxsql verify on a real mysqld', () => {
     const changeOf = async (sql: string, table = 't'): Promise<string> => {
       const read = async () => {
         await reader.snapshot();
-        return reader.definition('w', table).finally(() => reader.leave());
+        return (await reader.definition({ schema: 'w', name: table }).finally(() => reader.leave())).parts;
       };
       const before = await read();
       await admin.query(sql);
-      return definitionDifference(before, await read()).replace('its definition differs: ', '');
+      return differingParts(before, await read());
     };
     const addKey = 'ALTER TABLE w.t ADD CONSTRAINT k FOREIGN KEY (p) REFERENCES w.p (id)';
     for (const [sql, named] of [
@@ -112,16 +118,105 @@ describe('the queries of phxsql verify on a real mysqld', () => {
       ['ALTER TABLE w.t DROP CHECK c', 'check `c` (missing)'],
       [addKey, 'foreign key `k` (extra)'],
       [`ALTER TABLE w.t DROP FOREIGN KEY k; ${addKey} ON DELETE CASCADE`, 'foreign key `k`'],
-      ['CREATE FULLTEXT INDEX f ON w.t (v)', 'index `f` (extra), stopwords of index `f` (extra)'],
-      [
-        'DROP INDEX f ON w.t; SET innodb_ft_enable_stopword = OFF; ALTER TABLE w.t ADD FULLTEXT f (v), FORCE',
-        'stopwords of index `f`',
-      ],
+      ['CREATE FULLTEXT INDEX f ON w.t (v)', 'index `f` (extra)'],
     ] as const) {
       expect(await changeOf(sql), sql).toBe(named);
     }
     const partition = 'DROP TABLE w.t; ALTER TABLE w.p PARTITION BY HASH (id) PARTITIONS 1';
     expect(await changeOf(partition, 'p')).toBe('partition `p0` (extra)');
+  });
+
+  test('each change of a stored object or account is named, and what may differ between nodes is none', async () => {
+    const read = async (): Promise<ReadonlyMap<string, string>> => {
+      await reader.snapshot();
+      const all = new Map<string, string>();
+      for (const kind of OBJECT_KINDS)
+        for (const [name, text] of await reader.objects(kind)) all.set(`${kind} ${name}`, text);
+      await reader.leave();
+      return all;
+    };
+    await admin.query('CREATE DATABASE o; USE o; CREATE TABLE t (n INT); CREATE ROLE r');
+    const trigger = (n: number): string => `CREATE TRIGGER g BEFORE INSERT ON t FOR EACH ROW SET NEW.n = ${n}`;
+    const [app, secret] = ["accounts 'app'@'%'", 'a secret password'];
+    for (const [sql, named] of [
+      ['ALTER DATABASE o CHARSET latin1', 'schemas o'],
+      ['CREATE VIEW w AS SELECT n FROM t', 'views o.w (extra)'],
+      ['ALTER VIEW w AS SELECT n FROM t WHERE n > 1', 'views o.w'],
+      [trigger(1), 'triggers o.g (extra)'],
+      [`DROP TRIGGER g; SET timestamp = 1e9; ${trigger(1)}; SET timestamp = DEFAULT`, ''],
+      [`DROP TRIGGER g; ${trigger(2)}`, 'triggers o.g'],
+      ['CREATE PROCEDURE p (a INT) SELECT 1', 'routines o.p (extra)'],
+      ['DROP PROCEDURE p; CREATE PROCEDURE p (a BIGINT) SELECT 1', 'routines o.p'],
+      ['DROP PROCEDURE p; CREATE PROCEDURE p (a BIGINT) SELECT 2', 'routines o.p'],
+      ['CREATE EVENT e ON SCHEDULE EVERY 1 DAY DO SELECT 1', 'events o.e (extra)'],
+      ['ALTER EVENT e DISABLE', ''],
+      ['ALTER EVENT e DO SELECT 2', 'events o.e'],
+      ['CREATE EVENT once ON SCHEDULE AT NOW() + INTERVAL 1 DAY DO SELECT 1', ''],
+      ["CREATE SERVER s FOREIGN DATA WRAPPER mysql OPTIONS (HOST 'h')", 'plugins server s (extra)'],
+      ["INSERT INTO mysql.plugin VALUES ('p', 'p.so')", 'plugins p (extra)'],
+      ['CREATE USER app', `${app} (extra)`],
+      [`ALTER USER app IDENTIFIED BY '${secret}'`, app],
+      ["UPDATE mysql.user SET password_last_changed = '2001-01-01' WHERE User = 'app'", ''],
+      ['ALTER USER app ACCOUNT LOCK', app],
+      ...[
+        'SELECT ON *.*',
+        'SHOW_ROUTINE ON *.*',
+        'INSERT ON o.*',
+        'DELETE ON o.t',
+        'UPDATE (n) ON o.t',
+        'EXECUTE ON PROCEDURE p',
+        'r',
+      ].map((grant) => [`GRANT ${grant} TO app`, app] as const),
+      ['SET DEFAULT ROLE r TO app', app],
+      [
+        `UPDATE mysql.user SET User_attributes = '{"Restrictions": [{"Database": "a"}, {"Database": "b"}]}' WHERE User = 'app'`,
+        app,
+      ],
+      [
+        `UPDATE mysql.user SET User_attributes = '{"Restrictions": [{"Database": "b"}, {"Database": "a"}]}' WHERE User = 'app'`,
+        '',
+      ],
+      ["INSERT INTO mysql.global_grants VALUES ('app', '%', 'OF_A_LATER_VERSION', 'N')", ''],
+      ['DROP USER app', `${app} (missing)`],
+    ] as const) {
+      const before = await read();
+      await admin.query(sql);
+      const after = await read();
+      expect(differingParts(before, after), sql).toBe(named);
+      expect([...after.values()].join()).not.toContain('$A$');
+    }
+    await expect(admin.query("CALL mysql.phxsql_describe('accounts')")).rejects.toThrow(
+      'Only the account phxsql_verify',
+    );
+  });
+
+  test('a snapshot does not show DDL that came after it', async () => {
+    await reader.snapshot();
+    await admin.query('CREATE TABLE o.later (n INT); CREATE USER later; ALTER TABLE o.t ADD m INT');
+    expect(await reader.table({ schema: 'o', name: 'later' })).toBeNull();
+    expect((await reader.table({ schema: 'o', name: 't' }))?.columns).toHaveLength(1);
+    expect([...(await reader.objects('accounts')).keys()]).not.toContain("'later'@'%'");
+    await reader.leave();
+  });
+
+  test('a long read gives way to DDL, and ends at its time limit', async () => {
+    const table = { schema: 'o', name: 't' };
+    await admin.query('INSERT INTO o.t VALUES (1, 1), (2, 2)');
+    const endless = 'SELECT COUNT(*) FROM o.t WHERE SLEEP(600) = 0';
+    const limited = await open(50);
+    await limited.snapshot();
+    await expect(limited.read(table, [endless])).rejects.toMatchObject({ kind: 'slow' });
+    limited.close();
+    const patient = await open(600_000);
+    await patient.snapshot();
+    const reading = expect(patient.read(table, [endless])).rejects.toMatchObject({ kind: 'locked' });
+    await eventually('the read', 10_000, async () => {
+      const [rows] = await admin.query("SELECT 1 FROM performance_schema.processlist WHERE STATE = 'User sleep'");
+      return (rows as unknown[]).length > 0;
+    });
+    await admin.query('ALTER TABLE o.t ADD k INT');
+    await reading;
+    expect(patient.isOpen).toBe(false);
   });
 
   test('its account reads the tables of users only', async () => {

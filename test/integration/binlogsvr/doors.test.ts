@@ -191,6 +191,8 @@ test("what this node's own components say, nobody else may; what changes the clu
       finalize: await outcome(client.finalizeUpgrade(500)),
       hold: await outcome(client.hold({ what: 'appends', ms: 1 }, 15_000)),
       endHold: await outcome(client.endHold(1, 15_000)),
+      keepCheck: await outcome(client.keepCheck(1, '', 15_000)),
+      repair: await outcome(client.repair(2, 15_000)),
       noteVerify: await outcome(client.noteVerify('', {}, 15_000)),
       logs: await outcome(client.logs({ lines: 1, process: '', cursor: '' }, 15_000)),
       logLevel: await outcome(client.logLevel('info', '', 15_000)),
@@ -198,7 +200,7 @@ test("what this node's own components say, nobody else may; what changes the clu
     };
   };
   const refused = 'PEER_REFUSED';
-  const own = ['renew', 'fence', 'stand', 'report', 'compareTail', 'keepSource'];
+  const own = ['renew', 'fence', 'stand', 'report', 'compareTail', 'keepSource', 'keepCheck'];
   const admin = [
     ...[
       'switchover',
@@ -207,8 +209,7 @@ test("what this node's own components say, nobody else may; what changes the clu
       'changeSource',
       'disconnectConsumer',
       'finalize',
-      'hold',
-      'endHold',
+      'repair',
       'noteVerify',
       'logs',
       'logLevel',
@@ -226,6 +227,8 @@ test("what this node's own components say, nobody else may; what changes the clu
     expect([call, byOther[call], byOwn[call]]).toEqual([call, refused, refused]);
     expect([call, byAdmin[call]]).not.toEqual([call, refused]);
   }
+  // The master's background check holds the other nodes.
+  for (const by of [byOther, byAdmin, byOwn]) expect([by['hold'], by['endHold']]).not.toContain(refused);
   expect([byOther.lease, byAdmin.lease, byOwn.lease]).toEqual(['answered', 'answered', 'answered']);
 });
 

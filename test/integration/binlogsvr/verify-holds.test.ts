@@ -15,6 +15,8 @@ import type { NodeAddress } from '../../../base/topology.ts';
 import { type Binlogsvr, startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
 import { LeaseService } from '../../../binlogsvr/election/lease-service.ts';
 import { LogHold } from '../../../binlogsvr/log/log-hold.ts';
+import { HOLD_COMMITS_MS } from '../../../node/check/checker.ts';
+import { COMMAND_LIMITS } from '../../../node/check/readers.ts';
 import { takeSnapshots } from '../../../node/check/snapshot.ts';
 import { VerifyHolds } from '../../../node/main/verify-holds.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
@@ -129,12 +131,16 @@ async function follow({ log, mysql }: Node): Promise<void> {
 
 const held = (i: number) => {
   const { mysql } = nodes[i] as Node;
+  const executed = (): string => (mysql.executed === 0 ? '' : `${UUID}:1-${mysql.executed}`);
   return {
     client: createBinlogsvrClient(`127.0.0.1:${addresses[i]?.rpc}`, SECURITY, addresses[i]?.id),
     reader: {
       node: i + 1,
-      executed: async () => (mysql.executed === 0 ? '' : `${UUID}:1-${mysql.executed}`),
-      snapshot: async () => void mysql.seen.push(mysql.executed),
+      executed: async () => executed(),
+      snapshot: async () => {
+        mysql.seen.push(mysql.executed);
+        return executed();
+      },
     },
   };
 };
@@ -145,14 +151,19 @@ test('snapshots of all nodes are of one place of the log, wherever it is, while 
   for (const address of addresses) await start(address);
   await elect();
   const work = [write(nodes[0] as Node), follow(nodes[1] as Node), follow(nodes[2] as Node)];
-  const [master, ...replicas] = [held(0), held(1), held(2)];
+  const [master, ...replicas] = [held(0), held(1), { ...held(2), isOlder: true }];
   let taken = 0;
   for (let i = 0; taken < SNAPSHOTS && i < 10 * SNAPSHOTS; i += 1) {
     for (const { mysql } of nodes) mysql.seen.length = 0;
     try {
-      const { gtids } = await takeSnapshots(master!, replicas, systemClock);
+      const { gtids, missed } = await takeSnapshots(master!, replicas, {
+        ...COMMAND_LIMITS,
+        epoch: 1,
+        clock: systemClock,
+      });
+      if (missed.size > 0) continue;
       const seen = nodes.map(({ mysql }) => mysql.seen);
-      expect(seen).toEqual(nodes.map(() => [Number(/:1-(\d+)$/.exec(gtids)?.[1] ?? (gtids === '' ? 0 : 1))]));
+      expect(seen).toEqual(nodes.map(() => [gtids.count()]));
       taken += 1;
     } catch (error) {
       // A machine that is busy may not come to rest in time; what does not come about is no snapshot.
@@ -167,6 +178,29 @@ test('snapshots of all nodes are of one place of the log, wherever it is, while 
   stop.abort();
   await Promise.all(work);
   for (const { client } of [master!, ...replicas]) await client[Symbol.asyncDispose]();
+});
+
+test('the master lets commits go on by itself while its caller hangs, and that snapshot does not count', {
+  timeout: 60_000,
+}, async () => {
+  for (const address of addresses) await start(address);
+  await elect();
+  const { gate, svr, mysql } = nodes[0] as Node;
+  const master = held(0);
+  let writing: Promise<void> = Promise.resolve();
+  const snapshot = async (): Promise<string> => {
+    writing = write({ gate, svr, mysql } as Node);
+    await expect.poll(() => mysql.executed, { timeout: 30_000 }).toBeGreaterThan(3);
+    return '';
+  };
+  const limits = { masterMs: HOLD_COMMITS_MS, replicaMs: 2_000, epoch: 1, clock: systemClock };
+  await expect(takeSnapshots({ ...master, reader: { ...master.reader, snapshot } }, [], limits)).rejects.toMatchObject({
+    code: 'BUSY',
+    message: expect.stringContaining('the hold ended before the snapshot was taken'),
+  });
+  stop.abort();
+  await writing;
+  await master.client[Symbol.asyncDispose]();
 });
 
 test('the end of an epoch ends the hold of a replica at once: it may have to be elected', {

@@ -24,3 +24,9 @@ it('copies the master only if no replica is fit', () => {
   expect(() => chooseBackupDonor([MASTER, ...unfit], 3)).toThrow('node 3 is in maintenance');
   expect(() => chooseBackupNode(unfit)).toThrow('node 2 is not healthy (recovering); node 3 is in maintenance');
 });
+
+it('does not copy a replica that differs from the master while there is another node', () => {
+  const wrong = { ...look(2, 'replica', { executedIndex: 11 }), differs: true };
+  expect(chooseBackupNode([MASTER, wrong, look(3, 'replica')])).toBe(3);
+  expect([1, 2].map((self) => chooseBackupDonor([MASTER, wrong], self).node)).toEqual([1, 1]);
+});

@@ -1,10 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { epochOf, instanceId, monoMs, nodeId } from '../../../../base/brands.ts';
-import { Candidacy, type CandidacyFacts, PREFER_MS } from '../../../../binlogsvr/election/candidacy.ts';
+import { Candidacy, type CandidacyFacts, EQUAL_FIRST_MS, PREFER_MS } from '../../../../binlogsvr/election/candidacy.ts';
 import { chooseSuccessor, SUCCESSOR_LAG_MAX, SUCCESSOR_LAG_MS_MAX } from '../../../../binlogsvr/election/successor.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { Member } from '../../../../binlogsvr/state/values.ts';
+import { differIn } from '../../../support/fakes/check-states.ts';
 
 const members: readonly Member[] = [
   { node: nodeId(1), storeId: 's1' },
@@ -58,6 +59,24 @@ describe('standing for election', () => {
     const closed = { state: state({ open: false }) };
     expect(new Candidacy(clock).view(facts({ ...closed, isUp: () => false })).standInMs).toBe(0);
     expect(new Candidacy(clock).view(facts({ ...closed, self: nodeId(2) })).standInMs).toBe(0);
+  });
+
+  test('a node that is asked to take over does not wait for a preferred one', () => {
+    expect(new Candidacy(clock).view(facts({ takesOver: 3 })).standInMs).toBe(0);
+  });
+
+  test('a node that differs from the master lets an equal one go first, from when that is connected', () => {
+    const differing = differIn([[1], [2]]);
+    const standing = new Candidacy(clock);
+    const refusal = (open: boolean, isUp: boolean): string =>
+      standing.view(facts({ self: nodeId(2), state: state({ ...differing, open }), isUp: () => isUp })).standRefusal;
+    expect([refusal(true, true), refusal(false, false)]).toEqual(['', '']);
+    now += 10 * EQUAL_FIRST_MS;
+    expect(refusal(false, true)).toContain('node 1 goes first');
+    now += EQUAL_FIRST_MS;
+    expect(refusal(false, true)).toBe('');
+    // Nobody waits for it although it is preferred.
+    expect(new Candidacy(clock).view(facts({ state: state({ ...differing, open: false }) })).standInMs).toBe(0);
   });
 
   test.each([

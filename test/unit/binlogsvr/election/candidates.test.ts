@@ -6,6 +6,7 @@ import { flowStatus, PROMOTION_MS } from '../../../../binlogsvr/election/flow-st
 import type { Progress } from '../../../../binlogsvr/peers/peer-transport.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
+import { differIn } from '../../../support/fakes/check-states.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 const at = (ms: number): MonoMs => monoMs(ms);
@@ -85,6 +86,16 @@ describe('the least-lagged candidate', () => {
     expect(candidates.least()).toEqual({ node: 2, lagMs: 300, catchUpMs: null });
     says(3, 11);
     expect(candidates.least()).toEqual({ node: 3, lagMs: 0, catchUpMs: null });
+  });
+
+  test('is one that differs from the master only if there is no other', async () => {
+    const { clock, candidates, append, says } = world(differIn([[1, 3], [2]]));
+    append(10);
+    await clock.pass(300);
+    says(2, 10);
+    expect(candidates.least()?.node).toBe(2);
+    says(3, 9);
+    expect(candidates.least()?.node).toBe(3);
   });
 
   test('says nothing of a large transaction before its agent has looked at it', async () => {

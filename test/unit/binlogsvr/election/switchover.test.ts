@@ -7,6 +7,7 @@ import { Switchover } from '../../../../binlogsvr/election/switchover.ts';
 import { initialState } from '../../../../binlogsvr/state/state-machine.ts';
 import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import type { AgentReport } from '../../../../proto/binlogsvr-types.ts';
+import { differIn } from '../../../support/fakes/check-states.ts';
 
 /** A clock moved by hand. */
 class Hand implements Clock {
@@ -129,6 +130,18 @@ describe('a switchover', () => {
       master: 3,
       epoch: 4,
     });
+  });
+
+  test.each([
+    [1000, 3],
+    [4000, 2],
+  ])('waits for a node with the same data that is ready after %i ms, and goes to node %i', async (ms, master) => {
+    trio.state = { ...trio.state, ...differIn([[1, 3], [2]]) };
+    trio.lagMs[3] = 900;
+    trio.clock.after(ms, () => {
+      trio.lagMs[3] = 0;
+    });
+    expect(await trio.of(trio.service.switchover(0, 5000))).toMatchObject({ accepted: true, master });
   });
 
   test('to the freshest, if none is named', async () => {

@@ -26,7 +26,9 @@ function held() {
     return () => void log.listeners.delete(listener);
   };
   const renew = () => log.apply({ kind: 'renew', epoch: epochOf(1), renewal: log.state.renewal + 1, incarnation: 1 });
-  return { log, clock, renew, hold: new LogHold({ source: log, clock, onChange }) };
+  const asked = { takesOver: false };
+  const hold = new LogHold({ source: log, clock, onChange, takesOver: () => asked.takesOver });
+  return { log, clock, renew, asked, hold };
 }
 
 const where = (log: MemoryLog, epoch = 1) => ({
@@ -55,6 +57,28 @@ describe('a held log', () => {
     await waiting;
     expect((await hold.readLog(instanceId(at + 1), 1000)).length).toBe(1);
     expect(hold.end(id)).toBe(false);
+  });
+
+  it('is moved to a later place without a moment in which it is free', async () => {
+    const { log, hold, renew } = held();
+    const first = hold.hold(where(log), 1000);
+    renew();
+    const later = where(log);
+    renew();
+    expect(() => hold.hold(later, 1000)).toThrow('another hold is active');
+    const second = hold.hold(later, 1000, first);
+    expect((await hold.readLog(instanceId(1), 1000)).at(-1)?.instance).toBe(later.at);
+    expect([hold.end(first), hold.end(second)]).toEqual([false, true]);
+  });
+
+  it('goes on, and is not held again, while its node is asked to take over', async () => {
+    const { log, hold, renew, asked } = held();
+    const id = hold.hold(where(log), 1000);
+    asked.takesOver = true;
+    renew();
+    expect((await hold.readLog(log.state.appliedIndex, 1000)).length).toBe(1);
+    expect(hold.end(id)).toBe(false);
+    expect(() => hold.hold(where(log), 1000)).toThrow();
   });
 
   it('goes on by itself when its time is over, and when its epoch is', async () => {

@@ -57,6 +57,8 @@ const values: readonly LogValue[] = [
   { kind: 'baseline', node: nodeId(1), gtidSet: '', members: [], logVersion: 1 },
   { kind: 'changeSettings', version: 0, set: [], unset: [] },
   { kind: 'changeSettings', version: 7, set: [{ name: 'mysqld.sql_mode', value: '' }], unset: ['log.keep_gib'] },
+  { kind: 'setCheck', version: 0, json: '' },
+  { kind: 'setCheck', version: big, json: '{"off":"ü"}' },
   { kind: 'setHolds', version: 0, list: [] },
   { kind: 'setHolds', version: 3, list: [{ name: 'cdc:a', from: instanceId(5), next: instanceId(9) }] },
 ];

@@ -1,147 +1,57 @@
 import { expect, it } from 'vitest';
-import { delay } from '../../../../base/async.ts';
-import type { NodeReader } from '../../../../node/check/node-reader.ts';
-import type { ProgressFile } from '../../../../node/check/progress.ts';
-import type { Readers } from '../../../../node/check/readers.ts';
+import { newProgress } from '../../../../node/check/progress.ts';
 import { remedies } from '../../../../node/check/remedy.ts';
-import { Verification } from '../../../../node/check/run.ts';
-import { tableOf } from '../../../../node/check/table.ts';
-import type { NodeToolClient } from '../../../../proto/binlogsvr-types.ts';
+import { Verification, type VerifyResult } from '../../../../node/check/run.ts';
+import { CHUNK_MS, FakeNodes } from '../../../support/fakes/fake-nodes.ts';
 import { HandClock } from '../../../support/fakes/hand-clock.ts';
 
 const CHUNKS = 10;
-const CHUNK_MS = 100;
-const GTIDS = '00000000-0000-0000-0000-000000000001:1-5';
 
-/** A master alone, with one table that is read in so many chunks of so many ms. */
-async function msAt(load: number): Promise<number> {
+/** Verifies three nodes with one table, of which node 1 is the master. */
+async function verified(load: number, damage: (nodes: FakeNodes) => void = () => {}) {
   const clock = new HandClock();
-  const table = tableOf(
-    's',
-    't',
-    [{ name: 'id', type: 'int', charset: null, virtual: false }],
-    [{ name: 'id', part: null }],
-  );
-  const reader: Partial<NodeReader> = {
-    node: 1,
-    executed: async () => GTIDS,
-    snapshot: async () => {},
-    leave: async () => {},
-    tables: async () => [['s', 't']],
-    definition: async () => new Map(),
-    table: async () => table,
-    bound: async (_, after) => {
-      const next = Number(after?.[0] ?? 0) + 1;
-      return next === CHUNKS ? null : [String(next)];
-    },
-    checksum: async () => {
-      await delay(clock, CHUNK_MS);
-      return { rows: 1000, text: 'same' };
-    },
-  };
-  const place = { id: 1, epoch: 1, index: 1, appendSeq: 1, gtidSet: GTIDS };
-  const client: Partial<NodeToolClient> = { hold: async () => place, endHold: async () => true };
-  const readers = {
-    open: async () => ({ master: { reader, client }, replicas: [], leftOut: new Map() }),
-    close: () => {},
-  } as unknown as Readers;
+  const nodes = new FakeNodes(clock, { t: CHUNKS });
+  damage(nodes);
+  const isolated: number[] = [];
   const verification = new Verification({
     only: '',
     load,
     clock,
-    readers,
+    readers: nodes.readers,
     say: () => {},
-    isolate: async () => {},
-    file: { write: () => {} } as unknown as ProgressFile,
-    progress: {
-      version: 1,
-      cluster: 'c',
-      only: '',
-      began: '',
-      done: [],
-      current: null,
-      rows: 0,
-      chunks: 0,
-      differences: [],
-    },
+    isolate: async ({ node }) => void isolated.push(node),
+    file: { write: () => {} },
+    progress: newProgress('c', ''),
   });
   const began = clock.now();
-  const done = verification.run().then(({ chunks }) => ({ chunks, ms: clock.now() - began }));
-  let result: Awaited<typeof done> | null = null;
-  void done.then((each) => {
-    result = each;
-  });
-  while (result === null) await clock.pass(10);
-  expect(result).toMatchObject({ chunks: CHUNKS });
-  return (result as { ms: number }).ms;
+  const results: VerifyResult[] = [];
+  void verification.run().then((result) => results.push(result));
+  while (results.length === 0) await clock.pass(10);
+  const result = results[0] as VerifyResult;
+  return { result, isolated, ms: clock.now() - began, told: remedies(result.differences).join('\n'), pins: nodes.pins };
 }
 
 it('reads for the share of the time it is told', async () => {
-  const whole = await msAt(100);
-  expect(whole).toBeGreaterThanOrEqual(CHUNKS * CHUNK_MS);
-  expect((await msAt(20)) / whole).toBeCloseTo(5, 0);
-  expect((await msAt(50)) / whole).toBeCloseTo(2, 0);
+  const whole = await verified(100);
+  expect(whole.result).toMatchObject({ tables: 1, chunks: CHUNKS, differences: [] });
+  expect(whole.ms).toBeGreaterThanOrEqual(CHUNKS * CHUNK_MS);
+  expect((await verified(20)).ms / whole.ms).toBeCloseTo(5, 0);
+  expect((await verified(50)).ms / whole.ms).toBeCloseTo(2, 0);
 });
 
-/** Nodes 1 (the master), 2, … with one table that has no key; whom it takes out of service, and what it tells people. */
-async function verified(...contents: readonly string[]): Promise<Readonly<{ isolated: number[]; told: string }>> {
-  const clock = new HandClock();
-  const place = { id: 1, epoch: 1, index: 1, appendSeq: 1, gtidSet: GTIDS };
-  const client: Partial<NodeToolClient> = { hold: async () => place, endHold: async () => true };
-  const [master, ...replicas] = contents.map((text, i) => {
-    const reader: Partial<NodeReader> = {
-      node: i + 1,
-      executed: async () => GTIDS,
-      snapshot: async () => {},
-      leave: async () => {},
-      tables: async () => [['s', 't']],
-      definition: async () => new Map(),
-      table: async () => tableOf('s', 't', [{ name: 'n', type: 'int', charset: null, virtual: false }], []),
-      checksum: async () => ({ rows: 1, text }),
-    };
-    return { reader, client };
+it('takes a node out of service if it differs from the master and most others, and reports each chunk', async () => {
+  const { result, isolated, told, pins } = await verified(100, (nodes) => {
+    for (const chunk of [2, 7]) nodes.set(3, 't', chunk, 'other');
   });
-  const isolated: number[] = [];
-  const verification = new Verification({
-    only: '',
-    load: 100,
-    clock,
-    say: () => {},
-    readers: {
-      open: async () => ({ master, replicas, leftOut: new Map() }),
-      close: () => {},
-      note: async () => {},
-    } as unknown as Readers,
-    isolate: async (node) => void isolated.push(node),
-    file: { write: () => {} } as unknown as ProgressFile,
-    progress: {
-      version: 1,
-      cluster: 'c',
-      only: '',
-      began: '',
-      done: [],
-      current: null,
-      rows: 0,
-      chunks: 0,
-      differences: [],
-    },
-  });
-  let told: string | null = null;
-  void verification.run().then(({ differences }) => {
-    told = remedies(differences).join('\n');
-  });
-  while (told === null) await clock.pass(10);
-  return { isolated, told };
-}
-
-it('takes out of service who differs from the master and most others', async () => {
-  const { isolated, told } = await verified('1:a', '1:a', '1:b');
+  expect(result.differences.map(({ node }) => node)).toEqual([3, 3]);
+  expect(pins).toEqual(['', 's.t', 's.t']);
   expect(isolated).toEqual([3]);
-  expect(told).toMatch(/^node 3: .*phxsql maintenance off 3$/);
+  expect(told).toMatch(/^node 3: run phxsql repair 3 --from 1, .*phxsql maintenance off 3$/);
 });
 
-it('leaves it to a person where most differ from the master: they may have gone wrong alike', async () => {
-  const { isolated, told } = await verified('1:a', '1:b', '1:b');
+it('leaves it to a person where most differ from the master, because they may have gone wrong alike', async () => {
+  const { isolated, told } = await verified(100, (nodes) => nodes.set(1, 't', 0, 'other'));
   expect(isolated).toEqual([]);
   expect(told).toMatch(/^node 1, the master, differs from nodes 2, 3\. .*Compare what differs/);
+  expect(told).toContain('phxsql repair 2 3 --from 1 if the master is right, or phxsql repair 1 --from 2 if');
 });

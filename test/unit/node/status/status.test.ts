@@ -303,9 +303,17 @@ describe('status for people', () => {
     const entry = { at: 0, node: 1, nodes: [1], process: 'agent', pid: 1, seq: 1, kind: 'verify' } as const;
     expect(entryText({ ...entry, what: name, facts: { [name]: name, table: '\x9b2J' } }, plain)).not.toMatch(/\p{Cc}/u);
     const difference = { node: 2, master: 1, table: name, what: name, from: name, to: name, right: [1] };
-    const amounts = { tables: 1, rows: 1, chunks: 1, snapshots: 1, heldMsMax: 1, nodes: [1, 2] };
+    const amounts = {
+      tables: 1,
+      rows: 1,
+      chunks: 1,
+      snapshots: 1,
+      heldMsMax: 1,
+      nodes: [1, 2],
+      skipped: new Map([[name, name]]),
+    };
     const verified = resultText({ ...amounts, leftOut: new Map([[3, name]]), differences: [difference] }, 1);
-    expect(verified.split('\n')).toHaveLength(4);
+    expect(verified.split('\n')).toHaveLength(5);
     for (const text of [found, verified]) expect(text).not.toMatch(/[^\P{Cc}\n]/u);
   });
 

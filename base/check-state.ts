@@ -1,0 +1,116 @@
+/**
+ * What the background check (node/check/) has found, and how far it has come. The master's monitor writes it into the
+ * replicated log as JSON. It names tables and accounts, and never holds a readable value of a row.
+ */
+
+/** A table, or a kind of stored object. For the latter `schema` is '' and `name` is the kind, such as `triggers`. */
+export type Subject = Readonly<{ schema: string; name: string }>;
+
+export const subjectText = ({ schema, name }: Subject): string => (schema === '' ? name : `${schema}.${name}`);
+/** Identifies a subject, and gives the order of a pass. No name in MySQL holds a NUL. */
+export const subjectKey = ({ schema, name }: Subject): string => `${schema}\0${name}`;
+
+export const ASPECTS = ['definition', 'rows', 'fulltext'] as const;
+export type Aspect = (typeof ASPECTS)[number];
+
+/** The nodes of one group have the same data. A node that was never compared is in no group. */
+export type Groups = readonly (readonly number[])[];
+
+/** A confirmed difference. `at` is in wall-clock milliseconds, like all times here. */
+export type Finding = Subject &
+  Readonly<{
+    aspect: Aspect;
+    groups: Groups;
+    /** The master when the subject was last compared. */
+    master: number;
+    what: string;
+    at: number;
+  }>;
+
+/** A subject that a pass could not compare. `lasting` means that the next pass will fail too, unless somebody acts. */
+export type Skipped = Readonly<{ table: string; why: string; lasting: boolean }>;
+
+export type Tally = Readonly<{
+  beganAt: number;
+  tables: number;
+  rows: number;
+  /** The nodes that missed some or all of the comparisons. */
+  leftOut: readonly number[];
+  /** The first few subjects that were skipped, and the number of all of them. */
+  skipped: readonly Skipped[];
+  skippedCount: number;
+}>;
+
+export type RunningPass = Tally &
+  Readonly<{
+    /** The key of the last subject that is done, or ''. */
+    done: string;
+    /** The position within the next table. It is a primary key, so it is encrypted with the cluster's secret. */
+    position: string;
+    /** The number of tables that the pass has to compare. */
+    total: number;
+  }>;
+
+export type EndedPass = Tally & Readonly<{ endedAt: number; differences: number }>;
+
+export type CheckState = Readonly<{
+  /** The epoch of the master that wrote this. */
+  epoch: number;
+  /** Why nothing is compared at all, such as the setting that turns the check off; '' if it runs. */
+  off: string;
+  /** Why the check has made no progress for a long time, or ''. */
+  stalled: string;
+  pass: RunningPass | null;
+  last: EndedPass | null;
+  findings: readonly Finding[];
+  /** The nodes that have been master since they were last cloned. */
+  masters: readonly number[];
+  /** The nodes that a whole pass has found equal to the master. */
+  wereEqual: readonly number[];
+  /** The id of each node's last clone that `findings` takes into account. */
+  clones: Readonly<Record<string, number>>;
+}>;
+
+export const NO_CHECK_STATE: CheckState = {
+  epoch: 0,
+  off: '',
+  stalled: '',
+  pass: null,
+  last: null,
+  findings: [],
+  masters: [],
+  wereEqual: [],
+  clones: {},
+};
+
+/** Reads a text that the log has accepted (binlogsvr/state/check-rule.ts). */
+export const checkStateOf = (json: string): CheckState =>
+  json === '' ? NO_CHECK_STATE : (JSON.parse(json) as CheckState);
+
+export const groupOf = (groups: Groups, node: number): readonly number[] | undefined =>
+  groups.find((group) => group.includes(node));
+
+/** The nodes that are known to differ from `node`. Where it was not compared, the master of that time stands in. */
+export function differingFrom(
+  findings: readonly Pick<Finding, 'groups' | 'master'>[],
+  node: number,
+): readonly number[] {
+  const differing = findings.flatMap(({ groups, master }) => {
+    const own = groupOf(groups, node) ?? groupOf(groups, master);
+    return own === undefined ? [] : groups.filter((group) => group !== own).flat();
+  });
+  return [...new Set(differing)].sort((a, b) => a - b);
+}
+
+/**
+ * Whether a replica may replace its data without an operator. A former master may have the only right copy. So may a
+ * node that was never found equal, because it may have been master before the check began. If most nodes differ from
+ * the master, nobody can tell which side is right.
+ */
+export function mayRepairItself({ findings, masters, wereEqual }: CheckState, node: number, master: number): boolean {
+  if (masters.includes(node) || !wereEqual.includes(node)) return false;
+  const isDisputed = ({ groups }: Finding): boolean =>
+    groupOf(groups, master) === undefined ||
+    groups.some((group) => !group.includes(master) && group.length * 2 > groups.flat().length);
+  return differingFrom(findings, master).includes(node) && !findings.some(isDisputed);
+}

@@ -1,0 +1,94 @@
+// Stores the state of the background check for the master's monitor, and passes orders for a repair to the agent.
+
+import { checkStateOf, mayRepairItself } from '../base/check-state.ts';
+import { PhxError } from '../base/errors.ts';
+import type { Clock } from '../base/ports.ts';
+import type { AgentReport, CheckReport, RepairOrder } from '../proto/binlogsvr-types.ts';
+import type { ReplicatedLog } from './replicated-log.ts';
+import { judgeCheck, loggedCheck } from './state/check-rule.ts';
+import { LOG_VERSION_OF, logVersionObjection } from './state/log-version.ts';
+
+/** An order that the agent has not taken up by then is dropped, so that it cannot surprise anybody later. */
+const ORDER_MS = 10_000;
+/** An automatic repair that was refused is tried again after this time. */
+const AUTOMATIC_EVERY_MS = 60_000;
+
+export type CheckKeeperPort = Readonly<{
+  replicatedLog: Pick<ReplicatedLog, 'self' | 'state' | 'membership' | 'propose'>;
+  clock: Clock;
+  /** `[check] repair` is "auto" on this node. */
+  repairsItself: () => boolean;
+  /** This node's view has changed. */
+  changed: () => void;
+}>;
+
+/**
+ * The first such value moves the log to version 3, after which no node can go back to an older build. Progress alone is
+ * not worth that. So an upgraded cluster keeps the state in its master's memory until `phxsql upgrade finalize`, or
+ * until there is a difference, which the next election has to know of.
+ */
+export class CheckKeeper {
+  readonly #port: CheckKeeperPort;
+  #unlogged = { epoch: 0, json: '' };
+  #order: Readonly<{ order: RepairOrder; until: number }> | null = null;
+  #lastId = 0;
+  #automaticDue = Number.NEGATIVE_INFINITY;
+
+  constructor(port: CheckKeeperPort) {
+    this.#port = port;
+  }
+
+  get report(): CheckReport {
+    const { check, epoch } = this.#port.replicatedLog.state;
+    return { json: check.json || (this.#unlogged.epoch === epoch ? this.#unlogged.json : '') };
+  }
+
+  /** @throws PhxError WRONG_EPOCH unless this node is the master of `epoch`, or whatever the log answers */
+  async write(epoch: number, json: string, timeoutMs: number): Promise<void> {
+    const { replicatedLog } = this.#port;
+    const { state, self, membership } = replicatedLog;
+    if (!state.open || state.epoch !== epoch || state.master !== self.node) {
+      throw new PhxError('WRONG_EPOCH', `store the state of the check: this node is not the master of epoch ${epoch}`);
+    }
+    const value = { kind: 'setCheck', version: state.check.version, json } as const;
+    const verdict = judgeCheck(state, value);
+    if ('code' in verdict) throw new PhxError(verdict.code, verdict.reason);
+    const mayRaise = (): boolean =>
+      checkStateOf(json).findings.length > 0 &&
+      logVersionObjection(LOG_VERSION_OF.setCheck, self.node, state.members, membership.connected) === null;
+    if (state.logVersion < LOG_VERSION_OF.setCheck && !mayRaise()) {
+      this.#unlogged = { epoch, json };
+      return;
+    }
+    const { code, reason } = await replicatedLog.propose(value, 'lease', timeoutMs);
+    if (code !== null) throw new PhxError(code, reason);
+  }
+
+  /** The order that the agent has yet to take up. */
+  get order(): RepairOrder | null {
+    return this.#order !== null && this.#port.clock.now() < this.#order.until ? this.#order.order : null;
+  }
+
+  /** Orders one attempt to replace this node's data with a clone. Returns the id that the agent's report will name. */
+  orderRepair(from: number, automatic: boolean): number {
+    const { clock, changed } = this.#port;
+    this.#lastId = Math.max(this.#lastId + 1, Math.floor(clock.wall()));
+    this.#order = { order: { id: this.#lastId, from, automatic }, until: clock.now() + ORDER_MS };
+    changed();
+    return this.#lastId;
+  }
+
+  /** Takes each report of this node's agent. */
+  reported({ reclone, servingReads }: AgentReport): void {
+    const { replicatedLog, clock, repairsItself } = this.#port;
+    if (reclone?.orderId === this.#order?.order.id) this.#order = null;
+    if (!servingReads || this.order !== null || clock.now() < this.#automaticDue || !repairsItself()) return;
+    const { state, self } = replicatedLog;
+    const check = loggedCheck(state);
+    // The findings may be about a master that is gone, or about data that a clone has replaced since.
+    const isCurrent = check.epoch === state.epoch && (!reclone?.cloneId || reclone.cloneId === check.clones[self.node]);
+    if (!state.open || !isCurrent || !mayRepairItself(check, self.node, state.master)) return;
+    this.#automaticDue = clock.now() + AUTOMATIC_EVERY_MS;
+    this.orderRepair(0, true);
+  }
+}

@@ -1,0 +1,34 @@
+/** Declares the `phxsql repair` command. */
+import type { Command } from 'commander';
+import { DEFAULT_DIR, nodeNumber } from '../../program-flags.ts';
+import type { RepairOptions } from './repair.ts';
+
+export function addRepairCommand(program: Command): void {
+  program
+    .command('repair')
+    .description('re-clone the nodes whose data differs from that of the node you choose')
+    .argument(
+      '[nodes...]',
+      'the nodes to re-clone (default: all that the background check has found to differ)',
+      (text: string, earlier: readonly number[] = []) => [...earlier, nodeNumber(text)],
+    )
+    .requiredOption('--from <node>', 'the node whose data is right', nodeNumber)
+    .option('--json', 'print the result as JSON')
+    .option('--dir <dir>', 'a cluster on this machine', DEFAULT_DIR)
+    .option('--config <file>', 'or the configuration of one of its nodes')
+    .addHelpText(
+      'after',
+      `
+You can run it on any host. The nodes are re-cloned one after the other while the cluster serves, and each keeps its old
+data in mysql.set-aside-<time>, unless [recovery] says to erase it. If the master is among them, it switches over first.
+The majority can be wrong: if MySQL has replicated a statement wrongly, only the master of that time has the right data.
+
+Examples:
+  phxsql repair --from 1
+  phxsql repair 3 --from 1
+`,
+    )
+    .action(async (nodes: readonly number[], flags: RepairOptions) =>
+      (await import('./repair.ts')).repair(nodes ?? [], flags),
+    );
+}

@@ -1,0 +1,156 @@
+/** `phxsql repair` re-clones the nodes whose data differs from that of the node that the operator has chosen. */
+import { delay } from '../../../base/async.ts';
+import type { NodeId } from '../../../base/brands.ts';
+import { differingFrom } from '../../../base/check-state.ts';
+import { PhxError, reasonOf } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { nodeList } from '../../../base/text/wording.ts';
+import { rpcAddress } from '../../../base/topology.ts';
+import { requestSwitchover } from '../../../node/status/request-switchover.ts';
+import { type ClusterStatus, membersIn } from '../../../node/status/status.ts';
+import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
+import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
+import type { MemberStatus, NodeStatus } from '../../../proto/binlogsvr-types.ts';
+import { report, say, worded } from '../../output.ts';
+import { requireNode, sourceOf, type Where } from '../../status-source.ts';
+
+export type RepairOptions = Where & Readonly<{ from: number; json?: true }>;
+
+const ASK_MS = 5_000;
+const POLL_MS = 500;
+const SWITCHOVER_MS = 60_000;
+/** A clone may take hours. The command gives up only on a node that neither answers nor begins for this long. */
+const WAIT_MS_MAX = 60_000;
+/** A refusal may be temporary, for example while the donor is still becoming master. */
+const REFUSED_MS_MAX = 10_000;
+const AGAIN_HINT = 'You can run the command again. A clone that has begun goes on by itself.';
+
+type Step = Readonly<{ do: 'switch over' | 'clone'; node: number }>;
+
+/**
+ * A master cannot be re-cloned. If it is wrong, it first switches over, so that clients get the right data as soon as
+ * possible. If no right node may be elected, a wrong one that may is repaired first.
+ * @throws PhxError MEMBER_REFUSED
+ */
+export function nextStep(
+  wrong: readonly number[],
+  from: number,
+  master: number,
+  members: readonly MemberStatus[],
+): Step {
+  if (!wrong.includes(master)) return { do: 'clone', node: wrong[0] as number };
+  const electable = members
+    .filter(
+      ({ node, kind, election, maintenance }) =>
+        node !== master && kind === 'voter' && election !== 'never' && !maintenance,
+    )
+    .map(({ node }) => node);
+  const right = electable.includes(from) ? from : electable.find((node) => !wrong.includes(node));
+  if (right !== undefined) return { do: 'switch over', node: right };
+  if (electable[0] !== undefined) return { do: 'clone', node: electable[0] };
+  throw new PhxError('MEMBER_REFUSED', `Cannot repair node ${master}, the master: no other node may be elected.`, {
+    hint: 'Check the election rules and maintenance with `phxsql members`.',
+  });
+}
+
+export async function repair(named: readonly number[], flags: RepairOptions): Promise<void> {
+  const source = sourceOf(flags);
+  const collector = new StatusCollector(source, systemClock);
+  const { from } = flags;
+  let first = await collector.collect(ASK_MS);
+  // A former master serves no reads for a few seconds.
+  for (
+    const until = systemClock.now() + REFUSED_MS_MAX;
+    systemClock.now() < until;
+    first = await collector.collect(ASK_MS)
+  ) {
+    if (requireNode(first.nodes, from).serving) break;
+    await delay(systemClock, POLL_MS);
+  }
+  const wanted = wrongNodes(first, named, from);
+  const left = [...wanted];
+  while (left.length > 0) {
+    const { status, replies } = await collector.look(ASK_MS);
+    if (status.master === null) {
+      throw new PhxError('NO_MASTER', `Cannot repair, because writes are stopped: ${status.writesStopped}`, {
+        hint: AGAIN_HINT,
+      });
+    }
+    const step = nextStep(left, from, status.master, membersIn(replies));
+    if (step.do === 'clone') {
+      await cloneOn(source, collector, step.node, from);
+      left.splice(left.indexOf(step.node), 1);
+      continue;
+    }
+    const { result, reason } = await requestSwitchover(source, collector, step.node, SWITCHOVER_MS, say);
+    if (result !== 'done') {
+      throw new PhxError('MEMBER_REFUSED', `Cannot switch over to node ${step.node}: ${reason}`, { hint: AGAIN_HINT });
+    }
+  }
+  const done = `Repaired ${nodeList(wanted)} with the data of node ${from}.`;
+  const nothing = `No node is known to differ from node ${from}. To re-clone a node all the same, name it.`;
+  await report(flags.json, { from, repaired: wanted }, wanted.length === 0 ? nothing : done);
+  process.exit(0);
+}
+
+/** @throws PhxError CONFIG_INVALID, UNAVAILABLE */
+function wrongNodes({ nodes, check }: ClusterStatus, named: readonly number[], from: number): readonly number[] {
+  if (named.includes(from)) throw new PhxError('CONFIG_INVALID', `Node ${from} cannot be repaired from itself.`);
+  for (const id of [from, ...named]) {
+    if (requireNode(nodes, id).kind === 'witness') {
+      throw new PhxError('CONFIG_INVALID', `Node ${id} is a witness, which has no data.`);
+    }
+  }
+  const donor = requireNode(nodes, from);
+  if (!donor.serving)
+    throw new PhxError('UNAVAILABLE', `Cannot repair from node ${from}, which does not serve: ${donor.reason}`);
+  if (named.length > 0) return [...new Set(named)];
+  const unknown = check?.differences.find(({ groups }) => !groups.flat().includes(from));
+  if (unknown !== undefined) {
+    throw new PhxError('UNAVAILABLE', `Node ${from} has not been compared in ${unknown.table} yet.`, {
+      hint: 'Choose a node that the alarm names, or name the nodes to repair.',
+    });
+  }
+  return differingFrom(check?.differences ?? [], from);
+}
+
+/** Orders the re-clone until it begins, and waits until the node serves again. @throws PhxError */
+async function cloneOn(source: StatusSource, collector: StatusCollector, node: number, from: number): Promise<void> {
+  const clock = systemClock;
+  const fail = (why: string): PhxError =>
+    new PhxError('MEMBER_REFUSED', `Cannot repair node ${node}: ${why}`, { hint: AGAIN_HINT });
+  let cloneBefore: number | null = null;
+  let orderId = 0;
+  let orderedAt = Number.NEGATIVE_INFINITY;
+  let movedAt: number = clock.now();
+  let said = '';
+  for (; ; await delay(clock, POLL_MS)) {
+    const { nodes, replies } = await collector.ask(ASK_MS);
+    const reply = replies.get(node as NodeId) ?? { error: 'it is no longer a member' };
+    const status: NodeStatus | null = 'status' in reply ? reply.status : null;
+    if (status !== null && !status.check)
+      throw fail('it runs an older build, so use `phxsql node restart --new-data` on its host');
+    const agent = status?.view.agentAlive ? status.view.agent : null;
+    const { cloneId = 0, donor = 0, refusal = '', orderId: takenId = 0 } = agent?.reclone ?? {};
+    if (agent !== null) cloneBefore ??= cloneId;
+    if (agent?.servingReads && cloneId !== 0 && cloneId !== cloneBefore) {
+      if (donor === from) return;
+      throw fail(`it has cloned node ${donor}, because node ${from} was not available`);
+    }
+    const isBusy = agent !== null && (agent.cloneBase !== '' || agent.role === 'recovering');
+    if (isBusy) movedAt = clock.now();
+    if (isBusy && agent.reason !== said) say(worded(`node ${node}: ${agent.reason}`));
+    if (isBusy) said = agent.reason;
+    const isRefused = takenId === orderId && refusal !== '';
+    if (clock.now() - movedAt > (isRefused ? REFUSED_MS_MAX : WAIT_MS_MAX)) {
+      throw fail('error' in reply ? reply.error : isRefused ? refusal : (agent?.reason ?? 'its agent does not report'));
+    }
+    if (isBusy || agent?.role !== 'replica' || clock.now() - orderedAt < (isRefused ? 2_000 : REFUSED_MS_MAX)) continue;
+    await using client = createBinlogsvrClient(rpcAddress(requireNode(nodes, node)), source.security, node);
+    orderedAt = clock.now();
+    orderId = await client.repair(from, ASK_MS).catch((error: unknown) => {
+      if (error instanceof PhxError && error.retryable) return orderId;
+      throw fail(reasonOf(error));
+    });
+  }
+}

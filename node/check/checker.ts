@@ -1,0 +1,386 @@
+/** The background check. The master's monitor runs it for one epoch, so it never shares an event loop with commits. */
+import { sealPassword, unsealPassword } from '../../agent/host/standby/sealed-password.ts';
+import { delay } from '../../base/async.ts';
+import type { NodeId } from '../../base/brands.ts';
+import {
+  type CheckState,
+  checkStateOf,
+  differingFrom,
+  type Finding,
+  subjectKey,
+  subjectText,
+} from '../../base/check-state.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
+import type { Security } from '../../base/topology.ts';
+import type { CheckConfig } from '../config/check-schema.ts';
+import { alarmOf } from '../status/check-status.ts';
+import type { Collected, StatusCollector } from '../status/status-collector.ts';
+import { groupsOf } from './compare.ts';
+import { Comparison, type Mismatch } from './comparison.ts';
+import { topicOf, withClone, withMembers, withMismatch, withOutcome } from './findings.ts';
+import { Obstacle } from './node-reader.ts';
+import { type Opened, Readers, type Snapshot, withData } from './readers.ts';
+import { type Entry, Schedule } from './schedule.ts';
+import type { KeyValue } from './table.ts';
+
+/** Commits never wait longer than 50 ms for a snapshot. The master's own timer ends the hold, and may be a little late. */
+export const HOLD_COMMITS_MS = 45;
+/** A replica is free again before the lease of a master that died meanwhile is over. */
+const HOLD_REPLICA_MS = 2_000;
+const PATIENCE_MS = 5_000;
+/** A new master has more urgent work at first. */
+const START_MS = 2_000;
+/** The check reads for about this long in one snapshot, and then rests until it is within its share of the time. */
+const ROUND_MS = 200;
+const TICK_MS = 1_000;
+const RETRY_MS_MAX = 8_000;
+/** What is measured leaves out logins, and the work of binlogsvr for holds and status requests. */
+const UNMEASURED_FACTOR = 1.25;
+const LIST_EVERY_MS = 30_000;
+/** Listing many tables takes at most this share of the check's time. */
+const LIST_SHARE = 1 / 3;
+const SAVE_EVERY_MS = 10_000;
+const SAVE_MS_MAX = 5_000;
+/** Sessions are closed before a longer rest. */
+const IDLE_MS_MAX = 15_000;
+const STALLED_MS = 600_000;
+const OBSTACLES_MAX = 5;
+const PINNED_FAILURES_MAX = 3;
+/** No server hashes more than this in a millisecond, so a larger table without a key is not even tried. */
+const BYTES_PER_MS_MAX = 256 * 1024;
+const TOO_LARGE_MS = 3_600_000;
+const POSITION_CHARS_MAX = 2_048;
+
+export type CheckerOptions = Readonly<{
+  self: NodeId;
+  epoch: number;
+  security: Security;
+  /** Its values may change at any time. */
+  config: CheckConfig;
+  collector: Pick<StatusCollector, 'ask'>;
+  /** Stores the state in this node's binlogsvr. */
+  save: (json: string, timeoutMs: number) => Promise<void>;
+  /** The processor time that this process has used. */
+  cpuMs: () => number;
+  clock: Clock;
+  log: Logger;
+}>;
+
+type Work = Readonly<{ entry: Entry; comparison: Comparison; leftOut: Set<number> }>;
+/** Where the pass stands within a table. */
+type Position = Readonly<{ key: string; after: KeyValue; rows: number; leftOut: readonly number[] }>;
+
+/** Runs until `signal` fires. It reports its own failures, and never throws. */
+export async function runCheck(options: CheckerOptions, signal: AbortSignal): Promise<void> {
+  const { clock, config, security, collector } = options;
+  const limits = { masterMs: HOLD_COMMITS_MS, replicaMs: HOLD_REPLICA_MS, patienceMs: PATIENCE_MS };
+  await using readers = new Readers({ security }, collector, clock, () => ({
+    ...limits,
+    chunkMs: config.snapshotMsMax,
+    withOlderBuilds: false,
+  }));
+  // A replica that is about to become master should not go on reading for us.
+  signal.addEventListener('abort', () => void readers.close(), { once: true });
+  const checker = new Checker(options, readers);
+  for (let ms = START_MS; ; ms = TICK_MS) {
+    await delay(clock, ms, signal).catch(() => {});
+    if (signal.aborted) return;
+    await checker.tick();
+  }
+}
+
+export class Checker {
+  readonly #options: CheckerOptions;
+  readonly #readers: Readers;
+  /** Both are replaced when the first reply of this node shows what the last master has left. */
+  #state = checkStateOf('');
+  #schedule = new Schedule(null);
+  #isLoaded = false;
+  #saved = { state: this.#state, at: Number.NEGATIVE_INFINITY };
+  #hasProgressed = false;
+  readonly #work = new Map<string, Work>();
+  /** The comparison that has asked for the next snapshot. */
+  #confirming: Work | null = null;
+  readonly #tooLarge = new Map<string, Readonly<{ bytes: number; limitMs: number; until: number }>>();
+  /** When the check is within its share of the time again. */
+  #restsUntil = 0;
+  #listed = { at: Number.NEGATIVE_INFINITY, costMs: 0 };
+  #passEndedAt = Number.NEGATIVE_INFINITY;
+  #failures = 0;
+  #failingSince = 0;
+
+  constructor(options: CheckerOptions, readers: Readers) {
+    this.#options = options;
+    this.#readers = readers;
+  }
+
+  /** Does at most one round of work. */
+  async tick(): Promise<void> {
+    const { clock, log } = this.#options;
+    const meter = this.#meter();
+    const now = clock.now();
+    const mustList = now >= this.#listDue;
+    const hasWork =
+      now >= this.#restsUntil && (mustList || this.#confirming !== null || this.#schedule.next(now) !== null);
+    try {
+      // An alarm should end soon after a repair, even during a long rest.
+      if (hasWork || this.#state.findings.length > 0) {
+        const collected = await this.#readers.look();
+        this.#takeNews(collected);
+        if (hasWork) await this.#round(collected, mustList);
+      }
+    } catch (error) {
+      this.#failed(error);
+    }
+    if (hasWork) this.#restsUntil = Math.max(this.#restsUntil, now + this.#stretched(meter()));
+    await this.#save().catch((error: unknown) =>
+      log.info('cannot store the state of the check', { reason: reasonOf(error) }),
+    );
+    const idleUntil = this.#schedule.next(clock.now()) === null ? this.#listDue : 0;
+    if (Math.max(idleUntil, this.#restsUntil) - clock.now() > IDLE_MS_MAX) await this.#readers.close();
+  }
+
+  /** Returns a function that tells what the check has cost since, on the node where it has cost the most. */
+  #meter(): () => number {
+    const { cpuMs } = this.#options;
+    const [before, cpuBefore] = [this.#readers.busyMs, cpuMs()];
+    return () => {
+      const busy = [...this.#readers.busyMs].map(([node, ms]) => ms - (before.get(node) ?? 0));
+      return Math.max(0, ...busy) + cpuMs() - cpuBefore;
+    };
+  }
+
+  /** The time of which `costMs` is the check's share. */
+  #stretched(costMs: number): number {
+    return (costMs * UNMEASURED_FACTOR * 100) / this.#options.config.cpuPercent;
+  }
+
+  get #listDue(): number {
+    const { at, costMs } = this.#listed;
+    const everyMs = Math.min(LIST_EVERY_MS, this.#options.config.pauseMs);
+    return at + Math.max(everyMs, this.#stretched(costMs) / LIST_SHARE);
+  }
+
+  #failed(error: unknown): void {
+    const { clock, log } = this.#options;
+    if (error instanceof Obstacle) this.#confirming?.comparison.hindered(error);
+    else if (this.#failures >= PINNED_FAILURES_MAX && this.#confirming?.comparison.pinned) {
+      // The lock may be what keeps the snapshots from succeeding, and the other tables must not wait for it.
+      this.#confirming.comparison.hindered(new Obstacle(this.#options.self, 0, 'locked'));
+    }
+    const reason = reasonOf(error);
+    const isExpected = error instanceof PhxError || error instanceof Obstacle;
+    log[isExpected ? 'debug' : 'warn']('the check could not read the nodes this time', { reason });
+    if (this.#failures === 0) this.#failingSince = clock.now();
+    this.#restsUntil = clock.now() + Math.min(RETRY_MS_MAX, TICK_MS * this.#failures);
+    this.#failures += 1;
+    const isStalled = clock.now() - this.#failingSince > STALLED_MS;
+    if (isStalled && this.#state.stalled === '') this.#change({ stalled: reason.slice(0, 300) });
+  }
+
+  /** Takes over what the last master has left, and follows the nodes' clones and the changes of members. */
+  #takeNews(collected: Collected): void {
+    const { self, config } = this.#options;
+    const own = collected.replies.get(self) ?? { error: 'it was not asked' };
+    if ('error' in own) throw new PhxError('UNAVAILABLE', `this node's binlogsvr does not answer: ${own.error}`);
+    if (!this.#isLoaded) this.#load(checkStateOf(own.status.check?.json ?? ''));
+    const members: readonly number[] = withData(collected).map(({ id }) => id);
+    let { findings, masters, wereEqual } = this.#state;
+    const clones = Object.fromEntries(
+      Object.entries(this.#state.clones).filter(([id]) => members.includes(Number(id))),
+    );
+    for (const [node, reply] of collected.replies) {
+      const { cloneId = 0, donor = 0 } = ('status' in reply && reply.status.view.agent?.reclone) || {};
+      if (cloneId === 0 || clones[node] === cloneId || !members.includes(node)) continue;
+      clones[node] = cloneId;
+      // What these have seen so far is about the data from before.
+      for (const finding of findings) this.#work.delete(subjectKey(finding));
+      this.#confirming = null;
+      findings = withClone(findings, node, donor);
+      masters = masters.filter((each) => each !== node);
+      wereEqual = wereEqual.filter((each) => each !== node);
+    }
+    const alone = members.length < 2 ? 'only one node has data' : '';
+    this.#change({
+      off: config.enabled ? alone : `check.enabled is false on node ${self}, the master`,
+      findings: withMembers(findings, members),
+      masters: members.filter((node) => node === self || masters.includes(node)),
+      wereEqual: wereEqual.filter((node) => members.includes(node)),
+      clones,
+    });
+  }
+
+  #load(state: CheckState): void {
+    const { epoch, clock } = this.#options;
+    this.#isLoaded = true;
+    this.#saved = { ...this.#saved, state };
+    // A master that never ran the check is missing from `masters`, and could be any node.
+    this.#state = { ...state, epoch, stalled: '', wereEqual: epoch > state.epoch + 1 ? [] : state.wereEqual };
+    this.#schedule = new Schedule(state.pass);
+    // The last master's wall clock may be ahead of ours.
+    if (state.last !== null) this.#passEndedAt = clock.now() - Math.max(0, clock.wall() - state.last.endedAt);
+  }
+
+  async #round(collected: Collected, mustList: boolean): Promise<void> {
+    const { clock, config } = this.#options;
+    if (this.#state.off !== '') {
+      this.#restsUntil = clock.now() + Math.min(LIST_EVERY_MS, config.pauseMs);
+      this.#change({ stalled: '' });
+      return;
+    }
+    const opened = await this.#readers.open(collected);
+    if (mustList) await this.#list(opened);
+    if (this.#confirming !== null || this.#schedule.next(clock.now()) !== null) {
+      await this.#readers.inSnapshot(opened, this.#confirming?.comparison.pinned ?? null, (each) => this.#read(each));
+    }
+    this.#failures = 0;
+    this.#change({ stalled: '' });
+    if (this.#schedule.atPass === null) this.#endPass(withData(collected).map(({ id }) => id));
+  }
+
+  async #list({ readers }: Opened): Promise<void> {
+    const { clock, config } = this.#options;
+    const meter = this.#meter();
+    const tables = (await Promise.all(readers.map((reader) => reader.tablesWithChanges()))).flat();
+    const [now, { pauseMs }] = [clock.now(), config];
+    const begins = this.#schedule.pass === null && now >= this.#passEndedAt + pauseMs;
+    this.#schedule.listed(tables, this.#state.findings, { now, pauseMs, passBeginsAt: begins ? clock.wall() : null });
+    for (const kept of [this.#work, this.#tooLarge]) {
+      for (const key of kept.keys()) if (!this.#schedule.has(key)) kept.delete(key);
+    }
+    this.#listed = { at: now, costMs: meter() };
+  }
+
+  async #read(snapshot: Snapshot): Promise<void> {
+    const { clock, self, log } = this.#options;
+    const until = clock.now() + ROUND_MS;
+    log.debug('the check has a snapshot', { heldMs: Math.round(snapshot.masterHeldMs) });
+    do {
+      const entry = this.#confirming?.entry ?? this.#schedule.next(clock.now());
+      if (entry === null) return;
+      const work = this.#confirming ?? this.#workOn(entry);
+      const { comparison, leftOut } = work;
+      for (const node of snapshot.leftOut.keys()) leftOut.add(node);
+      const began = clock.now();
+      const step = comparison.isDone ? {} : await comparison.step(snapshot);
+      this.#schedule.spent(entry, snapshot.beganAt, clock.now() - began);
+      this.#hasProgressed = true;
+      if (step.mismatch !== undefined) this.#found(entry, step.mismatch, self);
+      if (comparison.isDone) this.#finish(work);
+      this.#confirming = step.needsSnapshot && !comparison.isDone ? work : null;
+      if (step.needsSnapshot) return;
+    } while (clock.now() < until);
+  }
+
+  #workOn(entry: Entry): Work {
+    const { clock, config } = this.#options;
+    const known = this.#work.get(entry.key);
+    if (known !== undefined) return known;
+    const position = this.#savedPosition(entry);
+    const failed = this.#tooLarge.get(entry.key);
+    const hasFailed = failed !== undefined && failed.limitMs === config.snapshotMsMax && clock.now() < failed.until;
+    const comparison = new Comparison(entry.subject, {
+      clock,
+      after: position?.after ?? null,
+      everyChunk: false,
+      obstaclesMax: OBSTACLES_MAX,
+      keylessBytesMax: hasFailed ? failed.bytes * 0.8 : config.snapshotMsMax * BYTES_PER_MS_MAX,
+    });
+    comparison.rows = position?.rows ?? 0;
+    const work = { entry, comparison, leftOut: new Set(position?.leftOut) };
+    this.#work.set(entry.key, work);
+    return work;
+  }
+
+  #savedPosition({ key }: Entry): Position | null {
+    const sealed = this.#schedule.pass?.position ?? '';
+    if (sealed === '' || this.#schedule.atPass?.key !== key) return null;
+    try {
+      const position = JSON.parse(unsealPassword(sealed, this.#options.security).password) as Position;
+      return position.key === key ? position : null;
+    } catch {
+      return null; // The cluster's secret has been replaced since, so this table begins again.
+    }
+  }
+
+  #found({ subject }: Entry, { aspect, values, what }: Mismatch, master: number): void {
+    const wrong = [...values.keys()].find((node) => values.get(node) !== values.get(master)) ?? master;
+    const finding: Finding = {
+      ...subject,
+      aspect,
+      groups: groupsOf(values),
+      master,
+      what: `node ${wrong}: ${what(master, wrong)}`,
+      at: this.#options.clock.wall(),
+    };
+    this.#change({ findings: withMismatch(this.#state.findings, finding) });
+  }
+
+  #finish({ entry, comparison, leftOut }: Work): void {
+    const { self, clock, config } = this.#options;
+    const { outcome, rows, skipped, tooLargeBytes } = comparison;
+    this.#work.delete(entry.key);
+    if (tooLargeBytes > 0 && (this.#tooLarge.get(entry.key)?.until ?? 0) <= clock.now()) {
+      const failed = { bytes: tooLargeBytes, limitMs: config.snapshotMsMax, until: clock.now() + TOO_LARGE_MS };
+      this.#tooLarge.set(entry.key, failed);
+    }
+    let { findings } = this.#state;
+    for (const [aspect, groups] of outcome)
+      findings = withOutcome(findings, { ...entry.subject, aspect }, groups, self);
+    this.#change({ findings });
+    this.#schedule.ended(entry, { rows, skipped, leftOut: [...leftOut] });
+  }
+
+  #endPass(members: readonly number[]): void {
+    const { self, clock, log } = this.#options;
+    if (this.#schedule.pass === null) return;
+    const { done: _, position: __, total: ___, ...tally } = this.#schedule.pass;
+    const { findings, wereEqual } = this.#state;
+    const unequal = [...differingFrom(findings, self), ...tally.leftOut];
+    const last = { ...tally, endedAt: clock.wall(), differences: findings.length };
+    this.#schedule.pass = null;
+    this.#passEndedAt = clock.now();
+    this.#change({ last, wereEqual: members.filter((node) => wereEqual.includes(node) || !unequal.includes(node)) });
+    log.info('the check has ended a pass', { ...last, skipped: last.skipped.map(({ table }) => table) });
+  }
+
+  /** Changes the state, and writes an event for each alarm that begins, changes or ends. */
+  #change(change: Partial<CheckState>): void {
+    const { self, log } = this.#options;
+    const before = this.#state;
+    const after = { ...before, ...change };
+    if (JSON.stringify(before) === JSON.stringify(after)) return;
+    this.#state = after;
+    const same = (list: readonly Finding[], finding: Finding): Finding | undefined =>
+      list.find((each) => topicOf(each) === topicOf(finding));
+    for (const finding of after.findings) {
+      const { groups, aspect } = finding;
+      if (JSON.stringify(same(before.findings, finding)?.groups) === JSON.stringify(groups)) continue;
+      const { what, next } = alarmOf({ ...finding, table: subjectText(finding) }, self, after.masters, '');
+      log.event('check', what, { alarm: true, table: subjectText(finding), aspect, groups, next });
+    }
+    for (const finding of before.findings.filter((each) => same(after.findings, each) === undefined)) {
+      const [table, { aspect }] = [subjectText(finding), finding];
+      log.event('check', `the nodes no longer differ in ${table}`, { alarm: false, table, aspect });
+    }
+  }
+
+  /** Results are stored at once, and mere progress every few seconds. */
+  async #save(): Promise<void> {
+    const { save, clock, security } = this.#options;
+    const isDue = this.#hasProgressed && this.#schedule.pass !== null && clock.now() - this.#saved.at >= SAVE_EVERY_MS;
+    if (!this.#isLoaded || (this.#state === this.#saved.state && !isDue)) return;
+    const state = this.#state;
+    let { pass } = this.#schedule;
+    const work = this.#work.get(this.#schedule.atPass?.key ?? '');
+    if (pass !== null && work?.comparison.after) {
+      const { after, rows } = work.comparison;
+      const text = JSON.stringify({ key: work.entry.key, after, rows, leftOut: [...work.leftOut] } satisfies Position);
+      if (text.length <= POSITION_CHARS_MAX) pass = { ...pass, position: sealPassword(text, security.clusterSecret) };
+    }
+    await save(JSON.stringify({ ...state, pass } satisfies CheckState), SAVE_MS_MAX);
+    this.#saved = { state, at: clock.now() };
+    this.#hasProgressed = false;
+  }
+}

@@ -1,0 +1,348 @@
+/** The engine of `phxsql verify` and of the background check. It compares one table, or one kind of stored object. */
+import { ASPECTS, type Aspect, type Groups, groupOf, type Skipped, type Subject } from '../../base/check-state.ts';
+import type { Clock } from '../../base/ports.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { groupsOf, rowDifference } from './compare.ts';
+import { type Definition, differingParts } from './definition.ts';
+import {
+  countSql,
+  existsSql,
+  type FulltextIndex,
+  matchesSql,
+  SEARCHED_ROWS_MAX,
+  STOPWORDS,
+  sampleSql,
+  wordsOf,
+} from './fulltext.ts';
+import { type NodeReader, Obstacle } from './node-reader.ts';
+import type { Snapshot } from './readers.ts';
+import {
+  fullName,
+  isKeyOf,
+  type KeyRange,
+  type KeyValue,
+  keyText,
+  quoteName,
+  signatureOf,
+  type Table,
+} from './table.ts';
+
+/** The size of a chunk is adjusted so that reading it takes about this long. */
+const CHUNK_MS = 50;
+const CHUNK_ROWS_FIRST = 1_000;
+const CHUNK_ROWS_MAX = 50_000;
+/** A FULLTEXT index is given up for this time if its table was written during so many searches. */
+const BUSY_SEARCHES_MAX = 3;
+/** These errors mean that no master has created mysql.phxsql_describe yet, or granted it. */
+const NO_PROCEDURE: ReadonlySet<number> = new Set([1305, 1370]);
+
+/** A difference that two snapshots have shown. Nodes with the same one of `values` have the same data. */
+export type Mismatch = Readonly<{
+  aspect: Aspect;
+  values: ReadonlyMap<number, string>;
+  /** Says how the node `wrong` differs from the node `right`, without any of the users' data. */
+  what: (right: number, wrong: number) => string;
+  /** Finds the first and the last key that differ. It reads rows, so the snapshot must still be open. */
+  keys?: (right: number, wrong: number) => Promise<Readonly<{ what: string; from: string | null; to: string | null }>>;
+}>;
+
+/** After a step with `needsSnapshot`, the caller must close the snapshot, and open the next one with `pinned`. */
+export type Step = Readonly<{ rows?: number; mismatch?: Mismatch; needsSnapshot?: true }>;
+
+export type ComparisonOptions = Readonly<{
+  clock: Clock;
+  /** The key after which an interrupted comparison goes on. */
+  after?: KeyValue | null;
+  /** Whether every chunk that differs is reported, or only one that tells more nodes apart. */
+  everyChunk: boolean;
+  /** The subject is skipped after so many obstacles in a row. */
+  obstaclesMax: number;
+  /** A table without a usable key is skipped if it is larger. */
+  keylessBytesMax?: number;
+}>;
+
+const AGAIN: Step = { needsSnapshot: true };
+
+/**
+ * Compares a table in steps: its definition, its rows in chunks in key order, and its FULLTEXT indexes. Each step may
+ * have another snapshot. What differs is read again at the next snapshot, and counts only if it differs there too.
+ */
+export class Comparison {
+  readonly subject: Subject;
+  /** The key up to which the rows have been compared. */
+  after: KeyValue | null;
+  rows = 0;
+  skipped: Omit<Skipped, 'table'> | null = null;
+  /** The size of a table without a key that was too large to be read, or 0. */
+  tooLargeBytes = 0;
+  /** For each aspect that was compared completely: the nodes that took part throughout, grouped by their data. */
+  readonly outcome = new Map<Aspect, Groups>();
+  readonly #options: ComparisonOptions;
+  #stage: Aspect | 'done' = 'definition';
+  #shape: Readonly<{ snapshot: Snapshot; table: Table }> | null = null;
+  /** What differed at the last snapshot. */
+  #suspect: Readonly<{ stage: string; range?: KeyRange }> | null = null;
+  #rowGroups: Groups | null = null;
+  #isWhole: boolean;
+  #indexes: readonly FulltextIndex[] = [];
+  #rowsPerChunk = CHUNK_ROWS_FIRST;
+  #keylessBytes = 0;
+  #obstacles = 0;
+  #busySearches = 0;
+
+  constructor(subject: Subject, options: ComparisonOptions) {
+    this.subject = subject;
+    this.#options = options;
+    this.after = options.after ?? null;
+    this.#isWhole = this.after === null;
+  }
+
+  get isDone(): boolean {
+    return this.#stage === 'done';
+  }
+
+  /** The table that the next snapshot has to lock, so that no DDL can pass for a difference in its rows. */
+  get pinned(): Subject | null {
+    return this.#suspect?.range === undefined ? null : this.subject;
+  }
+
+  /** @throws PhxError if a session is lost; the step can be repeated */
+  async step(snapshot: Snapshot): Promise<Step> {
+    try {
+      return await (this.subject.schema === '' ? this.#objects(snapshot) : this.#table(snapshot));
+    } catch (error) {
+      if (!(error instanceof Obstacle)) throw error;
+      this.hindered(error);
+      return AGAIN;
+    }
+  }
+
+  /** Takes an obstacle of a step, or of the snapshot that was to lock `pinned`. */
+  hindered({ kind, errno, message }: Obstacle): void {
+    this.#suspect = null;
+    this.#obstacles += 1;
+    if (this.subject.schema === '' && NO_PROCEDURE.has(errno)) {
+      this.#skip('the first master of this version creates the procedure that reads them', false);
+    } else if (kind === 'slow' && this.#stage === 'fulltext') this.#stage = 'done';
+    else if (kind === 'slow' && this.#shape?.table.key.length === 0) this.#skipAsTooLarge();
+    else if (this.#obstacles > this.#options.obstaclesMax) this.#skip(message, kind === 'slow' || kind === 'refused');
+    else if (kind === 'slow') this.#rowsPerChunk = Math.ceil(this.#rowsPerChunk / 20);
+  }
+
+  #skip(why: string, lasting: boolean): Step {
+    this.skipped = { why, lasting };
+    this.#stage = 'done';
+    return {};
+  }
+
+  #skipAsTooLarge(): Step {
+    this.tooLargeBytes = this.#keylessBytes;
+    return this.#skip('it has no usable primary key, and is too large to be read in one snapshot', true);
+  }
+
+  /** Returns true if the same stage differed at the last snapshot too. */
+  #isConfirmed(stage: string, range?: KeyRange): boolean {
+    const isConfirmed = this.#suspect?.stage === stage;
+    this.#suspect = isConfirmed ? null : { stage, ...(range === undefined ? {} : { range }) };
+    return isConfirmed;
+  }
+
+  async #objects({ readers }: Snapshot): Promise<Step> {
+    const objects = await onAll(ofSameSeries(readers), (reader) => reader.objects(this.subject.name));
+    return this.#judgeParts(objects, '', 'done');
+  }
+
+  #judgeParts(parts: ReadonlyMap<number, Definition>, prefix: string, next: Aspect | 'done'): Step {
+    const values = textsOf(parts, (each) => JSON.stringify([...each]));
+    const groups = groupsOf(values);
+    if (groups.length > 1 && !this.#isConfirmed('definition')) return AGAIN;
+    this.#suspect = null;
+    this.#stage = next;
+    this.outcome.set('definition', groups);
+    if (groups.length === 1) return {};
+    const what = (right: number, wrong: number): string =>
+      `${prefix}${differingParts(parts.get(right) as Definition, parts.get(wrong) as Definition)}`;
+    return { mismatch: { aspect: 'definition', values, what } };
+  }
+
+  async #table(snapshot: Snapshot): Promise<Step> {
+    const { readers } = snapshot;
+    if (this.#shape?.snapshot !== snapshot) {
+      const tables = await onAll(readers, (reader) => reader.table(this.subject));
+      const values = textsOf(tables, (table) => (table === null ? '' : signatureOf(table)));
+      const table = tables.get(readers[0].node) ?? null;
+      if (table === null || groupsOf(values).length > 1) return this.#withoutCommonShape(snapshot, values);
+      if (this.#shape !== null && signatureOf(this.#shape.table) !== signatureOf(table)) {
+        this.#suspect = null;
+        this.#isWhole = this.after === null;
+        this.#indexes = [];
+      }
+      if (this.after !== null && !isKeyOf(table, this.after)) this.after = null;
+      this.#shape = { snapshot, table };
+    }
+    const { table } = this.#shape;
+    if (this.#stage === 'rows') return this.#chunk(snapshot, table);
+    if (this.#stage === 'fulltext') return this.#fulltext(snapshot, table);
+    const definitions = await onAll(ofSameSeries(readers), (reader) => reader.definition(table));
+    this.#indexes = definitions.get(readers[0].node)?.fulltext ?? [];
+    const parts = new Map([...definitions].map(([node, { parts }]) => [node, parts]));
+    return this.#judgeParts(parts, 'its definition differs: ', 'rows');
+  }
+
+  /** The table was dropped, or some node lacks it or has other columns, so that its rows cannot be compared. */
+  async #withoutCommonShape({ readers }: Snapshot, values: ReadonlyMap<number, string>): Promise<Step> {
+    const groups = groupsOf(values);
+    if (groups.length > 1 && !this.#isConfirmed('shape')) return AGAIN;
+    await Promise.all(readers.map((reader) => reader.requireAccess()));
+    this.#stage = 'done';
+    for (const aspect of groups.length === 1 ? ASPECTS : ['definition' as const]) this.outcome.set(aspect, groups);
+    if (groups.length === 1) return {};
+    const what = (right: number, wrong: number): string => {
+      if (values.get(wrong) === '') return 'it has no such table';
+      return values.get(right) === '' ? 'only it has such a table' : 'its columns are others';
+    };
+    return { mismatch: { aspect: 'definition', values, what } };
+  }
+
+  async #chunk({ readers }: Snapshot, table: Table): Promise<Step> {
+    const { clock, everyChunk, keylessBytesMax } = this.#options;
+    const [master] = readers;
+    const hasKey = table.key.length > 0;
+    if (!hasKey && keylessBytesMax !== undefined) {
+      this.#keylessBytes = (await master.present(table)).bytes;
+      if (this.#keylessBytes > keylessBytesMax) return this.#skipAsTooLarge();
+    }
+    const began = clock.now();
+    const { after } = this;
+    const range = this.#suspect?.range ?? {
+      after,
+      upTo: hasKey ? await master.bound(table, after, this.#rowsPerChunk) : null,
+    };
+    const sums = await onAll(readers, (reader) => reader.checksum(table, range));
+    const values = textsOf(sums, ({ text }) => text);
+    const known = this.#rowGroups ?? [[...values.keys()]];
+    const separatesMore = known.some((group) => new Set(group.flatMap((node) => values.get(node) ?? [])).size > 1);
+    const isNew = readers.some(({ node }) => groupOf(known, node) === undefined);
+    const isReported = groupsOf(values).length > 1 && (everyChunk || separatesMore || isNew);
+    if (isReported && !this.#isConfirmed('rows', range)) return AGAIN;
+    this.#suspect = null;
+    this.#obstacles = 0;
+    this.#rowGroups = known.flatMap((group) => groupsOf(new Map([...values].filter(([node]) => group.includes(node)))));
+    const factor = Math.min(4, Math.max(0.5, CHUNK_MS / Math.max(1, clock.now() - began)));
+    this.#rowsPerChunk = Math.min(CHUNK_ROWS_MAX, Math.ceil(this.#rowsPerChunk * factor));
+    const rows = sums.get(master.node)?.rows ?? 0;
+    this.rows += rows;
+    this.after = range.upTo;
+    if (range.upTo === null) this.#endRows(this.#rowGroups);
+    return isReported ? { rows, mismatch: rowMismatch(readers, table, range, values) } : { rows };
+  }
+
+  /** A search says nothing new about an index whose table differs. */
+  #endRows(groups: Groups): void {
+    if (this.#isWhole) this.outcome.set('rows', groups);
+    if (this.#indexes.length === 0) this.outcome.set('fulltext', [groups.flat()]);
+    const isEqual = groups.length === 1 && this.outcome.get('definition')?.length === 1;
+    this.#stage = isEqual && this.#indexes.length > 0 ? 'fulltext' : 'done';
+  }
+
+  /**
+   * A search does not find a row that was changed after the snapshot, because the index keeps no old versions. So a
+   * difference counts only if no node's table was written meanwhile.
+   */
+  async #fulltext(snapshot: Snapshot, table: Table): Promise<Step> {
+    const readers = ofSameSeries(snapshot.readers);
+    for (const index of this.#indexes) {
+      const mismatch = await search(readers, table, index);
+      if (mismatch === null) continue;
+      const present = await onAll(readers, (reader) => reader.present(table));
+      const sinceMs = this.#options.clock.now() - snapshot.beganAt;
+      const isQuiet = [...present.values()].every(
+        ({ gtids, unchangedMs }) => unchangedMs > sinceMs || GtidSet.parse(gtids).isSubsetOf(snapshot.gtids),
+      );
+      if (!isQuiet) {
+        this.#busySearches += 1;
+        if (this.#busySearches >= BUSY_SEARCHES_MAX) this.#stage = 'done';
+        return AGAIN;
+      }
+      if (!this.#isConfirmed(`index ${index.name}`)) return AGAIN;
+      this.#stage = 'done';
+      this.outcome.set('fulltext', groupsOf(mismatch.values));
+      return { mismatch };
+    }
+    this.#stage = 'done';
+    this.outcome.set('fulltext', [readers.map(({ node }) => node)]);
+    return {};
+  }
+}
+
+/** MySQL series print definitions differently, so during an upgrade only the master's series is compared in those. */
+const ofSameSeries = ([master, ...replicas]: Snapshot['readers']): Snapshot['readers'] => [
+  master,
+  ...replicas.filter(({ series }) => series === master.series),
+];
+
+async function onAll<T>(
+  readers: readonly NodeReader[],
+  read: (reader: NodeReader) => Promise<T>,
+): Promise<ReadonlyMap<number, T>> {
+  return new Map(await Promise.all(readers.map(async (reader) => [reader.node, await read(reader)] as const)));
+}
+
+const textsOf = <T>(results: ReadonlyMap<number, T>, text: (result: T) => string): ReadonlyMap<number, string> =>
+  new Map([...results].map(([node, result]) => [node, text(result)]));
+
+function rowMismatch(
+  readers: readonly NodeReader[],
+  table: Table,
+  range: KeyRange,
+  values: ReadonlyMap<number, string>,
+): Mismatch {
+  if (table.key.length === 0) {
+    const count = (node: number): string => values.get(node)?.split(':')[0] ?? '';
+    const what = (right: number, wrong: number): string =>
+      `its ${count(wrong)} rows are not the ${count(right)} of the others (no primary key)`;
+    return { aspect: 'rows', values, what };
+  }
+  const rowsOf = (node: number) => (readers.find((reader) => reader.node === node) as NodeReader).rows(table, range);
+  const keys: Mismatch['keys'] = async (right, wrong) => {
+    const { from, to, changed, missing, extra } = rowDifference(await rowsOf(right), await rowsOf(wrong));
+    return {
+      what: `${changed} rows changed, ${missing} missing, ${extra} extra`,
+      from: from === null ? null : keyText(table, from),
+      to: to === null ? null : keyText(table, to),
+    };
+  };
+  return { aspect: 'rows', values, what: () => 'its rows differ', keys };
+}
+
+/** Runs the same searches on all nodes. Returns null if they all find the same. */
+async function search(readers: Snapshot['readers'], table: Table, index: FulltextIndex): Promise<Mismatch | null> {
+  const [master] = readers;
+  const [[counted] = [], [shown] = []] = await master.read(table, [
+    countSql(table),
+    `SHOW CREATE TABLE ${fullName(table)}`,
+  ]);
+  const rows = Number(counted?.['n']);
+  const isLarge = rows > SEARCHED_ROWS_MAX;
+  // With another parser a word is searched as a phrase, for which MySQL collects all matches first.
+  if (isLarge && String(shown?.['Create Table']).includes('WITH PARSER')) return null;
+  const sample = (await master.read(table, sampleSql(table, index, rows))).flat();
+  const { common, covering } = wordsOf(sample.map(({ text }) => String(text)));
+  const searches = [
+    ...[STOPWORDS, ...common.map((word) => [word])].map((words) => existsSql(table, index, words)),
+    ...(isLarge || covering.length === 0 ? [] : [matchesSql(table, index, covering)]),
+  ];
+  const found = await onAll(readers, (reader) => reader.read(table, searches));
+  const values = textsOf(found, (results) => JSON.stringify(results));
+  if (groupsOf(values).length === 1) return null;
+  const what = (right: number, wrong: number): string => {
+    const [ours = [], theirs = []] = [found.get(right), found.get(wrong)];
+    const [expected, got] = [ours, theirs].map((results) => results.at(-1)?.[0]?.['n']);
+    const name = quoteName(index.name);
+    if (ours[0]?.length !== theirs[0]?.length) return `its definition differs: stopwords of index ${name}`;
+    return expected === got
+      ? `its FULLTEXT index ${name} finds other rows`
+      : `its FULLTEXT index ${name} finds ${got} rows where the others find ${expected}`;
+  };
+  return { aspect: 'fulltext', values, what };
+}

@@ -1,0 +1,187 @@
+/** Decides what the background check reads next, and counts what a pass has covered. It does no I/O. */
+import { OBJECT_KINDS } from '../../agent/mysqld/describe-procedure.ts';
+import { type RunningPass, type Skipped, type Subject, subjectKey, subjectText } from '../../base/check-state.ts';
+import type { ListedTable } from './node-reader.ts';
+
+/** A larger table would keep the others that have changed waiting for many minutes. */
+export const LARGE_BYTES = 256 * 1024 * 1024;
+export const SKIPPED_MAX = 5;
+/** Nothing says when a stored object has changed. They are compared after every pause, with at most 1/100 of the time. */
+const OBJECTS_COST_FACTOR = 100;
+
+/** What the comparison of one subject has covered. */
+export type Covered = Readonly<{ rows: number; leftOut: readonly number[]; skipped: Omit<Skipped, 'table'> | null }>;
+
+export type Entry = Readonly<{ subject: Subject; key: string }>;
+
+type Tracked = Entry & {
+  /** 0 unless the table has changed recently. */
+  bytes: number;
+  changedAt: number;
+  /** When its last comparison began, and what that one has cost so far. */
+  beganAt: number;
+  costMs: number;
+  isUnderWay: boolean;
+  /** From when on it is compared out of turn. */
+  dueAt: number;
+  /** The result of a comparison that has ended in the present pass. */
+  covered: Covered | null;
+};
+
+const LANES = ['oldest change', 'newest change', 'pass'] as const;
+type Lane = (typeof LANES)[number];
+
+const NEVER = Number.NEGATIVE_INFINITY;
+
+/**
+ * Three lanes share the time equally, so that none starves another:
+ *
+ *   oldest change   the changed table that has waited longest, so that busy small tables cannot keep one waiting
+ *   newest change   the table that changed last, so that it need not wait for thousands that were just imported
+ *   pass            every subject in the order of their names, apart from those that another lane has just compared
+ *
+ * A subject has one comparison at a time, which any lane continues. Times are monotonic, apart from `beganAt` of a pass.
+ */
+export class Schedule {
+  pass: RunningPass | null;
+  #entries = new Map<string, Tracked>();
+  /** The subjects that the pass has yet to reach, with the next one last. */
+  #ahead: Tracked[] = [];
+  readonly #due = new Set<Tracked>();
+  readonly #spentMs: Record<Lane, number> = { 'oldest change': 0, 'newest change': 0, pass: 0 };
+  #lane: Lane = 'pass';
+
+  /** `pass` is the one that the last master or process has left unfinished. */
+  constructor(pass: RunningPass | null) {
+    this.pass = pass;
+  }
+
+  /** The subject at which the pass stands, or null if it has covered all of them. */
+  get atPass(): Entry | null {
+    return this.#ahead.at(-1) ?? null;
+  }
+
+  /**
+   * Takes the tables of all nodes. `suspects` are compared after every pause, whether they have changed or not. With
+   * `passBeginsAt`, a new pass begins.
+   */
+  listed(
+    tables: readonly ListedTable[],
+    suspects: readonly Subject[],
+    { now, pauseMs, passBeginsAt }: Readonly<{ now: number; pauseMs: number; passBeginsAt: number | null }>,
+  ): void {
+    const before = this.#entries;
+    this.#entries = new Map();
+    const entryOf = ({ schema, name }: Subject): Tracked => {
+      const key = subjectKey({ schema, name });
+      const fresh = {
+        bytes: 0,
+        changedAt: NEVER,
+        beganAt: NEVER,
+        costMs: 0,
+        isUnderWay: false,
+        dueAt: 0,
+        covered: null,
+      };
+      const entry = this.#entries.get(key) ?? before.get(key) ?? { subject: { schema, name }, key, ...fresh };
+      this.#entries.set(key, entry);
+      return entry;
+    };
+    const makeDue = (entry: Tracked, afterMs: number): void => {
+      if (!this.#due.has(entry)) entry.dueAt = Math.max(now, entry.beganAt + afterMs);
+      this.#due.add(entry);
+    };
+    for (const table of tables) {
+      const entry = entryOf(table);
+      if (table.changedMsAgo === null) continue;
+      entry.bytes = table.bytes;
+      entry.changedAt = Math.max(entry.changedAt, now - table.changedMsAgo);
+      if (entry.changedAt >= entry.beganAt) makeDue(entry, pauseMs);
+    }
+    for (const subject of suspects) makeDue(entryOf(subject), pauseMs);
+    for (const entry of OBJECT_KINDS.map((name) => entryOf({ schema: '', name }))) {
+      makeDue(entry, Math.max(pauseMs, entry.costMs * OBJECTS_COST_FACTOR));
+    }
+    for (const entry of this.#due) if (!this.#entries.has(entry.key)) this.#due.delete(entry);
+    const all = [...this.#entries.values()];
+    if (passBeginsAt !== null) {
+      const tally = { beganAt: passBeginsAt, tables: 0, rows: 0, leftOut: [], skipped: [], skippedCount: 0 };
+      this.pass = { ...tally, done: '', position: '', total: 0 };
+      for (const entry of all) entry.covered = null;
+    }
+    const { pass } = this;
+    this.#ahead =
+      pass === null ? [] : all.filter(({ key }) => key > pass.done).sort((a, b) => (a.key < b.key ? 1 : -1));
+    if (pass !== null) this.pass = { ...pass, total: pass.tables + this.#ahead.filter(isTable).length };
+    this.#advance();
+  }
+
+  has(key: string): boolean {
+    return this.#entries.has(key);
+  }
+
+  /** The subject to read next, or null if there is nothing to do now. */
+  next(now: number): Entry | null {
+    let [oldest, newest]: (Tracked | undefined)[] = [];
+    for (const entry of this.#due) {
+      if (entry.dueAt > now) continue;
+      if (
+        oldest === undefined ||
+        (bySize(entry, oldest) || entry.dueAt - oldest.dueAt || entry.bytes - oldest.bytes) < 0
+      ) {
+        oldest = entry;
+      }
+      if (newest === undefined || (bySize(entry, newest) || newest.changedAt - entry.changedAt) < 0) newest = entry;
+    }
+    const heads = { 'oldest change': oldest, 'newest change': newest, pass: this.#ahead.at(-1) };
+    const [lane] = LANES.filter((each) => heads[each] !== undefined).sort(
+      (a, b) => this.#spentMs[a] - this.#spentMs[b],
+    );
+    if (lane === undefined) return null;
+    // A lane saves nothing up while it has no work.
+    for (const each of LANES) this.#spentMs[each] = Math.max(this.#spentMs[each], this.#spentMs[lane]);
+    this.#lane = lane;
+    return heads[lane] ?? null;
+  }
+
+  /** Charges a step of the comparison of `entry`, which began at `at`, to the lane that was chosen last. */
+  spent({ key }: Entry, at: number, ms: number): void {
+    this.#spentMs[this.#lane] += ms;
+    const entry = this.#entries.get(key);
+    if (entry === undefined) return;
+    if (!entry.isUnderWay) Object.assign(entry, { beganAt: at, costMs: 0, isUnderWay: true });
+    entry.costMs += ms;
+  }
+
+  ended({ key }: Entry, covered: Covered): void {
+    const entry = this.#entries.get(key);
+    if (entry === undefined) return;
+    Object.assign(entry, { covered, isUnderWay: false });
+    this.#due.delete(entry);
+    this.#advance();
+  }
+
+  #advance(): void {
+    for (let entry = this.#ahead.at(-1); this.pass !== null && entry?.covered; entry = this.#ahead.at(-1)) {
+      const { pass } = this;
+      const { rows, leftOut, skipped } = entry.covered;
+      const more = skipped === null ? [] : [{ table: subjectText(entry.subject), ...skipped }];
+      this.pass = {
+        ...pass,
+        done: entry.key,
+        position: '',
+        tables: pass.tables + Number(isTable(entry) && skipped === null),
+        rows: pass.rows + rows,
+        leftOut: [...new Set([...pass.leftOut, ...leftOut])].sort((a, b) => a - b),
+        skipped: [...pass.skipped, ...more].sort((a, b) => Number(b.lasting) - Number(a.lasting)).slice(0, SKIPPED_MAX),
+        skippedCount: pass.skippedCount + more.length,
+      };
+      this.#ahead.pop();
+    }
+  }
+}
+
+const isTable = ({ subject }: Entry): boolean => subject.schema !== '';
+
+/** Large tables come after all others, the smallest first. */
+const bySize = (a: Tracked, b: Tracked): number => Math.max(a.bytes, LARGE_BYTES) - Math.max(b.bytes, LARGE_BYTES);

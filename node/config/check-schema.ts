@@ -1,0 +1,48 @@
+/** The [check] section: how the cluster compares its nodes in the background. */
+import * as z from 'zod';
+
+export type CheckConfig = Readonly<{
+  enabled: boolean;
+  cpuPercent: number;
+  pauseMs: number;
+  snapshotMsMax: number;
+  repair: 'off' | 'auto';
+}>;
+
+export const checkSchema = z.strictObject({
+  enabled: z.boolean().default(true).describe('Whether this node compares the nodes while it is master.'),
+  max_cpu_percent: z
+    .int()
+    .min(1)
+    .max(100)
+    .default(5)
+    .describe("The share of one core that the check may use on each node, mysqld's work included."),
+  pause_ms: z
+    .int()
+    .min(1000)
+    .max(30 * 86_400_000)
+    .default(120_000)
+    .describe('The pause after a pass. A table that keeps changing is also compared at most this often.'),
+  max_snapshot_ms: z
+    .int()
+    .min(100)
+    .max(3_600_000)
+    .default(15_000)
+    .describe(
+      'The longest that the check reads in one snapshot. A table without a primary key must be read in one, so a larger one is skipped and reported.',
+    ),
+  repair: z
+    .enum(['off', 'auto'])
+    .default('off')
+    .describe(
+      'With auto, this node re-clones itself if it differs from the master, unless it has been master or most nodes differ from the master. Its old data is always kept.',
+    ),
+});
+
+export const checkConfigOf = (raw: z.infer<typeof checkSchema>): CheckConfig => ({
+  enabled: raw.enabled,
+  cpuPercent: raw.max_cpu_percent,
+  pauseMs: raw.pause_ms,
+  snapshotMsMax: raw.max_snapshot_ms,
+  repair: raw.repair,
+});

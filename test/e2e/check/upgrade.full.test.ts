@@ -1,0 +1,138 @@
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { BIN, TestCluster } from '../../support/cluster.ts';
+import { compareNodes } from '../../support/compare-nodes.ts';
+import { writeUnlogged } from '../../support/faults/unlogged.ts';
+import { noOtherMysql, otherMysql } from '../../support/mysql-versions.ts';
+import { testMysqlInstall } from '../../support/mysqld.ts';
+import { FIRST_RELEASE, inHistory, RELEASE, unpackBuild } from '../../support/older-build.ts';
+import { FULL } from '../../support/tier.ts';
+import { HARMLESS_OBJECTS } from '../../support/workloads/harmless-objects.ts';
+import { VERIFIED_TABLES } from '../../support/workloads/verified-tables.ts';
+import { RunningNode } from '../cluster/upgrade-nodes.ts';
+
+describe.runIf(FULL)('the background check during an upgrade', { timeout: 900_000 }, () => {
+  const nodes = new Map<number, RunningNode>();
+  let home = '';
+  let cluster: TestCluster;
+
+  beforeEach(() => {
+    home = mkdtempSync(join(tmpdir(), 'phx-e2e-check-upgrade-'));
+  });
+  afterEach(async () => {
+    await Promise.all([...nodes.values()].map((node) => node.stop()));
+    nodes.clear();
+    await cluster?.destroy().finally(() => rmSync(home, { recursive: true, force: true }));
+  });
+
+  const runNodes = async (bin: string): Promise<void> => {
+    await cluster.cli(['cluster', 'stop']);
+    for (const id of [1, 2, 3]) {
+      const config = join(cluster.nodeDir(id), 'node.toml');
+      writeFileSync(`${config}.plain`, readFileSync(config));
+      await run(id, bin);
+    }
+    await cluster.converged(180_000);
+  };
+  /** Starts the node anew. An older build would refuse the settings of the check. */
+  const run = async (id: number, bin: string, edit = (text: string): string => text): Promise<void> => {
+    await nodes.get(id)?.stop();
+    const config = join(cluster.nodeDir(id), 'node.toml');
+    const check = bin === BIN ? '\n[check]\npause_ms = 2000\nmax_cpu_percent = 25\n' : '';
+    writeFileSync(config, `${edit(readFileSync(`${config}.plain`, 'utf8'))}${check}`);
+    nodes.set(id, new RunningNode(cluster.dir, id, bin));
+  };
+  const sql = async (text: string): Promise<unknown> => cluster.sql((await cluster.master()).rw, text);
+  const makeMaster = async (id: number): Promise<void> => {
+    if ((await cluster.converged(180_000)).master !== id)
+      await cluster.cli(['switchover', String(id), '--timeout', '60']);
+    await cluster.converged(180_000);
+  };
+
+  for (const commit of [RELEASE, FIRST_RELEASE]) {
+    test.runIf(inHistory(commit))(
+      `from ${commit} it compares the upgraded nodes, and leaves the way back open`,
+      async () => {
+        const older = unpackBuild(commit, join(home, 'older'));
+        cluster = await TestCluster.start({ program: older });
+        await runNodes(older);
+        await sql('CREATE DATABASE s; CREATE TABLE s.t (id INT PRIMARY KEY); INSERT INTO s.t VALUES (1)');
+        await makeMaster(3);
+        for (const id of [1, 2]) {
+          await run(id, BIN);
+          await cluster.converged(180_000);
+        }
+        // Under an older master, this build's verify compares the tables, and says what it cannot compare.
+        const mixed = await compareNodes(cluster);
+        expect(mixed).toMatchObject({ nodes: [1, 2, 3], rows: 1, differences: [], leftOut: new Map() });
+        expect([...mixed.skipped.keys()]).toContain('accounts');
+
+        await makeMaster(1);
+        expect(await cluster.nextPass()).toMatchObject({
+          survivesFailover: false,
+          lastPass: { rows: 1, leftOut: [3], skipped: [] },
+        });
+        expect(await compareNodes(cluster)).toMatchObject({ differences: [], leftOut: new Map(), skipped: new Map() });
+        // `cluster.cli` is the older build, whose verify holds the upgraded nodes.
+        expect(await cluster.cli(['verify'])).toContain('no difference');
+
+        await run(3, BIN);
+        await cluster.converged(180_000);
+        const upgraded = await cluster.untilCheck('a pass over all', ({ lastPass }) => lastPass?.leftOut.length === 0);
+        expect(upgraded.survivesFailover).toBe(false);
+        const current = TestCluster.at(cluster.dir, cluster.offset);
+        if (commit === RELEASE) {
+          for (const bin of [older, BIN]) {
+            await run(3, bin);
+            await sql('INSERT INTO s.t SELECT MAX(id) + 1 FROM s.t');
+            await cluster.converged(180_000);
+          }
+          expect(await current.cli(['status'])).toContain('until you run `phxsql upgrade finalize`');
+          await current.cli(['upgrade', 'finalize']);
+        } else {
+          cluster.expectDifferences(/^s\.t$/);
+          await writeUnlogged(cluster, 2, 'INSERT INTO s.t VALUES (9)');
+          await cluster.untilCheck('the alarm', ({ differing }) => differing.join() === '2');
+          await current.cli(['repair', '--from', '1'], 300_000);
+        }
+        await cluster.untilCheck(
+          'log version 3',
+          ({ survivesFailover, differing }) => survivesFailover && differing.length === 0,
+        );
+      },
+    );
+  }
+
+  const isMixed = FULL && noOtherMysql() === '' && !testMysqlInstall().version.startsWith('8.');
+  test.runIf(isMixed)('of MySQL it raises no alarm, whichever series has created an object', async () => {
+    cluster = await TestCluster.start({ mysql: (await otherMysql('8.4.2')).root });
+    await runNodes(BIN);
+    const file = join(home, 'mysql.json');
+    writeFileSync(file, JSON.stringify(testMysqlInstall()));
+    const upgrade = (id: number): Promise<void> =>
+      run(id, BIN, (text) => text.replace(/^mysql_install_file = .*$/m, `mysql_install_file = "${file}"`));
+    const expectEqual = async (): Promise<void> => {
+      await cluster.converged(180_000);
+      expect(await compareNodes(cluster)).toMatchObject({ differences: [], leftOut: new Map(), skipped: new Map() });
+      await cluster.nextPass();
+    };
+    await makeMaster(1);
+    await sql(
+      `${VERIFIED_TABLES}; CREATE VIEW v.early AS SELECT MD5(w) AS digest, NOT n IN (1, 2) AS odd FROM v.words`,
+    );
+    await upgrade(3);
+    await cluster.converged(180_000);
+    await sql(
+      `${HARMLESS_OBJECTS}; CREATE VIEW v.later AS SELECT MD5(w) AS digest, SHA1(w) AS other, NOT n IN (1, 2) AS odd FROM v.words;
+       CREATE VIEW v.rest AS SELECT id FROM h.t WHERE NOT EXISTS (SELECT 1 FROM h.parts) EXCEPT SELECT t FROM h.child`,
+    );
+    await expectEqual();
+    for (const id of [2, 1]) {
+      await upgrade(id);
+      await cluster.converged(180_000);
+    }
+    await expectEqual();
+  });
+});

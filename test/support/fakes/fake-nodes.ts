@@ -1,0 +1,118 @@
+// Nodes whose tables are lists of texts, for tests of what drives a comparison.
+
+import { delay } from '../../../base/async.ts';
+import { type Subject, subjectText } from '../../../base/check-state.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import type { NodeReader } from '../../../node/check/node-reader.ts';
+import type { Opened, Readers, Snapshot } from '../../../node/check/readers.ts';
+import { tableOf } from '../../../node/check/table.ts';
+import type { Collected } from '../../../node/status/status-collector.ts';
+import type { HandClock } from './hand-clock.ts';
+
+/** Each text stands for one chunk, which takes CHUNK_MS to read. */
+export const CHUNK_MS = 50;
+
+export class FakeNodes {
+  /** The chunks of each table of schema s, by node. */
+  readonly data = new Map<number, Map<string, string[]>>();
+  /** The tables that are being written all the time. */
+  readonly busy = new Set<string>();
+  /** Every chunk that the master has read, as `table chunk`. */
+  readonly read: string[] = [];
+  /** The table that each snapshot has locked, or ''. */
+  readonly pins: string[] = [];
+  readonly absent = new Set<number>();
+  readonly clones = new Map<number, Readonly<{ cloneId: number; donor: number }>>();
+  master = 1;
+  /** The state of the check in the log. */
+  json = '';
+  busyMs = 0;
+  readonly #clock: HandClock;
+
+  constructor(clock: HandClock, tables: Readonly<Record<string, number>>, nodes = [1, 2, 3]) {
+    this.#clock = clock;
+    const chunks = (count: number): string[] => Array.from({ length: count }, () => 'same');
+    for (const node of nodes)
+      this.data.set(node, new Map(Object.entries(tables).map(([name, n]) => [name, chunks(n)])));
+  }
+
+  set(node: number, table: string, chunk: number, text: string): void {
+    this.data.get(node)?.get(table)?.splice(chunk, 1, text);
+  }
+
+  get readers(): Readers {
+    const fake = this;
+    const readers: Partial<Readers> = {
+      get busyMs() {
+        return new Map([[1, fake.busyMs]]);
+      },
+      look: async () => this.#collected(),
+      open: async () => this.#opened(),
+      inSnapshot: (opened, pinned, work) => {
+        this.pins.push(pinned === null ? '' : subjectText(pinned));
+        const snapshot: Snapshot = { ...opened, gtids: GtidSet.EMPTY, beganAt: this.#clock.now(), masterHeldMs: 1 };
+        return work(snapshot);
+      },
+      note: async () => {},
+      close: async () => {},
+    };
+    return readers as Readers;
+  }
+
+  #collected(): Collected {
+    const ids = [...this.data.keys()];
+    const statusOf = (id: number) => ({
+      check: { json: this.json },
+      view: { agent: { reclone: this.clones.get(id) } },
+    });
+    const replies = new Map(ids.map((id) => [id, { status: statusOf(id) }]));
+    return { nodes: ids.map((id) => ({ id })), replies } as unknown as Collected;
+  }
+
+  #opened(): Opened {
+    const replicas = [...this.data.keys()].filter((node) => node !== this.master && !this.absent.has(node));
+    if (replicas.length === 0) throw new PhxError('MYSQL_DOWN', 'there is nothing to compare');
+    return {
+      epoch: 1,
+      readers: [this.#reader(this.master), ...replicas.map((node) => this.#reader(node))],
+      leftOut: new Map([...this.absent].map((node) => [node, 'is down'])),
+    };
+  }
+
+  #reader(node: number): NodeReader {
+    const tables = this.data.get(node) as Map<string, string[]>;
+    const subjects = (): Subject[] => [...tables.keys()].map((name) => ({ schema: 's', name }));
+    const id = { name: 'id', type: 'int', charset: null, virtual: false };
+    const reader: Partial<NodeReader> = {
+      node,
+      series: '9.7',
+      requireAccess: async () => {},
+      tables: async () => subjects(),
+      tablesWithChanges: async () =>
+        subjects().map((each) => ({
+          ...each,
+          changedMsAgo: this.busy.has(each.name) ? 0 : null,
+          bytes: (tables.get(each.name)?.length ?? 0) * 2_500_000,
+        })),
+      objects: async () => new Map(),
+      definition: async () => ({ parts: new Map(), fulltext: [] }),
+      table: async ({ name }) => (tables.has(name) ? tableOf('s', name, [id], [{ name: 'id', part: null }]) : null),
+      bound: async ({ name }, after) => {
+        const next = Number(after?.[0] ?? 0) + 1;
+        return next >= (tables.get(name)?.length ?? 0) ? null : [String(next)];
+      },
+      checksum: async ({ name }, { after }) => {
+        const chunk = Number(after?.[0] ?? 0);
+        await delay(this.#clock, CHUNK_MS);
+        if (node === this.master) {
+          this.read.push(`${name} ${chunk}`);
+          this.busyMs += CHUNK_MS;
+        }
+        return { rows: 1, text: tables.get(name)?.[chunk] ?? '' };
+      },
+      rows: async ({ name }, { after }) => [{ key: ['1'], hash: tables.get(name)?.[Number(after?.[0] ?? 0)] ?? '' }],
+    };
+    return reader as NodeReader;
+  }
+}

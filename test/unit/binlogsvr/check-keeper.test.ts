@@ -1,0 +1,135 @@
+/** The state of the background check in the log, on three replicated logs with a virtual clock. */
+import { readFileSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { instanceId } from '../../../base/brands.ts';
+import { CheckKeeper } from '../../../binlogsvr/check-keeper.ts';
+import { CHECK_CHARS_MAX, differingNodes, loggedCheck } from '../../../binlogsvr/state/check-rule.ts';
+import { apply, initialState, stateFromJson, stateToJson } from '../../../binlogsvr/state/state-machine.ts';
+import { decodeValue, encodeValue } from '../../../binlogsvr/state/value-codec.ts';
+import { replicaReport } from '../../support/fakes/agent-report.ts';
+import { checkJson, findingOf } from '../../support/fakes/check-states.ts';
+import { World } from './log-world.ts';
+
+const PROGRESS = checkJson({ epoch: 1, masters: [1] });
+const DIFFERENCE = checkJson({ epoch: 1, masters: [1], wereEqual: [1, 2, 3], findings: [findingOf([[1, 3], [2]])] });
+
+const keeperOf = (world: World, node: number, repairsItself = false): CheckKeeper =>
+  new CheckKeeper({
+    replicatedLog: world.at(node),
+    clock: world.clock,
+    repairsItself: () => repairsItself,
+    changed: () => {},
+  });
+
+/** A cluster at log version 2 whose node 3 still runs the build that knows no more. All run MySQL 9.7. */
+async function upgrading(): Promise<Readonly<{ world: World; upgradeLast: () => void }>> {
+  const world = await World.start();
+  const runs = { build: '1', mysql: '9.7.4' };
+  const announce = (node: number, logVersion: number): void => {
+    const hello = { ...world.at(node).hello(), logVersion, runs };
+    world.at(1).onPeerChanged(hello);
+  };
+  announce(3, 2);
+  await world.elect(1);
+  await world.until('version 2', () => world.at(1).state.logVersion === 2);
+  announce(2, 3);
+  return { world, upgradeLast: () => announce(3, 3) };
+}
+
+describe('the state of the check', () => {
+  test('has a stored form that does not change, and a duplicate of its value changes nothing', () => {
+    const fixture = (name: string): Buffer =>
+      readFileSync(new URL(`../../fixtures/log-version-3/${name}`, import.meta.url));
+    const value = decodeValue(fixture('set-check.bin'));
+    expect(Buffer.from(encodeValue(value))).toEqual(fixture('set-check.bin'));
+    const { state } = apply(initialState(), instanceId(1), value);
+    expect(stateToJson(state)).toBe(fixture('state.txt').toString());
+    const read = stateFromJson(fixture('state.txt').toString());
+    expect(read).toMatchObject({ logVersion: 3, check: { version: 1 } });
+    expect(loggedCheck(read)).toMatchObject({
+      pass: { total: 9 },
+      last: { rows: 1500 },
+      findings: [{ name: 'orders' }],
+    });
+    expect(differingNodes(read)).toEqual([2]);
+    expect(apply(state, instanceId(2), value)).toMatchObject({
+      applied: { code: 'NOT_SUCCESSOR' },
+      state: { check: state.check },
+    });
+  });
+
+  test.each(['{', 'null', '{"findings": 1}', `${PROGRESS}${' '.repeat(CHECK_CHARS_MAX)}`])(
+    'refuses a bad text (%#)',
+    (json) => {
+      expect(apply(initialState(), instanceId(1), { kind: 'setCheck', version: 0, json }).applied.accepted).toBe(false);
+    },
+  );
+
+  test('reaches every node, and only from the master of the open epoch', async () => {
+    const world = await World.start();
+    const epoch = await world.elect(1);
+    await world.done(keeperOf(world, 1).write(epoch, PROGRESS, 2000));
+    await world.until('all have it', () => keeperOf(world, 3).report.json === PROGRESS);
+    await expect(keeperOf(world, 2).write(epoch, DIFFERENCE, 2000)).rejects.toMatchObject({ code: 'WRONG_EPOCH' });
+    await expect(keeperOf(world, 1).write(epoch + 1, DIFFERENCE, 2000)).rejects.toMatchObject({ code: 'WRONG_EPOCH' });
+  });
+
+  test('does not shut older builds out for mere progress, and never while one is a member', async () => {
+    const { world, upgradeLast } = await upgrading();
+    const keeper = keeperOf(world, 1);
+    const versionAfter = async (json: string): Promise<number> => {
+      await world.done(keeper.write(1, json, 2000));
+      expect(keeper.report.json).toBe(json);
+      return world.at(1).state.logVersion;
+    };
+    expect(await versionAfter(DIFFERENCE)).toBe(2);
+    upgradeLast();
+    expect(await versionAfter(PROGRESS)).toBe(2);
+    expect(await versionAfter(DIFFERENCE)).toBe(3);
+  });
+
+  test('is in the log after an upgrade is finalized, also if MySQL was finalized before', async () => {
+    const { world, upgradeLast } = await upgrading();
+    const finalize = async () => {
+      const { accepted } = await world.done(
+        world.at(1).membership.finalizeUpgrade({ build: '1', mysql: '9.7.4' }, 2000),
+      );
+      return [accepted, world.at(1).state.logVersion];
+    };
+    expect(await finalize()).toEqual([true, 2]);
+    expect(await finalize()).toEqual([false, 2]);
+    upgradeLast();
+    expect(await finalize()).toEqual([true, 3]);
+    expect(await finalize()).toEqual([false, 3]);
+  });
+});
+
+describe('an order for a repair', () => {
+  const took = (orderId: number, cloneId = 0) =>
+    replicaReport({ reclone: { orderId, refusal: '', cloneId, donor: 1 } });
+
+  test('ends when the agent has taken it up, or after ten seconds', async () => {
+    const world = await World.start();
+    const keeper = keeperOf(world, 2);
+    keeper.reported(took(keeper.orderRepair(1, false)));
+    expect(keeper.order).toBeNull();
+    keeper.orderRepair(1, false);
+    keeper.reported(took(0));
+    expect(keeper.order).toMatchObject({ from: 1, automatic: false });
+    await world.run(10_100);
+    expect(keeper.order).toBeNull();
+  });
+
+  test('is given automatically only with the setting, and not again for data that was just cloned', async () => {
+    const world = await World.start();
+    await world.done(keeperOf(world, 1).write(await world.elect(1), DIFFERENCE, 2000));
+    await world.until('all have it', () => world.allApplied(world.at(1).state.appliedIndex));
+    const orderOf = (node: number, repairsItself: boolean, cloneId = 0) => {
+      const keeper = keeperOf(world, node, repairsItself);
+      keeper.reported(took(0, cloneId));
+      return keeper.order;
+    };
+    expect(orderOf(2, true)).toMatchObject({ automatic: true });
+    expect([orderOf(2, false), orderOf(3, true), orderOf(2, true, 77)]).toEqual([null, null, null]);
+  });
+});

@@ -1,0 +1,162 @@
+import { describe, expect, it } from 'vitest';
+import { delay } from '../../../../base/async.ts';
+import { nodeId } from '../../../../base/brands.ts';
+import { type CheckState, checkStateOf } from '../../../../base/check-state.ts';
+import { silentLogger } from '../../../../base/ports.ts';
+import { judgeCheck } from '../../../../binlogsvr/state/check-rule.ts';
+import { Checker } from '../../../../node/check/checker.ts';
+import { checkConfigOf, checkSchema } from '../../../../node/config/check-schema.ts';
+import { FakeNodes } from '../../../support/fakes/fake-nodes.ts';
+import { HandClock } from '../../../support/fakes/hand-clock.ts';
+
+const MINUTE = 60_000;
+/** A table of 100 MB takes this many chunks, which is two seconds. */
+const MB_100 = 40;
+
+/** The check with its default settings, on nodes that are lists of texts. */
+class Scene {
+  readonly clock = new HandClock();
+  readonly nodes: FakeNodes;
+  readonly events: string[] = [];
+  #epoch = 0;
+
+  constructor(tables: Readonly<Record<string, number>>) {
+    this.nodes = new FakeNodes(this.clock, tables);
+    this.elect(1);
+  }
+
+  get state(): CheckState {
+    return checkStateOf(this.nodes.json);
+  }
+
+  /** `epochs` is more than 1 if there were masters in between that never ran the check. */
+  elect(master: number, epochs = 1): void {
+    const { clock, nodes } = this;
+    this.#epoch += epochs;
+    const epoch = this.#epoch;
+    nodes.master = master;
+    const checker = new Checker(
+      {
+        self: nodeId(master),
+        epoch,
+        security: { clusterSecret: 'a secret', tls: null },
+        config: checkConfigOf(checkSchema.parse({})),
+        collector: { ask: () => nodes.readers.look() },
+        save: async (json) => {
+          expect(judgeCheck({ check: { version: 0, json: '' } }, { version: 0, json })).toHaveProperty('change');
+          if (epoch === this.#epoch) nodes.json = json;
+        },
+        cpuMs: () => 0,
+        clock,
+        log: { ...silentLogger, event: (_, what) => void this.events.push(what) },
+      },
+      nodes.readers,
+    );
+    void (async () => {
+      for (; epoch === this.#epoch; await delay(clock, 1_000)) await checker.tick();
+    })();
+  }
+
+  /** Returns how long it took. */
+  async until(holds: (state: CheckState) => unknown, limitMs = 10 * MINUTE): Promise<number> {
+    const began = this.clock.now();
+    while (!holds(this.state)) {
+      if (this.clock.now() - began > limitMs) throw new Error(`not in time: ${this.nodes.json}`);
+      await this.clock.pass(1_000);
+    }
+    return this.clock.now() - began;
+  }
+}
+
+const many = (prefix: string, count: number, chunks: number): Record<string, number> =>
+  Object.fromEntries(Array.from({ length: count }, (_, i) => [`${prefix}${i}`, chunks]));
+
+describe('the background check', () => {
+  it('reads for at most 5 % of the time, and pauses between passes', async () => {
+    const scene = new Scene({ t: 10 * MB_100 });
+    const tookMs = await scene.until(({ last }) => last, 20 * MINUTE);
+    expect(scene.nodes.busyMs / tookMs).toBeGreaterThan(0.03);
+    expect(scene.nodes.busyMs / tookMs).toBeLessThan(0.05);
+    expect(scene.state).toMatchObject({
+      pass: null,
+      last: { tables: 1, rows: 400, differences: 0 },
+      wereEqual: [1, 2, 3],
+    });
+    await scene.clock.pass(1.9 * MINUTE);
+    expect(scene.nodes.read).toHaveLength(400);
+    await scene.until(({ pass }) => pass, MINUTE);
+  });
+
+  it.each([
+    ['huge tables that are idle', many('a', 3, 100_000), []],
+    ['huge tables that are written too', many('a', 3, 100_000), ['a0', 'a1', 'a2']],
+    ['thirty small tables that are written too', many('a', 30, 1), Object.keys(many('a', 30, 1))],
+  ])('finds a difference in a written table of 100 MB within ten minutes, beside %s', async (_, others, busy) => {
+    const scene = new Scene({ ...others, z: MB_100 });
+    for (const name of ['z', ...busy]) scene.nodes.busy.add(name);
+    // The worst moment is just after the check has read that row.
+    await scene.until(() => scene.nodes.read.includes('z 20'));
+    scene.nodes.set(2, 'z', 20, 'other');
+    await scene.until(({ findings }) => findings.length > 0);
+    expect(scene.events).toEqual(['node 2 differs from nodes 1 and 3 in s.z (its rows differ)']);
+  });
+
+  it('ends its pass although the written tables alone could use all its time', async () => {
+    const scene = new Scene({ ...many('a', 10, MB_100), z: MB_100 });
+    for (const name of Object.keys(many('a', 10, 0))) scene.nodes.busy.add(name);
+    await scene.until(({ last }) => last, 30 * MINUTE);
+    expect(scene.state.last?.tables).toBe(11);
+  });
+
+  it('reports nothing that a second snapshot does not confirm', async () => {
+    const scene = new Scene({ t: 3 });
+    scene.nodes.set(2, 't', 1, 'other');
+    await scene.until(() => scene.nodes.read.includes('t 1'));
+    scene.nodes.set(2, 't', 1, 'same');
+    await scene.until(({ last }) => last);
+    expect(scene.nodes.pins).toContain('s.t');
+    expect(scene.events).toEqual([]);
+  });
+
+  it('keeps an alarm while the node is away, and ends it when the node is equal again or has cloned', async () => {
+    const scene = new Scene({ t: 3 });
+    for (const node of [2, 3]) scene.nodes.set(node, 't', 1, `of ${node}`);
+    await scene.until(({ last }) => last);
+    expect(scene.state).toMatchObject({ findings: [{ groups: [[1], [2], [3]] }], wereEqual: [1] });
+    scene.nodes.absent.add(3);
+    for (const node of [2, 3]) scene.nodes.set(node, 't', 1, 'same');
+    await scene.until(({ last }) => last?.leftOut.length);
+    expect(scene.state.findings).toMatchObject([{ groups: [[1, 2], [3]] }]);
+    scene.nodes.clones.set(3, { cloneId: 7, donor: 2 });
+    await scene.until(({ findings }) => findings.length === 0, 5_000);
+    expect(scene.events.at(-1)).toBe('the nodes no longer differ in s.t');
+  });
+
+  it('goes on under the next master where it was, and keeps the key unreadable', async () => {
+    const scene = new Scene({ a: 1, b: 5 * MB_100, c: 1 });
+    await scene.until(() => scene.nodes.read.includes('b 100'));
+    const { beganAt, position = '' } = scene.state.pass ?? {};
+    expect(Buffer.from(position, 'base64').toString()).not.toContain('after');
+    scene.elect(2);
+    scene.nodes.read.length = 0;
+    await scene.until(({ last }) => last);
+    expect(Number(scene.nodes.read[0]?.slice(2))).toBeGreaterThan(80);
+    expect(scene.state).toMatchObject({
+      last: { beganAt, tables: 3, rows: 202 },
+      masters: [1, 2],
+      wereEqual: [1, 2, 3],
+    });
+    scene.elect(1, 2);
+    await scene.until(({ epoch }) => epoch === 4);
+    expect(scene.state.wereEqual).toEqual([]);
+  });
+
+  it('says so when it has been unable to compare for ten minutes, and when there is only one node', async () => {
+    const scene = new Scene({ t: 1 });
+    for (const node of [2, 3]) scene.nodes.absent.add(node);
+    expect(await scene.until(({ stalled }) => stalled, 11 * MINUTE)).toBeGreaterThan(10 * MINUTE);
+    for (const node of [2, 3]) scene.nodes.data.delete(node);
+    await scene.until(({ off }) => off);
+    expect(scene.state).toMatchObject({ off: 'only one node has data', stalled: '' });
+  });
+});
