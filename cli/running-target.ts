@@ -19,6 +19,7 @@ import {
 import { ENTRY } from '../node/entry.ts';
 import { allPids } from '../node/process/pids-file.ts';
 import { identify, isAlive, type ProcessId } from '../node/process/processes.ts';
+import { alarmOf } from '../node/status/check-status.ts';
 import { requestSwitchover } from '../node/status/request-switchover.ts';
 import type { ClusterStatus, NodeState } from '../node/status/status.ts';
 import { StatusCollector, type StatusSource } from '../node/status/status-collector.ts';
@@ -99,10 +100,12 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   async view(): Promise<ClusterView> {
     const status = await this.#collector.collect(STATUS_MS);
     this.#last = status;
-    const { master, epoch, nodes } = status;
+    const { master, epoch, nodes, check } = status;
+    const alarms = check?.differences.map((each) => alarmOf(each, each.master, [], '').what) ?? [];
     return {
       master,
       epoch,
+      check: { alarms, passEndedAt: check?.lastPass?.endedAt ?? null },
       nodes: nodes.map(({ id, state, reason, lagMs, gtidExecuted }) => ({
         id,
         well: state === 'master' || (state === 'slave' && (lagMs ?? Number.POSITIVE_INFINITY) < LAG_MS_MAX),

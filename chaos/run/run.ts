@@ -110,7 +110,10 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
     stopped: () => stopped,
   };
   await setUp(target, all);
-  const watching = watch(target, writer, () => stopped);
+  let finished = false;
+  const watching = watch(target, writer, () => finished).then((passes) => {
+    if (passes > 0) say(`passes that the cluster's own check has ended meanwhile: ${passes}`);
+  });
   const clients = all.flatMap((workload) =>
     workload
       .clients(stage)
@@ -144,6 +147,7 @@ export async function runChaos(options: RunOptions): Promise<Summary> {
     }
   } finally {
     stopped = true;
+    finished = true;
     clearInterval(progress);
     await Promise.allSettled([...clients, watching]);
     tellHelp(target, writer);
@@ -181,8 +185,11 @@ async function setUp(target: ChaosTarget, all: readonly Workload[]): Promise<voi
   if (well !== '') throw new PhxError('UNAVAILABLE', `begin: ${well}`);
 }
 
-async function watch(target: ChaosTarget, writer: HistoryWriter, stopped: () => boolean): Promise<void> {
+/** Records each change of master, and each alarm of the cluster's own check. Returns the number of its passes. */
+async function watch(target: ChaosTarget, writer: HistoryWriter, stopped: () => boolean): Promise<number> {
   let known = '';
+  const alarms = new Set<string>();
+  const passes = new Set<string | null>();
   while (!stopped()) {
     const view = await target.view().catch(() => null);
     tellHelp(target, writer);
@@ -190,9 +197,15 @@ async function watch(target: ChaosTarget, writer: HistoryWriter, stopped: () => 
       const { master: node, epoch } = view;
       if (`${node} ${epoch}` !== known) writer.write({ type: 'master', time: writer.now(), node, epoch });
       known = `${node} ${epoch}`;
+      for (const alarm of view.check?.alarms.filter((each) => !alarms.has(each)) ?? []) {
+        alarms.add(alarm);
+        writer.write({ type: 'found', time: writer.now(), text: `the cluster's own check raised an alarm: ${alarm}` });
+      }
+      if (view.check?.passEndedAt || passes.size === 0) passes.add(view.check?.passEndedAt ?? null);
     }
     await pause(WATCH_MS);
   }
+  return Math.max(0, passes.size - 1);
 }
 
 function tellHelp(target: ChaosTarget, writer: HistoryWriter): void {

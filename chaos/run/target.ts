@@ -14,6 +14,8 @@ export type ClusterView = Readonly<{
   epoch: number;
   /** `well` means that the node is up in its role and has little lag. */
   nodes: readonly Readonly<{ id: number; well: boolean; state: string; executed: string | null }>[];
+  /** The differences that the cluster's own check has found, and when its last pass ended. Other products have none. */
+  check?: Readonly<{ alarms: readonly string[]; passEndedAt: string | null }>;
 }>;
 
 export type ProcessKind = 'mysqld' | 'binlogsvr' | 'agent' | 'proxy' | 'monitor' | 'supervisor' | 'node';
