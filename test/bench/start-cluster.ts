@@ -11,7 +11,7 @@ async function destroyAllAndExit(): Promise<void> {
 
 /** Starts a cluster that is destroyed if the benchmark is interrupted or terminated. */
 export function startCluster(options?: Parameters<typeof TestCluster.start>[0]): Promise<TestCluster> {
-  const cluster = TestCluster.start(options);
+  const cluster = TestCluster.start({ defaultCheck: true, ...options });
   if (started.push(cluster) === 1) {
     for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => void destroyAllAndExit());
   }
