@@ -85,6 +85,7 @@ export const EXAMPLES: readonly Step[] = [
     phxsql config set max_connections=2000 long_query_time=0.5
     phxsql config list
     phxsql config unset max_connections
+    phxsql config set mysqld.innodb_native_foreign_keys=ON
     phxsql account admin restore
     phxsql account wildcards enable
     phxsql account wildcards enable --yes`),
