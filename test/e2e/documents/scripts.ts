@@ -419,6 +419,7 @@ export const DEVELOPERS: readonly Step[] = [
   { command: 'node test/bench/probes/consumers.ts --transactions 30000 --seconds 6', codes: [0, 1] },
   until('node test/bench/probes/backup.ts', /data MiB/),
   until('node test/bench/probes/archive-replay.ts', /times as fast/),
+  until('node test/bench/probes/check.ts load', /load average/),
   until('node test/bench/probes/scale.ts', /commits\/s/),
   until('node test/bench/probes/fan-out.ts', /voters and \d+ learners/),
   ...plain(`
