@@ -41,7 +41,7 @@ export function afterDefinition(disabled: DisabledEvents, events: Uint8Array): D
 }
 
 /** Does the same for a log before version 3, and must not change (event-statement.ts). `events` is complete. */
-export function afterTransaction(disabled: DisabledEvents, events: Uint8Array): DisabledEvents {
+export function afterDefinitionBeforeVersion3(disabled: DisabledEvents, events: Uint8Array): DisabledEvents {
   const query = readable(() => definitionIn(events));
   if (query === null || !query.isAlone) return disabled;
   const keyOf = ({ schema, name }: EventName): string => eventKey({ schema, name: name.toLowerCase() });

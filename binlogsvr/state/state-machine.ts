@@ -9,7 +9,7 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { GtidSetBuilder } from '../../mysql/gtid/gtid-set-builder.ts';
 import { compareSeries, seriesOf } from '../election/mysql-series.ts';
 import { judgeCheck } from './check-rule.ts';
-import { afterTransaction } from './disabled-events.ts';
+import { afterDefinition, afterDefinitionBeforeVersion3 } from './disabled-events.ts';
 import { LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
 import { judgeMembership, unelectable } from './membership.ts';
 import { NamedHoldsJson, NO_NAMED_HOLDS } from './named-holds.ts';
@@ -172,6 +172,7 @@ class AppendDraft {
   readonly #epoch: Epoch;
   readonly #appendSeq: number;
   readonly #isStandby: boolean;
+  readonly #readsEventsExactly: boolean;
   readonly #transactions: Transaction[] = [];
   readonly #gtids: GtidSetBuilder;
   #file: ReplicatedState['file'];
@@ -185,6 +186,7 @@ class AppendDraft {
     this.#epoch = epoch;
     this.#appendSeq = state.appendSeq + 1;
     this.#isStandby = state.source !== '';
+    this.#readsEventsExactly = state.logVersion >= 3;
     this.#gtids = new GtidSetBuilder(state.gtidSet);
     this.#file = state.file;
     this.#chunk = state.chunk;
@@ -228,7 +230,7 @@ class AppendDraft {
       const open = this.#chunk === null ? 'none is unfinished' : `${this.#chunk.gtid} is unfinished`;
       return refuse('NOT_SUCCESSOR', `a later chunk of transaction ${gtid}, but ${open}`);
     }
-    const before = part.first ? { gtid, firstInstance: this.#instance, crc: 0 } : this.#chunk;
+    const before = part.first ? this.#begin(part) : this.#chunk;
     invariant(before !== null, 'apply: a later chunk continues nothing');
     const crc = crc32(part.events, before.crc);
     if (!part.last) {
@@ -245,10 +247,18 @@ class AppendDraft {
     this.#chunk = null;
     this.#lastTransactionIndex = this.#instance;
     this.#xa = afterXaStep(this.#xa, part.xa, gtid, before.firstInstance);
-    // A transaction that came in chunks is too large to be the definition of an event.
-    if (part.first) this.#disabledEvents = afterTransaction(this.#disabledEvents, part.events);
+    this.#disabledEvents = before.disabledEvents ?? this.#disabledEvents;
     this.#transactions.push(part.xa ? { gtid, crc, xa: part.xa } : { gtid, crc });
     return null;
+  }
+
+  /** What a statement does to an event is in its first chunk, and takes effect with its last. */
+  #begin({ gtid, events, last }: Extract<AppendItem, { kind: 'part' }>): NonNullable<ReplicatedState['chunk']> {
+    const begun = { gtid, firstInstance: this.#instance, crc: 0 };
+    if (!this.#readsEventsExactly && !last) return begun;
+    const read = this.#readsEventsExactly ? afterDefinition : afterDefinitionBeforeVersion3;
+    const disabledEvents = read(this.#disabledEvents, events);
+    return disabledEvents === this.#disabledEvents ? begun : { ...begun, disabledEvents };
   }
 }
 
@@ -356,7 +366,14 @@ const StateJson = z.object({
   file: z
     .object({ epoch: count.transform(epochOf), name: z.string(), instance: count.transform(instanceId) })
     .nullable(),
-  chunk: z.object({ gtid: z.string(), firstInstance: count.transform(instanceId), crc: count }).nullable(),
+  chunk: z
+    .object({
+      gtid: z.string(),
+      firstInstance: count.transform(instanceId),
+      crc: count,
+      disabledEvents: z.array(z.string()).optional(),
+    })
+    .nullable(),
   baseline: z.object({ node: count.transform(nodeId), gtidSet: z.string() }).nullable(),
   members: z.array(
     z

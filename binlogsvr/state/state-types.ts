@@ -31,7 +31,13 @@ export type ReplicatedState = Readonly<{
   /** The master's binlog file the log is in, with the instance that holds its format description. */
   file: Readonly<{ epoch: Epoch; name: string; instance: InstanceId }> | null;
   /** A transaction whose last chunk has not come yet. Dropped when the epoch changes. */
-  chunk: Readonly<{ gtid: string; firstInstance: InstanceId; crc: number }> | null;
+  chunk: Readonly<{
+    gtid: string;
+    firstInstance: InstanceId;
+    crc: number;
+    /** The list of disabled events after this transaction, if it changes that list. */
+    disabledEvents?: DisabledEvents | undefined;
+  }> | null;
   baseline: Readonly<{ node: NodeId; gtidSet: string }> | null;
   /** All members, whether they vote or not. */
   members: readonly Member[];

@@ -104,10 +104,13 @@ describe.runIf(FULL)('a new cluster', () => {
     const create = (name: string, state: string): string =>
       `CREATE EVENT IF NOT EXISTS my_db.${name} ON SCHEDULE EVERY 1 DAY ${state} DO DO 1`;
     await cluster.sql(rw, `${create('café', 'ENABLE')}; ALTER EVENT my_db.cafe DISABLE`);
+    // MySQL disables this event because its time is past, which its statement does not show.
+    await cluster.sql(rw, "CREATE EVENT my_db.past ON SCHEDULE AT '2020-01-01' ON COMPLETION PRESERVE DO DO 1");
     const { id } = await cluster.master();
     const logged = `SELECT 1 FROM performance_schema.events_statements_summary_by_user_by_event_name
       WHERE USER = 'phxsql_agent' AND EVENT_NAME = 'statement/sql/alter_event' AND COUNT_STAR > 0`;
-    await eventually('the master logs the real name', 30_000, async () => (await cluster.adminQuery(id, logged))[0]);
+    await eventually('the master corrects the log', 30_000, async () => (await cluster.adminQuery(id, logged))[0]);
+    await cluster.sql(rw, 'ALTER EVENT my_db.past ON SCHEDULE EVERY 1 DAY');
     await cluster.sql(
       rw,
       `${create('off', 'ENABLE')}; ALTER EVENT my_db.off DISABLE; ${create('off', 'ENABLE')};
@@ -126,7 +129,7 @@ describe.runIf(FULL)('a new cluster', () => {
         rows.every(({ status }) => !status.includes('SIDE')) && rows.map(({ name, status }) => `${name} ${status}`)
       );
     });
-    expect(events).toEqual(['café DISABLED', 'never DISABLED', 'off DISABLED', 'runs ENABLED']);
+    expect(events).toEqual(['café DISABLED', 'never DISABLED', 'off DISABLED', 'past DISABLED', 'runs ENABLED']);
   });
 
   test('verify finds the tables that MySQL has replicated differently, and no others', async () => {

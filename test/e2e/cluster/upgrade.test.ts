@@ -104,6 +104,22 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
     expect((await cluster.status()).warnings.join()).not.toContain('restart is needed');
   });
 
+  test('keeps a disabled event with a user variable disabled at a switchover, once the upgrade is finalized', async () => {
+    await cluster.cli(['upgrade', 'finalize']);
+    const { rw } = await cluster.master();
+    await cluster.sql(
+      rw,
+      `SET @t = NOW(); CREATE EVENT shop.off ON SCHEDULE EVERY 1 SECOND STARTS @t DISABLE DO DO 1;
+       CREATE EVENT shop.runs ON SCHEDULE EVERY 1 SECOND STARTS @t DO DO 1`,
+    );
+    await cluster.cli(['switchover']);
+    const states = await eventually('the new master has set the states', 30_000, async () => {
+      const rows = await cluster.sql(rw, 'SELECT STATUS AS status FROM information_schema.EVENTS ORDER BY EVENT_NAME');
+      return !JSON.stringify(rows).includes('SIDE') && rows;
+    });
+    expect(states).toEqual([{ status: 'DISABLED' }, { status: 'ENABLED' }]);
+  });
+
   test('warns of the unsafe options that it no longer uses, and refuses new ones', async () => {
     const warnings = async (): Promise<string> => (await cluster.status()).warnings.join('\n');
     await eventually('the warning', 30_000, async () => /flush_log_at_timeout is not in effect/.test(await warnings()));

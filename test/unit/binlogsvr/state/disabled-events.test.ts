@@ -1,10 +1,14 @@
+import { crc32 } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
+import { epochOf, instanceId, nodeId } from '../../../../base/brands.ts';
 import { Prng } from '../../../../base/prng.ts';
 import {
   afterDefinition,
-  afterTransaction as afterDefinitionBeforeVersion3,
+  afterDefinitionBeforeVersion3,
   type DisabledEvents,
 } from '../../../../binlogsvr/state/disabled-events.ts';
+import { apply, initialState, stateFromJson, stateToJson } from '../../../../binlogsvr/state/state-machine.ts';
+import type { ReplicatedState } from '../../../../binlogsvr/state/state-types.ts';
 import { EVENT_TYPE, encodeEvent } from '../../../../mysql/binlog/binlog-event.ts';
 import { DISABLED_EVENTS_MAX } from '../../../../mysql/binlog/event-statement.ts';
 
@@ -114,4 +118,24 @@ describe('only from log version 3 on, the list follows a statement', () => {
       '`d`.`café`',
     ]);
   });
+});
+
+test.each([
+  [2, []],
+  [3, ['`d`.`e`']],
+])('in a log of version %i, a statement in two chunks disables %j once it is complete', (logVersion, disabled) => {
+  const bytes = definition(`ALTER EVENT e DISABLE DO ${'DO 1; '.repeat(20)}`);
+  const append = (state: ReplicatedState, events: Buffer, first: boolean): ReplicatedState => {
+    const gtid = 'aaaaaaaa-0000-0000-0000-000000000001:1';
+    const items = [{ kind: 'part', gtid, first, last: !first, crc: first ? 0 : crc32(bytes), events }] as const;
+    const value = { kind: 'append', epoch: state.epoch, follows: state.appendSeq, items } as const;
+    const { applied, state: next } = apply(state, instanceId(state.appliedIndex + 1), value);
+    expect(applied.reason).toBe('');
+    return next;
+  };
+  const open = { ...initialState(), epoch: epochOf(1), master: nodeId(1), open: true, logVersion };
+  const begun = append(open, bytes.subarray(0, -50), true);
+  expect(begun.disabledEvents).toEqual([]);
+  const saved = stateFromJson(stateToJson(begun));
+  expect(append(saved, bytes.subarray(-50), false).disabledEvents).toEqual(disabled);
 });
