@@ -174,7 +174,7 @@ export const RULES = {
   'master-saves-its-gtids':
     'the agent of an unsynced master notes the GTIDs of statements that change nothing in InnoDB before the log purges them',
   'crash-at-rotation-is-doubted':
-    'a former master that may have crashed during a binlog rotation is re-cloned, not sent the end of that file again',
+    'a former master whose redo log holds a commit that its gtid_executed has lost is not sent that transaction again',
   'dead-master-reports-less':
     'the last commits of an unsynced master whose mysqld has died do not allow the log to be purged',
   'service-accounts-are-repaired': "the master repairs the cluster's accounts after a write to the grant tables",

@@ -315,7 +315,7 @@ export interface BinlogsvrClient extends AsyncDisposable {
   /**
    * Returns the transactions that a mysqld with this gtid_executed holds but does not list
    * (binlogsvr/api/prefix-holes.ts).
-   * @throws PhxError PURGED, DIVERGED (rotation-check.ts)
+   * @throws PhxError PURGED
    */
   prefixHoles(gtidExecuted: string, timeoutMs: number): Promise<string>;
   report(report: AgentReport, timeoutMs: number): Promise<View>;

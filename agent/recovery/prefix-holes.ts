@@ -5,7 +5,7 @@ import { ruleHolds } from '../../base/rules.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { AgentContext } from '../context.ts';
-import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../errors.ts';
+import { MysqldUnsafeError, RetryLaterError } from '../errors.ts';
 import type { Probe } from '../mysqld/mysqld-admin.ts';
 import { sqlText } from '../mysqld/sql-text.ts';
 
@@ -32,8 +32,6 @@ export async function closePrefixHoles(context: AgentContext, probe: Probe): Pro
   } catch (error) {
     // The node will be found to lack purged transactions, and cloned.
     if (error instanceof PhxError && error.code === 'PURGED') return false;
-    if (error instanceof PhxError && error.code === 'DIVERGED')
-      throw new NeedsRepairError(error.message, 'reprovision');
     throw new RetryLaterError(`checking gtid_executed for gaps against the log: ${reasonOf(error)}`);
   }
   if (holes === '') return false;

@@ -11,10 +11,8 @@ import type {
   ServiceError,
   sendUnaryData,
 } from '@grpc/grpc-js';
-import { nodeId } from '../../base/brands.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import { mysqldServerId } from '../../base/server-ids.ts';
 import type { Security } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
@@ -38,7 +36,6 @@ import type { ReplicatedLog } from '../replicated-log.ts';
 import type { StoreName } from '../state/store-name.ts';
 import { prefixHoles } from './prefix-holes.ts';
 
-import { mayLackGtidsOfRotation } from './rotation-check.ts';
 import { TailComparison } from './tail-compare.ts';
 import { SUBSCRIBERS_MAX, type ViewFeed } from './view-feed.ts';
 
@@ -175,12 +172,6 @@ export function registerRpc(
     report: unary('own node', (report: AgentReport) => services.report(report)),
     forgottenXa: unary('own node', async ({ gtidExecuted }: { gtidExecuted: string }) => {
       const executed = GtidSet.parse(gtidExecuted);
-      if (await mayLackGtidsOfRotation(replicatedLog, executed, mysqldServerId(nodeId(self)))) {
-        throw new PhxError(
-          'DIVERGED',
-          'mysqld may have crashed while it rotated its binlog, and may hold more than it lists',
-        );
-      }
       return { gtidSet: (await prefixHoles(replicatedLog, executed)).toString() };
     }),
     lease: unary('members', (): LeaseReply => services.leaseReply()),
