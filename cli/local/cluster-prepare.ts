@@ -7,7 +7,7 @@ import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { readNodeConfig } from '../../node/config/config.ts';
 import { type Settings, withLine } from '../../node/config/input/lenient-toml.ts';
-import { checkMysqldSettings } from '../../node/config/mysqld/check.ts';
+import { checkMysqldSettings, withoutOldUnsafe } from '../../node/config/mysqld/check.ts';
 import { fixedSettingFaults } from '../../node/config/mysqld/fixed-settings.ts';
 import { readSettingsRecord } from '../../node/config/mysqld/last-good.ts';
 import { requireNoFaults, type Verdict, validateWithMysqld } from '../../node/config/mysqld/validate.ts';
@@ -114,14 +114,15 @@ async function checkSettings(
   install: MysqlInstall,
   nodeDirs: readonly string[],
 ): Promise<Verdict> {
-  const { path, text, mysqld } = given;
+  const { path, text } = given;
+  const { mysqld, ignored } = withoutOldUnsafe(given.mysqld, nodeDirs[0] as string);
   const { faults, warnings } = await validateWithMysqld(install, mysqld);
   const fixed = nodeDirs.flatMap((nodeDir) =>
     fixedSettingFaults(mysqld, nodePaths(nodeDir).datadir, readSettingsRecord(nodeDir).good?.settings ?? null),
   );
   return {
     faults: [...new Set([...faults, ...fixed])].map((fault) => `${path}: ${withLine(fault, text)}`),
-    warnings: [...given.warnings, ...warnings.map((warning) => `${path}: ${warning}`)],
+    warnings: [...given.warnings, ...[...ignored, ...warnings].map((warning) => `${path}: ${warning}`)],
   };
 }
 

@@ -17,6 +17,7 @@ import { nodeConfigOf, readNodeConfig } from '../../../node/config/config.ts';
 import { readSettingsFile } from '../../../node/config/input/settings-file.ts';
 import { mysqlOfNode } from '../../../node/config/mysqld/check.ts';
 import { mergeOptions, variableName } from '../../../node/config/mysqld/option-names.ts';
+import { withoutUnsafe } from '../../../node/config/mysqld/unsafe-settings.ts';
 import { requireNoFaults, validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
@@ -177,7 +178,9 @@ async function validate(
       hint: 'Run the command on another node.',
     });
   }
-  const options = mergeOptions([...Object.entries(config.mysqld), ...Object.entries(mysqldOptionsOf(values))]);
+  // The nodes ignore unsafe values that an earlier release has stored, so only those in this change count.
+  const layers = [withoutUnsafe(config.mysqld), withoutUnsafe(mysqldOptionsOf(values)), mysqldOptionsOf(set)];
+  const options = mergeOptions(layers.flatMap((layer) => Object.entries(layer)));
   const { faults, warnings } = await validateWithMysqld(await mysqlOfNode(config, say), options);
   const isAboutChange = (text: string): boolean =>
     Object.keys(mysqldOptionsOf(set)).some((option) => text.split(':')[0]?.endsWith(variableName(option)));

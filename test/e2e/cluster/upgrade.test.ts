@@ -125,6 +125,7 @@ describe.runIf(requireInCi(buildUnavailable(RELEASE)))(`a cluster of release ${R
     await eventually('the warning', 30_000, async () => /flush_log_at_timeout is not in effect/.test(await warnings()));
     expect(await warnings()).toContain('mysqld.replica_type_conversions is ignored');
     await cluster.cli(['config', 'check']);
+    await cluster.cli(['config', 'set', 'max_connections=500']);
     await cluster.cli(['config', 'unset', 'innodb_flush_log_at_timeout']);
     await eventually('no such warning', 30_000, async () => !(await warnings()).includes('flush_log_at_timeout'));
     expect(await cluster.refused('config', 'set', UNSAFE_IN_LOG)).toContain('may not have the value 600');
