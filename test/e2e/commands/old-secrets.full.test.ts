@@ -7,16 +7,16 @@ import { expect, test } from 'vitest';
 import { prepareCluster } from '../../../cli/local/cluster-prepare.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
-import { inHistory, RELEASE, unpackBuild } from '../../support/older-build.ts';
+import { FIRST_RELEASE, inHistory, unpackBuild } from '../../support/older-build.ts';
 import { FULL } from '../../support/tier.ts';
 
 const SECRET = '5'.repeat(64);
 
-test.runIf(FULL && inHistory(RELEASE))(
+test.runIf(FULL && inHistory(FIRST_RELEASE))(
   'a cluster whose secret was a comment is upgraded node by node, and warns',
   async () => {
     using older = mkdtempDisposableSync(join(tmpdir(), 'phx-e2e-release-'));
-    unpackBuild(RELEASE, older.path);
+    unpackBuild(FIRST_RELEASE, older.path);
     await using cluster = TestCluster.at(mkdtempSync(join(tmpdir(), 'phx-e2e-')), TestCluster.nextOffset());
     const { lock } = await prepareCluster(
       cluster.dir,
