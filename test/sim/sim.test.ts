@@ -12,7 +12,7 @@ import { runSeed, type SeedJob, WORLD_NAMES } from './seed.ts';
 import { shrink } from './shrink.ts';
 import { Tally } from './tally.ts';
 
-/** The evidence tier runs more seeds. */
+/** `npm run sim` runs any number of seeds. */
 const SEEDS = 2_000;
 const ONCE_MORE = 6;
 const TRACE_TAIL = 80;

@@ -36,6 +36,7 @@ const BY_CI = [
   'npm ci && npm test',
   'npm ci && npm run check && npm test',
   'npm test',
+  'npm run test:ci',
   'npm run test:full',
   'npm run test:clients',
 ];
@@ -204,7 +205,7 @@ describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () =
   test('CONTRIBUTING.md, docs/TESTING.md and docs/PERFORMANCE.md: what developers run', async () => {
     await startHosts('dev');
     const folder = checkout();
-    // The recorded evidence names the commit that it was made at.
+    // The simulator names the commit that it runs.
     const git = 'git init -q && git add -A && git -c user.name=dev -c user.email=dev@example.com commit -qm all';
     await type('dev', folder, [aside(git), ...DEVELOPERS]);
   });

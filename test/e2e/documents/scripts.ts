@@ -396,13 +396,6 @@ export const DEVELOPERS: readonly Step[] = [
   // The interrupted run did not record everything that the final checks need.
   { command: 'npm run chaos -- --check DIR/history.jsonl', codes: [0, 1] },
   until('npm run chaos -- --faults kill,switchover', /\d+ s: \d+ ok/),
-  until('npm run evidence', /chaos/),
-  until('npm run evidence -- sim', /sim/),
-  until('npm run evidence -- chaos', /chaos/),
-  until('npm run evidence -- chaos-common chaos-group', /chaos/),
-  ...plain(`
-    node test/evidence/chaos-table.ts
-    node test/evidence/sim-table.ts`),
   until('npm run bench', /\d/),
   until('npm run bench -- --only insert,write-only,ceiling,latency', /\d/),
   until('npm run bench -- --only consistency --seconds 4', /\d/),
