@@ -9,15 +9,15 @@ const WORKER_INDEX = 'PHXSQL_WORKER_INDEX';
 /** The inherited file follows stdin, stdout, stderr and the IPC channel. */
 const SHARED_FD = 4;
 
-/** Returns the commands for a node's proxy workers. With `[split] consistency = "node"` they inherit a shared file. */
-export function proxyCommands(command: Command, { proxy, split, self }: NodeConfig, log: Logger): Command[] {
+/** Returns the commands for a node's proxy workers. With a statement-aware port they inherit a shared file. */
+export function proxyCommands(command: Command, { proxy, self }: NodeConfig, log: Logger): Command[] {
   const plain = Array.from({ length: proxy.workers }, () => command);
-  if (proxy.workers < 2 || self.split === undefined || split.consistency !== 'node') return plain;
+  if (proxy.workers < 2 || self.split === undefined) return plain;
   try {
     const inherits = [createSharedFile(proxy.workers)];
     return plain.map((_, index) => ({ ...command, inherits, env: { ...command.env, [WORKER_INDEX]: String(index) } }));
   } catch (error) {
-    const effect = 'every read on the statement-aware port asks the log first, which is slower';
+    const effect = "reads on the statement-aware port may be slower, and do not wait for other workers' LOCK TABLES";
     log.warn(`the proxy workers cannot share memory in /dev/shm, so ${effect}`, { reason: reasonOf(error) });
     return plain;
   }
