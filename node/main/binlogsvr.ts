@@ -2,6 +2,7 @@
 
 import { createHash } from 'node:crypto';
 import { readAdopted } from '../../agent/host/datadir/adopted-file.ts';
+import { nodePaths } from '../../agent/host/node-paths.ts';
 import { normaliseSettingName } from '../../agent/mysqld/mysql-settings.ts';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
@@ -213,7 +214,7 @@ export async function runBinlogsvr(): Promise<void> {
         source: replicatedLog,
         totals: binlogsvr.rowTotals,
         repaired: binlogsvr.repairedTables,
-        askApplier: askOwnMysqld(mysqldSource(account('agent')), binlogsvr.onReport),
+        askApplier: askOwnMysqld(mysqldSource(account('agent')), nodePaths(dataDir).socket),
         waiting: binlogsvr.waiting,
         onChange: (listener) => replicatedLog.events.onChange(listener),
         waitFactor,

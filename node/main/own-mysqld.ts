@@ -2,20 +2,12 @@
 
 import type { AskApplier } from '../../binlogsvr/dump/full-text-tables.ts';
 import type { QueryResult } from '../../mysql/protocol/result-reader.ts';
-import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 import type { ConnectSource } from '../../sync/source-connection.ts';
 
 const LOGIN_MS_MAX = 5_000;
 
-/** Questions are rare, so each one gets a connection of its own. The agent's reports name mysqld's socket. */
-export function askOwnMysqld(
-  connect: ConnectSource,
-  onReport: (listener: (report: AgentReport) => void) => unknown,
-): AskApplier {
-  let socketPath = '';
-  onReport(({ mysqlSocket }) => {
-    socketPath = mysqlSocket;
-  });
+/** Questions are rare, so each one gets a connection of its own. */
+export function askOwnMysqld(connect: ConnectSource, socketPath: string): AskApplier {
   return async (sql) => {
     const connection = await connect(socketPath, AbortSignal.timeout(LOGIN_MS_MAX));
     try {
