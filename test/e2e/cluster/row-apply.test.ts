@@ -35,6 +35,8 @@ const TEST_MS_MAX = 3_600_000;
 let cluster: TestCluster;
 beforeAll(async () => {
   cluster = await TestCluster.start();
+  // MySQL can leave rows out of the master's own FULLTEXT index, and the background check reports that.
+  cluster.expectDifferences(/./, 'fulltext');
 });
 afterAll(() => cluster?.destroy());
 
