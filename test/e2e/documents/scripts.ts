@@ -391,6 +391,7 @@ export const DEVELOPERS: readonly Step[] = [
     npm run sim -- --seed 4711 --trace
     npm run sim -- --seed 4711 --shrink`),
   until('npm run sim -- --canary', /\w+: /),
+  until('PHXSQL_SCHEMAS=50 PHXSQL_SCHEMA_SEED=1000 npx vitest run test/e2e/cluster/row-apply.test.ts', /RUN/),
   until('npm run chaos -- --minutes 5 --seed 1', /\d+ s: \d+ ok/),
   aside('ln -s chaos-results/machine-1 DIR'),
   // The interrupted run did not record everything that the final checks need.
