@@ -7,6 +7,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { type Connection, createConnection } from 'mysql2/promise';
+import { nodePaths } from '../../agent/host/node-paths.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import type { Aspect } from '../../base/check-state.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
@@ -273,7 +274,7 @@ export class TestCluster implements AsyncDisposable {
   async admin(id: number): Promise<Connection> {
     const secret = readFileSync(join(this.dir, 'cluster.secret'), 'utf8').trim();
     return createConnection({
-      socketPath: await this.socketOf(id),
+      socketPath: this.socketOf(id),
       user: INTERNAL_ACCOUNTS.agent,
       password: internalPassword(secret, 'agent'),
       multipleStatements: true,
@@ -315,10 +316,9 @@ export class TestCluster implements AsyncDisposable {
     return await client.status(1000);
   }
 
-  async socketOf(id: number): Promise<string> {
-    const { pids } = await this.node(id);
-    const argv = readFileSync(`/proc/${pids.mysqld}/cmdline`, 'utf8').split('\0');
-    const file = argv.find((each) => each.startsWith('--defaults-file='))?.slice('--defaults-file='.length) ?? '';
+  /** This asks no node, because a test may have stopped one, and the status would wait for it. */
+  socketOf(id: number): string {
+    const file = nodePaths(this.nodeDir(id)).myCnf;
     const line = readFileSync(file, 'utf8').match(/^socket\s*=\s*(.+)$/m);
     if (line?.[1] === undefined) throw new Error(`no socket in ${file}`);
     return line[1].trim().replace(/^"|"$/g, '');
