@@ -829,6 +829,8 @@ export interface TableRepair {
   'ancestors': (string)[];
   'hasPrimaryKey': (boolean);
   'uniqueColumns': (number)[];
+  'skipsMaintenance'?: (boolean);
+  '_skipsMaintenance'?: "skipsMaintenance";
 }
 
 export interface TailTransaction {

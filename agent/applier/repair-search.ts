@@ -6,6 +6,7 @@
 import type { TableRepair } from '../../mysql/binlog/applier/stale-rows.ts';
 import { qualifiedName } from '../../mysql/binlog/rows-event.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
+import type { Query } from '../mysqld/accounts.ts';
 import type { Row } from '../mysqld/mysqld-admin.ts';
 
 /** One row for each column of each foreign key. */
@@ -24,9 +25,12 @@ const KEYLESS_TABLES_SQL = `SELECT TABLE_SCHEMA AS child_schema, TABLE_NAME AS c
 /** A row was not found, is a duplicate, or breaks a foreign key. The order of rows can cause each of these. */
 const ROW_ERRORS: ReadonlySet<number> = new Set([1032, 1062, 1451, 1452, 1761, 1762]);
 
+/** An applier that writes a binlog stops with this error after blocked-by-xa.ts has cancelled its statement. */
+const ER_RUN_HOOK_ERROR = 3100;
+
 /** An insert is applied in the logged order anyway. */
-export const isRejectedRow = ({ errno, event }: ApplierError): boolean =>
-  ROW_ERRORS.has(errno) && /^(Update|Delete)_rows/.test(event);
+export const isRepairable = ({ errno, event }: ApplierError): boolean =>
+  errno === ER_RUN_HOOK_ERROR || (ROW_ERRORS.has(errno) && /^(Update|Delete)_rows/.test(event));
 
 export class RepairSearch {
   /** The tables in which a row was rejected, named `schema.table`. They stay repaired, so that it does not recur. */
@@ -38,22 +42,25 @@ export class RepairSearch {
    * Returns the tables to repair in the next attempt, or null if nothing is left to try. `at` names the transaction,
    * and `query` runs on the mysqld whose applier has stopped at it.
    */
-  async next(
-    error: ApplierError,
-    at: string,
-    query: (sql: string) => Promise<readonly Row[]>,
-  ): Promise<readonly TableRepair[] | null> {
-    if (!isRejectedRow(error)) return null;
+  async next(error: ApplierError, at: string, query: Query): Promise<readonly TableRepair[] | null> {
+    if (!isRepairable(error)) return null;
     if (at !== this.#tried.at) this.#tried = { at, lists: new Set() };
-    const [keys, keyless] = [await query(FOREIGN_KEYS_SQL), await query(KEYLESS_TABLES_SQL)];
-    // With a primary key and without a foreign key, the row is really wrong.
-    if (repairsOf([error.table], keys, keyless).length === 0) return null;
-    const repairs = repairsOf([...this.#failed.add(error.table)], keys, keyless);
-    // Moving a deletion ahead may itself be what fails, so the master's own order is tried too.
-    const lists = [repairs, repairs.map((repair) => ({ ...repair, ancestors: [] }))];
+    const lists = await this.#listsFor(error, query);
     const untried = lists.find((list) => !this.#tried.lists.has(JSON.stringify(list))) ?? null;
     this.#tried.lists.add(JSON.stringify(untried));
     return untried;
+  }
+
+  async #listsFor({ errno, table }: ApplierError, query: Query): Promise<readonly (readonly TableRepair[])[]> {
+    if (errno === ER_RUN_HOOK_ERROR) {
+      return [[{ table, hasPrimaryKey: true, uniqueColumns: [], ancestors: [], skipsMaintenance: true }]];
+    }
+    const [keys, keyless] = [await query(FOREIGN_KEYS_SQL), await query(KEYLESS_TABLES_SQL)];
+    // With a primary key and without a foreign key, the row is really wrong.
+    if (repairsOf([table], keys, keyless).length === 0) return [];
+    const repairs = repairsOf([...this.#failed.add(table)], keys, keyless);
+    // Moving a deletion ahead may itself be what fails, so the master's own order is tried too.
+    return [repairs, repairs.map((repair) => ({ ...repair, ancestors: [] }))];
   }
 }
 

@@ -4,7 +4,7 @@ import type { AgentReport } from '../../proto/binlogsvr-types.ts';
 import type { AgentContext } from '../context.ts';
 import type { Channel } from '../mysqld/mysqld-admin.ts';
 import { asUnsafe } from '../recovery/recovery.ts';
-import { isRejectedRow, RepairSearch } from './repair-search.ts';
+import { isRepairable, RepairSearch } from './repair-search.ts';
 
 /** A server with very many tables takes its time to list their keys. */
 const KEYS_MS_MAX = 60_000;
@@ -26,7 +26,7 @@ export class ReplicaRepair {
 
   mayHelp(channel: Channel | null): boolean {
     if (channel?.applierError === undefined || channel.applier) return false;
-    return isRejectedRow(channel.applierError) && failureOf(channel) !== this.#exhausted;
+    return isRepairable(channel.applierError) && failureOf(channel) !== this.#exhausted;
   }
 
   /**
@@ -53,10 +53,10 @@ export class ReplicaRepair {
     });
     await views.refresh();
     const { gtid, table } = error;
-    log.event('applier', 'the applier rejected a row, so the changes of its table are sent again row by row', {
-      gtid,
-      table,
-    });
+    const what = tables[0]?.skipsMaintenance
+      ? 'the applier could not commit a statement, so it is sent again, or left out if it is an OPTIMIZE or a REPAIR'
+      : 'the applier rejected a row, so the changes of its table are sent again row by row';
+    log.event('applier', what, { gtid, table });
     return true;
   }
 }

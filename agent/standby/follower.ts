@@ -6,6 +6,7 @@ import { InvariantError, invariant } from '../../base/invariant.ts';
 import { addressText } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { Following, Outcome } from '../../proto/binlogsvr-types.ts';
+import { cancelBlockedMaintenance } from '../applier/blocked-by-xa.ts';
 import type { AgentContext } from '../context.ts';
 import { MysqldUnsafeError } from '../errors.ts';
 import type { Query } from '../mysqld/accounts.ts';
@@ -130,7 +131,7 @@ export class SourceFollower {
   }
 
   async #follow(source: Source, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#context;
+    const { clock, log } = this.#context;
     const channel = sourceChannelIn(await this.#run(SOURCE_CHANNEL_SQL, LOOK_MS_MAX, signal));
     const before = this.#channel;
     this.#channel = channel;
@@ -148,6 +149,8 @@ export class SourceFollower {
       // A retry works for a moment before it fails again.
       if (works(before)) this.#setError('');
       this.#workedAt = clock.now();
+      const leftOut = channel.lagMs < LOOK_EVERY_MS ? null : await cancelBlockedMaintenance(query);
+      if (leftOut !== null) log.event('applier', leftOut);
       return;
     }
     const { applier, failure, received } = channel;

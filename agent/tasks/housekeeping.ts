@@ -2,6 +2,7 @@
 
 import { ruleHolds } from '../../base/rules.ts';
 import type { Applying, RunningDdl } from '../../proto/binlogsvr-types.ts';
+import { cancelBlockedMaintenance } from '../applier/blocked-by-xa.ts';
 import { endSessions, isServing, openEpoch, type TaskContext } from '../context.ts';
 import { passwordStatements } from '../mysqld/accounts.ts';
 import { AccountGuard } from './account-guard.ts';
@@ -211,11 +212,14 @@ export class Housekeeping {
   }
 
   async #lookAtApplier(): Promise<void> {
-    const { admin, clock } = this.#context;
+    const { admin, clock, log } = this.#context;
     const statements = [PROGRESS_SQL, RUNNING_DDL_SQL, ...BLOCKERS_SQL];
     const [progress = [], ddl = [], ...blockers] = await admin.runInBackground(statements, APPLIER_MS_MAX);
     this.#ddl = runningDdlIn(ddl);
     this.#applying = applyingIn(progress);
+    const query = async (sql: string) => (await admin.runInBackground([sql], APPLIER_MS_MAX))[0] ?? [];
+    const leftOut = this.#ddl === null ? null : await cancelBlockedMaintenance(query);
+    if (leftOut !== null) log.event('applier', leftOut);
     if (!this.#guarded) return;
     const inTheWay = this.#guard.look(await this.#snapshots.without(this.#context, blockersIn(blockers)), clock.now());
     await endSessions(this.#context, inTheWay, 'killing a session that blocks the replication applier');

@@ -3,6 +3,7 @@
 import { rename, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { parseApplierError } from '../../agent/applier/applier-errors.ts';
+import { cancelBlockedMaintenance } from '../../agent/applier/blocked-by-xa.ts';
 import type { OfflineServer } from '../../agent/host/offline-server.ts';
 import { APPLIER_SETTINGS } from '../../agent/mysqld/applier-settings.ts';
 import { sqlText } from '../../agent/mysqld/sql-text.ts';
@@ -91,6 +92,7 @@ export class RelayApplier {
     const state = '(SELECT SERVICE_STATE FROM performance_schema.replication_applier_status)';
     while (Number(await this.#value(waited)) !== 0) {
       if (signal?.aborted) throw new PhxError('CANCELLED', 'The replay was interrupted.');
+      await cancelBlockedMaintenance((sql) => this.#server.query(sql));
       if ((await this.#value(state)) === 'ON') continue;
       const [row = {}] = await this.#server.query(ERRORS_SQL);
       return parseApplierError(row);

@@ -8,6 +8,7 @@ import { clockOf, editGtidEvent, typeOfEvent } from '../row-transaction.ts';
 import { endsStatement, tableIdOf } from '../rows-event.ts';
 import { withEscapedRequirements } from './account-statement.ts';
 import { LoggedCascades } from './logged-cascades.ts';
+import { isMaintenance } from './maintenance-statement.ts';
 import { withoutChains } from './row-chains.ts';
 import { REPAIR_BYTES_MAX, RowRepair } from './row-repair.ts';
 import type { TableRepair } from './stale-rows.ts';
@@ -18,6 +19,7 @@ import { StatementFlags } from './statement-flags.ts';
  *
  *      unpack ──► RowRepair (after an error) ──► split chains ──► LoggedCascades ──► StatementFlags
  *      an account statement ──► escape what MySQL did not
+ *      OPTIMIZE or REPAIR ──► an empty transaction (after the applier had to be cancelled in it)
  *
  * A GTID event states the length of its transaction. That is corrected only if the transaction comes in one piece.
  * Neither the receiver nor the applier relies on it.
@@ -29,11 +31,13 @@ export class ApplierInput {
   readonly #cascades = new LoggedCascades();
   readonly #onDdl: () => void;
   #repair: RowRepair | null;
+  #skipsMaintenance: boolean;
   #addedBytes = 0;
 
   /** `repairs` describe the tables as they are at the first event, so they end at the first DDL, with `onDdl`. */
   constructor(repairs: readonly TableRepair[], onDdl: () => void = () => {}) {
     this.#repair = repairs.length === 0 ? null : new RowRepair(repairs);
+    this.#skipsMaintenance = repairs.some((repair) => repair.skipsMaintenance);
     this.#onDdl = onDdl;
   }
 
@@ -77,7 +81,7 @@ export class ApplierInput {
 
   #add(event: Buffer, out: Buffer[]): void {
     const sql = ddlIn(event);
-    if (sql !== null) out.push(this.#ddl(event, sql));
+    if (sql !== null) out.push(...this.#ddl(event, sql));
     else if (this.#repair === null) this.#addRepaired(event, out);
     else for (const repaired of this.#repair.push(event)) this.#addRepaired(repaired, out);
   }
@@ -92,13 +96,16 @@ export class ApplierInput {
     if (endsStatement(event)) this.#maps.clear();
   }
 
-  #ddl(event: Buffer, sql: string): Buffer {
+  #ddl(event: Buffer, sql: string): readonly Buffer[] {
+    const isSkipped = this.#skipsMaintenance && isMaintenance(sql);
+    this.#skipsMaintenance = false;
     if (this.#repair !== null && ruleHolds('delete-repair-ends-at-ddl')) {
       this.#repair = null;
       this.#onDdl();
     }
+    if (isSkipped) return [withDdl(event, 'BEGIN'), withDdl(event, 'COMMIT')];
     const escaped = withEscapedRequirements(sql, hasBackslashEscapes(event));
-    return escaped === sql ? event : withDdl(event, escaped);
+    return [escaped === sql ? event : withDdl(event, escaped)];
   }
 }
 

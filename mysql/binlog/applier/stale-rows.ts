@@ -19,6 +19,8 @@ export type TableRepair = Readonly<{
   uniqueColumns: readonly number[];
   /** The tables whose deletes reach this one through foreign keys. Its own deletes may move ahead of theirs. */
   ancestors: readonly string[];
+  /** If the next DDL is an OPTIMIZE or a REPAIR, it becomes an empty transaction. */
+  skipsMaintenance?: boolean;
 }>;
 
 /** A rows event, with what is known of its table. */

@@ -9,6 +9,7 @@ import { TestCluster } from '../../support/cluster.ts';
 import {
   ACCOUNTS,
   type Case,
+  OPTIMIZE_BESIDE_XA,
   REJECTED_CASES,
   REQUIREMENTS,
   REQUIREMENTS_SQL,
@@ -28,7 +29,7 @@ import { testMysqlInstall } from '../../support/mysqld.ts';
 import { initStandby, untilItHas } from '../standby/site.ts';
 
 const canLogCascades = atLeast(parseMysqlVersion(testMysqlInstall().version) as MysqlVersion, [9, 6, 0]);
-const CASES = [...SILENT_CASES, ...REJECTED_CASES, ...SESSION_CASES];
+const CASES = [...SILENT_CASES, ...REJECTED_CASES, ...SESSION_CASES, OPTIMIZE_BESIDE_XA];
 
 async function commit(cluster: TestCluster, [schema, tables, statement]: Case): Promise<void> {
   const connection = await cluster.admin((await cluster.master()).id);
@@ -49,7 +50,10 @@ describe.each([
     "the replicas, a standby and a restore get the master's data without a re-clone",
     async () => {
       using home = mkdtempDisposableSync(join(tmpdir(), 'phx-repaired-'));
-      const config = logsCascades ? '[mysqld]\ninnodb_native_foreign_keys = false\n' : '';
+      // A replica that writes a binlog needs more help with OPTIMIZE_BESIDE_XA, so one variant has such replicas.
+      const config = logsCascades
+        ? '[mysqld]\ninnodb_native_foreign_keys = false\n[replication]\nlog_replica_updates = true\n'
+        : '';
       await using cluster = await TestCluster.start({ config });
       const master = await cluster.master();
       const source = `phxsql://127.0.0.1:${master.rw.port}`;

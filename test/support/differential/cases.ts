@@ -128,6 +128,14 @@ export const SESSION_CASES: readonly Case[] = [
   ],
 ];
 
+/** The OPTIMIZE does not get the table, and is logged all the same. A stock replica waits for ever. */
+export const OPTIMIZE_BESIDE_XA: Case = [
+  'optimize_beside_xa',
+  'CREATE TABLE t (id INT PRIMARY KEY)',
+  `XA START 'x'; INSERT INTO t VALUES (1); XA END 'x'; XA PREPARE 'x';
+   SET lock_wait_timeout = 1; OPTIMIZE TABLE t; XA COMMIT 'x'; INSERT INTO t VALUES (2)`,
+];
+
 /** MySQL logs these values without escaping them. */
 export const ACCOUNTS = String.raw`CREATE USER quoted REQUIRE SUBJECT '/CN=it''s' COMMENT 'it''s';
   CREATE USER slashed REQUIRE SUBJECT '/O=Acme\\, Inc.'; ALTER USER quoted REQUIRE SUBJECT '/CN=it''s' ISSUER '/CN=o''b'`;
