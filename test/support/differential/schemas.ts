@@ -57,9 +57,9 @@ function foreignKey(random: Prng, tables: readonly string[], definitions: readon
   const column = random.pick(['a', 'a', 'b', 'id']);
   // Only b is set to NULL. It has one foreign key at most, and none refers to it (docs/LIMITS.md).
   const [name, rules] = column === 'b' ? [`${tables[child]}_b`, [...RULES, 'SET NULL', 'SET NULL']] : ['', RULES];
-  // InnoDB can crash when an update cascades to a table with several indexes on virtual columns (docs/LIMITS.md).
-  const virtualIndexes = definitions[child]?.match(/VIRTUAL, (KEY|UNIQUE)|KEY \(\(/g)?.length ?? 0;
-  const actions = `ON DELETE ${random.pick(rules)} ON UPDATE ${random.pick(virtualIndexes > 1 ? ['RESTRICT'] : rules)}`;
+  // InnoDB can crash when an update cascades to a table with an index on a virtual column (docs/LIMITS.md).
+  const hasVirtualIndex = /VIRTUAL, (KEY|UNIQUE)|KEY \(\(/.test(definitions[child] ?? '');
+  const actions = `ON DELETE ${random.pick(rules)} ON UPDATE ${random.pick(hasVirtualIndex ? ['RESTRICT'] : rules)}`;
   const references = `REFERENCES ${parent} (${random.pick(['id', 'id', 'id', 'id', 'a'])})`;
   return `ALTER TABLE ${tables[child]} ADD CONSTRAINT ${name} FOREIGN KEY (${column}) ${references} ${actions}`;
 }
