@@ -36,9 +36,11 @@ const EXTRAS = [
   'n INT NOT NULL AUTO_INCREMENT, KEY (n)',
 ];
 
+const VIRTUAL_INDEX = /VIRTUAL, (KEY|UNIQUE)|KEY \(\(/;
+
 const RULES = ['CASCADE', 'CASCADE', 'CASCADE', 'RESTRICT'];
 
-function table(random: Prng, name: string, isKeyed: boolean): string {
+function table(random: Prng, name: string, isKeyed: boolean, updatesCascade: boolean): string {
   const id = random.pick(['INT', 'INT', 'INT', 'INT NOT NULL']);
   const text = random.pick(['VARCHAR(40)', 'TEXT', 'VARCHAR(40) CHARSET latin1']);
   const keys = random.pick(KEYS.filter((each) => !isKeyed || each.startsWith('PRIMARY')));
@@ -46,20 +48,18 @@ function table(random: Prng, name: string, isKeyed: boolean): string {
     return `CREATE TABLE ${name} (id ${id}, a INT, b INT, s ${text}, ${keys.replace(/, UNIQUE \([ab]\)/, '')})
       PARTITION BY ${random.pick(['HASH', 'KEY'])} (id) PARTITIONS 3`;
   }
-  const extras = EXTRAS.filter(() => random.chance(1, 10));
+  const extras = EXTRAS.filter((each) => random.chance(1, 10) && !(updatesCascade && VIRTUAL_INDEX.test(each)));
   return `CREATE TABLE ${name} (${[`id ${id}, a INT, b INT, s ${text}`, ...extras, keys].join(', ')})`;
 }
 
 /** Most keys point to the table before, which gives chains. The others give rings and self-references. */
-function foreignKey(random: Prng, tables: readonly string[], definitions: readonly string[]): string {
+function foreignKey(random: Prng, tables: readonly string[], updatesCascade: boolean): string {
   const child = random.below(tables.length);
   const parent = child > 0 && random.chance(2, 3) ? tables[child - 1] : random.pick(tables);
   const column = random.pick(['a', 'a', 'b', 'id']);
   // Only b is set to NULL. It has one foreign key at most, and none refers to it (docs/LIMITS.md).
   const [name, rules] = column === 'b' ? [`${tables[child]}_b`, [...RULES, 'SET NULL', 'SET NULL']] : ['', RULES];
-  // InnoDB can crash when an update cascades to a table with an index on a virtual column (docs/LIMITS.md).
-  const hasVirtualIndex = /VIRTUAL, (KEY|UNIQUE)|KEY \(\(/.test(definitions[child] ?? '');
-  const actions = `ON DELETE ${random.pick(rules)} ON UPDATE ${random.pick(hasVirtualIndex ? ['RESTRICT'] : rules)}`;
+  const actions = `ON DELETE ${random.pick(rules)} ON UPDATE ${updatesCascade ? random.pick(rules) : 'RESTRICT'}`;
   const references = `REFERENCES ${parent} (${random.pick(['id', 'id', 'id', 'id', 'a'])})`;
   return `ALTER TABLE ${tables[child]} ADD CONSTRAINT ${name} FOREIGN KEY (${column}) ${references} ${actions}`;
 }
@@ -82,11 +82,12 @@ export function randomSchema(random: Prng): Tables & Readonly<{ setup: readonly 
   const some = (counts: readonly number[], make: (i: number) => string): string[] =>
     Array.from({ length: random.pick(counts) }, (_, i) => make(i));
   const isKeyed = random.chance(1, 3);
-  const definitions = tables.map((name) => table(random, name, isKeyed));
+  // InnoDB can crash the master if a schema has both these and indexes on virtual columns (docs/LIMITS.md).
+  const updatesCascade = random.chance(1, 2);
   const setup = [
-    ...definitions,
+    ...tables.map((name) => table(random, name, isKeyed, updatesCascade)),
     ...tables.map((name) => fill(random, name, true)),
-    ...some([0, 2, 4, 6, 9], () => foreignKey(random, tables, definitions)),
+    ...some([0, 2, 4, 6, 9], () => foreignKey(random, tables, updatesCascade)),
     ...some([0, 0, 1, 3, 5], (i) => trigger(random, tables, `trigger${i}`)),
   ];
   return { tables, isKeyed, setup };
