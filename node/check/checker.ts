@@ -342,7 +342,8 @@ export class Checker {
     this.#schedule.pass = null;
     this.#passEndedAt = clock.now();
     this.#change({ last, wereEqual: members.filter((node) => wereEqual.includes(node) || !unequal.includes(node)) });
-    log.info('the check has ended a pass', { ...last, skipped: last.skipped.map(({ table }) => table) });
+    // The status shows the last pass, and an alarm is an event, so an idle cluster need not fill its log with these.
+    log.debug('the check has ended a pass', { ...last, skipped: last.skipped.map(({ table }) => table) });
   }
 
   /** Changes the state, and writes an event for each alarm that begins, changes or ends. */
