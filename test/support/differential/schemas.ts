@@ -82,7 +82,7 @@ export function randomSchema(random: Prng): Tables & Readonly<{ setup: readonly 
   const some = (counts: readonly number[], make: (i: number) => string): string[] =>
     Array.from({ length: random.pick(counts) }, (_, i) => make(i));
   const isKeyed = random.chance(1, 3);
-  // InnoDB can crash the master if a schema has both these and indexes on virtual columns (docs/LIMITS.md).
+  // InnoDB can crash the master if updates cascade in a schema with an index on a virtual column (docs/LIMITS.md).
   const updatesCascade = random.chance(1, 2);
   const setup = [
     ...tables.map((name) => table(random, name, isKeyed, updatesCascade)),
