@@ -38,8 +38,11 @@ describe.runIf(FULL)('a standby follows another PhxSQL cluster', () => {
     standby = await initStandby(join(home, 'standby'), url, secretOf(source));
     await standby.resume();
     await caughtUp();
-    // Node 1 of both clusters has the same server id.
-    expect((await statusOf(source)).consumers).toMatchObject([{ node: 1 }]);
+    // Node 1 of both clusters has the same server id. The list of consumers is refreshed once a second.
+    await eventually('the source lists the standby', 10_000, async () => {
+      expect((await statusOf(source)).consumers).toMatchObject([{ node: 1 }]);
+      return true;
+    });
     // The other nodes would clone with this account. Its password comes from the standby's secret.
     await eventually('the password of phxsql_clone differs from that of the source', 30_000, async () => {
       const sql = "SELECT HEX(authentication_string) AS hash FROM mysql.user WHERE User = 'phxsql_clone'";
