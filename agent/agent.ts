@@ -6,6 +6,7 @@ import { adviceOf, PhxError, reasonOf } from '../base/errors.ts';
 import { InvariantError, unreachable } from '../base/invariant.ts';
 import type { Clock, Logger } from '../base/ports.ts';
 import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
+import { ApplierCrashes } from './applier/applier-crashes.ts';
 import { ApplierStop } from './applier/applier-stop.ts';
 import { ReplicaRepair } from './applier/replica-repair.ts';
 import { hasNewSkips } from './applier/skips.ts';
@@ -109,6 +110,7 @@ class AgentRunner implements Agent {
   readonly #applierStop: ApplierStop;
   readonly #follower: SourceFollower;
   readonly #repair = new ReplicaRepair();
+  readonly #crashes = new ApplierCrashes();
   #role: AgentRole = 'stopped';
   #reason = 'starts';
   #exposure: Exposure = { servingWrites: false, attachEpoch: 0, reachable: true };
@@ -242,7 +244,12 @@ class AgentRunner implements Agent {
       mysqlVersion: this.#recloner?.mysqlVersion ?? '',
       cloneBase: copyBase,
       reclone: this.#orders?.report ?? null,
-      warnings: [...this.#follower.warnings, ...this.#tasks.housekeeping.warnings, ...(settings?.warnings ?? [])],
+      warnings: [
+        ...this.#crashes.warnings,
+        ...this.#follower.warnings,
+        ...this.#tasks.housekeeping.warnings,
+        ...(settings?.warnings ?? []),
+      ],
       settings: settings?.report ?? null,
       applying: this.#tasks.housekeeping.applying,
       following: this.#follower.report,
@@ -380,6 +387,7 @@ class AgentRunner implements Agent {
         this.#ignored = await context.server.ignoredSettings();
         return;
       case 'settle':
+        if (await this.#replacesCrashingData()) return;
         this.#applierStop.setPermanent(false);
         await settle(context, action.reason);
         await this.#recloner?.settled(context);
@@ -445,7 +453,7 @@ class AgentRunner implements Agent {
           context,
           this.#orders?.kindOf(action.kind) ?? action.kind,
           action.reason,
-          this.#applierStop.blockedAt,
+          this.#applierStop.blockedAt || this.#crashes.blockedAt,
         );
       case 'repairRows':
         if (await this.#repair.tryNext(context)) await this.#perform({ do: 'settle', reason: action.reason });
@@ -456,6 +464,18 @@ class AgentRunner implements Agent {
       default:
         return unreachable(action);
     }
+  }
+
+  /** Returns true if a re-clone has begun, so that mysqld is not attached to the log again. */
+  async #replacesCrashingData(): Promise<boolean> {
+    const { watch, views } = this.#context;
+    if (watch.pid === null || watch.probe === null || views.view === null) return false;
+    this.#crashes.attaching(watch.pid, watch.probe.gtidExecuted, views.view.gtidSet);
+    const { reason, blockedAt } = this.#crashes;
+    if (reason === '' || this.#recloner === null) return false;
+    const refusal = await this.#recloner.replaceCrashing(this.#context, reason, blockedAt);
+    this.#crashes.noteRefusal(refusal);
+    return refusal === '';
   }
 
   /** Answers a master that wants to switch over to this node. Agreeing counts as a campaign. */
@@ -469,6 +489,7 @@ class AgentRunner implements Agent {
   #onProbe(): void {
     const { probe, channel } = this.#context.watch;
     if (probe !== null) this.#applierStop.look(probe, channel);
+    if (probe !== null) this.#crashes.sawExecuted(probe.gtidExecuted);
     if (!this.#stopping) this.#tasks.look();
     if (!this.#stopping) this.#recloner?.watchReplay(this.#context);
     this.#rest.wake();
@@ -589,6 +610,7 @@ class AgentRunner implements Agent {
     if (watch.pid !== exit.pid) return;
     log.event('mysqld', 'mysqld is gone', { mysqld: exit.pid, how: describeExit(exit), role: this.#role });
     if (this.#role === 'master' || this.#role === 'promoting') timeline.former.mark('mysqld gone');
+    this.#crashes.ended(exit);
     watch.end();
     this.#keeper.drop();
     this.#stoodUpon = -1;

@@ -15,6 +15,10 @@ export interface MysqldHost {
   onExit(listener: (exit: MysqldExit) => void): () => void;
 }
 
+/** mysqld has failed by itself. Nobody has stopped or killed it. */
+export const isCrash = ({ code, signal }: MysqldExit): boolean =>
+  code !== 0 && signal !== 'SIGKILL' && signal !== 'SIGTERM';
+
 export function describeExit({ code, signal }: MysqldExit): string {
   return signal === null ? `status ${code ?? 'unknown'}` : `signal ${signal}`;
 }

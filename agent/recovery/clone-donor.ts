@@ -40,7 +40,7 @@ export type DonorQuestion = Readonly<{
   purged: string;
   /** This node's MySQL holds data, or could not be checked. */
   holdsData: boolean;
-  /** A transaction that this node could not apply. A copy from before it would stop there again. */
+  /** The transactions that this node could not apply. A copy from before them would stop there again. */
   blockedAt?: string;
   /** Copies that failed, by the node they were made from. */
   failures: ReadonlyMap<number, number>;
@@ -108,7 +108,7 @@ function refusalOf(look: NodeLook, { mysqlVersion, purged, holdsData, blockedAt 
   const executed = GtidSet.parse(agent.gtidExecuted);
   if (!executed.isSubsetOf(GtidSet.parse(logSet))) return 'has executed transactions that are not in its log';
   if (!GtidSet.parse(purged).isSubsetOf(executed)) return 'lacks transactions that were purged from the log';
-  if (blockedAt && !executed.contains(blockedAt)) return `has not applied ${blockedAt} either`;
+  if (blockedAt && !GtidSet.parse(blockedAt).isSubsetOf(executed)) return `has not applied ${blockedAt} either`;
   // If no node has executed anything, this node's data predates the cluster and is the only copy.
   if (executed.isEmpty && holdsData) return 'has executed nothing';
   return '';

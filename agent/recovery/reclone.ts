@@ -69,7 +69,7 @@ export class Recloner {
   #starts = 0;
   /** Why the data is kept although mysqld does not start; '' if that has not been decided. */
   #kept = '';
-  /** The transaction at which the applier has stopped for good; '' if that is not the reason for the copy. */
+  /** The transactions that the applier cannot get past; '' if that is not the reason for the copy. */
   #blockedAt = '';
   /** The signatures of the failures since the node was last a replica. A restart of the node allows new attempts. */
   #seen: string[] = [];
@@ -245,6 +245,17 @@ export class Recloner {
       if (this.#kept === '') this.#seen.push(signatureOf(error.message));
     }
     return this.#kept === '' ? error : new RetryLaterError(`${error.message}; ${this.#kept}`);
+  }
+
+  /**
+   * Begins a re-clone of data with which mysqld keeps crashing at one of the transactions `blockedAt`. Returns '' if it
+   * has begun, or why the data is kept. mysqld is then attached again, because the cause may pass.
+   */
+  async replaceCrashing(context: AgentContext, reason: string, blockedAt: string): Promise<string> {
+    if (this.#policy.mode === 'off') return `${reason}; it has to be cloned, and recovery.reprovision is off`;
+    if (this.#journal !== null) return reason;
+    this.#blockedAt = blockedAt;
+    return await this.#begin(context, 'diverged', reason).then(() => '', reasonOf);
   }
 
   /**

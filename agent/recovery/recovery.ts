@@ -8,7 +8,7 @@ import type { AgentContext } from '../context.ts';
 import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../errors.ts';
 import { APPLIER_SETTINGS } from '../mysqld/applier-settings.ts';
 import { unlessTableIsMissing } from '../mysqld/mysqld-admin.ts';
-import { describeExit, type MysqldExit, type MysqldProcess } from '../mysqld/mysqld-host.ts';
+import { describeExit, isCrash, type MysqldExit, type MysqldProcess } from '../mysqld/mysqld-host.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { attachStatements } from '../mysqld/replica-channel.ts';
 import { startOptions } from '../roles/logging-replica.ts';
@@ -34,7 +34,7 @@ export class EndedAtStart extends RetryLaterError {
     const how = exit === undefined ? '' : ` (${describeExit(exit)})`;
     super(`mysqld ended while it started${how}${complaint === '' ? '' : `: ${complaint}`}; see ${errorLog}`);
     this.complaint = complaint;
-    this.byItself = exit !== undefined && exit.code !== 0 && exit.signal !== 'SIGKILL' && exit.signal !== 'SIGTERM';
+    this.byItself = exit !== undefined && isCrash(exit);
   }
 }
 
