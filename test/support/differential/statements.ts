@@ -65,7 +65,8 @@ function ddl(random: Prng, { tables, isKeyed }: Tables, name: string): string {
   return random.pick([
     `ALTER TABLE ${t} ADD KEY extra (b, id)`,
     `ALTER TABLE ${t} DROP KEY extra`,
-    `ALTER TABLE ${t} ADD FULLTEXT words (s)`,
+    // Without FORCE, a second such index makes InnoDB lose rows, each server other ones (docs/LIMITS.md).
+    `ALTER TABLE ${t} ADD FULLTEXT words (s), FORCE`,
     `ALTER TABLE ${t} ADD COLUMN c INT DEFAULT 7 AFTER id`,
     `ALTER TABLE ${t} DROP COLUMN c`,
     isKeyed ? `OPTIMIZE TABLE ${t}` : `ALTER TABLE ${t} DROP PRIMARY KEY`,
