@@ -136,6 +136,9 @@ export class SourceFollower {
     const before = this.#channel;
     this.#channel = channel;
     const query: Query = async (sql) => (await this.#run([sql], STOP_MS_MAX, signal))[0] ?? [];
+    // The statement may come from the source or from a repaired file.
+    const leftOut = channel?.applier && channel.lagMs >= LOOK_EVERY_MS ? await cancelBlockedMaintenance(query) : null;
+    if (leftOut !== null) log.event('applier', leftOut);
     if (channel?.appliesFile) {
       if (!(await this.#repair.end(channel, query))) return;
       this.#channel = null;
@@ -149,8 +152,6 @@ export class SourceFollower {
       // A retry works for a moment before it fails again.
       if (works(before)) this.#setError('');
       this.#workedAt = clock.now();
-      const leftOut = channel.lagMs < LOOK_EVERY_MS ? null : await cancelBlockedMaintenance(query);
-      if (leftOut !== null) log.event('applier', leftOut);
       return;
     }
     const { applier, failure, received } = channel;

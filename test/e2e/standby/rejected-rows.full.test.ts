@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createConnection } from 'mysql2/promise';
 import { expect, onTestFinished, test } from 'vitest';
-import { REJECTED_CASES, SESSION_CASES } from '../../support/differential/cases.ts';
+import { OPTIMIZE_BESIDE_XA, REJECTED_CASES, SESSION_CASES } from '../../support/differential/cases.ts';
 import { contentsOf, differenceOf } from '../../support/differential/contents.ts';
 import { contentsAt, countLogged, countRescues } from '../../support/differential/copies.ts';
 import { FULL } from '../../support/tier.ts';
@@ -39,12 +39,30 @@ test.runIf(FULL)('a standby repairs what its applier rejects, and stops at a row
   for (const [schema, tables, statement] of cases)
     await run(`CREATE DATABASE ${schema}; USE ${schema}; ${tables}; ${statement}`);
   await run("FLUSH BINARY LOGS; CREATE USER quoted REQUIRE SUBJECT '/CN=it''s'");
-  // An application repeats its statements, and the standby must not stop for each one.
-  const [schema, , shift] = REJECTED_CASES[0]!;
-  await run(`USE ${schema}; ${`${shift}; FLUSH LOCAL BINARY LOGS; ${shift};`.repeat(100)}`);
   await untilItHas(standby, await source.executed());
-  await standby.converged();
-  expect(await countLogged(standby, 'rejected a transaction of the source')).toBeLessThan(cases.length + 10);
+
+  const [schema, , shift] = REJECTED_CASES[0]!;
+  /** The standby's applier waits for a table until all of `sql` has arrived. */
+  const runAsBacklog = async (sql: string): Promise<void> => {
+    const { id } = await standby.master();
+    const lock = await standby.admin(id);
+    await lock.query(`LOCK TABLES ${schema}.t READ`);
+    await run(`USE ${schema}; ${sql}`);
+    const gtids = await source.executed();
+    const arrived = `SELECT 1 FROM performance_schema.replication_connection_status
+      WHERE GTID_SUBSET('${gtids}', CONCAT(RECEIVED_TRANSACTION_SET, ',', @@gtid_executed))`;
+    await eventually('the backlog arrives', 60_000, async () => (await standby.adminQuery(id, arrived)).length === 1);
+    lock.destroy();
+    await untilItHas(standby, gtids);
+    await standby.converged();
+  };
+  const countRepairs = (): Promise<number> => countLogged(standby, 'rejected a transaction of the source');
+  expect(await countRepairs()).toBeLessThan(cases.length + 10);
+
+  // An application repeats its statements, and the standby must not stop for each one.
+  const repairs = await countRepairs();
+  await runAsBacklog(`${shift}; FLUSH LOCAL BINARY LOGS; ${shift};`.repeat(100));
+  expect(await countRepairs()).toBe(repairs + 1);
   for (const id of [1, 2]) {
     for (const [name] of cases) {
       const expected = await contentsOf((sql) => source.server.query(sql), name);
@@ -52,6 +70,13 @@ test.runIf(FULL)('a standby repairs what its applier rejects, and stops at a row
     }
     const subject = "SELECT CAST(x509_subject AS CHAR) AS subject FROM mysql.user WHERE user = 'quoted'";
     expect(await standby.adminQuery(id, subject)).toEqual([{ subject: "/CN=it's" }]);
+  }
+
+  // This OPTIMIZE gets into the repaired file of the rejected transaction before it.
+  const [name, tables, optimize] = OPTIMIZE_BESIDE_XA;
+  await runAsBacklog(`${shift}; CREATE DATABASE ${name}; USE ${name}; ${tables}; ${optimize}`);
+  for (const id of [1, 2]) {
+    expect(await standby.adminQuery(id, `SELECT * FROM ${name}.t`)).toEqual([{ id: 1 }, { id: 2 }]);
   }
   expect(await countRescues(standby)).toBe(rescues);
 
