@@ -1,5 +1,6 @@
-// Warns about tables without a primary key, whose changes replicas apply slowly.
+// Warns about tables without a primary key, whose changes replicas apply slowly, and with some versions wrongly.
 
+import { atLeast, parseMysqlVersion } from '../../base/mysql-install.ts';
 import type { Row } from '../mysqld/mysqld-admin.ts';
 
 /** The warning names this many tables and counts the rest. */
@@ -8,7 +9,8 @@ const COUNTED_MAX = 1_000;
 const EXECUTION_MS_MAX = 4_000;
 
 /** Selects user tables without a primary key or a unique key that could replace it. */
-export const SLOW_TABLES_SQL = `SELECT /*+ MAX_EXECUTION_TIME(${EXECUTION_MS_MAX}) */ CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) AS name
+export const SLOW_TABLES_SQL = `SELECT /*+ MAX_EXECUTION_TIME(${EXECUTION_MS_MAX}) */ CONCAT(t.TABLE_SCHEMA, '.', t.TABLE_NAME) AS name,
+    VERSION() AS version
   FROM information_schema.TABLES t
  WHERE t.TABLE_TYPE = 'BASE TABLE' AND t.TABLE_SCHEMA NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema')
    AND NOT EXISTS (
@@ -29,11 +31,20 @@ const KEYLESS = 'without a primary key';
 /** Returns the remedy for this warning, or null if the warning is about something else. */
 export const keyRemedy = (warning: string): string | null => (warning.startsWith(KEYLESS) ? KEY_REMEDY : null);
 
+/** An applier without the fix for MySQL bug 101828 takes a row with the same CRC32 for the one that it looks for. */
+function mayUpdateWrongRow(version: string): boolean {
+  const parsed = parseMysqlVersion(version);
+  return parsed !== null && !atLeast(parsed, [9, 7, 0]);
+}
+
 /** Returns the warning, or ''. A replica reads the whole of such a table to find each changed row. */
 export function slowTablesIn(rows: readonly Row[]): string {
   if (rows.length === 0) return '';
   const names = rows.slice(0, NAMED_MAX).map((row) => String(row['name']));
   const more = rows.length - names.length;
   const rest = more === 0 ? '' : ` and ${rows.length === COUNTED_MAX ? `at least ${more}` : more} more`;
-  return `${KEYLESS}: ${names.join(', ')}${rest}; replicas apply large changes to them slowly, which delays a failover; phxsql doctor shows how to add a key`;
+  const risk = mayUpdateWrongRow(String(rows[0]?.['version']))
+    ? '; unless this MySQL has the fix for its bug 101828, replicas can also update the wrong row'
+    : '';
+  return `${KEYLESS}: ${names.join(', ')}${rest}; replicas apply large changes to them slowly, which delays a failover${risk}; phxsql doctor shows how to add a key`;
 }

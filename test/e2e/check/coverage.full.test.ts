@@ -1,8 +1,10 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { atLeast, parseMysqlVersion } from '../../../base/mysql-install.ts';
 import type { CheckStatus } from '../../../node/status/check-status.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { compareNodes } from '../../support/compare-nodes.ts';
 import { writeUnlogged } from '../../support/faults/unlogged.ts';
+import { testMysqlInstall } from '../../support/mysqld.ts';
 import { FULL } from '../../support/tier.ts';
 import { eventually } from '../../support/wait.ts';
 import { HARMLESS_OBJECTS } from '../../support/workloads/harmless-objects.ts';
@@ -120,6 +122,20 @@ describe.runIf(FULL)('the background check: what it finds and what it lets pass'
       'auth_socket (missing)',
     ]);
     await sql('DROP DATABASE l; UNINSTALL PLUGIN auth_socket');
+    await alarms();
+  });
+
+  test('an update that an applier with MySQL bug 101828 makes to the wrong row is found', async () => {
+    cluster.expectDifferences(/^h\.t$/);
+    await sql(`CREATE DATABASE h; CREATE TABLE h.t (a VARCHAR(9), b VARCHAR(9), c INT);
+      INSERT INTO h.t VALUES ('x', '', 0), ('', 'x', 0); UPDATE h.t SET c = 1 WHERE a = ''`);
+    await cluster.converged();
+    const [changed] = await cluster.adminQuery(await replica(), 'SELECT a FROM h.t WHERE c = 1');
+    // LIMITS.md and the warning about such tables say that 9.7 has the fix.
+    if (atLeast(parseMysqlVersion(testMysqlInstall().version)!, [9, 7, 0])) expect(changed).toEqual({ a: '' });
+    if (changed?.['a'] === '') expect((await cluster.nextPass()).differences).toEqual([]);
+    else expect(await alarms('h.t')).toEqual(['its 2 rows are not the 2 of the others (no primary key)']);
+    await sql('DROP DATABASE h');
     await alarms();
   });
 

@@ -80,7 +80,14 @@ describe.runIf(FULL)('the connection ids of different servers', () => {
     const ids = (await openMany(proxy.worker.ports.rw)).map(({ threadId }) => threadId);
     proxy.master(2, servers.replica.port, 2);
     await openMany(proxy.worker.ports[port]);
-    return await killAll(proxy.worker.ports.rw, ids);
+    // The proxy's own connection, on which it looks up accounts, takes any id.
+    const own = await servers.replica.query<{ id: number }>(
+      "SELECT id AS id FROM performance_schema.processlist WHERE user = 'phxsql_proxy'",
+    );
+    return await killAll(
+      proxy.worker.ports.rw,
+      ids.filter((each) => !own.some(({ id }) => Number(id) === each)),
+    );
   }
 
   it.each(['rw', 'split'] as const)('an id from before a failover hits no session of port %s', async (port) => {

@@ -1,7 +1,9 @@
 // Generates the tables, foreign keys and triggers of a random schema. MySQL refuses some of the statements, such as a
 // foreign key on a partitioned table, and the schema then does without them.
 
+import { atLeast, type MysqlVersion, parseMysqlVersion } from '../../../base/mysql-install.ts';
 import type { Prng } from '../../../base/prng.ts';
+import { testMysqlInstall } from '../mysqld.ts';
 import { change, fill, type Tables } from './statements.ts';
 
 /** Every table has the columns id, a, b and s, so that any statement fits any table. */
@@ -38,6 +40,10 @@ const EXTRAS = [
 
 const VIRTUAL_INDEX = /VIRTUAL, (KEY|UNIQUE)|KEY \(\(/;
 
+/** An older applier confuses rows of a table that has a functional index and no primary key (docs/LIMITS.md). */
+const CONFUSES_ROWS = !atLeast(parseMysqlVersion(testMysqlInstall().version) as MysqlVersion, [9, 7, 0]);
+const FUNCTIONAL_INDEX = /KEY \(\(/;
+
 const RULES = ['CASCADE', 'CASCADE', 'CASCADE', 'RESTRICT'];
 
 function table(random: Prng, name: string, isKeyed: boolean, updatesCascade: boolean): string {
@@ -48,7 +54,9 @@ function table(random: Prng, name: string, isKeyed: boolean, updatesCascade: boo
     return `CREATE TABLE ${name} (id ${id}, a INT, b INT, s ${text}, ${keys.replace(/, UNIQUE \([ab]\)/, '')})
       PARTITION BY ${random.pick(['HASH', 'KEY'])} (id) PARTITIONS 3`;
   }
-  const extras = EXTRAS.filter((each) => random.chance(1, 10) && !(updatesCascade && VIRTUAL_INDEX.test(each)));
+  const isAvoided = (extra: string): boolean =>
+    (updatesCascade && VIRTUAL_INDEX.test(extra)) || (CONFUSES_ROWS && !isKeyed && FUNCTIONAL_INDEX.test(extra));
+  const extras = EXTRAS.filter((each) => random.chance(1, 10) && !isAvoided(each));
   return `CREATE TABLE ${name} (${[`id ${id}, a INT, b INT, s ${text}`, ...extras, keys].join(', ')})`;
 }
 

@@ -71,4 +71,9 @@ describe('tables without a primary key', () => {
     expect(slowTablesIn(names(7))).toContain('d.t4 and 2 more');
     expect(slowTablesIn(names(1000))).toContain('at least 995 more');
   });
+
+  test('are said to be at risk on a MySQL whose applier may update the wrong row', () => {
+    expect(slowTablesIn([{ name: 'd.t', version: '8.4.2' }])).toContain('update the wrong row');
+    expect(slowTablesIn([{ name: 'd.t', version: '9.7.4-2' }])).not.toContain('wrong row');
+  });
 });
