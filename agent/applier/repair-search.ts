@@ -28,9 +28,8 @@ const ROW_ERRORS: ReadonlySet<number> = new Set([1032, 1062, 1451, 1452, 1761, 1
 /** An applier that writes a binlog stops with this error after blocked-by-xa.ts has cancelled its statement. */
 const ER_RUN_HOOK_ERROR = 3100;
 
-/** An insert is applied in the logged order anyway. */
 export const isRepairable = ({ errno, event }: ApplierError): boolean =>
-  errno === ER_RUN_HOOK_ERROR || (ROW_ERRORS.has(errno) && /^(Update|Delete)_rows/.test(event));
+  errno === ER_RUN_HOOK_ERROR || (ROW_ERRORS.has(errno) && /^(Write|Update|Delete)_rows/.test(event));
 
 export class RepairSearch {
   /** The tables in which a row was rejected, named `schema.table`. They stay repaired, so that it does not recur. */
@@ -51,13 +50,17 @@ export class RepairSearch {
     return untried;
   }
 
-  async #listsFor({ errno, table }: ApplierError, query: Query): Promise<readonly (readonly TableRepair[])[]> {
+  async #listsFor({ errno, event, table }: ApplierError, query: Query): Promise<readonly (readonly TableRepair[])[]> {
     if (errno === ER_RUN_HOOK_ERROR) {
       return [[{ table, hasPrimaryKey: true, uniqueColumns: [], ancestors: [], skipsMaintenance: true }]];
     }
     const [keys, keyless] = [await query(FOREIGN_KEYS_SQL), await query(KEYLESS_TABLES_SQL)];
     // With a primary key and without a foreign key, the row is really wrong.
     if (repairsOf([table], keys, keyless).length === 0) return [];
+    // An insert needs no repair, but one into a child deserves another attempt. MySQL logs no dependency on a parent
+    // without a primary key, so a parallel applier may have run it too early. In the next attempt it is the first.
+    const isChild = keys.some((key) => `${key['child_schema']}.${key['child']}` === table);
+    if (event.startsWith('Write_rows') && !isChild) return [];
     const repairs = repairsOf([...this.#failed.add(table)], keys, keyless);
     // Moving a deletion ahead may itself be what fails, so the master's own order is tried too.
     return [repairs, repairs.map((repair) => ({ ...repair, ancestors: [] }))];

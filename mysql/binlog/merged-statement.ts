@@ -83,6 +83,8 @@ class MergedStatement {
   /** The transaction that was added last, and the index of its newest change. */
   #member: RowTransaction | null = null;
   #memberAt = 0;
+  /** The index of the newest update or delete. */
+  #cascadeAt = 0;
 
   /** Adds the events of one statement. If they do not fit in, it adds nothing and returns false. */
   add(statement: readonly Buffer[], member: RowTransaction): boolean {
@@ -147,17 +149,19 @@ class MergedStatement {
       table.newest = this.#changes.push({ events: [event], rowsAt, sequence: member.clock.sequence }) - 1;
     }
     this.#memberAt = table.newest;
+    if (typeOfEvent(event) !== EVENT_TYPE.WRITE_ROWS) this.#cascadeAt = table.newest;
   }
 
   /**
    * Rows that join their table's newest change keep their order within that table, but pass the later changes of other
    * tables. A foreign key could notice that. So they pass only transactions that MySQL's parallel applier may run at the
-   * same time as theirs, and never their own.
+   * same time as theirs, and never their own. They pass no update or delete either: if a parent has no primary key,
+   * MySQL logs no dependency on it, and its cascade would then reach a row that came later.
    */
   #mayMoveTo(index: number, { clock }: RowTransaction): boolean {
     const passed = this.#changes[index + 1];
     if (passed === undefined || !ruleHolds('merged-insert-passes-no-dependency')) return true;
-    return index >= this.#memberAt && clock.lastCommitted < passed.sequence;
+    return index >= Math.max(this.#memberAt, this.#cascadeAt) && clock.lastCommitted < passed.sequence;
   }
 }
 

@@ -3,7 +3,13 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Prng } from '../../../base/prng.ts';
 import { TestCluster } from '../../support/cluster.ts';
-import { beginRestore, countLogged, differenceOfReplicas, withBacklog } from '../../support/differential/copies.ts';
+import {
+  beginRestore,
+  countLogged,
+  countRescues,
+  differenceOfReplicas,
+  withBacklog,
+} from '../../support/differential/copies.ts';
 import { FULL } from '../../support/tier.ts';
 
 const SESSIONS = 8;
@@ -145,4 +151,21 @@ test.each([
   for (const { id } of (await cluster.status()).nodes)
     expect(await cluster.adminQuery(id, matches)).toEqual([{ found: PAIRS }]);
   expect(await restore.use((restored) => restored(matches))).toEqual([{ found: PAIRS }]);
+});
+
+test('a child row is not inserted ahead of the delete of its parent, if the parent has no primary key', async () => {
+  const { rw } = await cluster.master();
+  await cluster.sql(
+    rw,
+    `CREATE DATABASE keyless_parent; USE keyless_parent; CREATE TABLE p (id INT UNIQUE);
+     CREATE TABLE c (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES p (id) ON DELETE CASCADE);
+     INSERT INTO p VALUES (${ROWS.join('), (')})`,
+  );
+  await cluster.converged();
+  const pairs = ROWS.map(
+    (id) => `BEGIN; DELETE FROM p WHERE id = ${id}; INSERT INTO p VALUES (${id}); COMMIT; INSERT INTO c VALUES (${id})`,
+  );
+  await withBacklog(cluster, () => cluster.sql(rw, `USE keyless_parent; ${pairs.join(';')}`));
+  expect(await differenceOfReplicas(cluster, 'keyless_parent')).toBeNull();
+  expect(await countRescues(cluster)).toBe(0);
 });

@@ -9,6 +9,7 @@ import { TestCluster } from '../../support/cluster.ts';
 import {
   ACCOUNTS,
   type Case,
+  CHILD_OVERTAKES_PARENT,
   OPTIMIZE_BESIDE_XA,
   REJECTED_CASES,
   REQUIREMENTS,
@@ -29,7 +30,7 @@ import { testMysqlInstall } from '../../support/mysqld.ts';
 import { initStandby, untilItHas } from '../standby/site.ts';
 
 const canLogCascades = atLeast(parseMysqlVersion(testMysqlInstall().version) as MysqlVersion, [9, 6, 0]);
-const CASES = [...SILENT_CASES, ...REJECTED_CASES, ...SESSION_CASES, OPTIMIZE_BESIDE_XA];
+const CASES = [...SILENT_CASES, ...REJECTED_CASES, ...SESSION_CASES, CHILD_OVERTAKES_PARENT, OPTIMIZE_BESIDE_XA];
 
 async function commit(cluster: TestCluster, [schema, tables, statement]: Case): Promise<void> {
   const connection = await cluster.admin((await cluster.master()).id);

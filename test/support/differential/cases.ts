@@ -128,6 +128,17 @@ export const SESSION_CASES: readonly Case[] = [
   ],
 ];
 
+/** MySQL logs the child's insert as independent of the slow transaction that inserts its parent. */
+export const CHILD_OVERTAKES_PARENT: Case = [
+  'child_overtakes_parent',
+  `CREATE TABLE p (id INT UNIQUE); CREATE TABLE c (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES p (id));
+   CREATE TABLE slow (id INT PRIMARY KEY, n INT); SET cte_max_recursion_depth = 10000;
+   INSERT INTO slow WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3000) SELECT i, 0 FROM n`,
+  [1, 2, 3]
+    .map((id) => `BEGIN; UPDATE slow SET n = ${id}; INSERT INTO p VALUES (${id}); COMMIT; INSERT INTO c VALUES (${id})`)
+    .join(';'),
+];
+
 /** The OPTIMIZE does not get the table, and is logged all the same. A stock replica waits for ever. */
 export const OPTIMIZE_BESIDE_XA: Case = [
   'optimize_beside_xa',

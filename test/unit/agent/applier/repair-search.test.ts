@@ -54,4 +54,6 @@ test('a transaction is tried with its deletions moved, then in the logged order,
   expect(await next('u:2', 'd.k', { errno: 1062, event: 'Update_rows' })).toBe('g<cp k?<');
   expect(await next('u:3', 'd.p')).toBeNull();
   expect(await next('u:4', 'd.k', { errno: 1062, event: 'Write_rows' })).toBeNull();
+  // This insert may have overtaken a change of its parent.
+  expect(await next('u:5', 'd.g', { errno: 1452, event: 'Write_rows' })).toBe('g<cp k?<');
 });

@@ -66,6 +66,8 @@ test.each([
 test.each([
   ['a change of its table', 'a +a1. | a -a1. | a +a1.', 'a +a1 -a1 +a1.'],
   ['its own transaction', 'a +a1. | b +b1. a +a2.', 'a b +a1 +b1 +a2.'],
+  ['a delete, which may cascade to it', 'c +c1. | p -p2. | p +p2. | c +c2.', 'c p +c1 -p2 +p2 +c2.'],
+  ['an update, which may cascade to it', 'c +c1. | p ~p23. | c +c2.', 'c p +c1 ~p23 +c2.'],
   ['a transaction that it depends on', 'a +a1. | b +b1. | a +a2. @2', 'a b +a1 +b1 +a2.'],
 ])('an insert does not pass %s', (_, from, to) => {
   expect(merge(from)).toEqual(encode(to));
