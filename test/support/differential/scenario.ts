@@ -2,7 +2,7 @@
 
 import type { Connection } from 'mysql2/promise';
 import { Prng } from '../../../base/prng.ts';
-import { randomSchema } from './schemas.ts';
+import { hasRing, randomSchema } from './schemas.ts';
 import { transaction } from './statements.ts';
 
 type Transaction = readonly string[];
@@ -20,7 +20,14 @@ export function scenarioOf(seed: number): Scenario {
   const transactions = IS_PLAIN.flatMap((isPlain, stretch) =>
     Array.from({ length: STRETCH }, (_, i) => transaction(random, schema, `x${seed}_${stretch}_${i}`, isPlain)),
   );
-  return { setup: schema.setup, transactions, sessions: 4 };
+  if (!hasRing(schema.setup)) return { setup: schema.setup, transactions, sessions: 4 };
+  // No order of deletes lets a replica remove two rows that cascade to each other (docs/LIMITS.md).
+  const fromOneTable = (sql: string): string => sql.replaceAll(/ (x, y|y, x) FROM /g, ' y FROM ');
+  return {
+    setup: schema.setup.map(fromOneTable),
+    transactions: transactions.map((each) => each.map(fromOneTable)),
+    sessions: 4,
+  };
 }
 
 /** Refusals and deadlocks are part of the workload. Returns the number of rows that the statement changed. */

@@ -100,3 +100,15 @@ export function randomSchema(random: Prng): Tables & Readonly<{ setup: readonly 
   ];
   return { tables, isKeyed, setup };
 }
+
+/** Tells whether deletes can cascade from a table through others back to it. */
+export function hasRing(setup: readonly string[]): boolean {
+  let keys = setup
+    .flatMap((sql) => [...sql.matchAll(/^ALTER TABLE (\w+) .* REFERENCES (\w+) .* ON DELETE CASCADE/g)])
+    .filter(([, child, parent]) => child !== parent);
+  // A key whose parent is no child is not part of a ring.
+  for (let left = keys.length; left > 0; left -= 1) {
+    keys = keys.filter(([, , parent]) => keys.some(([, child]) => child === parent));
+  }
+  return keys.length > 0;
+}
