@@ -32,6 +32,8 @@ export const APPLIER_OPTIONS: readonly string[] = [
   '--replica-exec-mode=STRICT',
   // A transaction that waits for a prepared XA transaction never gets its lock, and MySQL tries it ten more times.
   '--innodb-lock-wait-timeout=5',
+  // Without it, a rebuild of a table fails on a row without a parent. Each rows event says how its cascades are run.
+  '--loose-innodb-native-foreign-keys=ON',
   '--log-bin-trust-function-creators=ON',
   '--loose-mysql-native-password=ON',
   '--event-scheduler=OFF',

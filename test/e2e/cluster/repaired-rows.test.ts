@@ -11,6 +11,7 @@ import {
   type Case,
   CHILD_OVERTAKES_PARENT,
   OPTIMIZE_BESIDE_XA,
+  REBUILD_WITH_ORPHAN,
   REJECTED_CASES,
   REQUIREMENTS,
   REQUIREMENTS_SQL,
@@ -30,7 +31,14 @@ import { testMysqlInstall } from '../../support/mysqld.ts';
 import { initStandby, untilItHas } from '../standby/site.ts';
 
 const canLogCascades = atLeast(parseMysqlVersion(testMysqlInstall().version) as MysqlVersion, [9, 6, 0]);
-const CASES = [...SILENT_CASES, ...REJECTED_CASES, ...SESSION_CASES, CHILD_OVERTAKES_PARENT, OPTIMIZE_BESIDE_XA];
+const CASES = [
+  ...SILENT_CASES,
+  ...REJECTED_CASES,
+  ...SESSION_CASES,
+  CHILD_OVERTAKES_PARENT,
+  REBUILD_WITH_ORPHAN,
+  OPTIMIZE_BESIDE_XA,
+];
 
 async function commit(cluster: TestCluster, [schema, tables, statement]: Case): Promise<void> {
   const connection = await cluster.admin((await cluster.master()).id);

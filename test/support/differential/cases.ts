@@ -139,6 +139,14 @@ export const CHILD_OVERTAKES_PARENT: Case = [
     .join(';'),
 ];
 
+/** Only a mysqld with innodb_native_foreign_keys copies a row that has no parent. */
+export const REBUILD_WITH_ORPHAN: Case = [
+  'rebuild_with_orphan',
+  `CREATE TABLE p (id INT PRIMARY KEY); CREATE TABLE c (id INT PRIMARY KEY, FOREIGN KEY (id) REFERENCES p (id));
+   SET foreign_key_checks = 0; INSERT INTO c VALUES (1); SET foreign_key_checks = 1`,
+  'ALTER TABLE c ADD v INT, ALGORITHM = COPY',
+];
+
 /** The OPTIMIZE does not get the table, and is logged all the same. A stock replica waits for ever. */
 export const OPTIMIZE_BESIDE_XA: Case = [
   'optimize_beside_xa',
