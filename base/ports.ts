@@ -17,12 +17,6 @@ export interface Clock {
   soon(fire: () => void): void;
 }
 
-/**
- * Returns the factor by which a node lengthens its waits for more commits. It is above 1 while the processors are busy,
- * because commits then arrive further apart, and grouping them saves processor time that clients need.
- */
-export type WaitFactor = () => number;
-
 /** A structured logger with fixed keys. The programs use pino, and tests use a silent one. */
 export interface Logger {
   debug(message: string, fields?: Readonly<Record<string, unknown>>): void;

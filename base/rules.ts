@@ -52,6 +52,9 @@ export const RULES = {
     'a read barrier is repeated if the voters changed while it waited, because the new voters may have chosen more',
   // The state machine.
   'append-needs-epoch': 'an append is accepted only while the epoch that it names is open',
+  'append-follows-by-count': 'an append is accepted only if the log has accepted exactly the appends before it',
+  'inherited-slots-are-filled':
+    'a process that continues the epoch of an earlier one first decides every slot in which an append of that one may lie',
   'elect-needs-closed-epoch': 'an election is accepted only if it follows the current epoch and that epoch is closed',
   'successor-executed-all': 'a new master must report that it has executed the last complete transaction of the log',
   'newer-mysql-waits': 'a node cannot be elected while a live voter runs an older MySQL series',

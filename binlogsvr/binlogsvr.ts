@@ -4,7 +4,7 @@ import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Server } from '@grpc/grpc-js';
 import { PhxError, reasonOf } from '../base/errors.ts';
-import type { Clock, Logger, Random, WaitFactor } from '../base/ports.ts';
+import type { Clock, Logger, Random } from '../base/ports.ts';
 import { freeDiskBytes, requireFreeDisk } from '../base/system/disk-space.ts';
 import { type LeaseTimes, type NodeAddress, rpcAddress, type Security } from '../base/topology.ts';
 import type { AgentReport, NodeStatus, SyncStatus, View } from '../proto/binlogsvr-types.ts';
@@ -46,7 +46,7 @@ export type BinlogsvrOptions = Readonly<{
   clock: Clock;
   random: Random;
   log: Logger;
-  waitFactor?: WaitFactor;
+  groupCommitMs?: number;
   /** True if this node does not bootstrap a cluster, but asks the nodes that it knows to add it as a learner. */
   join?: boolean;
   /**
@@ -121,7 +121,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
       random,
       log,
       lease,
-      waitFactor: options.waitFactor,
+      groupCommitMs: options.groupCommitMs,
       addresses: new Map(nodes.map((node) => [node.id, addressOf(node)])),
       ...(options.listenMs === undefined ? {} : { listenMs: options.listenMs }),
       ...(options.join ? { join: addressOf(self) } : {}),

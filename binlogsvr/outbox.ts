@@ -1,4 +1,4 @@
-import type { AppendSender } from './append-sender.ts';
+import type { CommitNotices } from './commit-notices.ts';
 import type { Leases } from './election/leases.ts';
 import type { Voting } from './members/voting.ts';
 import type { Envelope } from './paxos/types.ts';
@@ -7,7 +7,7 @@ import type { LogStore } from './store/store-port.ts';
 
 /**
  * Sends the messages of the Paxos core, and adds the fields that the core does not know, such as the lease's age.
- * Accepts and commits go through AppendSender, which decides when they are sent.
+ * Accepts and commits go through CommitNotices, which saves most commit messages.
  *
  * A promise states what its sender knows to be chosen. If that includes a change of the voters, the receiver relies on
  * it for as long as the sender's store exists (Proposer.onPromise). A promise therefore waits until every such change
@@ -17,20 +17,20 @@ export class Outbox {
   readonly #transport: PeerTransport;
   readonly #store: LogStore;
   readonly #leases: Leases;
-  readonly #appends: AppendSender;
+  readonly #notices: CommitNotices;
   readonly #changes: Pick<Voting, 'onceSaved'>;
 
   constructor(
     transport: PeerTransport,
     store: LogStore,
     leases: Leases,
-    appends: AppendSender,
+    notices: CommitNotices,
     changes: Pick<Voting, 'onceSaved'>,
   ) {
     this.#transport = transport;
     this.#store = store;
     this.#leases = leases;
-    this.#appends = appends;
+    this.#notices = notices;
     this.#changes = changes;
   }
 
@@ -55,10 +55,10 @@ export class Outbox {
         this.#transport.send(to, { ...message, leaseAge: this.#leases.age(), firstRetained: 1 });
         return;
       case 'commit':
-        this.#appends.commit(to, message);
+        this.#notices.commit(to, message);
         return;
       case 'accept':
-        this.#appends.accept(to, message);
+        this.#notices.accept(to, message);
         return;
       default:
         this.#transport.send(to, message);

@@ -2,15 +2,14 @@
 
 import type { InstanceId, NodeId } from '../base/brands.ts';
 import { reasonOf } from '../base/errors.ts';
-import type { Clock, Logger, Random, WaitFactor } from '../base/ports.ts';
+import type { Clock, Logger, Random } from '../base/ports.ts';
 import type { LeaseTimes } from '../base/topology.ts';
 import type { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { PeerStatus } from '../proto/binlogsvr-types.ts';
-import { AppendSender } from './append-sender.ts';
+import { CommitNotices, NOTICE_WAIT_MS } from './commit-notices.ts';
 import { Conditions } from './conditions.ts';
 import { Campaigner } from './election/campaigner.ts';
 import { Leases } from './election/leases.ts';
-import { WORD_MS_MAX } from './election/succession.ts';
 import { AppliedLog, type LogEntry, type LogFile } from './log/applied-log.ts';
 import { LogRetention, type RetentionOptions } from './log/log-retention.ts';
 import type { Judged, LogSource } from './log/log-source.ts';
@@ -39,7 +38,6 @@ import { changesMembers, changesVoters, decodeValue, encodeValue, isAppend } fro
 import type { LogValue, Member, PeerAddress } from './state/values.ts';
 import type { LogStore, OpenReport } from './store/store-port.ts';
 import { StoreWriter, type WriteStart } from './store/store-writer.ts';
-import { DEFAULT_PACE } from './upkeep-pace.ts';
 
 /** The settings and dependencies of a ReplicatedLog. */
 export type ReplicatedLogOptions = RetentionOptions &
@@ -67,8 +65,8 @@ export type ReplicatedLogOptions = RetentionOptions &
     runs?: Software;
     /** Voters that an operator has declared permanently lost (force-quorum.ts). Their votes are not waited for. */
     lost?: readonly StoreName[];
-    /** Stretches the pause that ends a stream of appends. The default is 1. */
-    waitFactor?: WaitFactor | undefined;
+    /** The limit of any deliberate wait between an append and the followers. */
+    groupCommitMs?: number | undefined;
     /** Only the simulator, whose values are tiny, sets other limits than the defaults. */
     bounds?: PaxosBounds;
     /** Receives the metrics. */
@@ -142,7 +140,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   readonly retention: LogRetention;
   readonly #leases: Leases;
   readonly #peers = new PeerRegistry();
-  readonly #appends: AppendSender;
+  readonly #notices: CommitNotices;
   readonly #outbox: Outbox;
   readonly events = new LogListeners();
   readonly sampleWhile: LogSource['sampleWhile'] = (holds) => this.#applied.sampleWhile(holds, this.#state);
@@ -166,13 +164,9 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     this.watermarks = watermarks;
     this.#state = state;
     this.#leases = new Leases(self, lease, clock, state, report.tail);
-    this.#appends = new AppendSender(
-      (to, message) => transport.send(to, message),
-      clock,
-      () => this.#core.voters.length,
-      (options.pace ?? DEFAULT_PACE).pauseMs,
-    );
-    this.#outbox = new Outbox(transport, store, this.#leases, this.#appends, voting);
+    const noticeWaitMs = Math.min(NOTICE_WAIT_MS, options.groupCommitMs ?? NOTICE_WAIT_MS);
+    this.#notices = new CommitNotices((to, message) => transport.send(to, message), clock, noticeWaitMs);
+    this.#outbox = new Outbox(transport, store, this.#leases, this.#notices, voting);
     this.#core = new PaxosNode({
       node: self,
       voters: voting.nodes,
@@ -294,6 +288,12 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     return this.watermarks.incarnation;
   }
 
+  /** The most instances that a leader has proposed beyond the last one that it knows to be chosen. */
+  get inFlightMax(): number {
+    const { inFlightInstances, inFlightLease } = this.#options.bounds ?? DEFAULT_BOUNDS;
+    return inFlightInstances + inFlightLease;
+  }
+
   get chosenIndex(): InstanceId {
     return this.#core.chosenUpTo;
   }
@@ -340,7 +340,6 @@ export class ReplicatedLog implements LogSource, PeerHandler {
    */
   propose(value: LogValue, lane: Lane, timeoutMs: number): Promise<Applied> {
     this.#leases.proposing(value);
-    if (value.kind === 'append') this.#appends.proposing(value.items.length, this.#options.waitFactor?.());
     return this.#proposals.submit(encodeValue(value), lane, timeoutMs, this.#options.clock.now());
   }
 
@@ -462,18 +461,14 @@ export class ReplicatedLog implements LogSource, PeerHandler {
         return;
       case 'successorAsk':
       case 'successorSays':
-        if (message.kind === 'successorSays') this.#appends.expectSuccessor(from, WORD_MS_MAX);
         this.events.succession(from, message);
         return;
       case 'progress':
-        this.#appends.setReaders(from, message.readersWait === true);
+        this.#notices.setReaders(from, message.readersWait === true);
         this.events.progress(from, message);
         return;
       case 'accept':
         for (const entry of message.entries) this.#leases.accepting(entry.value);
-        break;
-      case 'accepted':
-        if (voter) this.#appends.voted(from, message.instances);
         break;
       case 'learned':
         this.retention.repairs.learned(from, storeId, message.entries);
@@ -605,7 +600,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   #stop(): void {
     this.#stopped = true;
     this.#cancelTick();
-    this.#appends.flush();
+    this.#notices.flush();
     this.#proposals.close();
     this.#conditions.close();
   }

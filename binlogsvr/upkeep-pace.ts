@@ -23,8 +23,6 @@ export type UpkeepPace = Readonly<{
    * refused, and each write is an fsync that commits wait behind.
    */
   floorsMs: number;
-  /** Appends closer together than this form a stream. append-rhythm.ts lengthens it for groups and on a busy machine. */
-  pauseMs: number;
 }>;
 
 export const DEFAULT_PACE: UpkeepPace = {
@@ -34,5 +32,4 @@ export const DEFAULT_PACE: UpkeepPace = {
   sampleInstances: 256,
   purgeMargin: PURGE_MARGIN,
   floorsMs: 10_000,
-  pauseMs: 10,
 };

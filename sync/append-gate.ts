@@ -7,7 +7,8 @@ import type { AppendStore } from './append-store.ts';
 /** The longest time that the gate stays closed. Commits wait meanwhile, and one that waited 3 s would look stuck. */
 export const GATE_MS_MAX = 1_000;
 
-type Closed = Readonly<{ id: number; opened: Promise<void>; open: () => void }>;
+/** `held` starts the appends that have arrived meanwhile. */
+type Closed = Readonly<{ id: number; held: (() => void)[]; open: () => void }>;
 
 /**
  * Wraps the store so that a comparison can pause sync's appends for a moment. Appends that have already started
@@ -36,12 +37,14 @@ export class AppendGate implements AppendStore {
     this.#lastId += 1;
     const closed: Closed = {
       id: this.#lastId,
-      opened,
+      held: [],
       open: () => {
         if (this.#closed !== closed) return;
         this.#closed = null;
         cancel();
         resolve();
+        // They start before any later append can, because the log refuses an append that overtakes another.
+        for (const start of closed.held) start();
       },
     };
     const cancel = this.#clock.after(Math.min(ms, GATE_MS_MAX), closed.open);
@@ -64,7 +67,8 @@ export class AppendGate implements AppendStore {
   }
 
   async append(...request: Parameters<AppendStore['append']>): ReturnType<AppendStore['append']> {
-    while (this.#closed !== null) await this.#closed.opened;
+    const held = this.#closed?.held;
+    if (held !== undefined) return await new Promise((resolve) => held.push(() => resolve(this.append(...request))));
     const work = this.#store.append(...request);
     this.#inFlight.add(work);
     try {

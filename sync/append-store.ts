@@ -2,6 +2,7 @@
 
 import { type Epoch, epochOf } from '../base/brands.ts';
 import { type ErrorCode, PhxError } from '../base/errors.ts';
+import { ruleHolds } from '../base/rules.ts';
 import type { StreamItem } from '../mysql/binlog/transaction-stream.ts';
 import type { GtidSet } from '../mysql/gtid/gtid-set.ts';
 
@@ -22,7 +23,6 @@ export type AppendResult = Readonly<{
   accepted: boolean;
   code: ErrorCode | null;
   reason: string;
-  appendSeq: number;
 }>;
 
 /** What sync needs from the replicated log, which runs in the same process. */
@@ -35,7 +35,7 @@ export interface AppendStore {
   settle(epoch: number): Promise<StoreState>;
   /**
    * Resolves when the append has been applied or refused. Rejects when the outcome is unknown, and the caller must then
-   * call settle() again.
+   * call settle() again. Several appends may be in flight, and they are applied in the order of the calls.
    */
   append(epoch: number, follows: number, items: readonly StreamItem[]): Promise<AppendResult>;
 }
@@ -50,12 +50,16 @@ type Append = Readonly<{ kind: 'append'; epoch: Epoch; follows: number; items: r
 export interface AppendLog {
   readonly state: StoreState & Readonly<{ epoch: number; open: boolean }>;
   lead(timeoutMs: number): Promise<void>;
-  propose(value: Append, lane: 'data', timeoutMs: number): Promise<Omit<AppendResult, 'appendSeq'>>;
+  /** The most instances that a leader has proposed beyond the last one that it knows to be chosen. */
+  readonly inFlightMax: number;
+  propose(value: Append | Readonly<{ kind: 'noop' }>, lane: 'data', timeoutMs: number): Promise<AppendResult>;
 }
 
 /** Turns sync's appends into proposals to the replicated log. */
 export function appendStoreOf(log: AppendLog): AppendStore {
-  let last: Promise<unknown> = Promise.resolve();
+  const inFlight = new Set<Promise<unknown>>();
+  /** The last epoch in which only appends of this process can still be applied. */
+  let ownEpoch = 0;
   const check = (epoch: number): void => {
     const { state } = log;
     if (state.epoch !== epoch || !state.open) throw new PhxError('WRONG_EPOCH', `settle: epoch ${epoch} is over`);
@@ -63,18 +67,34 @@ export function appendStoreOf(log: AppendLog): AppendStore {
   return {
     async settle(epoch): Promise<StoreState> {
       check(epoch);
-      // An append from an earlier stream may already have a slot in the log, so its outcome must be known first.
-      await last.catch(() => {});
+      // Appends of an earlier stream may already have slots in the log, so their outcomes must be known first.
+      await Promise.allSettled(inFlight);
       await log.lead(LEAD_MS);
+      if (ownEpoch !== epoch && log.state.file?.epoch === epoch) await fillInheritedSlots(log);
+      ownEpoch = epoch;
       check(epoch);
       const { appendSeq, gtidSet, file } = log.state;
       return { appendSeq, gtidSet, file };
     },
     async append(epoch, follows, items) {
       const proposed = log.propose({ kind: 'append', epoch: epochOf(epoch), follows, items }, 'data', APPEND_MS);
-      last = proposed;
-      const { accepted, code, reason } = await proposed;
-      return { accepted, code, reason, appendSeq: accepted ? follows + 1 : log.state.appendSeq };
+      inFlight.add(proposed);
+      try {
+        return await proposed;
+      } finally {
+        inFlight.delete(proposed);
+      }
     },
   };
+}
+
+/**
+ * An earlier process of this node may have left appends of the same epoch on a minority, where this leader has not found
+ * them. A later leader can, and would get them chosen. One of them could then seem to follow a new append with other
+ * transactions, which would leave a gap in the log (docs/SCHEDULES.md 34). So every slot that they can have is decided
+ * before the first new append.
+ */
+async function fillInheritedSlots(log: AppendLog): Promise<void> {
+  if (!ruleHolds('inherited-slots-are-filled')) return;
+  await Promise.all(Array.from({ length: log.inFlightMax }, () => log.propose({ kind: 'noop' }, 'data', LEAD_MS)));
 }

@@ -25,6 +25,7 @@ export type Batch = Readonly<{
   items: readonly StreamItem[];
   /** The end of the last transaction that this batch completes, or null if it completes none. */
   ackUpTo: BinlogPosition | null;
+  bytes: number;
   transactions: number;
   /** The time at which each of the completed transactions arrived. */
   arrived: readonly number[];
@@ -44,7 +45,7 @@ type Pending = Readonly<{
 /**
  * The state of one dump stream. This class does no I/O.
  *
- * Packets become pending items, and pending items become the batch in flight. When that batch has been applied, its
+ * Packets become pending items, and pending items become batches in flight. When a batch has been applied, its
  * last complete transaction is acknowledged.
  *
  * A heartbeat is acknowledged too if nothing is pending or in flight, because everything before it has then been
@@ -57,7 +58,9 @@ export class DumpReader {
   #file = '';
   /** The end of the last event in `#file`. */
   #position = 0;
-  #inFlight: Batch | null = null;
+  /** The oldest comes first. */
+  readonly #inFlight: Batch[] = [];
+  #inFlightBytes = 0;
   #acked: BinlogPosition | null = null;
   #waiting = 0;
   #skipFile: string;
@@ -90,22 +93,19 @@ export class DumpReader {
 
   /** The arrival time of the oldest waiting transaction, or null if none is waiting. */
   get oldestArrivedAt(): number | null {
-    const first = this.#inFlight?.arrived[0] ?? this.#pending.find(({ end }) => end !== null)?.arrivedAt;
+    const first =
+      this.#inFlight.find(({ arrived }) => arrived.length > 0)?.arrived[0] ??
+      this.#pending.find(({ end }) => end !== null)?.arrivedAt;
     return first ?? null;
   }
 
-  /** The arrival time of the newest item that waits for an append, or 0 if that does not end a transaction. */
-  get newestArrivedAt(): number {
-    return this.#pending.at(-1)?.arrivedAt ?? 0;
-  }
-
-  /** Whether take() would return an append. */
-  get canTake(): boolean {
-    return this.#inFlight === null && this.#pending.length > 0;
+  /** Tells whether something is pending, and whether it may go in flight beside the batches that are. */
+  canTake(window: number): boolean {
+    return this.#pending.length > 0 && this.#inFlight.length < window && this.#inFlightBytes < APPEND_BYTES_MAX;
   }
 
   get idle(): boolean {
-    return this.#pending.length === 0 && this.#inFlight === null;
+    return this.#pending.length === 0 && this.#inFlight.length === 0;
   }
 
   /**
@@ -136,9 +136,8 @@ export class DumpReader {
     return null;
   }
 
-  /** Returns the next batch, or null if one is in flight or nothing is pending. There is one append per round trip. */
-  take(): Batch | null {
-    if (!this.canTake) return null;
+  /** Returns the next batch, which is in flight from now on. */
+  take(): Batch {
     const items: StreamItem[] = [];
     let bytes = 0;
     let ackUpTo: BinlogPosition | null = null;
@@ -157,16 +156,18 @@ export class DumpReader {
       }
     }
     this.#pendingBytes -= bytes;
-    this.#inFlight = { items, ackUpTo, transactions: arrived.length, arrived, shippedMs };
-    return this.#inFlight;
+    this.#inFlightBytes += bytes;
+    const batch = { items, ackUpTo, bytes, transactions: arrived.length, arrived, shippedMs };
+    this.#inFlight.push(batch);
+    return batch;
   }
 
-  /** Records that the batch in flight was applied, and returns the position to ack. An ack covers all earlier ones. */
-  applied(): BinlogPosition | null {
-    invariant(this.#inFlight !== null, 'applied without a batch in flight');
-    const position = this.#inFlight.ackUpTo;
-    this.#waiting -= this.#inFlight.transactions;
-    this.#inFlight = null;
+  /** Records that the oldest batch was applied, and returns the position to ack. An ack covers all earlier ones. */
+  applied(batch: Batch): BinlogPosition | null {
+    invariant(this.#inFlight.shift() === batch, 'an append was applied before an earlier one');
+    const position = batch.ackUpTo;
+    this.#waiting -= batch.transactions;
+    this.#inFlightBytes -= batch.bytes;
     if (position !== null) this.#acked = position;
     return position;
   }

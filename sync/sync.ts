@@ -2,14 +2,14 @@
 
 import { delay, unlessAborted } from '../base/async.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
-import type { Clock, Logger, WaitFactor } from '../base/ports.ts';
+import type { Clock, Logger } from '../base/ports.ts';
 import { encodeAck } from '../mysql/protocol/semi-sync.ts';
 import type { SyncStatus } from '../proto/binlogsvr-types.ts';
 import { AckPacer, type FlowOptions } from './ack-pacer.ts';
 import type { AppendStore, StoreState } from './append-store.ts';
-import type { BinlogPosition } from './dump-reader.ts';
+import { AppendWindow } from './append-window.ts';
+import type { Batch, BinlogPosition } from './dump-reader.ts';
 import { DumpReader, PENDING_BYTES_MAX } from './dump-reader.ts';
-import { GroupCommit } from './group-commit.ts';
 import { SyncMeters } from './meters.ts';
 import { type ConnectSource, replicaVariables, type SourceConnection } from './source-connection.ts';
 import { SpareConnection } from './spare-connection.ts';
@@ -38,10 +38,6 @@ export type SyncOptions = Readonly<{
   store: AppendStore;
   /** Flow control. Without it, acks are never delayed. */
   flow?: FlowOptions;
-  /** The longest time that an append waits for more commits (group-commit.ts). By default it does not wait. */
-  groupCommitMs?: number;
-  /** Stretches `groupCommitMs`. The default is 1. */
-  waitFactor?: WaitFactor;
   clock: Clock;
   log: Logger;
   onStatus: (status: SyncStatus) => void;
@@ -55,6 +51,9 @@ export type SyncTarget = Readonly<{ epoch: number; socketPath: string }>;
  *
  * Sync is `detached` without a target, `connecting` once it has one, and `attached` when the dump has started. If
  * connecting, the stream or an append fails, it waits 50 ms and connects again.
+ *
+ * Sync appends what has arrived at once, while its window has room (append-window.ts). Each append names the number of
+ * appends before it, so the log refuses all that follow a lost one.
  *
  * A stream is never repaired. After any error sync drops it, asks the store for its state (`settle`), and starts a new
  * stream exactly there, in the binlog file that the log is in. That file must therefore be known. So the first stream
@@ -146,7 +145,8 @@ export class Sync {
     const file = state.file?.epoch === epoch ? state.file.name : '';
     const reader = new DumpReader(file, now, () => clock.wall());
     this.meters.reader = reader;
-    let follows = state.appendSeq;
+    /** The number of appends that the log has accepted once those in flight are applied. */
+    let { appendSeq } = state;
     let paused = false;
     const { promise, reject } = Promise.withResolvers<never>();
     const fail = (error: unknown): void => {
@@ -179,17 +179,10 @@ export class Sync {
     };
     const attached = (): void => {
       this.#report({ state: 'attached', reason: '' });
-      this.#options.log.info('sync attached', { epoch, appendSeq: follows });
+      this.#options.log.info('sync attached', { epoch, appendSeq });
     };
-    const group = new GroupCommit();
-    let cancelWait: (() => void) | null = null;
-    let scheduled = false;
-    const pump = async (): Promise<void> => {
-      // Yielding here lets all packets of one socket read go into a single append.
-      await null;
-      scheduled = false;
-      const batch = reader.take();
-      if (batch === null) return;
+    const window = new AppendWindow();
+    const append = async (batch: Batch, follows: number): Promise<void> => {
       if (standingAcks !== null) {
         firstFile.resolve(reader.file);
         await standingAcks;
@@ -200,34 +193,26 @@ export class Sync {
       const result = await this.#options.store.append(epoch, follows, batch.items);
       if (!connection.alive) return;
       if (!result.accepted) throw new PhxError(result.code ?? 'UNAVAILABLE', `append refused: ${result.reason}`);
-      follows = result.appendSeq;
       if (this.#status.state !== 'attached') attached();
-      ack(reader.applied());
+      ack(reader.applied(batch));
       const ended = now();
-      const waitMsMax = (this.#options.groupCommitMs ?? 0) * (this.#options.waitFactor?.() ?? 1);
-      group.appended(batch.transactions, reader.waiting, ended - began, ended, waitMsMax);
+      window.measured(ended - began);
       this.meters.appended(batch, ended);
       this.#countAppend(batch.transactions);
       if (paused && reader.pendingBytes < PENDING_BYTES_MAX / 2) {
         paused = false;
         connection.resume();
       }
-      pumpLater();
+      void pump();
     };
-    const pumpLater = (): void => {
-      if (scheduled || !reader.canTake) return;
-      const waitMs = group.waitMs(reader.waiting, reader.pendingBytes, reader.newestArrivedAt, now());
-      if (waitMs > 0) {
-        cancelWait ??= clock.after(Math.ceil(waitMs), () => {
-          cancelWait = null;
-          pumpLater();
-        });
-        return;
-      }
-      cancelWait?.();
-      cancelWait = null;
-      scheduled = true;
-      pump().catch(fail);
+    let isPumping = false;
+    const pump = async (): Promise<void> => {
+      if (isPumping) return;
+      isPumping = true;
+      // Yielding here lets all packets of one socket read go into a single append.
+      await null;
+      isPumping = false;
+      while (connection.alive && reader.canTake(window.size)) append(reader.take(), appendSeq++).catch(fail);
     };
 
     const begin = async (): Promise<void> => {
@@ -251,7 +236,7 @@ export class Sync {
             paused = true;
             connection.pause();
           }
-          if (reader.pendingBytes !== pendingBytes) pumpLater();
+          if (reader.pendingBytes !== pendingBytes) void pump();
         },
       });
       if (file !== '') attached();
@@ -260,7 +245,6 @@ export class Sync {
     return promise.finally(() => {
       signal.removeEventListener('abort', onAbort);
       pacer?.close();
-      cancelWait?.();
       if (this.meters.reader === reader) this.meters.reader = null;
     });
   }

@@ -7,7 +7,7 @@ import { type SecureContext, TLSSocket } from 'node:tls';
 import { BATCH_USER } from '../../base/accounts.ts';
 import { LinkedAbort } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { Clock, Logger, WaitFactor } from '../../base/ports.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
 import { encodeHeartbeat } from '../../mysql/binlog/binlog-event.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { AUTH_PLUGIN, FAST_AUTH_OK, verifyCachingSha2 } from '../../mysql/protocol/auth.ts';
@@ -74,8 +74,6 @@ export type DumpServerOptions = Readonly<{
   waiting?: () => Waiting;
   /** Tells the feed of that mysqld when an election may have begun. */
   onChange?: OnChange;
-  /** Stretches the time for which transactions wait for their batch. The default is 1. */
-  waitFactor?: WaitFactor;
   /** Lists the clients other than the node's own mysqld. */
   consumers?: Pick<Consumers, 'attach'>;
   /** Counts the rows that are sent. */
@@ -448,7 +446,7 @@ export class DumpSession {
       await flush();
     };
     try {
-      const { source, ownSource = source, totals, repaired, waiting, waitFactor, onChange, clock, log } = this.#options;
+      const { source, ownSource = source, totals, repaired, waiting, onChange, clock, log } = this.#options;
       // The agent has checked the GTIDs of the node's own mysqld.
       const start = own ? asked : await this.#shared.log.checkedStart(asked);
       const stream = await DumpFeed.open(own ? ownSource : source, start, {
@@ -458,7 +456,7 @@ export class DumpSession {
         crc: checksum.toUpperCase() === 'CRC32',
         ...(totals === undefined || !own ? {} : { totals }),
         ...(own && this.#user === BATCH_USER && waiting !== undefined
-          ? { batches: { waiting, waitFactor, onChange, askApplier: this.#options.askApplier } }
+          ? { batches: { waiting, onChange, askApplier: this.#options.askApplier } }
           : {}),
         ...(own && repaired !== undefined ? { repaired } : {}),
         outsideReplica: !own && this.#replicaUuid !== '',

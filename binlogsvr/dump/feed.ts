@@ -1,7 +1,7 @@
 // Decides what each binlog client is sent, and when.
 
 import { delay, LinkedAbort } from '../../base/async.ts';
-import type { Clock, Logger, WaitFactor } from '../../base/ports.ts';
+import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { ApplierInput } from '../../mysql/binlog/applier/applier-input.ts';
 import { eventSizeAt, eventsOf } from '../../mysql/binlog/event-splitter.ts';
@@ -20,7 +20,7 @@ import { SkippedTransactions } from './skipped-transactions.ts';
 export const BLOCK_MS_MAX = 100;
 
 /** The load is over when nothing has arrived for this long. */
-export const SILENCE_MS_MAX = 70;
+const SILENCE_MS_MAX = 70;
 
 /** Tells whether row transactions arrive fast enough that waiting for a batch pays. */
 export class LoadGauge {
@@ -29,21 +29,17 @@ export class LoadGauge {
   #count = 0;
   #loaded = false;
 
-  /**
-   * Records the transactions that have arrived since the last call. Returns whether the stream is under load now. Both
-   * time limits are multiplied by `waitFactor`.
-   */
-  update(arrived: number, now: number, waitFactor: number): boolean {
-    const blockMsMax = BLOCK_MS_MAX * waitFactor;
+  /** Records the transactions that have arrived since the last call. Returns whether the stream is under load now. */
+  update(arrived: number, now: number): boolean {
     this.#count += arrived;
     const elapsed = now - this.#since;
-    if (this.#count >= BLOCK_TRANSACTIONS || elapsed > blockMsMax) {
-      this.#loaded = this.#count * blockMsMax >= elapsed * BLOCK_TRANSACTIONS;
+    if (this.#count >= BLOCK_TRANSACTIONS || elapsed > BLOCK_MS_MAX) {
+      this.#loaded = this.#count * BLOCK_MS_MAX >= elapsed * BLOCK_TRANSACTIONS;
       this.#since = now;
       this.#count = 0;
     }
     if (arrived > 0) this.#arrivedAt = now;
-    else if (now - this.#arrivedAt > SILENCE_MS_MAX * waitFactor) this.#loaded = false;
+    else if (now - this.#arrivedAt > SILENCE_MS_MAX) this.#loaded = false;
     return this.#loaded;
   }
 }
@@ -72,7 +68,6 @@ export type FeedOptions = DumpStreamOptions &
     /** Present if the client is the node's own mysqld and has asked for batches. */
     batches?: Readonly<{
       waiting: () => Waiting;
-      waitFactor?: WaitFactor | undefined;
       onChange?: OnChange | undefined;
       askApplier?: AskApplier | undefined;
     }>;
@@ -187,7 +182,7 @@ export class DumpFeed {
     // A consumer pauses after every read that found something, so a lone commit still reaches it at once.
     this.#underLoad = consumer
       ? arrived > 0
-      : joins && this.#gauge.update(arrived, clock.now(), batches?.waitFactor?.() ?? 1) && waiting === 'nobody';
+      : joins && this.#gauge.update(arrived, clock.now()) && waiting === 'nobody';
     const rest = this.#underLoad ? this.#batcher.endBatch() : this.#batcher.flush();
     if (rest.length > 0) yield rest;
   }
@@ -221,8 +216,8 @@ export class DumpFeed {
   }
 
   /**
-   * On a busy machine the log is read half as often, unless an election or a session is waiting for this mysqld. The end
-   * of an epoch cuts the wait short, because no node can campaign before it has executed what is held back here.
+   * The end of an epoch cuts the wait short, because no node can campaign before it has executed what is held back
+   * here.
    */
   async #waitForBatches(signal: AbortSignal): Promise<void> {
     const { clock, batches } = this.#options;
@@ -232,8 +227,6 @@ export class DumpFeed {
     });
     try {
       await delay(clock, BATCH_EVERY_MS, early.signal);
-      const isBusy = (batches?.waitFactor?.() ?? 1) > 1;
-      if (isBusy && batches?.waiting() === 'nobody') await delay(clock, BATCH_EVERY_MS, early.signal);
     } catch (error) {
       if (signal.aborted || !early.signal.aborted) throw error;
     } finally {

@@ -11,7 +11,7 @@ import type { ReplicatedState } from '../state/state-types.ts';
 /** The master asks this often. The successor answers at once, and again whenever its MySQL advances. */
 export const ASK_MS = 20;
 /** Older questions and answers are ignored. */
-export const WORD_MS_MAX = 500;
+const WORD_MS_MAX = 500;
 
 export type SuccessionPort = Readonly<{
   self: NodeId;

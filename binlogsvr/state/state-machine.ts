@@ -155,7 +155,7 @@ function judgeBaseline(state: ReplicatedState, value: Extract<LogValue, { kind: 
 function judgeAppend(state: ReplicatedState, instance: InstanceId, value: AppendValue): Verdict {
   const wrong = requireEpoch(state, value.epoch);
   if (wrong !== null && ruleHolds('append-needs-epoch')) return wrong;
-  if (value.follows !== state.appendSeq) {
+  if (value.follows !== state.appendSeq && ruleHolds('append-follows-by-count')) {
     return refuse('NOT_SUCCESSOR', `the append follows append ${value.follows}, the log is at ${state.appendSeq}`);
   }
   const draft = new AppendDraft(state, instance, value.epoch);

@@ -6,7 +6,6 @@ import { DEFAULT_PURGE } from '../../binlogsvr/log/purge-policy.ts';
 import { DEFAULT_PROXY_LIMITS } from '../../proxy/limits.ts';
 import { networkFault } from '../../proxy/networks.ts';
 import { DEFAULT_SPLIT_LIMITS } from '../../proxy/split/host.ts';
-import { DEFAULT_GROUP_COMMIT_MS } from '../../sync/group-commit.ts';
 import { backupSchema } from './backup-schema.ts';
 import { checkSchema } from './check-schema.ts';
 import { serverSchema } from './server-schema.ts';
@@ -336,9 +335,9 @@ export const replicationSchema = z.strictObject({
     .int()
     .min(0)
     .max(100)
-    .default(DEFAULT_GROUP_COMMIT_MS)
+    .default(16)
     .describe(
-      'While several sessions commit, an append to the log waits for the sessions that were just answered, and at most this long, or 2.5 times as long while the processors are busy. 0: it never waits.',
+      'The limit of any deliberate wait for further commits. No commit waits, so it only shortens the 3 ms for which the master may delay telling the replicas of one. 0: nothing waits.',
     ),
   log_replica_updates: z
     .boolean()

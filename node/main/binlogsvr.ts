@@ -8,7 +8,6 @@ import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { ToBinlogsvr } from '../../base/ipc.ts';
 import { mysqldServerId, syncServerId } from '../../base/server-ids.ts';
-import { processorWaitFactor } from '../../base/system/processor-load.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { systemRandom } from '../../base/system/system-random.ts';
 import { startBinlogsvr } from '../../binlogsvr/binlogsvr.ts';
@@ -75,7 +74,6 @@ export async function runBinlogsvr(): Promise<void> {
   const log = createLogger('binlogsvr', node, 1, journal);
   const live = new LiveConfig(config);
   const clock = systemClock;
-  const waitFactor = processorWaitFactor(clock);
   watchSupervisor(questions, clock, log);
   const witness = config.join?.kind === 'witness';
   let holds: VerifyHolds | null = null;
@@ -94,7 +92,7 @@ export async function runBinlogsvr(): Promise<void> {
     clock,
     random: systemRandom,
     log,
-    waitFactor,
+    groupCommitMs: config.replication.groupCommitMs,
     configChecksum: Buffer.from(configChecksum(config), 'hex'),
     version: version(),
     mysqlVersion: witness ? '' : readMysqlInstall(config).version,
@@ -172,8 +170,6 @@ export async function runBinlogsvr(): Promise<void> {
     pid: process.pid,
     store: gate,
     flow: { policy: live.part(({ flow }) => flow), candidateLagMs: binlogsvr.candidateLagMs },
-    groupCommitMs: config.replication.groupCommitMs,
-    waitFactor,
     clock,
     log,
     onStatus: binlogsvr.setSyncStatus,
@@ -217,7 +213,6 @@ export async function runBinlogsvr(): Promise<void> {
         askApplier: askOwnMysqld(mysqldSource(account('agent')), nodePaths(dataDir).socket),
         waiting: binlogsvr.waiting,
         onChange: (listener) => replicatedLog.events.onChange(listener),
-        waitFactor,
         consumers: replicatedLog.retention.consumers,
         clock,
         log,

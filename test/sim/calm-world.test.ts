@@ -4,8 +4,6 @@
  */
 import { expect, test } from 'vitest';
 import { nodeId } from '../../base/brands.ts';
-import { BUNDLE_PAUSES } from '../../binlogsvr/append-sender.ts';
-import { DEFAULT_PACE } from '../../binlogsvr/upkeep-pace.ts';
 import { CalmWorld, type Costs, type Work } from './calm-world.ts';
 
 const NEAR = { roundTripMs: 1, fsyncMs: 1 };
@@ -15,25 +13,15 @@ const masterOf = ({ work }: Costs): Work => work[0] as Work;
 const copiesOfMaster = (costs: Costs): number => masterOf(costs).valueBytes / costs.logBytes;
 const lagMsMax = ({ work }: Costs): number => Math.max(...work.map((each) => each.lagMsMax));
 
-test.each([3, 5])('in a steady stream, only a majority of %i voters works for each append', async (voters) => {
-  const costs = await (await CalmWorld.start({ ...NEAR, voters, learners: 0 })).measure(LOAD);
-  const { appends, work } = costs;
-  const needed = voters >> 1;
-  // An append takes 2 ms here, so a bundle holds eleven of them.
-  const followers = needed + needed / 11;
-  const sum = (of: (each: Work) => number): number => work.slice(1).reduce((total, each) => total + of(each), 0);
-  expect(masterOf(costs).fsyncs / appends).toBeCloseTo(1, 1);
-  expect(sum(({ fsyncs }) => fsyncs) / appends / followers).toBeCloseTo(1, 1);
-  expect(sum(({ messages }) => messages) / appends / followers).toBeCloseTo(1, 1);
-  expect(masterOf(costs).messages / appends / followers).toBeCloseTo(1, 1);
-  expect(copiesOfMaster(costs)).toBeCloseTo(voters - 1, 1);
-  expect(lagMsMax(costs)).toBeLessThan(BUNDLE_PAUSES * DEFAULT_PACE.pauseMs + 5);
-});
-
-test.each([3, 5])(
-  'with %i voters far apart, each append costs one fsync per voter and one round trip per follower',
-  async (voters) => {
-    const world = await CalmWorld.start({ ...NEAR, roundTripMs: DEFAULT_PACE.pauseMs, voters, learners: 0 });
+test.each([
+  [3, 1],
+  [5, 1],
+  [3, 10],
+  [5, 10],
+])(
+  'with %i voters and a round trip of %i ms, each append costs one fsync per voter and one round trip per follower',
+  async (voters, roundTripMs) => {
+    const world = await CalmWorld.start({ ...NEAR, roundTripMs, voters, learners: 0 });
     const costs = await world.measure(LOAD);
     const { appends, work } = costs;
     const messages = work.map((each, i) => (i === 0 ? each.messages / (voters - 1) : each.messages));

@@ -3,7 +3,7 @@
 import type { NodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import { levelOf } from '../../base/journal.ts';
-import type { Logger, WaitFactor } from '../../base/ports.ts';
+import type { Logger } from '../../base/ports.ts';
 import type { Prng } from '../../base/prng.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
 import { leaseKeyOf } from '../../binlogsvr/election/lease-clock.ts';
@@ -48,8 +48,6 @@ export type NodeContext = Readonly<{
   driftMax: number;
   /** The default is production's settings. */
   upkeep?: Pick<ReplicatedLogOptions, 'purge' | 'pace' | 'bounds'>;
-  /** Tells whether the machines are busy. By default they never are. */
-  waitFactor?: WaitFactor;
 }>;
 
 /** A process that the supervisor restarts whenever it dies, as long as the node has power. */
@@ -103,10 +101,6 @@ export class SimNode {
     this.machine = new Machine(kernel, `node ${id}`, drift);
     this.disk = new SimDisk(kernel, id, context.diskProfile, context.tally, context.upkeep?.pace?.purgeMargin);
     this.supervise({ name: 'binlogsvr', run: (process) => this.#runServer(process), onExit: () => this.#serverGone() });
-  }
-
-  get waitFactor(): WaitFactor {
-    return this.#context.waitFactor ?? (() => 1);
   }
 
   /** The running binlogsvr, or null if none is ready. */
@@ -245,7 +239,6 @@ export class SimNode {
         addresses: new Map(nodes.map((id) => [id, peerAddressOf(id)])),
         ...(this.joins ? { join: peerAddressOf(this.id) } : {}),
         ...this.#context.upkeep,
-        waitFactor: this.waitFactor,
         onFatal: () => process.kill('its store failed'),
       },
       { pid: this.#life, version: 'sim' },

@@ -19,7 +19,6 @@ import { type Server, SimBinlogsvrClient } from './machine/rpc.ts';
 import { SimNode } from './node.ts';
 import { Operator } from './operator.ts';
 import { drawAway, someStayAway } from './plans/away-plan.ts';
-import { drawWaitFactor } from './plans/busy-plan.ts';
 import { drawDrift } from './plans/clock-plan.ts';
 import { drawWorld, type FaultEvent, Faults } from './plans/faults.ts';
 import { drawMembers, type MembersPlan, type SpareKind } from './plans/members-plan.ts';
@@ -123,7 +122,6 @@ export abstract class SimWorld {
       leaseMoves: () => this.#ask(),
       diskProfile: plan.disk,
       driftMax: drawDrift(seed),
-      waitFactor: drawWaitFactor(seed, () => kernel.now),
       upkeep: { ...(purge === null ? {} : { purge }), ...(pace === null ? {} : { pace }), bounds },
     };
     this.spares = new Map(this.members.spares.map((kind, i) => [size + 1 + i, kind]));

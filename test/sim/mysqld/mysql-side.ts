@@ -1,13 +1,11 @@
 import { startAgent } from '../../../agent/agent.ts';
 import type { NodeId } from '../../../base/brands.ts';
 import { DEFAULT_FLOW } from '../../../base/flow-policy.ts';
-import type { WaitFactor } from '../../../base/ports.ts';
 import type { Prng } from '../../../base/prng.ts';
 import type { LeaseTimes } from '../../../base/topology.ts';
 import type { OnChange, Waiting } from '../../../binlogsvr/dump/feed.ts';
 import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
 import { appendStoreOf } from '../../../sync/append-store.ts';
-import { DEFAULT_GROUP_COMMIT_MS } from '../../../sync/group-commit.ts';
 import { Sync } from '../../../sync/sync.ts';
 import { addressOf } from '../machine/addresses.ts';
 import type { Kernel } from '../machine/kernel.ts';
@@ -58,7 +56,7 @@ export class MysqlSide {
     const before = node.onServer;
     const onServer = (server: Server): void => {
       before?.(server);
-      this.#served = { server, log: new ServedLog(server, node.waitFactor) };
+      this.#served = { server, log: new ServedLog(server) };
       this.#startSync(server.process, server.services);
     };
     node.onServer = onServer;
@@ -79,8 +77,6 @@ export class MysqlSide {
       pid: node.id,
       store: appendStoreOf(services.replicatedLog),
       flow: { policy: DEFAULT_FLOW, candidateLagMs: () => services.candidateLagMs },
-      groupCommitMs: DEFAULT_GROUP_COMMIT_MS,
-      waitFactor: node.waitFactor,
       clock: process.clock,
       log: simLogger(kernel, process.name),
       onStatus: (status) => services.setSyncStatus(status),
@@ -114,10 +110,8 @@ class ServedLog implements LogSource {
   readonly #process: SimProcess;
   readonly #log: LogSource;
   readonly #services: Server['services'];
-  readonly waitFactor: WaitFactor;
 
-  constructor({ process, services }: Server, waitFactor: WaitFactor) {
-    this.waitFactor = waitFactor;
+  constructor({ process, services }: Server) {
     this.#process = process;
     this.#log = services.replicatedLog;
     this.#services = services;

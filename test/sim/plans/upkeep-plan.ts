@@ -14,8 +14,6 @@ const SHORT: UpkeepPace = {
   sampleInstances: 8,
   purgeMargin: 16,
   floorsMs: 300,
-  // The simulated clients write slowly. With a long pause their appends still form steady streams.
-  pauseMs: 150,
 };
 const NO_CAP = 1e9;
 const HOUR_MS = 3_600_000;

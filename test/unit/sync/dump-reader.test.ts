@@ -1,16 +1,17 @@
 import { expect, test } from 'vitest';
 import { PhxError } from '../../../base/errors.ts';
 import { encodeHeartbeat, encodeRotate, eventCrc, parseEventHeader } from '../../../mysql/binlog/binlog-event.ts';
-import { DumpReader } from '../../../sync/dump-reader.ts';
+import { eventsOf } from '../../../mysql/binlog/event-splitter.ts';
+import { APPEND_BYTES_MAX, DumpReader } from '../../../sync/dump-reader.ts';
 import { SyncMeters } from '../../../sync/meters.ts';
 import { encodeFormatDescription, encodeTransaction } from '../../sim/mysqld/storage/binlog-bytes.ts';
 
 const packet = (event: Buffer): Buffer => Buffer.concat([Buffer.from([0, 0xef, 0]), event]);
 
-const transactionOf = (gno: number): Buffer =>
+const transactionOf = (gno: number, k = 'v'): Buffer =>
   encodeTransaction({
     uuid: '3e11fa47-71ca-11e1-9e33-c80aa9429562',
-    writes: { k: 'v' },
+    writes: { k },
     gno,
     sequence: gno,
     serverId: 1,
@@ -62,9 +63,8 @@ test('a transaction that ends beyond 4 GiB of its file is acked where it ends, n
     reader.packet(packet(event));
     at += size;
   }
-  reader.take();
   expect(end).toBeGreaterThan(2 ** 32);
-  expect(reader.applied()).toEqual({ file, position: end });
+  expect(reader.applied(reader.take())).toEqual({ file, position: end });
 });
 
 test('the oldest commit that waits has its age, in flight too, until it is applied', () => {
@@ -88,14 +88,56 @@ test('the oldest commit that waits has its age, in flight too, until it is appli
   commit(2);
   now += 50;
   expect(meters.waiting(now)).toEqual({ commits: 2, oldestMs: 350 });
-  reader.take();
+  const first = reader.take();
   now += 50;
   commit(3);
   now += 20;
   expect(meters.waiting(now)).toEqual({ commits: 3, oldestMs: 420 });
-  reader.applied();
+  reader.applied(first);
   expect(meters.waiting(now)).toEqual({ commits: 1, oldestMs: 20 });
-  reader.take();
-  reader.applied();
+  reader.applied(reader.take());
   expect(meters.waiting(now)).toEqual({ commits: 0, oldestMs: 0 });
+});
+
+function readerWithFile(): Readonly<{ reader: DumpReader; commit: (gno: number, bytes?: number) => void }> {
+  const reader = new DumpReader('binlog.000007');
+  reader.packet(packet(encodeRotate({ file: 'binlog.000007', position: 4, serverId: 1, crc: true })));
+  reader.packet(packet(encodeFormatDescription(1, 0, 4)));
+  const commit = (gno: number, bytes = 1): void => {
+    for (const event of eventsOf(transactionOf(gno, 'v'.repeat(bytes)))) reader.packet(packet(event));
+  };
+  return { reader, commit };
+}
+
+test('commits leave one by one while the window has room, and together after it was full', () => {
+  const { reader, commit } = readerWithFile();
+  const batches = [1, 2, 3, 4].flatMap((gno) => {
+    commit(gno);
+    return reader.canTake(2) ? [reader.take()] : [];
+  });
+  expect(batches.map(({ transactions }) => transactions)).toEqual([1, 1]);
+  reader.applied(batches[0]!);
+  expect(reader.canTake(2) && reader.take().transactions).toBe(2);
+});
+
+test('no batch is acknowledged before an earlier one, and no heartbeat while any is in flight', () => {
+  const { reader, commit } = readerWithFile();
+  const [first, , third] = [1, 2, 3].map((gno) => {
+    commit(gno);
+    return reader.take();
+  });
+  reader.applied(first!);
+  expect(reader.idle).toBe(false);
+  expect(() => reader.applied(third!)).toThrow('before an earlier one');
+});
+
+test('the bytes in flight are bounded, however large the window is', () => {
+  const { reader, commit } = readerWithFile();
+  let bytes = 0;
+  for (let gno = 1; gno <= 100; gno += 1) {
+    commit(gno, 60_000);
+    if (reader.canTake(1000)) bytes += reader.take().bytes;
+  }
+  expect(bytes).toBeGreaterThanOrEqual(APPEND_BYTES_MAX);
+  expect(bytes).toBeLessThan(2 * APPEND_BYTES_MAX);
 });

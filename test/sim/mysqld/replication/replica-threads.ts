@@ -2,7 +2,7 @@
 
 import { LinkedAbort } from '../../../../base/async.ts';
 import { reasonOf } from '../../../../base/errors.ts';
-import { silentLogger, type WaitFactor } from '../../../../base/ports.ts';
+import { silentLogger } from '../../../../base/ports.ts';
 import { DumpFeed, type OnChange, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
 import type { LogSource } from '../../../../binlogsvr/log/log-source.ts';
 import { EventSplitter } from '../../../../mysql/binlog/event-splitter.ts';
@@ -32,7 +32,7 @@ type ReplicaHost = Readonly<{
 }>;
 
 /** The log, together with the information on who is waiting for this node's mysqld. */
-export type DumpSource = LogSource & Readonly<{ waiting?: Waiting; waitFactor?: WaitFactor; onChange?: OnChange }>;
+export type DumpSource = LogSource & Readonly<{ waiting?: Waiting; onChange?: OnChange }>;
 
 /** The connection to the source failed. Unlike an error that the source sends, this is retried for ever. */
 class LostSource extends Error {}
@@ -179,7 +179,6 @@ export class ReplicaThreads {
         ? {
             batches: {
               waiting: () => source.waiting ?? 'nobody',
-              waitFactor: source.waitFactor,
               onChange: source.onChange,
             },
           }

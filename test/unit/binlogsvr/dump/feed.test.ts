@@ -1,8 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
-import { BUSY_WAIT_FACTOR } from '../../../../base/system/processor-load.ts';
 import { BATCH_BYTES_MAX } from '../../../../binlogsvr/dump/batcher.ts';
-import { BATCH_EVERY_MS, type OnChange, SILENCE_MS_MAX, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
+import { BATCH_EVERY_MS, type OnChange, type Waiting } from '../../../../binlogsvr/dump/feed.ts';
 import { LogListeners } from '../../../../binlogsvr/log-listeners.ts';
 import { batchHoles, markerUuid } from '../../../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
@@ -85,9 +84,9 @@ describe('which transactions are joined', () => {
 
 describe('when transactions are sent', () => {
   /** Commits one transaction every 2 ms, and returns the feed once it holds some back. */
-  async function underLoad(waiting: () => Waiting, factor = 1, onChange?: OnChange) {
+  async function underLoad(waiting: () => Waiting, onChange?: OnChange) {
     const log = await RowLog.make();
-    const feed = await log.feed('', { batches: { waiting, waitFactor: () => factor, onChange } });
+    const feed = await log.feed('', { batches: { waiting, onChange } });
     const sent: Unit[] = [];
     for (let i = 0; i < 60; i += 1) {
       await log.commit(1, { dependsOn: 1 });
@@ -107,23 +106,6 @@ describe('when transactions are sent', () => {
     }
   });
 
-  test.each([
-    { everyMs: 10, formed: ['18-34', '35-51'] },
-    { everyMs: 20, formed: [] },
-  ])('on a busy machine a lower rate is enough for batches, but not any rate (%o)', async ({ everyMs, formed }) => {
-    const log = await RowLog.make();
-    const feed = await log.feed('', { batches: { waiting: () => 'nobody', waitFactor: () => BUSY_WAIT_FACTOR } });
-    const sent: Unit[] = [];
-    for (let i = 0; i < 60; i += 1) {
-      await log.commit(1, { dependsOn: 1 });
-      sent.push(...(await unitsOf(feed)));
-      await log.clock.pass(everyMs);
-    }
-    expect(batchesIn(sent)).toEqual(formed);
-    await log.clock.pass(BUSY_WAIT_FACTOR * SILENCE_MS_MAX);
-    expect(rowsIn([...sent, ...(await unitsOf(feed))])).toEqual(range(1, 60));
-  });
-
   test('under load batches form, no heartbeat runs ahead of them, and the rest goes two intervals after the load ends', async () => {
     const { log, feed, sent } = await underLoad(() => 'nobody');
     expect(batchesIn(sent)).toEqual(['18-34', '35-51']);
@@ -137,24 +119,10 @@ describe('when transactions are sent', () => {
     expect(feed.at).not.toBeNull();
   });
 
-  test.each([
-    { who: 'nobody', intervals: 2 },
-    { who: 'election', intervals: 1 },
-    { who: 'readers', intervals: 1 },
-  ] as const)('a busy machine skips a read only while nobody waits (%o)', async ({ who, intervals }) => {
-    let waiting: Waiting = 'nobody';
-    const { log, feed } = await underLoad(() => waiting, BUSY_WAIT_FACTOR);
-    const began = log.clock.now();
-    const ended = feed.wait(new AbortController().signal).then(() => log.clock.now());
-    waiting = who;
-    for (let i = 0; i < 3; i += 1) await log.clock.pass(BATCH_EVERY_MS);
-    expect((await ended) - began).toBe(intervals * BATCH_EVERY_MS);
-  });
-
   test('the end of an epoch ends the wait for a batch, but another change of the log does not', async () => {
     let waiting: Waiting = 'nobody';
     const listeners = new LogListeners();
-    const { log, feed } = await underLoad(() => waiting, 1, listeners.onChange.bind(listeners));
+    const { log, feed } = await underLoad(() => waiting, listeners.onChange.bind(listeners));
     const began = log.clock.now();
     const ended = feed.wait(new AbortController().signal).then(() => log.clock.now());
     listeners.changed();

@@ -138,6 +138,22 @@ describe('held appends', () => {
     expect(log.state.appliedIndex).toBe(at + 1);
   });
 
+  it('an append that comes as the gate opens does not overtake those that were held', async () => {
+    const { log, clock } = held();
+    const order: number[] = [];
+    const append = async (_epoch: number, follows: number) => ({
+      accepted: order.push(follows) > 0,
+      code: null,
+      reason: '',
+    });
+    const gate = new AppendGate({ settle: (epoch) => log.settle(epoch), append }, clock);
+    const id = await gate.close(500);
+    const waiting = [gate.append(1, 0, []), gate.append(1, 1, [])];
+    gate.open(id);
+    await Promise.all([...waiting, gate.append(1, 2, [])]);
+    expect(order).toEqual([0, 1, 2]);
+  });
+
   it('nobody waits longer than its time: not clients, not who asked', async () => {
     const { log, clock } = held();
     const gate = new AppendGate(log, clock);
