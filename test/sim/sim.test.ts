@@ -27,6 +27,8 @@ const HAPPENS = [
   'member change: setElection',
   'master removed',
   'mastership handed over',
+  'append behind another in flight',
+  'append failed with others behind it',
   'promise sent in parts',
   'snapshot installed',
   'cloned',

@@ -3,6 +3,7 @@
 import { stateToJson } from '../../../binlogsvr/state/state-machine.ts';
 import type { Applied, ReplicatedState } from '../../../binlogsvr/state/state-types.ts';
 import type { LogValue } from '../../../binlogsvr/state/values.ts';
+import { parseGtid } from '../../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { type Check, checkOf } from './check.ts';
 
@@ -32,6 +33,7 @@ export class LogChecker {
   readonly #values = new Map<string, number>();
   readonly #decode: (events: Uint8Array) => Writes;
   readonly #elections = new Map<number, number>();
+  readonly #newestGnos = new Map<string, number>();
   #highest = 0;
   #gtidSet = GtidSet.EMPTY;
 
@@ -105,6 +107,7 @@ export class LogChecker {
       if (state.epoch > 0 && !this.#elections.has(state.epoch)) this.#elections.set(state.epoch, instance);
       for (const { gtid, crc } of transactions) {
         check(!this.#order.has(gtid), () => `transaction ${gtid} is in the log twice`);
+        this.#checkAscending(gtid);
         const place = this.#transactions.length;
         this.#order.set(gtid, place);
         const writes = this.#decode(eventsOf(value, gtid));
@@ -122,6 +125,14 @@ export class LogChecker {
       );
     }
     if (instance % STATE_EVERY === 0) this.state(life, state);
+  }
+
+  /** A master numbers its transactions in the order of its binlog, and the log must keep that order. */
+  #checkAscending(gtid: string): void {
+    const { uuid, gno } = parseGtid(gtid);
+    const newest = this.#newestGnos.get(uuid) ?? 0;
+    check(gno > newest, () => `transaction ${gtid} is in the log behind number ${newest}`);
+    this.#newestGnos.set(uuid, gno);
   }
 
   /** Checks an installed snapshot. It must match the log up to its instance and be ahead of the node's old state. */

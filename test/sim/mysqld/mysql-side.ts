@@ -5,7 +5,7 @@ import type { Prng } from '../../../base/prng.ts';
 import type { LeaseTimes } from '../../../base/topology.ts';
 import type { OnChange, Waiting } from '../../../binlogsvr/dump/feed.ts';
 import type { LogSource } from '../../../binlogsvr/log/log-source.ts';
-import { appendStoreOf } from '../../../sync/append-store.ts';
+import { type AppendStore, appendStoreOf } from '../../../sync/append-store.ts';
 import { Sync } from '../../../sync/sync.ts';
 import { addressOf } from '../machine/addresses.ts';
 import type { Kernel } from '../machine/kernel.ts';
@@ -75,7 +75,7 @@ export class MysqlSide {
       replicaUuid: `00000000-0000-0000-0000-00000000000${node.id}`,
       connect: this.mysqld.sourceFor(process),
       pid: node.id,
-      store: appendStoreOf(services.replicatedLog),
+      store: counted(appendStoreOf(services.replicatedLog), this.#o.tally),
       flow: { policy: DEFAULT_FLOW, candidateLagMs: () => services.candidateLagMs },
       clock: process.clock,
       log: simLogger(kernel, process.name),
@@ -139,4 +139,26 @@ class ServedLog implements LogSource {
       this.#process.deliver(() => void answer().then(resolve, reject));
     });
   }
+}
+
+/** Counts how often several appends are in flight, and how often one of them then fails. */
+function counted(store: AppendStore, tally: Tally): AppendStore {
+  let inFlight = 0;
+  return {
+    settle: (epoch) => store.settle(epoch),
+    append(...request) {
+      inFlight += 1;
+      if (inFlight > 1) tally.add('append behind another in flight');
+      const result = store.append(...request);
+      const ended = (accepted: boolean): void => {
+        inFlight -= 1;
+        if (!accepted && inFlight > 0) tally.add('append failed with others behind it');
+      };
+      result.then(
+        ({ accepted }) => ended(accepted),
+        () => ended(false),
+      );
+      return result;
+    },
+  };
 }
