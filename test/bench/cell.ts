@@ -1,6 +1,6 @@
 import type { Cell, Run } from './matrix.ts';
 import { cpuBetween, usageOf } from './proc-usage.ts';
-import type { RunningRig } from './rigs/rig.ts';
+import type { Endpoint, RunningRig } from './rigs/rig.ts';
 import type { SlowFsync } from './slow-fsync.ts';
 import { watchStolenTime } from './stolen-time.ts';
 import { measure, USUAL_TABLES } from './sysbench.ts';
@@ -8,14 +8,17 @@ import { measure, USUAL_TABLES } from './sysbench.ts';
 /** What a run with `slowFsync` adds to every sync, as a network disk would. */
 const FSYNC_DELAY_MS = 1;
 
+/** A set-up without a statement-aware port takes those runs at its only port. */
+export const endpointFor = (rig: RunningRig, { port }: Run): Endpoint =>
+  port === 'split' ? (rig.split ?? rig.endpoint) : rig.endpoint;
+
 /** Runs sysbench once, and measures what that cost until the replicas had caught up. */
 export async function measureCell(rig: RunningRig, run: Run, seconds: number): Promise<Cell> {
-  const endpoint = run.port === 'split' ? rig.split : rig.endpoint;
-  if (endpoint === undefined) throw new Error('This set-up has no statement-aware port.');
+  const endpoint = endpointFor(rig, run);
   const processes = await rig.processes();
   const before = usageOf(processes);
   const stolenShare = watchStolenTime();
-  const result = await measure(endpoint, run.workload, run.threads, seconds, USUAL_TABLES, run.autocommit);
+  const result = await measure(endpoint, run.workload, run.threads, seconds, USUAL_TABLES, run);
   const stolen = stolenShare();
   const catchUpMs = await rig.catchUp();
   // A replica that is behind has its processor time still to spend on these transactions.
@@ -24,7 +27,6 @@ export async function measureCell(rig: RunningRig, run: Run, seconds: number): P
     ...run,
     result,
     cpu: Object.fromEntries(cpuBetween(before, after)),
-    rss: Object.fromEntries(after.rss),
     pss: Object.fromEntries(after.pss),
     catchUpMs,
     stolen,

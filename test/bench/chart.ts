@@ -1,58 +1,65 @@
-export type Chart = Readonly<{
-  title: string;
-  groups: readonly string[];
-  /** One bar per group; null: nothing was measured. */
-  series: readonly Readonly<{ name: string; strong: boolean; values: readonly (number | null)[] }>[];
-}>;
+export type Point = Readonly<{ rate: number; meanMs: number; p99Ms: number }>;
+export type Series = Readonly<{ name: string; points: readonly Point[] }>;
 
-const WIDTH = 900;
-const PLOT_HEIGHT = 260;
-const TOP = 40;
-const LEFT = 60;
-const LEGEND_LINE = 18;
-const COLOURS = ['#9aa5b1', '#616e7c', '#7cc4fa', '#2186eb', '#f7c948', '#de911d', '#0f8a5f', '#cf1124'] as const;
+const [WIDTH, HEIGHT] = [800, 440];
+const [LEFT, RIGHT, TOP, BOTTOM] = [60, WIDTH - 30, 70, HEIGHT - 50];
+/** These can be told apart with the common kinds of colour blindness too. */
+const COLOURS = ['#0072b2', '#e69f00', '#009e73', '#cc79a7', '#56b4e9', '#d55e00'] as const;
+const RATE_STEPS_MAX = 8;
+/** A set-up that cannot keep up has a latency of seconds, which would flatten all others. Its line leaves the chart. */
+const LATENCY_MS_MAX = 500;
+/** The axes are marked at 1, 2 and 5 times a power of ten. */
+const MARKS = [0.01, 0.1, 1, 10, 100, 1000, 10_000, 100_000].flatMap((power) => [power, 2 * power, 5 * power]);
 
-/** Grouped bars as an SVG document, readable without scripts or fonts of its own. */
-export function barChart({ title, groups, series }: Chart): string {
-  const most = Math.max(1, ...series.flatMap(({ values }) => values.map((value) => value ?? 0)));
-  const height = TOP + PLOT_HEIGHT + 30 + series.length * LEGEND_LINE + 10;
-  const groupWidth = (WIDTH - LEFT - 10) / Math.max(1, groups.length);
-  const barWidth = (groupWidth * 0.85) / Math.max(1, series.length);
-  const bottom = TOP + PLOT_HEIGHT;
-  const parts: string[] = [
-    `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${height}" font-family="sans-serif" font-size="12">`,
-    `<rect width="${WIDTH}" height="${height}" fill="#ffffff"/>`,
-    text(LEFT, 22, title, 'font-size="16"'),
-  ];
-  for (const part of [0, 0.25, 0.5, 0.75, 1]) {
-    const y = bottom - PLOT_HEIGHT * part;
-    parts.push(`<line x1="${LEFT}" y1="${y}" x2="${WIDTH - 10}" y2="${y}" stroke="#e4e7eb"/>`);
-    parts.push(text(LEFT - 6, y + 4, String(Math.round(most * part)), 'text-anchor="end"'));
-  }
-  for (const [g, group] of groups.entries()) {
-    const from = LEFT + g * groupWidth + groupWidth * 0.075;
-    parts.push(text(from + groupWidth * 0.425, bottom + 18, group, 'text-anchor="middle"'));
-    for (const [s, { name, values, strong }] of series.entries()) {
-      const value = values[g] ?? null;
-      if (value === null) continue;
-      const tall = (PLOT_HEIGHT * value) / most;
-      const x = from + s * barWidth;
-      parts.push(
-        `<rect x="${one(x)}" y="${one(bottom - tall)}" width="${one(barWidth - 1)}" height="${one(tall)}" fill="${COLOURS[s % COLOURS.length]}"${strong ? ' stroke="#000000"' : ''}><title>${escaped(name)}, ${escaped(group)}: ${Math.round(value)}</title></rect>`,
-      );
-    }
-  }
-  for (const [s, { name }] of series.entries()) {
-    const y = bottom + 34 + s * LEGEND_LINE;
-    parts.push(`<rect x="${LEFT}" y="${y}" width="12" height="12" fill="${COLOURS[s % COLOURS.length]}"/>`);
-    parts.push(text(LEFT + 18, y + 11, name, ''));
-  }
-  parts.push('</svg>');
-  return `${parts.join('\n')}\n`;
+/** Draws latency against offered load as an SVG document, which needs no scripts or fonts of its own. */
+export function latencyChart(title: string, series: readonly Series[]): string {
+  const points = series.flatMap((each) => each.points);
+  const highestRate = Math.max(1, ...points.map(({ rate }) => rate));
+  const step = MARKS.find((mark) => mark >= Math.max(1, highestRate / RATE_STEPS_MAX))!;
+  const rateMarks = Array.from({ length: Math.ceil(highestRate / step) + 1 }, (_, i) => i * step);
+  const lowest = MARKS.findLast((mark) => mark < LATENCY_MS_MAX && points.every(({ meanMs }) => mark <= meanMs));
+  const leastMs = lowest ?? MARKS[0]!;
+  const mostMs = MARKS.find(
+    (mark) => mark >= LATENCY_MS_MAX || (mark > leastMs && points.every(({ p99Ms }) => mark >= p99Ms)),
+  )!;
+  const x = (rate: number): number => tenths(LEFT + ((RIGHT - LEFT) * rate) / rateMarks.at(-1)!);
+  const y = (ms: number): number =>
+    tenths(BOTTOM - ((BOTTOM - TOP) * Math.log(Math.max(ms, leastMs) / leastMs)) / Math.log(mostMs / leastMs));
+
+  const drawn = series.flatMap(({ name, points: own }, i) => {
+    const colour = COLOURS[i % COLOURS.length];
+    const sorted = own.toSorted((a, b) => a.rate - b.rate);
+    const line = (figure: 'meanMs' | 'p99Ms', style: string): string =>
+      `<polyline points="${sorted.map((point) => `${x(point.rate)},${y(point[figure])}`).join(' ')}" fill="none" stroke="${colour}" ${style} clip-path="url(#plot)"/>`;
+    const dot = ({ rate, meanMs }: Point): string =>
+      `<circle cx="${x(rate)}" cy="${y(meanMs)}" r="3.5" fill="${colour}"><title>${escaped(name)}, ${rate} a second: ${meanMs} ms</title></circle>`;
+    return [
+      line('p99Ms', 'stroke-dasharray="4 4"'),
+      line('meanMs', 'stroke-width="2.5"'),
+      ...sorted.filter(({ meanMs }) => meanMs <= mostMs).map(dot),
+      text(LEFT + (i * (RIGHT - LEFT)) / series.length, 48, `● ${name}`, `fill="${colour}" font-weight="bold"`),
+    ];
+  });
+  const yTitle = 'ms, logarithmic: mean (solid) and p99 (dashed)';
+  return [
+    `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${HEIGHT}" font-family="sans-serif" font-size="12">`,
+    `<clipPath id="plot"><rect y="${TOP}" width="${WIDTH}" height="${HEIGHT}"/></clipPath>`,
+    `<rect width="${WIDTH}" height="${HEIGHT}" fill="#ffffff"/>`,
+    text(LEFT, 24, title, 'font-size="16"'),
+    text((LEFT + RIGHT) / 2, HEIGHT - 12, 'transactions offered a second', 'text-anchor="middle"'),
+    text(-(TOP + BOTTOM) / 2, 18, yTitle, 'text-anchor="middle" transform="rotate(-90)"'),
+    ...rateMarks.map((rate) => text(x(rate), BOTTOM + 18, rate.toLocaleString('en-US'), 'text-anchor="middle"')),
+    ...MARKS.filter((ms) => ms >= leastMs && ms <= mostMs).flatMap((ms) => [
+      `<line x1="${LEFT}" y1="${y(ms)}" x2="${RIGHT}" y2="${y(ms)}" stroke="#e4e7eb"/>`,
+      text(LEFT - 6, y(ms) + 4, String(ms), 'text-anchor="end"'),
+    ]),
+    ...drawn,
+    '</svg>\n',
+  ].join('\n');
 }
 
-const one = (value: number): string => value.toFixed(1);
+const tenths = (value: number): number => Math.round(value * 10) / 10;
 const text = (x: number, y: number, words: string, attributes: string): string =>
-  `<text x="${one(x)}" y="${one(y)}" ${attributes}>${escaped(words)}</text>`;
+  `<text x="${tenths(x)}" y="${tenths(y)}" ${attributes}>${escaped(words)}</text>`;
 const escaped = (words: string): string =>
   words.replaceAll('&', '&amp;').replaceAll('<', '&lt;').replaceAll('>', '&gt;');

@@ -40,9 +40,10 @@ export function machine(): Machine {
   };
 }
 
-export function commitNow(): string {
-  const commit = firstLine('git', ['rev-parse', '--short', 'HEAD']);
-  return firstLine('git', ['status', '--porcelain', '--untracked-files=no']) === '' ? commit : `${commit} and changes`;
+export function commitNow(checkout = '.'): string {
+  const git = (...args: readonly string[]): string => firstLine('git', ['-C', checkout, ...args]);
+  const commit = git('rev-parse', '--short', 'HEAD');
+  return git('status', '--porcelain', '--untracked-files=no') === '' ? commit : `${commit} and changes`;
 }
 
 /** The fdatasyncs a second in the temporary directory, which bound the cost of any commit from below. */

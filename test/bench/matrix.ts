@@ -1,39 +1,34 @@
+import type { NetworkKind } from './hosts/network.ts';
 import type { Machine } from './machine.ts';
-import type { BacklogKind, BacklogResult } from './probes/backlog.ts';
-import type { SysbenchResult, Workload } from './sysbench.ts';
+import type { Pace, SysbenchResult, Workload } from './sysbench.ts';
 
 /** One run of sysbench. */
-export type Run = Readonly<{
-  workload: Workload;
-  threads: number;
-  /** Through the statement-aware port instead of the read-write port. */
-  port?: 'split';
-  /** Every statement commits by itself, so that the statement-aware port can send the reads to replicas. */
-  autocommit?: true;
-  /** With a delay added to every sync. */
-  slowFsync?: true;
-}>;
+export type Run = Pace &
+  Readonly<{
+    /** The round trip between the hosts. */
+    rttMs: number;
+    workload: Workload;
+    threads: number;
+    /** Through the statement-aware port instead of the read-write port. */
+    port?: 'split';
+    /** With a delay added to every sync. */
+    slowFsync?: true;
+  }>;
 
-/** What one pass measures, in this order. */
-export type Work = Readonly<{ runs: readonly Run[]; backlogs: readonly BacklogKind[]; gaps: boolean }>;
-
-/** The plan of a benchmark. Each of `rounds` rounds runs every rig once. */
+/** The plan of a benchmark. Each of `rounds` rounds starts every rig once, and makes all runs on it. */
 export type Plan = Readonly<{
+  network: NetworkKind;
   rigs: readonly string[];
-  workloads: readonly Workload[];
-  threads: readonly number[];
+  runs: readonly Run[];
+  /** The rigs whose backlog is measured, and those whose write gaps are. */
+  backlog: readonly string[];
+  gaps: readonly string[];
+  /** The round trip while those two are measured. */
+  faultRttMs: number;
   rounds: number;
   seconds: number;
-  /** Whether write gaps are measured, too. */
-  failover: boolean;
-  /** The work of each rig, if the plan is one of targets. In a matrix each runs all workloads with all threads. */
-  work?: Readonly<Record<string, Work>>;
-  /** These rigs have their rounds after all others, and stay up from their first round to their last. */
-  keptUp?: readonly string[];
-  /** Whether every run of the matrix has slow syncs. */
-  slowFsync?: true;
   /** TOML tables for our nodes. */
-  settings?: string;
+  settings: string;
 }>;
 
 export type Cell = Run &
@@ -42,12 +37,11 @@ export type Cell = Run &
     /** The run's CPU seconds by role, without sysbench itself. */
     cpu: Readonly<Record<string, number>>;
     /** MiB at its end, by role. */
-    rss: Readonly<Record<string, number>>;
     pss: Readonly<Record<string, number>>;
     /** How long the replicas took after it to execute what they lacked. */
     catchUpMs: number;
-    /** The share of the processors' time that the hypervisor took. Older results lack it. */
-    stolen?: number;
+    /** The share of the processors' time that the hypervisor took. */
+    stolen: number;
     /** With `slowFsync`: how many syncs were delayed, by role. */
     delayedSyncs?: Readonly<Record<string, number>>;
   }>;
@@ -61,96 +55,70 @@ export type Pass = Readonly<{
   fsyncsPerSecond: number;
   load: number;
   cells: readonly Cell[];
-  backlogs?: Readonly<Partial<Record<BacklogKind, BacklogResult>>>;
+  /** The transactions a second at which a replica worked off a backlog (backlog.ts). */
+  backlogTps?: number;
   /** For each fault, how long no write was acknowledged (failover.ts). Only rigs that fail over have it. */
   gapsMs?: Readonly<Record<string, number>>;
 }>;
 
-export type Results = Readonly<{ plan: Plan; machine: Machine; passes: readonly Pass[] }>;
+export type Results = Readonly<{
+  plan: Plan;
+  machine: Machine;
+  /** Each round trip of the plan, and what it measured on the idle hosts. */
+  roundTrips: readonly (readonly [chosenMs: number, measuredMs: number])[];
+  passes: readonly Pass[];
+}>;
 
 /** Returns the missing passes in their order of execution, which interleaves the rigs. */
 export function passesLeft(plan: Plan, done: readonly Pass[]): readonly Readonly<{ rig: string; round: number }>[] {
-  const interleaved = (keptUp: boolean): { rig: string; round: number }[] => {
-    const rigs = plan.rigs.filter((rig) => (plan.keptUp?.includes(rig) ?? false) === keptUp);
-    return Array.from({ length: plan.rounds }, (_, i) => rigs.map((rig) => ({ rig, round: i + 1 }))).flat();
-  };
-  const wanted = [...interleaved(false), ...interleaved(true)];
+  const wanted = Array.from({ length: plan.rounds }, (_, i) => plan.rigs.map((rig) => ({ rig, round: i + 1 }))).flat();
   return wanted.filter(({ rig, round }) => !done.some((pass) => pass.rig === rig && pass.round === round));
 }
 
-/** In the order of execution: reads before writes, few threads before many. */
-export function cellsOf(plan: Plan): readonly Run[] {
-  const disk = plan.slowFsync ? { slowFsync: plan.slowFsync } : {};
-  return plan.workloads.flatMap((workload) => plan.threads.map((threads) => ({ workload, threads, ...disk })));
-}
-
-export function workOf(plan: Plan, rig: string): Work {
-  return plan.work?.[rig] ?? { runs: cellsOf(plan), backlogs: [], gaps: plan.failover };
-}
-
 export function sameRun(a: Run, b: Run): boolean {
-  return (['workload', 'threads', 'port', 'autocommit', 'slowFsync'] as const).every((key) => a[key] === b[key]);
+  return (['rttMs', 'workload', 'threads', 'rate', 'port', 'slowFsync'] as const).every((key) => a[key] === b[key]);
 }
 
-export function titleOfRun({ workload, threads, port, autocommit, slowFsync }: Run): string {
-  const how = [
+export function titleOfRun({ workload, threads, rate, port, slowFsync }: Run): string {
+  return [
+    workload.replace('oltp_', ''),
+    ...(rate === undefined ? [] : [`${rate} a second`]),
+    threads === 1 ? 'one client' : `${threads} clients`,
     ...(port === 'split' ? ['statement-aware port'] : []),
-    ...(autocommit ? ['autocommit'] : []),
     ...(slowFsync ? ['slow fsync'] : []),
-  ];
-  return [`${workload.replace('oltp_', '')} ${threads}`, ...how].join(', ');
+  ].join(', ');
 }
+
+export const titleOfRoundTrip = ({ network }: Plan, rttMs: number): string =>
+  network === 'loopback' ? 'loopback' : `${rttMs} ms`;
 
 const MS_PER_SECOND = 1000;
 
-export type Summary = Readonly<{
-  /** Transactions per second: median, least and most of the rounds. */
-  tps: number;
-  tpsMin: number;
-  tpsMax: number;
-  latencyMs: number;
-  p99Ms: number;
-  catchUpMs: number;
-  /**
-   * Transactions a second until the replicas had executed them all. This rate can be kept up without falling behind.
-   */
-  sustained: number;
-  /** CPU milliseconds per transaction (that is seconds per 1,000) by role. */
-  cpuMs: Readonly<Record<string, number>>;
-  pss: Readonly<Record<string, number>>;
-  rss: Readonly<Record<string, number>>;
-  runs: number;
+/** Each figure has one value for each round. */
+export type Rounds = Readonly<{
+  tps: readonly number[];
+  meanMs: readonly number[];
+  p99Ms: readonly number[];
+  catchUpMs: readonly number[];
+  /** Transactions a second until the replicas had executed them all. This rate can be kept up without falling behind. */
+  sustained: readonly number[];
+  /** The CPU microseconds that one transaction cost the processes of these roles. */
+  cpuMicros: (roles: RegExp) => readonly number[];
 }>;
 
-/** The rounds of one run on one rig, or null if it was not run. */
-export function summarise(results: Results, rig: string, run: Run): Summary | null {
-  const cells = results.passes
-    .filter((pass) => pass.rig === rig)
-    .flatMap((pass) => pass.cells.filter((cell) => sameRun(cell, run)));
+/** The figures of one run on one rig, or null if it was not run. */
+export function roundsOf({ passes }: Results, rig: string, run: Run): Rounds | null {
+  const cells = passes.filter((pass) => pass.rig === rig).flatMap((pass) => pass.cells.filter((c) => sameRun(c, run)));
   if (cells.length === 0) return null;
-  const tps = cells.map(({ result }) => result.tps);
-  const byRole = (pick: (cell: Cell) => Readonly<Record<string, number>>): Record<string, number> => {
-    const roles = [...new Set(cells.flatMap((cell) => Object.keys(pick(cell))))];
-    return Object.fromEntries(roles.map((role) => [role, median(cells.map((cell) => pick(cell)[role] ?? 0))]));
-  };
+  const cpuSeconds = ({ cpu }: Cell, roles: RegExp): number =>
+    Object.entries(cpu).reduce((sum, [role, seconds]) => sum + (roles.test(role) ? seconds : 0), 0);
   return {
-    tps: median(tps),
-    tpsMin: Math.min(...tps),
-    tpsMax: Math.max(...tps),
-    latencyMs: median(cells.map(({ result }) => result.latencyMs.avg)),
-    p99Ms: median(cells.map(({ result }) => result.latencyMs.p99)),
-    catchUpMs: median(cells.map(({ catchUpMs }) => catchUpMs)),
-    sustained: median(
-      cells.map(({ result, catchUpMs }) => result.transactions / (result.seconds + catchUpMs / MS_PER_SECOND)),
-    ),
-    cpuMs: byRole(({ cpu, result }) =>
-      Object.fromEntries(
-        Object.entries(cpu).map(([role, seconds]) => [role, (seconds * 1000) / Math.max(1, result.transactions)]),
-      ),
-    ),
-    pss: byRole(({ pss }) => pss),
-    rss: byRole(({ rss }) => rss),
-    runs: cells.length,
+    tps: cells.map(({ result }) => result.tps),
+    meanMs: cells.map(({ result }) => result.latencyMs.avg),
+    p99Ms: cells.map(({ result }) => result.latencyMs.p99),
+    catchUpMs: cells.map(({ catchUpMs }) => catchUpMs),
+    sustained: cells.map(({ result, catchUpMs }) => result.transactions / (result.seconds + catchUpMs / MS_PER_SECOND)),
+    cpuMicros: (roles) => cells.map((cell) => (cpuSeconds(cell, roles) * 1e6) / Math.max(1, cell.result.transactions)),
   };
 }
 

@@ -1,93 +1,84 @@
-import { measureCell, measureSlowCell } from './cell.ts';
+import { isAbsolute } from 'node:path';
+import { measureBacklog } from './backlog.ts';
+import { endpointFor, measureCell, measureSlowCell } from './cell.ts';
 import { measureGaps } from './failover.ts';
+import type { Network } from './hosts/network.ts';
 import { commitNow, fsyncRate, loadAverage } from './machine.ts';
-import { type Cell, type Pass, type Plan, titleOfRun, workOf } from './matrix.ts';
-import { BACKLOGS, type BacklogKind, type BacklogResult, measureBacklog } from './probes/backlog.ts';
+import { type Cell, type Pass, type Plan, titleOfRoundTrip, titleOfRun } from './matrix.ts';
 import type { Rig, RunningRig } from './rigs/rig.ts';
 import { SlowFsync } from './slow-fsync.ts';
 import { percent } from './stolen-time.ts';
 import { measure, prepare } from './sysbench.ts';
 
 const FSYNC_PROBE_MS = 200;
-/** Every port is used for this long before it is measured, so that no run pays for a cold start. */
+/** Each port and each round trip is used for this long before it is measured, so that no run pays for a cold start. */
 const WARM_UP_SECONDS = 1;
+const WARM_UP_THREADS = 16;
 /** V8 optimises the commit path only after some hundreds of commits that come one by one. */
 const COMMIT_WARM_UP_SECONDS = 3;
 
-/** Makes the passes of one plan. It owns the set-ups that stay up between their rounds. */
-export class PassRunner implements AsyncDisposable {
+/** Makes the passes of one plan. */
+export class PassRunner implements Disposable {
   readonly #plan: Plan;
-  readonly #keptUp = new Map<string, RunningRig>();
+  readonly #network: Network;
   readonly #disk: SlowFsync | null;
 
-  constructor(plan: Plan) {
+  constructor(plan: Plan, network: Network) {
     this.#plan = plan;
-    this.#disk = plan.rigs.some((rig) => this.#needsSlowFsync(rig)) ? new SlowFsync() : null;
+    this.#network = network;
+    this.#disk = plan.runs.some((run) => run.slowFsync) ? new SlowFsync() : null;
   }
 
   async run(rig: Rig, round: number): Promise<Pass> {
-    const about = { rig: rig.name, round, commit: commitNow(), at: new Date().toISOString() };
+    const commit = commitNow(isAbsolute(rig.name) ? rig.name : '.');
+    const about = { rig: rig.name, round, commit, at: new Date().toISOString() };
     const [fsyncsPerSecond, load] = [fsyncRate(FSYNC_PROBE_MS), loadAverage()];
     console.log(`${rig.title}, round ${round} (${fsyncsPerSecond} fsyncs/s, load ${load})`);
-    const running = this.#keptUp.get(rig.name) ?? (await this.#start(rig));
-    if (this.#plan.keptUp?.includes(rig.name)) this.#keptUp.set(rig.name, running);
-    try {
-      return { ...about, fsyncsPerSecond, load, ...(await this.#measure(rig, running)) };
-    } finally {
-      if (!this.#keptUp.has(rig.name)) await running.down();
-    }
-  }
-
-  #needsSlowFsync(rig: string): boolean {
-    return workOf(this.#plan, rig).runs.some((run) => run.slowFsync);
-  }
-
-  async #start(rig: Rig): Promise<RunningRig> {
     const began = performance.now();
-    const env = this.#needsSlowFsync(rig.name) ? this.#disk!.env : {};
-    const running = await rig.up({ env, settings: this.#plan.settings ?? '' });
+    await this.#network.setRoundTrip(0);
+    const { hosts } = this.#network;
+    const running = await rig.up({ hosts, env: this.#disk?.env ?? {}, settings: this.#plan.settings });
     try {
-      await (running.prepare?.() ?? prepare(running.endpoint));
-      await measure(running.endpoint, 'oltp_write_only', 16, WARM_UP_SECONDS, running.tables);
-      if (workOf(this.#plan, rig.name).runs.some(({ workload }) => workload !== 'oltp_point_select')) {
-        await measure(running.endpoint, 'oltp_insert', 2, COMMIT_WARM_UP_SECONDS, running.tables);
-      }
-      if (running.split !== undefined && workOf(this.#plan, rig.name).runs.some(({ port }) => port === 'split')) {
-        await measure(running.split, 'oltp_point_select', 16, WARM_UP_SECONDS);
-      }
-      await running.catchUp();
-    } catch (error) {
+      await prepare(running.endpoint);
+      await measure(running.endpoint, 'oltp_insert', 2, COMMIT_WARM_UP_SECONDS);
+      console.log(`  up and loaded after ${((performance.now() - began) / 1000).toFixed(0)} s`);
+      const cells = await this.#measureRuns(running);
+      return { ...about, fsyncsPerSecond, load, cells, ...(await this.#measureFaults(rig, running)) };
+    } finally {
       await running.down();
-      throw error;
     }
-    console.log(`  up and loaded after ${((performance.now() - began) / 1000).toFixed(0)} s`);
-    return running;
   }
 
-  async #measure(rig: Rig, running: RunningRig): Promise<Pick<Pass, 'cells' | 'backlogs' | 'gapsMs'>> {
-    const { seconds } = this.#plan;
-    const work = workOf(this.#plan, rig.name);
+  async #measureRuns(running: RunningRig): Promise<readonly Cell[]> {
+    const { runs, seconds } = this.#plan;
     const cells: Cell[] = [];
-    for (const run of work.runs) {
+    for (const run of runs) {
+      if (run.rttMs !== cells.at(-1)?.rttMs) {
+        await this.#network.setRoundTrip(run.rttMs);
+        await measure(endpointFor(running, run), run.workload, WARM_UP_THREADS, WARM_UP_SECONDS);
+        await running.catchUp();
+      }
       const cell = run.slowFsync
         ? await measureSlowCell(running, run, seconds, this.#disk!)
         : await measureCell(running, run, seconds);
       cells.push(cell);
-      console.log(`  ${describe(cell)}`);
+      console.log(`  ${titleOfRoundTrip(this.#plan, run.rttMs)}, ${describe(cell)}`);
     }
-    const backlogs: Partial<Record<BacklogKind, BacklogResult>> = {};
-    for (const kind of work.backlogs) {
-      const { transactions, ms } = await measureBacklog(running, kind, seconds);
-      backlogs[kind] = { transactions, ms };
-      console.log(`  a backlog of ${transactions} ${BACKLOGS[kind].title}: ${ms} ms`);
-    }
-    // The faults come last, because they leave another node as master.
-    if (!work.gaps || running.failing === undefined) return { cells, backlogs };
-    return { cells, backlogs, gapsMs: await measureGaps(running.failing) };
+    return cells;
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    for (const running of this.#keptUp.values()) await running.down();
+  /** The write gaps come last, because they leave another node as master. */
+  async #measureFaults({ name }: Rig, running: RunningRig): Promise<Pick<Pass, 'backlogTps' | 'gapsMs'>> {
+    const { backlog, gaps, faultRttMs, seconds } = this.#plan;
+    await this.#network.setRoundTrip(faultRttMs);
+    const backlogTps = backlog.includes(name) ? await measureBacklog(running, seconds) : undefined;
+    if (backlogTps !== undefined) console.log(`  a replica works off a backlog at ${backlogTps} inserts a second`);
+    const worked = backlogTps === undefined ? {} : { backlogTps };
+    if (!gaps.includes(name) || running.failing === undefined) return worked;
+    return { ...worked, gapsMs: await measureGaps(running.failing) };
+  }
+
+  [Symbol.dispose](): void {
     this.#disk?.[Symbol.dispose]();
   }
 }
@@ -101,7 +92,7 @@ function describe(cell: Cell): string {
       .map(([role, value]) => `${role} ${value.toFixed(digits)}`)
       .join(', ');
   return [
-    `${titleOfRun(cell)}: ${tps.toFixed(0)} tps, ${latencyMs.avg} ms, p99 ${latencyMs.p99} ms, replicas ${cell.catchUpMs} ms behind, ${percent(cell.stolen ?? 0)} stolen`,
+    `${titleOfRun(cell)}: ${tps.toFixed(0)} tps, mean ${latencyMs.avg} ms, p99 ${latencyMs.p99} ms, replicas ${cell.catchUpMs} ms behind, ${percent(cell.stolen)} stolen`,
     `CPU µs each: ${each(cell.cpu, 1e6, 0)}`,
     ...(cell.delayedSyncs === undefined ? [] : [`delayed syncs each: ${each(cell.delayedSyncs, 1, 2)}`]),
   ].join('\n      ');

@@ -40,6 +40,13 @@ function ticksOf(pid: number | 'self', first: number): number {
   return Number(fields[first]) + Number(fields[first + 1]);
 }
 
+/** The memory of our own processes, without mysqld, on the master's node or on all the others together. */
+export function ownPssMiB(pss: Readonly<Record<string, number>>, side: 'master' | 'replicas'): number {
+  return Object.entries(pss)
+    .filter(([role]) => role.endsWith(` ${side}`) && role !== `mysqld ${side}`)
+    .reduce((sum, [, mib]) => sum + mib, 0);
+}
+
 /** Returns the CPU seconds by role between two samples. A process that was replaced meanwhile counts as 0. */
 export function cpuBetween(before: Usage, after: Usage): ReadonlyMap<string, number> {
   return new Map([...after.cpu].map(([role, seconds]) => [role, Math.max(0, seconds - (before.cpu.get(role) ?? 0))]));

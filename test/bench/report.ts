@@ -1,75 +1,47 @@
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { barChart } from './chart.ts';
+// Turns results into Markdown.
+
 import { FAULTS } from './failover.ts';
-import { cellsOf, median, type Results, type Summary, summarise, titleOfRun, workOf } from './matrix.ts';
-import { RIGS } from './rigs/all.ts';
+import { median, type Pass, type Results, type Run, roundsOf, titleOfRoundTrip, titleOfRun } from './matrix.ts';
+import { isOurBuild } from './plans.ts';
+import { ownPssMiB } from './proc-usage.ts';
+import { rigNamed } from './rigs/all.ts';
 import { percent, STOLEN_SHARE_MAX } from './stolen-time.ts';
-import type { Workload } from './sysbench.ts';
-import { GAP_MS_MAX, judge, masterPssMiB, OURS, PSS_MIB_MAX, RELEASED, TARGETS } from './targets.ts';
 
 /** The set-up that all ratios refer to. */
 const BASE = 'semi-sync';
 
-/** The lines of docs/PERFORMANCE.md between which `writeIntoPage` puts its tables. */
-const [BEGIN, END] = ['<!-- npm run bench -- --report writes from here -->', '<!-- to here -->'];
+const CPU_COLUMNS: Readonly<Record<string, RegExp>> = {
+  "CPU µs each: master's mysqld": /^mysqld( master)?$/,
+  "replicas' mysqlds": /^mysqld replicas/,
+  binlogsvrs: /^binlogsvr/,
+  proxies: /^(proxy|haproxy|mysqlrouter)/,
+  'the rest': /^(agent|supervisor|monitor)/,
+};
 
-/** Markdown: the targets, the bounds and our own cost. The report of a matrix compares all its set-ups as well. */
-export function report(results: Results): string {
-  const details =
-    results.plan.work === undefined
-      ? [lossTable, throughputTable, sustainedTable, gapTable, costTable, memoryTable]
-      : [ownCostTable];
-  return [machineText, stolenTimeText, targetTable, boundTable, ...details]
-    .map((part) => part(results))
-    .filter((part) => part !== '')
-    .join('\n\n');
-}
+const SHORT_PARTS = [machineText, stolenTimeText, ratioTable, faultTable];
 
-/**
- * Replaces the measured tables of PERFORMANCE.md in the folder `docs`, and keeps every run in targets.json in the
- * folder `runs`.
- */
-export function writeIntoPage(results: Results, docs: string, runs: string): void {
-  const file = join(docs, 'PERFORMANCE.md');
-  const page = readFileSync(file, 'utf8');
-  const [from, to] = [page.indexOf(BEGIN), page.indexOf(END)];
-  if (from < 0 || to < from) throw new Error(`${file} lacks the lines ${BEGIN} and ${END}.`);
-  writeFileSync(file, `${page.slice(0, from)}${BEGIN}\n\n${report(results)}\n\n${page.slice(to)}`);
-  mkdirSync(runs, { recursive: true });
-  writeFileSync(join(runs, 'targets.json'), `${JSON.stringify(results)}\n`);
-}
+/** Has one figure for each run and set-up. */
+export const shortReport = (results: Results): string => joined(SHORT_PARTS.map((part) => part(results)));
 
-/** results.json, README.md and one chart per workload. */
-export function writeReport(results: Results, dir: string): void {
-  mkdirSync(dir, { recursive: true });
-  writeFileSync(join(dir, 'results.json'), `${JSON.stringify(results, null, 1)}\n`);
-  const charts = (results.plan.work === undefined ? results.plan.workloads : []).map((workload) => {
-    const file = `${workload}.svg`;
-    writeFileSync(join(dir, file), chartOf(results, workload));
-    return `![${workload}](${file})`;
-  });
-  const text = [
-    '# PhxSQL beside its peers',
-    'Written by `npm run bench -- --report`.',
-    report(results),
-    ...charts,
-  ].join('\n\n');
-  writeFileSync(join(dir, 'README.md'), `${text}\n`);
-}
+export const report = (results: Results): string =>
+  joined([...SHORT_PARTS, detailTable, lossTable].map((part) => part(results)));
 
-const rigsOf = ({ plan }: Results): typeof RIGS => RIGS.filter(({ name }) => plan.rigs.includes(name));
-const titleOf = (name: string): string => RIGS.find((rig) => rig.name === name)?.title ?? name;
+const joined = (parts: readonly string[]): string => parts.filter((part) => part !== '').join('\n\n');
+const titleOf = (rig: string): string => rigNamed(rig).title;
 
-function machineText({ machine, plan, passes }: Results): string {
+function machineText({ machine, plan, roundTrips, passes }: Results): string {
   const fsyncs = passes.map(({ fsyncsPerSecond }) => fsyncsPerSecond);
   const wanted = plan.rounds * plan.rigs.length;
+  const measured = roundTrips.map(([chosenMs, measuredMs]) => `${measuredMs} ms for ${chosenMs}`).join(', ');
   return [
-    `Hardware: ${machine.cores} × ${machine.cpu}, ${machine.memoryGiB} GiB, Linux ${machine.kernel}, ${machine.fileSystem} with ${round(Math.min(...fsyncs))} to ${round(Math.max(...fsyncs))} fdatasyncs of 4 KiB a second.`,
-    `Software: MySQL ${machine.mysql}, Node ${machine.node}, ${machine.sysbench}, ${machine.haproxy?.split(/[-\s]+/, 3).join(' ')}.`,
+    `Hardware: ${machine.cores} × ${machine.cpu}, ${machine.memoryGiB} GiB, Linux ${machine.kernel}, ${machine.fileSystem} with ${whole(Math.min(...fsyncs))} to ${whole(Math.max(...fsyncs))} fdatasyncs of 4 KiB a second.`,
+    `Software: MySQL ${machine.mysql}, Node ${machine.node}, ${machine.sysbench}.`,
+    plan.network === 'loopback'
+      ? '**Everything ran on loopback, with no delay between the nodes.**'
+      : `Network: three namespaces, linked by ${plan.network === 'netem' ? 'netem' : 'a delay line'}. At rest, a round trip took ${measured}.`,
     `Each figure is the median of ${plan.rounds} interleaved ${plan.rounds === 1 ? 'round' : 'rounds'} of ${plan.seconds} s. All nodes and sysbench share the machine.`,
     ...(passes.length < wanted ? [`**Only ${passes.length} of ${wanted} passes were made.**`] : []),
-    ...(plan.settings === undefined
+    ...(plan.settings === ''
       ? []
       : [`Our nodes had these settings: \`${plan.settings.trim().replaceAll('\n', ' ')}\``]),
   ].join('\n');
@@ -78,7 +50,7 @@ function machineText({ machine, plan, passes }: Results): string {
 /** Says for each set-up how many runs lost more than STOLEN_SHARE_MAX. Those runs still count in the medians. */
 function stolenTimeText({ plan, passes }: Results): string {
   const sharesOf = (rig: string): number[] =>
-    passes.filter((pass) => pass.rig === rig).flatMap(({ cells }) => cells.flatMap(({ stolen }) => stolen ?? []));
+    passes.filter((pass) => pass.rig === rig).flatMap(({ cells }) => cells.map(({ stolen }) => stolen));
   const all = plan.rigs.flatMap(sharesOf);
   if (all.length === 0) return '';
   const most = `The hypervisor took up to ${percent(Math.max(...all))} of the processors' time during a run.`;
@@ -91,193 +63,83 @@ function stolenTimeText({ plan, passes }: Results): string {
   return `${most} **It took more than ${percent(STOLEN_SHARE_MAX)} in some runs:** ${counts.join('; ')}.`;
 }
 
-const verdict = (met: boolean): string => (met ? 'met' : '**missed**');
-
-/** The targets of which both sides were measured. */
-function targetTable(results: Results): string {
-  const rows = TARGETS.flatMap((target) => {
-    const found = judge(results, target);
-    if (found === null) return [];
-    const isRate = target.measure === 'tps';
-    const figure = (value: number): string => (isRate ? `${round(value)}/s` : `${value.toFixed(2)} ms`);
-    const bound = (ratio: number | null, met: boolean | null): string =>
-      ratio === null || met === null ? '' : `${isRate ? '≥' : '≤'} ${ratio}× ${verdict(met)}`;
-    const bounds = [bound(target.must, found.must), bound(target.aim, found.aim)];
-    return [[target.title, figure(found.ours), figure(found.peer), `${found.ratio.toFixed(2)}×`, ...bounds]];
-  });
-  return rows.length === 0 ? '' : table(['target', 'PhxSQL', 'the other', 'ratio', 'must', 'aim'], rows);
-}
-
-/** Our write gaps and our memory must stay within fixed bounds, and within the most that the release had in this run. */
-function boundTable(results: Results): string {
-  const row = (title: string, ours: readonly number[], most: number, released: readonly number[]): string[][] => {
-    if (ours.length === 0) return [];
-    const within = (bound: number): string => verdict(median(ours) <= bound);
-    const beside = released.length === 0 ? '' : `${withSpread(released)} ${within(Math.max(...released))}`;
-    return [[title, withSpread(ours), `${round(most)} ${within(most)}`, beside]];
-  };
-  const pssOf = (rig: string): number[] => [masterPssMiB(results, rig)].filter((mib) => mib !== null);
-  const rows = [
-    ...Object.entries(FAULTS).flatMap(([kind, title]) =>
-      row(
-        `ms without a write: ${title}`,
-        gapsOf(results, OURS, kind),
-        GAP_MS_MAX[kind]!,
-        gapsOf(results, RELEASED, kind),
-      ),
-    ),
-    ...row(
-      "MiB (PSS) of the master's node without mysqld, the most of any run",
-      pssOf(OURS),
-      PSS_MIB_MAX,
-      pssOf(RELEASED),
-    ),
-  ];
-  const heading = ['write gaps and memory', 'PhxSQL (least–most)', 'at most', 'release 0.1.0 in this run'];
-  return rows.length === 0 ? '' : table(heading, rows);
-}
-
-function gapsOf({ passes }: Results, rig: string, fault: string): readonly number[] {
-  return passes.filter((pass) => pass.rig === rig).flatMap(({ gapsMs }) => gapsMs?.[fault] ?? []);
-}
-
-function withSpread(values: readonly number[]): string {
-  const spread = values.length > 1 ? ` (${round(Math.min(...values))}–${round(Math.max(...values))})` : '';
-  return `${round(median(values))}${spread}`;
-}
-
-/** For each run of ours: how much its rounds differ, its slowest transactions, its replicas' lag and its CPU time. */
-function ownCostTable(results: Results): string {
-  const rows = workOf(results.plan, OURS).runs.flatMap((run) => {
-    const summary = summarise(results, OURS, run);
-    if (summary === null) return [];
-    const micros = (roles: RegExp): string =>
-      round(Object.entries(summary.cpuMs).reduce((sum, [role, ms]) => sum + (roles.test(role) ? ms * 1000 : 0), 0));
-    const cpu = [/^mysqld master/, /^mysqld replicas/, /^binlogsvr/, /^proxy/, /^(agent|supervisor|monitor)/].map(
-      micros,
-    );
-    const { tpsMin, tpsMax, p99Ms, catchUpMs } = summary;
-    return [[titleOfRun(run), `${round(tpsMin)}–${round(tpsMax)}`, p99Ms.toFixed(1), round(catchUpMs), ...cpu]];
-  });
-  const heading = ['PhxSQL: workload and threads', 'least–most a second', 'p99 ms', 'replicas behind, ms'];
-  const cpu = ["CPU µs each: master's mysqld", "replicas' mysqlds", 'binlogsvrs', 'proxies', 'the rest'];
-  return rows.length === 0 ? '' : table([...heading, ...cpu], rows);
-}
-
-function gapTable(results: Results): string {
-  const rigs = [...new Set(results.passes.filter(({ gapsMs }) => gapsMs !== undefined).map(({ rig }) => rig))];
-  const rows = Object.entries(FAULTS).map(([kind, title]) => [
-    title,
-    ...rigs.map((name) => withSpread(gapsOf(results, name, kind))),
-  ]);
-  return rigs.length === 0 ? '' : table(['ms without an acknowledged write (least–most)', ...rigs.map(titleOf)], rows);
-}
-
-function lossTable(results: Results): string {
-  const rows = rigsOf(results).map(({ title, mayLose }) => [title, mayLose]);
-  return table(['configuration', 'when all nodes lose their power at once, it may lose'], rows);
-}
-
-/**
- * Has one row for each workload and number of threads. A cell shows the rate, its spread, and its ratio to the base.
- */
-function throughputTable(results: Results): string {
-  const rigs = rigsOf(results);
-  const rows = cellsOf(results.plan).map((run) => {
-    const base = summarise(results, BASE, run);
-    return [titleOfRun(run), ...rigs.map(({ name }) => throughput(summarise(results, name, run), base, name))];
-  });
-  const heading = ['transactions/s (least–most); × semi-sync; ms p99', ...rigs.map(({ title }) => title)];
-  return table(heading, rows);
-}
-
-function throughput(summary: Summary | null, base: Summary | null, name: string): string {
-  if (summary === null) return '';
-  const { tps, tpsMin, tpsMax, p99Ms } = summary;
-  const spread = summary.runs > 1 ? ` (${round(tpsMin)}–${round(tpsMax)})` : '';
-  const ratio = base === null || name === BASE ? '' : `; **${(tps / base.tps).toFixed(2)}×**`;
-  return `${round(tps)}${spread}${ratio}; ${p99Ms.toFixed(1)}`;
-}
-
-/** Covers only writes. A replica that is seconds behind lengthens a failover by as much, and keeps falling behind. */
-function sustainedTable(results: Results): string {
-  const rigs = rigsOf(results);
-  const writes = cellsOf(results.plan).filter(
-    ({ workload }) => workload !== 'oltp_point_select' && workload !== 'oltp_read_only',
-  );
-  const rows = writes.map((run) => {
-    const base = summarise(results, BASE, run);
-    const cells = rigs.map(({ name }) => {
-      const summary = summarise(results, name, run);
-      if (summary === null) return '';
-      const { sustained, catchUpMs } = summary;
-      const ratio = base === null || name === BASE ? '' : `; **${(sustained / base.sustained).toFixed(2)}×**`;
-      return `${round(sustained)}${ratio}; ${round(catchUpMs)}`;
+/** A fixed rate and a lone client are compared by their mean latency, and many clients by their throughput. */
+function ratioTable(results: Results): string {
+  const { plan } = results;
+  const rows = shownRuns(results).map((run) => {
+    const isLatency = run.rate !== undefined || run.threads === 1;
+    const figureOf = (rig: string): number | null => {
+      const rounds = roundsOf(results, rig, run);
+      return rounds === null ? null : median(isLatency ? rounds.meanMs : rounds.tps);
+    };
+    const base = figureOf(BASE);
+    const cells = plan.rigs.map((rig) => {
+      const figure = figureOf(rig);
+      if (figure === null) return '';
+      const ratio = base === null || rig === BASE ? '' : ` (${(figure / base).toFixed(2)}×)`;
+      return `${isLatency ? `${millis(figure)} ms` : `${whole(figure)}/s`}${ratio}`;
     });
-    return [titleOfRun(run), ...cells];
+    return [titleOfRoundTrip(plan, run.rttMs), titleOfRun(run), ...cells];
   });
-  const heading = 'transactions/s, counted until the replicas had executed them all; × semi-sync; ms they were behind';
-  return rows.length === 0 ? '' : table([heading, ...rigs.map(({ title }) => title)], rows);
+  return table(['round trip', 'mean latency or throughput (× semi-sync)', ...plan.rigs.map(titleOf)], rows);
 }
 
-/** Shows where the CPU time goes, at the highest number of threads below 256 that all set-ups ran. */
-function costTable(results: Results): string {
-  const threads = results.plan.threads.filter((each) => each <= 64).at(-1) ?? results.plan.threads[0];
-  if (threads === undefined) return '';
-  const rows = cellsOf(results.plan)
-    .filter((run) => run.threads === threads)
-    .flatMap((run) =>
-      rigsOf(results).flatMap(({ name, title }) => {
-        const summary = summarise(results, name, run);
-        if (summary === null) return [];
-        const roles = Object.entries(summary.cpuMs).map(([role, ms]) => `${role} ${ms.toFixed(3)}`);
-        const sum = Object.values(summary.cpuMs).reduce((total, ms) => total + ms, 0);
-        return [[run.workload, title, sum.toFixed(3), roles.join(', '), String(Math.round(summary.catchUpMs))]];
-      }),
-    );
-  return table(
-    [
-      `${threads} threads`,
-      'configuration',
-      'CPU s per 1,000 transactions',
-      'by process',
-      'replicas behind at the end, ms',
-    ],
-    rows,
+/** The write gaps, the backlog and our memory, for the set-ups that have any of these. */
+function faultTable({ plan, passes }: Results): string {
+  const mostMiB = ({ rig, cells }: Pass): number | undefined =>
+    isOurBuild(rig) && cells.length > 0 ? Math.max(...cells.map(({ pss }) => ownPssMiB(pss, 'master'))) : undefined;
+  const figures: readonly (readonly [string, (pass: Pass) => number | undefined])[] = [
+    ...Object.entries(FAULTS).map(
+      ([kind, title]) => [`ms without a write: ${title}`, ({ gapsMs }: Pass) => gapsMs?.[kind]] as const,
+    ),
+    ['inserts a second of a replica that works off a backlog', ({ backlogTps }) => backlogTps],
+    ["MiB (PSS) of the master's node without mysqld", mostMiB],
+  ];
+  const cell = (rig: string, figure: (pass: Pass) => number | undefined): string =>
+    withSpread(passes.filter((pass) => pass.rig === rig).flatMap((pass) => figure(pass) ?? []));
+  const rigs = plan.rigs.filter((rig) => figures.some(([, figure]) => cell(rig, figure) !== ''));
+  const rows = figures
+    .filter(([, figure]) => rigs.some((rig) => cell(rig, figure) !== ''))
+    .map(([title, figure]) => [title, ...rigs.map((rig) => cell(rig, figure))]);
+  return table(['median (least–most)', ...rigs.map(titleOf)], rows);
+}
+
+function detailTable(results: Results): string {
+  const { plan } = results;
+  const rows = shownRuns(results).flatMap((run) =>
+    plan.rigs.flatMap((rig) => {
+      const rounds = roundsOf(results, rig, run);
+      if (rounds === null) return [];
+      const { tps, sustained, meanMs, p99Ms, catchUpMs, cpuMicros } = rounds;
+      const what = [titleOfRoundTrip(plan, run.rttMs), titleOfRun(run), titleOf(rig)];
+      const latency = [withSpread(meanMs, millis), millis(median(p99Ms))];
+      const cpu = Object.values(CPU_COLUMNS).map((roles) => whole(median(cpuMicros(roles))));
+      return [[...what, ...latency, withSpread(tps), whole(median(sustained)), withSpread(catchUpMs), ...cpu]];
+    }),
   );
+  const what = ['round trip', 'workload', 'set-up'];
+  const figures = ['mean ms', 'p99 ms', 'a second', 'until the replicas had them', 'replicas behind, ms'];
+  return table([...what, ...figures, ...Object.keys(CPU_COLUMNS)], rows);
 }
 
-/** The most of any run, per role. */
-function memoryTable(results: Results): string {
-  const rows = rigsOf(results).flatMap(({ name, title }) => {
-    const cells = results.passes.filter((pass) => pass.rig === name).flatMap((pass) => pass.cells);
-    const roles = [...new Set(cells.flatMap(({ pss }) => Object.keys(pss)))];
-    return roles.map((role) => [
-      title,
-      role,
-      round(Math.max(...cells.map(({ rss }) => rss[role] ?? 0))),
-      round(Math.max(...cells.map(({ pss }) => pss[role] ?? 0))),
-    ]);
-  });
-  return table(['configuration', 'processes', 'RSS MiB, most', 'PSS MiB, most'], rows);
+function lossTable({ plan }: Results): string {
+  const rows = plan.rigs.map(rigNamed).map(({ title, mayLose }) => [title, mayLose]);
+  return table(['set-up', 'when all nodes lose their power at once, it may lose'], rows);
 }
 
-function chartOf(results: Results, workload: Workload): string {
-  const runs = cellsOf(results.plan).filter((run) => run.workload === workload);
-  return barChart({
-    title: `${workload}: transactions per second`,
-    groups: runs.map(({ threads }) => `${threads} threads`),
-    series: rigsOf(results).map(({ name }) => ({
-      name: titleOf(name),
-      strong: name === OURS,
-      values: runs.map((run) => summarise(results, name, run)?.tps ?? null),
-    })),
-  });
+const shownRuns = ({ plan }: Results): readonly Run[] => plan.runs.toSorted((a, b) => a.rttMs - b.rttMs);
+
+function withSpread(values: readonly number[], shown: (value: number) => string = whole): string {
+  if (values.length === 0) return '';
+  const spread = values.length > 1 ? ` (${shown(Math.min(...values))}–${shown(Math.max(...values))})` : '';
+  return `${shown(median(values))}${spread}`;
 }
 
+/** A table without rows is left out. */
 function table(heading: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
-  return [line(heading), line(heading.map(() => '---')), ...rows.map(line)].join('\n');
+  return rows.length === 0 ? '' : [line(heading), line(heading.map(() => '---')), ...rows.map(line)].join('\n');
 }
 
-const round = (value: number): string => Math.round(value).toLocaleString('en-US');
+const whole = (value: number): string => Math.round(value).toLocaleString('en-US');
+const millis = (value: number): string => value.toFixed(value < 10 ? 2 : 1);

@@ -1,11 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { median } from './matrix.ts';
-import { usageOf } from './proc-usage.ts';
+import { ownPssMiB, usageOf } from './proc-usage.ts';
 import type { RunningRig } from './rigs/rig.ts';
 import { percent, watchStolenTime } from './stolen-time.ts';
 import { intervalRates, prepare } from './sysbench.ts';
 import { table } from './table.ts';
-import { ownPssMiB } from './targets.ts';
 
 /** How often the lag is sampled in each interval. */
 const LAG_SAMPLES = 12;

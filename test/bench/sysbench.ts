@@ -17,8 +17,6 @@ export type Workload = (typeof WORKLOADS)[number];
 
 /** Four tables of 20,000 rows fit into the smallest buffer pool, so that commits are compared and not disk reads. */
 export const USUAL_TABLES: Tables = { count: 4, rows: 20_000 };
-/** About 85 MiB of rows. */
-export const LARGE_TABLE: Tables = { count: 1, rows: 400_000 };
 
 const MARGIN_MS = 60_000;
 
@@ -36,19 +34,29 @@ export async function prepare(endpoint: Endpoint, tables: Tables = USUAL_TABLES)
   await runToEnd('sysbench', args, 10 * MARGIN_MS);
 }
 
+/** How the clients of a run behave. */
+export type Pace = Readonly<{
+  /** Transactions a second, which arrive at random. Without it, each client goes on as soon as it is answered. */
+  rate?: number;
+  /** Every statement commits by itself, so that the statement-aware port can send the reads to replicas. */
+  autocommit?: true;
+}>;
+
+/** With a rate, the latency includes the time that a transaction waited for a free client. */
 export async function measure(
   endpoint: Endpoint,
   workload: Workload,
   threads: number,
   seconds: number,
   tables: Tables = USUAL_TABLES,
-  autocommit = false,
+  { rate = 0, autocommit }: Pace = {},
 ): Promise<SysbenchResult> {
   const args = [
     workload,
     ...optionsOf(endpoint, tables),
     `--threads=${threads}`,
     `--time=${seconds}`,
+    `--rate=${rate}`,
     '--percentile=99',
     '--histogram=on',
     // Without transactions, two threads may insert the same row after they have deleted it.

@@ -14,6 +14,7 @@ import {
   type Signal,
 } from '../../chaos/run/target.ts';
 import { DATABASE } from '../../chaos/workloads/workload.ts';
+import type { Trio } from '../bench/hosts/host.ts';
 import { startGroup } from '../bench/rigs/group-replication.ts';
 import type { PeerMysqld } from '../bench/rigs/peer-mysqld.ts';
 import { withTimeout } from '../support/workloads/writers.ts';
@@ -118,8 +119,8 @@ export class GroupTarget implements ChaosTarget, AsyncDisposable {
   }
 
   /** Starts the members as processes on this machine. */
-  static async start(say: (line: string) => void): Promise<GroupTarget> {
-    const { servers, rig } = await startGroup();
+  static async start(say: (line: string) => void, hosts?: Trio): Promise<GroupTarget> {
+    const { servers, rig } = await startGroup(hosts);
     const members = servers.map((server): Member => {
       const { serverId, host, port } = server;
       return {

@@ -45,7 +45,7 @@ const ends: (() => void)[] = [];
 try {
   await prepare(ours.endpoint);
   const { mysql, pids } = await ours.cluster.master();
-  const [haproxy, router] = [await startHaproxy(mysql.port), await startRouter(mysql.port)];
+  const [haproxy, router] = [await startHaproxy(mysql), await startRouter(mysql)];
   ends.push(haproxy.end, router.end);
   const targets: readonly Target[] = [
     { name: 'direct', port: mysql.port, pids: [] },

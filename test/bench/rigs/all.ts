@@ -1,21 +1,21 @@
+import { isAbsolute } from 'node:path';
 import { GroupTarget } from '../../chaos/group-target.ts';
 import { CONSISTENCY_RIGS } from './consistency.ts';
 import { groupReplication } from './group-replication.ts';
-import { ceiling, haproxy, semiSyncHaproxy } from './haproxy.ts';
+import { haproxy, semiSyncHaproxy } from './haproxy.ts';
 import { mysqlRouter } from './mysql-router.ts';
+import { checkout, release } from './other-builds.ts';
 import { ours } from './ours.ts';
-import { release } from './release.ts';
 import type { Rig } from './rig.ts';
-import { semiSync, semiSyncDetached, semiSyncTuned } from './semi-sync.ts';
+import { semiSync, semiSyncTuned } from './semi-sync.ts';
 import { single } from './single.ts';
-import { smallPool, smallPoolUnbatched } from './small-pool.ts';
 
 /** The faults are done to a separate group whose clients keep trying every mysqld. No router would be quicker. */
 const failingGroup: Rig = {
   ...groupReplication,
   up: async (options) => {
     const group = await groupReplication.up(options);
-    const start = (): Promise<GroupTarget> => group.down().then(() => GroupTarget.start(console.log));
+    const start = (): Promise<GroupTarget> => group.down().then(() => GroupTarget.start(console.log, options.hosts));
     return { ...group, failing: { start, port: 'node' } };
   },
 };
@@ -31,17 +31,11 @@ export const MATRIX_RIGS: readonly Rig[] = [
   mysqlRouter,
   ours,
 ];
-export const RIGS: readonly Rig[] = [
-  ...MATRIX_RIGS,
-  ...CONSISTENCY_RIGS,
-  semiSyncDetached,
-  ceiling,
-  release,
-  smallPool,
-  smallPoolUnbatched,
-];
+export const RIGS: readonly Rig[] = [...MATRIX_RIGS, release, ...CONSISTENCY_RIGS];
 
+/** An absolute path names another checkout. */
 export function rigNamed(name: string): Rig {
+  if (isAbsolute(name)) return checkout(name);
   const rig = RIGS.find((each) => each.name === name);
   if (rig === undefined) throw new Error(`There is no set-up named ${name}.`);
   return rig;

@@ -1,4 +1,4 @@
-import { ours, startOurs, withSettings } from './ours.ts';
+import { ours, withSettings } from './ours.ts';
 import type { Rig } from './rig.ts';
 
 /** Ours with the other two values of `[split] consistency`. The default, `node`, is the set-up `phxsql`. */
@@ -6,5 +6,5 @@ export const CONSISTENCY_RIGS: readonly Rig[] = ['session', 'global'].map((consi
   name: `phxsql-${consistency}`,
   title: `PhxSQL with consistency = "${consistency}"`,
   mayLose: ours.mayLose,
-  up: ({ env, settings }) => startOurs({ config: withSettings(settings, { split: { consistency } }), startEnv: env }),
+  up: (options) => ours.up({ ...options, settings: withSettings(options.settings, { split: { consistency } }) }),
 }));

@@ -1,7 +1,7 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { connect } from 'node:net';
-import { dyingWithUs } from '../../../base/system/run-command.ts';
 import { eventually } from '../../support/wait.ts';
+import { Host } from '../hosts/host.ts';
 
 /** How much of the end of its output is kept. */
 const OUTPUT_MAX = 4000;
@@ -15,8 +15,7 @@ export async function startForwarder(
   port: number,
   env: NodeJS.ProcessEnv = process.env,
 ): Promise<ChildProcess> {
-  const [file, ...args] = dyingWithUs(argv);
-  const child = spawn(file as string, args, { stdio: ['ignore', 'pipe', 'pipe'], env });
+  const child = new Host().spawn(argv, { stdio: ['ignore', 'pipe', 'pipe'], env });
   let output = '';
   for (const stream of [child.stdout, child.stderr])
     stream?.on('data', (chunk) => (output = (output + chunk).slice(-OUTPUT_MAX)));

@@ -1,11 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { freePort } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
+import { loopbackTrio, type Trio } from '../hosts/host.ts';
 import { PeerMysqld } from './peer-mysqld.ts';
 import { ACCOUNT, ACCOUNT_STATEMENTS, type Rig, type RunningRig } from './rig.ts';
 import { caughtUp } from './semi-sync.ts';
 
-const MEMBERS = 3;
 const JOIN_MS_MAX = 120_000;
 
 export type Group = Readonly<{
@@ -19,7 +19,7 @@ export const groupReplication: Rig = {
   title: 'Group Replication trio',
   mayLose:
     'acknowledged commits, if the primary does not come back: a majority has received them into memory, not onto disk',
-  up: async ({ env }) => (await startGroup(env)).rig,
+  up: async ({ hosts, env }) => (await startGroup(hosts, env)).rig,
 };
 
 /** A mysqld that can join a group. It runs statements in order, as root. */
@@ -61,19 +61,20 @@ export async function formGroup(servers: readonly GroupServer[]): Promise<void> 
 }
 
 /** A single-primary group with otherwise default settings. */
-export async function startGroup(env: NodeJS.ProcessEnv = {}): Promise<Group> {
+export async function startGroup(hosts: Trio = loopbackTrio(), env: NodeJS.ProcessEnv = {}): Promise<Group> {
   const name = randomUUID();
-  const ports: number[] = [];
-  while (ports.length < MEMBERS) ports.push(await freePort());
-  const seeds = ports.map((port) => `127.0.0.1:${port}`);
+  const seeds: string[] = [];
+  for (const { address } of hosts) seeds.push(`${address}:${await freePort()}`);
+  // By default a group admits only loopback and the private address ranges.
+  const admitted = `group_replication_ip_allowlist=${hosts.map(({ address }) => address).join(',')}`;
   const servers = await Promise.all(
-    seeds.map((local, i) => PeerMysqld.start(i + 1, groupSettings(name, local, seeds), env)),
+    seeds.map((local, i) => PeerMysqld.start(i + 1, [...groupSettings(name, local, seeds), admitted], env, hosts[i])),
   );
   await formGroup(servers);
   const [primary, ...secondaries] = servers as [PeerMysqld, ...PeerMysqld[]];
   await primary.query(...ACCOUNT_STATEMENTS);
   const rig: RunningRig = {
-    endpoint: { host: '127.0.0.1', port: primary.port, ...ACCOUNT },
+    endpoint: { host: primary.host, port: primary.port, ...ACCOUNT },
     processes: async () => servers.map(({ pid }, i) => ({ role: i === 0 ? 'mysqld master' : 'mysqld replicas', pid })),
     catchUp: () => caughtUp(primary, secondaries),
     down: async () => {

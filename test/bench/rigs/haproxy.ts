@@ -1,24 +1,24 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { HostPort } from '../../support/cluster.ts';
 import { freePort } from '../../support/mysqld.ts';
+import { LOOPBACK } from '../hosts/host.ts';
 import { type Forwarder, startForwarder } from './forwarder.ts';
 import type { Rig, RunningRig } from './rig.ts';
 import { semiSync } from './semi-sync.ts';
-import { single, singleUnsynced } from './single.ts';
+import { single } from './single.ts';
 
 export const haproxy: Rig = behindHaproxy('haproxy', single);
 export const semiSyncHaproxy: Rig = behindHaproxy('semi-sync-haproxy', semiSync);
-/** This shows what we would reach if the log and both replicas cost nothing. */
-export const ceiling: Rig = behindHaproxy('ceiling', singleUnsynced);
 
-/** HAProxy runs in TCP mode, with its default of one thread per core. */
+/** HAProxy runs beside the clients. It is in TCP mode, with its default of one thread per core. */
 function behindHaproxy(name: string, rig: Rig): Rig {
   const up: Rig['up'] = async (options): Promise<RunningRig> => {
     const server = await rig.up(options);
-    const proxy = await startHaproxy(server.endpoint.port, options.env);
+    const proxy = await startHaproxy(server.endpoint, options.env);
     return {
-      endpoint: { ...server.endpoint, port: proxy.port },
+      endpoint: { ...server.endpoint, host: LOOPBACK, port: proxy.port },
       processes: async () => [...(await server.processes()), { role: 'haproxy', pid: proxy.pid }],
       catchUp: server.catchUp,
       down: async () => {
@@ -31,7 +31,7 @@ function behindHaproxy(name: string, rig: Rig): Rig {
 }
 
 /** Starts HAProxy in front of the MySQL server at `target`. */
-export async function startHaproxy(target: number, env: NodeJS.ProcessEnv = {}): Promise<Forwarder> {
+export async function startHaproxy(target: HostPort, env: NodeJS.ProcessEnv = {}): Promise<Forwarder> {
   const port = await freePort();
   const dir = mkdtempSync(join(tmpdir(), 'phx-bench-haproxy-'));
   const file = join(dir, 'haproxy.cfg');
@@ -47,7 +47,7 @@ export async function startHaproxy(target: number, env: NodeJS.ProcessEnv = {}):
       '  timeout server 1h',
       `listen mysql`,
       `  bind 127.0.0.1:${port}`,
-      `  server one 127.0.0.1:${target}`,
+      `  server one ${target.host}:${target.port}`,
       '',
     ].join('\n'),
   );

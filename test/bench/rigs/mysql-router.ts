@@ -6,7 +6,9 @@ import { runCommand } from '../../../base/system/run-command.ts';
 import { unpackFromApt } from '../../../node/install/apt-unpack.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { debianArch } from '../../../node/install/mysqld-probe.ts';
+import type { HostPort } from '../../support/cluster.ts';
 import { freePort } from '../../support/mysqld.ts';
+import { LOOPBACK } from '../hosts/host.ts';
 import { type Forwarder, startForwarder } from './forwarder.ts';
 import { groupReplication } from './group-replication.ts';
 import type { Rig, RunningRig } from './rig.ts';
@@ -23,9 +25,9 @@ export const mysqlRouter: Rig = {
   mayLose: groupReplication.mayLose,
   up: async (options): Promise<RunningRig> => {
     const group = await groupReplication.up(options);
-    const router = await startRouter(group.endpoint.port, options.env);
+    const router = await startRouter(group.endpoint, options.env);
     return {
-      endpoint: { ...group.endpoint, port: router.port },
+      endpoint: { ...group.endpoint, host: LOOPBACK, port: router.port },
       processes: async () => [...(await group.processes()), { role: 'mysqlrouter', pid: router.pid }],
       catchUp: group.catchUp,
       down: async () => {
@@ -37,7 +39,7 @@ export const mysqlRouter: Rig = {
 };
 
 /** With a static route to the MySQL server at `target`. */
-export async function startRouter(target: number, env: NodeJS.ProcessEnv = {}): Promise<Forwarder> {
+export async function startRouter(target: HostPort, env: NodeJS.ProcessEnv = {}): Promise<Forwarder> {
   const router = await findRouter((line) => console.log(`[provision] ${line}`));
   const dir = mkdtempSync(join(tmpdir(), 'phx-bench-router-'));
   const port = await freePort();
@@ -56,7 +58,7 @@ export async function startRouter(target: number, env: NodeJS.ProcessEnv = {}): 
       '[routing:primary]',
       'bind_address=127.0.0.1',
       `bind_port=${port}`,
-      `destinations=127.0.0.1:${target}`,
+      `destinations=${target.host}:${target.port}`,
       'routing_strategy=first-available',
       'protocol=classic',
       'client_ssl_mode=PASSTHROUGH',

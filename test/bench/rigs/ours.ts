@@ -1,22 +1,43 @@
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import type { Connection, RowDataPacket } from 'mysql2/promise';
 import { parse, stringify, type TomlTable } from 'smol-toml';
+import { passwordFileOf } from '../../../cli/local/cluster-dir.ts';
 import { MachineTarget } from '../../chaos/machine-target.ts';
-import { kill, type Status, type TestCluster } from '../../support/cluster.ts';
+import { BIN, kill, type Status, type TestCluster } from '../../support/cluster.ts';
 import { eventually } from '../../support/wait.ts';
 import { startCluster } from '../start-cluster.ts';
-import { ACCOUNT, ACCOUNT_STATEMENTS, CATCH_UP_MS_MAX, type Rig, type RigProcess, type RunningRig } from './rig.ts';
+import { startOnHosts } from './cluster-on-hosts.ts';
+import {
+  ACCOUNT,
+  ACCOUNT_STATEMENTS,
+  CATCH_UP_MS_MAX,
+  type Rig,
+  type RigProcess,
+  type RunningRig,
+  type UpOptions,
+} from './rig.ts';
 
 const CATCH_UP_POLL_MS = 10;
 
-/** PhxSQL as `npx phxsql cluster start` makes it. Clients use the read-write port of the master's node. */
+/** PhxSQL as this checkout has it. Clients use the read-write port of the master's node. */
 export const ours: Rig = {
   name: 'phxsql',
   title: 'PhxSQL',
   mayLose: 'nothing while a majority of the disks lives',
-  up: ({ env, settings }) => startOurs({ startEnv: env, ...(settings === '' ? {} : { config: settings }) }),
+  up: (options) => startBuild(BIN, options),
 };
+
+/** Starts the build whose bin/phxsql.js is `program`. */
+export async function startBuild(program: string, options: UpOptions): Promise<RunningRig> {
+  const { hosts, env, settings } = options;
+  if (hosts[0].namespace === null) {
+    return startOurs({ program, startEnv: env, ...(settings === '' ? {} : { config: settings }) });
+  }
+  const { cluster, down } = await startOnHosts(program, options);
+  return { ...(await rigOf(cluster)), down };
+}
 
 /** Returns the TOML text `settings` with the values of `more` added to its tables. */
 export function withSettings(settings: string, more: Readonly<Record<string, TomlTable>>): string {
@@ -27,15 +48,21 @@ export function withSettings(settings: string, more: Readonly<Record<string, Tom
   return stringify(config);
 }
 
+/** Starts a cluster on loopback, as `npx phxsql cluster start` makes it. */
 export async function startOurs(
   options?: Parameters<typeof TestCluster.start>[0],
 ): Promise<RunningRig & Readonly<{ cluster: TestCluster }>> {
   const cluster = await startCluster(options);
+  return { ...(await rigOf(cluster)), cluster };
+}
+
+async function rigOf(cluster: TestCluster): Promise<RunningRig> {
   const { rw, split } = await cluster.master();
-  for (const statement of ACCOUNT_STATEMENTS) await cluster.sql(rw, statement);
+  const password = readFileSync(passwordFileOf(cluster.dir), 'utf8').trim();
+  const root = await cluster.connect(rw, undefined, { user: 'root', password });
+  await root.query(ACCOUNT_STATEMENTS.join('; ')).finally(() => root.destroy());
   await cluster.healthy();
   return {
-    cluster,
     endpoint: { ...rw, ...ACCOUNT },
     ...(split === null ? {} : { split: { ...split, ...ACCOUNT } }),
     processes: async () => processesOf(await cluster.status()),

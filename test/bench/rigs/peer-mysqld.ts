@@ -1,6 +1,5 @@
-import { type ChildProcess, spawn } from 'node:child_process';
+import type { ChildProcess } from 'node:child_process';
 import { closeSync, cpSync, existsSync, mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type Connection, createConnection } from 'mysql2/promise';
 import { DEFAULTS, knownBy } from '../../../agent/mysqld/mysql-settings.ts';
@@ -11,6 +10,7 @@ import { dyingWithUs, runCommand } from '../../../base/system/run-command.ts';
 import { defaultCacheDir } from '../../../node/install/cache-dir.ts';
 import { freePort, testMysqlInstall } from '../../support/mysqld.ts';
 import { eventually } from '../../support/wait.ts';
+import { Host } from '../hosts/host.ts';
 import { CATCH_UP_MS_MAX } from './rig.ts';
 
 const START_MS_MAX = 120_000;
@@ -68,12 +68,12 @@ export function peerOptionFile(place: PeerPlace, version: MysqlVersion, settings
 /** A mysqld of a set-up that we compare with. PhxSQL does not run it. root has no password on its socket. */
 export class PeerMysqld {
   readonly dir: string;
-  readonly host: string = '127.0.0.1';
+  readonly host: string;
   readonly port: number;
   readonly serverId: number;
   readonly #settings: readonly string[];
   readonly #env: NodeJS.ProcessEnv;
-  readonly #detached: boolean;
+  readonly #runsOn: Host;
   #child: ChildProcess | null = null;
   #root: Promise<Connection> | null = null;
 
@@ -83,9 +83,10 @@ export class PeerMysqld {
     serverId: number,
     settings: readonly string[],
     env: NodeJS.ProcessEnv,
-    detached: boolean,
+    runsOn: Host,
   ) {
-    this.#detached = detached;
+    this.#runsOn = runsOn;
+    this.host = runsOn.address;
     this.#env = env;
     this.dir = dir;
     this.port = port;
@@ -98,10 +99,10 @@ export class PeerMysqld {
     serverId: number,
     settings: readonly string[] = [],
     env: NodeJS.ProcessEnv = {},
-    { detached = false }: Readonly<{ detached?: boolean }> = {},
+    runsOn: Host = new Host(),
   ): Promise<PeerMysqld> {
-    const dir = mkdtempSync(join(tmpdir(), 'phx-bench-'));
-    const server = new PeerMysqld(dir, await freePort(), serverId, settings, env, detached);
+    const dir = mkdtempSync(join(runsOn.dir, 'phx-bench-'));
+    const server = new PeerMysqld(dir, await freePort(), serverId, settings, env, runsOn);
     cpSync(await template(), server.#datadir, { recursive: true });
     rmSync(join(server.#datadir, 'auto.cnf'), { force: true }); // Each server needs its own server_uuid.
     await server.start();
@@ -129,13 +130,11 @@ export class PeerMysqld {
     const place = { dir: this.dir, host: this.host, port: this.port, serverId: this.serverId, user };
     writeFileSync(file, peerOptionFile(place, version, this.#settings));
     const { file: program, args } = mysqldCommand(install, file);
-    const [launcher, ...rest] = dyingWithUs([program, ...args]);
     const output = openSync(join(this.dir, 'output.log'), 'a');
-    const child = spawn(launcher as string, rest, {
+    const child = this.#runsOn.spawn([program, ...args], {
       stdio: ['ignore', output, output],
       env: mysqldEnv({ ...process.env, ...this.#env }),
       cwd: this.dir,
-      detached: this.#detached,
     });
     closeSync(output);
     child.once('exit', () => {

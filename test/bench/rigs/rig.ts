@@ -1,4 +1,5 @@
 import type { ChaosTarget, PortKind } from '../../../chaos/run/target.ts';
+import type { Trio } from '../hosts/host.ts';
 
 /** sysbench's tables: how many there are, and the rows of each. */
 export type Tables = Readonly<{ count: number; rows: number }>;
@@ -23,6 +24,8 @@ export type Rig = Readonly<{
 }>;
 
 export type UpOptions = Readonly<{
+  /** Each server runs on one of them. */
+  hosts: Trio;
   /** Variables for every process that has files to sync. */
   env: NodeJS.ProcessEnv;
   /** TOML tables for the nodes of PhxSQL. The peers ignore them. */
@@ -33,9 +36,6 @@ export type RunningRig = Readonly<{
   endpoint: Endpoint;
   /** The statement-aware port. */
   split?: Endpoint;
-  /** Its tables and how they are loaded, if they are not the usual ones. */
-  tables?: Tables;
-  prepare?: () => Promise<void>;
   processes: () => Promise<readonly RigProcess[]>;
   /** Waits until every replica has executed what the master has, and returns the milliseconds that took. */
   catchUp: () => Promise<number>;

@@ -1,6 +1,6 @@
 import { eventually } from '../../support/wait.ts';
 import { PeerMysqld } from './peer-mysqld.ts';
-import { ACCOUNT, ACCOUNT_STATEMENTS, type Rig, type RunningRig } from './rig.ts';
+import { ACCOUNT, ACCOUNT_STATEMENTS, type Rig, type RunningRig, type UpOptions } from './rig.ts';
 
 const SOURCE = [
   'plugin_load_add=semisync_source.so',
@@ -23,7 +23,7 @@ export const semiSync: Rig = {
   title: 'semi-sync trio',
   mayLose:
     'acknowledged commits, if the source does not come back: a replica acks what it has written to its relay log, not what is on disk',
-  up: ({ env }) => trio(env),
+  up: (options) => trio(options),
 };
 
 /** The same with the relaxed replica settings that users commonly choose, and as many appliers as ours have. */
@@ -32,40 +32,26 @@ export const semiSyncTuned: Rig = {
   title: 'semi-sync trio, tuned',
   mayLose:
     'the same; and a replica that lost its power is to be rebuilt by hand: its binlog and its tables are not on disk in step',
-  up: ({ env }) =>
-    trio(env, {
+  up: (options) =>
+    trio(options, {
       relaxed: ['sync_binlog=0', 'innodb_flush_log_at_trx_commit=2'],
       channel: ', REQUIRE_ROW_FORMAT=1, GTID_ONLY=1',
     }),
 };
 
-/**
- * Plain semi-sync, with each mysqld started through setsid() as ours are. Linux's autogroup scheduling then shares the
- * processors by server instead of by thread, so the master's many threads cannot crowd out the replicas.
- */
-export const semiSyncDetached: Rig = {
-  name: 'semi-sync-detached',
-  title: 'semi-sync trio, detached',
-  mayLose: semiSync.mayLose,
-  up: ({ env }) => trio(env, { detached: true }),
-};
-
 /** `relaxed` holds further settings for the replicas, and `channel` further options for their channels. */
-type Variant = Readonly<{ relaxed?: readonly string[]; channel?: string; detached?: boolean }>;
+type Variant = Readonly<{ relaxed?: readonly string[]; channel?: string }>;
 
-async function trio(
-  env: NodeJS.ProcessEnv,
-  { relaxed = [], channel = '', detached = false }: Variant = {},
-): Promise<RunningRig> {
+async function trio({ env, hosts }: UpOptions, { relaxed = [], channel = '' }: Variant = {}): Promise<RunningRig> {
   const [source, ...replicas] = await Promise.all([
-    PeerMysqld.start(1, SOURCE, env, { detached }),
-    PeerMysqld.start(2, [...REPLICA, ...relaxed], env, { detached }),
-    PeerMysqld.start(3, [...REPLICA, ...relaxed], env, { detached }),
+    PeerMysqld.start(1, SOURCE, env, hosts[0]),
+    PeerMysqld.start(2, [...REPLICA, ...relaxed], env, hosts[1]),
+    PeerMysqld.start(3, [...REPLICA, ...relaxed], env, hosts[2]),
   ]);
   await source.query("CREATE USER repl@'%' IDENTIFIED BY 'repl'", "GRANT REPLICATION SLAVE ON *.* TO repl@'%'");
   for (const replica of replicas) {
     await replica.query(
-      `CHANGE REPLICATION SOURCE TO SOURCE_HOST='127.0.0.1', SOURCE_PORT=${source.port}, SOURCE_USER='repl',
+      `CHANGE REPLICATION SOURCE TO SOURCE_HOST='${source.host}', SOURCE_PORT=${source.port}, SOURCE_USER='repl',
         SOURCE_PASSWORD='repl', SOURCE_AUTO_POSITION=1, GET_SOURCE_PUBLIC_KEY=1${channel}`,
       'START REPLICA',
     );
@@ -77,7 +63,7 @@ async function trio(
   });
   await source.query(...ACCOUNT_STATEMENTS);
   return {
-    endpoint: { host: '127.0.0.1', port: source.port, ...ACCOUNT },
+    endpoint: { host: source.host, port: source.port, ...ACCOUNT },
     processes: async () => [
       { role: 'mysqld master', pid: source.pid },
       ...replicas.map(({ pid }) => ({ role: 'mysqld replicas', pid })),

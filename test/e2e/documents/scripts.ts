@@ -398,8 +398,10 @@ export const DEVELOPERS: readonly Step[] = [
   { command: 'npm run chaos -- --check DIR/history.jsonl', codes: [0, 1] },
   until('npm run chaos -- --faults kill,switchover', /\d+ s: \d+ ok/),
   until('npm run bench', /\d/),
-  until('npm run bench -- --only insert,write-only,ceiling,latency', /\d/),
-  until('npm run bench -- --only consistency --seconds 4', /\d/),
+  until(
+    'npm run bench -- --only phxsql,phxsql-session,phxsql-global --split --workloads oltp_point_select,oltp_read_write --threads 1,16',
+    /\d/,
+  ),
   // The run above was stopped before its first pass, so there is nothing to report.
   { command: 'npm run bench -- --report', codes: [2] },
   until('npm run bench -- --soak', /inserts\/s/),

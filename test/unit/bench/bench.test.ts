@@ -4,17 +4,27 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { barChart } from '../../bench/chart.ts';
+import { latencyChart } from '../../bench/chart.ts';
 import { between, histogramIn, quantile } from '../../bench/histogram-text.ts';
 import type { Machine } from '../../bench/machine.ts';
-import { type Cell, cellsOf, median, type Pass, type Plan, passesLeft, summarise } from '../../bench/matrix.ts';
+import {
+  type Cell,
+  median,
+  type Pass,
+  type Plan,
+  passesLeft,
+  type Results,
+  type Run,
+  roundsOf,
+} from '../../bench/matrix.ts';
+import { parseOptions } from '../../bench/options.ts';
+import { expectedSeconds, planOf, ROWS } from '../../bench/plans.ts';
 import { cpuBetween, cpuSeconds } from '../../bench/proc-usage.ts';
-import { report, writeIntoPage } from '../../bench/report.ts';
+import { writeChart, writeIntoPage } from '../../bench/publish.ts';
+import { report } from '../../bench/report.ts';
 import { SlowFsync } from '../../bench/slow-fsync.ts';
 import { watchStolenTime } from '../../bench/stolen-time.ts';
 import { parseSysbench } from '../../bench/sysbench.ts';
-import { targetPlan } from '../../bench/target-plan.ts';
-import { judge, TARGET_NAMES, TARGETS } from '../../bench/targets.ts';
 
 /** As sysbench 1.0.20 prints it. */
 const OUTPUT = `
@@ -61,16 +71,10 @@ describe('sysbench', () => {
   });
 });
 
-const PLAN: Plan = {
-  rigs: ['a', 'b'],
-  workloads: ['oltp_insert', 'oltp_write_only'],
-  threads: [1, 16],
-  rounds: 2,
-  seconds: 1,
-  failover: true,
-};
+const planFor = (line: string, network: Plan['network'] = 'netem'): Plan =>
+  planOf({ ...parseOptions(line.split(' ').filter((word) => word !== '')).choice, network });
 
-const INSERTS = { workload: 'oltp_insert', threads: 16 } as const;
+const [STEADY, ALONE, CROWD] = [ROWS[0]!, ROWS[2]!, ROWS[3]!];
 
 function scratch(): string {
   const dir = mkdtempSync(join(tmpdir(), 'phx-bench-test-'));
@@ -78,15 +82,15 @@ function scratch(): string {
   return dir;
 }
 
-function cell(tps: number): Cell {
+function cell(run: Run, tps: number, avg = 1): Cell {
+  const result = parseSysbench(OUTPUT);
   return {
-    workload: 'oltp_insert',
-    threads: 16,
-    result: { ...parseSysbench(OUTPUT), tps },
-    cpu: { mysqld: 0.2 },
-    rss: { mysqld: 100 },
-    pss: { mysqld: 90 },
+    ...run,
+    result: { ...result, tps, latencyMs: { ...result.latencyMs, avg } },
+    cpu: { 'mysqld master': 0.2 },
+    pss: { 'mysqld master': 90 },
     catchUpMs: 5,
+    stolen: 0,
   };
 }
 
@@ -100,25 +104,74 @@ const pass = (rig: string, round: number, cells: readonly Cell[]): Pass => ({
   cells,
 });
 
-describe('the matrix', () => {
-  test('rounds are interleaved, and what is done is not done again', () => {
-    expect(passesLeft(PLAN, []).map(({ rig, round }) => `${rig}${round}`)).toEqual(['a1', 'b1', 'a2', 'b2']);
-    expect(passesLeft(PLAN, [pass('b', 1, [])]).map(({ rig, round }) => `${rig}${round}`)).toEqual(['a1', 'a2', 'b2']);
-    expect(cellsOf(PLAN)).toHaveLength(4);
+const resultsOf = (passes: readonly Pass[], plan: Plan = planFor('')): Results => ({
+  plan,
+  machine: {} as Machine,
+  roundTrips: [[4, 4.1]],
+  passes,
+});
+
+describe('the plan', () => {
+  const runsOf = (plan: Plan): readonly string[] =>
+    plan.runs.map(({ rttMs, workload, threads, rate }) => `${rttMs} ${workload} ${threads} ${rate ?? 'loop'}`);
+
+  test('by default it has nine rows on four set-ups, and is expected to take at most 20 minutes', () => {
+    const plan = planFor('');
+    const builds = ['release', 'phxsql'];
+    expect(plan).toMatchObject({ rigs: [...builds, 'semi-sync', 'group-replication'], backlog: builds, gaps: builds });
+    expect(plan.runs).toHaveLength(9);
+    expect(passesLeft(plan, []).reduce((sum, { rig }) => sum + expectedSeconds(plan, rig), 0)).toBeLessThan(1200);
   });
 
-  test('a summary is the median of the rounds, with their spread and the CPU time of a transaction', () => {
-    const passes = [10, 30, 20].map((tps, i) => pass('a', i + 1, [cell(tps)]));
-    const summary = summarise({ plan: PLAN, machine: {} as Machine, passes }, 'a', INSERTS);
-    expect(summary).toMatchObject({ tps: 20, tpsMin: 10, tpsMax: 30, cpuMs: { mysqld: 2 }, runs: 3 });
-    expect(summarise({ plan: PLAN, machine: {} as Machine, passes }, 'b', INSERTS)).toBeNull();
+  test('rounds are interleaved, and what is done is not done again', () => {
+    const left = (done: readonly Pass[]): string =>
+      passesLeft(planFor('--only phxsql,single --rounds 2'), done)
+        .map(({ rig, round }) => `${rig} ${round}`)
+        .join(', ');
+    expect(left([])).toBe('phxsql 1, single 1, phxsql 2, single 2');
+    expect(left([pass('single', 1, [])])).toBe('phxsql 1, phxsql 2, single 2');
+  });
+
+  test.each([
+    ['--rows 1', ['4 oltp_insert 64 600']],
+    ['--rtt 20', ['20 oltp_write_only 16 loop', '20 oltp_insert 64 300']],
+    ['--rows 1,6 --rtt 0.3,9', ['0.3 oltp_insert 64 600', '9 oltp_insert 64 600']],
+    ['--workloads oltp_read_only --threads 1,2', ['4 oltp_read_only 1 loop', '4 oltp_read_only 2 loop']],
+    ['--curve --rates 10,20 --rtt 1', ['1 oltp_insert 200 10', '1 oltp_insert 200 20']],
+  ])('%s measures only what it names', (line, runs) => {
+    expect(runsOf(planFor(line))).toEqual(runs);
+    expect(planFor(line)).toMatchObject({ backlog: [], gaps: [] });
+  });
+
+  test('faults that are named are done to every set-up', () => {
+    const rigs = ['phxsql', 'semi-sync'];
+    expect(planFor('--rows backlog --only phxsql,semi-sync')).toMatchObject({ runs: [], backlog: rigs, gaps: [] });
+    expect(planFor('--no-failover').gaps).toEqual([]);
+  });
+
+  test('on loopback, rows that differ only in their round trip are run once', () => {
+    expect(runsOf(planFor('--rows 1,6', 'loopback'))).toEqual(['0 oltp_insert 64 600']);
+  });
+
+  test('another checkout is an additional build of ours', () => {
+    const root = join(import.meta.dirname, '../../..');
+    const plan = planOf({ ...parseOptions(['--only', 'phxsql', '--checkout', root]).choice, network: 'netem' });
+    expect(plan).toMatchObject({ rigs: [root, 'phxsql'], gaps: [root, 'phxsql'] });
+  });
+});
+
+describe('the figures of the rounds', () => {
+  test('runs that differ in their round trip or their rate are kept apart', () => {
+    const others = [cell({ ...STEADY, rttMs: 20 }, 1), cell({ ...STEADY, rate: 1 }, 1)];
+    const results = resultsOf([10, 30].map((tps, i) => pass('phxsql', i + 1, [...others, cell(STEADY, tps)])));
+    expect(roundsOf(results, 'phxsql', STEADY)?.tps).toEqual([10, 30]);
+    expect(roundsOf(results, 'phxsql', STEADY)?.cpuMicros(/mysqld/)).toEqual([2000, 2000]);
+    expect(roundsOf(results, 'semi-sync', STEADY)).toBeNull();
   });
 
   test('what is sustained counts the time in which the replicas catch up', () => {
-    const late = { ...cell(100), catchUpMs: 9_000 };
-    const passes = [pass('a', 1, [{ ...late, result: { ...late.result, transactions: 100, seconds: 1 } }])];
-    const summary = summarise({ plan: PLAN, machine: {} as Machine, passes }, 'a', INSERTS);
-    expect(summary).toMatchObject({ tps: 100, sustained: 10 });
+    const results = resultsOf([pass('phxsql', 1, [{ ...cell(CROWD, 50), catchUpMs: 8000 }])]);
+    expect(roundsOf(results, 'phxsql', CROWD)?.sustained).toEqual([10]);
   });
 
   test('the median of an even number is one of them', () => {
@@ -128,54 +181,50 @@ describe('the matrix', () => {
 });
 
 describe('the report', () => {
-  const of = (...passes: readonly Pass[]): string => report({ plan: PLAN, machine: { cores: 2 } as Machine, passes });
-  const beside = (ours: Cell, theirs: Cell): string => of(pass('phxsql', 1, [ours]), pass('semi-sync', 1, [theirs]));
-
-  test('throughput meets a bound from there upwards, and what was not run is not judged', () => {
-    expect(beside(cell(149), cell(100))).toContain('| 149/s | 100/s | 1.49× | ≥ 1.5× **missed** | ≥ 2.2× **missed** |');
-    expect(beside(cell(150), cell(100))).toContain('| 1.50× | ≥ 1.5× met | ≥ 2.2× **missed** |');
-    expect(beside(cell(220), cell(100))).toContain('| 2.20× | ≥ 1.5× met | ≥ 2.2× met |');
-    expect(beside(cell(220), cell(100))).not.toContain('to Group Replication');
-  });
-
-  test('latency meets a bound from there downwards, and runs with slow syncs are judged apart', () => {
-    const alone = (avg: number): Cell => {
-      const { result, ...rest } = cell(1);
-      return { ...rest, threads: 1, result: { ...result, latencyMs: { ...result.latencyMs, avg } } };
-    };
-    const slow = (avg: number): Cell => ({ ...alone(avg), slowFsync: true });
-    expect(beside(alone(13), alone(10))).toContain('1.30× | ≤ 1.25× **missed** |');
-    const both = of(pass('phxsql', 1, [alone(5), slow(7)]), pass('semi-sync', 1, [alone(4), slow(10)]));
-    expect(both).toContain("semi-sync's | 5.00 ms | 4.00 ms | 1.25× | ≤ 1.25× met | ≤ 1× **missed** |");
-    expect(both).toContain('every fsync | 7.00 ms | 10.00 ms | 0.70× | ≤ 0.8× met | ≤ 0.6× **missed** |');
-  });
-
-  test('a backlog is judged by the median of its rates', () => {
-    const worked = (rig: string, ms: number): Pass => ({
-      ...pass(rig, 1, []),
-      backlogs: { inserts: { transactions: 1000, ms } },
-    });
-    const passes = [worked('phxsql', 100), worked('phxsql', 900), worked('phxsql', 200), worked('semi-sync', 1000)];
-    expect(of(...passes)).toContain('16 workers | 5,000/s | 1,000/s | 5.00× | ≥ 4× met | ≥ 8× **missed** |');
-  });
-
-  test('memory is that of our processes of one node, and may not exceed that of the release', () => {
-    const pss = { 'mysqld master': 900, 'agent master': 400, 'proxy master': 350, 'agent replicas': 80 };
-    const ours = pass('phxsql', 1, [cell(1), { ...cell(1), pss }]);
-    const released = (mib: number): Pass => pass('release', 1, [{ ...cell(1), pss: { 'agent master': mib } }]);
-    expect(of(ours)).toContain('| 750 | 419 **missed** |');
-    expect(of(ours, released(749))).toContain('| 750 | 419 **missed** | 749 **missed** |');
-    expect(of(ours, released(750))).toContain('| 750 | 419 **missed** | 750 met |');
-  });
-
-  test('our median write gap may not exceed the longest of the release', () => {
-    const gaps = (rig: string, all: readonly number[]): Pass[] =>
-      all.map((ms, i) => ({ ...pass(rig, i + 1, []), gapsMs: { switchover: ms } }));
-    const released = gaps('release', [80, 90, 70]);
-    expect(of(...gaps('phxsql', [90, 70, 300]), ...released)).toContain('| 90 (70–300) | 278 met | 80 (70–90) met |');
-    expect(of(...gaps('phxsql', [91, 70, 300]), ...released)).toContain(
-      '| 91 (70–300) | 278 met | 80 (70–90) **missed** |',
+  const of = (...passes: readonly Pass[]): string => report(resultsOf(passes));
+  const beside = (run: Run): string =>
+    of(
+      ...[12, 15, 90].map((ms, i) => pass('phxsql', i + 1, [cell(run, ms * 100, ms)])),
+      pass('semi-sync', 1, [cell(run, 500, 10)]),
     );
+
+  test('a fixed rate and a lone client are compared by latency, and many clients by throughput', () => {
+    expect(beside(STEADY)).toContain('| 4 ms | insert, 600 a second, 64 clients |  | 15.0 ms (1.50×) | 10.0 ms |  |');
+    expect(beside(ALONE)).toContain('| 4 ms | insert, one client |  | 15.0 ms (1.50×) | 10.0 ms |  |');
+    expect(beside(CROWD)).toContain('| 4 ms | insert, 200 clients |  | 1,500/s (3.00×) | 500/s |  |');
+  });
+
+  test('every run has its mean and p99 latency, its throughput and the lag of its replicas', () => {
+    expect(beside(CROWD)).toContain('| PhxSQL | 15.0 (12.0–90.0) | 9.22 | 1,500 (1,200–9,000) | 50 | 5 (5–5) |');
+  });
+
+  test('it says what lay between the nodes', () => {
+    expect(beside(CROWD)).toContain('linked by netem. At rest, a round trip took 4.1 ms for 4.');
+    const text = report(resultsOf([pass('phxsql', 1, [])], planFor('', 'loopback')));
+    expect(text).toContain('Everything ran on loopback');
+    expect(text).not.toContain('| 4 ms |');
+  });
+
+  test('write gaps, the backlog and memory stand beside those of the release', () => {
+    const pss = { 'mysqld master': 900, 'agent master': 400, 'proxy master': 350, 'agent replicas': 80 };
+    const text = of(...[90, 70, 300].map((ms, i) => ({ ...pass('phxsql', i + 1, []), gapsMs: { switchover: ms } })), {
+      ...pass('release', 1, [{ ...cell(CROWD, 1), pss }]),
+      gapsMs: { switchover: 80 },
+      backlogTps: 5000,
+    });
+    expect(text).toContain('a planned switchover | 80 | 90 (70–300) |\n');
+    expect(text).toContain('works off a backlog | 5,000 |  |\n');
+    expect(text).toContain('without mysqld | 750 |  |\n');
+  });
+
+  test('it names the set-ups whose runs lost time to the hypervisor, and those runs still count', () => {
+    const withStolen = (...shares: readonly number[]): string =>
+      of(...shares.map((stolen, i) => pass('phxsql', i + 1, [{ ...cell(CROWD, stolen > 0.05 ? 50 : 200), stolen }])));
+    const disturbed = withStolen(0.27, 0, 0.06);
+    expect(disturbed).toContain('up to 27 %');
+    expect(disturbed).toContain('more than 5 % in some runs:** 2 of 3 for PhxSQL.\n');
+    expect(disturbed).toContain('| 50/s |');
+    expect(withStolen(0.01, 0.05)).toContain("up to 5 % of the processors' time during a run.\n");
   });
 
   test('writing into the page replaces the earlier tables and nothing else', () => {
@@ -183,69 +232,34 @@ describe('the report', () => {
     const file = join(docs, 'PERFORMANCE.md');
     const page = readFileSync(new URL('../../../docs/PERFORMANCE.md', import.meta.url), 'utf8');
     writeFileSync(file, page);
-    for (const tps of [123_456, 654_321]) {
-      const passes = [pass('phxsql', 1, [cell(tps)]), pass('semi-sync', 1, [cell(100)])];
-      writeIntoPage({ plan: PLAN, machine: {} as Machine, passes }, docs, docs);
-    }
+    for (const tps of [123_456, 654_321]) writeIntoPage(resultsOf([pass('phxsql', 1, [cell(CROWD, tps)])]), docs);
     const written = readFileSync(file, 'utf8');
     expect(written).toContain('654,321/s');
     expect(written).not.toContain('123,456/s');
     const around = (text: string): string => text.replace(/from here -->.*<!-- to here/s, '');
     expect(around(written)).toBe(around(page));
   });
-
-  test('it names the set-ups whose runs lost time to the hypervisor, and those runs still count', () => {
-    const withStolen = (ours: readonly number[], theirs: readonly number[]): string => {
-      const passes = [
-        ...ours.map((stolen, i) => pass('phxsql', i + 1, [{ ...cell(stolen > 0.05 ? 50 : 200), stolen }])),
-        ...theirs.map((stolen, i) => pass('semi-sync', i + 1, [{ ...cell(100), stolen }])),
-      ];
-      return report({ plan: { ...PLAN, rigs: ['phxsql', 'semi-sync'] }, machine: {} as Machine, passes });
-    };
-    const disturbed = withStolen([0.27, 0, 0.06], [0, 0.05, 0.01]);
-    expect(disturbed).toContain('up to 27 %');
-    expect(disturbed).toContain('more than 5 % in some runs:** 2 of 3 for PhxSQL.\n');
-    expect(disturbed).toContain('| 50/s | 100/s | 0.50× |');
-    expect(withStolen([0.01], [0.05])).toContain("up to 5 % of the processors' time during a run.\n");
-    expect(beside(cell(150), cell(100))).not.toContain('hypervisor');
-  });
-
-  test('write gaps are medians of the rounds', () => {
-    const passes = [90, 70, 300].map((ms, i) => ({ ...pass('phxsql', i + 1, []), gapsMs: { switchover: ms } }));
-    expect(of(...passes, pass('semi-sync', 1, []))).toContain('| a planned switchover | 90 (70–300) |\n');
-  });
 });
 
-describe('the plan of targets', () => {
-  const plan = targetPlan({ names: TARGET_NAMES, rounds: 2, seconds: 1 });
-
-  test('it measures both sides of every target, and each figure once', () => {
-    const passes = Object.entries(plan.work!).map(([rig, { runs, backlogs }]) => ({
-      ...pass(
-        rig,
-        1,
-        runs.map((run) => ({ ...cell(1), ...run })),
-      ),
-      backlogs: Object.fromEntries(backlogs.map((kind) => [kind, { transactions: 1, ms: 1 }])),
-    }));
-    expect(TARGETS.filter((target) => judge({ plan, machine: {} as Machine, passes }, target) === null)).toEqual([]);
-    expect(plan.work!['phxsql']!.runs).toHaveLength(14);
-  });
-
-  test('the set-ups that stay up have their rounds after all others', () => {
-    const order = passesLeft(plan, []).map(({ rig, round }) => `${rig} ${round}`);
-    expect(order.slice(-4)).toEqual([
-      'small-pool 1',
-      'small-pool-unbatched 1',
-      'small-pool 2',
-      'small-pool-unbatched 2',
+describe('the chart', () => {
+  test('it has a dot for each rate that a set-up was measured at', () => {
+    const plan = planFor('--curve --rates 100,200');
+    const cells = plan.runs.map((run) => cell(run, 1, run.rate! / 50));
+    const dir = scratch();
+    writeChart(resultsOf([pass('phxsql', 1, cells), pass('semi-sync', 1, cells.slice(1))], plan), dir);
+    expect(readFileSync(join(dir, 'latency.svg'), 'utf8').match(/(?<=<title>)[^<]+/g)).toEqual([
+      'PhxSQL, 100 a second: 2 ms',
+      'PhxSQL, 200 a second: 4 ms',
+      'semi-sync trio, 200 a second: 4 ms',
     ]);
   });
 
-  test('one target needs only its own two set-ups', () => {
-    const work = { runs: [INSERTS], backlogs: [], gaps: false };
-    const one = targetPlan({ names: ['insert-tuned'], threads: [16], rounds: 1, seconds: 1 });
-    expect(one.work).toEqual({ phxsql: work, 'semi-sync-tuned': work });
+  test('an overloaded point lies outside it, and its words are escaped', () => {
+    const points = [2, 4000].map((ms, i) => ({ rate: 100 + i, meanMs: ms, p99Ms: ms }));
+    const svg = latencyChart('a < b', [{ name: 'x & y', points }]);
+    expect(svg).toContain('a &lt; b');
+    expect(svg.match(/(?<=<title>)[^<]+/g)).toEqual(['x &amp; y, 100 a second: 2 ms']);
+    expect(svg).not.toMatch(/NaN|Infinity/);
   });
 });
 
@@ -308,17 +322,6 @@ test('stolen time is a share of all processor time since the previous look', () 
   ];
   const stolenShare = watchStolenTime(() => stats.shift()!);
   expect([stolenShare(), stolenShare(), stolenShare()]).toEqual([0.25, 0, 0]);
-});
-
-test('a chart has a bar for each value and escapes its words', () => {
-  const svg = barChart({
-    title: 'a < b',
-    groups: ['1', '2'],
-    series: [{ name: 'x & y', strong: true, values: [1, null] }],
-  });
-  expect(svg).toContain('a &lt; b');
-  expect(svg.match(/<title>/g)).toHaveLength(1);
-  expect(svg).toContain('x &amp; y, 1: 1');
 });
 
 test('what two looks at /metrics say of the time between them', () => {
