@@ -26,7 +26,7 @@ export class PassRunner implements Disposable {
   constructor(plan: Plan, network: Network) {
     this.#plan = plan;
     this.#network = network;
-    this.#disk = plan.runs.some((run) => run.slowFsync) ? new SlowFsync() : null;
+    this.#disk = plan.runs.some((run) => run.slowFsync) ? new SlowFsync(network.hosts[0].dir) : null;
   }
 
   async run(rig: Rig, round: number): Promise<Pass> {

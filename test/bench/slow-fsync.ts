@@ -15,13 +15,17 @@ const PID_MAX = 2 ** 22;
  * run, so one start of a set-up serves both the runs with it and those without.
  */
 export class SlowFsync implements Disposable {
-  readonly #dir = mkdtempSync(join(tmpdir(), 'phx-slow-fsync-'));
-  readonly #file = join(this.#dir, 'shared');
-  readonly #fd = openSync(this.#file, 'w+');
-  readonly env = { LD_PRELOAD: join(this.#dir, 'slow-fsync.so'), SLOW_FSYNC_FILE: this.#file } as const;
+  readonly #dir: string;
+  readonly #file: string;
+  readonly #fd: number;
+  readonly env: Readonly<{ LD_PRELOAD: string; SLOW_FSYNC_FILE: string }>;
 
-  /** Compiles the library, which needs `cc`. */
-  constructor() {
+  /** Compiles the library into a new folder in `parent`, which needs `cc`. */
+  constructor(parent: string = tmpdir()) {
+    this.#dir = mkdtempSync(join(parent, 'phx-slow-fsync-'));
+    this.#file = join(this.#dir, 'shared');
+    this.#fd = openSync(this.#file, 'w+');
+    this.env = { LD_PRELOAD: join(this.#dir, 'slow-fsync.so'), SLOW_FSYNC_FILE: this.#file };
     ftruncateSync(this.#fd, (PID_MAX + 1) * WORD_BYTES);
     execFileSync('cc', ['-O2', '-shared', '-fPIC', SOURCE, '-o', this.env.LD_PRELOAD, '-ldl']);
   }

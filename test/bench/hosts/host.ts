@@ -28,7 +28,6 @@ export class Host implements AsyncDisposable {
    * master's many threads cannot crowd out its replicas.
    */
   spawn(argv: readonly string[], options: SpawnOptions): ChildProcess {
-    if (this.#isClosed) throw new Error(`The host ${this.address} has been taken down.`);
     const [file, ...args] = this.#entering(dyingWithUs(argv));
     const child = spawn(file!, args, { ...options, detached: true });
     this.#children.add(child);
@@ -49,6 +48,7 @@ export class Host implements AsyncDisposable {
   }
 
   #entering(argv: readonly string[]): readonly string[] {
+    if (this.#isClosed) throw new Error(`The host ${this.address} has been taken down.`);
     return this.namespace === null ? argv : ['nsenter', `--net=${this.namespace}`, '--', ...argv];
   }
 }

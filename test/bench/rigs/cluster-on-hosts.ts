@@ -2,10 +2,10 @@ import { closeSync, copyFileSync, mkdtempSync, openSync, readFileSync, writeFile
 import { join } from 'node:path';
 import { configFileOf, nodeDirOf, passwordFileOf, secretFileOf } from '../../../cli/local/cluster-dir.ts';
 import { snapshotFlags } from '../../../node/entry.ts';
-import { runToEnd, TestCluster } from '../../support/cluster.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { whenInterrupted } from '../interrupt.ts';
 import type { UpOptions } from './rig.ts';
 
-const INIT_MS_MAX = 60_000;
 const START_MS_MAX = 180_000;
 /** This much of the end of each node's output is shown if the cluster does not start. */
 const OUTPUT_MAX = 1000;
@@ -19,26 +19,27 @@ export async function startOnHosts(
   { hosts, env, settings }: UpOptions,
 ): Promise<Readonly<{ cluster: TestCluster; down: () => Promise<void> }>> {
   const dir = mkdtempSync(join(hosts[0].dir, 'ours-'));
-  const phxsql = [...snapshotFlags(), program];
+  const phxsql = [process.execPath, ...snapshotFlags(), program];
   const init = ['init', '--hosts', hosts.map(({ address }) => address).join(','), '--out', dir, '--data-dir', '.'];
   const settingsFile = `${dir}.toml`;
   writeFileSync(settingsFile, settings);
-  await runToEnd(process.execPath, [...phxsql, ...init, '--settings', settingsFile], INIT_MS_MAX);
+  hosts[0].run(...phxsql, ...init, '--settings', settingsFile);
   copyFileSync(join(nodeDirOf(dir, 1), 'secret'), secretFileOf(dir));
   copyFileSync(join(nodeDirOf(dir, 1), 'root.password'), passwordFileOf(dir));
+  // All nodes of all passes copy one empty data directory, which is much quicker than making their own.
+  const nodeEnv = { ...process.env, PHXSQL_MYSQL_TEMPLATE_DIR: join(hosts[0].dir, 'template'), ...env };
   const outputs = hosts.map((host, i) => {
     const file = join(dir, `output-${i + 1}.log`);
     const output = openSync(file, 'a');
-    const node = [process.execPath, ...phxsql, 'node', '--config', configFileOf(dir, i + 1)];
-    host.spawn(node, { stdio: ['ignore', output, output], env: { ...process.env, ...env } });
+    const node = [...phxsql, 'node', '--config', configFileOf(dir, i + 1)];
+    host.spawn(node, { stdio: ['ignore', output, output], env: nodeEnv });
     closeSync(output);
     return file;
   });
   const cluster = TestCluster.at(dir, 0);
-  const down = async (): Promise<void> => {
-    await cluster.killAll();
-    await cluster.destroy();
-  };
+  let downing: Promise<void> | undefined;
+  const down = (): Promise<void> => (downing ??= cluster.killAll().then(() => cluster.destroy()));
+  whenInterrupted(down);
   try {
     await cluster.healthy(START_MS_MAX);
   } catch (cause) {
