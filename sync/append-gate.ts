@@ -66,15 +66,16 @@ export class AppendGate implements AppendStore {
     return this.#store.settle(epoch);
   }
 
-  async append(...request: Parameters<AppendStore['append']>): ReturnType<AppendStore['append']> {
-    const held = this.#closed?.held;
-    if (held !== undefined) return await new Promise((resolve) => held.push(() => resolve(this.append(...request))));
-    const work = this.#store.append(...request);
-    this.#inFlight.add(work);
-    try {
-      return await work;
-    } finally {
-      this.#inFlight.delete(work);
-    }
+  /** A held append passes through as many promises as any other, so that the results keep their order too. */
+  append(...request: Parameters<AppendStore['append']>): ReturnType<AppendStore['append']> {
+    return new Promise((resolve, reject) => {
+      const start = (): void => {
+        const work = this.#store.append(...request);
+        this.#inFlight.add(work);
+        void work.then(resolve, reject).then(() => this.#inFlight.delete(work));
+      };
+      if (this.#closed === null) start();
+      else this.#closed.held.push(start);
+    });
   }
 }

@@ -150,8 +150,9 @@ export class Sync {
     let paused = false;
     const { promise, reject } = Promise.withResolvers<never>();
     const fail = (error: unknown): void => {
-      connection.destroy();
+      // Destroying the connection calls this again, with a reason that says less.
       reject(error);
+      connection.destroy();
     };
     const onAbort = (): void => fail(new PhxError('CANCELLED', 'sync detached'));
     signal.addEventListener('abort', onAbort, { once: true });

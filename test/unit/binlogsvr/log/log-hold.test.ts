@@ -150,8 +150,9 @@ describe('held appends', () => {
     const id = await gate.close(500);
     const waiting = [gate.append(1, 0, []), gate.append(1, 1, [])];
     gate.open(id);
-    await Promise.all([...waiting, gate.append(1, 2, [])]);
-    expect(order).toEqual([0, 1, 2]);
+    const answered: number[] = [];
+    await Promise.all([...waiting, gate.append(1, 2, [])].map((each, i) => each.then(() => answered.push(i))));
+    expect({ order, answered }).toEqual({ order: [0, 1, 2], answered: [0, 1, 2] });
   });
 
   it('nobody waits longer than its time: not clients, not who asked', async () => {
