@@ -274,7 +274,7 @@ export class TestCluster implements AsyncDisposable {
   async admin(id: number): Promise<Connection> {
     const secret = readFileSync(join(this.dir, 'cluster.secret'), 'utf8').trim();
     return createConnection({
-      socketPath: this.socketOf(id),
+      socketPath: await this.socketOf(id),
       user: INTERNAL_ACCOUNTS.agent,
       password: internalPassword(secret, 'agent'),
       multipleStatements: true,
@@ -316,9 +316,13 @@ export class TestCluster implements AsyncDisposable {
     return await client.status(1000);
   }
 
-  /** This asks no node, because a test may have stopped one, and the status would wait for it. */
-  socketOf(id: number): string {
-    const file = nodePaths(this.nodeDir(id)).myCnf;
+  /** The status is asked only about a node in another directory, because it waits for any node that a test has stopped. */
+  async socketOf(id: number): Promise<string> {
+    let file = nodePaths(this.nodeDir(id)).myCnf;
+    if (!existsSync(file)) {
+      const argv = readFileSync(`/proc/${(await this.node(id)).pids.mysqld}/cmdline`, 'utf8').split('\0');
+      file = argv.find((each) => each.startsWith('--defaults-file='))?.slice('--defaults-file='.length) ?? file;
+    }
     const line = readFileSync(file, 'utf8').match(/^socket\s*=\s*(.+)$/m);
     if (line?.[1] === undefined) throw new Error(`no socket in ${file}`);
     return line[1].trim().replace(/^"|"$/g, '');

@@ -460,7 +460,7 @@ describe.skipIf(!FULL)('the secrets and certificates of a cluster', () => {
           (connection) => connection.destroy(),
           (error: { errno: number }) => error.errno,
         );
-      const socket = { socketPath: cluster.socketOf(id) };
+      const socket = { socketPath: await cluster.socketOf(id) };
       expect([await logIn('replica', old, dump), await logIn('replica', secret, dump)]).toEqual([1045, undefined]);
       expect([await logIn('clone', old, rw), await logIn('clone', secret, rw)]).toEqual([1045, undefined]);
       for (const account of ['agent', 'sync'] as const) {
