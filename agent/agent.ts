@@ -470,7 +470,7 @@ class AgentRunner implements Agent {
   async #replacesCrashingData(): Promise<boolean> {
     const { watch, views } = this.#context;
     if (watch.pid === null || watch.probe === null || views.view === null) return false;
-    this.#crashes.attaching(watch.pid, watch.probe.gtidExecuted, views.view.gtidSet);
+    if (!this.#crashes.attaching(watch.pid, watch.probe.gtidExecuted, views.view.gtidSet)) return false;
     const { reason, blockedAt } = this.#crashes;
     if (reason === '' || this.#recloner === null) return false;
     const refusal = await this.#recloner.replaceCrashing(this.#context, reason, blockedAt);

@@ -15,15 +15,16 @@ export class ApplierCrashes {
   #crashes = 0;
   #refusal = '';
 
-  /** Called before mysqld is attached to the log. */
-  attaching(pid: number, gtidExecuted: string, logSet: string): void {
-    if (pid === this.#pid) return;
+  /** Called before mysqld is attached to the log. Returns false if this process was attached before. */
+  attaching(pid: number, gtidExecuted: string, logSet: string): boolean {
+    if (pid === this.#pid) return false;
     const executed = GtidSet.parse(gtidExecuted);
     if (!executed.isSubsetOf(this.#executed)) this.#crashes = 0;
     this.#pid = pid;
     this.#executed = executed;
     // The log may grow faster than a donor follows it, so the set of the first crash is kept.
     if (this.#crashes === 0) this.#lacked = GtidSet.parse(logSet).subtract(executed);
+    return true;
   }
 
   /** A mysqld that has caught up did not crash because of the log. A client's query may have crashed it. */

@@ -40,3 +40,8 @@ test('a refused re-clone is a warning until mysqld gets past the transaction', (
   crashes.sawExecuted(upTo(9));
   expect(crashes.warnings).toEqual([]);
 });
+
+test('a mysqld is judged only when it is first attached, because it may have got further since', () => {
+  const crashes = after(...Array(3).fill({ startsAt: 5 }));
+  expect([crashes.attaching(7, upTo(5), upTo(9)), crashes.attaching(7, upTo(8), upTo(9))]).toEqual([true, false]);
+});
