@@ -9,9 +9,9 @@ import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import {
   beginRestore,
-  countRescues,
   differenceOfReplicas,
   differencesOfRestore,
+  rescuesOf,
   withBacklog,
 } from '../../support/differential/copies.ts';
 import {
@@ -50,7 +50,7 @@ async function savedCommits(): Promise<number> {
 
 /** Returns the scenario in the order in which it ran, and what went wrong on the replicas, if anything did. */
 async function run(schema: string, scenario: Scenario) {
-  const rescues = await countRescues(cluster);
+  const rescuesBefore = await rescuesOf(cluster);
   const { id } = await cluster.master();
   const connect = () => cluster.admin(id);
   await runSetup(connect, schema, scenario);
@@ -68,8 +68,9 @@ async function run(schema: string, scenario: Scenario) {
     return await differenceOfReplicas(cluster, schema);
   };
   const difference = await compare().catch(String);
-  const wasRescued = (await countRescues(cluster)) > rescues;
-  const fault = wasRescued ? `a node was re-cloned, or its mysqld ended (${difference})` : difference;
+  const rescue = (await rescuesOf(cluster)).find((line) => !rescuesBefore.includes(line));
+  const fault =
+    rescue === undefined ? difference : `a node was re-cloned, or its mysqld ended (${difference})\n${rescue}`;
   return { ...done, ran: { ...scenario, transactions: done.transactions }, fault };
 }
 

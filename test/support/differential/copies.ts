@@ -21,17 +21,22 @@ export async function withNode<T>(cluster: TestCluster, id: number, use: (query:
 export const contentsAt = (cluster: TestCluster, id: number, schema: string): Promise<Contents> =>
   withNode(cluster, id, (query) => contentsOf(query, schema));
 
-/** Counts the lines with `text` in the logs of all agents. */
-export async function countLogged(cluster: TestCluster, text: string): Promise<number> {
+/** Returns the lines with `text` in the logs of all agents. */
+async function logged(cluster: TestCluster, text: string): Promise<readonly string[]> {
   const { nodes } = await cluster.status();
   const logs = nodes.map(({ id }) => readFileSync(join(cluster.nodeDir(id), 'log', 'agent.log'), 'utf8'));
-  return logs.join('').split(text).length - 1;
+  return logs.flatMap((log) => log.split('\n')).filter((line) => line.includes(text));
 }
 
+export const countLogged = async (cluster: TestCluster, text: string): Promise<number> =>
+  (await logged(cluster, text)).length;
+
 /** A re-clone makes the data equal, and so does a restart after a crash, so equal data alone proves too little. */
-export async function countRescues(cluster: TestCluster): Promise<number> {
-  return (await countLogged(cluster, 're-cloning this node')) + (await countLogged(cluster, 'mysqld is gone'));
+export async function rescuesOf(cluster: TestCluster): Promise<readonly string[]> {
+  return [...(await logged(cluster, 're-cloning this node')), ...(await logged(cluster, 'mysqld is gone'))];
 }
+
+export const countRescues = async (cluster: TestCluster): Promise<number> => (await rescuesOf(cluster)).length;
 
 /** Waits until the replicas have applied everything. Describes the first difference in `schema`, or returns null. */
 export async function differenceOfReplicas(cluster: TestCluster, schema: string): Promise<string | null> {
