@@ -182,7 +182,7 @@ describe.runIf(FULL)('the master is alive and does not work', () => {
         // A former master has to be a replica for the takeover time before it admits readers.
         const reader = await eventually(`node ${id} takes readers`, 10_000, () => cluster.connect(mysql));
         reader.on('error', () => {});
-        await reader.query('LOCK TABLES grey.blocked READ');
+        await eventually(`node ${id} has the table`, 30_000, () => reader.query('LOCK TABLES grey.blocked READ'));
         readers.push(reader);
       }
       await cluster.sql(master.rw, 'ALTER TABLE grey.blocked ADD COLUMN w INT');
