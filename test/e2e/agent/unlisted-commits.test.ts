@@ -1,6 +1,6 @@
 // Crashes a real master at the moment when only its binlog has the GTIDs of its last commits.
 
-import { existsSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { switchOff } from '../../../base/rules.ts';
@@ -86,20 +86,28 @@ describe.runIf(requireInCi(powerCutUnavailable))('a master that crashes while it
   });
 
   test('finds its last commit in a redo file that InnoDB no longer uses', async () => {
-    const inUse = (): string[] =>
-      readdirSync(join(node.paths.datadir, '#innodb_redo')).filter((name) => !name.endsWith('_tmp'));
+    const folder = join(node.paths.datadir, '#innodb_redo');
+    const inUse = (): string[] => readdirSync(folder).filter((name) => !name.endsWith('_tmp'));
     await crash(flush, KILL_9, async () => {
-      const before = inUse();
+      const before = inUse().sort((a, b) => a.localeCompare(b, 'en', { numeric: true }));
+      const inode = statSync(join(folder, before.at(-1)!)).ino;
       const loader = await node.admin();
       await loader.query('BEGIN; SET GLOBAL innodb_max_dirty_pages_pct_lwm = 0, GLOBAL innodb_max_dirty_pages_pct = 0');
-      await eventually('the files are spare', 30_000, async () => {
-        await loader.query("INSERT INTO d.bulk VALUES (REPEAT('x', 1 << 17))");
-        return inUse().every((name) => !before.includes(name));
-      });
+      // InnoDB frees files only when it has no spare one left, and soon writes over them. Small steps stop before that.
+      const writeMore = async (): Promise<boolean> => {
+        if (inUse().every((name) => !before.includes(name))) return true;
+        await loader.query("INSERT INTO d.bulk VALUES (REPEAT('x', 1 << 15))");
+        return false;
+      };
+      await eventually('the files are spare', 60_000, writeMore, 10);
+      const spare = readdirSync(folder).filter((name) => name.endsWith('_tmp'));
+      expect(spare.map((name) => statSync(join(folder, name)).ino)).toContain(inode);
     });
     await node.isMaster();
     expect(await rows()).toBe(inserted);
     expect(warnings()).toHaveLength(1);
+    // This waits for the rollback of the load, which the next tests are not about.
+    await node.one('DROP TABLE d.bulk');
   });
 
   test('does not warn after a crash that only lost its last commits', async () => {
