@@ -128,6 +128,7 @@ export const EXAMPLES: readonly Step[] = [
     phxsql node restart 2
     phxsql node restart --all
     phxsql node restart 3 --new-data --timeout 3600
+    phxsql repair 3 --from 1
     phxsql member list
     phxsql member list --json | jq .members
     phxsql members --json
@@ -164,7 +165,6 @@ export const EXAMPLES: readonly Step[] = [
     phxsql verify --json --report-only
     phxsql events --kind check
     phxsql repair --from 1
-    phxsql repair 3 --from 1
     phxsql upgrade finalize`),
   aside('mkdir -p /etc/bash_completion.d ~/.config/fish/completions'),
   ...plain(`
