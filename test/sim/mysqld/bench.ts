@@ -166,7 +166,8 @@ export class Stream {
       this.error = error as Error;
       return;
     }
-    for (let batch = this.reader.take(); batch !== null; batch = this.reader.take()) {
+    while (this.reader.canTake(1)) {
+      const batch = this.reader.take();
       if (this.#log !== null) {
         const { epoch, appendSeq } = this.#log.state;
         this.#log.apply({ kind: 'append', epoch: epochOf(epoch), follows: appendSeq, items: batch.items });
@@ -177,7 +178,7 @@ export class Stream {
         this.gtids.push(gtid);
         this.keys.push(...Object.keys(writes));
       }
-      this.last = this.reader.applied() ?? this.last;
+      this.last = this.reader.applied(batch) ?? this.last;
     }
   }
 }

@@ -45,7 +45,7 @@ export class MemoryLog implements LogSource, AppendStore {
   async append(epoch: number, follows: number, items: readonly StreamItem[]): Promise<AppendResult> {
     if (this.gate !== null) await this.gate;
     const applied = this.apply({ kind: 'append', epoch: epochOf(epoch), follows, items });
-    return { accepted: applied.accepted, code: applied.code, reason: applied.reason, appendSeq: this.state.appendSeq };
+    return { accepted: applied.accepted, code: applied.code, reason: applied.reason };
   }
 
   async readLog(from: InstanceId, maxBytes: number): Promise<readonly { instance: InstanceId; value: LogValue }[]> {
