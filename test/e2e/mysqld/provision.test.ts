@@ -119,7 +119,9 @@ describe.skipIf(!DOWNLOADS)('provisioning from the machine’s own Debian mirror
       import { findMysqld } from ${JSON.stringify(join(import.meta.dirname, '../../../node/install/mysql-provision.ts'))};
       const install = await findMysqld({ env: process.env, progress() {} });
       console.log(install.root);`;
-    const user = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups'];
+    // Node and this checkout may lie in root's home, so the user may read everything. It gets no other right.
+    const mayRead = ['--inh-caps=+dac_read_search', '--ambient-caps=+dac_read_search'];
+    const user = ['setpriv', '--reuid=65534', '--regid=65534', '--clear-groups', ...mayRead];
     const result = await runCommand([...user, process.execPath, '--input-type=module-typescript', '-e', script], {
       env: { ...env, HOME: home, XDG_CACHE_HOME: '', PHXSQL_CACHE: '' },
       timeoutMs: 240_000,
