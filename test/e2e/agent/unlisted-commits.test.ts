@@ -99,7 +99,7 @@ describe.runIf(requireInCi(powerCutUnavailable))('a master that crashes while it
         await loader.query("INSERT INTO d.bulk VALUES (REPEAT('x', 1 << 15))");
         return false;
       };
-      await eventually('the files are spare', 60_000, writeMore, 10);
+      await eventually('the files are spare', 30_000, writeMore, 10);
       const spare = readdirSync(folder).filter((name) => name.endsWith('_tmp'));
       expect(spare.map((name) => statSync(join(folder, name)).ino)).toContain(inode);
     });
