@@ -3,14 +3,15 @@
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Server } from '@grpc/grpc-js';
-import { PhxError, reasonOf } from '../base/errors.ts';
+import { PhxError } from '../base/errors.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
 import { freeDiskBytes, requireFreeDisk } from '../base/system/disk-space.ts';
-import { type LeaseTimes, type NodeAddress, rpcAddress, type Security } from '../base/topology.ts';
+import type { LeaseTimes, NodeAddress, Security } from '../base/topology.ts';
 import type { AgentReport, NodeStatus, SyncStatus, View } from '../proto/binlogsvr-types.ts';
-import { SERVER_OPTIONS, serverCredentials } from '../proto/rpc-channel.ts';
+import { SERVER_OPTIONS } from '../proto/rpc-channel.ts';
 import { certificateStatus } from '../proto/tls-files.ts';
 import { openWhenPossible } from './api/closed-store.ts';
+import { RpcPort } from './api/rpc-port.ts';
 import { type NodeTools, registerRpc } from './api/rpc-server.ts';
 import type { Waiting } from './dump/feed.ts';
 import type { RepairedTables } from './dump/repaired-tables.ts';
@@ -18,15 +19,13 @@ import type { RowTotals } from './dump/row-totals.ts';
 import type { PurgePolicy } from './log/purge-policy.ts';
 import type { LogMeters } from './meters.ts';
 import { NodeServices } from './node-services.ts';
-import { GrpcPeers } from './peers/peers.ts';
+import { Peers } from './peers/peers.ts';
 import type { ReplicatedLog } from './replicated-log.ts';
 import type { StoreName } from './state/store-name.ts';
 import type { PeerAddress } from './state/values.ts';
 import { SegmentLogStore } from './store/log-store.ts';
 import type { OpenReport } from './store/store-port.ts';
 
-/** How long running calls may take to finish during shutdown. */
-const CLOSE_MS = 500;
 /** With less free space the next segment file may not fit, so the store stays closed rather than fail again at once. */
 const STORE_FREE_BYTES_MIN = 32 * 1024 * 1024;
 
@@ -108,7 +107,7 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
   const { store, report: opened } = options.waitForStore
     ? await openWhenPossible((onMigration) => openStore(options, onMigration), options)
     : await openStore(options);
-  const peers = new GrpcPeers({ cluster, checksum: options.configChecksum, self, nodes, security, log });
+  const peers = new Peers({ cluster, checksum: options.configChecksum, self, nodes, security, log });
   const server = new Server(SERVER_OPTIONS);
   const services = await NodeServices.open(
     {
@@ -144,15 +143,16 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
   const replicatedLog = services.replicatedLog;
   peers.register(server);
   registerRpc(server, services, security, self.id, options.tools ?? null);
+  const port = new RpcPort(server, security, log, (incoming) => peers.accept(incoming));
   let closing: Promise<void> | null = null;
   const close = async (): Promise<void> => {
     await services.close();
     await peers.close();
-    await shutDown(server);
+    await port.close();
     await store.close();
   };
   try {
-    await listen(server, rpcAddress({ host: options.listen ?? self.host, rpc: self.rpc }), security);
+    await port.listen({ host: options.listen ?? self.host, rpc: self.rpc });
   } catch (error) {
     await close();
     throw error;
@@ -219,28 +219,4 @@ async function openStore(
   });
   await SegmentLogStore.forget(storeOptions, reason);
   return SegmentLogStore.open(storeOptions);
-}
-
-function listen(server: Server, address: string, security: Security): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.bindAsync(address, serverCredentials(security), (error) => {
-      if (error === null) resolve();
-      else reject(new PhxError('PORT_IN_USE', `listen on ${address}: ${reasonOf(error)}`, { cause: error }));
-    });
-  });
-}
-
-function shutDown(server: Server): Promise<void> {
-  return new Promise((resolve) => {
-    const force = setTimeout(() => {
-      server.forceShutdown();
-      // forceShutdown ends no handshake, and without channelz no session either. tryShutdown may therefore wait for a
-      // client forever, so its callback is not awaited.
-      resolve();
-    }, CLOSE_MS);
-    server.tryShutdown(() => {
-      clearTimeout(force);
-      resolve();
-    });
-  });
 }

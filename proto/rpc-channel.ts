@@ -5,13 +5,13 @@ import type { PeerCertificate } from 'node:tls';
 import { ChannelCredentials, type ChannelOptions, experimental, Metadata, ServerCredentials } from '@grpc/grpc-js';
 import { rpcToken } from '../base/accounts.ts';
 import { PhxError } from '../base/errors.ts';
-import { isLoopback, type Security } from '../base/topology.ts';
+import { isLoopback, type Security, type TlsFiles } from '../base/topology.ts';
 import { BoundedCredentials } from './bounded-credentials.ts';
 import { describeIdentity, identityOf } from './identity.ts';
 import { UNAUTHENTICATED } from './rpc-errors.ts';
 import { certificateFiles } from './tls-files.ts';
 
-const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
+export const MESSAGE_BYTES_MAX = 64 * 1024 * 1024;
 
 /**
  * The defaults of grpc-js are unsuitable (docs/SCHEDULES.md 9.19): a 4 MiB message limit, no keepalive, up to 120 s
@@ -60,21 +60,26 @@ export const SERVER_OPTIONS: ChannelOptions = {
 };
 
 /**
- * Returns client credentials that accept only the certificate of `node`, or of any node if that is null. Host names and
- * addresses are not compared, so a node keeps its identity when it moves.
+ * Accepts only the certificate of `node`, or of any node if that is null. Host names and addresses are not compared, so
+ * a node keeps its identity when it moves.
  */
+export function serverIdentityCheck(
+  { cluster }: TlsFiles,
+  node: number | null,
+): (host: string, certificate: PeerCertificate) => Error | undefined {
+  return (_host, certificate) => {
+    const identity = identityOf(certificate, cluster);
+    if (identity?.kind === 'node' && (node === null || identity.node === node)) return undefined;
+    const wanted = node === null ? `a node of cluster ${cluster}` : `node ${node} of cluster ${cluster}`;
+    return new Error(`the certificate is that of ${describeIdentity(identity)}, not of ${wanted}`);
+  };
+}
+
 export function channelCredentials({ tls }: Security, node: number | null = null): ChannelCredentials {
   if (tls === null) return ChannelCredentials.createInsecure();
   const files = certificateFiles(tls);
-  const credentials = experimental.createCertificateProviderChannelCredentials(files, files, {
-    checkServerIdentity: (_host: string, certificate: PeerCertificate): Error | undefined => {
-      const identity = identityOf(certificate, tls.cluster);
-      if (identity?.kind === 'node' && (node === null || identity.node === node)) return undefined;
-      const wanted = node === null ? `a node of cluster ${tls.cluster}` : `node ${node} of cluster ${tls.cluster}`;
-      return new Error(`the certificate is that of ${describeIdentity(identity)}, not of ${wanted}`);
-    },
-  });
-  return new BoundedCredentials(credentials);
+  const options = { checkServerIdentity: serverIdentityCheck(tls, node) };
+  return new BoundedCredentials(experimental.createCertificateProviderChannelCredentials(files, files, options));
 }
 
 /** With TLS, both sides present a certificate from the cluster's CA. */
@@ -96,9 +101,11 @@ function bearersOf(security: Security): readonly string[] {
   return known;
 }
 
+export const bearerOf = (security: Security): string => bearersOf(security)[0] as string;
+
 export function authMetadata(security: Security): Metadata {
   const metadata = new Metadata();
-  metadata.set('authorization', bearersOf(security)[0] as string);
+  metadata.set('authorization', bearerOf(security));
   return metadata;
 }
 

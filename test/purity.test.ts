@@ -14,8 +14,8 @@ const ADAPTERS: readonly RegExp[] = [
   /^agent\/host\//,
   /^sync\/mysqld-source\.ts$/,
   /^base\/system\//,
-  // gRPC: peers and callers; and the process that has them.
-  /^binlogsvr\/(peers\/peers|api\/(rpc-server|closed-store)|binlogsvr)\.ts$/,
+  // The connections of peers and callers, and the process that has them.
+  /^binlogsvr\/(peers\/(peers|peer-dial|frame-socket)|api\/(rpc-(port|server)|closed-store)|binlogsvr)\.ts$/,
   // The replication protocol over TCP.
   /^binlogsvr\/dump\/dump-(server|session)\.ts$/,
   // LevelDB and the files beside it, behind LogStore (store-port.ts).

@@ -1,4 +1,4 @@
-// One gRPC stream to a peer, with its send queue.
+// One stream to a peer, with its send queue.
 
 import { reasonOf } from '../../base/errors.ts';
 import type { WireFrame, WireHello, WireMessage } from './peer-codec.ts';
@@ -9,9 +9,9 @@ import type { WireFrame, WireHello, WireMessage } from './peer-codec.ts';
  * large. An example is a promise to an older build, which carries every accepted value that is not known to be chosen.
  */
 export const SEND_QUEUE_BYTES_MAX = 16 * 1024 * 1024;
-/** The most bytes passed to gRPC but not yet written. A small message may have to wait behind this much. */
+/** The most bytes passed to the connection but not yet written. A small message may have to wait behind this much. */
 const IN_FLIGHT_BYTES_MAX = 1024 * 1024;
-/** The most frames passed to gRPC at once. Further messages wait in the queue, where they can share a frame. */
+/** The most frames passed to the connection at once. Further messages wait in the queue, where they can share a frame. */
 const IN_FLIGHT_FRAMES_MAX = 4;
 /** The most bulk bytes in one frame. A single message of any size always fits. */
 const FRAME_BYTES_MAX = 1024 * 1024;
@@ -20,7 +20,7 @@ const MESSAGE_OVERHEAD_BYTES = 64;
 /** Queues a microtask more cheaply than queueMicrotask(), which makes an async resource for each. */
 const RESOLVED = Promise.resolve();
 
-/** The part of a bidirectional gRPC stream that is used here, on the client's or the server's side. */
+/** A FrameSocket, or the part of a bidirectional gRPC stream that is used here. */
 export type FrameCall = {
   write(frame: WireFrame, done: (error?: Error | null) => void): boolean;
   end(): void;
@@ -28,6 +28,9 @@ export type FrameCall = {
   on(event: 'end' | 'close' | 'cancelled', listener: () => void): unknown;
   on(event: 'error', listener: (error: Error) => void): unknown;
 };
+
+/** A connection to a peer. `destroy` drops it. */
+export type Link = Readonly<{ kind: 'socket' | 'gRPC'; call: FrameCall; destroy: () => void }>;
 
 export type StreamEvents = Readonly<{
   onHello: (hello: WireHello) => void;
@@ -43,6 +46,7 @@ type Queued = Readonly<{ message: WireMessage; bytes: number }>;
  * bulk. A lone message is sent as soon as the code that is currently running has finished.
  */
 export class PeerStream {
+  readonly kind: Link['kind'];
   readonly #call: FrameCall;
   readonly #destroy: () => void;
   readonly #events: StreamEvents;
@@ -54,7 +58,8 @@ export class PeerStream {
   #flushing = false;
   #ended = false;
 
-  constructor(call: FrameCall, destroy: () => void, events: StreamEvents) {
+  constructor({ kind, call, destroy }: Link, events: StreamEvents) {
+    this.kind = kind;
     this.#call = call;
     this.#destroy = destroy;
     this.#events = events;

@@ -68,7 +68,7 @@ export type Progress = Readonly<{
   catchUpMs: number | null;
   refusal: string;
   /**
-   * True if sessions on the sender's MySQL wait for GTIDs. The leader then holds no message back (append-sender.ts).
+   * True if sessions on the sender's MySQL wait for GTIDs. The leader then holds no message back (commit-notices.ts).
    */
   readersWait?: boolean;
   /** True if the sender's applier is running a long DDL or has stopped at an error (excused-lag.ts). */
@@ -184,7 +184,7 @@ export type PeerLink = Readonly<{
 
 /**
  * Carries messages to peers. It may drop messages and reorder those of different kinds, and its queues are bounded.
- * Production uses gRPC and tests use a queue.
+ * Production uses peers.ts and tests use a queue.
  */
 export interface PeerTransport {
   start(handler: PeerHandler): void;

@@ -1,24 +1,18 @@
-// The gRPC transport between the binlogsvrs of a cluster.
+// The transport between the binlogsvrs of a cluster.
 
-import type { Client, Metadata, Server, ServiceError } from '@grpc/grpc-js';
+import type { Server, ServiceError } from '@grpc/grpc-js';
 import { type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
-import { type NodeAddress, rpcAddress, type Security } from '../../base/topology.ts';
+import type { NodeAddress, Security } from '../../base/topology.ts';
 import { serviceClass } from '../../proto/loader.ts';
-import {
-  authMetadata,
-  CHANNEL_OPTIONS,
-  channelCredentials,
-  type IncomingCall,
-  nodeOf,
-  objectionTo,
-} from '../../proto/rpc-channel.ts';
+import { type IncomingCall, nodeOf, objectionTo } from '../../proto/rpc-channel.ts';
 import { toServiceError } from '../../proto/rpc-errors.ts';
 import { addressToPlain } from '../state/member-codec.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import { fromWire, helloFromWire, toWire, type WireHello, type WireMessage } from './peer-codec.ts';
-import { type FrameCall, PeerStream } from './peer-stream.ts';
+import { dialPeer, type Endpoint, type Incoming } from './peer-dial.ts';
+import { type FrameCall, type Link, PeerStream } from './peer-stream.ts';
 import {
   type PeerHandler,
   type PeerHello,
@@ -32,8 +26,8 @@ const PROTOCOL = '1';
 /** A dial that gets no hello within this time is restarted, because TCP retries an unanswered SYN ever more rarely. */
 const DIAL_MS = 1000;
 /**
- * Every fourth dial may take longer. TLS, HTTP/2 and the hello need four round trips, and each can take 300 ms between
- * continents.
+ * Every fourth dial may take longer. A dial needs four round trips, or six with an older build, and each can take
+ * 300 ms between continents.
  */
 const SLOW_DIAL_MS = 4000;
 const SLOW_DIAL_EVERY = 4;
@@ -56,7 +50,7 @@ const SMALL_BYTES_MAX = 512;
 
 type DialAddress = Pick<NodeAddress, 'id' | 'host' | 'rpc'>;
 
-export type GrpcPeersOptions = Readonly<{
+export type PeersOptions = Readonly<{
   cluster: string;
   /** A digest of the settings that all nodes must agree on. */
   checksum: Uint8Array;
@@ -67,8 +61,6 @@ export type GrpcPeersOptions = Readonly<{
   log: Logger;
 }>;
 
-type ExchangeCall = FrameCall & { cancel(): void; getPeer(): string };
-type ExchangeClient = Client & { exchange(metadata: Metadata): ExchangeCall };
 type ServerCall = FrameCall &
   IncomingCall & {
     emit(event: 'error', error: Partial<ServiceError>): boolean;
@@ -81,15 +73,16 @@ type Side = { stream: PeerStream; hello: PeerHello };
 type Peer = {
   readonly id: NodeId;
   /** Null if the peer dialled this node and its address is not known yet. The log will supply it. */
-  address: Pick<DialAddress, 'host' | 'rpc'> | null;
-  /** The host:port that the peer's name resolved to on the last successful dial. */
-  remembered: string | null;
+  address: Endpoint | null;
+  /** The address that the peer's name resolved to on the last successful dial. */
+  remembered: Endpoint | null;
   /** True if the peer is not known to be a member. It is forgotten if it disconnects before it becomes one. */
   joiner: boolean;
   /** The stream that this node dialled, and the one that the peer dialled. Each is null until its hello is accepted. */
   out: Side | null;
   in: Side | null;
-  dialling: PeerStream | null;
+  /** Abandons the dial that has had no accepted hello yet. */
+  dialling: AbortController | null;
   redialMs: number;
   /** The number of dials since the last hello. */
   dials: number;
@@ -102,22 +95,22 @@ type Peer = {
 };
 
 /**
- * Connects this node to its peers over gRPC. Each node dials every other, so each pair has two streams. Bulk messages
- * use the stream that their receiver dialled, and all others use the stream that their sender dialled. If only one
- * stream is up, it carries everything.
+ * Connects this node to its peers. Each node dials every other (peer-dial.ts), so each pair has two streams. Bulk
+ * messages use the stream that their receiver dialled, and all others use the stream that their sender dialled. If
+ * only one stream is up, it carries everything.
  *
  * A stream is up once both sides have accepted each other's hello. When it ends, this node dials again after 100 to
  * 1000 ms. It also does so if either side refuses the other, and `reason` then says why.
  */
-export class GrpcPeers implements PeerTransport {
-  readonly #options: GrpcPeersOptions;
+export class Peers implements PeerTransport {
+  readonly #options: PeersOptions;
   readonly #peers = new Map<NodeId, Peer>();
   /** Incoming streams whose hello has not been accepted yet. */
   readonly #unverified = new Set<PeerStream>();
   #handler: PeerHandler | null = null;
   #closed = false;
 
-  constructor(options: GrpcPeersOptions) {
+  constructor(options: PeersOptions) {
     this.#options = options;
     for (const address of options.nodes) {
       if (address.id === options.self.id) continue;
@@ -127,7 +120,7 @@ export class GrpcPeers implements PeerTransport {
 
   register(server: Server): void {
     server.addService(serviceClass('paxos.proto', 'Peer').service, {
-      exchange: (call: ServerCall) => this.#onDialled(call),
+      exchange: (call: ServerCall) => this.#onGrpcCall(call),
     });
   }
 
@@ -212,7 +205,7 @@ export class GrpcPeers implements PeerTransport {
     this.#cancelTimers(peer);
     this.#options.log.info('peer forgotten', { peer: peer.id, reason });
     for (const side of [peer.out, peer.in]) side?.stream.close(this.#refusalHello(reason, side.hello));
-    peer.dialling?.destroy(reason);
+    peer.dialling?.abort(reason);
   }
 
   #cancelTimers(peer: Peer): void {
@@ -235,7 +228,8 @@ export class GrpcPeers implements PeerTransport {
     this.#closed = true;
     for (const peer of this.#peers.values()) {
       this.#cancelTimers(peer);
-      for (const stream of [peer.out?.stream, peer.in?.stream, peer.dialling]) stream?.destroy('this node is closing');
+      for (const side of [peer.out, peer.in]) side?.stream.destroy('this node is closing');
+      peer.dialling?.abort('this node is closing');
     }
     for (const stream of this.#unverified) stream.destroy('this node is closing');
   }
@@ -248,41 +242,48 @@ export class GrpcPeers implements PeerTransport {
     peer.redialTimer = null;
     peer.dials += 1;
     const again = peer.dials % REMEMBERED_DIAL_EVERY === 2 ? peer.remembered : null;
-    const Exchange = serviceClass('paxos.proto', 'Peer');
-    const client = new Exchange(
-      again ?? rpcAddress(address),
-      channelCredentials(this.#options.security, peer.id),
-      CHANNEL_OPTIONS,
-    ) as unknown as ExchangeClient;
-    const call = client.exchange(authMetadata(this.#options.security));
-    const destroy = (): void => {
-      call.cancel();
-      client.close();
-    };
+    const dialling = new AbortController();
+    peer.dialling = dialling;
+    const dialMs = peer.dials % SLOW_DIAL_EVERY === 0 ? SLOW_DIAL_MS : DIAL_MS;
+    setTimeout(() => {
+      if (peer.dialling === dialling) dialling.abort(`no answer within ${dialMs} ms`);
+    }, dialMs).unref();
+    const { signal } = dialling;
+    dialPeer(again ?? address, peer.id, this.#options.security, signal).then(
+      (link) => this.#greet(peer, link, dialling),
+      (error: unknown) => {
+        peer.dialling = null;
+        peer.reason = reasonOf(signal.aborted ? signal.reason : error);
+        this.#redial(peer);
+      },
+    );
+  }
+
+  /** Sends the first hello on a connection that this node has dialled. */
+  #greet(peer: Peer, link: Link & Readonly<{ reached: Endpoint }>, dialling: AbortController): void {
     let told = false;
-    const stream = new PeerStream(call, destroy, {
+    const stream = new PeerStream(link, {
       onHello: (wire) => {
-        clearTimeout(timer);
         told = true;
         peer.dials = 0;
         const passed = this.#onHello(peer, 'out', stream, wire);
-        peer.remembered = passed ? call.getPeer() : null;
+        peer.remembered = passed ? link.reached : null;
         if (passed) peer.redialMs = REDIAL_MS_MIN;
       },
       onMessages: (messages) => this.#onMessages(peer, peer.out, stream, messages),
       onEnd: (reason) => {
-        clearTimeout(timer);
-        setTimeout(destroy, LINGER_MS).unref();
-        if (peer.dialling === stream) peer.dialling = null;
+        setTimeout(link.destroy, LINGER_MS).unref();
+        if (peer.dialling === dialling) peer.dialling = null;
         if (!told) peer.reason = reason;
         this.#onEnd(peer, 'out', stream, reason);
         this.#redial(peer);
       },
     });
-    const dialMs = peer.dials % SLOW_DIAL_EVERY === 0 ? SLOW_DIAL_MS : DIAL_MS;
-    const timer = setTimeout(() => stream.destroy(`no answer within ${dialMs} ms`), dialMs);
-    peer.dialling = stream;
-    stream.hello(this.#hello());
+    const { signal } = dialling;
+    const abandon = (): void => stream.destroy(reasonOf(signal.reason));
+    signal.addEventListener('abort', abandon);
+    if (signal.aborted) abandon();
+    else stream.hello(this.#hello());
   }
 
   #redial(peer: Peer): void {
@@ -295,7 +296,7 @@ export class GrpcPeers implements PeerTransport {
   }
 
   /** Handles an incoming stream, which may come from a peer or from anyone else. */
-  #onDialled(call: ServerCall): void {
+  #onGrpcCall(call: ServerCall): void {
     const objection = objectionTo(call, this.#options.security, 'nodes');
     if (objection !== null) {
       this.#options.log.warn('refused a peer', { peer: call.getPeer(), reason: objection.message });
@@ -303,44 +304,47 @@ export class GrpcPeers implements PeerTransport {
       call.emit('error', toServiceError(objection));
       return;
     }
+    const destroy = (): void => void call.emit('error', toServiceError(new PhxError('UNAVAILABLE', 'dropped')));
     const certified = nodeOf(call, this.#options.security);
+    this.accept({ kind: 'gRPC', call, destroy, from: call.getPeer(), certified });
+  }
+
+  /** Takes a connection from a node that holds the cluster secret. */
+  accept(incoming: Incoming): void {
+    const { call, from, certified } = incoming;
     if (this.#closed || this.#handler === null) {
       call.end();
       return;
     }
     let peer: Peer | null = null;
-    const stream = new PeerStream(
-      call,
-      () => call.emit('error', toServiceError(new PhxError('UNAVAILABLE', 'dropped'))),
-      {
-        onHello: (wire) => {
-          clearTimeout(timer);
-          this.#unverified.delete(stream);
-          if (certified !== null && wire.node !== certified) {
-            const reason = `it says it is node ${wire.node}, with the certificate of node ${certified}`;
-            this.#options.log.warn('refused a peer', { peer: call.getPeer(), reason });
-            stream.close(this.#refusalHello(reason, helloFromWire(wire)));
-            return;
-          }
-          peer ??= this.#peerOf(wire, stream);
-          if (peer === null) return;
-          const first = peer.in?.stream !== stream;
-          if (!this.#onHello(peer, 'in', stream, wire) || !first) return;
-          stream.hello(this.#hello());
-          // The peer is up, so this node dials it back at once.
-          peer.redialMs = REDIAL_MS_MIN;
-          this.#dial(peer);
-        },
-        onMessages: (messages) => {
-          if (peer !== null) this.#onMessages(peer, peer.in, stream, messages);
-        },
-        onEnd: (reason) => {
-          clearTimeout(timer);
-          this.#unverified.delete(stream);
-          if (peer !== null) this.#onEnd(peer, 'in', stream, reason);
-        },
+    const stream = new PeerStream(incoming, {
+      onHello: (wire) => {
+        clearTimeout(timer);
+        this.#unverified.delete(stream);
+        if (certified !== null && wire.node !== certified) {
+          const reason = `it says it is node ${wire.node}, with the certificate of node ${certified}`;
+          this.#options.log.warn('refused a peer', { peer: from, reason });
+          stream.close(this.#refusalHello(reason, helloFromWire(wire)));
+          return;
+        }
+        peer ??= this.#peerOf(wire, stream);
+        if (peer === null) return;
+        const first = peer.in?.stream !== stream;
+        if (!this.#onHello(peer, 'in', stream, wire) || !first) return;
+        stream.hello(this.#hello());
+        // The peer is up, so this node dials it back at once.
+        peer.redialMs = REDIAL_MS_MIN;
+        this.#dial(peer);
       },
-    );
+      onMessages: (messages) => {
+        if (peer !== null) this.#onMessages(peer, peer.in, stream, messages);
+      },
+      onEnd: (reason) => {
+        clearTimeout(timer);
+        this.#unverified.delete(stream);
+        if (peer !== null) this.#onEnd(peer, 'in', stream, reason);
+      },
+    });
     this.#unverified.add(stream);
     const timer = setTimeout(() => stream.destroy(`no hello within ${DIAL_MS} ms`), DIAL_MS);
   }
@@ -402,7 +406,7 @@ export class GrpcPeers implements PeerTransport {
     if (other !== null && other.hello.incarnation !== hello.incarnation) {
       other.stream.destroy('the peer was restarted');
     }
-    this.#options.log.info('peer connected', { peer: peer.id, side, storeId: hello.storeId });
+    this.#options.log.info('peer connected', { peer: peer.id, side, by: stream.kind, storeId: hello.storeId });
     handler.onPeerUp(hello);
     return true;
   }

@@ -18,8 +18,8 @@ export type NetworkProfile = Readonly<{
 
 /** A blocked direction buffers this many messages, as TCP does, and delivers them when it opens again. */
 const HELD_MAX = 64;
-/** Each side drops a silent connection after this long, like the keepalive in proto/rpc-channel.ts. */
-const KEEPALIVE_MS: readonly [number, number] = [1000, 2000];
+/** Each side drops a silent connection after this long, like gRPC's keepalive or frame-socket.ts. */
+const KEEPALIVE_MS: readonly [number, number] = [1000, 2500];
 /** A connection reset reaches the other side within this time. */
 const RESET_MS_MAX = 20;
 

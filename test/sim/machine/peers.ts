@@ -58,7 +58,7 @@ type Peer = {
 };
 
 /**
- * Connects one node to its peers over the simulated network. Connections have the same life cycle as in GrpcPeers. A
+ * Connects one node to its peers over the simulated network. Connections have the same life cycle as in Peers. A
  * node dials every peer that it knows from the configuration, from the log or from a join request. It does not dial an
  * unknown peer that merely has more of the log. A connection carries nothing until both hellos are accepted, and each
  * side notices its end separately.

@@ -1,0 +1,136 @@
+// Tests which kind of connection two binlogsvrs use, and whom a plain socket admits.
+
+import { once } from 'node:events';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { connect as connectTls } from 'node:tls';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
+import { silentLogger } from '../../../base/ports.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { systemRandom } from '../../../base/system/system-random.ts';
+import { startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
+import { dialPeer, PLAIN_MARK } from '../../../binlogsvr/peers/peer-dial.ts';
+import { createAuthority, issue, loadAuthority } from '../../../node/pki/authority.ts';
+import { adminRequest, nodeRequest } from '../../../node/pki/certificates.ts';
+import { bearerOf } from '../../../proto/rpc-channel.ts';
+import { inHistory, RELEASE, unpackBuild } from '../../support/older-build.ts';
+import { rpcNodes } from '../../support/rpc-nodes.ts';
+
+const CLUSTER = 'sockets';
+const NO_TLS = { clusterSecret: 'a secret', tls: null };
+
+let dir: string;
+let authority;
+let nodes;
+/** For each node, the kind of each connection that it has logged. */
+let kinds: string[][];
+const running = new Map();
+
+beforeAll(async () => {
+  dir = await mkdtemp(join(tmpdir(), 'phxsql-sockets-'));
+  const made = await createAuthority(CLUSTER, Date.now());
+  authority = await loadAuthority(made, dir);
+  await writeFile(join(dir, 'ca.pem'), made.certificate);
+});
+beforeEach(async () => {
+  nodes = await rpcNodes(2);
+  kinds = [[], []];
+});
+afterEach(async () => {
+  for (const svr of running.values()) await svr.close();
+  running.clear();
+});
+afterAll(() => rm(dir, { recursive: true, force: true }));
+
+async function certified(request, issuer = authority) {
+  const cert = join(await mkdtemp(join(dir, 'tls-')), 'own.pem');
+  await writeFile(cert, await issue(issuer, request, Date.now()), { mode: 0o600 });
+  const ca = join(dir, 'ca.pem');
+  return { ...NO_TLS, tls: { cluster: CLUSTER, ca, cert, key: cert, mysql: null, mysqlCa: ca } };
+}
+const asNode = (node: number, issuer = authority) => certified(nodeRequest(CLUSTER, node, '127.0.0.1'), issuer);
+
+async function start(node: number, security, { build = startBinlogsvr, dataDir = '' } = {}): Promise<string> {
+  const used = dataDir || (await mkdtemp(join(dir, 'node-')));
+  const info = (message, fields) => message === 'peer connected' && kinds[node - 1].push(fields.by);
+  const svr = await build({
+    cluster: CLUSTER,
+    self: nodes[node - 1],
+    nodes,
+    dataDir: used,
+    security,
+    lease: { leaseMs: 1000, renewMs: 200, takeoverMs: 1200 },
+    clock: systemClock,
+    random: systemRandom,
+    log: { ...silentLogger, info },
+    configChecksum: Buffer.alloc(32),
+    onFatal: (error) => {
+      throw error;
+    },
+  });
+  running.set(node, svr);
+  return used;
+}
+
+async function expectConnections(kind: string): Promise<void> {
+  await expect.poll(() => kinds[0].slice(-2), { timeout: 20_000 }).toEqual([kind, kind]);
+  const { replicatedLog } = running.get(1);
+  await expect.poll(() => replicatedLog.quorum, { timeout: 20_000 }).toBe(true);
+  await replicatedLog.lead(20_000);
+  expect(await replicatedLog.propose({ kind: 'noop' }, 'data', 20_000)).toHaveProperty('instance');
+}
+
+describe.each([
+  ['with TLS', asNode],
+  ['without TLS', async () => NO_TLS],
+])('%s', (_, securityOf) => {
+  test('Two nodes of this build use plain sockets.', async () => {
+    for (const node of [1, 2]) await start(node, await securityOf(node));
+    await expectConnections('socket');
+  });
+
+  test.skipIf(!inHistory(RELEASE))('A node uses gRPC with the release, until that node is upgraded.', async () => {
+    const folder = await mkdtemp(join(dir, 'release-'));
+    unpackBuild(RELEASE, folder);
+    const { startBinlogsvr: build } = await import(join(folder, 'binlogsvr/binlogsvr.ts'));
+    await start(1, await securityOf(1));
+    const dataDir = await start(2, await securityOf(2), { build });
+    await expectConnections('gRPC');
+    await running.get(2).close();
+    await start(2, await securityOf(2), { dataDir });
+    await expectConnections('socket');
+  });
+});
+
+test('A plain socket needs the secret, and the certificate of a node of this cluster.', async () => {
+  await start(1, await asNode(1));
+  const kindFor = async (security, node = 1) => {
+    const link = await dialPeer(nodes[0], node, security, new AbortController().signal);
+    link.call.on('error', () => {});
+    link.destroy();
+    return link.kind;
+  };
+  const otherAuthority = await loadAuthority(await createAuthority(CLUSTER, Date.now()), 'other');
+  expect(await kindFor(await asNode(2))).toBe('socket');
+  expect(await kindFor({ ...(await asNode(2)), clusterSecret: 'another' })).toBe('gRPC');
+  expect(await kindFor(await certified(adminRequest(CLUSTER)))).toBe('gRPC');
+  expect(await kindFor(await asNode(2, otherAuthority))).toBe('gRPC');
+  expect(await kindFor(NO_TLS)).toBe('gRPC');
+  expect(await kindFor(await asNode(2), 3), 'the dialler expects node 3 at this address').toBe('gRPC');
+});
+
+test('A dialler with the secret but without a certificate gets no answer.', async () => {
+  await start(1, await asNode(1));
+  const tcp = connect(nodes[0].rpc, '127.0.0.1').on('error', () => {});
+  await new Promise((written) => tcp.write(Uint8Array.of(PLAIN_MARK), written));
+  const socket = connectTls({ socket: tcp, rejectUnauthorized: false }).on('error', () => {});
+  const heard = [];
+  const closed = new Promise((resolve) => socket.on('data', (chunk) => heard.push(chunk)).on('close', resolve));
+  await once(socket, 'secureConnect');
+  const token = Buffer.from(bearerOf(NO_TLS));
+  socket.write(Buffer.concat([Uint8Array.of(token.length), token]));
+  await closed;
+  expect(heard).toEqual([]);
+});
