@@ -84,11 +84,14 @@ function ratioTable(results: Results): string {
   return table(['round trip', 'mean latency or throughput (× semi-sync)', ...plan.rigs.map(titleOf)], rows);
 }
 
-/** The write gaps, the backlog and our memory, for the set-ups that have any of these. */
+/** The lag, the write gaps, the backlog and our memory, for the set-ups that have any of these. */
 function faultTable({ plan, passes }: Results): string {
   const mostMiB = ({ rig, cells }: Pass): number | undefined =>
     isOurBuild(rig) && cells.length > 0 ? Math.max(...cells.map(({ pss }) => ownPssMiB(pss, 'master'))) : undefined;
+  const mostLagMs = ({ cells }: Pass): number | undefined =>
+    cells.length > 0 ? Math.max(...cells.map(({ catchUpMs }) => catchUpMs)) : undefined;
   const figures: readonly (readonly [string, (pass: Pass) => number | undefined])[] = [
+    ['ms of replica lag, the most of any workload', mostLagMs],
     ...Object.entries(FAULTS).map(
       ([kind, title]) => [`ms without a write: ${title}`, ({ gapsMs }: Pass) => gapsMs?.[kind]] as const,
     ),

@@ -398,6 +398,7 @@ export const DEVELOPERS: readonly Step[] = [
   { command: 'npm run chaos -- --check DIR/history.jsonl', codes: [0, 1] },
   until('npm run chaos -- --faults kill,switchover', /\d+ s: \d+ ok/),
   until('npm run bench', /\d/),
+  until('npm run bench -- --curve', /\d/),
   until(
     'npm run bench -- --only phxsql,phxsql-session,phxsql-global --split --workloads oltp_point_select,oltp_read_write --threads 1,16',
     /\d/,
