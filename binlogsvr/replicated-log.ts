@@ -512,8 +512,11 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     }
     if (effects.leadership !== null || effects.chosen.length > 0) {
       this.#proposals.pump();
-      this.#conditions.poke(this.#options.clock.now());
-      if (effects.leadership !== null || !effects.chosen.every(holdsAppend)) this.events.changed();
+      const onlyAppends = effects.leadership === null && effects.chosen.every(holdsAppend);
+      // A commit waits for this follower's write, but not for its dump server. So that is woken after the write.
+      const votes = input.kind === 'message' && input.message.kind === 'accept' && effects.persist.length > 0;
+      if (!(onlyAppends && votes)) this.#conditions.poke(this.#options.clock.now());
+      if (!onlyAppends) this.events.changed();
     }
     return effects;
   }
@@ -554,6 +557,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   #written(after: readonly Envelope[], upTo: number): void {
     for (const envelope of after) this.#outbox.send(envelope);
     this.#step({ kind: 'persisted', upTo });
+    this.#conditions.poke(this.#options.clock.now());
   }
 
   #proposeNow(bytes: Uint8Array, lane: Lane): InstanceId | null {
