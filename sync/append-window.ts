@@ -1,7 +1,9 @@
 // Decides how many appends may be in flight.
 
 /** About the processor time that one append costs all nodes together. Appends that come faster only queue for it. */
-const APPEND_COST_MS = 1.5;
+const APPEND_COST_MS = 2.5;
+/** A time of 0 could never grow. */
+const SHORTEST_MS_MIN = 1;
 export const WINDOW_MAX = 32;
 /** The remembered time grows by this factor with each append, so that it follows a network that has become slower. */
 const FORGETTING = 1.02;
@@ -23,7 +25,7 @@ export class AppendWindow {
   }
 
   measured(appendMs: number): void {
-    this.#shortestMs = Math.max(APPEND_COST_MS, Math.min(appendMs, this.#shortestMs * FORGETTING));
+    this.#shortestMs = Math.max(SHORTEST_MS_MIN, Math.min(appendMs, this.#shortestMs * FORGETTING));
     this.#size = Math.min(WINDOW_MAX, 1 + Math.floor(this.#shortestMs / APPEND_COST_MS));
   }
 }

@@ -12,7 +12,7 @@ test('the first append of a stream is alone', () => {
 });
 
 test('the window is small on a fast network, grows with the round trip, and has a limit', () => {
-  expect([0, 1, 5, 21, 5000].map((ms) => sizeAfter(ms))).toEqual([2, 2, 4, 15, WINDOW_MAX]);
+  expect([0, 1, 5, 21, 5000].map((ms) => sizeAfter(ms))).toEqual([1, 1, 3, 9, WINDOW_MAX]);
 });
 
 test('a stalled append does not widen the window, but a network that stays slow does', () => {
