@@ -118,9 +118,14 @@ function combinations(choice: Choice, base: Matrix): readonly Run[] {
   );
 }
 
-/** Inserts come last, so that the other workloads find tables of about the same size in every set-up. */
+/**
+ * Inserts come last, so that the other workloads find tables of about the same size in every set-up. Among those
+ * others, fixed rates follow tight loops, so that they do not measure code that V8 is still compiling.
+ */
 function byOrder(a: Run, b: Run): number {
-  return Number(a.workload === 'oltp_insert') - Number(b.workload === 'oltp_insert') || a.rttMs - b.rttMs;
+  const isInsert = ({ workload }: Run): number => Number(workload === 'oltp_insert');
+  const isLate = (run: Run): number => Number(run.rate !== undefined && !isInsert(run));
+  return isInsert(a) - isInsert(b) || isLate(a) - isLate(b) || a.rttMs - b.rttMs;
 }
 
 /** Estimates in seconds: starting and loading a set-up, what a run takes beyond its own time, and the four faults. */

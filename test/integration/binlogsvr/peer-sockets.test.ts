@@ -10,9 +10,10 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } fr
 import { silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { systemRandom } from '../../../base/system/system-random.ts';
+import type { NodeAddress } from '../../../base/topology.ts';
 import { startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
 import { dialPeer, PLAIN_MARK } from '../../../binlogsvr/peers/peer-dial.ts';
-import { createAuthority, issue, loadAuthority } from '../../../node/pki/authority.ts';
+import { type Authority, createAuthority, issue, loadAuthority } from '../../../node/pki/authority.ts';
 import { adminRequest, nodeRequest } from '../../../node/pki/certificates.ts';
 import { bearerOf } from '../../../proto/rpc-channel.ts';
 import { inHistory, RELEASE, unpackBuild } from '../../support/older-build.ts';
@@ -22,8 +23,8 @@ const CLUSTER = 'sockets';
 const NO_TLS = { clusterSecret: 'a secret', tls: null };
 
 let dir: string;
-let authority;
-let nodes;
+let authority: Authority;
+let nodes: NodeAddress[];
 /** For each node, the kind of each connection that it has logged. */
 let kinds: string[][];
 const running = new Map();
