@@ -2,13 +2,15 @@
 
 import { casual } from 'chrono-node/en';
 import { PhxError } from '../../base/errors.ts';
+import { type ExactTime, readExactTime } from './exact-time.ts';
 
 /** `note` says how the text was understood, and which time zone was assumed. */
 export type TypedTime = Readonly<{ ms: number; note: string }>;
 
 const UNIT_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 const AGO = /^(\d{1,9}) ?([smhd])(?: ago)?$/;
-const UNIX_TIME = /^@?(\d{10}(?:\.\d{1,6})?)$/;
+/** Seconds since 1970, or the microseconds of a commit timestamp in the binlog. */
+const UNIX_TIME = /^@?(\d{10})(?:\.(\d{1,9})|(\d{6}))?$/;
 const NAMED_ZONE = /\s+([A-Za-z]+(?:\/[\w+-]+)+|local)$/;
 /** 01/02/2026 is in January in some countries and in February in others. */
 const AMBIGUOUS_DATE = /(?<![\d/.:-])\d{1,2}([/.-])\d{1,2}\1\d{2,4}|(?<![\d/])\d{1,2}\/\d{1,2}(?![\d/])/;
@@ -19,7 +21,7 @@ const EXAMPLES = "Write it like '2026-01-31 14:05:30', '2026-01-31 15:05 Europe/
  * @throws PhxError CONFIG_INVALID
  */
 export function parseTime(typed: string, nowMs: number = Date.now()): TypedTime {
-  const text = typed.trim().replaceAll(/\s+/g, ' ');
+  const text = typed.replaceAll(/\s+/g, ' ').replace(/^ ?['"]?|['"]? ?$/g, '');
   const { ms, assumed } = momentOf(text, nowMs);
   const said = `'${text}' is ${exactTime(ms)}`;
   if (ms > nowMs) {
@@ -36,25 +38,36 @@ function momentOf(text: string, nowMs: number): Readonly<{ ms: number; assumed: 
   const [, count, unit = ''] = AGO.exec(text) ?? [];
   if (count !== undefined)
     return { ms: Math.max(0, nowMs - Number(count) * (UNIT_MS[unit] as number)), assumed: false };
-  const [, seconds] = UNIX_TIME.exec(text) ?? [];
-  if (seconds !== undefined) return { ms: Math.floor(Number(seconds) * 1000), assumed: false };
+  const [, seconds, fraction, micros = ''] = UNIX_TIME.exec(text) ?? [];
+  if (seconds !== undefined) {
+    return { ms: Number(seconds + (fraction ?? micros).padEnd(3, '0').slice(0, 3)), assumed: false };
+  }
 
   const zone = NAMED_ZONE.exec(text)?.[1];
   const rest = text.replace(NAMED_ZONE, '').replace(/(?<= [\d:.]+)Z$/, ' UTC');
-  if (AMBIGUOUS_DATE.test(rest)) throw unreadable(text, 'the order of its day and month is unclear');
-  const offsetNow = zone === undefined ? 0 : offsetOf(zone, nowMs);
+  const exact = readExactTime(rest);
+  if (exact === 'invalid') throw unreadable(text, 'there is no such date, time or offset');
+  const { wallMs, offset } = exact ?? readCasualTime(rest, zone === undefined ? 0 : offsetOf(zone, nowMs), nowMs, text);
+  if (offset !== null) return { ms: wallMs - offset * 60_000, assumed: false };
+  return zone === undefined ? { ms: wallMs, assumed: true } : { ms: inZone(wallMs, zone, text), assumed: false };
+}
+
+/** Reads wording such as 'yesterday 2pm'. `text` is all that was typed, for messages. */
+function readCasualTime(words: string, offsetNow: number, nowMs: number, text: string): ExactTime {
+  if (AMBIGUOUS_DATE.test(words)) throw unreadable(text, 'the order of its day and month is unclear');
+  // chrono would read the .5 of 14:05:30.5 as 5 ms.
+  const rest = words.replace(/(?<=:\d\d:\d\d\.)\d+/, (digits) => digits.padEnd(3, '0').slice(0, 3));
   const [found] = casual.parse(rest, { instant: new Date(nowMs), timezone: offsetNow });
   if (found === undefined || found.end || found.text.trim().length < rest.length) throw unreadable(text);
   const { start } = found;
   const field = (name: Parameters<typeof start.get>[0]): number => start.get(name) ?? 0;
   if (/\bago$/i.test(rest) || (start.isCertain('timezoneOffset') && start.isCertain('hour'))) {
-    return { ms: start.date().getTime(), assumed: false };
+    return { wallMs: start.date().getTime(), offset: 0 };
   }
   const clock = (['hour', 'minute', 'second', 'millisecond'] as const).map((name) =>
     start.isCertain(name) || (name === 'hour' && /noon/i.test(rest)) ? field(name) : 0,
   );
-  const wall = Date.UTC(field('year'), field('month') - 1, field('day'), ...clock);
-  return zone === undefined ? { ms: wall, assumed: true } : { ms: inZone(wall, zone, text), assumed: false };
+  return { wallMs: Date.UTC(field('year'), field('month') - 1, field('day'), ...clock), offset: null };
 }
 
 /** Returns the moment at which the clocks of `zone` showed `wall`. */
