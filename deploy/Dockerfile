@@ -11,7 +11,7 @@ RUN set -eu; \
     fi; \
     apt-get -o Acquire::Check-Valid-Until=false -o Acquire::Languages=none update; \
     DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends \
-      mysql-server-core mysql-client-core nodejs tini util-linux; \
+      ca-certificates mysql-server-core mysql-client-core nodejs tini util-linux; \
     rm -rf /var/lib/apt/lists/* /var/cache/apt/* /var/log/apt /var/log/dpkg.log; \
     # Remove 90 MB of tools that a node does not use. The usual clients and mysql_tzinfo_to_sql stay.
     cd /usr/bin; rm -f myisam* mysql_config_editor mysql_migrate_keyring mysql_secure_installation \

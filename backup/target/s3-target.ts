@@ -1,4 +1,5 @@
 /** A target in an S3 bucket, on AWS or on a compatible server. Only open-target.ts imports this, and only when needed. */
+import { hash } from 'node:crypto';
 import {
   AbortMultipartUploadCommand,
   type CompletedPart,
@@ -44,7 +45,7 @@ export class S3Target implements Target {
       ...(server === null ? {} : { endpoint: server, forcePathStyle: true }),
       maxAttempts: ATTEMPTS,
       requestHandler: { connectionTimeout: CONNECT_MS_MAX, socketTimeout: SILENT_MS_MAX },
-      // Our files carry their own checksums, and many compatible servers refuse those of the SDK.
+      // Many compatible servers refuse the SDK's checksums. All know Content-MD5, which satisfies Object Lock too.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
     });
@@ -59,12 +60,13 @@ export class S3Target implements Target {
     let UploadId: string | undefined;
     try {
       for await (const { bytes: Body, isLast } of blocksOf(chunksOf(body), PART_BYTES)) {
+        const ContentMD5 = hash('md5', Body, 'base64');
         if (isLast && UploadId === undefined) {
-          await step(client.send(new PutObjectCommand({ ...object, Body }), options));
+          await step(client.send(new PutObjectCommand({ ...object, Body, ContentMD5 }), options));
           return;
         }
         UploadId ??= (await step(client.send(new CreateMultipartUploadCommand(object), options))).UploadId;
-        const part = { ...object, UploadId, PartNumber: Parts.length + 1, Body };
+        const part = { ...object, UploadId, PartNumber: Parts.length + 1, Body, ContentMD5 };
         const { ETag } = await step(client.send(new UploadPartCommand(part), options));
         Parts.push({ ETag, PartNumber: part.PartNumber });
       }
@@ -125,12 +127,17 @@ export class S3Target implements Target {
 
   async removeUnfinished(prefix: string, beforeMs: number): Promise<void> {
     const Bucket = this.#bucket;
-    const list = new ListMultipartUploadsCommand({ Bucket, Prefix: this.#prefix + prefix });
-    const { Uploads = [] } = await this.#step('list the uploads in', prefix, this.#client.send(list));
-    for (const { Key, UploadId, Initiated } of Uploads) {
-      if (Initiated === undefined || Initiated.getTime() >= beforeMs) continue;
-      const abort = new AbortMultipartUploadCommand({ Bucket, Key, UploadId });
-      await this.#step('end an upload in', prefix, this.#client.send(abort));
+    let markers = {};
+    for (;;) {
+      const list = new ListMultipartUploadsCommand({ Bucket, Prefix: this.#prefix + prefix, ...markers });
+      const page = await this.#step('list the uploads in', prefix, this.#client.send(list));
+      for (const { Key, UploadId, Initiated } of page.Uploads ?? []) {
+        if (Initiated === undefined || Initiated.getTime() >= beforeMs) continue;
+        const abort = new AbortMultipartUploadCommand({ Bucket, Key, UploadId });
+        await this.#step('end an upload in', prefix, this.#client.send(abort));
+      }
+      if (!page.IsTruncated) return;
+      markers = { KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker };
     }
   }
 
