@@ -1,8 +1,11 @@
 /** Lists the backups in a target. This needs no key. */
 import { PhxError } from '../base/errors.ts';
 import { inParallel } from '../base/parallel.ts';
+import { systemClock } from '../base/system/system-clock.ts';
+import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import { BACKUPS, folderOf, isBackupId, MANIFEST, type Manifest, parseManifest } from './manifest.ts';
 import { readIfThere, type StoredObject, type Target } from './target/target.ts';
+import { isDatedAfter } from './wrong-clock.ts';
 
 const MANIFESTS_AT_ONCE = 8;
 
@@ -16,17 +19,33 @@ export type BackupEntry = Readonly<{ id: string; objects: readonly StoredObject[
     | Readonly<{ state: 'unfinished' | 'damaged' | 'newer-format'; manifest: Manifest | null; problem: string }>
   );
 
-/** Both lists begin with the oldest backup. */
+/** Both lists begin with the backup that holds the least of the log. */
 export type Catalog = Readonly<{ entries: readonly BackupEntry[]; complete: readonly Manifest[] }>;
 
 export async function listBackups(target: Target, signal?: AbortSignal): Promise<Catalog> {
   const byId = Map.groupBy(await target.list(BACKUPS, signal), ({ name }) => name.split('/')[1] ?? '');
   const folders = [...byId].filter(([id]) => isBackupId(id));
-  const entries: BackupEntry[] = [];
+  const byDate: BackupEntry[] = [];
   await inParallel(folders, MANIFESTS_AT_ONCE, async ([id, objects], index) => {
-    entries[index] = await entryOf(target, id, objects, signal);
+    byDate[index] = await entryOf(target, id, objects, signal);
   });
+  const entries = inLogOrder(byDate, systemClock.wall());
   return { entries, complete: entries.flatMap((entry) => (entry.state === 'complete' ? [entry.manifest] : [])) };
+}
+
+/**
+ * An id holds the date of a clock that may have been wrong, so it decides only between backups of the same data, and
+ * for a backup without a readable manifest.
+ */
+function inLogOrder(byDate: readonly BackupEntry[], wallMs: number): readonly BackupEntry[] {
+  const placed = byDate
+    .flatMap((entry) => {
+      const { manifest } = entry;
+      if (manifest === null) return [];
+      return { entry, position: GtidSet.parse(manifest.gtidSet).count(), isAhead: isDatedAfter(manifest, wallMs) };
+    })
+    .sort((a, b) => a.position - b.position || Number(b.isAhead) - Number(a.isAhead));
+  return byDate.map((entry) => (entry.manifest === null ? entry : (placed.shift()?.entry ?? entry)));
 }
 
 async function entryOf(

@@ -8,6 +8,7 @@ import { BACKUPS, folderOf, MANIFEST } from './manifest.ts';
 import { ABANDONED_AFTER_MS, expiredBackups, type Retention } from './retention.ts';
 import { type BackupKey, requireKey } from './target/encryption.ts';
 import type { Target } from './target/target.ts';
+import { clockWarnings } from './wrong-clock.ts';
 
 /** `removed` and `kept` are the ids of backups. `bytes` includes the archive's files. */
 export type Pruned = Readonly<{
@@ -15,6 +16,7 @@ export type Pruned = Readonly<{
   kept: readonly string[];
   archiveFiles: number;
   bytes: number;
+  warnings: readonly string[];
 }>;
 
 /** A run that was interrupted leaves no backup that looks complete and is not, and the next run finishes its work. */
@@ -52,5 +54,6 @@ export async function pruneBackups(
     kept: kept.map(({ id }) => id),
     archiveFiles: archive.files,
     bytes: expired.flatMap(({ objects }) => objects).reduce((sum, { bytes }) => sum + bytes, archive.bytes),
+    warnings: clockWarnings(complete, now),
   };
 }

@@ -1,6 +1,7 @@
 /** Decides which backups a retention policy removes. */
 import { ruleHolds } from '../base/rules.ts';
 import type { BackupEntry } from './catalog.ts';
+import { isDatedAfter } from './wrong-clock.ts';
 
 export const DAY_MS = 86_400_000;
 /** A backup without a manifest counts as interrupted once nothing has been written to it for this long. */
@@ -9,7 +10,16 @@ export const ABANDONED_AFTER_MS = DAY_MS;
 /** A backup stays if either rule keeps it. `keepDays` keeps what is needed to restore to any time in those days. */
 export type Retention = Readonly<{ keep?: number | undefined; keepDays?: number | undefined }>;
 
-/** `entries` begins with the oldest. Only complete backups count towards the policy, and the newest always stays. */
+/**
+ * The policy of scheduled backups. It also keeps as many backups as the schedule makes in those days, so that a clock
+ * that has jumped ahead cannot make them all look old.
+ */
+export const scheduledRetention = (keepDays: number, everyMs: number): Retention => ({
+  keepDays,
+  keep: Math.ceil((keepDays * DAY_MS) / everyMs) + 1,
+});
+
+/** `entries` are in the order of the log. Only complete backups count towards the policy, and the newest always stays. */
 export function expiredBackups(
   entries: readonly BackupEntry[],
   { keep = 0, keepDays }: Retention,
@@ -19,13 +29,18 @@ export function expiredBackups(
   let first = Math.max(0, counted.length - Math.max(1, keep));
   if (keepDays !== undefined) {
     const since = wallMs - keepDays * DAY_MS;
-    const base = counted.findLastIndex(({ manifest }) => Date.parse(manifest?.finishedAt ?? '') <= since);
+    // A date in the future says nothing. A backup that follows a recent one is recent too, whatever its date.
+    const dates = counted.map(({ manifest }) =>
+      manifest === null || isDatedAfter(manifest, wallMs) ? Number.NaN : Date.parse(manifest.finishedAt),
+    );
+    const firstRecent = dates.findIndex((ms) => ms > since);
+    const base = dates.slice(0, firstRecent < 0 ? undefined : firstRecent).findLastIndex((ms) => ms <= since);
     first = Math.min(first, Math.max(0, base));
   }
-  const oldestKept = counted[first]?.id ?? '';
-  return entries.filter(({ id, state, objects }) =>
+  const oldestKept = entries.findIndex(({ id }) => id === counted[first]?.id);
+  return entries.filter(({ state, objects }, index) =>
     state === 'unfinished'
       ? objects.every(({ modifiedMs }) => modifiedMs < wallMs - ABANDONED_AFTER_MS)
-      : id < oldestKept,
+      : index < oldestKept,
   );
 }

@@ -1,5 +1,8 @@
 /** What a node's archiver reports about backups. It goes through the supervisor to binlogsvr, for the status. */
 
+/** Clocks that differ by more than this are taken to be wrong. */
+export const CLOCK_SLACK_MS = 300_000;
+
 export type BackupReport = Readonly<{
   target: string;
   /** How long the oldest transaction that the archive lacks has been in this node's log, and the limit for that. */

@@ -46,6 +46,8 @@ export class ScheduledBackups {
   running = false;
   error = '';
   #listedAt = Number.NEGATIVE_INFINITY;
+  /** When this process first saw the newest backup. A later date in its manifest comes from a wrong clock. */
+  #seenAt = 0;
   #dueSince: number | null = null;
   #pausedUntil = 0;
   #claim: Readonly<{ text: string; seenAt: number }> | null = null;
@@ -97,8 +99,14 @@ export class ScheduledBackups {
   async #list(signal: AbortSignal): Promise<void> {
     this.#listedAt = this.#port.clock.now();
     const newest = await this.#port.newestBackup(signal);
-    if (newest?.id !== this.newest?.id) this.error = '';
+    this.#setNewest(newest);
+  }
+
+  #setNewest(newest: BackupSummary | null): void {
+    if (newest?.id === this.newest?.id && this.newest !== undefined) return;
     this.newest = newest;
+    this.#seenAt = this.#port.clock.now();
+    this.error = '';
   }
 
   #isDue(): boolean {
@@ -106,7 +114,8 @@ export class ScheduledBackups {
     if (schedule === null || this.newest === undefined) return false;
     if (this.newest === null || this.gapAfterBackup) return true;
     if (holdsSkippedChanges(this.newest, this.#port.archiver.head)) return true;
-    return Date.parse(this.newest.finishedAt) < lastDue(schedule, clock.wall());
+    const seenAtWall = clock.wall() - (clock.now() - this.#seenAt);
+    return Math.min(Date.parse(this.newest.finishedAt), seenAtWall) < lastDue(schedule, clock.wall());
   }
 
   /** Only this node's clock is used, so the clocks of the nodes need not agree. */
@@ -130,9 +139,9 @@ export class ScheduledBackups {
     })();
     this.running = true;
     try {
-      this.newest = await createBackup(signal);
-      this.error = '';
-      log.event('backup', 'a scheduled backup is complete', { id: this.newest.id });
+      const created = await createBackup(signal);
+      this.#setNewest(created);
+      log.event('backup', 'a scheduled backup is complete', { id: created.id });
       const { removed, archiveFiles } = await prune();
       if (removed.length + archiveFiles > 0) log.event('backup', 'old backups were removed', { removed, archiveFiles });
     } catch (error) {

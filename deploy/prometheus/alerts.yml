@@ -170,7 +170,7 @@ groups:
           summary: "the log archive of cluster {{ $labels.cluster }} has a gap after the last backup"
           description: "A restore cannot reach the present until there is a new backup. Run phxsql backup create unless one is running."
       - alert: PhxsqlBackupOverdue
-        expr: time() - max by (cluster) (phxsql_backup_last_timestamp_seconds) > 2 * max by (cluster) (phxsql_backup_interval_seconds > 0)
+        expr: abs(time() - max by (cluster) (phxsql_backup_last_timestamp_seconds)) > 2 * max by (cluster) (phxsql_backup_interval_seconds > 0)
         for: 1h
         labels:
           severity: warning

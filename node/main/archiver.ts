@@ -8,6 +8,7 @@ import type { Archive } from '../../backup/archive/files.ts';
 import { claimTarget } from '../../backup/archive/head.ts';
 import { ScheduledBackups } from '../../backup/archive/scheduled-backups.ts';
 import { listBackups } from '../../backup/catalog.ts';
+import { scheduledRetention } from '../../backup/retention.ts';
 import { readKeyFile } from '../../backup/target/encryption.ts';
 import { openTarget } from '../../backup/target/open-target.ts';
 import { delay } from '../../base/async.ts';
@@ -103,7 +104,8 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
     },
     prune: async () => {
       const { pruneBackups } = await import('../../backup/prune.ts');
-      return pruneBackups(target, (await archive()).key, { keepDays: retentionDays });
+      const retention = scheduledRetention(retentionDays, schedule?.everyMs ?? Number.POSITIVE_INFINITY);
+      return pruneBackups(target, (await archive()).key, retention);
     },
   });
   const stopped = new AbortController();

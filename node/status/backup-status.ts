@@ -1,6 +1,6 @@
 // Merges the archivers' reports into the backup status of the cluster, and words it for people.
 
-import type { BackupReport } from '../../base/backup-report.ts';
+import { type BackupReport, CLOCK_SLACK_MS } from '../../base/backup-report.ts';
 import { durationText, nodeList, timeText } from '../../base/text/wording.ts';
 import type { Reply } from './reply.ts';
 
@@ -11,6 +11,7 @@ export type BackupStatus = Readonly<{
   archiveLagMs: number;
   /** These are null if the target has no complete backup, or no node has been able to list it. */
   lastBackupAt: string | null;
+  /** It is also null if the backup is dated in the future. */
   lastBackupAgeMs: number | null;
   /** The node that is taking a scheduled backup, or null. */
   runningOn: number | null;
@@ -36,7 +37,8 @@ export function backupStatusOf(replies: ReadonlyMap<number, Reply>): BackupStatu
   const [newest] = reports.toSorted((a, b) => (b.lastBackupAtMs ?? +b.listed) - (a.lastBackupAtMs ?? +a.listed));
   if (best === undefined || newest === undefined) return null;
   const { lastBackupAtMs } = newest;
-  const lastBackupAgeMs = lastBackupAtMs === null ? null : Math.max(0, Math.round(newest.wallMs - lastBackupAtMs));
+  const hasNoAge = lastBackupAtMs === null || lastBackupAtMs > newest.wallMs + CLOCK_SLACK_MS;
+  const lastBackupAgeMs = hasNoAge ? null : Math.max(0, Math.round(newest.wallMs - lastBackupAtMs));
   return {
     target: best.target,
     archiveLagMs: Math.round(best.archiveLagMs),
@@ -56,13 +58,19 @@ function archiveWarnings({ archiveLagMs, maxLagMs }: NodeReport, all: readonly N
 }
 
 function backupWarnings(newest: NodeReport, ageMs: number | null, all: readonly NodeReport[]): string[] {
-  const { listed, backupEveryMs, gapAfterBackup, target } = newest;
+  const { listed, backupEveryMs, gapAfterBackup, target, lastBackupAtMs, wallMs } = newest;
   const create = 'take one with phxsql backup create';
   const warnings = failures(all, 'backupError').map(
     ([nodes, why]) => `the scheduled backup failed on ${nodes}: ${why}`,
   );
-  if (listed && ageMs === null && backupEveryMs === null) {
+  if (listed && lastBackupAtMs === null && backupEveryMs === null) {
     warnings.push(`${target} holds no backup, so its archive cannot be restored; ${create}`);
+  }
+  if (lastBackupAtMs !== null && ageMs === null) {
+    const ahead = durationText(lastBackupAtMs - wallMs);
+    warnings.push(
+      `the last backup is dated ${ahead} in the future, so a clock is or was wrong; check them, and ${create}`,
+    );
   }
   if (ageMs !== null && backupEveryMs !== null && ageMs > OVERDUE * backupEveryMs) {
     warnings.push(
@@ -86,10 +94,11 @@ function failures(all: readonly NodeReport[], field: 'archiveError' | 'backupErr
 
 /** Returns the line for `phxsql status` and `phxsql doctor`. */
 export function backupText({ target, archiveLagMs, lastBackupAt, lastBackupAgeMs, runningOn }: BackupStatus): string {
+  const age = lastBackupAgeMs === null ? 'dated in the future' : `${durationText(lastBackupAgeMs)} old`;
   const backup =
     lastBackupAt === null
       ? `No backup is known in ${target} yet`
-      : `The last backup in ${target} is ${durationText(lastBackupAgeMs ?? 0)} old (${timeText(Date.parse(lastBackupAt))})`;
+      : `The last backup in ${target} is ${age} (${timeText(Date.parse(lastBackupAt))})`;
   const archive = archiveLagMs === 0 ? 'is up to date' : `is ${durationText(archiveLagMs)} behind`;
   return `${backup}, and the archive ${archive}.${runningOn === null ? '' : ` Node ${runningOn} is taking a backup.`}`;
 }

@@ -2,6 +2,7 @@
 import { type BackupEntry, listBackups } from '../../../backup/catalog.ts';
 import { sizeText } from '../../../backup/progress.ts';
 import { pruneBackups } from '../../../backup/prune.ts';
+import { clockWarnings } from '../../../backup/wrong-clock.ts';
 import { countOf, timeText } from '../../../base/text/wording.ts';
 import { print, printJson, report, say } from '../../output.ts';
 import { columns } from '../../status-text.ts';
@@ -12,7 +13,8 @@ export type PruneFlags = ListFlags & Readonly<{ keep?: number; keepDays?: number
 
 export async function backupList(flags: ListFlags): Promise<void> {
   using chosen = await openChosenTarget(flags, 'from');
-  const { entries } = await listBackups(chosen.target);
+  const { entries, complete } = await listBackups(chosen.target);
+  for (const warning of clockWarnings(complete, Date.now())) say(warning);
   if (flags.json) {
     await printJson(entries.map(({ id, state, problem, manifest }) => ({ id, state, problem, ...manifest })));
   } else if (entries.length === 0) {
@@ -34,7 +36,8 @@ function rowOf({ id, state, manifest }: BackupEntry): readonly string[] {
 export async function backupPrune(flags: PruneFlags): Promise<void> {
   using chosen = await openChosenTarget(flags, 'from');
   const pruned = await pruneBackups(chosen.target, chosen.key, flags);
-  const { removed, kept, archiveFiles, bytes } = pruned;
+  const { removed, kept, archiveFiles, bytes, warnings } = pruned;
+  for (const warning of warnings) say(warning);
   const what = `${countOf(removed.length, 'backup')} and ${countOf(archiveFiles, 'file')} of the archive`;
   const lines = [
     `${flags.dryRun ? 'This would remove' : 'Removed'} ${what} (${sizeText(bytes)}).`,

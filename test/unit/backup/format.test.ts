@@ -13,10 +13,17 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { afterAll, describe, expect, it } from 'vitest';
+import { afterAll, describe, expect, it, vi } from 'vitest';
 import { listBackups } from '../../../backup/catalog.ts';
 import { downloadBackup, openBackup } from '../../../backup/download.ts';
-import { BACKUP_FORMAT, contentsSchema, type Manifest, manifestText, parseManifest } from '../../../backup/manifest.ts';
+import {
+  BACKUP_FORMAT,
+  contentsSchema,
+  type Manifest,
+  manifestText,
+  newBackupId,
+  parseManifest,
+} from '../../../backup/manifest.ts';
 import { spansOfPieces } from '../../../backup/pieces.ts';
 import { pruneBackups } from '../../../backup/prune.ts';
 import { planRestore } from '../../../backup/restore/plan.ts';
@@ -25,6 +32,7 @@ import type { BackupKey } from '../../../backup/target/encryption.ts';
 import type { Target } from '../../../backup/target/target.ts';
 import { uploadBackup } from '../../../backup/upload.ts';
 import { PhxError } from '../../../base/errors.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
 import {
   fixtureOf,
   readTree,
@@ -78,6 +86,24 @@ it('reads back what it has written', async () => {
   const target = new DirectoryTarget(fresh());
   await upload(target);
   expect(await restored(target)).toEqual(SAMPLE_TREE);
+});
+
+it.each([
+  ['more transactions', `${SAMPLE_FACTS.gtidSet}:58`],
+  ['the same transactions', SAMPLE_FACTS.gtidSet],
+])('keeps and restores the backup with %s that follows one from a clock 30 days ahead', async (_, gtidSet) => {
+  const target = new DirectoryTarget(fresh());
+  const aheadMs = Date.now() + 30 * 86_400_000;
+  const wall = vi.spyOn(systemClock, 'wall').mockReturnValue(aheadMs);
+  const ahead = await upload(target, newBackupId(aheadMs)).finally(() => wall.mockRestore());
+  const facts = { ...SAMPLE_FACTS, id: newBackupId(Date.now()), gtidSet };
+  await uploadBackup({ target, key: null, datadir, facts });
+  expect((await planRestore({ target, key: null, stop: { kind: 'end' } })).replay.backup.id).toBe(facts.id);
+  expect(await pruneBackups(target, null, { keep: 1 })).toMatchObject({
+    kept: [facts.id],
+    removed: [ahead.id],
+    warnings: [`Backup ${ahead.id} is dated in the future, so a clock is or was wrong.`],
+  });
 });
 
 it('puts every byte into exactly one piece, and fills all pieces but the last', () => {

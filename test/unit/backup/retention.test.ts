@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from 'vitest';
 import type { BackupEntry } from '../../../backup/catalog.ts';
-import { DAY_MS, expiredBackups, type Retention } from '../../../backup/retention.ts';
+import { DAY_MS, expiredBackups, type Retention, scheduledRetention } from '../../../backup/retention.ts';
 import { switchOff } from '../../../base/rules.ts';
 
 const NOW = 100 * DAY_MS;
@@ -29,6 +29,12 @@ it.each<[string, Retention, string]>([
   ['9 6 3 1', { keep: 1, keepDays: 2 }, '9 6'],
   ['90 60', { keepDays: 7 }, '90'],
   ['9! 6 3! 2? 0.5?', { keep: 1 }, '9! 2?'],
+  // These are in the order of the log, and one of them was dated by a wrong clock.
+  ['9 -30 6 3 1', { keepDays: 5 }, '9 -30'],
+  ['9 6 -30 1', { keepDays: 5 }, '9'],
+  ['9 6 3 30', { keepDays: 5 }, '9'],
+  // The clock has jumped ahead by 30 days, before the newest of these daily backups.
+  ['35 34 33 32 31 0', scheduledRetention(3, DAY_MS), '35 34'],
   ['9! 6!', { keep: 1 }, ''],
 ])('of the backups %s, the policy %o removes "%s"', (backups, retention, removed) => {
   expect(expired(backups, retention)).toBe(removed);

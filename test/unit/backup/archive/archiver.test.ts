@@ -135,7 +135,7 @@ describe('scheduled backups', () => {
   const MINUTE = 60_000;
 
   /** A backup takes three minutes. Returns the nodes that began one, in order. */
-  function cluster(clock: HandClock, failing: readonly number[], archiver = { head: HEAD }): number[] {
+  function cluster(clock: HandClock, failing: readonly number[], archiver = { head: HEAD }, aheadMs = 0): number[] {
     const objects = new Map<string, Buffer>();
     const target = {
       url: 'memory',
@@ -161,7 +161,7 @@ describe('scheduled backups', () => {
           if (failing.includes(node)) throw new Error('the disk is full');
           await delay(clock, 3 * MINUTE);
           const gtidSet = upTo(archiver.head.resumedAt + 1);
-          newest = { id: String(began.length), gtidSet, finishedAt: new Date(clock.wall()).toISOString() };
+          newest = { id: String(began.length), gtidSet, finishedAt: new Date(clock.wall() + aheadMs).toISOString() };
           return newest;
         },
         prune: async () => ({ removed: [], archiveFiles: 0 }),
@@ -183,6 +183,16 @@ describe('scheduled backups', () => {
     expect(began).toEqual([2, 2]);
     await clock.pass(5 * MINUTE);
     expect(began).toEqual([2, 2, 2]);
+  });
+
+  it('are taken once in each period, although their dates lie 30 days ahead', async () => {
+    const clock = new HandClock();
+    clock.wallMs = 20 * MINUTE;
+    const began = cluster(clock, [], { head: HEAD }, 30 * 24 * 60 * MINUTE);
+    await clock.pass(9 * MINUTE);
+    expect(began).toEqual([2]);
+    await clock.pass(10 * MINUTE);
+    expect(began).toEqual([2, 2]);
   });
 
   it('are taken by the next node if the first one fails', async () => {

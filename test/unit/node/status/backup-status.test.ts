@@ -46,6 +46,7 @@ describe('the backup status', () => {
     ['nodes 1 and 3 cannot archive the log: denied', [{ archiveError: 'denied' }, {}, { archiveError: 'denied' }]],
     ['the scheduled backup failed on node 2: no room', [{}, { backupError: 'no room' }]],
     ['the last backup is 2 d 1 h old', [{ lastBackupAtMs: NOW - 49 * HOUR_MS }]],
+    ['is dated 30 d 0 h in the future', [{ lastBackupAtMs: NOW + 720 * HOUR_MS, backupEveryMs: null }]],
     ['holds no backup', [{ lastBackupAtMs: null, backupEveryMs: null }]],
     ['has a gap after the last backup', [{ gapAfterBackup: true }]],
   ])('warns that %s', (warning, reports) => {
