@@ -7,13 +7,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from 'vitest';
-import { silentLogger } from '../../../base/ports.ts';
+import { nodeId } from '../../../base/brands.ts';
+import { type Logger, silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { systemRandom } from '../../../base/system/system-random.ts';
-import type { NodeAddress } from '../../../base/topology.ts';
+import type { NodeAddress, Security } from '../../../base/topology.ts';
 import { startBinlogsvr } from '../../../binlogsvr/binlogsvr.ts';
 import { dialPeer, PLAIN_MARK } from '../../../binlogsvr/peers/peer-dial.ts';
-import { type Authority, createAuthority, issue, loadAuthority } from '../../../node/pki/authority.ts';
+import { type Authority, createAuthority, issue, loadAuthority, type Request } from '../../../node/pki/authority.ts';
 import { adminRequest, nodeRequest } from '../../../node/pki/certificates.ts';
 import { bearerOf } from '../../../proto/rpc-channel.ts';
 import { inHistory, RELEASE, unpackBuild } from '../../support/older-build.ts';
@@ -45,7 +46,7 @@ afterEach(async () => {
 });
 afterAll(() => rm(dir, { recursive: true, force: true }));
 
-async function certified(request, issuer = authority) {
+async function certified(request: Request, issuer = authority) {
   const cert = join(await mkdtemp(join(dir, 'tls-')), 'own.pem');
   await writeFile(cert, await issue(issuer, request, Date.now()), { mode: 0o600 });
   const ca = join(dir, 'ca.pem');
@@ -53,12 +54,14 @@ async function certified(request, issuer = authority) {
 }
 const asNode = (node: number, issuer = authority) => certified(nodeRequest(CLUSTER, node, '127.0.0.1'), issuer);
 
-async function start(node: number, security, { build = startBinlogsvr, dataDir = '' } = {}): Promise<string> {
+async function start(node: number, security: Security, { build = startBinlogsvr, dataDir = '' } = {}): Promise<string> {
   const used = dataDir || (await mkdtemp(join(dir, 'node-')));
-  const info = (message, fields) => message === 'peer connected' && kinds[node - 1].push(fields.by);
+  const info: Logger['info'] = (message, fields) => {
+    if (message === 'peer connected') kinds[node - 1]!.push(String(fields?.['by']));
+  };
   const svr = await build({
     cluster: CLUSTER,
-    self: nodes[node - 1],
+    self: nodes[node - 1]!,
     nodes,
     dataDir: used,
     security,
@@ -76,7 +79,7 @@ async function start(node: number, security, { build = startBinlogsvr, dataDir =
 }
 
 async function expectConnections(kind: string): Promise<void> {
-  await expect.poll(() => kinds[0].slice(-2), { timeout: 20_000 }).toEqual([kind, kind]);
+  await expect.poll(() => kinds[0]!.slice(-2), { timeout: 20_000 }).toEqual([kind, kind]);
   const { replicatedLog } = running.get(1);
   await expect.poll(() => replicatedLog.quorum, { timeout: 20_000 }).toBe(true);
   await replicatedLog.lead(20_000);
@@ -107,8 +110,8 @@ describe.each([
 
 test('A plain socket needs the secret, and the certificate of a node of this cluster.', async () => {
   await start(1, await asNode(1));
-  const kindFor = async (security, node = 1) => {
-    const link = await dialPeer(nodes[0], node, security, new AbortController().signal);
+  const kindFor = async (security: Security, node = 1) => {
+    const link = await dialPeer(nodes[0]!, nodeId(node), security, new AbortController().signal);
     link.call.on('error', () => {});
     link.destroy();
     return link.kind;
@@ -124,10 +127,10 @@ test('A plain socket needs the secret, and the certificate of a node of this clu
 
 test('A dialler with the secret but without a certificate gets no answer.', async () => {
   await start(1, await asNode(1));
-  const tcp = connect(nodes[0].rpc, '127.0.0.1').on('error', () => {});
+  const tcp = connect(nodes[0]!.rpc, '127.0.0.1').on('error', () => {});
   await new Promise((written) => tcp.write(Uint8Array.of(PLAIN_MARK), written));
   const socket = connectTls({ socket: tcp, rejectUnauthorized: false }).on('error', () => {});
-  const heard = [];
+  const heard: Buffer[] = [];
   const closed = new Promise((resolve) => socket.on('data', (chunk) => heard.push(chunk)).on('close', resolve));
   await once(socket, 'secureConnect');
   const token = Buffer.from(bearerOf(NO_TLS));

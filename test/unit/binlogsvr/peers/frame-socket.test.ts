@@ -12,7 +12,7 @@ import { MESSAGES } from './peer-messages.ts';
 afterEach(() => vi.useRealTimers());
 
 function listenTo(socket: FrameSocket) {
-  const heard = { messages: [], errors: [] };
+  const heard = { messages: [] as unknown[], errors: [] as string[] };
   socket.on('data', ({ messages }) => heard.messages.push(...messages.map(fromWire)));
   socket.on('error', ({ message }) => heard.errors.push(message));
   return heard;
@@ -36,8 +36,9 @@ test('Records arrive whole, however the stream is cut.', () => {
 });
 
 test('Every kind of message arrives as it was sent.', async () => {
-  const [sender, receiver] = duplexPair().map((side) => new FrameSocket(side));
-  const heard = listenTo(receiver);
+  const [theirs, ours] = duplexPair();
+  const sender = new FrameSocket(theirs);
+  const heard = listenTo(new FrameSocket(ours));
   for (const message of MESSAGES) await new Promise((done) => sender.write({ messages: [toWire(message)] }, done));
   await nextTurn();
   expect(heard).toEqual({ messages: MESSAGES, errors: [] });
@@ -71,7 +72,7 @@ test('An idle peer stays connected, and a silent one is dropped.', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
   const [idle] = duplexPair().map((side) => listenTo(new FrameSocket(side)));
   const silent = listenTo(new FrameSocket(duplexPair()[0]));
-  const pass = async (ms) => {
+  const pass = async (ms: number) => {
     for (let left = ms; left > 0; left -= 100) {
       vi.advanceTimersByTime(100);
       await nextTurn();
