@@ -2,7 +2,6 @@
 
 import { once } from 'node:events';
 import { duplexPair } from 'node:stream';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, expect, test, vi } from 'vitest';
 import { Prng } from '../../../../base/prng.ts';
 import { FrameSocket, RecordReader, recordOf } from '../../../../binlogsvr/peers/frame-socket.ts';
@@ -10,6 +9,9 @@ import { fromWire, toWire } from '../../../../binlogsvr/peers/peer-codec.ts';
 import { MESSAGES } from './peer-messages.ts';
 
 afterEach(() => vi.useRealTimers());
+
+/** A pair of streams in memory has delivered everything by then. */
+const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 function listenTo(socket: FrameSocket) {
   const heard = { messages: [] as unknown[], errors: [] as string[] };
