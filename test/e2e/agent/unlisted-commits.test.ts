@@ -101,7 +101,8 @@ describe.runIf(requireInCi(powerCutUnavailable))('a master that crashes while it
       };
       await eventually('the files are spare', 30_000, writeMore, 10);
       const spare = readdirSync(folder).filter((name) => name.endsWith('_tmp'));
-      expect(spare.map((name) => statSync(join(folder, name)).ino)).toContain(inode);
+      // InnoDB may take an older spare file into use at this moment, which renames it.
+      expect(spare.map((name) => statSync(join(folder, name), { throwIfNoEntry: false })?.ino)).toContain(inode);
     });
     await node.isMaster();
     expect(await rows()).toBe(inserted);
