@@ -2,8 +2,8 @@
 // `ping.ts ADDRESS PORT` connects to that port, and prints the median round trip in ms.
 
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer } from 'node:net';
-import { median } from '../matrix.ts';
+import { type AddressInfo, createServer } from 'node:net';
+import { medianRoundTrip } from '../round-trip.ts';
 
 const PINGS = 51;
 const [host = '', port] = process.argv.slice(2);
@@ -16,14 +16,5 @@ if (port === undefined) {
   await once(server.listen(0, host), 'listening');
   console.log(String((server.address() as AddressInfo).port));
 } else {
-  const socket = connect({ host, port: Number(port), noDelay: true });
-  const times: number[] = [];
-  while (times.length < PINGS) {
-    const began = performance.now();
-    socket.write('.');
-    await once(socket, 'data');
-    times.push(performance.now() - began);
-  }
-  socket.end();
-  console.log(median(times).toFixed(2));
+  console.log((await medianRoundTrip(host, Number(port), PINGS)).toFixed(2));
 }

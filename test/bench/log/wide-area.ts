@@ -1,8 +1,8 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import { type AddressInfo, createServer } from 'node:net';
 import type { DelayAnswer, DelayCommand } from '../../chaos/docker/delay-proxy.ts';
-import { median } from '../matrix.ts';
+import { medianRoundTrip } from '../round-trip.ts';
 
 const PINGS = 21;
 /** The address that peers connect to, and the one on which nodes listen behind the delay proxy. */
@@ -27,16 +27,8 @@ export class WideArea implements Disposable {
     await using echo = createServer({ noDelay: true }, (socket) => socket.pipe(socket)).listen(0, BEHIND);
     await once(echo, 'listening');
     const port = await this.#open((echo.address() as AddressInfo).port, 0);
-    const socket = connect({ host: FRONT, port, noDelay: true });
-    const times: number[] = [];
-    while (times.length < PINGS) {
-      const began = performance.now();
-      socket.write('.');
-      await once(socket, 'data');
-      times.push(performance.now() - began);
-    }
-    socket.end();
-    return median(times);
+    // The echo server is closed when this function returns, so the result is awaited here.
+    return await medianRoundTrip(FRONT, port, PINGS);
   }
 
   [Symbol.dispose](): void {
