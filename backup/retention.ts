@@ -29,7 +29,7 @@ export function expiredBackups(
   let first = Math.max(0, counted.length - Math.max(1, keep));
   if (keepDays !== undefined) {
     const since = wallMs - keepDays * DAY_MS;
-    // A date in the future says nothing. A backup that follows a recent one is recent too, whatever its date.
+    // A date in the future is ignored. A backup that follows a recent one is recent too, whatever its date.
     const dates = counted.map(({ manifest }) =>
       manifest === null || isDatedAfter(manifest, wallMs) ? Number.NaN : Date.parse(manifest.finishedAt),
     );

@@ -513,7 +513,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     if (effects.leadership !== null || effects.chosen.length > 0) {
       this.#proposals.pump();
       const onlyAppends = effects.leadership === null && effects.chosen.every(holdsAppend);
-      // A commit waits for this follower's write, but not for its dump server. So that is woken after the write.
+      // A commit waits for this follower's write, but not for its dump server. The dump server is woken after the write.
       const votes = input.kind === 'message' && input.message.kind === 'accept' && effects.persist.length > 0;
       if (!(onlyAppends && votes)) this.#conditions.poke(this.#options.clock.now());
       if (!onlyAppends) this.events.changed();

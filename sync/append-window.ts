@@ -2,7 +2,7 @@
 
 /** About the processor time that one append costs all nodes together. Appends that come faster only queue for it. */
 const APPEND_COST_MS = 2.5;
-/** A time of 0 could never grow. */
+/** The remembered time is at least this, because multiplying 0 by FORGETTING would never raise it. */
 const SHORTEST_MS_MIN = 1;
 export const WINDOW_MAX = 32;
 /** The remembered time grows by this factor with each append, so that it follows a network that has become slower. */

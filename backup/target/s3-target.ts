@@ -45,7 +45,7 @@ export class S3Target implements Target {
       ...(server === null ? {} : { endpoint: server, forcePathStyle: true }),
       maxAttempts: ATTEMPTS,
       requestHandler: { connectionTimeout: CONNECT_MS_MAX, socketTimeout: SILENT_MS_MAX },
-      // Many compatible servers refuse the SDK's checksums. All know Content-MD5, which satisfies Object Lock too.
+      // Many compatible servers refuse the SDK's checksums. Content-MD5 is older, and Object Lock accepts it too.
       requestChecksumCalculation: 'WHEN_REQUIRED',
       responseChecksumValidation: 'WHEN_REQUIRED',
     });
