@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, test, vi } from 'vitest';
-import { silentLogger } from '../../../base/ports.ts';
+import { type Logger, silentLogger } from '../../../base/ports.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { systemRandom } from '../../../base/system/system-random.ts';
 import type { NodeAddress } from '../../../base/topology.ts';
@@ -19,6 +19,8 @@ const SECURITY = { clusterSecret: 'a secret', tls: null };
 let dir: string;
 let nodes: NodeAddress[];
 const running = new Map<number, Binlogsvr>();
+/** The nodes that have reached their peer by dialling it, and therefore know its IP address. */
+const dialled = new Set<number>();
 
 beforeEach(async () => {
   dir = await mkdtemp(join(tmpdir(), 'phxsql-resolver-'));
@@ -33,6 +35,9 @@ afterEach(async () => {
 });
 
 async function start(node: number): Promise<void> {
+  const info: Logger['info'] = (message, fields) => {
+    if (message === 'peer connected' && fields?.['side'] === 'out') dialled.add(node);
+  };
   const svr = await startBinlogsvr({
     cluster: 'named',
     self: nodes[node - 1] as NodeAddress,
@@ -43,7 +48,7 @@ async function start(node: number): Promise<void> {
     lease: { leaseMs: 1000, renewMs: 200, takeoverMs: 1200 },
     clock: systemClock,
     random: systemRandom,
-    log: silentLogger,
+    log: { ...silentLogger, info },
     configChecksum: createHash('sha256').update('config').digest(),
     onFatal: (error) => {
       throw error;
@@ -60,7 +65,7 @@ test('peers that have met find each other again without the resolver', async () 
   await using client = createBinlogsvrClient(`127.0.0.1:${nodes[0]?.rpc}`, SECURITY);
   const reachesPeer = async (): Promise<boolean> =>
     (await client.status(5000)).peers.some(({ connected }) => connected);
-  await vi.waitUntil(reachesPeer, 20_000);
+  await vi.waitUntil(() => dialled.has(1), 20_000);
 
   lookup.mockRejectedValue(new Error('EAI_AGAIN'));
   await running.get(2)?.close();
