@@ -32,6 +32,11 @@ const manifestSchema = z.object({
   finishedAt: z.iso.datetime(),
   /** Exactly the transactions that the copy holds. A restore takes all others from the archive. */
   gtidSet: z.string(),
+  /** The last commits in the copy, by which its history is known (archive/history.ts). Release 0.1.0 wrote none. */
+  history: z
+    .object({ version: z.literal(1), commits: z.record(z.string(), z.int()) })
+    .optional()
+    .catch(undefined),
   /** The transactions that an operator had skipped when the copy began. */
   skipped: z.string().optional(),
   /** The scheduled events that the administrator had disabled. A replica's data marks all events as disabled. */

@@ -14,6 +14,8 @@ export type BackupReport = Readonly<{
   listed: boolean;
   /** The wall-clock time at which the newest complete backup was finished, or null if there is none. */
   lastBackupAtMs: number | null;
+  /** The newest backup's version of MySQL. It is absent if there is no backup, and in the reports of older builds. */
+  lastBackupMysql?: string | undefined;
   /** The time between two scheduled backups, or null without a schedule. */
   backupEveryMs: number | null;
   /** The archive has a gap after the newest backup, so a restore cannot reach the present. */

@@ -191,6 +191,8 @@ export const RULES = {
     "a backup's GTID set has no holes from batches or XA, or a restore would apply them twice",
   'only-whole-backups-count': 'pruning never removes a complete backup in favour of an unfinished or damaged one',
   // The log archive.
+  'a-target-has-one-history': 'a cluster that was copied or rolled back never continues the archive of another history',
+  'a-restore-has-one-history': 'a restore refuses a backup and files that disagree about a transaction',
   'a-target-has-one-cluster': "a cluster never writes into a target that holds another cluster's backups",
   'replay-has-no-gap': 'a restore is refused if the archive lacks a transaction between the backup and the stop point',
   'replay-starts-where-the-backup-ends': 'a backup is never combined with the archive of another history',

@@ -9,6 +9,7 @@ import { BinlogWriter } from './binlog-writer.ts';
 import { type DumpPort, dumpEvents } from './dump-client.ts';
 import { type Archive, fileName } from './files.ts';
 import { claimTarget, type Head, type LogFacts, storesOf, writeHead } from './head.ts';
+import { type Log, requireHistoryOfArchive } from './history.ts';
 import { type Part, TransactionGrouper } from './transactions.ts';
 
 /** A file is held in memory until its name is known. A larger transaction is streamed into a file of its own. */
@@ -38,8 +39,11 @@ export type Archived = Readonly<{
 
 /** Archives the log up to its present end. A new archive begins with the oldest transaction that the node has. */
 export function archiveLog(archive: Archive, node: LogOfNode, options: ArchiveOptions = {}): Promise<Archived> {
-  const signal = options.signal ?? new AbortController().signal;
-  return archiveEvents(archive, node.view, (has) => dumpEvents(node, has, signal), options);
+  return archiveEvents(archive, node.view, logOf(node, options.signal).eventsAfter, options);
+}
+
+export function logOf(node: LogOfNode, signal = new AbortController().signal): Log {
+  return { view: node.view, eventsAfter: (has) => dumpEvents(node, has, signal) };
 }
 
 /** `eventsAfter` yields the log's events after a GTID set. */
@@ -50,6 +54,7 @@ export async function archiveEvents(
   { signal, onHead, onActivity }: ArchiveOptions = {},
 ): Promise<Archived> {
   const found = await claimTarget(archive, view, signal);
+  await requireHistoryOfArchive(archive, found, { view, eventsAfter }, signal);
   const [archived, logged] = [GtidSet.parse(found.gtidSet), GtidSet.parse(view.gtidSet)];
   const result = { files: 0, transactions: 0, bytes: 0, lost: GtidSet.EMPTY, head: found };
   // This node is behind the archive, so what it knows of the members is out of date too.

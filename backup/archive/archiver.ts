@@ -32,6 +32,8 @@ export type ArchiverPort = Readonly<{
   /** Asks this node's binlogsvr. `held` says whether the log has the archive's hold. */
   status: () => Promise<Readonly<{ view: View; held: boolean }>>;
   head: (view: View, signal: AbortSignal) => Promise<Head>;
+  /** Throws DIR_FOREIGN if the archive holds another history than this node's log. `archive` does so too. */
+  compare: (view: View, head: Head, signal: AbortSignal) => Promise<void>;
   archive: (view: View, options: ArchiveOptions) => Promise<Archived>;
   /** Keeps every node from purging the transactions that are not in `gtidSet`. */
   hold: (view: View, gtidSet: string) => Promise<void>;
@@ -54,6 +56,7 @@ export class Archiver {
   #waiting: Readonly<{ position: number; at: number }>[] = [];
   #archived = 0;
   #checkedAt = Number.NEGATIVE_INFINITY;
+  #comparedAt = Number.NEGATIVE_INFINITY;
   #pausedUntil = 0;
   #error = '';
   #held = true;
@@ -129,6 +132,10 @@ export class Archiver {
     try {
       const before = this.#head === null ? null : this.#archived;
       const head = await this.#watched(HEAD_MS_MAX, signal, (inner) => this.#port.head(view, inner));
+      if (this.#error !== '' || clock.now() - this.#comparedAt >= CHECK_EVERY_MS) {
+        await this.#watched(STALL_MS_MAX, signal, (inner) => this.#port.compare(view, head, inner));
+        this.#comparedAt = clock.now();
+      }
       this.#learn(head);
       this.#checkedAt = clock.now();
       const isLate = this.lagMs >= patienceMs;
@@ -140,8 +147,16 @@ export class Archiver {
     } catch (error) {
       if (signal.aborted) return;
       this.#report(adviceOf(error));
-      this.#pausedUntil = clock.now() + RETRY_MS;
+      const isForeign = error instanceof PhxError && error.code === 'DIR_FOREIGN';
+      if (isForeign) this.#forgetArchive();
+      this.#pausedUntil = clock.now() + (isForeign ? CHECK_EVERY_MS : RETRY_MS);
     }
+  }
+
+  /** What another cluster has archived says nothing about this one's commits. */
+  #forgetArchive(): void {
+    this.#head = null;
+    this.#archived = 0;
   }
 
   async #archive(view: View, signal: AbortSignal): Promise<void> {

@@ -33,14 +33,17 @@ export function fileName({ key }: Pick<Archive, 'key'>, from: number, to: number
   return `${namePrefix(from)}${digits(to)}-${time}.binlog${packedSuffix(key)}`;
 }
 
+/** Returns null if no file of the archive can have this name. */
+export function fileNamed(name: string, bytes = 0): ArchiveFile | null {
+  const [, from, to, year, month, day, hour, minute, second] = NAME.exec(name) ?? [];
+  if (from === undefined) return null;
+  const untilMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}.999Z`);
+  return { name, from: Number(from), to: Number(to), untilMs, bytes };
+}
+
 /** Returns the archive's files in the order of their names, and ignores any other object. */
 export async function listFiles({ target }: Pick<Archive, 'target'>): Promise<readonly ArchiveFile[]> {
-  return (await target.list(ARCHIVE_FOLDER)).flatMap(({ name, bytes }) => {
-    const [, from, to, year, month, day, hour, minute, second] = NAME.exec(name) ?? [];
-    if (from === undefined) return [];
-    const untilMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}.999Z`);
-    return [{ name, from: Number(from), to: Number(to), untilMs, bytes }];
-  });
+  return (await target.list(ARCHIVE_FOLDER)).flatMap(({ name, bytes }) => fileNamed(name, bytes) ?? []);
 }
 
 /** Leaves out every file whose transactions are all in other files. In the result, `from` and `to` both increase. */

@@ -2,14 +2,17 @@
 
 import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import { seriesOf } from '../../binlogsvr/election/mysql-series.ts';
 import { afterDefinition, type DisabledEvents } from '../../binlogsvr/state/disabled-events.ts';
-import { EVENT_TYPE } from '../../mysql/binlog/binlog-event.ts';
+import { EVENT_TYPE, parseFormatDescription } from '../../mysql/binlog/binlog-event.ts';
 import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
 import { xaStepOf } from '../../mysql/binlog/xa.ts';
 import { formatGtid, type Gtid, sidOf } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { type Archive, type ArchiveFile, listFiles, namePrefix, withoutDuplicates } from './files.ts';
 import { type Head, readHead } from './head.ts';
+import type { Commits } from './history.ts';
+import { OneHistory } from './one-history.ts';
 import { damaged, previousGtids, readFiles, startingFile } from './read-files.ts';
 import { type StopPoint, stopText } from './stop-point.ts';
 import type { Part, Transaction } from './transactions.ts';
@@ -25,6 +28,7 @@ export type BackupFacts = Readonly<{
   disabledEvents?: DisabledEvents;
   disabledEventsAt?: string | undefined;
   skipped?: string | undefined;
+  history?: Readonly<{ commits: Commits }> | undefined;
 }>;
 
 /** Whether the backup holds the changes of a transaction that an operator skipped after the copy began. */
@@ -33,9 +37,13 @@ export function holdsSkippedChanges({ gtidSet, skipped = '' }: BackupFacts, head
   return !skippedLater.intersect(GtidSet.parse(gtidSet)).isEmpty;
 }
 
+/** Transactions that were logged by one series of MySQL, such as 8.4, and the first of them. */
+export type Stretch = Readonly<{ series: string; first: Gtid }>;
+
 export type ReplayPlan<Backup extends BackupFacts = BackupFacts> = Readonly<{
   archive: Archive;
   backup: Backup;
+  stop: StopPoint;
   files: readonly ArchiveFile[];
   /** The number and the size of the transactions to replay, and the last of them. */
   transactions: number;
@@ -43,6 +51,8 @@ export type ReplayPlan<Backup extends BackupFacts = BackupFacts> = Readonly<{
   last: Transaction | null;
   /** What the restored server will have executed. */
   gtidSet: GtidSet;
+  /** The replayed transactions, divided where the master's MySQL series changes. */
+  stretches: readonly Stretch[];
   skipped: string;
   /** The scheduled events that were disabled at the stop point. */
   disabledEvents: DisabledEvents;
@@ -62,7 +72,7 @@ export async function planReplay<Backup extends BackupFacts>(
 ): Promise<ReplayPlan<Backup>> {
   // The head is read first, so that every file which it names is in the list.
   const head = await readHead(archive, signal);
-  const files = withoutDuplicates(await listFiles(archive));
+  const files = await listFiles(archive);
   const usable = backups.filter((backup) => !holdsSkippedChanges(backup, head));
   for (const backup of usable.toReversed()) {
     if (isClearlyAfter(backup, stop)) continue;
@@ -109,6 +119,7 @@ class Planner<Backup extends BackupFacts> {
   #transactions = 0;
   #bytes = 0;
   #last: Transaction | null = null;
+  readonly #stretches: Stretch[] = [];
   #disabledEvents: DisabledEvents;
   /** The transactions that the backup's list of disabled events already follows from. */
   readonly #listed: GtidSet;
@@ -124,7 +135,8 @@ class Planner<Backup extends BackupFacts> {
   }
 
   /** Returns null if the backup holds transactions from after the stop point. */
-  async plan(files: readonly ArchiveFile[], signal?: AbortSignal): Promise<ReplayPlan<Backup> | null> {
+  async plan(all: readonly ArchiveFile[], signal?: AbortSignal): Promise<ReplayPlan<Backup> | null> {
+    const files = withoutDuplicates(all);
     const stop = this.#stop;
     // If the backup holds the last transaction wanted, only the archive can show that it holds no later one.
     const holdsStop = stop.kind === 'to-gtid' && this.#held.contains(stop.gtid);
@@ -135,28 +147,39 @@ class Planner<Backup extends BackupFacts> {
     if (start < 0 && oldest !== undefined) {
       throw this.#missing(await previousGtids(this.#archive, oldest, signal), `before ${oldest.name}`);
     }
-    await this.#read(files.slice(Math.max(0, start)), signal);
+    const commits = this.#backup.history?.commits;
+    const history = new OneHistory(this.#archive, all, commits ?? {});
+    // The backup's last transaction shows whether the archive continues it, and may be the end of the file before.
+    const endsBefore = commits !== undefined && files[start - 1]?.to === this.#held.count();
+    await this.#read(files.slice(Math.max(0, endsBefore ? start - 1 : start)), history, signal);
+    await history.compareOverlaps(signal);
     if (this.#stopped && !this.#held.isSubsetOf(this.#reached)) return null;
     if (!this.#stopped && holdsStop) return null;
     if (!this.#stopped) this.#checkEnd();
     return {
       archive: this.#archive,
       backup: this.#backup,
+      stop,
       files: this.#files,
       transactions: this.#transactions,
       bytes: this.#bytes,
       last: this.#last,
       gtidSet: this.#reached.union(this.#held),
+      stretches: this.#stretches,
       skipped: this.#head?.skipped ?? '',
       disabledEvents: this.#disabledEvents,
       notes: this.#notes(),
     };
   }
 
-  async #read(files: readonly ArchiveFile[], signal?: AbortSignal): Promise<void> {
+  async #read(files: readonly ArchiveFile[], history: OneHistory, signal?: AbortSignal): Promise<void> {
     for await (const { file, previous, parts } of readFiles(this.#archive, files, signal)) {
       if (file !== this.#files.at(-1)) this.#enter(file, previous);
-      for (const part of parts) if (!this.#stopped) this.#take(part);
+      for (const part of parts) {
+        if (this.#stopped) break;
+        if (part.first) history.see(file, part.transaction);
+        this.#take(part);
+      }
       // The rest of the file is still read, because its checksum is at its end.
       if (this.#stopped && parts.some(({ last, transaction }) => last && transaction.position === file.to)) return;
     }
@@ -195,12 +218,18 @@ class Planner<Backup extends BackupFacts> {
       if (first && endsInQuery && !this.#listed.contains(gtid)) {
         this.#disabledEvents = afterDefinition(this.#disabledEvents, Buffer.concat(events));
       }
+      if (transaction.description !== this.#last?.description) this.#noteSeries(transaction);
       this.#transactions += 1;
       this.#bytes += transaction.bytes;
       this.#last = transaction;
     }
     this.#reached = this.#reached.add(gtid);
     this.#stopped = stop.kind === 'to-gtid' && sameGtid(gtid, stop.gtid);
+  }
+
+  #noteSeries({ description, gtid }: Transaction): void {
+    const series = seriesOf(parseFormatDescription(description).serverVersion);
+    if (series !== this.#stretches.at(-1)?.series) this.#stretches.push({ series, first: gtid });
   }
 
   /** Called when the files have ended before the stop point. */

@@ -18,7 +18,8 @@ export async function pruneArchive(
   const all = await listFiles(archive);
   const files = withoutDuplicates(all);
   const from = files[await startingFile(archive, files, inAll)]?.from ?? 0;
-  const old = all.filter(({ to }) => to <= from);
+  // A restore compares the backup's last transaction with the archive.
+  const old = all.filter(({ to }) => to <= from && to < inAll.count());
   if (!dryRun) await archive.target.remove(old.map(({ name }) => name));
   return { files: old.length, bytes: old.reduce((sum, { bytes }) => sum + bytes, 0) };
 }

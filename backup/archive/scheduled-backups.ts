@@ -5,6 +5,7 @@
 import { delay, LinkedAbort } from '../../base/async.ts';
 import { adviceOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
+import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import { readIfThere, type Target } from '../target/target.ts';
@@ -25,7 +26,13 @@ const CLAIM_MS = 60_000;
 const RETRY_MS = 600_000;
 const TARGET_MS_MAX = 60_000;
 
-export type BackupSummary = Readonly<{ id: string; gtidSet: string; finishedAt: string; skipped?: string | undefined }>;
+export type BackupSummary = Readonly<{
+  id: string;
+  gtidSet: string;
+  finishedAt: string;
+  mysqlVersion: string;
+  skipped?: string | undefined;
+}>;
 
 export type ScheduledBackupsPort = Readonly<{
   clock: Clock;
@@ -63,6 +70,13 @@ export class ScheduledBackups {
     );
   }
 
+  /** Whether this node is the master, and has a newer series of MySQL than the newest backup. */
+  get #isUpgraded(): boolean {
+    const { view } = this.#port.archiver;
+    if (this.newest == null || !view?.agent?.servingWrites) return false;
+    return compareSeries(seriesOf(view.agent.mysqlVersion ?? ''), seriesOf(this.newest.mysqlVersion)) > 0;
+  }
+
   /** Runs until `signal` fires. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#port;
@@ -81,12 +95,13 @@ export class ScheduledBackups {
     using limit = new LinkedAbort(signal);
     const cancel = clock.after(TARGET_MS_MAX, () => limit.abort());
     try {
-      const listEveryMs = this.#dueSince === null ? LIST_EVERY_MS : RENEW_MS;
+      const listEveryMs = this.#dueSince === null && !this.#isUpgraded ? LIST_EVERY_MS : RENEW_MS;
       if (clock.now() - this.#listedAt >= listEveryMs) await this.#list(limit.signal);
       const canBackUp = view.open && view.quorum && (view.agent?.servingReads || view.agent?.servingWrites);
       this.#dueSince = this.#isDue() && canBackUp ? (this.#dueSince ?? clock.now()) : null;
       if (this.#dueSince === null) return;
-      if (clock.now() < Math.max(this.#pausedUntil, this.#dueSince + rankOf(view) * TURN_MS)) return;
+      const turn = this.#isUpgraded ? 0 : rankOf(view);
+      if (clock.now() < Math.max(this.#pausedUntil, this.#dueSince + turn * TURN_MS)) return;
       this.#pausedUntil = clock.now() + RENEW_MS;
       if (await this.#isClaimed(limit.signal)) return;
       await this.#list(limit.signal);
@@ -112,7 +127,7 @@ export class ScheduledBackups {
   #isDue(): boolean {
     const { schedule, clock } = this.#port;
     if (schedule === null || this.newest === undefined) return false;
-    if (this.newest === null || this.gapAfterBackup) return true;
+    if (this.newest === null || this.gapAfterBackup || this.#isUpgraded) return true;
     if (holdsSkippedChanges(this.newest, this.#port.archiver.head)) return true;
     const seenAtWall = clock.wall() - (clock.now() - this.#seenAt);
     return Math.min(Date.parse(this.newest.finishedAt), seenAtWall) < lastDue(schedule, clock.wall());

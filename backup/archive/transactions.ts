@@ -3,7 +3,7 @@
 import { PhxError } from '../../base/errors.ts';
 import { EVENT_TYPE, isGtidEvent, parseGtidEvent } from '../../mysql/binlog/binlog-event.ts';
 import { typeOfEvent } from '../../mysql/binlog/row-transaction.ts';
-import type { Gtid } from '../../mysql/gtid/gtid.ts';
+import { formatGtid, type Gtid } from '../../mysql/gtid/gtid.ts';
 
 /** A larger transaction is passed on in several parts, so that memory use does not depend on its size. */
 const PART_BYTES = 1024 * 1024;
@@ -14,6 +14,7 @@ export type Transaction = Readonly<{
   position: number;
   /** The time of the commit on the master. */
   commitMs: number;
+  commitUs: number;
   /** Its number in the master's binlog file, by which the applier decides what may run in parallel. */
   sequence: number;
   bytes: number;
@@ -23,6 +24,10 @@ export type Transaction = Readonly<{
 
 /** Whole events of one transaction. Most transactions are a single part, which is both `first` and `last`. */
 export type Part = Readonly<{ transaction: Transaction; first: boolean; last: boolean; events: Buffer[] }>;
+
+/** Two histories can have the same GTID at one position, but not with the same time (history.ts). */
+export const isSameCommit = (a: Transaction, b: Transaction): boolean =>
+  a.commitUs === b.commitUs && formatGtid(a.gtid) === formatGtid(b.gtid);
 
 const BETWEEN_TRANSACTIONS: ReadonlySet<number> = new Set([
   EVENT_TYPE.ROTATE,
@@ -87,7 +92,15 @@ export class TransactionGrouper {
     }
     this.#position += 1;
     const commitMs = Math.floor(immediateCommitUs / 1000);
-    this.#open = { gtid, position: this.#position, commitMs, sequence, bytes, description };
+    this.#open = {
+      gtid,
+      position: this.#position,
+      commitMs,
+      commitUs: immediateCommitUs,
+      sequence,
+      bytes,
+      description,
+    };
     this.#first = true;
   }
 

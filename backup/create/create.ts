@@ -11,8 +11,10 @@ import { readMysqlInstall } from '../../node/node-dir.ts';
 import { type Collected, StatusCollector } from '../../node/status/status-collector.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
-import { archiveLog } from '../archive/archive-log.ts';
+import { archiveLog, logOf } from '../archive/archive-log.ts';
 import { claimTarget } from '../archive/head.ts';
+import { lastCommits, requireHistoryOfArchive, requireHistoryOfBackup } from '../archive/history.ts';
+import { listBackups } from '../catalog.ts';
 import { type Manifest, newBackupId } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
 import type { BackupKey } from '../target/encryption.ts';
@@ -56,8 +58,13 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
   );
   const look = async (): Promise<View> => (await client.status(ASK_MS)).view;
   await using _lock = await lockBackups(config);
+  const dumpPort = { host: config.local, port: config.self.dump, security: config.security };
+  const newest = (await listBackups(target, signal)).complete.at(-1);
+  const isCurrent = await client.barrier(ASK_MS).then(Boolean, () => false);
   const before = await look();
-  await claimTarget({ target, key }, before);
+  const log = logOf({ ...dumpPort, view: before }, signal);
+  await requireHistoryOfArchive({ target, key }, await claimTarget({ target, key }, before), log, signal);
+  await requireHistoryOfBackup({ target, key }, newest?.history?.commits ?? {}, log, isCurrent);
   const datadir = join(await makeScratchFolder(config, options.scratchDir), 'data');
   try {
     say?.(`Copying the data of node ${donor.node}${donor.master ? ', the master, because no replica can serve' : ''}.`);
@@ -76,8 +83,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
     const view = await look();
     if (mayHavePreparedXa(held, view)) {
       say?.('Archiving the log, because the copy lacks XA transactions that were prepared and not yet committed.');
-      const source = { view, host: config.local, port: config.self.dump, security: config.security };
-      await archiveLog({ target, key }, source, { signal });
+      await archiveLog({ target, key }, { ...dumpPort, view }, { signal });
     }
     const facts = {
       id: newBackupId(startedMs),
@@ -86,6 +92,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
       mysqlVersion: install.version,
       startedAt: new Date(startedMs).toISOString(),
       gtidSet: held.toString(),
+      history: { version: 1 as const, commits: await lastCommits(logOf({ ...dumpPort, view }, signal), held) },
       skipped: before.skipped ?? '',
       disabledEvents,
       disabledEventsAt,

@@ -2,10 +2,11 @@
 
 import { rm, writeFile } from 'node:fs/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { archiveLog } from '../../backup/archive/archive-log.ts';
+import { archiveLog, logOf } from '../../backup/archive/archive-log.ts';
 import { Archiver } from '../../backup/archive/archiver.ts';
 import type { Archive } from '../../backup/archive/files.ts';
 import { claimTarget } from '../../backup/archive/head.ts';
+import { requireHistoryOfArchive } from '../../backup/archive/history.ts';
 import { ScheduledBackups } from '../../backup/archive/scheduled-backups.ts';
 import { listBackups } from '../../backup/catalog.ts';
 import { scheduledRetention } from '../../backup/retention.ts';
@@ -75,6 +76,7 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
   const target = await openTarget(settings.target);
   // The key is read at each use, so that a missing file is reported in the status and can be put right.
   const archive = async (): Promise<Archive> => ({ target, key: keyFile === null ? null : await readKeyFile(keyFile) });
+  const dumpPort = { host: local, port: self.dump, security };
   const archiver = new Archiver({
     clock,
     log,
@@ -84,8 +86,9 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
       return { view, held: holds.some(({ name }) => name === HOLD_NAME) };
     },
     head: async (view, signal) => claimTarget(await archive(), view, signal),
-    archive: async (view, options) =>
-      archiveLog(await archive(), { host: local, port: self.dump, security, view }, options),
+    compare: async (view, head, signal) =>
+      requireHistoryOfArchive(await archive(), head, logOf({ ...dumpPort, view }, signal), signal),
+    archive: async (view, options) => archiveLog(await archive(), { ...dumpPort, view }, options),
     hold: async (view, gtidSet) => {
       await writeFile(holdMarkerOf(live.now), '');
       await changeHold(live.now, view, { gtidSet, release: false });
@@ -119,6 +122,7 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
       archiveError: archiver.error,
       listed: backups.newest !== undefined,
       lastBackupAtMs: backups.newest == null ? null : Date.parse(backups.newest.finishedAt),
+      lastBackupMysql: backups.newest?.mysqlVersion,
       backupEveryMs: schedule?.everyMs ?? null,
       gapAfterBackup: backups.gapAfterBackup,
       backupRunning: backups.running,

@@ -1,6 +1,10 @@
 // `phxsql backup archive`: archives the log once.
 
-import { archiveLog } from '../../../backup/archive/archive-log.ts';
+import { type Archived, archiveLog, logOf } from '../../../backup/archive/archive-log.ts';
+import type { Archive } from '../../../backup/archive/files.ts';
+import { claimTarget } from '../../../backup/archive/head.ts';
+import { requireHistoryOfBackup } from '../../../backup/archive/history.ts';
+import { listBackups } from '../../../backup/catalog.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { report, say } from '../../output.ts';
 import type { Where } from '../../status-source.ts';
@@ -9,9 +13,18 @@ import { nodeWithTheLog } from './node-with-log.ts';
 
 export type ArchiveFlags = Where & Readonly<{ to?: string; keyFile?: string; json?: true }>;
 
+/** The newest backup may reach further than the archive, so the log is compared with both. */
+export async function bringUpToDate(archive: Archive, where: Where): Promise<Archived> {
+  const newest = (await listBackups(archive.target)).complete.at(-1);
+  const node = await nodeWithTheLog(where);
+  await claimTarget(archive, node.view);
+  await requireHistoryOfBackup(archive, newest?.history?.commits ?? {}, logOf(node), node.isCurrent);
+  return await archiveLog(archive, node);
+}
+
 export async function archiveOnce(flags: ArchiveFlags): Promise<void> {
   using archive = await openChosenTarget(flags, 'to');
-  const { files, transactions, bytes, lost, head } = await archiveLog(archive, await nodeWithTheLog(flags));
+  const { files, transactions, bytes, lost, head } = await bringUpToDate(archive, flags);
   const { url } = archive.target;
   await report(
     flags.json,

@@ -13,7 +13,7 @@ const ASK_MS = 5000;
  * Returns a node whose log holds every commit that has been acknowledged so far, if there is one. Among such nodes it
  * prefers the one whose log reaches back furthest, and then a replica. @throws PhxError UNAVAILABLE
  */
-export async function nodeWithTheLog(where: Where): Promise<LogOfNode> {
+export async function nodeWithTheLog(where: Where): Promise<LogOfNode & Readonly<{ isCurrent: boolean }>> {
   const source = sourceOf(where);
   await using clients = await NodeClients.open(source, systemClock, ASK_MS);
   const answers = await clients.each(async (client, { host, dump }) => {

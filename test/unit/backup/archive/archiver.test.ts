@@ -7,6 +7,7 @@ import { lastDue, parseSchedule } from '../../../../backup/archive/schedule.ts';
 import { type BackupSummary, ScheduledBackups } from '../../../../backup/archive/scheduled-backups.ts';
 import { MissingObjectError, type Target } from '../../../../backup/target/target.ts';
 import { delay } from '../../../../base/async.ts';
+import { PhxError } from '../../../../base/errors.ts';
 import { silentLogger } from '../../../../base/ports.ts';
 import { GtidSet } from '../../../../mysql/gtid/gtid-set.ts';
 import type { View } from '../../../../proto/binlogsvr-types.ts';
@@ -38,6 +39,7 @@ class Archivers {
   readonly nodes = NODES.map((node) => this.#start(node));
   head = HEAD;
   hold: string | null = null;
+  isForked = false;
 
   /** Commits once a second, and returns the longest time that a commit has waited for the archive. */
   async load(seconds: number): Promise<number> {
@@ -60,6 +62,9 @@ class Archivers {
       maxLagMs: 10_000,
       status: async () => ({ view: viewOf(node, this.commitTimes.length), held: this.hold !== null }),
       head: () => reach(50).then(() => this.head),
+      compare: async () => {
+        if (this.isForked) throw new PhxError('DIR_FOREIGN', 'It holds another history.');
+      },
       archive: async ({ gtidSet }, { onHead }) => {
         await reach(300);
         this.writers.add(node);
@@ -95,6 +100,16 @@ describe('the archivers of a cluster', () => {
     cluster.writers.clear();
     expect(await cluster.load(40)).toBeLessThanOrEqual(10_000);
     expect([...cluster.writers]).toEqual([writer]);
+  });
+
+  it('do not take the progress of another history for their own', async () => {
+    const cluster = new Archivers();
+    await cluster.load(9);
+    await cluster.clock.pass(20_000);
+    [cluster.isForked, cluster.head] = [true, { ...HEAD, gtidSet: upTo(1000) }];
+    await cluster.load(70);
+    for (const { lagMs, error } of cluster.nodes)
+      expect([lagMs > 20_000, error]).toEqual([true, expect.stringMatching(/another history/)]);
   });
 
   it('hold the whole log and report the lag while nobody reaches the target, and then catch up', async () => {
@@ -161,7 +176,12 @@ describe('scheduled backups', () => {
           if (failing.includes(node)) throw new Error('the disk is full');
           await delay(clock, 3 * MINUTE);
           const gtidSet = upTo(archiver.head.resumedAt + 1);
-          newest = { id: String(began.length), gtidSet, finishedAt: new Date(clock.wall() + aheadMs).toISOString() };
+          newest = {
+            id: String(began.length),
+            gtidSet,
+            mysqlVersion: '8.4.2',
+            finishedAt: new Date(clock.wall() + aheadMs).toISOString(),
+          };
           return newest;
         },
         prune: async () => ({ removed: [], archiveFiles: 0 }),
