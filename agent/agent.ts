@@ -257,6 +257,9 @@ class AgentRunner implements Agent {
       applierError: this.#applierStop.error,
       repairs: this.#repair.request,
       skipped: this.#context.server.skipped?.gtids ?? '',
+      unreadable: this.#tasks.housekeeping.objects.unreadable,
+      checksObjects: this.#tasks.housekeeping.objects.isRunning,
+      stopping: this.#stopping,
       dataBytes: this.#tasks.housekeeping.dataBytes,
       readersWait: this.#tasks.batchedApply.readersWait,
     });

@@ -31,7 +31,7 @@ import { CatchUpEstimator } from './election/catch-up-estimator.ts';
 import { isApplierHeldUp } from './election/excused-lag.ts';
 import { flowStatus } from './election/flow-status.ts';
 import { LeaseService } from './election/lease-service.ts';
-import { seriesObjection } from './election/mysql-series.ts';
+import { seriesObjection, withUnreadableObjects } from './election/mysql-series.ts';
 import { Succession } from './election/succession.ts';
 import { Switchover } from './election/switchover.ts';
 import { CloneHold } from './log/clone-hold.ts';
@@ -133,6 +133,7 @@ export class NodeServices {
         const peer = replicatedLog.peers().find((each) => sameStore(each, { node, storeId }));
         return { connected: peer?.connected ?? false, chosenUpTo: peer?.chosenIndex ?? 0 };
       },
+      unreadable: () => withUnreadableObjects(replicatedLog.membership.connected),
       succession: this.#succession,
       orders: {
         orderSwitchover: (to, epoch, id) => {
@@ -215,6 +216,10 @@ export class NodeServices {
         takeoverInMs: replicatedLog.takeoverInMs,
         removed: replicatedLog.removal.self,
         takesOver: this.#succession.takesOver,
+        unreadable: [
+          ...(this.#report?.report.unreadable?.length ? [this.#node] : []),
+          ...withUnreadableObjects(replicatedLog.membership.connected),
+        ],
         seriesObjection: seriesObjection(
           ...([this.#runs, replicatedLog.state, replicatedLog.membership.connected, this.#candidacy.wantedMs] as const),
         ),
@@ -341,6 +346,9 @@ export class NodeServices {
     this.#report = { report, atMs: this.#clock.now() };
     this.#turns = turns ?? [];
     this.repairedTables.reported(report);
+    // A node that is stopping need not be able to follow the next master, so newer nodes do not wait for it.
+    const mysql = report.stopping ? '' : (this.#runs?.mysql ?? '');
+    this.replicatedLog.describeMysql({ mysql, unreadable: (report.unreadable ?? []).length > 0 });
     this.#trackExecuted(report, executed);
     this.#retainNeededLog(report);
     for (const listener of this.#reportListeners) listener(report);

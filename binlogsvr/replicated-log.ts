@@ -149,6 +149,8 @@ export class ReplicatedLog implements LogSource, PeerHandler {
   readonly #applying = new InOrder<Chosen>((chosen) => this.#apply(chosen));
   #state: ReplicatedState;
   #stopped = false;
+  /** It replaces that of the options once the agent has reported a change. */
+  #runs: Software | undefined;
   #cancelTick: () => void = () => {};
 
   private constructor(
@@ -397,7 +399,16 @@ export class ReplicatedLog implements LogSource, PeerHandler {
     await this.watermarks.save();
   }
 
+  /** Tells the peers what has changed about this node's MySQL. */
+  describeMysql(change: Pick<Software, 'mysql' | 'unreadable'>): void {
+    const before = this.#runs ?? this.#options.runs;
+    if (before === undefined || (before.mysql === change.mysql && !before.unreadable === !change.unreadable)) return;
+    this.#runs = { ...before, ...change };
+    this.#options.transport.announce();
+  }
+
   hello(): PeerHello {
+    const runs = this.#runs ?? this.#options.runs;
     return {
       ...this.self,
       incarnation: this.watermarks.incarnation,
@@ -409,7 +420,7 @@ export class ReplicatedLog implements LogSource, PeerHandler {
       members: this.#state.members,
       leaseAge: this.#leases.age(),
       logVersion: LOG_VERSION,
-      ...(this.#options.runs === undefined ? {} : { runs: this.#options.runs }),
+      ...(runs === undefined ? {} : { runs }),
       ...this.#voting.joins(this.#state),
     };
   }

@@ -100,6 +100,9 @@ export type AgentReport = Message<
   | 'warnings'
   | 'readersWait'
   | 'skipped'
+  | 'unreadable'
+  | 'checksObjects'
+  | 'stopping'
   | 'dataBytes',
   {
     role: AgentRole;

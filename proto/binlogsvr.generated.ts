@@ -98,6 +98,18 @@ export interface AgentReport {
    */
   'following': (Following | null);
   'reclone': (RecloneReport | null);
+  /**
+   * The objects that this node's MySQL cannot open since its upgrade, each with the error.
+   */
+  'unreadable': (string)[];
+  /**
+   * True until the node has tried to open all of them.
+   */
+  'checksObjects': (boolean);
+  /**
+   * True once the node has been told to stop.
+   */
+  'stopping': (boolean);
 }
 
 export interface Answer {

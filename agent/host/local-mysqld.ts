@@ -78,6 +78,7 @@ export class LocalMysqld implements MysqldServer {
   readonly admin: SqlMysqldAdmin;
   readonly processes: MysqldProcesses;
   readonly unlogged: NonNullable<MysqldServer['unlogged']>;
+  readonly checkedVersion: NonNullable<MysqldServer['checkedVersion']>;
   readonly binlog: LocalBinlog;
   readonly lastCommit: LastCommitNote;
   readonly skipped: SkippedFile;
@@ -121,6 +122,13 @@ export class LocalMysqld implements MysqldServer {
       file: paths.unlogged,
       read: async () => (await readFile(paths.unlogged, 'utf8').catch(() => '')).trim(),
       write: (found) => writeDurably(paths.unlogged, `${found}\n`),
+    };
+    const checked = `${options.mysqlInstall.version}\n`;
+    const isCurrent = async (): Promise<boolean> =>
+      (await readFile(paths.checkedVersion, 'utf8').catch(() => '')) === checked;
+    this.checkedVersion = {
+      isCurrent,
+      save: async () => ((await isCurrent()) ? undefined : writeDurably(paths.checkedVersion, checked)),
     };
     const { cutPlan, autoCnf, cutDir, cutRemoved } = paths;
     const cutting = { paths: { plan: cutPlan, autoCnf, cutDir, removed: cutRemoved }, log };

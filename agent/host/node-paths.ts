@@ -38,6 +38,8 @@ export type NodePaths = Readonly<{
   skipped: string;
   /** Records that something was written to this data without going through the log. */
   unlogged: string;
+  /** The version of MySQL that has last opened all objects of this data. */
+  checkedVersion: string;
   /** What mysqld had executed when it began to follow a standby's source. */
   fromLog: string;
   /** Exists if an operator has asked for this data to be replaced by a clone. */
@@ -72,6 +74,7 @@ export function nodePaths(dataDir: string): NodePaths {
     cutRemoved: join(datadir, 'phxsql_cut_gtids'),
     unsynced: join(datadir, 'phxsql_unsynced'),
     unlogged: join(datadir, 'phxsql_unlogged'),
+    checkedVersion: join(datadir, 'phxsql_checked_version'),
     fromLog: join(datadir, 'phxsql_gtids_from_log'),
     unwanted: join(datadir, 'phxsql_unwanted'),
     noted: join(datadir, 'phxsql_noted_gtids'),

@@ -28,9 +28,11 @@ export type OfflineServerOptions = Readonly<{
   clock: Clock;
   /** Only with its grant tables does mysqld know the functions of components, such as MD5(). The binlog must be off. */
   withGrantTables?: boolean;
+  /** An account with all privileges that the data has already. With it, mysqld uses its grant tables too. */
+  account?: Readonly<{ user: string; password: string }>;
 }>;
 
-type Login = Readonly<{ socketPath: string; user: string; password?: string }>;
+export type Login = Readonly<{ socketPath: string; user: string; password?: string }>;
 
 /**
  * Runs a mysqld on an existing data directory, reachable only through a socket in a private folder. By default it skips
@@ -38,7 +40,7 @@ type Login = Readonly<{ socketPath: string; user: string; password?: string }>;
  */
 export class OfflineServer implements AsyncDisposable {
   readonly #work: string;
-  readonly #login: Login;
+  readonly login: Login;
   readonly #connection: Connection;
   readonly #ended: Promise<CommandResult>;
   readonly #abort: AbortController;
@@ -52,24 +54,28 @@ export class OfflineServer implements AsyncDisposable {
     abort: AbortController,
   ) {
     this.#work = work;
-    this.#login = login;
+    this.login = login;
     this.#connection = connection;
     this.#ended = ended;
     this.#abort = abort;
   }
 
-  /** Throws MYSQL_UNSUITABLE with what mysqld said. */
+  /** Throws MYSQL_UNSUITABLE with mysqld's first errors. Its cause is all that mysqld said. */
   static async start({
     install,
     datadir,
     args,
     clock,
     withGrantTables = false,
+    account,
   }: OfflineServerOptions): Promise<OfflineServer> {
     const work = await mkdtemp(join(tmpdir(), 'phxsql-offline-'));
     const socket = join(work, 's');
     const initFile = join(work, 'init.sql');
-    const login = { socketPath: socket, ...(withGrantTables ? await writeAccount(initFile) : { user: 'root' }) };
+    const login = {
+      socketPath: socket,
+      ...(withGrantTables ? await writeAccount(initFile) : (account ?? { user: 'root' })),
+    };
     const abort = new AbortController();
     const argv = dyingWithUs([
       ...install.command,
@@ -80,7 +86,7 @@ export class OfflineServer implements AsyncDisposable {
       `--socket=${socket}`,
       `--pid-file=${join(work, 'pid')}`,
       '--skip-networking',
-      withGrantTables ? `--init-file=${initFile}` : '--skip-grant-tables',
+      ...(account === undefined ? [withGrantTables ? `--init-file=${initFile}` : '--skip-grant-tables'] : []),
       '--secure-file-priv=NULL',
       '--loose-mysqlx=OFF',
       '--skip-replica-start',
@@ -121,7 +127,7 @@ export class OfflineServer implements AsyncDisposable {
 
   /** Runs a statement on a connection of its own, while `query` is busy. */
   async queryAside(statement: string): Promise<readonly Row[]> {
-    const connection = await createConnection(this.#login);
+    const connection = await createConnection(this.login);
     const [rows] = await connection.query(statement).finally(() => connection.destroy());
     return rows as Row[];
   }
@@ -131,7 +137,7 @@ export class OfflineServer implements AsyncDisposable {
     if (this.#stopped) return;
     this.#stopped = true;
     // A session keeps its global privileges when its account is dropped.
-    if (this.#login.user === USER) await this.#connection.query(`DROP USER ${USER}@localhost`);
+    if (this.login.user === USER) await this.#connection.query(`DROP USER ${USER}@localhost`);
     await this.#connection.query('SHUTDOWN');
     this.#connection.destroy();
     const { code, signal, stderr } = await this.#ended;
@@ -146,11 +152,16 @@ export class OfflineServer implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     if (this.#stopped) return;
-    await this.stop().catch(async () => {
-      this.#abort.abort();
-      await this.#ended.catch((error: unknown) => reasonOf(error));
-      await rm(this.#work, { recursive: true, force: true });
-    });
+    await this.stop().catch(() => this.kill());
+  }
+
+  /** Ends the server at once, for data that is thrown away. */
+  async kill(): Promise<void> {
+    this.#stopped = true;
+    this.#connection.destroy();
+    this.#abort.abort();
+    await this.#ended.catch((error: unknown) => reasonOf(error));
+    await rm(this.#work, { recursive: true, force: true });
   }
 }
 
@@ -171,6 +182,7 @@ function refused(datadir: string, { code, signal, stderr }: CommandResult): PhxE
     'MYSQL_UNSUITABLE',
     `open ${datadir}: mysqld ended with ${signal ?? `status ${code}`}: ${complaintsIn(stderr)}`,
     {
+      cause: stderr,
       hint: 'MySQL fixes some settings when it creates a data directory (lower_case_table_names, innodb_page_size, …). Put the values of this server into [mysqld] of the node configuration, and pass it with --config FILE.',
     },
   );

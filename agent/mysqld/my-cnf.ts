@@ -120,6 +120,24 @@ export function renderMyCnf(options: MyCnfOptions): string {
   ].join('\n');
 }
 
+/** The options that decide whether MySQL accepts DDL, and what that builds. */
+const OF_DDL = new RegExp(
+  `^(${[
+    'character_set_server|collation_server|sql_mode|explicit_defaults_for_timestamp|default_time_zone|max_allowed_packet',
+    'sql_require_primary_key|sql_generate_invisible_primary_key|restrict_fk_on_non_standard_key|plugin_load_add',
+    'innodb_(strict_mode|default_row_format|native_foreign_keys|ft_m.._token_size)|ngram_token_size',
+    'log_bin_trust_function_creators|disabled_storage_engines|mysql_native_password|authentication_policy',
+  ].join('|')})$`,
+);
+
+/** Returns those options as a node with this [mysqld] section has them, for the command line of a private server. */
+export function ddlArgs(settings: UserSettings): readonly string[] {
+  const ours = [...DEFAULTS, ...PINNED].map(({ name, value }) => [name, value] as const);
+  return [...ours, ...Object.entries(settings)]
+    .filter(([name]) => OF_DDL.test(normaliseSettingName(name)))
+    .flatMap(([name, value]) => valuesOf(value).map((text) => `--loose-${name.replace(/^loose[-_]/, '')}=${text}`));
+}
+
 function tlsLines(tls: NonNullable<MyCnfOptions['tls']> | null): readonly string[] {
   if (tls === null) return [];
   const { ca, certificate } = tls;

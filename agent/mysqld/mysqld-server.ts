@@ -146,6 +146,9 @@ export interface MysqldServer {
   /** Records that something was written without going through the log, for as long as that data exists. */
   unlogged?: Readonly<{ file: string; read: () => Promise<string>; write: (found: string) => Promise<void> }>;
 
+  /** The record that this version of MySQL has opened all objects of the data (tasks/object-check.ts). */
+  checkedVersion?: Readonly<{ isCurrent: () => Promise<boolean>; save: () => Promise<void> }>;
+
   /** Returns the rows of OVERDUE_SQL (tasks/event-states.ts). Absent: this server has no scheduled events. */
   overdueEvents?(): Promise<readonly Row[]>;
 

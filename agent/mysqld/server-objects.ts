@@ -2,6 +2,7 @@
  * Components and resource groups. MySQL does not replicate them, so every node sets them up from the [server] section
  * of its configuration when mysqld starts.
  */
+import { reasonOf } from '../../base/errors.ts';
 import { atLeast, parseMysqlVersion } from '../../base/mysql-install.ts';
 import type { Row } from './mysqld-admin.ts';
 import { sqlText } from './sql-text.ts';
@@ -62,6 +63,20 @@ export function setupStatements(settings: ServerSettings, version: string, found
         : `CREATE RESOURCE GROUP \`${name}\` TYPE = USER ${clauses.join(' ')}`;
     }),
   ];
+}
+
+/** Gives a private server the components that a node has. Returns the statements that failed, each with its error. */
+export async function installComponents(
+  query: (sql: string) => Promise<readonly Row[]>,
+  settings: ServerSettings,
+  version: string,
+): Promise<readonly string[]> {
+  const found = [await query(SERVER_OBJECTS_SQL[0] as string)];
+  const failures: string[] = [];
+  for (const statement of setupStatements({ ...settings, resourceGroups: [] }, version, found)) {
+    await query(statement).catch((error: unknown) => failures.push(`${statement} failed: ${reasonOf(error)}`));
+  }
+  return failures;
 }
 
 /** Warnings about the differences between this mysqld and its configuration. */

@@ -5,8 +5,10 @@
  * authority, and the log is corrected wherever it disagrees. That happens when MySQL disables an event whose schedule
  * has ended, which it does not log.
  */
+import { countOf } from '../../base/text/wording.ts';
 import { DISABLED_EVENTS_MAX } from '../../mysql/binlog/event-statement.ts';
 import { openEpoch, type TaskContext } from '../context.ts';
+import type { Query } from '../mysqld/accounts.ts';
 import type { Row } from '../mysqld/mysqld-admin.ts';
 import {
   EVENTS_SQL,
@@ -16,9 +18,11 @@ import {
   statesToLog,
   statesToRestore,
 } from './event-states.ts';
+import { eventName, pausedEvents, RESUME_COMMAND } from './paused-events.ts';
 
 /** Each ALTER EVENT waits for its acknowledgement. */
 const STATEMENT_MS_MAX = 5_000;
+const NAMED_MAX = 5;
 const AGAIN_MS = 1_000;
 const COMPARE_EVERY_MS = 10_000;
 /** This lock keeps other sessions' DDL out, and lets the holder's own through. It waits for DDL that has begun. */
@@ -38,15 +42,24 @@ export class EventKeeper {
   #compareDue = Number.NEGATIVE_INFINITY;
   /** The disagreements that the last comparison tried to correct. */
   #corrected: ReadonlySet<string> = new Set();
+  #paused: readonly string[] = [];
 
   constructor(context: TaskContext) {
     this.#context = context;
   }
 
-  get warning(): string {
-    return openEpoch(this.#context) !== 0 && isFull(this.#context.views.view?.disabledEvents ?? [])
-      ? `The cluster remembers only ${DISABLED_EVENTS_MAX} disabled events, and the next master would enable older ones. Drop those that you do not need.`
-      : '';
+  get warnings(): readonly string[] {
+    if (openEpoch(this.#context) === 0) return [];
+    const paused = this.#paused;
+    const names = [...paused.slice(0, NAMED_MAX), ...(paused.length > NAMED_MAX ? ['…'] : [])].join(', ');
+    return [
+      isFull(this.#context.views.view?.disabledEvents ?? [])
+        ? `The cluster remembers only ${DISABLED_EVENTS_MAX} disabled events, and the next master would enable older ones. Drop those that you do not need.`
+        : '',
+      paused.length > 0
+        ? `the restore has paused ${countOf(paused.length, 'scheduled event')} (${names}); run ${RESUME_COMMAND}`
+        : '',
+    ].filter((warning) => warning !== '');
   }
 
   /** The work that is due now, or null. */
@@ -67,6 +80,14 @@ export class EventKeeper {
     this.#compareDue = clock.now() + COMPARE_EVERY_MS;
     this.#corrected = new Set();
     if (events > 0) log.info('restored the states of events', { epoch, events });
+    await this.#lookForPaused();
+  }
+
+  async #lookForPaused(): Promise<void> {
+    const { admin, views } = this.#context;
+    const query: Query = async (sql) => (await admin.runInBackground([sql], STATEMENT_MS_MAX))[0] ?? [];
+    // Most clusters have no disabled event.
+    this.#paused = (views.view?.disabledEvents ?? []).length === 0 ? [] : (await pausedEvents(query)).map(eventName);
   }
 
   /** A disagreement that outlasts its correction is left alone, so that no ALTER EVENT is repeated for ever. */
@@ -80,6 +101,7 @@ export class EventKeeper {
       return found.filter((event) => !this.#corrected.has(keyOf(event)));
     }, epoch);
     this.#corrected = new Set(found.map(keyOf));
+    await this.#lookForPaused();
   }
 
   /**

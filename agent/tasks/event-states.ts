@@ -33,6 +33,16 @@ const keyOf = (row: Row): string => identityOf(nameOf(row));
 export const overdueStates = (rows: readonly Row[]): readonly EventState[] =>
   rows.map((row) => ({ name: nameOf(row), was: /^ENABLE$/, state: 'DISABLE' }));
 
+/** The change that resumes an event which a restore has paused (paused-events.ts). */
+export const pausedState = (row: Row): EventState => ({ name: nameOf(row), was: /^DISABLE$/, state: 'ENABLE' });
+
+/** Returns the rows of the events that would run on a master with this data, and the changes that disable them. */
+export function statesToPause(rows: readonly Row[]): readonly (EventState & Readonly<{ row: Row }>)[] {
+  return rows
+    .filter((row) => row['status'] !== 'DISABLED')
+    .map((row) => ({ row, name: nameOf(row), was: /^(ENABLE$|DISABLE ON )/, state: 'DISABLE' }));
+}
+
 /**
  * The events whose state a new master has to set. An event that came through replication is REPLICA_SIDE_DISABLED
  * (SLAVESIDE_DISABLED before 8.4), and `disabled` lists those that the log has as disabled.

@@ -11,6 +11,7 @@ import { applyingIn, PROGRESS_SQL } from './applier-progress.ts';
 import { CONNECTIONS_SQL, Connections } from './connections.ts';
 import { EventKeeper } from './event-keeper.ts';
 import { SLOW_TABLES_SQL, slowTablesIn } from './keyless-tables.ts';
+import { ObjectCheck } from './object-check.ts';
 import { RUNNING_DDL_SQL, runningDdlIn, SHOW_STAGES_SQL } from './running-ddl.ts';
 import { SnapshotReaders } from './snapshot-readers.ts';
 import { UNLOGGED_SQL, UnloggedWrites } from './unlogged.ts';
@@ -69,6 +70,7 @@ export class Housekeeping {
   #certificateRead = '';
   readonly #events: EventKeeper;
   readonly #accounts: AccountGuard;
+  readonly objects: ObjectCheck;
   #setup: readonly string[] = [];
   readonly #unloggedWrites = new UnloggedWrites();
 
@@ -79,6 +81,7 @@ export class Housekeeping {
     this.#noteDue = this.#tablesDue;
     this.#events = new EventKeeper(context);
     this.#accounts = new AccountGuard(context);
+    this.objects = new ObjectCheck(context);
     this.#certificateDue = this.#tablesDue;
     this.#passwordsDue = this.#tablesDue;
     this.#masterDdlDue = this.#tablesDue + MASTER_DDL_EVERY_MS;
@@ -91,7 +94,7 @@ export class Housekeeping {
       tables,
       this.#unlogged,
       this.#refused,
-      this.#events.warning,
+      ...this.#events.warnings,
       ...this.#accounts.warnings,
       ...this.#setup,
     ].filter((warning) => warning !== '');
@@ -133,7 +136,7 @@ export class Housekeeping {
     if (now >= this.#noteDue && this.#mayForgetGtids) return () => this.#note();
     if (now >= this.#certificateDue) return () => this.#lookAtCertificate();
     if (epoch !== 0 && now >= this.#masterDdlDue) return () => this.#lookAtMasterDdl();
-    return this.#accounts.due();
+    return this.#accounts.due() ?? this.objects.due();
   }
 
   get #behind(): boolean {

@@ -27,6 +27,8 @@ export type CandidacyFacts = Readonly<{
   isUp: (node: NodeId, storeId: string) => boolean;
   /** Of mysql-series.ts. */
   seriesObjection?: string | null;
+  /** The nodes whose MySQL cannot read some objects. */
+  unreadable?: readonly number[];
   /** Of succession.ts. */
   takesOver?: number;
 }>;
@@ -57,15 +59,16 @@ export class Candidacy {
     const equal = wanted ? this.#equalRival(facts) : null;
     this.#yieldsSince = equal === null ? null : (this.#yieldsSince ?? now);
     const yields = this.#yieldsSince !== null && now - this.#yieldsSince < EQUAL_FIRST_MS;
+    const why = facts.unreadable?.includes(self)
+      ? 'its MySQL cannot read some objects'
+      : "its data differs from the last master's";
     const seat = memberAt(state, self);
     const order = this.#switchover;
     const mine = order !== null && order.id !== 0 && state.open && state.master === self && state.epoch === order.epoch;
     return {
       kind: facts.removed ? 'removed' : seat === undefined ? 'none' : kindOf(seat),
       election: seat === undefined ? 'neutral' : electionOf(seat),
-      standRefusal:
-        this.#refusal(facts, now) ||
-        (yields ? `its data differs from the last master's, so node ${equal} goes first` : ''),
+      standRefusal: this.#refusal(facts, now) || (yields ? `${why}, so node ${equal} goes first` : ''),
       standInMs: this.#othersPreferred(facts) ? PREFER_MS - (now - (this.#wantedSince ?? now)) : 0,
       handOverTo: mine ? order.to : 0,
       handOverId: mine ? order.id : 0,
@@ -98,9 +101,9 @@ export class Candidacy {
     return lately ? `it is switching over to node ${leaving.to}` : '';
   }
 
-  /** If this node differs from the master, returns a connected node that does not and may be elected. */
+  /** If this node should be elected last, returns a connected node that can be elected before it. */
   #equalRival(facts: CandidacyFacts): NodeId | null {
-    return differingNodes(facts.state).includes(facts.self) ? (rivals(facts)[0]?.node ?? null) : null;
+    return electedLast(facts).includes(facts.self) ? (rivals(facts)[0]?.node ?? null) : null;
   }
 
   /** A switchover to this node is no election, so it need not wait. */
@@ -112,11 +115,17 @@ export class Candidacy {
   }
 }
 
-/** The other members that are connected, may be elected, and are not known to differ from the master. */
-function rivals({ self, state, isUp }: CandidacyFacts): readonly Member[] {
-  const differing = differingNodes(state);
+/** The nodes that differ from the master, or cannot read some objects. */
+export const electedLast = ({
+  state,
+  unreadable = [],
+}: Pick<CandidacyFacts, 'state' | 'unreadable'>): readonly number[] => [...differingNodes(state), ...unreadable];
+
+/** The other members that are connected, may be elected, and need not come last. */
+function rivals(facts: CandidacyFacts): readonly Member[] {
+  const { self, state, isUp } = facts;
+  const last = electedLast(facts);
   return state.members.filter(
-    (each) =>
-      each.node !== self && isElectable(each) && !differing.includes(each.node) && isUp(each.node, each.storeId),
+    (each) => each.node !== self && isElectable(each) && !last.includes(each.node) && isUp(each.node, each.storeId),
   );
 }

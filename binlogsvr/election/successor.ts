@@ -2,10 +2,10 @@
 
 import type { NodeId } from '../../base/brands.ts';
 import type { SuccessorSays } from '../peers/peer-transport.ts';
-import { differingNodes } from '../state/check-rule.ts';
 import { electionOf, isElectable, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { Member } from '../state/values.ts';
+import { electedLast } from './candidacy.ts';
 
 /** What a master knows of another member. */
 export type SuccessorFacts = Readonly<{
@@ -24,7 +24,7 @@ export const SUCCESSOR_LAG_MS_MAX = 250;
 
 /**
  * Chooses the successor: an electable, connected member that has the log and, if asked, agrees. Members that differ
- * from the master come last. Among the rest, preferred members come first, then the one that is furthest, then the
+ * from the master or are among `unreadable` come last. Among the rest, preferred members come first, then the one that is furthest, then the
  * lowest number. The apply rule ensures that its MySQL has executed everything (I4).
  */
 export function chooseSuccessor(
@@ -32,6 +32,7 @@ export function chooseSuccessor(
   from: NodeId,
   chosenUpTo: number,
   factsOf: (member: Member) => SuccessorFacts,
+  unreadable: readonly number[] = [],
 ): Readonly<{ node: NodeId } | { node: null; reason: string }> {
   const faults: string[] = [];
   const able: { member: Member; has: number }[] = [];
@@ -48,9 +49,9 @@ export function chooseSuccessor(
       faults.push(`node ${member.node} is ${Math.round(word.lagMs)} ms behind`);
     else able.push({ member, has: word?.executed ?? has });
   }
-  const differing = differingNodes(state);
+  const last = electedLast({ state, unreadable });
   const rank = (member: Member): number =>
-    (differing.includes(member.node) ? 2 : 0) + (electionOf(member) === 'prefer' ? 0 : 1);
+    (last.includes(member.node) ? 2 : 0) + (electionOf(member) === 'prefer' ? 0 : 1);
   able.sort((a, b) => rank(a.member) - rank(b.member) || b.has - a.has || a.member.node - b.member.node);
   const best = able[0];
   if (best !== undefined) return { node: best.member.node };

@@ -4,9 +4,9 @@ import { type NodeId, nodeId } from '../../base/brands.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { AgentReport, SwitchoverOutcome } from '../../proto/binlogsvr-types.ts';
-import { differingNodes } from '../state/check-rule.ts';
 import { isElectable, memberAt, unelectable } from '../state/membership.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
+import { electedLast } from './candidacy.ts';
 import type { Succession } from './succession.ts';
 import { chooseSuccessor, SUCCESSOR_LAG_MS_MAX } from './successor.ts';
 
@@ -32,6 +32,8 @@ export type SwitchoverPort = Readonly<{
   /** The store the log names for that node is connected; how far it said it is. */
   peer: (node: NodeId, storeId: string) => Readonly<{ connected: boolean; chosenUpTo: number }>;
   agent: () => AgentReport | null;
+  /** The nodes whose MySQL cannot read some objects. */
+  unreadable?: () => readonly number[];
   succession: Succession;
   orders: SwitchoverOrders;
 }>;
@@ -111,18 +113,25 @@ export class Switchover {
     const { clock, state, self, succession, chosenUpTo, peer } = this.#p;
     const electable = state().members.filter((each) => each.node !== self && isElectable(each));
     const nodes = electable.map(({ node }) => node);
+    const unreadable = this.#p.unreadable?.() ?? [];
     const choose = () =>
-      chooseSuccessor(state(), self, chosenUpTo(), ({ node, storeId }) => ({
-        ...peer(node, storeId),
-        word: succession.wordOf(node, epoch),
-      }));
+      chooseSuccessor(
+        state(),
+        self,
+        chosenUpTo(),
+        ({ node, storeId }) => ({
+          ...peer(node, storeId),
+          word: succession.wordOf(node, epoch),
+        }),
+        unreadable,
+      );
     const all = (): boolean => nodes.every((node) => succession.wordOf(node, epoch)?.refusal === '');
     await succession.until(nodes, epoch, all, Math.min(readyBy, clock.now() + CHOICE_MS));
-    const differing = differingNodes(state());
+    const last = electedLast({ state: state(), unreadable });
     const hasEqual = (): boolean =>
-      electable.some(({ node, storeId }) => !differing.includes(node) && peer(node, storeId).connected);
-    // A node that differs from the master is taken only if no other becomes ready in time.
-    const isGood = (node: NodeId | null): boolean => node !== null && !(differing.includes(node) && hasEqual());
+      electable.some(({ node, storeId }) => !last.includes(node) && peer(node, storeId).connected);
+    // Such a node is taken only if no other becomes ready in time.
+    const isGood = (node: NodeId | null): boolean => node !== null && !(last.includes(node) && hasEqual());
     await succession.until(nodes, epoch, () => isGood(choose().node), readyBy);
     const chosen = choose();
     if (chosen.node === null) throw refused(`nobody can take over: ${chosen.reason}`);

@@ -32,7 +32,7 @@ export type WireHello = {
   incarnation: number;
   lives?: { incarnation: number; firstSeq: number }[];
   leaseAge?: LeaseAge | null;
-  runs?: { build: string; mysql: string } | null;
+  runs?: { build: string; mysql: string; unreadable?: boolean } | null;
   joins?: PlainAddress | null;
   logVersion?: number;
 };
@@ -314,7 +314,15 @@ export function helloFromWire(wire: WireHello): PeerHello {
     ...(wire.members && wire.members.length > 0 ? { members: wire.members.map(storeIn) } : {}),
     ...(wire.logVersion ? { logVersion: wire.logVersion } : {}),
     ...(wire.lives && wire.lives.length > 0 ? { lives: wire.lives } : {}),
-    ...(wire.runs ? { runs: { build: wire.runs.build, mysql: wire.runs.mysql } } : {}),
+    ...(wire.runs
+      ? {
+          runs: {
+            build: wire.runs.build,
+            mysql: wire.runs.mysql,
+            ...(wire.runs.unreadable ? { unreadable: true } : {}),
+          },
+        }
+      : {}),
     ...(joins === undefined ? {} : { joins }),
   };
 }

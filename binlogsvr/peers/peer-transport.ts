@@ -103,8 +103,11 @@ export type PeerMessage =
   | Readonly<{ kind: 'query'; id: number }>
   | Readonly<{ kind: 'answer'; id: number; highestAccepted: number; chosenUpTo: number }>;
 
-/** A node's PhxSQL version and its full MySQL version. `mysql` is '' on a node without MySQL. */
-export type Software = Readonly<{ build: string; mysql: string }>;
+/**
+ * A node's PhxSQL version and its full MySQL version. `mysql` is '' on a node without MySQL, and on one that is stopping.
+ * With `unreadable`, that MySQL cannot open some objects.
+ */
+export type Software = Readonly<{ build: string; mysql: string; unreadable?: boolean }>;
 
 /** The first message on a stream, in which a node describes itself and its store. */
 export type PeerHello = Readonly<{

@@ -2,6 +2,7 @@
 
 import { type BackupReport, CLOCK_SLACK_MS } from '../../base/backup-report.ts';
 import { durationText, nodeList, timeText } from '../../base/text/wording.ts';
+import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
 import type { Reply } from './reply.ts';
 
 /** As `phxsql status --json` prints it. */
@@ -15,6 +16,8 @@ export type BackupStatus = Readonly<{
   lastBackupAgeMs: number | null;
   /** The node that is taking a scheduled backup, or null. */
   runningOn: number | null;
+  /** The master's MySQL series if the last backup is of an older one, and otherwise null. */
+  lacksSeries: string | null;
   /** They are among the cluster's warnings too. */
   warnings: readonly string[];
 }>;
@@ -45,8 +48,21 @@ export function backupStatusOf(replies: ReadonlyMap<number, Reply>): BackupStatu
     lastBackupAt: lastBackupAtMs === null ? null : new Date(lastBackupAtMs).toISOString(),
     lastBackupAgeMs,
     runningOn: reports.find(({ backupRunning }) => backupRunning)?.node ?? null,
+    lacksSeries: lackingSeries(replies, reports),
     warnings: [...archiveWarnings(best, all), ...backupWarnings(newest, lastBackupAgeMs, all)],
   };
+}
+
+/** A node learns of another's backup only when it next lists the target, so one report of a newer backup is enough. */
+function lackingSeries(replies: ReadonlyMap<number, Reply>, reports: readonly NodeReport[]): string | null {
+  const agents = [...replies.values()].map((reply) => ('status' in reply ? reply.status.view.agent : null));
+  const series = seriesOf(agents.find((agent) => agent?.servingWrites)?.mysqlVersion ?? '');
+  const backedUp = reports.flatMap(({ lastBackupMysql }) =>
+    lastBackupMysql === undefined ? [] : seriesOf(lastBackupMysql),
+  );
+  return series !== '' && backedUp.length > 0 && backedUp.every((each) => compareSeries(each, series) < 0)
+    ? series
+    : null;
 }
 
 function archiveWarnings({ archiveLagMs, maxLagMs }: NodeReport, all: readonly NodeReport[]): string[] {

@@ -17,6 +17,7 @@ import { type Readers, readersOf } from './consumer-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
 import type { Reply } from './reply.ts';
 import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
+import { type UnreadableObjects, unreadableIn } from './upgrade-status.ts';
 
 /**
  * The state of the cluster, merged from the nodes' replies, as `phxsql status --json` prints it. Scripts depend on the
@@ -46,6 +47,8 @@ export type ClusterStatus = Readonly<{
   standby?: StandbyStatus;
   /** Absent if no node that answers has [backup]. */
   backup?: BackupStatus;
+  /** Absent unless a node's MySQL cannot read some objects after an upgrade. */
+  unreadable?: readonly UnreadableObjects[];
   /** What the background check has found. Absent if no node answers, or if the master's release has no such check. */
   check?: CheckStatus;
   /** Risks that do not stop the cluster from serving. `phxsql doctor` and the verdict include all of them. */
@@ -141,6 +144,7 @@ export function mergeStatus(
   const holder = newest === null ? undefined : [...views.values()].find((view) => holdsLease(view, newest));
   const standby = standbyStatusOf(newest, views.get(newest?.master as NodeId));
   const backup = backupStatusOf(replies);
+  const unreadable = unreadableIn(replies);
   const ofCheck = [newest?.master, newest?.node].map((id) => replies.get(id as NodeId));
   const check = checkStatusOf(ofCheck.find((reply) => reply !== undefined && 'status' in reply)?.status);
   return {
@@ -156,6 +160,7 @@ export function mergeStatus(
     flow: newest === null ? null : flowOf(replies.get(newest.master as NodeId)),
     ...(standby === null ? {} : { standby }),
     ...(backup === null ? {} : { backup }),
+    ...(unreadable.length === 0 ? {} : { unreadable }),
     ...(check === null ? {} : { check }),
     warnings: [
       ...(backup?.warnings ?? []),

@@ -4,6 +4,7 @@ import { alarmOf, checkWarnings } from './check-status.ts';
 import { holdWarnings } from './consumer-status.ts';
 import { callFailureOf, plainWords } from './plain-words.ts';
 import type { ClusterStatus, NodeNote, NodeState } from './status.ts';
+import { UNREADABLE_REMEDY, unreadableText } from './upgrade-status.ts';
 
 /**
  * Judges a cluster's status. `phxsql status`, `phxsql doctor` and the status page all show what these pure functions
@@ -75,6 +76,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...status.nodes.flatMap((node) => [...lagProblems(node), ...logProblems(node)]),
     ...failoverProblems(status, where),
     ...checkProblems(status, where),
+    ...upgradeProblems(status, where),
     ...holdWarnings(status.holds, where).map((each): Problem => ({ level: 'warning', check: 'log', node: 0, ...each })),
     ...status.warnings.map(warningProblem),
   ];
@@ -206,6 +208,19 @@ function checkProblems({ check, master }: ClusterStatus, where: string): readonl
     ...alarms.map((each): Problem => ({ level: 'error', check: 'check', node: 0, ...each })),
     ...checkWarnings(check, where).map((each): Problem => ({ level: 'warning', check: 'check', node: 0, ...each })),
   ];
+}
+
+function upgradeProblems({ unreadable = [], backup }: ClusterStatus, where: string): readonly Problem[] {
+  const problems = unreadable.map((each): Problem => {
+    return { level: 'error', check: 'upgrade', node: each.node, what: unreadableText(each), next: UNREADABLE_REMEDY };
+  });
+  if (backup?.lacksSeries == null) return problems;
+  const what = `the master runs MySQL ${backup.lacksSeries}, but ${backup.target} holds no backup of that series`;
+  const next =
+    backup.runningOn === null
+      ? `Run \`phxsql backup create${where}\`.`
+      : `Wait until node ${backup.runningOn} has taken one.`;
+  return [...problems, { level: 'error', check: 'backup', node: 0, what, next }];
 }
 
 /** A warning says what to do in its own text. */

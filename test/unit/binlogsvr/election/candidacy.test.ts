@@ -65,6 +65,23 @@ describe('standing for election', () => {
     expect(new Candidacy(clock).view(facts({ takesOver: 3 })).standInMs).toBe(0);
   });
 
+  test('a node that cannot read some objects lets another go first, unless that cannot either', () => {
+    const refusal = (unreadable: readonly number[]): string =>
+      new Candidacy(clock).view(facts({ state: state({ open: false }), unreadable })).standRefusal;
+    expect([[1], [1, 2], [2]].map(refusal)).toEqual([
+      'its MySQL cannot read some objects, so node 2 goes first',
+      '',
+      '',
+    ]);
+  });
+
+  test('a switchover prefers a node that can read all objects', () => {
+    const voters = state({ members: [1, 2, 3].map((node) => ({ node: nodeId(node), storeId: `s${node}` })) });
+    const chosen = (unreadable: readonly number[]) =>
+      chooseSuccessor(voters, nodeId(1), 9, () => ({ connected: true, chosenUpTo: 9 }), unreadable).node;
+    expect([[], [2], [2, 3]].map(chosen)).toEqual([2, 3, 2]);
+  });
+
   test('a node that differs from the master lets an equal one go first, from when that is connected', () => {
     const differing = differIn([[1], [2]]);
     const standing = new Candidacy(clock);

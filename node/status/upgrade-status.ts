@@ -1,0 +1,33 @@
+/** What the nodes have found when they opened their objects after an upgrade of MySQL. */
+import type { Reply } from './reply.ts';
+
+/** Each entry of `objects` names an object and MySQL's error. A node names at most 20. */
+export type UnreadableObjects = Readonly<{ node: number; mysqlVersion: string; objects: readonly string[] }>;
+
+export function unreadableIn(replies: ReadonlyMap<number, Reply>): readonly UnreadableObjects[] {
+  return [...replies].flatMap(([node, reply]) => {
+    const { unreadable: objects = [], mysqlVersion = '' } = ('status' in reply ? reply.status.view.agent : null) ?? {};
+    return objects.length === 0 ? [] : { node, mysqlVersion, objects };
+  });
+}
+
+/** It continues "node 2". */
+export const unreadableText = ({ mysqlVersion, objects }: UnreadableObjects): string =>
+  `cannot read these with MySQL ${mysqlVersion}: ${objects.join('; ')}`;
+
+export const UNREADABLE_REMEDY =
+  'Upgrade no other node. Take this one back to the old MySQL, change those objects, and run `phxsql upgrade check`.';
+
+/** Returns why an upgrade should not go on, or null. `among` chooses the nodes by their MySQL version. */
+export function upgradeObjection(
+  replies: ReadonlyMap<number, Reply>,
+  among = (_version: string): boolean => true,
+): string | null {
+  const broken = unreadableIn(replies).find(({ mysqlVersion }) => among(mysqlVersion));
+  if (broken !== undefined) return `node ${broken.node} ${unreadableText(broken)}`;
+  for (const [node, reply] of replies) {
+    const agent = 'status' in reply ? reply.status.view.agent : null;
+    if (agent?.checksObjects && among(agent.mysqlVersion ?? '')) return `node ${node} is still checking its objects`;
+  }
+  return null;
+}
