@@ -51,7 +51,7 @@ export async function provisionFromApt(options: UnpackOptions): Promise<MysqlIns
 }
 
 /** Returns the newest usable server in the cache. A damaged one is skipped, and a later download replaces it. */
-async function findCached(
+export async function findCached(
   cacheDir: string,
   arch: string,
   progress: (line: string) => void,

@@ -1,10 +1,11 @@
-import { stat } from 'node:fs/promises';
+import { readFile, stat } from 'node:fs/promises';
 import { delimiter, join } from 'node:path';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { type MysqlInstall, untestedSeriesWarning } from '../../base/mysql-install.ts';
-import { provisionFromApt } from './apt-mysql.ts';
+import { seriesOf } from '../../binlogsvr/election/mysql-series.ts';
+import { findCached, provisionFromApt } from './apt-mysql.ts';
 import { defaultCacheDir } from './cache-dir.ts';
-import { isExecutable, probeBinary, probeFolder } from './mysqld-probe.ts';
+import { debianArch, isExecutable, probeBinary, probeFolder } from './mysqld-probe.ts';
 
 // This file finds a suitable MySQL server on this machine, or downloads one.
 
@@ -15,6 +16,10 @@ export type FindMysqldOptions = Readonly<{
   /** Shows a line to the person who is waiting. */
   progress(line: string): void;
   signal?: AbortSignal;
+  /** The server that existing data has last been opened with. */
+  previous?: MysqlInstall | null;
+  /** With false, only a server that is on this machine already is found. */
+  download?: boolean;
 }>;
 
 /** Folders where servers are installed although they are not in an ordinary user's PATH. */
@@ -35,9 +40,31 @@ const INSTALL_HINT =
  */
 export async function findMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
   const install = await searchMysqld(options);
+  requireChosenUpgrade(options.previous ?? null, install);
   const untested = untestedSeriesWarning(install.version);
   if (untested !== null) options.progress(`warning: ${untested} Set PHXSQL_MYSQLD to use another mysqld.`);
   return install;
+}
+
+/** A newer series upgrades the data for good, so it must not take the place of another server unasked. */
+function requireChosenUpgrade(previous: MysqlInstall | null, found: MysqlInstall): void {
+  if (previous === null || found.source !== 'cache' || previous.source === 'cache') return;
+  if (seriesOf(previous.version) === seriesOf(found.version)) return;
+  const before = `${previous.command.at(-1)}, which is MySQL ${previous.version}`;
+  throw new PhxError(
+    'MYSQL_UNSUITABLE',
+    `The data was last opened with ${before}, but only Debian's ${found.version} was found now.`,
+    {
+      hint: `Install that server again, or name it with PHXSQL_MYSQLD. To upgrade, set PHXSQL_MYSQLD=${found.root}.`,
+    },
+  );
+}
+
+/** Returns the server that a node or a cluster has recorded in `file`, or null if it has none. */
+export async function recordedMysqld(file: string): Promise<MysqlInstall | null> {
+  return await readFile(file, 'utf8')
+    .then(JSON.parse)
+    .catch(() => null);
 }
 
 async function searchMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
@@ -49,11 +76,17 @@ async function searchMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
       return await probeBinary(path, 'path');
     } catch (error) {
       if (!(error instanceof PhxError) || error.code !== 'MYSQL_UNSUITABLE') throw error;
+      if (options.previous?.command.at(-1) === path) throw error;
       skipped.push(error.message);
-      options.progress(`skipping a mysqld: cannot ${error.message}`);
+      options.progress(`warning: skipping a mysqld: cannot ${error.message}`);
     }
   }
   const cacheDir = options.cacheDir ?? defaultCacheDir(options.env);
+  if (options.download === false) {
+    const cached = await findCached(cacheDir, debianArch().debian, options.progress);
+    if (cached === null) throw new PhxError('MYSQL_UNSUITABLE', 'this machine has no mysqld');
+    return cached;
+  }
   try {
     return await provisionFromApt({ ...options, cacheDir });
   } catch (error) {
@@ -66,11 +99,12 @@ async function searchMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
   }
 }
 
-async function probeNamed(named: string): Promise<MysqlInstall> {
+/** `given` says how the path was given, for messages. */
+export async function probeNamed(named: string, given = 'PHXSQL_MYSQLD='): Promise<MysqlInstall> {
   const found = await stat(named).catch((cause: unknown) => {
-    throw new PhxError('MYSQL_UNSUITABLE', `use PHXSQL_MYSQLD=${named}: ${reasonOf(cause)}`, {
+    throw new PhxError('MYSQL_UNSUITABLE', `use ${given}${named}: ${reasonOf(cause)}`, {
       cause,
-      hint: 'Set PHXSQL_MYSQLD to a mysqld binary or to an unpacked MySQL folder, or unset it.',
+      hint: 'Name a mysqld binary, or an unpacked MySQL folder.',
     });
   });
   return found.isDirectory() ? probeFolder(named, 'env') : probeBinary(named, 'env');

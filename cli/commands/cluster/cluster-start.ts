@@ -9,7 +9,7 @@ import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf, shellWord } from '../../../base/text/wording.ts';
 import { programArgs } from '../../../node/entry.ts';
 import { openLog } from '../../../node/files.ts';
-import { findMysqld } from '../../../node/install/mysql-provision.ts';
+import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
 import { rotateLogs } from '../../../node/log-rotation.ts';
 import { createLogger } from '../../../node/logger.ts';
 import { MARK } from '../../../node/process/processes.ts';
@@ -17,7 +17,13 @@ import { onStopSignals } from '../../../node/process/signals.ts';
 import type { ClusterStatus, NodeState } from '../../../node/status/status.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { LiveView } from '../../live-view.ts';
-import { type Cluster, passwordFileOf, statusSourceOf, writeCluster } from '../../local/cluster-dir.ts';
+import {
+  type Cluster,
+  mysqlInstallFileOf,
+  passwordFileOf,
+  statusSourceOf,
+  writeCluster,
+} from '../../local/cluster-dir.ts';
 import { checkNodeCount, type PreparedCluster, prepareCluster } from '../../local/cluster-prepare.ts';
 import { stopCluster } from '../../local/cluster-stop.ts';
 import { watchFirstStart } from '../../local/first-start.ts';
@@ -47,8 +53,9 @@ export async function clusterStart(flags: StartOptions): Promise<void> {
     ...(flags.portOffset === undefined ? {} : { portOffset: flags.portOffset }),
     ...(flags.settings === undefined ? {} : { settings: flags.settings }),
   };
+  const previous = await recordedMysqld(mysqlInstallFileOf(flags.dir));
   const prepared = await prepareCluster(flags.dir, wanted, say, (progress) =>
-    findMysqld({ env: process.env, progress }),
+    findMysqld({ env: process.env, progress, previous }),
   );
   const { dir, cluster, founded } = prepared;
   // Starting the cluster also starts the nodes that an operator stopped.

@@ -19,7 +19,7 @@ import { readText } from '../../../node/config/secret-file.ts';
 import { keepStartedFile } from '../../../node/config/started-file.ts';
 import { programArgs } from '../../../node/entry.ts';
 import { writeAtomically } from '../../../node/files.ts';
-import { findMysqld } from '../../../node/install/mysql-provision.ts';
+import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
 import { bannerOf, takesProxyHeaders } from '../../../node/install/mysqld-probe.ts';
 import { JournalFile } from '../../../node/journal/journal-file.ts';
 import { rotateLogs } from '../../../node/log-rotation.ts';
@@ -149,7 +149,9 @@ async function provideMysql(config: NodeConfig, log: Logger): Promise<void> {
     readMysqlInstall(config); // A bad file is reported once here, and not by each component.
     return;
   }
-  const install = await findMysqld({ env: process.env, progress: (line) => log.info(line) });
+  const previous = existsSync(nodePaths(config.dataDir).datadir) ? await recordedMysqld(mysqlFileOfNode(config)) : null;
+  const progress = (line: string): void => (line.startsWith('warning: ') ? log.warn(line) : log.info(line));
+  const install = await findMysqld({ env: process.env, progress, previous });
   writeAtomically(mysqlFileOfNode(config), `${JSON.stringify(install, null, 2)}\n`, 'durable');
 }
 

@@ -93,6 +93,21 @@ describe('findMysqld', () => {
     });
   });
 
+  test('existing data never gets another series because its own mysqld is damaged or gone', async () => {
+    const installed = fake('installed', ORACLE);
+    const cached = `cache/mysql-9.7.4-${debianArch().debian}`;
+    fake(cached, 'mysqld  Ver 9.7.4 for Linux');
+    const options = { cacheDir: join(dir, 'cache'), env: { PATH: dirname(installed) }, progress: () => {} };
+    const previous = await findMysqld(options);
+    rmSync(join(previous.pluginDir, 'mysql_clone.so'));
+    await expect(findMysqld({ ...options, previous })).rejects.toThrow('the CLONE plugin is missing');
+    rmSync(installed);
+    await expect(findMysqld({ ...options, previous })).rejects.toThrow(
+      /last opened with .* 8.0.36, but only Debian's 9.7.4/,
+    );
+    expect((await findMysqld(options)).version).toBe('9.7.4');
+  });
+
   test('PHXSQL_MYSQLD is used or refused, never passed over', async () => {
     const good = fake('good', ORACLE);
     const maria = fake('maria', 'mysqld  Ver 10.11.6-MariaDB for Linux on x86_64');
@@ -139,8 +154,8 @@ describe('findMysqld', () => {
     const install = await find({ PATH: [maria, old, good].map(dirname).join(':') });
     expect(install).toMatchObject({ source: 'path', command: [good] });
     expect(lines).toEqual([
-      expect.stringMatching(/^skipping a mysqld: .*maria.*MariaDB/) as string,
-      expect.stringMatching(/^skipping a mysqld: .*old.*5\.7\.44 is older/) as string,
+      expect.stringMatching(/^warning: skipping a mysqld: .*maria.*MariaDB/) as string,
+      expect.stringMatching(/^warning: skipping a mysqld: .*old.*5\.7\.44 is older/) as string,
     ]);
   });
 
