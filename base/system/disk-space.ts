@@ -41,3 +41,6 @@ export async function requireFreeDisk(path: string, neededBytes: number, purpose
     { hint: 'free some space there, or choose a directory on a larger disk' },
   );
 }
+
+/** Where a temporary data directory goes by default. /tmp is often held in memory. */
+export const scratchFolder = (): string => process.env['TMPDIR'] || '/var/tmp';

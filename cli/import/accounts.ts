@@ -5,11 +5,13 @@ import { PRIVILEGE_COLUMNS } from '../../agent/mysqld/service-accounts.ts';
 import { sqlText } from '../../agent/mysqld/sql-text.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { GrantRow, GrantTable, GrantTables } from './grant-tables.ts';
+import { asMysqlTables } from './mariadb-accounts.ts';
 import type { Report } from './report.ts';
-import { shown } from './tokens.ts';
+import { quoted, shown } from './tokens.ts';
 
 /** An account has this attribute, and is locked, until it is complete. The next import replaces such an account. */
 export const UNFINISHED = 'phxsql_importing';
+export const IS_UNFINISHED = `(JSON_EXTRACT(User_attributes, '$.metadata.${UNFINISHED}') IS NOT NULL)`;
 const GRANT_OPTION = 'GRANT OPTION';
 const LIMIT_COLUMNS = {
   MAX_QUERIES_PER_HOUR: 'max_questions',
@@ -18,6 +20,8 @@ const LIMIT_COLUMNS = {
   MAX_USER_CONNECTIONS: 'max_user_connections',
 };
 const HARMLESS = new Set([...ROOT_PRIVILEGES, ...ROOT_DYNAMIC_PRIVILEGES, GRANT_OPTION]);
+
+export const isHarmless = (privilege: string): boolean => HARMLESS.has(privilege);
 
 /** Each character of a name or a statement is one byte. */
 export type AccountPlan = Readonly<{
@@ -44,29 +48,34 @@ const isInternal = (user: string): boolean => /^(mysql\.(sys|session|infoschema)
 /** MySQL prefers root@localhost and anonymous accounts to the accounts for `%`, so they would get those logins. */
 export const isReservedUser = (user: string): boolean => user === 'root' || user === '' || isInternal(user);
 
-const quoted = (name = ''): string => `\`${name.replaceAll('`', '``')}\``;
 const nameOf = (user = '', host = ''): string => `${sqlText(user)}@${sqlText(host)}`;
 const number = (text: string | undefined): number => Number.parseInt(text ?? '0', 10) || 0;
 
+/** `isLeftOut` names the users that are not created. */
 export function planAccounts(
   tables: GrantTables,
   exists: (user: string, host: string) => boolean,
   report: Report,
+  isLeftOut = isReservedUser,
 ): readonly AccountPlan[] {
+  const rowsIn = asMysqlTables(tables);
   const indexes = new Map<GrantTable, Map<string, GrantRow[]>>();
   const rowsFor = (table: GrantTable, name: string): readonly GrantRow[] => {
     const owner = (row: GrantRow): string => nameOf(row['to_user'] ?? row['user'], row['to_host'] ?? row['host']);
-    const index = indexes.get(table) ?? Map.groupBy(tables.rowsOf(table), owner);
+    const index = indexes.get(table) ?? Map.groupBy(rowsIn(table), owner);
     indexes.set(table, index);
     return index.get(name) ?? [];
   };
-  return tables.rowsOf('user').flatMap((row) => {
+  return rowsIn('user').flatMap((row) => {
     const { user = '', host = '' } = row;
     const [label, name] = [accountLabel(user, host), nameOf(user, host)];
     if (isInternal(user)) return [];
-    if (exists(user, host) || isReservedUser(user)) {
+    if (exists(user, host) || isLeftOut(user)) {
       report.note(exists(user, host) ? 'accountsKept' : 'accountsLeftOut', label);
       return [];
+    }
+    if (user === 'PUBLIC' && tables.rowsOf('global_priv').length > 0) {
+      report.warn("MariaDB's PUBLIC is an ordinary role now. Grant it to the accounts that need its privileges.");
     }
     const rowsOf = (table: GrantTable): readonly GrantRow[] => rowsFor(table, name);
     const attributes = attributesOf(row);
@@ -168,13 +177,12 @@ function globalGrants(
   dynamic: readonly GrantRow[],
   name: string,
 ): Readonly<{ kept: readonly string[]; leftOut: readonly string[] }> {
-  const harmless = (privilege: string): boolean => HARMLESS.has(privilege);
   const dynamicGrants = dynamic.flatMap(({ priv = '', with_grant_option: option }) =>
-    harmless(priv) ? grant(option === 'Y' ? [priv, GRANT_OPTION] : [priv], '*.*', name) : [],
+    isHarmless(priv) ? grant(option === 'Y' ? [priv, GRANT_OPTION] : [priv], '*.*', name) : [],
   );
   return {
-    kept: [...grant(flagged(row).filter(harmless), '*.*', name), ...dynamicGrants],
-    leftOut: [...flagged(row), ...dynamic.map(({ priv = '' }) => priv)].filter((privilege) => !harmless(privilege)),
+    kept: [...grant(flagged(row).filter(isHarmless), '*.*', name), ...dynamicGrants],
+    leftOut: [...flagged(row), ...dynamic.map(({ priv = '' }) => priv)].filter((privilege) => !isHarmless(privilege)),
   };
 }
 

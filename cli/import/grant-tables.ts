@@ -1,10 +1,13 @@
 /** Collects the rows of the grant tables from a dump of schema mysql, which is never run. */
-import { closingIndex, splitAtCommas, type TextMode, type Token, textOf } from './tokens.ts';
+import { elementsOf } from './columns.ts';
+import { splitAtCommas, type TextMode, type Token, textOf } from './tokens.ts';
 
-const NAMES = [
+export const MYSQL_GRANT_TABLES = [
   ...['user', 'global_grants', 'db', 'tables_priv', 'columns_priv'],
   ...['procs_priv', 'proxies_priv', 'role_edges', 'default_roles'],
 ] as const;
+/** MariaDB has these two besides. */
+const NAMES = [...MYSQL_GRANT_TABLES, 'global_priv', 'roles_mapping'] as const;
 export type GrantTable = (typeof NAMES)[number];
 
 /** The keys are column names in lower case. Each character of a value is one byte, and NULL is left out. */
@@ -20,6 +23,10 @@ export class GrantTables {
 
   rowsOf(table: GrantTable): readonly GrantRow[] {
     return this.#rows.get(table) ?? [];
+  }
+
+  set(table: GrantTable, rows: readonly GrantRow[]): void {
+    this.#rows.set(table, [...rows]);
   }
 
   /** Learns the columns from a CREATE TABLE, because they differ between versions of MySQL. */
@@ -45,9 +52,7 @@ export class GrantTables {
 }
 
 function columnsIn(sql: Buffer, tokens: readonly Token[], mode: TextMode): readonly string[] {
-  const open = tokens.findIndex(({ key }) => key === '(');
-  if (open < 0) return [];
-  return splitAtCommas(tokens.slice(open + 1, closingIndex(tokens, open)))
+  return elementsOf(tokens)
     .filter(([first]) => !['PRIMARY', 'KEY', 'UNIQUE', 'CONSTRAINT'].includes(first?.key ?? ''))
     .map(([first]) => textOf(sql, first, mode).toLowerCase());
 }

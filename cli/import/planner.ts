@@ -1,15 +1,19 @@
 /**
- * Decides for each statement of a dump whether it runs as it is, runs changed, or is left out. It changes only SET
- * statements, table options and definers. Every other statement, and so every row, keeps its bytes.
+ * Decides for each statement of a dump whether it runs as it is, runs changed, or is left out. The values of rows keep
+ * their bytes, except those of generated columns.
  */
 import { PhxError } from '../../base/errors.ts';
-import { accountLabel, isReservedUser } from './accounts.ts';
+import { AccountStatements } from './account-statements.ts';
+import { accountLabel } from './accounts.ts';
+import { type Collations, fitCollations, OLD_DEFAULT_COLLATION } from './collations.ts';
+import type { Existing } from './existing.ts';
 import { GrantTables, isGrantTable } from './grant-tables.ts';
+import { Origin } from './origin.ts';
 import type { Report } from './report.ts';
 import { assignmentsOf, Session } from './session.ts';
 import type { Statement } from './statements.ts';
-import { fitTableOptions } from './table-options.ts';
-import { type Edit, edited, shown, type TextMode, type Token, textOf, tokensOf } from './tokens.ts';
+import { type Doubt, TableStatements } from './table-statements.ts';
+import { type Edit, edited, quoted, shown, type TextMode, type Token, textOf, tokensOf } from './tokens.ts';
 
 const SYSTEM_SCHEMAS = ['mysql', 'sys', 'performance_schema', 'information_schema', 'ndbinfo'];
 /** Every server fills these tables of schema mysql itself, so nobody misses their rows. */
@@ -26,22 +30,18 @@ const DESTROYS_SEVERAL = /^((DROP|RENAME) (TABLES?|VIEW)|TRUNCATE|DELETE|UPDATE)
 /** mysqldump writes this around the rows of each table. */
 const ONLY_KEYS = /^ALTER TABLE \S*( \. \S*)? (DISABLE|ENABLE) KEYS$/;
 const BYPASSING_VARIABLES = ['SQL_LOG_BIN', 'GTID_NEXT'];
-/** mysqldump writes no rows for these engines, so an InnoDB table would be empty without anybody noticing. */
-const ROWS_ARE_ELSEWHERE = /^(mrg_myisam|merge|federated)$/i;
 /** MySQL 5.7 has this mode by default, and writes it before each trigger and routine. */
 const REMOVED_SQL_MODE = 'NO_AUTO_CREATE_USER';
 const FILLER_WORDS = ['IF', 'NOT', 'EXISTS', 'IGNORE', 'DELAYED', 'LOW_PRIORITY', 'INTO'];
 /** The kind and the name of what a statement is about are among this many tokens. */
-const HEAD_TOKENS = 16;
+const HEAD_TOKENS = 24;
+const OBJECT_KIND = /^(TABLE|VIEW|TRIGGER|PROCEDURE|FUNCTION|EVENT)$/;
+/** mysqldump and phpMyAdmin save this setting at the top of a dump, and restore it at the end. */
+const SAVED_COLLATION = '@OLD_COLLATION_CONNECTION';
+
+type Named = readonly [kind: string, database: string | null, name: string];
 
 export const isSystemSchema = (database: string): boolean => SYSTEM_SCHEMAS.includes(database.toLowerCase());
-
-/** What the cluster has before the import. Each character of a name is one byte. */
-export type Existing = Readonly<{
-  hasAccount: (user: string, host: string) => boolean;
-  /** Without `table`, it tells whether the database has any table. */
-  hasTable: (database: string, table?: string) => boolean;
-}>;
 
 export type PlanOptions = Readonly<{
   /** The default database at the start. */
@@ -49,13 +49,26 @@ export type PlanOptions = Readonly<{
   existing: Existing;
   /** The dump may drop existing tables. */
   replace: boolean;
+  collations: Collations;
   report: Report;
+  doubt: Doubt;
 }>;
 
 export class Planner {
   readonly grantTables = new GrantTables();
   /** The accounts that views, triggers, routines and events run as. */
   readonly definers = new Map<string, readonly [user: string, host: string]>();
+  readonly origin = new Origin();
+  readonly accounts: AccountStatements;
+  /** These statements must run before those that have been planned so far. */
+  readonly drops: string[] = [];
+  /** The object that the last statement was about, for messages. It is '' if there was none. */
+  subject = '';
+  readonly #tables: TableStatements;
+  /** The databases and objects that have been dropped. */
+  readonly #dropped = new Set<string>();
+  /** What a complete dump has to undo before it ends. */
+  readonly #open = new Set<'transaction' | 'collation'>();
   readonly #session = new Session();
   readonly #options: PlanOptions;
   readonly #report: Report;
@@ -65,6 +78,8 @@ export class Planner {
     this.#options = options;
     this.#report = options.report;
     this.#database = options.database;
+    this.accounts = new AccountStatements(options.existing, options.report);
+    this.#tables = new TableStatements(options.report, options.doubt);
   }
 
   get mode(): TextMode {
@@ -81,10 +96,22 @@ export class Planner {
     return sql;
   }
 
+  /** Call it after the last statement. */
+  end(): void {
+    for (const name of this.origin.tool === null ? [] : this.#tables.withoutCharset) {
+      this.#report.warn(
+        `${name} names no character set, so it has that of its database. Compare it with the old server.`,
+      );
+    }
+    if (this.#open.size === 0) return;
+    this.#options.doubt('The dump lacks the statements with which such a dump ends.', 'It was cut short. Dump again.');
+  }
+
   #decide(statement: Statement): Buffer | null {
     const { sql, line } = statement;
     const head = tokensOf(sql, this.mode).take(HEAD_TOKENS).toArray();
     const words = head.map(({ key }) => key).join(' ');
+    this.subject = '';
     if (head.length === 0) return null;
     if (!STATEMENT_START.test(words)) {
       const start = JSON.stringify(sql.toString('utf8', 0, 40).split('\n')[0]);
@@ -93,7 +120,9 @@ export class Planner {
       });
     }
     if (SERVER_COMMAND.test(words)) return this.#leaveOut(words.replace(/^(\w+( \w+)?).*/s, '$1'));
-    if (ACCOUNT_STATEMENT.test(words)) return this.#accountStatement(sql);
+    if (ACCOUNT_STATEMENT.test(words)) return this.accounts.plan(sql, this.mode);
+    if (words === 'START TRANSACTION' && this.origin.tool === 'phpMyAdmin') this.#open.add('transaction');
+    if (words === 'COMMIT') this.#open.delete('transaction');
     if (/^SET\b/.test(words)) return this.#set(sql);
     if (/^USE\b/.test(words)) {
       this.#database = textOf(sql, head[1], this.mode);
@@ -102,7 +131,10 @@ export class Planner {
     if (/^(CREATE|ALTER|DROP) (DATABASE|SCHEMA)\b/.test(words)) {
       const [, database] = this.#nameAt(sql, head, 2);
       if (this.#isSystem(database)) return null;
-      if (words.startsWith('DROP')) this.#refuseToDrop(line, database);
+      this.subject = shown(database);
+      if (!words.startsWith('DROP')) return this.#define(sql, head, false);
+      this.#refuseToDrop(line, database);
+      this.#dropped.add(database);
       return sql;
     }
     const isInsert = /^(INSERT|REPLACE)\b/.test(words);
@@ -120,8 +152,14 @@ export class Planner {
     for (const [schema, name] of this.#tablesAtRisk(sql, head, words)) {
       if (schema !== null) this.#refuseToDrop(line, schema, name);
     }
-    if (verb === 'CREATE TABLE') return this.#createTable(sql, shown(`${database}.${table}`));
-    return /^(CREATE|ALTER)\b/.test(words) ? this.#fitDefiner(sql, head) : sql;
+    const object = this.#objectOf(sql, head, words);
+    if (object !== null) {
+      this.subject = shown(`${object[1]}.${object[2]}`);
+      if (words.startsWith('DROP')) this.#tables.withoutCharset.delete(this.subject);
+      if (!words.startsWith('CREATE TEMPORARY')) this.#makeRoom(line, object, words);
+    }
+    if (isInsert) return edited(sql, this.#tables.insert(this.subject, sql, this.mode, this.origin.tool !== null));
+    return /^(CREATE|ALTER)\b/.test(words) ? this.#define(sql, head, verb === 'CREATE TABLE') : sql;
   }
 
   /** Returns the database and the name that a statement has at index `from`, or after words such as IF EXISTS. */
@@ -172,7 +210,8 @@ export class Planner {
 
   #set(sql: Buffer): Buffer | null {
     const { mode } = this;
-    const assignments = assignmentsOf([...tokensOf(sql, mode)]);
+    const tokens = [...tokensOf(sql, mode)];
+    const assignments = assignmentsOf(tokens);
     const refused = assignments.filter(({ variable, global }) => global || BYPASSING_VARIABLES.includes(variable));
     // MySQL itself refuses a statement that mixes both kinds. mysqldump writes none.
     if (refused.length === assignments.length) {
@@ -180,6 +219,10 @@ export class Planner {
       return null;
     }
     this.#session.assign(sql, assignments);
+    for (const { variable, value } of assignments) {
+      if (variable === SAVED_COLLATION) this.#open.add('collation');
+      if (value.map(({ key }) => key).join('') === SAVED_COLLATION) this.#open.delete('collation');
+    }
     const edits = assignments.flatMap(({ variable, value: [token] }): Edit[] => {
       if (variable !== 'SQL_MODE' || token?.kind !== 'string') return [];
       const modes = textOf(sql, token, mode).split(',');
@@ -187,45 +230,80 @@ export class Planner {
       this.#report.note('sqlModeRemoved', REMOVED_SQL_MODE);
       return [{ ...token, text: `'${modes.filter((each) => each !== REMOVED_SQL_MODE).join(',')}'` }];
     });
-    return edited(sql, edits);
+    return edited(sql, [...edits, ...this.#fitCollations(sql, tokens, false)]);
   }
 
-  #createTable(sql: Buffer, name: string): Buffer | null {
-    const { otherEngine, namesDirectory, edits } = fitTableOptions(sql, [...tokensOf(sql, this.mode)], this.mode);
-    if (otherEngine !== null && ROWS_ARE_ELSEWHERE.test(otherEngine)) {
-      this.#report.warn(`${name} was left out, because a ${otherEngine} table has no rows of its own. Use a view.`);
-      return null;
+  /** Returns the text of a CREATE or an ALTER, or null if it is left out. */
+  #define(sql: Buffer, head: readonly Token[], createsTable: boolean): Buffer | null {
+    const tokens = [...tokensOf(sql, this.mode)];
+    const edits = createsTable
+      ? this.#tables.create(this.subject, sql, tokens, this.mode)
+      : this.#fitDefiner(sql, head);
+    const isStoredCode = !/^(TABLE|DATABASE|SCHEMA)$/.test(head[1]?.key ?? '');
+    return edits === null ? null : edited(sql, [...edits, ...this.#fitCollations(sql, tokens, isStoredCode)]);
+  }
+
+  #fitCollations(sql: Buffer, tokens: readonly Token[], isStoredCode: boolean): readonly Edit[] {
+    const { server } = this.origin;
+    const implied = server === 'mysql-5' || server === 'mariadb' ? { utf8mb4: OLD_DEFAULT_COLLATION } : {};
+    const collations: Collations = { ...implied, ...this.#options.collations };
+    const { edits, replaced, declaresBare, convertsBare } = fitCollations(
+      sql,
+      tokens,
+      this.mode,
+      collations,
+      isStoredCode,
+    );
+    for (const name of replaced) this.#report.note('collations', `${name} became ${collations[name]}`);
+    if (convertsBare && collations['utf8mb4'] !== undefined) {
+      this.#report.warn(
+        `${this.subject} converts a value to utf8mb4, which then compares by utf8mb4_0900_ai_ci. Add COLLATE there.`,
+      );
     }
-    if (otherEngine !== null) this.#report.note('converted', `${name} (${otherEngine})`);
-    if (namesDirectory) this.#report.note('directoryRemoved', name);
-    this.#report.tables += 1;
-    return edited(sql, edits);
+    if (declaresBare && server === null && collations['utf8mb4'] === undefined) {
+      this.#report.warn(
+        `The dump does not name its server, so utf8mb4 without a collation means utf8mb4_0900_ai_ci. For MySQL 5 or MariaDB, add --collation utf8mb4=${OLD_DEFAULT_COLLATION}.`,
+      );
+    }
+    return edits;
+  }
+
+  /** phpMyAdmin and `mysqldump --skip-add-drop-table` create an object without dropping the one of that name. */
+  #makeRoom(line: number, [kind, database, name]: Named, words: string): void {
+    const { existing, replace } = this.#options;
+    const isTable = kind === 'TABLE' || kind === 'VIEW';
+    const key = JSON.stringify([isTable || kind, database, name]);
+    if (words.startsWith('DROP')) this.#dropped.add(key);
+    if (!words.startsWith('CREATE') || database === null || this.#dropped.has(key) || this.#dropped.has(database))
+      return;
+    const mayExist = /^CREATE OR REPLACE|IF NOT EXISTS/.test(words) && !(replace && this.origin.tool === 'phpMyAdmin');
+    if (mayExist || !(isTable ? existing.hasTable(database, name) : replace && existing.hasSchema(database))) return;
+    if (isTable) this.#refuseToDrop(line, database, name);
+    this.#dropped.add(key);
+    for (const each of isTable ? ['TABLE', 'VIEW'] : [kind]) {
+      this.drops.push(`DROP ${each} IF EXISTS ${quoted(database)}.${quoted(name)}`);
+    }
+  }
+
+  /** Returns the object that a statement creates, changes, drops or fills. */
+  #objectOf(sql: Buffer, head: readonly Token[], words: string): Named | null {
+    if (/^(INSERT|REPLACE)\b/.test(words)) return ['TABLE', ...this.#nameAt(sql, head, 1)];
+    const at = /^(CREATE|ALTER|DROP)\b/.test(words) ? head.findIndex(({ key }) => OBJECT_KIND.test(key)) : -1;
+    return at < 0 ? null : [head[at]?.key ?? '', ...this.#nameAt(sql, head, at + 1)];
   }
 
   /** Most views and triggers belong to root@localhost, which the cluster lacks. They would fail with error 1449. */
-  #fitDefiner(sql: Buffer, head: readonly Token[]): Buffer {
+  #fitDefiner(sql: Buffer, head: readonly Token[]): readonly Edit[] {
     const at = head.findIndex(({ key }) => key === 'DEFINER');
     const [equals, userToken, sign, hostToken] = at < 0 ? [] : head.slice(at + 1);
-    if (equals?.key !== '=' || sign?.key !== '@' || userToken === undefined || hostToken?.key !== '') return sql;
+    if (equals?.key !== '=' || sign?.key !== '@' || userToken === undefined || hostToken?.key !== '') return [];
     const [user, host] = [textOf(sql, userToken, this.mode), textOf(sql, hostToken, this.mode)];
     if (user !== 'root' || this.#options.existing.hasAccount(user, host)) {
       this.definers.set(accountLabel(user, host), [user, host]);
-      return sql;
+      return [];
     }
     this.#report.note('definerReplaced', accountLabel(user, host));
-    return edited(sql, [{ ...hostToken, text: '`%`' }]);
-  }
-
-  /** `mysqldump --users` writes these. They run unless they name one of the accounts that an import never touches. */
-  #accountStatement(sql: Buffer): Buffer | null {
-    const tokens = [...tokensOf(sql, this.mode)];
-    for (const [i, token] of tokens.entries()) {
-      const user = textOf(sql, token, this.mode);
-      if (tokens[i + 1]?.key !== '@' || !isReservedUser(user)) continue;
-      this.#report.note('accountsLeftOut', accountLabel(user, textOf(sql, tokens[i + 2], this.mode)));
-      return null;
-    }
-    return sql;
+    return [{ ...hostToken, text: '`%`' }];
   }
 
   #readSchemaMysql({ sql, line }: Statement, verb: string | undefined, table: string): void {

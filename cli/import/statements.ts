@@ -9,10 +9,15 @@ export type SplitOptions = Readonly<{
   /** It is asked again for each statement, after the one before has been handled. */
   mode: () => TextMode;
   statementBytesMax: number;
+  /** It gets the beginning of each comment between two statements. */
+  onComment?: (text: string) => void;
 }>;
 
 /** The splitter needs at most this many bytes after a statement or comment to know where that ends. */
 const LOOKAHEAD = 64;
+const COMMENT_BYTES_MAX = 200;
+/** MariaDB's dumps begin with this command for its client, which has no delimiter after it. */
+const SANDBOX_COMMAND = /^\/\*!999999\\- [^*]*\*\//;
 const NEWLINE = 0x0a;
 const DELIMITER_COMMAND = /^delimiter[ \t]+(\S{1,16})[ \t\r]*(?=\n|$)/i;
 /** mysqldump writes both comments, or neither. */
@@ -42,7 +47,8 @@ export async function* statementsOf(chunks: AsyncIterable<Buffer>, options: Spli
       if (piece.end + (atEnd ? 0 : LOOKAHEAD) > text.length) return;
       if (piece.kind === 'delimiter') delimiter = Buffer.from(piece.text, 'latin1');
       else if (piece.kind === 'filler') {
-        const comment = text.toString('latin1', 0, Math.min(piece.end, LOOKAHEAD));
+        const comment = text.toString('latin1', 0, Math.min(piece.end, COMMENT_BYTES_MAX));
+        options.onComment?.(comment);
         if (FIRST_COMMENT.test(comment)) {
           if (awaitsLastComment) throw lacksLastComment(`The dump that ends before line ${line}`);
           awaitsLastComment = true;
@@ -86,7 +92,10 @@ function firstPiece(text: Buffer, delimiter: Buffer, mode: TextMode): Piece {
   while (isBlank(text[end])) end += 1;
   if (end === 0) end = commentEnd(text, 0);
   if (end > 0) return { kind: 'filler', end };
-  const [command, next = ''] = DELIMITER_COMMAND.exec(text.toString('latin1', 0, LOOKAHEAD)) ?? [];
+  const start = text.toString('latin1', 0, LOOKAHEAD);
+  const [sandbox] = SANDBOX_COMMAND.exec(start) ?? [];
+  if (sandbox !== undefined) return { kind: 'filler', end: sandbox.length };
+  const [command, next = ''] = DELIMITER_COMMAND.exec(start) ?? [];
   if (command !== undefined) return { kind: 'delimiter', text: next, end: command.length };
   const sqlEnd = findDelimiter(text, 0, delimiter, mode);
   return { kind: 'statement', sqlEnd, end: sqlEnd < 0 ? Number.POSITIVE_INFINITY : sqlEnd + delimiter.length };

@@ -142,6 +142,11 @@ export function textOf(sql: Buffer, token: Token | undefined, mode: TextMode): s
 /** Turns a result of `textOf` into text for people. */
 export const shown = (bytes: string): string => Buffer.from(bytes, 'latin1').toString();
 
+/** The opposite of `shown`. */
+export const bytesOf = (text: string): string => Buffer.from(text).toString('latin1');
+
+export const quoted = (name = ''): string => `\`${name.replaceAll('`', '``')}\``;
+
 /** Splits tokens at the commas outside parentheses. */
 export function splitAtCommas(tokens: readonly Token[]): Token[][] {
   const parts: Token[][] = [[]];
@@ -167,11 +172,12 @@ export function closingIndex(tokens: readonly Token[], open: number): number {
 
 export type Edit = Readonly<{ from: number; to: number; text: string }>;
 
-/** The edits must be in order and must not overlap. */
+/** The edits must not overlap. */
 export function edited(sql: Buffer, edits: readonly Edit[]): Buffer {
+  if (edits.length === 0) return sql;
   const parts: Buffer[] = [];
   let at = 0;
-  for (const { from, to, text } of edits) {
+  for (const { from, to, text } of edits.toSorted((a, b) => a.from - b.from)) {
     parts.push(sql.subarray(at, from), Buffer.from(text, 'latin1'));
     at = to;
   }

@@ -3,7 +3,7 @@ import { type BackupKey, readKeyFile } from '../../../backup/target/encryption.t
 import { openTarget } from '../../../backup/target/open-target.ts';
 import type { Target } from '../../../backup/target/target.ts';
 import { PhxError } from '../../../base/errors.ts';
-import { configuredBackup } from './configured-backup.ts';
+import { localConfig } from '../../local/local-config.ts';
 
 export type TargetFlags = Readonly<{ to?: string; from?: string; keyFile?: string; dir?: string; config?: string }>;
 
@@ -11,7 +11,7 @@ export type ChosenTarget = Disposable & Readonly<{ target: Target; key: BackupKe
 
 /** `flag` is the one that names the target in this command. */
 export async function openChosenTarget(flags: TargetFlags, flag: 'to' | 'from'): Promise<ChosenTarget> {
-  const configured = flags[flag] === undefined ? configuredBackup(flags) : null;
+  const configured = flags[flag] === undefined ? localConfig(flags)?.backup : null;
   const url = flags[flag] ?? configured?.target;
   const keyFile = flags.keyFile ?? configured?.keyFile ?? null;
   if (url === undefined) {

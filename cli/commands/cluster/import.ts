@@ -1,30 +1,41 @@
 /** `phxsql import`: connects to the master as root, loads a dump, and prints progress and a report. */
-import type { ConnectionOptions } from 'mysql2/promise';
-import { systemClock } from '../../../base/system/system-clock.ts';
+import { PhxError } from '../../../base/errors.ts';
 import { countOf, durationText } from '../../../base/text/wording.ts';
-import { readPasswords } from '../../../node/config/secret-file.ts';
-import { mysqlTls } from '../../../node/status/mysql-tls.ts';
-import { StatusCollector } from '../../../node/status/status-collector.ts';
+import { seriesOf } from '../../../binlogsvr/election/mysql-series.ts';
+import { findMysqld, recordedMysqld } from '../../../node/install/mysql-provision.ts';
+import { mysqlFileOfNode } from '../../../node/node-dir.ts';
+import { likenessOf, TrialServer } from '../../copy/trial-server.ts';
+import type { ByteSession } from '../../import/byte-session.ts';
+import type { Collations } from '../../import/collations.ts';
 import { DumpFile } from '../../import/dump-file.ts';
 import { checkDump, type ImportOptions, importDump } from '../../import/import-dump.ts';
-import type { Report } from '../../import/report.ts';
-import { Target } from '../../import/target.ts';
-import { print, printJson } from '../../output.ts';
-import { sourceOf, type Where } from '../../status-source.ts';
-import { choosePort, filesOf } from '../node/sql.ts';
+import { localConfig } from '../../local/local-config.ts';
+import { print, printJson, say } from '../../output.ts';
+import type { Where } from '../../status-source.ts';
+import { openRootSession } from '../node/root-session.ts';
 
 export type ImportFlags = Where &
-  Readonly<{ database?: string; replace?: true; dryRun?: true; passwordFile?: string; json?: true }>;
+  Readonly<{ database?: string; replace?: true; dryRun?: true; passwordFile?: string; json?: true }> &
+  Readonly<{ collation?: Collations; force?: true }>;
 
-const ASK_MS = 3_000;
 const TERMINAL_EVERY_MS = 250;
 const LOG_EVERY_MS = 10_000;
 const CLEAR_LINE = '\r\x1b[K';
 
 export async function runImport(file: string, flags: ImportFlags): Promise<void> {
   const dump = new DumpFile(file);
-  const options = { database: flags.database ?? null, replace: flags.replace === true, onProgress: progressOf(dump) };
-  const report = await (flags.dryRun ? checkDump(dump, options) : load(dump, flags, options)).finally(() => {
+  using cluster = flags.dryRun ? await openRootSession(flags).catch(asNewCluster) : await openRootSession(flags);
+  const options: ImportOptions = {
+    database: flags.database ?? null,
+    replace: flags.replace === true,
+    collations: flags.collation ?? {},
+    force: flags.force === true,
+    startTrialServer: () => startTrialServer(flags, cluster),
+    onProgress: progressOf(dump),
+  };
+  const work =
+    flags.dryRun || cluster === null ? checkDump(dump, cluster, options) : importDump(dump, cluster, options);
+  const report = await work.finally(() => {
     if (process.stderr.isTTY) process.stderr.write(CLEAR_LINE);
   });
   if (flags.json) return printJson(report);
@@ -32,19 +43,29 @@ export async function runImport(file: string, flags: ImportFlags): Promise<void>
   await print([flags.dryRun ? `An import would load ${what}.` : `Imported ${what}.`, ...report.lines()].join('\n'));
 }
 
-async function load(dump: DumpFile, flags: ImportFlags, options: ImportOptions): Promise<Report> {
-  using target = await Target.open(await loginsOf(flags));
-  return await importDump(dump, target, options);
+function asNewCluster(error: unknown): null {
+  if (!(error instanceof PhxError)) throw error;
+  say('No running cluster was found, so the dump is checked for a new one.');
+  return null;
 }
 
-async function loginsOf(flags: ImportFlags): Promise<readonly ConnectionOptions[]> {
-  const source = sourceOf(flags);
-  const passwords = readPasswords(flags.passwordFile ?? filesOf(flags).rootPassword);
-  const collector = new StatusCollector(source, systemClock);
-  const status = await collector.collect(ASK_MS).finally(() => collector.close());
-  const { host, port } = choosePort(status, { ...flags, user: 'root' }, source.self);
-  const secure = source.security.tls === null ? {} : mysqlTls(source.security.tls, host, port);
-  return passwords.map((password) => ({ host, port, user: 'root', password, ...secure }));
+/** Returns the reason if there can be none. It never downloads MySQL. */
+async function startTrialServer(where: Where, cluster: ByteSession | null): Promise<TrialServer | string> {
+  const config = cluster === null && where.config === undefined ? null : localConfig(where);
+  const [[version = ''] = []] = (await cluster?.rows('SELECT @@version')) ?? [];
+  const like = await likenessOf(config, cluster);
+  try {
+    const recorded = config === null ? null : await recordedMysqld(mysqlFileOfNode(config));
+    const install = recorded ?? (await findMysqld({ env: process.env, progress: () => {}, download: false }));
+    if (cluster !== null && seriesOf(install.version) !== seriesOf(version)) {
+      return `the master runs MySQL ${version}, and this machine has ${install.version}`;
+    }
+    if (process.stderr.isTTY) process.stderr.write(`${CLEAR_LINE}trying the statements on a scratch server`);
+    return await TrialServer.start(install, like);
+  } catch (error) {
+    if (!(error instanceof PhxError)) throw error;
+    return error.message;
+  }
 }
 
 /** A terminal gets one line that is rewritten. A log gets a line now and then. */

@@ -1,15 +1,24 @@
-import type { Command } from 'commander';
+import { type Command, InvalidArgumentError } from 'commander';
+import type { Collations } from '../../import/collations.ts';
 import { withWhere } from '../../program-flags.ts';
 import type { ImportFlags } from './import.ts';
 
 // Declares `phxsql import`.
 
+function collation(text: string, others: Collations = {}): Collations {
+  const [, from, to] = /^(\w+)=(\w+)$/.exec(text.toLowerCase()) ?? [];
+  if (from === undefined || to === undefined) throw new InvalidArgumentError('Give two collations as OLD=NEW.');
+  return { ...others, [from]: to };
+}
+
 export function addImportCommand(program: Command): void {
-  withWhere(program.command('import').description('load a file that mysqldump wrote'))
+  withWhere(program.command('import').description('load a dump of MySQL or MariaDB, from mysqldump or phpMyAdmin'))
     .argument('<file>', 'the dump, plain or compressed with gzip, zstd, xz or bzip2; - reads standard input')
     .option('--database <name>', 'the database for a dump that names none; it is created if it is missing')
     .option('--replace', 'let the dump replace tables that exist')
-    .option('--dry-run', 'only read the dump, and report what an import into a new cluster would change in it')
+    .option('--dry-run', 'change nothing, and report what an import would change in the dump, or what would stop it')
+    .option('--collation <old=new>', 'use another collation in place of one in the dump; may be repeated', collation)
+    .option('--force', 'try nothing beforehand, and load a dump that may have lost characters or its end')
     .option('--password-file <file>', "read root's password from this file")
     .option('--json', 'print the report as JSON')
     .addHelpText(
@@ -17,7 +26,8 @@ export function addImportCommand(program: Command): void {
       `
 It leaves out the statements that would bypass the log, and converts tables to InnoDB. From a dump of schema mysql it
 creates the accounts that the cluster lacks. It reports all of this, and never changes a row.
-A file is checked to its end before anything is loaded. Standard input is loaded as it arrives.
+Before anything is loaded, a file is read to its end and its DDL is tried on a scratch server, and all faults are listed.
+Standard input is loaded as it arrives. Without a running cluster, --dry-run assumes a new one.
 
 Example:
   phxsql import all.sql.gz

@@ -160,6 +160,19 @@ describe.runIf(FULL)('phxsql import', () => {
     expect(await cluster.sql(rw, 'SELECT a FROM `größer`.t')).toEqual([]);
   });
 
+  it('loads the account statements of mysqldump --users, without what root cannot grant', async () => {
+    await source.query("CREATE USER repl IDENTIFIED BY 'x'", 'GRANT SELECT, REPLICATION SLAVE ON *.* TO repl');
+    const users = file('users.sql', mysqldump('--users', '--no-data', '--no-create-info', '--databases', 'chinese'));
+    const { changes } = JSON.parse(await cluster.cli(['import', users, '--json']));
+    expect([changes.privilegesLeftOut, changes.accountsKept]).toEqual([
+      ['repl@%: REPLICATION SLAVE'],
+      expect.arrayContaining(['kept@%']),
+    ]);
+    expect((await cluster.sql(rw, 'SHOW GRANTS FOR repl')).flatMap(Object.values)).toEqual([
+      'GRANT SELECT ON *.* TO `repl`@`%`',
+    ]);
+  });
+
   it('keeps an account locked if its plugin is missing, or if a partial revoke cannot be carried over', async () => {
     const restricted = '{"Restrictions": [{"Database": "shop", "Privileges": ["SELECT"]}]}';
     const rows = `INSERT INTO user (Host, User, Select_priv, plugin, authentication_string, User_attributes) VALUES

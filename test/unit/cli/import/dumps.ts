@@ -1,10 +1,11 @@
 /** Reads a dump that is in memory, as `phxsql import` does. */
 import { Readable } from 'node:stream';
-import { type Existing, Planner } from '../../../../cli/import/planner.ts';
+import type { Existing } from '../../../../cli/import/existing.ts';
+import { Planner } from '../../../../cli/import/planner.ts';
 import { Report } from '../../../../cli/import/report.ts';
 import { statementsOf } from '../../../../cli/import/statements.ts';
 
-const NOTHING: Existing = { hasAccount: () => false, hasTable: () => false };
+const NOTHING: Existing = { hasAccount: () => false, hasSchema: () => false, hasTable: () => false };
 
 type Options = Readonly<{ chunkSizes?: readonly number[]; existing?: Existing; replace?: boolean; bytesMax?: number }>;
 
@@ -23,14 +24,27 @@ export async function planned(
   { chunkSizes = [], existing = NOTHING, replace = false, bytesMax = 1 << 20 }: Options = {},
 ): Promise<Readonly<{ statements: string[]; lines: number[]; report: Report; planner: Planner }>> {
   const report = new Report();
-  const planner = new Planner({ database: 'shop', existing, replace, report });
+  const planner = new Planner({
+    database: 'shop',
+    existing,
+    replace,
+    report,
+    collations: {},
+    doubt: (what) => report.warn(what),
+  });
   const result = { statements: [] as string[], lines: [] as number[], report, planner };
   const chunks = Readable.from(chunksOf(text, chunkSizes));
-  for await (const statement of statementsOf(chunks, { mode: () => planner.mode, statementBytesMax: bytesMax })) {
+  const onComment = (comment: string): void => planner.origin.read(comment);
+  for await (const statement of statementsOf(chunks, {
+    mode: () => planner.mode,
+    statementBytesMax: bytesMax,
+    onComment,
+  })) {
     const sql = planner.plan(statement);
     if (sql === null) continue;
     result.statements.push(sql.toString('latin1'));
     result.lines.push(statement.line);
   }
+  planner.end();
   return result;
 }

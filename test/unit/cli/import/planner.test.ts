@@ -68,6 +68,7 @@ describe('planning the statements of a dump', () => {
 
   const existing = {
     hasAccount: () => false,
+    hasSchema: (database: string) => database === 'shop',
     hasTable: (database: string, table = 't') => database === 'shop' && table === 't',
   };
 
@@ -79,6 +80,7 @@ describe('planning the statements of a dump', () => {
     'DROP TABLES other, `shop`.`t`',
     'DROP VIEW other, t',
     'TRUNCATE t',
+    'CREATE TABLE t (a int)',
     'TRUNCATE TABLE shop.t',
     'RENAME TABLE t TO other',
     'CREATE OR REPLACE VIEW t AS SELECT 1',

@@ -96,7 +96,7 @@ describe('fuzzing', () => {
     const property = fc.asyncProperty(fc.array(table, { maxLength: 3 }), chunkSizes, async (tables, chunkSizes) => {
       const statements = (engine: string): string[] =>
         tables.flatMap(([table, column, preset, comment, rows]) => [
-          `CREATE TABLE ${table} (${column} blob DEFAULT ${preset}) ENGINE=${engine} COMMENT=${comment}`,
+          `CREATE TABLE ${table} (${column} varbinary(99) DEFAULT ${preset}) ENGINE=${engine} COMMENT=${comment}`,
           `INSERT INTO ${table} VALUES (${rows.join('),(_binary ')})`,
         ]);
       const body = statements('MyISAM').map((sql) => `${sql};\n`);

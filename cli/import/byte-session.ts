@@ -1,0 +1,133 @@
+/** A MySQL session in which each character of a statement or a result is one byte, so that nothing is converted. */
+import type { Connection as CoreConnection } from 'mysql2';
+import { type Connection, type ConnectionOptions, createConnection, type ResultSetHeader } from 'mysql2/promise';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import { FIRST_CHARSET } from './session.ts';
+import { shown } from './tokens.ts';
+
+/**
+ * With this character set, mysql2 sends each character of a statement as one byte. With session tracking, it would
+ * switch to the character set of a SET NAMES, and binary data would be damaged.
+ */
+const BYTES_AS_THEY_ARE: ConnectionOptions = { charset: 'BINARY', flags: ['-SESSION_TRACK', '-LOCAL_FILES'] };
+/** These warnings say that something is deprecated, or what an old name will mean one day. They change nothing. */
+const DEPRECATIONS: ReadonlySet<number> = new Set([1287, 1681, 3005, 3719, 3720, 3778]);
+/** MySQL gives only a note when it rounds or cuts a value. */
+const ER_DATA_TRUNCATED = 1265;
+
+export type Warning = Readonly<{ code: number; message: string }>;
+export type RawRow = readonly (Buffer | null)[];
+
+/** MySQL has refused a statement, and the session goes on. */
+export class Refusal extends PhxError {
+  readonly errno: number;
+
+  constructor(errno: number, message: string) {
+    super('CONFIG_INVALID', `MySQL error ${errno}: ${message}`);
+    this.errno = errno;
+  }
+}
+
+/** Turns a refusal into a result, and throws any other error again. */
+export function refusalIn(error: unknown): Refusal {
+  if (error instanceof Refusal) return error;
+  throw error;
+}
+
+const isRefusal = (error: unknown): boolean => {
+  const { sqlState, fatal } = error as { sqlState?: string; fatal?: boolean };
+  return sqlState !== undefined && fatal !== true;
+};
+
+/** Every method throws a Refusal, or PhxError UNAVAILABLE if the connection is lost. */
+export class ByteSession implements Disposable {
+  readonly #connection: Connection;
+  readonly #server: string;
+
+  private constructor(connection: Connection, server: string) {
+    this.#connection = connection;
+    this.#server = server;
+  }
+
+  /** `server` names the other end in messages. `logins` are tried in turn while the password is wrong. */
+  static async open(server: string, ...logins: readonly ConnectionOptions[]): Promise<ByteSession> {
+    const [login, ...others] = logins;
+    try {
+      const connection = await createConnection({ ...login, ...BYTES_AS_THEY_ARE });
+      connection.on('error', () => {}); // The next statement reports it.
+      await connection.query(`SET NAMES ${FIRST_CHARSET}`);
+      // A dump's own settings are read with the same assumption.
+      await connection.query("SET sql_mode = 'NO_ENGINE_SUBSTITUTION', autocommit = 1");
+      return new ByteSession(connection, server);
+    } catch (error) {
+      if (others.length > 0 && isRefusal(error)) return ByteSession.open(server, ...others);
+      const place = login?.socketPath ?? `${login?.host}:${login?.port}`;
+      throw new PhxError('UNAVAILABLE', `The login at ${place} failed: ${reasonOf(error)}`);
+    }
+  }
+
+  get id(): number {
+    return this.#connection.threadId;
+  }
+
+  /** Returns the warnings that may mean that MySQL has changed or ignored something. */
+  async run(sql: string): Promise<readonly Warning[]> {
+    const [result] = await this.#connection.query<ResultSetHeader>(sql).catch(this.#fail);
+    if (!(result.warningStatus > 0)) return [];
+    return (await this.rows('SHOW WARNINGS'))
+      .filter(([level, code]) =>
+        level === 'Note' ? Number(code) === ER_DATA_TRUNCATED : !DEPRECATIONS.has(Number(code)),
+      )
+      .map(([, code, message = '']) => ({ code: Number(code), message: shown(message) }));
+  }
+
+  /** NULL becomes ''. */
+  async rows(sql: string): Promise<readonly (readonly string[])[]> {
+    const [rows] = await this.#raw(sql);
+    return rows.map((row) => row.map((value) => value?.toString('latin1') ?? ''));
+  }
+
+  /** The keys are the names of the columns in lower case. NULL is left out. */
+  async records(sql: string): Promise<readonly Readonly<Record<string, string | undefined>>[]> {
+    const [rows, names] = await this.#raw(sql);
+    return rows.map((row) => Object.fromEntries(names.map((name, i) => [name, row[i]?.toString('latin1')])));
+  }
+
+  /** Reads a result of any size. If `take` returns a promise, the next row waits for it. */
+  eachRow(sql: string, take: (row: RawRow) => Promise<void> | undefined): Promise<void> {
+    const { connection } = this.#connection as unknown as { connection: CoreConnection };
+    const { promise, resolve, reject } = Promise.withResolvers<void>();
+    const lost = (error: unknown): void => reject(this.#errorOf(error));
+    connection.on('error', lost);
+    connection
+      .query({ sql, rowsAsArray: true, typeCast: false })
+      .on('error', lost)
+      .on('end', resolve)
+      .on('result', (row) => {
+        const taken = take(row as unknown as RawRow);
+        if (taken === undefined) return;
+        connection.pause();
+        taken.then(() => connection.resume(), reject);
+      });
+    return promise.finally(() => connection.off('error', lost));
+  }
+
+  async #raw(sql: string): Promise<readonly [rows: readonly RawRow[], names: readonly string[]]> {
+    const [rows, fields] = await this.#connection.query({ sql, rowsAsArray: true, typeCast: false }).catch(this.#fail);
+    return [rows as unknown as RawRow[], fields.map(({ name }) => name.toLowerCase())];
+  }
+
+  readonly #fail = (error: unknown): never => {
+    throw this.#errorOf(error);
+  };
+
+  /** The error itself is left out, because it holds the statement, which may hold rows or password hashes. */
+  #errorOf(error: unknown): PhxError {
+    if (isRefusal(error)) return new Refusal((error as { errno: number }).errno, shown(reasonOf(error)));
+    return new PhxError('UNAVAILABLE', `The connection to ${this.#server} was lost: ${reasonOf(error)}`);
+  }
+
+  [Symbol.dispose](): void {
+    this.#connection.destroy();
+  }
+}

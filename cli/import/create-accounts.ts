@@ -1,0 +1,54 @@
+/** Creates the accounts that accounts.ts has planned. */
+import { type AccountPlan, IS_UNFINISHED, UNFINISHED } from './accounts.ts';
+import { type ByteSession, refusalIn } from './byte-session.ts';
+import type { Report } from './report.ts';
+import { FIRST_CHARSET } from './session.ts';
+import { shown } from './tokens.ts';
+
+/** It creates all accounts before it grants anything, because any of them may be another's role. */
+export async function createAccounts(
+  session: ByteSession,
+  plans: readonly AccountPlan[],
+  charset: string,
+  report: Report,
+): Promise<void> {
+  const refusalOf = (sql: string): Promise<string | null> =>
+    session.run(sql).then(
+      () => null,
+      (error: unknown) => refusalIn(error).message,
+    );
+  await session.run(`SET NAMES ${/^\w+$/.test(charset) ? charset : FIRST_CHARSET}, sql_mode = ''`);
+  const created: AccountPlan[] = [];
+  const lockedOut = new Set<AccountPlan>();
+  const lockOut = (plan: AccountPlan, why: string): void => {
+    lockedOut.add(plan);
+    report.warn(`${plan.label} is locked. ${why} Then unlock it with ALTER USER … ACCOUNT UNLOCK.`);
+  };
+  for (const plan of plans) {
+    const unfinished = await session.rows(`SELECT 1 FROM mysql.user WHERE ${plan.where} AND ${IS_UNFINISHED}`);
+    if (unfinished.length > 0) await session.run(`DROP USER ${plan.name}`);
+    const refusal = await refusalOf(plan.create);
+    if (refusal !== null && (await refusalOf(plan.createWithoutPassword)) !== null) {
+      report.warn(`${plan.label} could not be created (${refusal}).`);
+      continue;
+    }
+    if (refusal !== null) lockOut(plan, `Its password could not be carried over (${refusal}). Give it a new one.`);
+    if (plan.hasSecondFactor) lockOut(plan, 'Its second factor was not carried over. Add that again.');
+    created.push(plan);
+  }
+  for (const plan of created) {
+    for (const sql of plan.grants) {
+      const refusal = await refusalOf(sql);
+      if (refusal !== null) report.warn(`${shown(sql)} failed (${refusal}).`);
+    }
+    for (const sql of plan.restrictions) {
+      const refusal = await refusalOf(sql);
+      if (refusal !== null) lockOut(plan, `${shown(sql)} failed (${refusal}). Check its privileges.`);
+    }
+  }
+  for (const plan of created) {
+    const lock = plan.locked || lockedOut.has(plan) ? 'LOCK' : 'UNLOCK';
+    await session.run(`ALTER USER ${plan.name} ACCOUNT ${lock} ATTRIBUTE '{"${UNFINISHED}": null}'`);
+    report.note('accountsCreated', plan.label);
+  }
+}
