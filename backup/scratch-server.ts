@@ -12,8 +12,12 @@ export type DataCopy = Readonly<{ install: MysqlInstall; datadir: string; settin
 /** The names of its binlog and relay log begin with this. */
 const OWN_LOGS = 'phxsql_scratch';
 
-/** With `logged`, its changes get GTIDs. */
-export function startScratchServer(copy: DataCopy, logged: 'logged' | 'unlogged'): Promise<OfflineServer> {
+/** With `logged`, its changes get GTIDs. OfflineServer describes `withGrantTables`. */
+export function startScratchServer(
+  copy: DataCopy,
+  logged: 'logged' | 'unlogged',
+  withGrantTables = false,
+): Promise<OfflineServer> {
   const { install, datadir, settings } = copy;
   const args = [
     logged === 'logged' ? `--log-bin=${OWN_LOGS}_binlog` : '--skip-log-bin',
@@ -33,7 +37,7 @@ export function startScratchServer(copy: DataCopy, logged: 'logged' | 'unlogged'
     '--loose-sha256-password-auto-generate-rsa-keys=OFF',
     ...initialiseArgs(settings),
   ];
-  return OfflineServer.start({ install, datadir, clock: systemClock, args });
+  return OfflineServer.start({ install, datadir, clock: systemClock, args, withGrantTables });
 }
 
 /** Removes the logs of a scratch server that has stopped. */

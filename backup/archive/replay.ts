@@ -9,11 +9,14 @@ import { OfflineServer } from '../../agent/host/offline-server.ts';
 import type { Row } from '../../agent/mysqld/mysqld-admin.ts';
 import {
   EVENTS_SQL,
+  type EventState,
   eventStatements,
   RESET_SESSION,
   showEvent,
+  statesToPause,
   statesToRestore,
 } from '../../agent/tasks/event-states.ts';
+import { eventName, rememberStatements } from '../../agent/tasks/paused-events.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { silentLogger } from '../../base/ports.ts';
@@ -40,6 +43,7 @@ export type ReplayOptions = Readonly<{
   datadir: string;
   /** The mysqld options that the data needs, such as its page size. */
   args: readonly string[];
+  beforeReplay?: ((server: OfflineServer) => Promise<void>) | undefined;
   say?: (line: string) => void;
   signal?: AbortSignal | undefined;
   /** The size of a relay log file. Tests make it small. */
@@ -53,6 +57,8 @@ export type Replayed = Readonly<{
   lastCommitMs: number | null;
   /** The XA transactions that were still prepared at the stop point. They have been rolled back. */
   preparedXa: readonly string[];
+  /** The scheduled events that were enabled at a stop point, and are disabled now. */
+  pausedEvents: readonly string[];
 }>;
 
 /** Starts a mysqld on the data, replays the plan, and shuts it down cleanly. @throws PhxError DIVERGED */
@@ -65,6 +71,7 @@ export async function replayArchive(plan: ReplayPlan, options: ReplayOptions): P
     clock: systemClock,
     withGrantTables: true,
   });
+  await options.beforeReplay?.(server);
   const replayed = await replayInto(server, plan, options);
   await server.stop();
   for (const name of await readdir(datadir)) if (name.startsWith(RELAY_NAME)) await rm(join(datadir, name));
@@ -88,23 +95,33 @@ export async function replayInto(
   // The new cluster's log does not hold their rows, so its replicas could never commit them.
   const preparedXa = (await server.query('XA RECOVER CONVERT XID')).map(xidOfRow);
   for (const xid of preparedXa) await server.query(`XA ROLLBACK ${xid}`);
-  await disableEvents(server, plan);
+  const pausedEvents = await disableEvents(server, plan);
   const { transactions, last } = plan;
-  return { gtidSet: executed.toString(), transactions, lastCommitMs: last?.commitMs ?? null, preparedXa };
+  return { gtidSet: executed.toString(), transactions, lastCommitMs: last?.commitMs ?? null, preparedXa, pausedEvents };
 }
 
-/** An applier gives all scheduled events the same state, and the first master would enable all of them. */
-async function disableEvents(server: Pick<OfflineServer, 'query'>, { disabledEvents }: ReplayPlan): Promise<void> {
+/**
+ * An applier gives all scheduled events the same state, and the first master would enable all of them. After a stop
+ * point, those that would run are disabled too. Returns their names.
+ */
+async function disableEvents(server: Pick<OfflineServer, 'query'>, plan: ReplayPlan): Promise<readonly string[]> {
   const run = async (statements: readonly string[]): Promise<readonly Row[]> => {
     let rows: readonly Row[] = [];
     for (const statement of statements) rows = await server.query(statement);
     return rows;
   };
-  for (const event of statesToRestore(await server.query(EVENTS_SQL), disabledEvents)) {
-    if (event.state !== 'DISABLE') continue;
-    const [shown] = await run(showEvent(event));
-    await run([...eventStatements(event, shown), ...RESET_SESSION]);
-  }
+  const disable = async (events: readonly EventState[]): Promise<void> => {
+    for (const event of events.filter(({ state }) => state === 'DISABLE')) {
+      const [shown] = await run(showEvent(event));
+      await run([...eventStatements(event, shown), ...RESET_SESSION]);
+    }
+  };
+  await disable(statesToRestore(await server.query(EVENTS_SQL), plan.disabledEvents));
+  const running = plan.stop.kind === 'end' ? [] : statesToPause(await server.query(`${EVENTS_SQL} ORDER BY 1, 2`));
+  if (running.length === 0) return [];
+  await run(rememberStatements(running.map(({ row }) => row)));
+  await disable(running);
+  return running.map(({ row }) => eventName(row));
 }
 
 /** The tables that are repaired after an error. The first relay log file of a retry has no batches. */

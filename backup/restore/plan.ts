@@ -1,7 +1,5 @@
 /** Decides what a restore will read, and refuses what cannot work. It writes nothing. */
-import { versionFault } from '../../agent/recovery/adoption.ts';
 import { PhxError } from '../../base/errors.ts';
-import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { planReplay, type ReplayPlan } from '../archive/plan.ts';
 import type { StopPoint } from '../archive/stop-point.ts';
@@ -57,18 +55,6 @@ function withSkipped(replay: ReplayPlan<Manifest>, skip: GtidSet): ReplayPlan<Ma
     throw new PhxError('CONFIG_INVALID', `Cannot skip ${unknown}, because the restore ends with ${gtidSet}.`);
   }
   return { ...replay, skipped: GtidSet.parse(skipped).union(skip).toString() };
-}
-
-/** @throws PhxError MYSQL_UNSUITABLE */
-export function requireMysqlFor({ id, mysqlVersion }: Manifest, { version }: MysqlInstall): void {
-  if (versionFault(mysqlVersion, version) === null) return;
-  throw new PhxError(
-    'MYSQL_UNSUITABLE',
-    `Backup ${id} is of MySQL ${mysqlVersion}, but the mysqld here is ${version}.`,
-    {
-      hint: `Set PHXSQL_MYSQLD to MySQL ${mysqlVersion} or a later version of that series. Upgrade after the restore.`,
-    },
-  );
 }
 
 const OTHER_BACKUP = 'Choose another backup with --backup ID. `phxsql backup list` shows them.';

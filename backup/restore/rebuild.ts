@@ -1,12 +1,17 @@
-/** Builds a data directory from a backup and the archive. Both `phxsql restore` and `phxsql backup verify` use it. */
+/** Builds a data directory from a backup and the archive. */
 import { initialiseArgs } from '../../agent/host/datadir/datadir.ts';
+import type { OfflineServer } from '../../agent/host/offline-server.ts';
+import type { Query } from '../../agent/mysqld/accounts.ts';
+import { installComponents, NO_SERVER_SETTINGS } from '../../agent/mysqld/server-objects.ts';
+import { findUnreadable, isOfTheVersion } from '../../agent/mysqld/unreadable-objects.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
 import { type Replayed, replayArchive } from '../archive/replay.ts';
 import { downloadBackup } from '../download.ts';
 import { sizeText, type Watched } from '../progress.ts';
 import { replayArgs } from '../replay-settings.ts';
-import { type RestorePlan, requireMysqlFor, withOtherBackupHint } from './plan.ts';
+import { reachOfOldMysql, requireMysqlFor } from './needed-mysql.ts';
+import { type RestorePlan, withOtherBackupHint } from './plan.ts';
 
 /** Redo, undo and relay logs grow during the replay. */
 const WORKING_BYTES = 512 * 1024 * 1024;
@@ -20,11 +25,28 @@ export async function rebuildData(
 ): Promise<Replayed> {
   const { manifest } = backup;
   const { signal, say = () => {} } = watched;
-  requireMysqlFor(manifest, install);
+  const upgrades = requireMysqlFor(replay, install);
   await requireFreeDisk(datadir, manifest.dataBytes + WORKING_BYTES, 'the restored data');
   for (const note of replay.notes) say(note);
   say(`Unpacking backup ${manifest.id} (${sizeText(manifest.dataBytes)}).`);
   await downloadBackup(backup, datadir, watched).catch((error: unknown) => Promise.reject(withOtherBackupHint(error)));
   const args = [...initialiseArgs(manifest.settings), ...replayArgs(manifest)];
-  return replayArchive(replay, { install, datadir, args, say, signal });
+  if (upgrades) say(`Upgrading it from MySQL ${manifest.mysqlVersion} to ${install.version}, as the cluster was.`);
+  const finishUpgrade = async (server: OfflineServer): Promise<void> => {
+    const query: Query = (sql) => server.query(sql);
+    await installComponents(query, NO_SERVER_SETTINGS, install.version);
+    const unreadable = (await findUnreadable(query)).filter(isOfTheVersion);
+    for (const { name, reason } of unreadable)
+      say(`warning: MySQL ${install.version} cannot read the ${name} (${reason}).`);
+    if (unreadable.length > 0)
+      say(`warning: the replay stops at the first change of those. ${reachOfOldMysql(replay)}`);
+  };
+  return replayArchive(replay, {
+    install,
+    datadir,
+    args,
+    say,
+    signal,
+    beforeReplay: upgrades ? finishUpgrade : undefined,
+  });
 }

@@ -1,16 +1,13 @@
 /** Proves a backup by restoring it into a scratch directory and checking every table. */
-import { mkdir, mkdtemp, rm } from 'node:fs/promises';
-import { join, resolve } from 'node:path';
 import type { OfflineServer } from '../../agent/host/offline-server.ts';
 import { sqlErrno } from '../../agent/mysqld/mysqld-admin.ts';
-import { PhxError, reasonOf } from '../../base/errors.ts';
+import { reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { countOf } from '../../base/text/wording.ts';
 import type { Replayed } from '../archive/replay.ts';
 import type { Watched } from '../progress.ts';
-import { startScratchServer } from '../scratch-server.ts';
 import type { RestorePlan } from './plan.ts';
-import { rebuildData } from './rebuild.ts';
+import { withScratchRestore } from './scratch-restore.ts';
 
 export type TableProblem = Readonly<{ table: string; problem: string }>;
 export type Verified = Readonly<{ replayed: Replayed; tables: number; problems: readonly TableProblem[] }>;
@@ -25,20 +22,10 @@ export async function verifyBackup(
   scratchDir: string,
   watched: Watched,
 ): Promise<Verified> {
-  const scratch = await mkdir(scratchDir, { recursive: true })
-    .then(() => mkdtemp(resolve(scratchDir, 'phxsql-verify-')))
-    .catch((cause: unknown) => {
-      throw new PhxError('STORE_IO', `Cannot use the scratch directory ${scratchDir}: ${reasonOf(cause)}`, { cause });
-    });
-  try {
-    const datadir = join(scratch, 'data');
-    const replayed = await rebuildData(plan, install, datadir, watched);
-    const { settings } = plan.backup.manifest;
-    await using server = await startScratchServer({ install, datadir, settings }, 'unlogged');
-    return { replayed, ...(await checkTables(server, watched)) };
-  } finally {
-    await rm(scratch, { recursive: true, force: true });
-  }
+  return await withScratchRestore(plan, install, scratchDir, watched, async (server, replayed) => ({
+    replayed,
+    ...(await checkTables(server, watched)),
+  }));
 }
 
 /** CHECK TABLE reads every page of every index, and compares the number of entries in the indexes. */

@@ -1,6 +1,7 @@
 /** Runs `phxsql backup verify`. */
 import { planRestore } from '../../../backup/restore/plan.ts';
 import { verifyBackup } from '../../../backup/restore/verify.ts';
+import { scratchFolder } from '../../../base/system/disk-space.ts';
 import { oneLine } from '../../../base/text/one-line.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
@@ -13,8 +14,7 @@ export type BackupVerifyFlags = TargetFlags & Readonly<{ backup?: string; scratc
 /** Exits with 1 if a table is damaged. */
 export async function backupVerify(flags: BackupVerifyFlags): Promise<void> {
   using chosen = await openChosenTarget(flags, 'from');
-  // /tmp is often held in memory.
-  const scratch = flags.scratch ?? (process.env.TMPDIR || '/var/tmp');
+  const scratch = flags.scratch ?? scratchFolder();
   const { id, replayed, tables, problems } = await watching('The check was interrupted.', async (watched) => {
     const plan = await planRestore({ ...chosen, stop: { kind: 'end' }, backupId: flags.backup }, watched);
     const install = await findMysqld({ env: process.env, progress: say });

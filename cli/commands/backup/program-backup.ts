@@ -6,12 +6,16 @@ import type { ListFlags, PruneFlags } from './backup-list.ts';
 import type { BackupVerifyFlags } from './backup-verify.ts';
 import { addArchiveCommand, addLogCommand } from './program-archive.ts';
 import type { RestoreFlags } from './restore.ts';
+import type { RestoreTablesFlags } from './restore-tables.ts';
+import type { ResumeFlags } from './scheduler.ts';
 
 const KEY_FILE = 'the key that the target is encrypted with';
 
 /** Adds the flags that name a target. Without --from, the cluster's [backup] settings name it. */
 const withTarget = (command: Command): Command =>
   withWhere(command.option('--from <target>', 'a directory or s3://BUCKET/PREFIX (default: target in [backup])'));
+
+const collect = (name: string, names: readonly string[] = []): readonly string[] => [...names, name];
 
 function mibPerSecond(text: string): number {
   const [, number, unit = 'm'] = /^(\d{1,6}(?:\.\d+)?) ?(?:([kmg])(?:i?b)?(?:\/s)?)?$/i.exec(text) ?? [];
@@ -31,7 +35,25 @@ export function addBackupCommands(program: Command): void {
   addPruneCommand(backup);
   addArchiveCommand(backup);
   addRestoreCommand(program);
+  addSchedulerCommand(program);
   addLogCommand(program);
+}
+
+function addSchedulerCommand(program: Command): void {
+  const scheduler = program.command('scheduler').description("control MySQL's scheduled events after a restore");
+  withWhere(scheduler.command('resume').description('enable the events that a restore to a stop point has paused'))
+    .option('--except <event>', 'leave SCHEMA.EVENT disabled; may be repeated', collect)
+    .option('--json', 'print the result as JSON')
+    .addHelpText(
+      'after',
+      `
+Run it on the master's host. phxsql status names the paused events.
+
+Example:
+  phxsql scheduler resume --dir ./before-drop
+`,
+    )
+    .action(async (flags: ResumeFlags) => (await import('./scheduler.ts')).resumeEvents(flags));
 }
 
 function addCreateCommand(backup: Command): void {
@@ -104,10 +126,19 @@ Example:
 function addRestoreCommand(program: Command): void {
   program
     .command('restore')
-    .description('make a new cluster from a backup and the archived log')
-    .requiredOption('--from <target>', 'a directory or s3://BUCKET/PREFIX')
-    .option('--dir <dir>', 'a new or empty directory, for a cluster on this machine')
-    .option('--config <file>', "or the configuration of the new cluster's first node")
+    .description('make a new cluster from a backup and the archived log, or bring tables back into a running one')
+    .option('--from <target>', 'a directory or s3://BUCKET/PREFIX (with --table, default: target in [backup])')
+    .option(
+      '--table <name>',
+      'restore only SCHEMA.TABLE or a whole SCHEMA, into the running cluster; may be repeated',
+      collect,
+    )
+    .option('--into <name>', 'with --table: the new SCHEMA.TABLE, or the SCHEMA in which the tables keep their names')
+    .option(
+      '--dir <dir>',
+      "a new or empty directory, for a cluster on this machine; with --table, the running cluster's",
+    )
+    .option('--config <file>', "or the configuration of the new cluster's first node; with --table, that of any node")
     .option('--to-time <time>', "stop at this time, such as '2026-01-31 14:05' (UTC unless it has a zone) or 10m")
     .option('--to-gtid <gtid>', 'stop after this transaction')
     .option('--before-gtid <gtid>', 'stop before this transaction')
@@ -116,20 +147,34 @@ function addRestoreCommand(program: Command): void {
     .option('--key-file <file>', KEY_FILE)
     .option('--port-offset <n>', 'with --dir: add this number to every port', portOffset)
     .option('--settings <file>', 'with --dir: settings for every node (TOML, or a my.cnf)')
+    .option('--scratch <dir>', 'with --table: where to restore the whole backup first (default: TMPDIR, or /var/tmp)')
+    .option('--password-file <file>', "with --table: read root's password from this file")
     .option('--json', 'print the result as JSON')
     .addHelpText(
       'after',
       `
 It needs only the target and its key, not the old cluster or its secret. Without a stop point it restores to the end of the
 archive. It never overwrites data, and leaves nothing behind if it fails. The result is one stopped node: start it, and add
-the others with phxsql member add. Root gets the new cluster's password, and all other accounts keep theirs.
+the others with phxsql member add. Root gets the new cluster's password, and all other accounts keep theirs. After a
+stop point, scheduled events are paused until phxsql scheduler resume.
 
-Example:
+With --table it restores into a scratch directory, and copies the tables from there into the running cluster. They must not
+exist there. Triggers, other stored code and foreign keys to live tables are left out.
+
+Examples:
   phxsql restore --from ./backups --dir ./restored --port-offset 100
+  phxsql restore --from ./backups --table shop.orders --before-gtid "$gtid" --into shop.orders_restored
 `,
     )
-    .action(async (flags: RestoreFlags, command: Command) => {
-      const { dir, config, settings } = flags;
+    .action(async (flags: RestoreFlags & Partial<RestoreTablesFlags>, command: Command) => {
+      const { dir, config, settings, table, into } = flags;
+      if (table !== undefined && into !== undefined) {
+        if (flags.portOffset !== undefined || settings !== undefined)
+          command.error('error: --port-offset and --settings are for a new cluster');
+        return await (await import('./restore-tables.ts')).restoreTables({ ...flags, table, into });
+      }
+      if (table !== undefined || into !== undefined) command.error('error: give both --table and --into');
+      if (flags.from === undefined) command.error("error: required option '--from <target>' not specified");
       if ((dir === undefined) === (config === undefined)) command.error('error: give either --dir or --config');
       if (config !== undefined && (flags.portOffset !== undefined || settings !== undefined)) {
         command.error('error: --port-offset and --settings need --dir; with --config, put them into that file');

@@ -1,10 +1,12 @@
 /** Runs `phxsql restore`: checks the destination, and gives it the first node of a new cluster. */
 import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { RESUME_COMMAND } from '../../../agent/tasks/paused-events.ts';
 import type { Replayed } from '../../../backup/archive/replay.ts';
 import { parseSkipped, parseStopPoint, type StopFlags } from '../../../backup/archive/stop-point.ts';
 import type { Watched } from '../../../backup/progress.ts';
-import { planRestore, type RestorePlan, requireMysqlFor } from '../../../backup/restore/plan.ts';
+import { requireMysqlFor } from '../../../backup/restore/needed-mysql.ts';
+import { planRestore, type RestorePlan } from '../../../backup/restore/plan.ts';
 import { requireEmptyNode, restoreNode, settingsNeeded } from '../../../backup/restore/restore.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
@@ -36,6 +38,7 @@ import {
 import { managerOf } from '../../local/manager.ts';
 import { readGivenSettings, SETTINGS_FILE, writeSettings } from '../../local/shared-settings.ts';
 import { report, say } from '../../output.ts';
+import { whereFlag } from '../../status-source.ts';
 import { openChosenTarget, type TargetFlags } from './chosen-target.ts';
 import { watching } from './watched.ts';
 
@@ -59,13 +62,21 @@ export async function restore(flags: RestoreFlags): Promise<void> {
     const plan = await planRestore({ ...chosen, stop, skip, backupId: flags.backup }, watched);
     return { backup: plan.backup.manifest.id, replayed: await destination.fill(plan, watched) };
   });
-  const { gtidSet, transactions, lastCommitMs, preparedXa } = replayed;
+  const { gtidSet, transactions, lastCommitMs, preparedXa, pausedEvents } = replayed;
   for (const xid of preparedXa) say(`warning: XA transaction ${xid} was still prepared, and has been rolled back.`);
   if (!skip.isEmpty) say(`warning: the changes of ${skip} have been left out.`);
   const lastCommitAt = lastCommitMs === null ? null : new Date(lastCommitMs).toISOString();
   const done = `Restored backup ${backup} and ${countOf(transactions, 'archived transaction')}, up to ${gtidSet}.`;
-  const result = { backup, transactions, gtidSet, lastCommitAt, rolledBackXa: preparedXa };
-  await report(flags.json, result, [done, ...destination.next].join('\n'));
+  const result = { backup, transactions, gtidSet, lastCommitAt, rolledBackXa: preparedXa, pausedEvents };
+  const paused = [
+    `These scheduled events are paused, so that they cannot repeat the accident: ${pausedEvents.join(', ')}.`,
+    `When the cluster runs, \`${RESUME_COMMAND}${whereFlag({ dir: '', ...flags })}\` enables them.`,
+  ];
+  await report(
+    flags.json,
+    result,
+    [done, ...(pausedEvents.length === 0 ? [] : paused), ...destination.next].join('\n'),
+  );
 }
 
 /** A cluster on this machine. */
@@ -87,7 +98,7 @@ async function inDirectory(flags: RestoreFlags): Promise<Destination> {
   const fill: Destination['fill'] = async (plan, watched) => {
     const { manifest } = plan.backup;
     const install = await findMysqld({ env: process.env, progress: say });
-    requireMysqlFor(manifest, install);
+    requireMysqlFor(plan.replay, install);
     const needed = settingsNeeded(manifest, given?.mysqld ?? {});
     if (given !== null) requireNoFaults(await validateWithMysqld(install, given.mysqld), say);
     return removingAfterFailure(wanted, async () => {
@@ -145,7 +156,7 @@ async function asConfigured(file: string): Promise<Destination> {
       config.mysqlInstallFile === null
         ? await findMysqld({ env: process.env, progress: say })
         : readMysqlInstall(config);
-    requireMysqlFor(manifest, install);
+    requireMysqlFor(plan.replay, install);
     return removingAfterFailure(nodeDir, async () => {
       await using _lock = await DirLock.take(nodeDir, () => readLivePids(nodeDir).supervisor);
       const { clusterSecret } = config.security;

@@ -19,10 +19,10 @@ export function progressText({ stage, doneBytes, totalBytes }: Progress, elapsed
   return sentence(`${amount}, ${rate}/s, ${durationText((elapsedMs * (totalBytes - doneBytes)) / doneBytes)} left`);
 }
 
-/** After Ctrl-C it waits until `work` has cleaned up, says `undone`, and exits. */
-export async function watching<T>(undone: string, work: (watched: Watched) => Promise<T>): Promise<T> {
+type Display = Readonly<{ say: (line: string) => void; onProgress: (progress: Progress) => void }>;
+
+export async function showingProgress<T>(work: (display: Display) => Promise<T>): Promise<T> {
   const { stderr } = process;
-  const abort = new AbortController();
   let shown = { stage: '', beganAt: 0, at: 0 };
   let isDrawn = false;
   const erase = (): void => {
@@ -43,22 +43,28 @@ export async function watching<T>(undone: string, work: (watched: Watched) => Pr
     stderr.write(stderr.isTTY ? text.slice(0, (stderr.columns || 80) - 1) : `${text}\n`);
     isDrawn = stderr.isTTY;
   };
-  onStopSignals(
-    () => {
-      sayLine('Stopping and cleaning up.');
-      abort.abort();
-    },
-    () => process.exit(EXIT_INTERRUPTED),
-    // Under nohup the work goes on when the terminal is closed.
-    () => {},
-  );
-  try {
-    return await work({ signal: abort.signal, say: sayLine, onProgress });
-  } catch (error) {
-    if (!abort.signal.aborted) throw error;
-    sayLine(undone);
-    return process.exit(EXIT_INTERRUPTED);
-  } finally {
-    erase();
-  }
+  return await work({ say: sayLine, onProgress }).finally(erase);
+}
+
+/** After Ctrl-C it waits until `work` has cleaned up, says `undone`, and exits. */
+export function watching<T>(undone: string, work: (watched: Watched) => Promise<T>): Promise<T> {
+  const abort = new AbortController();
+  return showingProgress(async (display) => {
+    onStopSignals(
+      () => {
+        display.say('Stopping and cleaning up.');
+        abort.abort();
+      },
+      () => process.exit(EXIT_INTERRUPTED),
+      // Under nohup the work goes on when the terminal is closed.
+      () => {},
+    );
+    try {
+      return await work({ ...display, signal: abort.signal });
+    } catch (error) {
+      if (!abort.signal.aborted) throw error;
+      display.say(undone);
+      return process.exit(EXIT_INTERRUPTED);
+    }
+  });
 }

@@ -20,7 +20,10 @@ test('a restore has every row and event as they were before the accident', async
   const writers = await Writers.start(cluster, 3, [rw], 'shop.orders', 5);
 
   try {
-    await cluster.sql(rw, 'CREATE EVENT shop.old ON SCHEDULE EVERY 1 DAY DISABLE DO DO 1');
+    await cluster.sql(
+      rw,
+      'CREATE EVENT shop.old ON SCHEDULE EVERY 1 DAY DISABLE DO DO 1; CREATE EVENT shop.tidy ON SCHEDULE EVERY 1 DAY DO DO 1',
+    );
     await cluster.cli(['backup', 'create', '--to', target]);
     const inBackup = writers.acked.size;
     await cluster.sql(
@@ -49,13 +52,27 @@ test('a restore has every row and event as they were before the accident', async
   );
   const [dir, offset] = [join(work.path, 'restored'), TestCluster.nextOffset()];
   const time = new Date(Date.parse(drop?.committedAt ?? '') - 1).toISOString();
-  await json('restore', '--from', target, '--dir', dir, '--port-offset', String(offset), '--to-time', time);
+  expect(
+    await json('restore', '--from', target, '--dir', dir, '--port-offset', String(offset), '--to-time', time),
+  ).toMatchObject({ pausedEvents: ['shop.tidy'] });
   await using restored = TestCluster.at(dir, offset);
   await restored.resume();
   const rows = await restored.adminQuery<{ row: string }>(1, "SELECT CONCAT(w, ':', n) AS `row` FROM shop.orders");
   expect(new Set(rows.map(({ row }) => row))).toEqual(writers.acked);
-  expect(await restored.adminQuery(1, EVENTS)).toEqual([
+  const states = (tidy: string) => [
     { name: 'later', status: 'DISABLED' },
     { name: 'renamed', status: 'DISABLED' },
-  ]);
+    { name: 'tidy', status: tidy },
+  ];
+  await eventually('the warning', 30_000, async () =>
+    JSON.stringify(await restored.status()).includes(
+      'paused 1 scheduled event (shop.tidy); run phxsql scheduler resume',
+    ),
+  );
+  expect(await restored.adminQuery(1, EVENTS)).toEqual(states('DISABLED'));
+  expect(JSON.parse(await restored.cli(['scheduler', 'resume', '--json']))).toEqual({
+    resumed: ['shop.tidy'],
+    disabled: [],
+  });
+  expect(await restored.adminQuery(1, EVENTS)).toEqual(states('ENABLED'));
 });
