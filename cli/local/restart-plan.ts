@@ -3,6 +3,7 @@ import type { NodeId } from '../../base/brands.ts';
 import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
 import type { Reply } from '../../node/status/reply.ts';
 import { type ClusterStatus, membersIn, type NodeState } from '../../node/status/status.ts';
+import { upgradeObjection } from '../../node/status/upgrade-status.ts';
 import type { NodeStatus } from '../../proto/binlogsvr-types.ts';
 
 /** The status together with what each node said (StatusCollector.look). */
@@ -61,6 +62,15 @@ export function agreementRefusal(node: number, checksum: string, replies: Readon
   return `all nodes must agree on cluster and [lease], but it differs from ${them}`;
 }
 
+/** A restart may upgrade the node's MySQL. Returns why it should not follow those that have a newer one, or null. */
+export function upgradeRefusal(node: number, replies: ReadonlyMap<NodeId, Reply>): string | null {
+  const reply = replies.get(node as NodeId);
+  const own = reply === undefined || 'error' in reply ? '' : (reply.status.view.agent?.mysqlVersion ?? '');
+  return own === ''
+    ? null
+    : upgradeObjection(replies, (version) => version.localeCompare(own, 'en', { numeric: true }) > 0);
+}
+
 /** The next node to restart. The master comes last, so that one switchover is enough. */
 export function nextToRestart(left: readonly number[], master: number | null): number {
   return left.find((node) => node !== master) ?? (left[0] as number);
@@ -79,6 +89,7 @@ export function notBack({ status, replies }: Looked, id: number): string | null 
 }
 
 function lacks({ state, reason, lagMs }: NodeState, { view }: NodeStatus): string | null {
+  if (view.agent?.checksObjects && (state === 'master' || state === 'slave')) return 'is checking its objects';
   if (state === 'master') return null;
   if (state !== 'slave' && state !== 'witness') return `is ${state}${reason === '' ? '' : `: ${reason}`}`;
   if (!view.voting && view.membership?.kind !== 'learner') return `does not vote: ${view.votingReason}`;

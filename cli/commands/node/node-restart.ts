@@ -17,6 +17,7 @@ import { readLivePids } from '../../../node/process/pids-file.ts';
 import { identify, isAlive, type ProcessId, signalProcess, unitOf } from '../../../node/process/processes.ts';
 import type { Reply } from '../../../node/status/reply.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
+import { UNREADABLE_REMEDY, unreadableText } from '../../../node/status/upgrade-status.ts';
 import { absoluteDir, configFileOf } from '../../local/cluster-dir.ts';
 import { NODE_STOP_MS } from '../../local/manager.ts';
 import { type StartedNode, startNode } from '../../local/node-start.ts';
@@ -27,6 +28,7 @@ import {
   notBack,
   restartRefusal,
   rollbackOf,
+  upgradeRefusal,
 } from '../../local/restart-plan.ts';
 import { report, say } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
@@ -38,6 +40,7 @@ import { makeWay } from './switchover.ts';
 export type RestartOptions = Readonly<{
   all?: true;
   newData?: true;
+  force?: true;
   /** For `config apply`: a node that does not come back gets the file that it last ran with. */
   restoresFile?: true;
   json?: true;
@@ -174,6 +177,12 @@ async function restart(
   const looked = await collector.look(ASK_MS_MAX);
   const refusal = restartRefusal(node, looked.replies);
   if (refusal !== null) throw new PhxError('MEMBER_REFUSED', `Cannot restart node ${node}: ${refusal}`);
+  const objection = flags.force ? null : upgradeRefusal(node, looked.replies);
+  if (objection !== null) {
+    throw new PhxError('MEMBER_REFUSED', `Cannot restart node ${node}, which may upgrade its MySQL: ${objection}`, {
+      hint: 'This node may have the last readable copy. If it keeps its MySQL, or you accept the loss, add --force.',
+    });
+  }
   await makeWay(source, collector, looked, node, 'restart');
   const dataDir = source.nodeDirs.get(node as NodeId) ?? '';
   const wasGood = isServing(looked, node) && rollbackOf(looked, node) === '';
@@ -182,7 +191,13 @@ async function restart(
   if (flags.newData) await markForReclone(source, node);
   const stopAndStart = (): Promise<Failure | null> => bounce(collector, node, { dataDir, unit }, flags);
   const failure = await stopAndStart();
-  if (failure === null) return;
+  if (failure === null) {
+    const broken = (await collector.collect(ASK_MS_MAX)).unreadable?.find((each) => each.node === node);
+    if (broken === undefined || flags.force) return;
+    throw new PhxError('MYSQL_UNSUITABLE', `Node ${node} is back, but ${unreadableText(broken)}`, {
+      hint: UNREADABLE_REMEDY,
+    });
+  }
   const lines = [failure.message];
   // A node that serves and only lags behind has nothing wrong with its configuration.
   const file = fileOf(node, flags);

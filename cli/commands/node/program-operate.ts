@@ -1,10 +1,11 @@
 import type { Command } from 'commander';
-import { DEFAULT_DIR, integer, nodeNumber } from '../../program-flags.ts';
+import { DEFAULT_DIR, integer, nodeNumber, withWhere } from '../../program-flags.ts';
 import type { ForceOptions } from '../member/force-quorum.ts';
 import type { RestartOptions } from './node-restart.ts';
 import type { NodeStopOptions } from './node-stop.ts';
 import type { SwitchoverOptions } from './switchover.ts';
 import type { FinalizeOptions } from './upgrade.ts';
+import type { CheckOptions } from './upgrade-check.ts';
 
 /** Declares the commands that operate a running cluster: switchover, node restart, force-quorum and upgrade. */
 
@@ -46,6 +47,7 @@ export function addRestartCommand(node: Command): void {
     .argument('[node]', 'the node (default: that of --config)', nodeNumber)
     .option('--all', 'restart all nodes, the master last')
     .option('--new-data', "clone another node's data; the old data directory is set aside, as after a divergence")
+    .option('--force', 'restart even if a node with a newer MySQL cannot read some objects')
     .option('--timeout <seconds>', 'how long to wait for each node to be healthy again', integer, 120)
     .option('--json', 'print the restarted nodes as JSON')
     .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)
@@ -133,10 +135,27 @@ Example:
 }
 
 export function addUpgradeCommand(program: Command): void {
-  program
-    .command('upgrade')
-    .description('finish a rolling upgrade')
+  const upgrade = program.command('upgrade').description('check and finish a rolling upgrade');
+  withWhere(
+    upgrade.command('check').description('find out whether the data will work on another MySQL; nothing is changed'),
+  )
+    .requiredOption('--mysqld <path>', 'the new mysqld, or the folder that it is unpacked in')
+    .option('--json', 'print the result as JSON')
+    .addHelpText(
+      'after',
+      `
+Run it on a node. It loads the definitions and accounts, but no rows, into a scratch server of the node's MySQL, upgrades
+that with the new mysqld, and opens every table, view and stored program. It also reports the settings and authentication
+plugins that the new version lacks. Exit status: 0 if all is well, 1 if it is not.
+
+Example:
+  phxsql upgrade check --mysqld "$new_mysqld"
+`,
+    )
+    .action(async (flags: CheckOptions) => (await import('./upgrade-check.ts')).checkUpgrade(flags));
+  upgrade
     .command('finalize')
+    .option('--force', 'finalize even if a node cannot read some objects')
     .description('declare that all nodes run the new MySQL series; this cannot be undone')
     .option('--json', 'print the result as JSON')
     .option('--dir <dir>', 'the directory of a cluster on this machine', DEFAULT_DIR)

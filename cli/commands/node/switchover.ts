@@ -1,6 +1,8 @@
+import { delay } from '../../../base/async.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { durationText } from '../../../base/text/wording.ts';
+import { SUCCESSOR_LAG_MS_MAX } from '../../../binlogsvr/election/successor.ts';
 import { lastFailoverText } from '../../../node/status/last-failover.ts';
 import { requestSwitchover, type SwitchoverResult } from '../../../node/status/request-switchover.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
@@ -24,6 +26,7 @@ export async function switchover(to: number, flags: SwitchoverOptions): Promise<
 }
 
 const MAKE_WAY_MS = 15_000;
+const POLL_MS = 100;
 
 /**
  * Moves the master's role away from a node that is about to be stopped, where another node can take it.
@@ -39,14 +42,27 @@ export async function makeWay(
   if (status.master !== node) return;
   const series = lastOlderSeries(node, replies);
   if (series !== '') {
-    say(`Node ${node} is the last one with MySQL ${series}. Writes pause until it has stopped and another is elected.`);
-    return;
+    say(`Node ${node} is the last one with MySQL ${series}. Another node takes over as it stops.`);
+    return await untilReplicaIsClose(collector);
   }
   const { result, reason, to, warning } = await requestSwitchover(source, collector, 0, MAKE_WAY_MS, say);
   if (result !== 'done')
     throw new PhxError('MEMBER_REFUSED', `Cannot ${what} node ${node}, which is the master: ${reason}`);
   say(`Node ${to} is the master now.`);
   if (warning !== undefined) say(`warning: ${warning}`);
+}
+
+/** As before a switchover, writes go on while the next master catches up. */
+async function untilReplicaIsClose(collector: StatusCollector): Promise<void> {
+  for (
+    const deadline = systemClock.now() + MAKE_WAY_MS;
+    systemClock.now() < deadline;
+    await delay(systemClock, POLL_MS)
+  ) {
+    const { nodes } = await collector.collect();
+    const replicas = nodes.filter(({ state, kind }) => state === 'slave' && kind === 'voter');
+    if (replicas.length === 0 || replicas.some(({ lagMs }) => lagMs !== null && lagMs <= SUCCESSOR_LAG_MS_MAX)) return;
+  }
 }
 
 function describe({ result, reason, from, to, tookMs, timeline }: SwitchoverResult): string {

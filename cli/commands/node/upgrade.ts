@@ -2,18 +2,20 @@ import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { rpcAddress } from '../../../base/topology.ts';
 import { StatusCollector } from '../../../node/status/status-collector.ts';
+import { upgradeObjection } from '../../../node/status/upgrade-status.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { print, printJson, worded } from '../../output.ts';
 import { sourceOf } from '../../status-source.ts';
 
-export type FinalizeOptions = Readonly<{ json?: true; dir: string; config?: string }>;
+export type FinalizeOptions = Readonly<{ force?: true; json?: true; dir: string; config?: string }>;
 
 const FINALIZE_MS_MAX = 10_000;
 
 /** `phxsql upgrade finalize`: exits 1 if it was refused. @throws PhxError NO_MASTER */
 export async function finalizeUpgrade(flags: FinalizeOptions): Promise<void> {
   const source = sourceOf(flags);
-  const { master, nodes } = await new StatusCollector(source, systemClock).collect(FINALIZE_MS_MAX);
+  const { status, replies } = await new StatusCollector(source, systemClock).look(FINALIZE_MS_MAX);
+  const { master, nodes } = status;
   const rpc = nodes.find(({ id }) => id === master)?.rpc;
   if (rpc === undefined) {
     throw new PhxError('NO_MASTER', 'Cannot finalize the upgrade, because there is no master.', {
@@ -21,7 +23,11 @@ export async function finalizeUpgrade(flags: FinalizeOptions): Promise<void> {
     });
   }
   const client = createBinlogsvrClient(rpcAddress({ host: rpc.host, rpc: rpc.port }), source.security, master);
-  const { accepted, reason } = await client.finalizeUpgrade(FINALIZE_MS_MAX);
+  const objection = flags.force ? null : upgradeObjection(replies);
+  const { accepted, reason } =
+    objection === null
+      ? await client.finalizeUpgrade(FINALIZE_MS_MAX)
+      : { accepted: false, reason: `${objection}; --force finalizes it all the same` };
   if (flags.json) await printJson({ finalized: accepted, reason });
   else await print(worded(`The upgrade is ${accepted ? '' : 'not '}finalized: ${reason}`));
   process.exit(accepted ? 0 : 1);

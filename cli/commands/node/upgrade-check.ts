@@ -1,0 +1,158 @@
+/** Runs `phxsql upgrade check`: tries an upgrade of MySQL on a copy of the cluster's definitions and accounts. */
+import { nodePaths } from '../../../agent/host/node-paths.ts';
+import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
+import { findUnreadable } from '../../../agent/mysqld/unreadable-objects.ts';
+import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../../base/accounts.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { atLeast, type MysqlInstall, type MysqlVersion, parseMysqlVersion } from '../../../base/mysql-install.ts';
+import { systemClock } from '../../../base/system/system-clock.ts';
+import { oneLine } from '../../../base/text/one-line.ts';
+import { countOf } from '../../../base/text/wording.ts';
+import type { NodeConfig } from '../../../node/config/config.ts';
+import { validateWithMysqld } from '../../../node/config/mysqld/validate.ts';
+import { probeNamed } from '../../../node/install/mysql-provision.ts';
+import { bannerOf } from '../../../node/install/mysqld-probe.ts';
+import { readMysqlInstall } from '../../../node/node-dir.ts';
+import { StatusCollector } from '../../../node/status/status-collector.ts';
+import { createDefinitions, labelOf, readDefinitions, userSchemas } from '../../copy/definitions.ts';
+import { copyAccounts, readAccounts } from '../../copy/server-accounts.ts';
+import { likenessOf, TrialServer } from '../../copy/trial-server.ts';
+import { accountLabel } from '../../import/accounts.ts';
+import { ByteSession } from '../../import/byte-session.ts';
+import type { GrantTables } from '../../import/grant-tables.ts';
+import { Report } from '../../import/report.ts';
+import { localConfig } from '../../local/local-config.ts';
+import { print, printJson, say } from '../../output.ts';
+import { sourceOf, type Where } from '../../status-source.ts';
+
+export type CheckOptions = Where & Readonly<{ mysqld: string; json?: true }>;
+
+/** A fault will break something. A warning is about something that was not checked, or that has no effect any more. */
+type Outcome = Readonly<{ objects: number; faults: readonly string[]; warnings: readonly string[] }>;
+
+const ASK_MS = 5_000;
+const ERROR_LINE = /\[ERROR\] \[MY-\d+\] \[\w+\] (?!Aborting)(.*)/g;
+
+/** Exits with 1 if it finds a fault. */
+export async function checkUpgrade(flags: CheckOptions): Promise<void> {
+  const next = await probeNamed(flags.mysqld, '--mysqld ');
+  const config = await nodeToCheck(flags);
+  const old = readMysqlInstall(config);
+  await requireUpgrade(old, next, config.node);
+  const { objects, faults, warnings } = await tryUpgrade(config, old, next);
+  const lines = [
+    ...faults.map((fault) => `error: ${oneLine(fault)}`),
+    ...warnings.map((warning) => `warning: ${oneLine(warning)}`),
+    faults.length === 0
+      ? `MySQL ${next.version} opens all ${objects} objects, and knows the settings and the accounts' plugins.`
+      : `The upgrade from MySQL ${old.version} to ${next.version} has ${countOf(faults.length, 'fault')}. Nothing was changed.`,
+  ];
+  if (flags.json)
+    await printJson({ node: config.node, from: old.version, to: next.version, objects, faults, warnings });
+  else await print(lines.join('\n'));
+  process.exit(faults.length === 0 ? 0 : 1);
+}
+
+/** Returns the serving node on this machine that has the oldest MySQL. */
+async function nodeToCheck(flags: Where): Promise<NodeConfig> {
+  const source = sourceOf(flags);
+  const collector = new StatusCollector(source, systemClock);
+  const { replies } = await collector.ask(ASK_MS).finally(() => collector.close());
+  const [oldest] = [...replies]
+    .flatMap(([node, reply]) => {
+      const agent = 'status' in reply && source.nodeDirs.has(node) ? reply.status.view.agent : null;
+      return agent?.servingReads || agent?.servingWrites ? { node, version: agent.mysqlVersion ?? '' } : [];
+    })
+    .sort((a, b) => a.version.localeCompare(b.version, 'en', { numeric: true }));
+  const config = oldest === undefined ? null : localConfig(flags, oldest.node);
+  if (config !== null) return config;
+  throw new PhxError('UNAVAILABLE', 'Cannot check the upgrade, because no node on this machine is serving.', {
+    hint: 'Run the command on a node that `phxsql status` shows as a replica or as the master.',
+  });
+}
+
+async function requireUpgrade(old: MysqlInstall, next: MysqlInstall, node: number): Promise<void> {
+  const [from, to] = [old, next].map(({ version }) => parseMysqlVersion(version)) as [MysqlVersion, MysqlVersion];
+  if (!atLeast(to, from)) {
+    throw new PhxError(
+      'MYSQL_UNSUITABLE',
+      `MySQL ${next.version} is older than the ${old.version} that node ${node} runs.`,
+    );
+  }
+  if ((await bannerOf(old).catch(() => '')).includes(`Ver ${old.version}`)) return;
+  throw new PhxError(
+    'MYSQL_UNSUITABLE',
+    `Node ${node} runs MySQL ${old.version}, but ${old.command.at(-1)} has been replaced since.`,
+    {
+      hint: 'The check needs both versions. Run it on a node that still has the old one, with the new one unpacked into a folder.',
+    },
+  );
+}
+
+async function tryUpgrade(config: NodeConfig, old: MysqlInstall, next: MysqlInstall): Promise<Outcome> {
+  const { security } = config;
+  const logins = [internalPassword(security.clusterSecret, 'agent'), ...otherPasswords(security, 'agent')].map(
+    (password) => {
+      return { socketPath: nodePaths(config.dataDir).socket, user: INTERNAL_ACCOUNTS.agent, password };
+    },
+  );
+  say(`Reading the definitions and accounts of node ${config.node}.`);
+  using live = await ByteSession.open(`node ${config.node}`, ...logins);
+  const like = await likenessOf(config, live);
+  const definitions = await readDefinitions(live, await userSchemas(live));
+  const accounts = await readAccounts(live);
+  const settings = await validateWithMysqld(next, like.mysqld);
+  const [faults, warnings] = [[...settings.faults], [...settings.warnings]];
+
+  say(`Loading them into a scratch server of MySQL ${old.version}.`);
+  await using trial = await TrialServer.start(old, like);
+  {
+    using admin = await trial.open();
+    for (const { definition, refusal } of await createDefinitions(admin, definitions)) {
+      warnings.push(
+        `The ${labelOf(definition)} was not checked, because it cannot be created again: ${refusal.message}`,
+      );
+    }
+    await copyAccounts(admin, accounts, new Report());
+  }
+  const brokenBefore = new Set((await findUnreadable(trial.query)).map(({ name }) => name));
+  const objects = definitions.filter(({ kind }) => kind !== 'DATABASE' && kind !== 'TABLESPACE').length;
+
+  say(`Upgrading that server with MySQL ${next.version}.`);
+  try {
+    await trial.restartWith(next, without(like.mysqld, settings.faults));
+  } catch (error) {
+    if (!(error instanceof PhxError) || error.code !== 'MYSQL_UNSUITABLE') throw error;
+    const said = [...String(error.cause).matchAll(ERROR_LINE)].map(([, line]) => line);
+    for (const line of said.length > 0 ? new Set(said) : [error.message]) faults.push(`mysqld does not start: ${line}`);
+    return { objects, faults, warnings };
+  }
+  for (const { name, reason } of await findUnreadable(trial.query)) {
+    if (!brokenBefore.has(name))
+      faults.push(`The ${name} cannot be opened (${reason}). Change it, and then take a backup.`);
+  }
+  faults.push(...trial.missingComponents.map((failure) => `A component of [server] is missing: ${failure}`));
+  faults.push(...(await pluginFaults(accounts, trial, next)));
+  return { objects, faults, warnings };
+}
+
+/** Each fault begins with the name of its setting. */
+const without = (settings: UserSettings, faults: readonly string[]): UserSettings =>
+  Object.fromEntries(
+    Object.entries(settings).filter(([name]) => !faults.some((fault) => fault.startsWith(`mysqld.${name}:`))),
+  );
+
+async function pluginFaults(
+  accounts: GrantTables,
+  trial: TrialServer,
+  { version }: MysqlInstall,
+): Promise<readonly string[]> {
+  const plugins = await trial.query(
+    "SELECT PLUGIN_NAME AS name FROM information_schema.PLUGINS WHERE PLUGIN_STATUS = 'ACTIVE'",
+  );
+  const lacking = accounts.rowsOf('user').filter(({ plugin }) => !plugins.some(({ name }) => name === plugin));
+  return [...Map.groupBy(lacking, ({ plugin }) => plugin)].map(([plugin, rows]) => {
+    const names = rows.map(({ user = '', host = '' }) => accountLabel(user, host)).join(', ');
+    return `MySQL ${version} lacks the plugin ${plugin}, so ${names} could not log in. Run ALTER USER … IDENTIFIED WITH caching_sha2_password BY … first.`;
+  });
+}
