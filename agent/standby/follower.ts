@@ -159,7 +159,7 @@ export class SourceFollower {
       // The applier can fail early in a large transaction, and a repair needs all of it.
       const isWhole = received.contains(failure.gtid);
       if (applier || (!isWhole && channel.receiver === 'ON')) return;
-      if (isWhole && (await this.#repair.begin(failure, received, this.#host, query))) return;
+      if (isWhole && (await this.#repair.begin(failure, received, source, this.#host, query))) return;
     }
     const error = channel.applierError || channel.receiverError;
     if (error !== '') this.#setError(error);

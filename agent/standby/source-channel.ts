@@ -107,13 +107,23 @@ export function connectStatements(
   return [
     ...(exists ? [`STOP REPLICA IO_THREAD ${FOR_CHANNEL}`] : []),
     `CHANGE REPLICATION SOURCE TO ${options.join(', ')} ${FOR_CHANNEL}`,
+    ...(exists ? [] : filterStatements(source)),
     `START REPLICA USER = ${sqlText(user)} PASSWORD = ${sqlText(password)} ${FOR_CHANNEL}`,
   ];
 }
 
+/** A transaction on these tables alone is logged as an empty one. The filter ends with the channel. */
+function filterStatements({ ignoredTables = [] }: Source): readonly string[] {
+  const names = ignoredTables.map((name) => `mysql.\`${name.replaceAll('`', '``')}\``);
+  return names.length === 0
+    ? []
+    : [`CHANGE REPLICATION FILTER REPLICATE_IGNORE_TABLE = (${names.join(', ')}) ${FOR_CHANNEL}`];
+}
+
 /** MySQL wants a host for every channel. Nothing connects to it, because the receiver is not started. */
-export const applyFileStatements = (file: string): readonly string[] => [
+export const applyFileStatements = (file: string, source: Source): readonly string[] => [
   `CHANGE REPLICATION SOURCE TO SOURCE_HOST = 'localhost', RELAY_LOG_FILE = ${sqlText(file)}, RELAY_LOG_POS = 4 ${FOR_CHANNEL}`,
+  ...filterStatements(source),
   `START REPLICA SQL_THREAD ${FOR_CHANNEL}`,
 ];
 

@@ -13,6 +13,7 @@ import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import { RepairSearch } from '../applier/repair-search.ts';
 import type { Query } from '../mysqld/accounts.ts';
 import type { StandbyHost } from '../mysqld/mysqld-server.ts';
+import type { Source } from './source.ts';
 import { applyFileStatements, REMOVE_SOURCE_CHANNEL, type SourceChannel, STOP_FOLLOWING } from './source-channel.ts';
 
 const ER_PARSE_ERROR = 1064;
@@ -30,7 +31,13 @@ export class SourceRepair {
   }
 
   /** Starts applying a repaired file after `error`. Returns false if that cannot help. */
-  async begin(error: ApplierError, received: GtidSet, host: StandbyHost, query: Query): Promise<boolean> {
+  async begin(
+    error: ApplierError,
+    received: GtidSet,
+    source: Source,
+    host: StandbyHost,
+    query: Query,
+  ): Promise<boolean> {
     const repairs = error.gtid === this.#exhausted ? null : await this.#repairsFor(error, query);
     if (repairs === null) return false;
     await query(STOP_FOLLOWING);
@@ -38,7 +45,7 @@ export class SourceRepair {
     const file = await host.copyRelayLog(received.subtract(await executedBy(query)), (events) => input.push(events));
     if (!file.gtids.contains(error.gtid)) return false;
     await query(REMOVE_SOURCE_CHANNEL);
-    for (const statement of applyFileStatements(await file.install())) await query(statement);
+    for (const statement of applyFileStatements(await file.install(), source)) await query(statement);
     this.#applying = file.gtids;
     const { gtid, table } = error;
     this.#log.event('applier', 'the applier rejected a transaction of the source, so it is repaired', { gtid, table });

@@ -22,6 +22,8 @@ const SourceJson = z.object({
   /** A file that exists on every node, or ''. */
   sslCa: z.string(),
   promoting: z.boolean(),
+  /** A hosted service's own tables in schema mysql, whose changes are not applied. Only a logical copy has them. */
+  ignoredTables: z.array(z.string()).readonly().optional(),
 });
 
 export type Source = Readonly<z.infer<typeof SourceJson>>;

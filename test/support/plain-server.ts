@@ -3,6 +3,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { createConnection } from 'mysql2/promise';
 import { mysqldEnv } from '../../agent/mysqld/mysqld-command.ts';
+import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { dyingWithUs, runCommand } from '../../base/system/run-command.ts';
 import { testMysqlInstall } from './mysqld.ts';
 import { eventually } from './wait.ts';
@@ -14,17 +15,16 @@ export class PlainServer {
   readonly #common: readonly string[];
   #child: ChildProcess | null = null;
 
-  private constructor(home: string) {
+  private constructor(home: string, { command, baseArgs } = testMysqlInstall()) {
     this.datadir = join(home, 'data');
     this.#socket = join(home, 's');
-    const { command, baseArgs } = testMysqlInstall();
     const user = process.getuid?.() === 0 ? ['--user=root'] : [];
     this.#common = dyingWithUs([...command, '--no-defaults', ...baseArgs, ...user, `--datadir=${this.datadir}`]);
   }
 
-  static async make(home: string): Promise<PlainServer> {
+  static async make(home: string, install?: MysqlInstall): Promise<PlainServer> {
     mkdirSync(home, { recursive: true });
-    const server = new PlainServer(home);
+    const server = new PlainServer(home, install);
     const args = ['--initialize-insecure', '--innodb-redo-log-capacity=32M'];
     const { code, stderr } = await runCommand([...server.#common, ...args], { env: mysqldEnv(process.env) });
     if (code !== 0) throw new Error(`initialise: ${stderr.slice(-2000)}`);

@@ -18,8 +18,11 @@ export type Index = Readonly<{ path: string; lines: readonly string[] }>;
 
 export type AdoptedFile = Adopted & Readonly<{ format: 1; binlogs: Index }>;
 
-/** A standby has its own format number, because a release that ignored the source would accept writes. */
-export type StandbyFile = Required<Adopted> & Readonly<{ format: 2 }>;
+/**
+ * A standby has its own format number, because a release that ignored the source would accept writes.
+ * Format 3 is for a source with ignored tables, which such a release would try to apply.
+ */
+export type StandbyFile = Required<Adopted> & Readonly<{ format: 2 | 3 }>;
 
 /** The file is written before the data is moved into the node's directory. */
 export const adoptedFileOf = (nodeDir: string): string => join(nodeDir, 'adopted.json');
@@ -34,7 +37,7 @@ export async function readAdopted(nodeDir: string): Promise<Adopted | null> {
     const { gtidSet, serverUuid, version } = file;
     const isValid = GtidSet.parse(gtidSet).toString() === gtidSet;
     if (isValid && file.format === 1) return { gtidSet, serverUuid, version };
-    if (isValid && file.format === 2 && file.source.length > 0)
+    if (isValid && (file.format === 2 || file.format === 3) && file.source.length > 0)
       return { gtidSet, serverUuid, version, source: file.source };
   } catch {
     // The error below covers this case too.

@@ -1,4 +1,4 @@
-/** Copies a running MySQL server with CLONE, and turns the copy into the data of a standby cluster's first node. */
+/** Copies a running MySQL server, and turns the copy into the data of a standby cluster's first node. */
 import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { delay } from '../../../base/async.ts';
@@ -8,7 +8,7 @@ import { addressText } from '../../../base/text/wording.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import { sqlText } from '../../mysqld/sql-text.ts';
 import { type Fault, serverFaults } from '../../recovery/adoption.ts';
-import type { Source } from '../../standby/source.ts';
+import { type Source, sourceIn } from '../../standby/source.ts';
 import { cloneAddress } from '../clone-address.ts';
 import { type AdoptOptions, changeAccounts, factsOf, removeOwnBinlog, startArgs } from '../datadir/adopt-datadir.ts';
 import { type Adopted, adoptedFileOf, type StandbyFile } from '../datadir/adopted-file.ts';
@@ -42,6 +42,8 @@ export type CopyOptions = Omit<AdoptOptions, 'datadir' | 'binlogIndex'> &
     donor: Donor;
     /** The source as the log is to hold it. */
     source: string;
+    /** Creates a data directory with the source's data and GTIDs. Without it, the source is copied with CLONE. */
+    copyInto?: (datadir: string) => Promise<void>;
     /** Returns what keeps a copy with these GTIDs from following the source. */
     check: (copied: GtidSet) => Promise<readonly Fault[]>;
   }>;
@@ -67,8 +69,9 @@ export async function copySource(options: CopyOptions): Promise<Adopted> {
   await makePrivateDirectory(work);
   try {
     const copy = join(work, 'data');
-    await clone(options, join(work, 'recipient'), copy);
-    const file: StandbyFile = { format: 2, ...(await prepare(options, copy)), source };
+    await (options.copyInto?.(copy) ?? clone(options, join(work, 'recipient'), copy));
+    const format = sourceIn({ source })?.ignoredTables === undefined ? 2 : 3;
+    const file: StandbyFile = { format, ...(await prepare(options, copy)), source };
     await writeDurably(adoptedFileOf(nodeDir), `${JSON.stringify(file, null, 2)}\n`);
     await rename(copy, datadir);
     await syncDirectory(nodeDir);

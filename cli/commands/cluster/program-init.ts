@@ -14,6 +14,7 @@ type Flags = Omit<InitOptions, 'datadir'> &
     out?: string;
     follow?: string;
     passwordFile?: string;
+    logical?: true;
   }>;
 
 const collect = (name: string, names: readonly string[]): readonly string[] => [...names, ...parseHostList(name)];
@@ -42,6 +43,10 @@ export function addInitCommand(program: Command): void {
     .option('--datadir <dir>', 'with --adopt: the data directory of the server, which must be stopped')
     .option('--binlog-index <file>', 'with --adopt: the index of its binlogs, if that is not in the data directory')
     .option('--follow <url>', 'copy a running server or cluster, and make a standby cluster that follows it')
+    .option(
+      '--logical',
+      'with --follow: copy with SQL instead of CLONE, for a hosted server or one of the series before',
+    )
     .option('--password-file <file>', "with --follow: a file with the account's password, or a PhxSQL source's secret")
     .option('--dir <dir>', 'with --adopt or --follow: the cluster, on this machine', DEFAULT_DIR)
     .option('--port-offset <n>', 'with --adopt or --follow: added to every port of a cluster in DIR', portOffset)
@@ -69,10 +74,12 @@ Examples:
   phxsql init --adopt --datadir /var/lib/mysql --dir /var/lib/phxsql
   phxsql init --adopt --datadir /var/lib/mysql --config /etc/phxsql/node.toml
   phxsql init --follow mysql://mover@old --password-file mover.password
+  phxsql init --follow mysql://mover@old --password-file mover.password --logical
 `,
     )
     .action(async (flags: Flags, command: Command) => {
       const { adopt, datadir, hosts, out, follow, passwordFile } = flags;
+      if (flags.logical && follow === undefined) command.error('error: --logical needs --follow <url>');
       if (follow !== undefined) {
         if (hosts !== undefined || adopt !== undefined)
           command.error('error: give only one of --hosts, --adopt and --follow');

@@ -1,9 +1,10 @@
 /** Logs in to the source that an operator has named, and reads what `init --follow` and `follow` need to know. */
+import type { ConnectionOptions } from 'mysql2/promise';
 import type { Donor } from '../../../agent/host/standby/copy-source.ts';
 import { sealPassword } from '../../../agent/host/standby/sealed-password.ts';
 import { NATIVE_FOREIGN_KEYS } from '../../../agent/mysqld/mysql-settings.ts';
 import { type Fault, FOREIGN_TABLES_SQL } from '../../../agent/recovery/adoption.ts';
-import { encodeSource, sourceName } from '../../../agent/standby/source.ts';
+import { encodeSource, type Source, sourceName } from '../../../agent/standby/source.ts';
 import { INTERNAL_ACCOUNTS, internalPassword } from '../../../base/accounts.ts';
 import { PhxError } from '../../../base/errors.ts';
 import { parsePassword } from '../../../base/text/secret-text.ts';
@@ -19,11 +20,20 @@ export class GivenSource {
   readonly name: string;
   readonly facts: SourceFacts;
   readonly donor: Donor;
+  /** How to open further sessions that run SQL. */
+  readonly connection: ConnectionOptions;
   readonly #url: SourceUrl;
   /** The account that reads the binlog. */
   readonly #login: Login & Pick<Donor, 'sslMode'>;
 
-  private constructor(url: SourceUrl, login: Login & Pick<Donor, 'sslMode'>, donor: Donor, facts: SourceFacts) {
+  private constructor(
+    url: SourceUrl,
+    login: Login & Pick<Donor, 'sslMode'>,
+    donor: Donor,
+    facts: SourceFacts,
+    connection: ConnectionOptions,
+  ) {
+    this.connection = connection;
     this.name = sourceName(url);
     this.facts = facts;
     this.donor = donor;
@@ -48,7 +58,11 @@ export class GivenSource {
       variables: Object.fromEntries(EQUAL_FOR_CLONE.map((name) => [name, variables[name] ?? ''])),
       plugins,
     };
-    return new GivenSource(url, { ...reads, sslMode: binlog.sslMode }, donor, facts);
+    return new GivenSource(url, { ...reads, sslMode: binlog.sslMode }, donor, facts, sql.options);
+  }
+
+  get kind(): SourceUrl['kind'] {
+    return this.#url.kind;
   }
 
   get binlogFaults(): readonly Fault[] {
@@ -67,11 +81,11 @@ export class GivenSource {
   }
 
   /** Returns the source as the log of the cluster with this secret holds it. */
-  encode(clusterSecret: string): string {
+  encode(clusterSecret: string, ignoredTables?: Source['ignoredTables']): string {
     const { kind, addresses } = this.#url;
     const { user, password, sslMode, sslCa } = this.#login;
     const sealedPassword = sealPassword(password, clusterSecret);
-    return encodeSource({ kind, addresses, user, sealedPassword, sslMode, sslCa, promoting: false });
+    return encodeSource({ kind, addresses, user, sealedPassword, sslMode, sslCa, promoting: false, ignoredTables });
   }
 }
 
@@ -125,6 +139,9 @@ async function factsOf(session: SourceSession): Promise<SourceFacts> {
     grants,
     plugins,
     foreignTables: tables.map((row) => ({ name: String(row['name']), engine: String(row['engine']) })),
+    systemTables: await firstColumn(
+      "SELECT TABLE_NAME FROM information_schema.TABLES WHERE TABLE_SCHEMA = 'mysql' AND TABLE_TYPE = 'BASE TABLE'",
+    ),
     filtersBinlog: Boolean(binlog?.['Binlog_Do_DB'] || binlog?.['Binlog_Ignore_DB']),
     isReplica: (await status('SHOW REPLICA STATUS')).length > 0,
   };

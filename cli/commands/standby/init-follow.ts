@@ -4,12 +4,15 @@ import { cannotFollow, copySource } from '../../../agent/host/standby/copy-sourc
 import type { UserSettings } from '../../../agent/mysqld/my-cnf.ts';
 import { normaliseSettingName } from '../../../agent/mysqld/mysql-settings.ts';
 import type { Fault } from '../../../agent/recovery/adoption.ts';
+import { PhxError } from '../../../base/errors.ts';
+import { copyLogically } from '../../copy/logical-copy.ts';
 import { say } from '../../output.ts';
+import { showingProgress } from '../backup/watched.ts';
 import { type FirstNode, initFirstNode, type NodeFlags } from '../cluster/init.ts';
 import { GivenSource } from './given-source.ts';
-import { copyFaults, gapFaults, positionFaults } from './source-faults.ts';
+import { copyFaults, gapFaults, logicalCopyFaults, positionFaults, providerTables } from './source-faults.ts';
 
-export type FollowOptions = NodeFlags & Readonly<{ follow: string; passwordFile: string }>;
+export type FollowOptions = NodeFlags & Readonly<{ follow: string; passwordFile: string; logical?: true }>;
 
 /** The settings that data cannot be opened without, with MySQL's defaults. */
 const PART_OF_THE_DATA: Readonly<Record<string, string>> = {
@@ -21,29 +24,47 @@ const PART_OF_THE_DATA: Readonly<Record<string, string>> = {
 const LOGGED_CASCADES =
   'warning: the source runs with innodb_native_foreign_keys = OFF. A REPLACE of a parent row, or a cascade that a trigger starts, can then give this standby other rows, as it can any replica of that server. If the application does that, restart the source with the setting ON first.';
 
+const COMMIT_ORDER =
+  'warning: the source runs with binlog_transaction_dependency_tracking = COMMIT_ORDER, so the standby applies few transactions at once and may never catch up. Set it to WRITESET there.';
+
 export async function initFollow(flags: FollowOptions): Promise<void> {
   const source = await GivenSource.examine(flags.follow, flags.passwordFile);
   const { variables } = source.facts;
+  const isLogical = flags.logical === true;
+  if (isLogical && source.kind === 'phxsql') {
+    throw new PhxError('CONFIG_INVALID', '--logical works only with a MySQL source.', {
+      hint: 'A PhxSQL cluster is cloned, so leave the flag out.',
+    });
+  }
   const needed = Object.entries(PART_OF_THE_DATA).flatMap(([name, usual]): [string, string][] =>
-    (variables[name] ?? usual) === usual ? [] : [[name, variables[name] ?? usual]],
+    (variables[name] ?? usual) === usual || (isLogical && name === 'innodb_data_file_path')
+      ? []
+      : [[name, variables[name] ?? usual]],
   );
   // The source's GRANT and REVOKE statements must mean the same here.
   const partialRevokes = variables['partial_revokes'] === 'ON';
   if (source.logsCascades) say(LOGGED_CASCADES);
+  if (variables['binlog_transaction_dependency_tracking'] === 'COMMIT_ORDER') say(COMMIT_ORDER);
   await initFirstNode(flags, {
     action: `follow ${source.name}`,
     settings: {
       ...(needed.length === 0 ? {} : { mysqld: Object.fromEntries(needed) }),
       ...(partialRevokes ? { server: { partial_revokes: true } } : {}),
     },
-    provide: (node) => copy(source, { ...node, partialRevokes }, settingFaults(needed, node.settings)),
+    provide: (node) => copy(source, { ...node, partialRevokes }, settingFaults(needed, node.settings), isLogical),
     summary: ({ gtidSet }) =>
       `copied ${source.name}; the cluster begins with ${gtidSet}, and follows the source until phxsql promote`,
   });
 }
 
-async function copy(source: GivenSource, node: FirstNode, ofSettings: readonly Fault[]): Promise<Adopted> {
-  const faults = [...copyFaults(source.facts, node.install.version), ...source.binlogFaults, ...ofSettings];
+async function copy(
+  source: GivenSource,
+  node: FirstNode,
+  ofSettings: readonly Fault[],
+  isLogical: boolean,
+): Promise<Adopted> {
+  const ofCopy = (isLogical ? logicalCopyFaults : copyFaults)(source.facts, node.install.version);
+  const faults = [...ofCopy, ...source.binlogFaults, ...ofSettings];
   if (faults.length > 0) throw cannotFollow(source.name, faults);
   // A server that has executed nothing is refused before it is copied.
   const before = await source.position();
@@ -52,12 +73,29 @@ async function copy(source: GivenSource, node: FirstNode, ofSettings: readonly F
   return await copySource({
     ...node,
     donor: source.donor,
-    source: source.encode(node.clusterSecret),
+    source: source.encode(node.clusterSecret, isLogical ? providerTables(source.facts) : undefined),
+    ...(isLogical ? { copyInto: (datadir) => copyWithSql(source, node, datadir) } : {}),
     check: async (copied) => {
       const { executed, purged } = await source.position();
       return [...positionFaults(copied, executed, purged), ...gapFaults(copied, executed)];
     },
   });
+}
+
+async function copyWithSql(source: GivenSource, node: FirstNode, datadir: string): Promise<void> {
+  const ignored = providerTables(source.facts);
+  if (ignored.length > 0) say(`ignoring the source's own tables in schema mysql: ${ignored.join(', ')}`);
+  const report = await showingProgress((watched) =>
+    copyLogically({
+      ...node,
+      ...watched,
+      datadir,
+      source: source.connection,
+      partialRevokes: node.partialRevokes === true,
+      refusal: (faults) => cannotFollow(source.name, faults),
+    }),
+  );
+  for (const line of report.lines()) say(line);
 }
 
 function settingFaults(needed: readonly [string, string][], settings: UserSettings): readonly Fault[] {

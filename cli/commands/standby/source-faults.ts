@@ -1,6 +1,7 @@
 /** Decides whether a standby cluster can copy and follow a server, and says what to fix if it cannot. */
 import { type Fault, foreignTableFaults, type ServerFacts } from '../../../agent/recovery/adoption.ts';
-import { atLeast, parseMysqlVersion } from '../../../base/mysql-install.ts';
+import { atLeast, MYSQL_VERSION_MIN, parseMysqlVersion, TESTED_MYSQL_SERIES } from '../../../base/mysql-install.ts';
+import { compareSeries, seriesOf } from '../../../binlogsvr/election/mysql-series.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 
 /** What the source says about itself. */
@@ -14,6 +15,8 @@ export type SourceFacts = Readonly<{
   plugins: readonly string[];
   /** Those that the account can see. The copy is checked for the others. */
   foreignTables: ServerFacts['foreignTables'];
+  /** The tables of schema mysql that the account can see. */
+  systemTables: readonly string[];
   /** binlog_do_db or binlog_ignore_db is set. */
   filtersBinlog: boolean;
   isReplica: boolean;
@@ -75,12 +78,56 @@ export function copyFaults(facts: SourceFacts, ours: string): readonly Fault[] {
     ...when(
       !facts.plugins.includes('mysql_clone.so'),
       'its clone plugin is not installed',
-      "INSTALL PLUGIN clone SONAME 'mysql_clone.so'",
+      "INSTALL PLUGIN clone SONAME 'mysql_clone.so', or add --logical",
     ),
     ...privilegeFaults(facts, ['BACKUP_ADMIN']),
     ...foreignTableFaults(facts.foreignTables),
   ];
 }
+
+/** What keeps the server from being copied with SQL into a mysqld of the version `ours`, and followed by it. */
+export function logicalCopyFaults(facts: SourceFacts, ours: string): readonly Fault[] {
+  const version = facts.variables['version'] ?? '';
+  const theirs = parseMysqlVersion(version);
+  const what = `it runs MySQL ${version}, and this machine has ${ours}`;
+  if (theirs === null || /mariadb/i.test(version) || !atLeast(theirs, MYSQL_VERSION_MIN)) {
+    return [{ what, todo: `upgrade it to ${MYSQL_VERSION_MIN.join('.')} or later, or use a dump` }];
+  }
+  const next = TESTED_MYSQL_SERIES.find((series) => compareSeries(series, seriesOf(version)) > 0);
+  return [
+    ...newerVersionFaults(version, ours),
+    ...when(
+      next !== undefined && compareSeries(seriesOf(ours), next) > 0,
+      `${what}, but MySQL replicates only to the next long-term release`,
+      `set PHXSQL_MYSQLD to a mysqld ${next}, and upgrade the cluster after the move`,
+    ),
+    ...privilegeFaults(facts, ['SELECT', 'SHOW VIEW', 'TRIGGER', 'EVENT', 'LOCK TABLES']),
+    // information_schema would not even list such a schema.
+    ...when(
+      facts.grants.some(
+        (line) =>
+          /^REVOKE .*\b(SELECT|SHOW VIEW|TRIGGER|EVENT)\b.* ON (?!`(mysql|sys)`)/.test(line) ||
+          /^REVOKE .*\bSELECT\b.* ON `mysql`/.test(line),
+      ),
+      `${facts.account} has a partial revoke, so it cannot read everything`,
+      'use an account without one',
+    ),
+    ...foreignTableFaults(facts.foreignTables),
+  ];
+}
+
+/** MySQL's own tables of schema mysql, in all supported versions. */
+const STOCK_TABLE = new RegExp(
+  `^(${[
+    'user|db|global_grants|(tables|columns|procs|proxies)_priv|role_edges|default_roles|password_history|time_zone\\w*',
+    'component|func|plugin|servers|gtid_executed|(engine|server)_cost|(general|slow)_log|help_\\w+',
+    'innodb_(index|table)_stats|ndb_binlog_index|replication_\\w+|slave_\\w+',
+  ].join('|')})$`,
+);
+
+/** Returns the tables that a hosted service has added to schema mysql. A logical copy does not have them. */
+export const providerTables = ({ systemTables }: SourceFacts): readonly string[] =>
+  systemTables.filter((name) => !STOCK_TABLE.test(name));
 
 /** A replica must not be older than its source. */
 export function newerVersionFaults(source: string, ours: string): readonly Fault[] {
@@ -105,7 +152,7 @@ export function versionFaults(source: string, ours: string): readonly Fault[] {
   return when(
     !fits,
     `${what}, which cannot clone it`,
-    `set PHXSQL_MYSQLD to a mysqld ${wanted} and upgrade the cluster after the move, or upgrade the source first`,
+    `set PHXSQL_MYSQLD to a mysqld ${wanted} and upgrade the cluster after the move, or add --logical`,
   );
 }
 

@@ -1,5 +1,5 @@
 /** A connection from a command to the source of a standby cluster. */
-import { type Connection, createConnection } from 'mysql2/promise';
+import { type Connection, type ConnectionOptions, createConnection } from 'mysql2/promise';
 import { type Row, sqlErrno } from '../../../agent/mysqld/mysqld-admin.ts';
 import type { Source } from '../../../agent/standby/source.ts';
 import { PhxError, reasonOf } from '../../../base/errors.ts';
@@ -17,10 +17,18 @@ export class SourceSession implements Disposable {
   readonly address: Address;
   /** The mode that this connection really has. */
   readonly sslMode: Source['sslMode'];
+  /** With these, more connections of the same kind can be opened. */
+  readonly options: ConnectionOptions;
   readonly #connection: Connection;
 
-  private constructor(address: Address, sslMode: Source['sslMode'], connection: Connection) {
+  private constructor(
+    address: Address,
+    sslMode: Source['sslMode'],
+    options: ConnectionOptions,
+    connection: Connection,
+  ) {
     this.address = address;
+    this.options = options;
     this.sslMode = sslMode;
     this.#connection = connection.on('error', () => {});
   }
@@ -49,9 +57,14 @@ export class SourceSession implements Disposable {
     const sslMode = login.sslMode === 'PREFERRED' ? 'REQUIRED' : login.sslMode;
     const ssl = ca === null ? { rejectUnauthorized: false } : { ca, verifyIdentity: sslMode === 'VERIFY_IDENTITY' };
     try {
-      const options = { ...address, user, password, connectTimeout: CONNECT_MS_MAX };
-      const connection = await createConnection(sslMode === 'DISABLED' ? options : { ...options, ssl });
-      return new SourceSession(address, sslMode, connection);
+      const options = {
+        ...address,
+        user,
+        password,
+        connectTimeout: CONNECT_MS_MAX,
+        ...(sslMode === 'DISABLED' ? {} : { ssl }),
+      };
+      return new SourceSession(address, sslMode, options, await createConnection(options));
     } catch (error) {
       const offersNoTls = (error as { code?: unknown }).code === 'HANDSHAKE_NO_SSL_SUPPORT';
       if (!offersNoTls || login.sslMode !== 'PREFERRED') throw error;
@@ -74,6 +87,11 @@ export class SourceSession implements Disposable {
   async gtids(which: 'executed' | 'purged'): Promise<GtidSet> {
     const [row] = await this.query(`SELECT @@GLOBAL.gtid_${which} AS gtids`);
     return GtidSet.parse(String(row?.['gtids'] ?? '').replaceAll(/\s/g, ''));
+  }
+
+  /** MySQL 8.4 has renamed the statement. */
+  async binlogStatus(): Promise<Row | undefined> {
+    return (await this.query('SHOW BINARY LOG STATUS').catch(() => this.query('SHOW MASTER STATUS')))[0];
   }
 
   [Symbol.dispose](): void {

@@ -5,13 +5,14 @@ import type { Source } from '../../../agent/standby/source.ts';
 import { PhxError } from '../../../base/errors.ts';
 import type { Security } from '../../../base/topology.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { ProviderWrites } from './provider-writes.ts';
 import { SourceSession } from './source-session.ts';
 
 const ER_SPECIFIC_ACCESS_DENIED = 1227;
 /** New writes on the source wait while super_read_only waits for running ones, so that wait is kept short. */
 const LOCK_WAIT_SECONDS = 3;
 
-/** `isFinal` is true if the source cannot commit anything more. */
+/** `executed` need not list a hosted service's own writes. `isFinal` is true if the source cannot commit anything more. */
 export type Position = Readonly<{ executed: GtidSet; isFinal: boolean }>;
 
 /** It asks all addresses that answer, because one of them may lag. */
@@ -19,8 +20,11 @@ export class SourceWatch implements Disposable {
   readonly #kind: Source['kind'];
   readonly #sessions: readonly SourceSession[];
   readonly #undo: (() => Promise<unknown>)[] = [];
+  readonly #provider: readonly ProviderWrites[];
 
-  private constructor(kind: Source['kind'], sessions: readonly SourceSession[]) {
+  private constructor({ kind, ignoredTables = [] }: Source, sessions: readonly SourceSession[]) {
+    this.#provider =
+      ignoredTables.length === 0 ? [] : sessions.map((session) => new ProviderWrites(session, ignoredTables));
     this.#kind = kind;
     this.#sessions = sessions;
   }
@@ -28,14 +32,16 @@ export class SourceWatch implements Disposable {
   /** @throws PhxError MYSQL_AUTH, MYSQL_DOWN, CONFIG_INVALID */
   static async open(source: Source, security: Security): Promise<SourceWatch> {
     const { password } = unsealPassword(source.sealedPassword, security);
-    return new SourceWatch(source.kind, await SourceSession.openAll(source.addresses, { ...source, password }));
+    return new SourceWatch(source, await SourceSession.openAll(source.addresses, { ...source, password }));
   }
 
   async position(): Promise<Position> {
     // The GTIDs are read second, so that they include whatever was committed before the source became read-only.
     const finals = await Promise.all(this.#sessions.map((session) => this.#isFinal(session)));
     const sets = await Promise.all(this.#sessions.map((session) => session.gtids('executed')));
-    return { executed: sets.reduce((all, set) => all.union(set), GtidSet.EMPTY), isFinal: !finals.includes(false) };
+    const ignored = await Promise.all(this.#provider.map((writes) => writes.look()));
+    const union = (some: readonly GtidSet[]): GtidSet => some.reduce((all, set) => all.union(set), GtidSet.EMPTY);
+    return { executed: union(sets).subtract(union(ignored)), isFinal: !finals.includes(false) };
   }
 
   async stopWrites(): Promise<void> {

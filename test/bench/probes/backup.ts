@@ -8,9 +8,7 @@
  * next. zstd runs at its default level and the backup at level 1, so the last two columns give the sizes.
  * It needs eight times the largest size of disk, and tar and zstd.
  */
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempDisposableSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { mkdtempDisposableSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
@@ -20,12 +18,12 @@ import { setup } from '../../support/build.ts';
 import { runToEnd, TestCluster } from '../../support/cluster.ts';
 import { median } from '../../support/workloads/writers.ts';
 import { positive, positives } from '../flags.ts';
+import { type Cost, measured } from '../measured-command.ts';
 import { startCluster } from '../start-cluster.ts';
 import { table } from '../table.ts';
 
 const MIB = 1024 * 1024;
 const STEP_MS_MAX = 3_600_000;
-const SAMPLE_MS = 20;
 const SETTINGS = '[mysqld]\ninnodb_redo_log_capacity = "1G"\nbinlog_expire_logs_seconds = 60\n[log]\nkeep_gib = 1\n';
 /** Half of each row is random hexadecimal text, so the data compresses to about a quarter. */
 const INSERT = `INSERT INTO b.t (k, body) WITH RECURSIVE s (n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM s WHERE n < 64)
@@ -37,25 +35,6 @@ const { values: flags } = parseArgs({
 });
 const sizes = positives('mib', flags.mib).toSorted((a, b) => a - b);
 const rounds = positive('rounds', flags.rounds);
-
-type Cost = Readonly<{ seconds: number; peakMib: number }>;
-
-/** Runs the built program. Its memory does not include that of mysqld. */
-async function measured(...args: readonly string[]): Promise<Cost> {
-  const began = performance.now();
-  const child = spawn(process.execPath, [process.env['PHXSQL_TEST_PROGRAM'] as string, ...args], { stdio: 'pipe' });
-  let said = '';
-  let peakMib = 0;
-  child.stderr.on('data', (text: Buffer) => (said += text));
-  const sampler = setInterval(() => {
-    const kib = /^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${child.pid}/status`, 'utf8'))?.[1] ?? 0;
-    peakMib = Math.max(peakMib, Number(kib) / 1024);
-  }, SAMPLE_MS);
-  const [code] = await once(child, 'exit');
-  clearInterval(sampler);
-  if (code !== 0) throw new Error(`phxsql ${args.join(' ')} failed: ${said}`);
-  return { seconds: (performance.now() - began) / 1000, peakMib };
-}
 
 setup();
 using work = mkdtempDisposableSync(join(tmpdir(), 'phx-bench-backup-'));

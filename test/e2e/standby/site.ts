@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect } from 'vitest';
+import type { MysqlInstall } from '../../../base/mysql-install.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import type { ClusterStatus } from '../../../node/status/status.ts';
 import { BIN, TestCluster } from '../../support/cluster.ts';
@@ -42,8 +43,8 @@ export class StockSource {
     this.passwordFile = passwordFile;
   }
 
-  static async make(home: string): Promise<StockSource> {
-    const server = await PlainServer.make(join(home, 'source'));
+  static async make(home: string, install?: MysqlInstall): Promise<StockSource> {
+    const server = await PlainServer.make(join(home, 'source'), install);
     return new StockSource(server, secretFile(home, 'mover.password', MOVER_PASSWORD));
   }
 
@@ -76,10 +77,15 @@ export class StockSource {
 }
 
 /** Runs `init --follow`, and returns a cluster of one node that has not been started. */
-export async function initStandby(dir: string, url: string, passwordFile: string): Promise<TestCluster> {
+export async function initStandby(
+  dir: string,
+  url: string,
+  passwordFile: string,
+  ...more: string[]
+): Promise<TestCluster> {
   const offset = TestCluster.nextOffset();
   const where = ['--dir', dir, '--port-offset', String(offset)];
-  const { code, stderr } = await phxsql('init', '--follow', url, '--password-file', passwordFile, ...where);
+  const { code, stderr } = await phxsql('init', '--follow', url, '--password-file', passwordFile, ...where, ...more);
   expect(code, stderr).toBe(0);
   return TestCluster.at(dir, offset);
 }

@@ -13,6 +13,11 @@ test('the stored source of a standby stays readable, with its password', async (
   expect(unsealPassword(source?.sealedPassword ?? '', { clusterSecret: 'the secret' }).password).toBe('pässword');
 });
 
+test('a standby of format 3 keeps the tables that it ignores', async () => {
+  const source = sourceIn((await readAdopted(FIXTURE.replace(/2$/, '3'))) ?? {});
+  expect(source).toEqual({ ...SOURCE, sealedPassword: expect.any(String), ignoredTables: ['rds_heartbeat2'] });
+});
+
 test('a password can be read while the secret is being replaced, and with no other secret', () => {
   const sealed = sealPassword('word', 'old');
   expect(unsealPassword(sealed, { clusterSecret: 'old' })).toEqual({ password: 'word', isCurrent: true });

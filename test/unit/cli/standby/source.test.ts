@@ -65,6 +65,7 @@ describe('the faults of a source', () => {
   const facts = (variables: Record<string, string> = {}, more: Partial<SourceFacts> = {}): SourceFacts => ({
     variables: { version: '8.4.2-log', log_bin: 'ON', gtid_mode: 'ON', binlog_format: 'ROW', ...variables },
     account: "'m'@'%'",
+    systemTables: [],
     grants: [
       'GRANT REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO `m`@`%`',
       'GRANT AUDIT_ADMIN,BACKUP_ADMIN ON *.* TO `m`@`%`',

@@ -1,0 +1,228 @@
+/** Builds a data directory from a consistent snapshot of a running server, with SQL alone and several sessions at once. */
+import type { ConnectionOptions } from 'mysql2/promise';
+import { type InitialiseOptions, initialiseArgs, initialiseDatadir } from '../../agent/host/datadir/datadir.ts';
+import { OfflineServer } from '../../agent/host/offline-server.ts';
+import { TIME_ZONE_TABLES } from '../../agent/mysqld/accounts.ts';
+import { ddlArgs } from '../../agent/mysqld/my-cnf.ts';
+import { installComponents, NO_SERVER_SETTINGS } from '../../agent/mysqld/server-objects.ts';
+import { sqlText } from '../../agent/mysqld/sql-text.ts';
+import type { Fault } from '../../agent/recovery/adoption.ts';
+import type { Watched } from '../../backup/progress.ts';
+import { PhxError } from '../../base/errors.ts';
+import { silentLogger } from '../../base/ports.ts';
+import { requireFreeDisk } from '../../base/system/disk-space.ts';
+import { systemClock } from '../../base/system/system-clock.ts';
+import { countOf } from '../../base/text/wording.ts';
+import { ByteSession, Refusal } from '../import/byte-session.ts';
+import { Report } from '../import/report.ts';
+import { shown } from '../import/tokens.ts';
+import {
+  createDefinitions,
+  type Definition,
+  labelOf,
+  qualified,
+  withoutCounter,
+  withoutDirectory,
+} from './definitions.ts';
+import { columnsOf, copyRows, partsOf, prepareToRead, prepareToWrite, type RowCopy, type TableName } from './rows.ts';
+import { copyAccounts } from './server-accounts.ts';
+import { creationTimes, type Snapshot, takeSnapshot } from './snapshot.ts';
+import { UNSYNCED_ARGS } from './trial-server.ts';
+
+const SESSIONS = 4;
+const PART_BYTES = 64 * 1024 * 1024;
+/** Secondary indexes are filled in random order, which is slow with MySQL's default. */
+const BUFFER_POOL = '512M';
+/** A table that is gone, lacks a column, or was rebuilt since the snapshot began gives one of these errors. */
+const TABLE_HAS_CHANGED: ReadonlySet<number> = new Set([1049, 1054, 1146, 1412]);
+
+export type LogicalCopy = Pick<InitialiseOptions, 'install' | 'datadir' | 'agentAccount' | 'syncAccount' | 'settings'> &
+  Pick<Watched, 'onProgress'> &
+  Readonly<{
+    source: ConnectionOptions;
+    partialRevokes: boolean;
+    say: (line: string) => void;
+    /** Makes the error for objects that this MySQL cannot create. */
+    refusal: (faults: readonly Fault[]) => PhxError;
+  }>;
+
+/** `bytes` is the source's estimate for this part of the table. */
+type Part = Omit<RowCopy, 'onInsert'> & Readonly<{ bytes: number; definition: Definition | null }>;
+type Pair = Readonly<{ reader: ByteSession; writer: ByteSession }>;
+
+/** The data has the snapshot's GTIDs afterwards, and its server is stopped. Returns what did not arrive whole. */
+export async function copyLogically(options: LogicalCopy): Promise<Report> {
+  const { install, datadir, say } = options;
+  await initialiseDatadir({ ...options, templateDir: null, log: silentLogger });
+  const server = await startServer(options);
+  using sessions = new DisposableStack();
+  try {
+    await installComponents((sql) => server.query(sql), NO_SERVER_SETTINGS, install.version);
+    const [toSource, toCopy] = [
+      async () => sessions.use(await ByteSession.open('the source', options.source)),
+      async () => sessions.use(await ByteSession.open('the copy', server.login)),
+    ];
+    const [control, admin] = [await toSource(), await toCopy()];
+    const pairs: Pair[] = [];
+    for (let i = 0; i < SESSIONS; i += 1)
+      pairs.push(await prepared({ reader: await toSource(), writer: await toCopy() }));
+    const snapshot = await takeSnapshot(control, pairs.map(({ reader }) => reader) as [ByteSession], say);
+    await prepareToRead(control);
+    const report = new Report();
+    const triggers = await createAllButTriggers(admin, snapshot, options);
+    const parts = await planParts(control, admin, snapshot);
+    await requireFreeDisk(
+      datadir,
+      parts.reduce((sum, { bytes }) => sum + bytes, 0),
+      'the copy',
+    );
+    say(
+      `copying ${countOf(snapshot.definitions.filter(({ kind }) => kind === 'TABLE').length, 'table')} in ${SESSIONS} sessions`,
+    );
+    await copyParts(parts, pairs, (part) => requireUnchanged(control, part, snapshot), report, options);
+    await create(admin, triggers, options);
+    await copyAccounts(admin, snapshot.accounts, report);
+    await admin.run(`SET GLOBAL gtid_purged = ${sqlText(snapshot.gtidSet.toString())}`);
+    await admin.run('ALTER INSTANCE ENABLE INNODB REDO_LOG');
+    sessions.dispose();
+    await server.stop();
+    return report;
+  } finally {
+    await server.kill();
+  }
+}
+
+async function startServer({
+  install,
+  datadir,
+  agentAccount,
+  settings = {},
+  partialRevokes,
+}: LogicalCopy): Promise<OfflineServer> {
+  const args = [
+    ...UNSYNCED_ARGS,
+    '--gtid-mode=ON',
+    '--enforce-gtid-consistency=ON',
+    `--partial-revokes=${partialRevokes ? 'ON' : 'OFF'}`,
+    `--innodb-buffer-pool-size=${settings['innodb_buffer_pool_size'] ?? BUFFER_POOL}`,
+    '--innodb-buffer-pool-dump-at-shutdown=OFF',
+    ...ddlArgs(settings),
+    // The source's rows arrive by their positions, so a table must not gain a column here.
+    '--loose-sql-generate-invisible-primary-key=OFF',
+    '--max-allowed-packet=1G',
+    ...initialiseArgs(settings),
+  ];
+  const server = await OfflineServer.start({ install, datadir, args, clock: systemClock, account: agentAccount });
+  // An interrupted copy begins again, so it needs no crash recovery.
+  await server.query('ALTER INSTANCE DISABLE INNODB REDO_LOG');
+  return server;
+}
+
+async function prepared(pair: Pair): Promise<Pair> {
+  await prepareToRead(pair.reader);
+  await pair.reader.run('SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ');
+  await prepareToWrite(pair.writer);
+  return pair;
+}
+
+/** Returns the triggers, which must not fire for the copied rows. They are tried too, so that no fault shows only later. */
+async function createAllButTriggers(
+  admin: ByteSession,
+  { definitions }: Snapshot,
+  options: LogicalCopy,
+): Promise<readonly Definition[]> {
+  await create(admin, definitions, options);
+  const triggers = definitions.filter(({ kind }) => kind === 'TRIGGER');
+  for (const trigger of triggers) await admin.run(`DROP TRIGGER ${qualified(trigger)}`);
+  return triggers;
+}
+
+async function create(
+  admin: ByteSession,
+  definitions: readonly Definition[],
+  { install, refusal }: LogicalCopy,
+): Promise<void> {
+  const faults = (await createDefinitions(admin, definitions)).map((failure) => ({
+    what: `MySQL ${install.version} cannot create the ${labelOf(failure.definition)} (${failure.refusal.message})`,
+    todo: 'change or drop it on the source',
+  }));
+  if (faults.length > 0) throw refusal(faults);
+}
+
+/** The largest parts come first. The time zones are copied too, because the source's statements may name one. */
+async function planParts(
+  control: ByteSession,
+  admin: ByteSession,
+  { definitions }: Snapshot,
+): Promise<readonly Part[]> {
+  const sizes = await control.rows('SELECT TABLE_SCHEMA, TABLE_NAME, DATA_LENGTH FROM information_schema.TABLES');
+  const bytesOf = new Map(sizes.map(([schema = '', name = '', bytes]) => [qualified({ schema, name }), Number(bytes)]));
+  const tables: readonly (readonly [TableName, Definition | null])[] = [
+    ...definitions.filter(({ kind }) => kind === 'TABLE').map((table) => [table, table] as const),
+    ...TIME_ZONE_TABLES.map((name) => [{ schema: 'mysql', name }, null] as const),
+  ];
+  const parts: Part[] = [];
+  for (const [table, definition] of tables) {
+    const bytes = bytesOf.get(qualified(table)) ?? 0;
+    const columns = await columnsOf(admin, table);
+    const wheres = await partsOf(control, table, Math.ceil(bytes / PART_BYTES));
+    for (const where of wheres)
+      parts.push({ from: table, to: table, columns, where, bytes: bytes / wheres.length, definition });
+  }
+  return parts.sort((a, b) => b.bytes - a.bytes);
+}
+
+async function copyParts(
+  parts: readonly Part[],
+  pairs: readonly Pair[],
+  check: (part: Part) => Promise<void>,
+  report: Report,
+  { onProgress }: LogicalCopy,
+): Promise<void> {
+  const totalBytes = Math.round(parts.reduce((sum, { bytes }) => sum + bytes, 0));
+  const waiting = parts.values();
+  let doneBytes = 0;
+  const work = async ({ reader, writer }: Pair): Promise<void> => {
+    // Going back to the savepoint releases a table's lock, so the source's DDL waits only while that table is read.
+    await reader.run('SAVEPOINT phxsql');
+    for (const part of waiting) {
+      let left = part.bytes;
+      const advance = (bytes: number): void => {
+        doneBytes += Math.min(left, bytes);
+        left -= Math.min(left, bytes);
+        onProgress?.({ stage: 'copying the rows', doneBytes: Math.round(doneBytes), totalBytes });
+      };
+      const onInsert: RowCopy['onInsert'] = (bytes, warnings) => {
+        report.mysqlWarned(warnings, null, shown(`${part.from.schema}.${part.from.name}`));
+        advance(bytes);
+      };
+      await copyRows(reader, writer, { ...part, onInsert }).catch((error: unknown) => {
+        if (!(error instanceof Refusal)) throw error;
+        if (TABLE_HAS_CHANGED.has(error.errno)) throw changed(part.from);
+        throw new PhxError('MYSQL_UNSUITABLE', `Cannot copy ${shown(qualified(part.from))}. ${error.message}`);
+      });
+      await check(part);
+      await reader.run('ROLLBACK TO SAVEPOINT phxsql');
+      advance(left);
+    }
+  };
+  await Promise.all(pairs.map(work));
+}
+
+/** The reader still holds the table's lock, so this is the table whose rows it has read. */
+async function requireUnchanged(control: ByteSession, { definition }: Part, { created }: Snapshot): Promise<void> {
+  if (definition === null) return;
+  const name = qualified(definition);
+  const [[, sql = ''] = []] = await control.rows(`SHOW CREATE TABLE ${name}`);
+  const now = await creationTimes(
+    control,
+    `TABLE_SCHEMA = ${sqlText(definition.schema)} AND TABLE_NAME = ${sqlText(definition.name)}`,
+  );
+  if (withoutCounter(withoutDirectory(sql)) !== withoutCounter(definition.sql) || now.get(name) !== created.get(name))
+    throw changed(definition);
+}
+
+const changed = (table: TableName): PhxError =>
+  new PhxError('MYSQL_UNSUITABLE', `DDL has changed ${shown(qualified(table))} on the source before it was copied.`, {
+    hint: 'Run the command again, and pause DDL on the source until the copy is done.',
+  });
