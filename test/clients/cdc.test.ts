@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { getProduct, type Product } from '../../examples/redis-cache/products.ts';
+import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { allPids } from '../../node/process/pids-file.ts';
 import { kill, type NodeStatus, TestCluster } from '../support/cluster.ts';
 import { eventually } from '../support/wait.ts';
@@ -254,6 +255,17 @@ describe('afterwards', () => {
     // The snapshot and the log meet exactly: no row is in both, and none is in neither.
     expect(snapshot.size).toBeGreaterThanOrEqual(100);
     expect([...snapshot, ...streamed.keys()].sort()).toEqual(committed.map(keyOf).sort());
+  });
+
+  it.skipIf(SHORT)("Debezium's saved position follows writes to tables that it does not capture", async () => {
+    await cluster.sql(survivor.rw, 'CREATE TABLE shop.other (id INT PRIMARY KEY); INSERT INTO shop.other VALUES (1)');
+    const written = GtidSet.parse((await cluster.status()).gtid);
+    let id = 1;
+    await eventually('the saved position', WAIT_MS, async () => {
+      await cluster.sql(survivor.rw, 'INSERT INTO shop.other VALUES (?)', [++id]);
+      const [, saved = ''] = /"gtids":"([^"]*)"/.exec(readFileSync(join(dir, 'offsets.dat'), 'latin1')) ?? [];
+      return written.isSubsetOf(GtidSet.parse(saved));
+    });
   });
 
   it.skipIf(SHORT)('all tools have seen the writers in the same order', () => {

@@ -118,7 +118,8 @@ export async function addCdc(name: string, flags: CdcAddOptions): Promise<void> 
   await report(flags.json, added, lines.map(oneLine).join('\n'));
 }
 
-const holdsText = (name: string): string => `Every node keeps the log that ${name} has not read, up to [log] cap_gib.`;
+const holdsText = (name: string): string =>
+  `Every node keeps the log that ${name} has not read, up to [log] cap_gib. The consumer must save its position even while it has nothing to report: Debezium needs heartbeat.interval.ms for that.`;
 
 const executedOn = async (query: Query): Promise<string> =>
   String((await query('SELECT @@GLOBAL.gtid_executed AS gtids'))[0]?.['gtids']);

@@ -4,10 +4,12 @@ import { setTimeout as pause } from 'node:timers/promises';
 import ZongJi, { type WriteRowsEvent } from '@vlasky/zongji';
 
 const { DB_PORT, DB_USER: user = '', DB_PASSWORD: password = '' } = process.env;
+/** The test cluster's certificate is not checked. */
+const ssl = { rejectUnauthorized: false };
 let gtidSet: string | undefined;
 
 for (;;) {
-  const zongji = new ZongJi({ host: '127.0.0.1', port: Number(DB_PORT), user, password });
+  const zongji = new ZongJi({ host: '127.0.0.1', port: Number(DB_PORT), user, password, ssl });
   zongji.on('error', (error) => console.error(error.message));
   zongji.on('binlog', (event) => {
     if (event.getEventName() === 'xid') gtidSet = zongji.gtidSet;

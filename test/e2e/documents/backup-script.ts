@@ -1,4 +1,4 @@
-// The commands of docs/BACKUP.md and of the help texts for backups, on one machine.
+// The commands of docs/BACKUP.md, of the help texts for backups, and the check of an upgrade, on one machine.
 
 import { aside, type Step } from './scripts.ts';
 
@@ -28,9 +28,12 @@ export const BACKUPS: readonly Step[] = [
   ...typed(
     'phxsql restore --from ./backups --dir ./before-drop --port-offset 200 --before-gtid "$gtid"',
     'phxsql cluster start --detach --dir ./before-drop',
-    'mysqldump --single-transaction -h 127.0.0.1 -P 54521 -u root -p"$(cat before-drop/root.password)" shop orders | phxsql import - --database shop',
+    'phxsql scheduler resume --dir ./before-drop',
+    'phxsql restore --from ./backups --table shop.orders --before-gtid "$gtid" --into shop.orders_restored',
   ),
-  aside("phxsql sql -e 'SELECT SUM(id) FROM shop.orders' | grep -x 3"),
+  aside("phxsql sql -e 'SELECT SUM(id) FROM shop.orders_restored' | grep -x 3"),
+  aside('export new_mysqld=$(ls -d /var/cache/phxsql/mysql-* || command -v mysqld)'),
+  ...typed('phxsql upgrade check --mysqld "$new_mysqld"'),
   ...typed('(umask 077; openssl rand -hex 32 > backup.key)', 'phxsql config set backup.target=/var/lib/backups'),
   aside('until phxsql backup list --from /var/lib/backups | grep complete; do sleep 1; done'),
   ...typed('phxsql events --kind backup'),

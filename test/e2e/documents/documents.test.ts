@@ -171,6 +171,7 @@ describe.runIf(FULL && root)('documents are right', { timeout: 3_600_000 }, () =
       "INSTALL PLUGIN clone SONAME 'mysql_clone.so'",
       "CREATE USER mover IDENTIFIED BY 'moves'",
       'GRANT REPLICATION SLAVE, REPLICATION CLIENT, BACKUP_ADMIN, SYSTEM_VARIABLES_ADMIN ON *.* TO mover',
+      'GRANT SELECT, SHOW VIEW, TRIGGER, EVENT, LOCK TABLES ON *.* TO mover',
     );
     await server.stop();
     const options =

@@ -346,12 +346,15 @@ export const MOVING_IN: readonly Step[] = [
   aside('npm ci'),
   LINKED,
   aside('umask 077 && echo moves > mover.password'),
+  ...plain('phxsql init --follow mysql://mover@old --password-file mover.password --logical'),
+  aside('phxsql cluster destroy --yes'),
   ...plain(`
     phxsql init --follow mysql://mover@old --password-file mover.password
     phxsql cluster start --detach && phxsql member add && phxsql member add
     phxsql follow mysql://mover@old --password-file mover.password
     phxsql promote --stop-source-writes`),
-  // It is refused, because the cluster is no standby any more.
+  // These are refused, because the cluster is no standby any more.
+  { command: 'phxsql promote --timeout 600', codes: [1] },
   { command: 'phxsql promote --force', codes: [1] },
 ];
 
@@ -415,6 +418,7 @@ export const DEVELOPERS: readonly Step[] = [
   // It exits with 1 when a target is missed.
   { command: 'node test/bench/probes/consumers.ts --transactions 30000 --seconds 6', codes: [0, 1] },
   until('node test/bench/probes/backup.ts', /data MiB/),
+  until('node test/bench/probes/logical-copy.ts', /data MiB/),
   until('node test/bench/probes/archive-replay.ts', /times as fast/),
   until('node test/bench/probes/check.ts load', /load average/),
   until('node test/bench/probes/scale.ts', /commits\/s/),

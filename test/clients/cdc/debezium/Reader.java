@@ -2,7 +2,7 @@ import io.debezium.engine.DebeziumEngine;
 import io.debezium.engine.format.Json;
 import java.util.Properties;
 
-/** Prints Debezium's change events for shop.orders: a snapshot, and then the changes. It sets only what is required. */
+/** Prints Debezium's change events for shop.orders: a snapshot, and then the changes. It sets only what CDC.md does. */
 public class Reader {
     public static void main(String[] args) {
         var settings = new Properties();
@@ -15,6 +15,7 @@ public class Reader {
         settings.setProperty("database.server.id", "103");
         settings.setProperty("topic.prefix", "shop");
         settings.setProperty("table.include.list", "shop.orders");
+        settings.setProperty("heartbeat.interval.ms", "10000");
         settings.setProperty("offset.storage.file.filename", "offsets.dat");
         settings.setProperty("schema.history.internal", "io.debezium.storage.file.history.FileSchemaHistory");
         settings.setProperty("schema.history.internal.file.filename", "schema-history.dat");
