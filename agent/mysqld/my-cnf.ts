@@ -123,7 +123,7 @@ export function renderMyCnf(options: MyCnfOptions): string {
 /** The options that decide whether MySQL accepts DDL, and what that builds. */
 const OF_DDL = new RegExp(
   `^(${[
-    'character_set_server|collation_server|sql_mode|explicit_defaults_for_timestamp|default_time_zone|max_allowed_packet',
+    'character_set_server|collation_server|sql_mode|explicit_defaults_for_timestamp|max_allowed_packet',
     'sql_require_primary_key|sql_generate_invisible_primary_key|restrict_fk_on_non_standard_key|plugin_load_add',
     'innodb_(strict_mode|default_row_format|native_foreign_keys|ft_m.._token_size)|ngram_token_size',
     'log_bin_trust_function_creators|disabled_storage_engines|mysql_native_password|authentication_policy',

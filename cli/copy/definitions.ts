@@ -20,7 +20,9 @@ export type Failure = Readonly<{ definition: Definition; refusal: Refusal }>;
 
 /** The mode of what SHOW CREATE TABLE says after PLAIN_SESSION. */
 export const SHOWN_MODE: TextMode = { charset: 'utf8mb4', backslashEscapes: true, ansiQuotes: false };
-const PLAIN_SESSION = "SET NAMES utf8mb4, sql_mode = 'NO_ENGINE_SUBSTITUTION', sql_quote_show_create = ON";
+/** A definition shows a TIMESTAMP default in the session's time zone, so it is read and created in the same one. */
+export const PLAIN_SESSION =
+  "SET NAMES utf8mb4, sql_mode = 'NO_ENGINE_SUBSTITUTION', time_zone = '+00:00', sql_quote_show_create = ON";
 
 /** For each kind, in the order of creation, the query that lists the objects of a schema. */
 const LISTS: readonly (readonly [Kind, (schema: string) => string])[] = [

@@ -24,7 +24,16 @@ import {
   withoutCounter,
   withoutDirectory,
 } from './definitions.ts';
-import { columnsOf, copyRows, partsOf, prepareToRead, prepareToWrite, type RowCopy, type TableName } from './rows.ts';
+import {
+  columnsOf,
+  copyRows,
+  partsOf,
+  prepareToRead,
+  prepareToWrite,
+  type RowCopy,
+  requireLabels,
+  type TableName,
+} from './rows.ts';
 import { copyAccounts } from './server-accounts.ts';
 import { creationTimes, type Snapshot, takeSnapshot } from './snapshot.ts';
 import { UNSYNCED_ARGS } from './trial-server.ts';
@@ -47,7 +56,7 @@ export type LogicalCopy = Pick<InitialiseOptions, 'install' | 'datadir' | 'agent
   }>;
 
 /** `bytes` is the source's estimate for this part of the table. */
-type Part = Omit<RowCopy, 'onInsert'> & Readonly<{ bytes: number; definition: Definition | null }>;
+type Part<Table extends TableName> = Omit<RowCopy, 'onInsert'> & Readonly<{ from: Table; bytes: number }>;
 type Pair = Readonly<{ reader: ByteSession; writer: ByteSession }>;
 
 /** The data has the snapshot's GTIDs afterwards, and its server is stopped. Returns what did not arrive whole. */
@@ -69,17 +78,21 @@ export async function copyLogically(options: LogicalCopy): Promise<Report> {
     const snapshot = await takeSnapshot(control, pairs.map(({ reader }) => reader) as [ByteSession], say);
     await prepareToRead(control);
     const report = new Report();
+    const check = (table: Definition): Promise<void> => requireUnchanged(control, table, snapshot);
+    // An event, or a later statement of the source, may name a time zone.
+    const zones = TIME_ZONE_TABLES.map((name) => ({ schema: 'mysql', name }));
+    await copyParts(await planParts(control, admin, zones), pairs, async () => {}, report, {});
     const triggers = await createAllButTriggers(admin, snapshot, options);
-    const parts = await planParts(control, admin, snapshot);
+    const tables = snapshot.definitions.filter(({ kind }) => kind === 'TABLE');
+    for (const table of tables) await requireLabels(control, table, report);
+    const parts = await planParts(control, admin, tables);
     await requireFreeDisk(
       datadir,
       parts.reduce((sum, { bytes }) => sum + bytes, 0),
       'the copy',
     );
-    say(
-      `copying ${countOf(snapshot.definitions.filter(({ kind }) => kind === 'TABLE').length, 'table')} in ${SESSIONS} sessions`,
-    );
-    await copyParts(parts, pairs, (part) => requireUnchanged(control, part, snapshot), report, options);
+    say(`copying ${countOf(tables.length, 'table')} in ${SESSIONS} sessions`);
+    await copyParts(parts, pairs, check, report, options);
     await create(admin, triggers, options);
     await copyAccounts(admin, snapshot.accounts, report);
     await admin.run(`SET GLOBAL gtid_purged = ${sqlText(snapshot.gtidSet.toString())}`);
@@ -110,6 +123,8 @@ async function startServer({
     // The source's rows arrive by their positions, so a table must not gain a column here.
     '--loose-sql-generate-invisible-primary-key=OFF',
     '--max-allowed-packet=1G',
+    // Some sessions are idle for as long as the rows take.
+    '--wait-timeout=2147483',
     ...initialiseArgs(settings),
   ];
   const server = await OfflineServer.start({ install, datadir, args, clock: systemClock, account: agentAccount });
@@ -149,35 +164,30 @@ async function create(
   if (faults.length > 0) throw refusal(faults);
 }
 
-/** The largest parts come first. The time zones are copied too, because the source's statements may name one. */
-async function planParts(
+/** The largest parts come first. */
+async function planParts<Table extends TableName>(
   control: ByteSession,
   admin: ByteSession,
-  { definitions }: Snapshot,
-): Promise<readonly Part[]> {
+  tables: readonly Table[],
+): Promise<readonly Part<Table>[]> {
   const sizes = await control.rows('SELECT TABLE_SCHEMA, TABLE_NAME, DATA_LENGTH FROM information_schema.TABLES');
   const bytesOf = new Map(sizes.map(([schema = '', name = '', bytes]) => [qualified({ schema, name }), Number(bytes)]));
-  const tables: readonly (readonly [TableName, Definition | null])[] = [
-    ...definitions.filter(({ kind }) => kind === 'TABLE').map((table) => [table, table] as const),
-    ...TIME_ZONE_TABLES.map((name) => [{ schema: 'mysql', name }, null] as const),
-  ];
-  const parts: Part[] = [];
-  for (const [table, definition] of tables) {
+  const parts: Part<Table>[] = [];
+  for (const table of tables) {
     const bytes = bytesOf.get(qualified(table)) ?? 0;
     const columns = await columnsOf(admin, table);
     const wheres = await partsOf(control, table, Math.ceil(bytes / PART_BYTES));
-    for (const where of wheres)
-      parts.push({ from: table, to: table, columns, where, bytes: bytes / wheres.length, definition });
+    for (const where of wheres) parts.push({ from: table, to: table, columns, where, bytes: bytes / wheres.length });
   }
   return parts.sort((a, b) => b.bytes - a.bytes);
 }
 
-async function copyParts(
-  parts: readonly Part[],
+async function copyParts<Table extends TableName>(
+  parts: readonly Part<Table>[],
   pairs: readonly Pair[],
-  check: (part: Part) => Promise<void>,
+  check: (table: Table) => Promise<void>,
   report: Report,
-  { onProgress }: LogicalCopy,
+  { onProgress }: Pick<LogicalCopy, 'onProgress'>,
 ): Promise<void> {
   const totalBytes = Math.round(parts.reduce((sum, { bytes }) => sum + bytes, 0));
   const waiting = parts.values();
@@ -201,7 +211,7 @@ async function copyParts(
         if (TABLE_HAS_CHANGED.has(error.errno)) throw changed(part.from);
         throw new PhxError('MYSQL_UNSUITABLE', `Cannot copy ${shown(qualified(part.from))}. ${error.message}`);
       });
-      await check(part);
+      await check(part.from);
       await reader.run('ROLLBACK TO SAVEPOINT phxsql');
       advance(left);
     }
@@ -210,8 +220,7 @@ async function copyParts(
 }
 
 /** The reader still holds the table's lock, so this is the table whose rows it has read. */
-async function requireUnchanged(control: ByteSession, { definition }: Part, { created }: Snapshot): Promise<void> {
-  if (definition === null) return;
+async function requireUnchanged(control: ByteSession, definition: Definition, { created }: Snapshot): Promise<void> {
   const name = qualified(definition);
   const [[, sql = ''] = []] = await control.rows(`SHOW CREATE TABLE ${name}`);
   const now = await creationTimes(

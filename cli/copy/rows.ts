@@ -1,8 +1,10 @@
 /** Copies the rows of a table from one server to another, with the bytes that they are stored in. */
 import { sqlText } from '../../agent/mysqld/sql-text.ts';
+import { PhxError } from '../../base/errors.ts';
 import type { ByteSession, Warning } from '../import/byte-session.ts';
-import { quoted } from '../import/tokens.ts';
-import { qualified } from './definitions.ts';
+import type { Report } from '../import/report.ts';
+import { quoted, shown } from '../import/tokens.ts';
+import { type Definition, qualified } from './definitions.ts';
 
 const INSERT_BYTES = 1024 * 1024;
 const ONE_DAY_S = 86_400;
@@ -43,6 +45,32 @@ export async function columnsOf(session: ByteSession, { schema, name }: TableNam
     if (type === 'enum' || type === 'set') return { name: id, read: `CAST(${id} AS UNSIGNED)`, open: '', close: '' };
     return { name: id, read: id, open: type === 'json' ? "_utf8mb4'" : "'", close: "'" };
   });
+}
+
+/**
+ * MySQL shows a label of an ENUM or a SET with `?` in place of each character of four bytes, so the copy's definition
+ * lacks those. @throws PhxError MYSQL_UNSUITABLE if a row has such a label
+ */
+export async function requireLabels(session: ByteSession, table: Definition, report: Report): Promise<void> {
+  for (const [, column] of table.sql.matchAll(
+    /^ {2}(`(?:[^`]|``)+`) (?:enum|set)\((?:'(?:[^']|'')*',)*?'(?:[^']|'')*\?/gm,
+  )) {
+    const name = shown(`${qualified(table)}.${column}`);
+    const text = `CONVERT(${column} USING utf8mb4)`;
+    const lost = await session.rows(
+      `SELECT 1 FROM ${qualified(table)} WHERE LENGTH(${text}) <> LENGTH(CONVERT(${text} USING utf8mb3)) LIMIT 1`,
+    );
+    if (lost.length > 0) {
+      throw new PhxError(
+        'MYSQL_UNSUITABLE',
+        `Cannot copy ${name}, because MySQL does not show labels such as an emoji.`,
+        {
+          hint: 'Make it a VARCHAR column first, or use a physical copy.',
+        },
+      );
+    }
+    report.warn(`${name} has a label with a question mark. If that stands for an emoji, correct it with ALTER TABLE.`);
+  }
 }
 
 /** Returns the number of rows. The sessions must have been prepared. */

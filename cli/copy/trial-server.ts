@@ -8,6 +8,7 @@ import { OfflineServer } from '../../agent/host/offline-server.ts';
 import { restoreRoot } from '../../agent/mysqld/accounts.ts';
 import { ddlArgs, type UserSettings } from '../../agent/mysqld/my-cnf.ts';
 import { installComponents, NO_SERVER_SETTINGS, type ServerSettings } from '../../agent/mysqld/server-objects.ts';
+import { sqlText } from '../../agent/mysqld/sql-text.ts';
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { silentLogger } from '../../base/ports.ts';
@@ -97,6 +98,17 @@ export class TrialServer implements AsyncDisposable {
   }
 
   readonly query: OfflineServer['query'] = (sql) => (this.#server as OfflineServer).query(sql);
+
+  /** Makes the names of the cluster's time zones known. All of them mean UTC here, which does not matter to DDL. */
+  async learnTimeZones(live: ByteSession): Promise<void> {
+    const names = await live.rows('SELECT Name FROM mysql.time_zone_name');
+    if (names.length === 0) return;
+    await this.query("INSERT INTO mysql.time_zone VALUES (1, 'N')");
+    await this.query("INSERT INTO mysql.time_zone_transition_type VALUES (1, 0, 0, 0, 'UTC')");
+    await this.query(
+      `INSERT INTO mysql.time_zone_name VALUES ${names.map(([name = '']) => `(${sqlText(name)}, 1)`).join(', ')}`,
+    );
+  }
 
   /** The session has all privileges. */
   open(): Promise<ByteSession> {

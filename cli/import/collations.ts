@@ -4,7 +4,8 @@ import { type Edit, type TextMode, type Token, textOf } from './tokens.ts';
 /** MySQL 5 and MariaDB mean this by `CHARSET=utf8mb4`. MySQL 8 means utf8mb4_0900_ai_ci, which compares differently. */
 export const OLD_DEFAULT_COLLATION = 'utf8mb4_general_ci';
 
-const STRING_TYPE = /^(\)|CHAR|(TINY|MEDIUM|LONG)?TEXT)$/;
+const BEFORE_DECLARATION = /^(\)|CHAR|(TINY|MEDIUM|LONG)?TEXT|DEFAULT|INNODB|MEMORY|MYISAM)$/;
+const AFTER_DECLARATION = /^([,;()]|RETURN|BEGIN|SELECT|SET|AS)$/;
 
 /** Maps a collation of the dump, in lower case, to the one to use. The key `utf8mb4` stands for none being named. */
 export type Collations = Readonly<Record<string, string>>;
@@ -41,15 +42,15 @@ export function fitCollations(
       found.edits.push({ ...token, text: collations[name] as string });
       found.replaced.push(name);
     }
-    if (token.key !== 'UTF8MB4' || ['COLLATE', 'BINARY'].includes(keyAt(i + 1))) continue;
-    if (keyAt(i + 1) === 'DEFAULT' && keyAt(i + 2) === 'COLLATE') continue;
+    if (token.key !== 'UTF8MB4' || keyAt(i + 1) === 'BINARY' || hasCollation(tokens, i)) continue;
     if (['CAST', 'CONVERT'].includes(calls.at(-1) ?? '')) {
       found.convertsBare ||= keyAt(i + 2) !== 'COLLATE';
       continue;
     }
     const start = keyAt(before) === 'SET' && keyAt(before - 1) === 'CHARACTER' ? before - 1 : before;
     const isDeclaration = start < before || keyAt(before) === 'CHARSET';
-    if (isDeclaration ? isStoredCode && !STRING_TYPE.test(keyAt(start - 1)) : keyAt(before) !== 'NAMES') continue;
+    const isOfTypeOrTable = BEFORE_DECLARATION.test(keyAt(start - 1)) || keyAt(i - 1) === '=';
+    if (isDeclaration ? isStoredCode && !isOfTypeOrTable : keyAt(before) !== 'NAMES') continue;
     if (isDeclaration && keyAt(start - 1) === 'SET') continue;
     found.declaresBare ||= isDeclaration;
     const wanted = collations['utf8mb4'];
@@ -58,6 +59,14 @@ export function fitCollations(
     if (isDeclaration) found.replaced.push('utf8mb4');
   }
   return found;
+}
+
+/** COLLATE may follow the character set at `at` after other attributes or options. */
+function hasCollation(tokens: readonly Token[], at: number): boolean {
+  for (let i = at + 1; i < tokens.length && !AFTER_DECLARATION.test(tokens[i]?.key ?? ''); i += 1) {
+    if (tokens[i]?.key === 'COLLATE') return true;
+  }
+  return false;
 }
 
 const WIDE = ['utf8mb4', 'utf16', 'utf16le', 'utf32', 'gb18030'];

@@ -129,8 +129,10 @@ async function mirror(cluster: ByteSession, server: TrialServer, statements: rea
   const isNamed = (schema: string): boolean =>
     (schema.toLowerCase().match(/[\w$\x80-\xff]+/g) ?? []).every((word) => words.has(word));
   using admin = await server.open();
+  await server.learnTimeZones(cluster);
   await createDefinitions(admin, await readDefinitions(cluster, (await userSchemas(cluster)).filter(isNamed)));
   await copyAccounts(admin, await readAccounts(cluster), new Report());
+  await cluster.run('SET time_zone = DEFAULT');
 }
 
 function plannerFor(setting: Setting, report: Report, refuse: (doubt: PhxError) => void): Planner {

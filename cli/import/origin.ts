@@ -1,7 +1,7 @@
 /** Learns from the comments at the top of a dump which tool and which server it comes from. */
 
 /** phpMyAdmin translates its labels, so the server's version is the first one that follows a colon. */
-const SERVER_VERSION = /^-- (?:Server version\t|[^:]*: ?)(\d{1,2})\.\d+\.\d+(?![.\d])(\S*)\s*$/;
+const SERVER_VERSION = /^-- (?:Server version\t|(?![^:]*\bPHP\b)[^:]*:\s*)(\d{1,2})\.\d+\.\d+(?![.\d])(\S*)\s*$/;
 
 export class Origin {
   tool: 'mysqldump' | 'phpMyAdmin' | null = null;

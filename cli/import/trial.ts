@@ -16,6 +16,7 @@ const REMEDIES: Readonly<Record<number, string>> = {
   1064: 'MySQL lacks this syntax or type, or the word is reserved now. Change the object on the old server, and dump again.',
   1075: 'Only MyISAM allows AUTO_INCREMENT on the second column of a key. Change the table on the old server.',
   1273: "Choose one of MySQL's collations with --collation OLD=NEW. utf8mb4_unicode_520_ci is the closest to MariaDB's utf8mb4_uca1400_ai_ci.",
+  1298: 'Load the time zones into the cluster first, with mysql_tzinfo_to_sql.',
   1304: REPLACE,
   1359: REPLACE,
   1524: 'Give the account the plugin caching_sha2_password on the old server, or dump schema mysql in place of account statements.',

@@ -12,9 +12,16 @@ import { scratchFolder } from '../../../base/system/disk-space.ts';
 import { countOf } from '../../../base/text/wording.ts';
 import { mysqlOfNode } from '../../../node/config/mysqld/check.ts';
 import { findMysqld } from '../../../node/install/mysql-provision.ts';
-import { type Definition, labelOf, qualified, readDefinitions, userSchemas } from '../../copy/definitions.ts';
+import {
+  type Definition,
+  labelOf,
+  PLAIN_SESSION,
+  qualified,
+  readDefinitions,
+  userSchemas,
+} from '../../copy/definitions.ts';
 import { renamedTable } from '../../copy/renamed-table.ts';
-import { columnsOf, copyRows, prepareToRead, prepareToWrite, type TableName } from '../../copy/rows.ts';
+import { columnsOf, copyRows, prepareToRead, prepareToWrite, requireLabels, type TableName } from '../../copy/rows.ts';
 import { ByteSession } from '../../import/byte-session.ts';
 import { readExisting } from '../../import/existing.ts';
 import { Report } from '../../import/report.ts';
@@ -111,7 +118,10 @@ async function copyTables(past: ByteSession, where: Where, choice: TableChoice, 
       hint: 'Check the name. `phxsql log search --kind ddl` shows when tables were created and dropped.',
     });
   }
+  const warned = new Report();
+  for (const { from } of moves) await requireLabels(past, tables.get(from.name) as Definition, warned);
   using cluster = await openRootSession(where);
+  await cluster.run(PLAIN_SESSION);
   await requireFree(cluster, moves);
   const { into } = choice;
   // Only a new schema, or one that has lost all its tables, is sure to have none of the constraints' names.
@@ -129,7 +139,6 @@ async function copyTables(past: ByteSession, where: Where, choice: TableChoice, 
       ...renamedTable((tables.get(move.from.name) as Definition).sql, temporary, keepsNames),
     };
   });
-  const warned = new Report();
   const copied: Copied['tables'][number][] = [];
   try {
     for (const { sql } of jobs) await cluster.run(sql);

@@ -108,6 +108,7 @@ async function tryUpgrade(config: NodeConfig, old: MysqlInstall, next: MysqlInst
   await using trial = await TrialServer.start(old, like);
   {
     using admin = await trial.open();
+    await trial.learnTimeZones(live);
     for (const { definition, refusal } of await createDefinitions(admin, definitions)) {
       warnings.push(
         `The ${labelOf(definition)} was not checked, because it cannot be created again: ${refusal.message}`,

@@ -23,10 +23,13 @@ describe.runIf(FULL)('one target', () => {
   beforeAll(async () => {
     home = mkdtempSync(join(tmpdir(), 'phx-tables-'));
     target = join(home, 'target');
-    cluster = await TestCluster.start();
+    cluster = await TestCluster.start({ config: '[mysqld]\ndefault_time_zone = "+02:00"\n' });
     await cluster.cli(['backup', 'create', '--to', target]);
     await cluster.cli(['backup', 'archive', '--to', target]);
     await sql(ALL_TYPES.join(';'));
+    await sql(
+      "CREATE DATABASE odd; CREATE TABLE odd.t (vote ENUM('👍', '👎') PRIMARY KEY); INSERT INTO odd.t VALUES ('👎')",
+    );
     before = await sql(allValuesOf('`größe`.`wérte`'));
     await sql('DELETE FROM `größe`.`wérte`');
     [{ gtid: accident }] = JSON.parse(
@@ -64,13 +67,16 @@ describe.runIf(FULL)('one target', () => {
     await expect(sql('DELETE FROM past.parents')).rejects.toThrow(/`past`.`wérte`, CONSTRAINT `to_parent`/);
   });
 
-  test('Nothing is written if the name is taken, or if the table did not exist.', async () => {
+  test('Nothing is written if the name is taken, the table did not exist, or MySQL does not show its labels.', async () => {
     const { gtid } = await cluster.converged();
     expect(await cluster.refused(...restore('--table', 'größe.wérte', '--into', 'größe.parents'))).toMatch(
       /has größe.parents already/,
     );
     expect(await cluster.refused(...restore('--table', 'größe.typo', '--into', 'elsewhere'))).toMatch(
       /there was no table größe.typo/,
+    );
+    expect(await cluster.refused(...restore('--table', 'odd.t', '--into', 'elsewhere'))).toMatch(
+      /Cannot copy `odd`.`t`.`vote`/,
     );
     expect((await cluster.converged()).gtid).toBe(gtid);
   });

@@ -19,6 +19,7 @@ const COMPARED = [
   'SELECT COUNT(*) AS n, BIT_XOR(CRC32(CONCAT(id, pad))) AS sum FROM shop.large',
   "SELECT ACTION_STATEMENT, DEFINER FROM information_schema.TRIGGERS WHERE TRIGGER_SCHEMA <> 'sys'",
   "SELECT ROUTINE_DEFINITION FROM information_schema.ROUTINES WHERE ROUTINE_NAME = 'counts'",
+  'SELECT EVENT_NAME, TIME_ZONE FROM information_schema.EVENTS',
   'SHOW GRANTS FOR app',
   'TABLE mysql.time_zone_name',
 ];
@@ -37,7 +38,11 @@ describe.runIf(FULL && noOtherMysql() === '').each([
     home = mkdtempSync(join(tmpdir(), 'phx-e2e-logical-'));
     if (/^\d/.test(to)) vi.stubEnv('PHXSQL_MYSQLD', (await otherMysql(to)).root);
     source = await StockSource.make(home, await otherMysql(from));
-    await source.start([...GTIDS, '--loose-binlog-transaction-dependency-tracking=WRITESET']);
+    await source.start([
+      ...GTIDS,
+      '--default-time-zone=+02:00',
+      '--loose-binlog-transaction-dependency-tracking=WRITESET',
+    ]);
     await source.populate();
     await source.server.query(
       ...ALL_TYPES,
@@ -46,7 +51,11 @@ describe.runIf(FULL && noOtherMysql() === '').each([
       `INSERT INTO shop.large WITH RECURSIVE s (n) AS (SELECT 0 UNION ALL SELECT n + 1 FROM s WHERE n < 269)
          SELECT a.n * 1000 + b.n - 5, RANDOM_BYTES(1000) FROM s AS a, s AS b`,
       'ANALYZE TABLE shop.large',
+      "INSERT INTO mysql.time_zone VALUES (1, 'N')",
+      "INSERT INTO mysql.time_zone_transition_type VALUES (1, 0, 3600, 0, 'S')",
       "INSERT INTO mysql.time_zone_name VALUES ('Somewhere', 1)",
+      "SET time_zone = 'Somewhere'",
+      'CREATE EVENT shop.daily ON SCHEDULE EVERY 1 DAY DO DO 1',
       'CREATE TABLE mysql.rds_heartbeat2 (id INT PRIMARY KEY, value BIGINT)',
     );
     const beat = 'INSERT INTO mysql.rds_heartbeat2 VALUES (1, 1) ON DUPLICATE KEY UPDATE value = value + 1';

@@ -12,6 +12,7 @@ export const ALL_TYPES: readonly string[] = [
      e ENUM('2', '1', 'ß'), s SET('b', 'a'), bits BIT(64), raw BLOB, old VARCHAR(9) CHARSET latin1,
      wide VARCHAR(9) CHARSET utf16, doc JSON, place POINT SRID 4326, at TIMESTAMP(6) NULL, day DATE, span TIME(3),
      hidden INT INVISIBLE, twice DOUBLE AS (d * 2) VIRTUAL, note TEXT DEFAULT ('none'),
+     since TIMESTAMP NULL DEFAULT '2020-01-01 00:00:00',
      CONSTRAINT to_parent FOREIGN KEY (parent) REFERENCES parents (id), CONSTRAINT small CHECK (hidden < 9))`,
   `INSERT INTO \`wérte\` (id, parent, f, d, n, y, e, s, bits, raw, old, wide, doc, place, at, day, span, hidden, note) VALUES
      (18446744073709551615, 0, 1.2345678, 0.1e0 + 0.2e0, 1.00000000000000000001, 0, '1', 'a,b', ~0, 0x${EVERY_BYTE}, 'größer',
@@ -29,4 +30,4 @@ export const ALL_TYPES: readonly string[] = [
 export const allValuesOf = (table: string): string =>
   `SELECT CAST(id AS CHAR) AS id, parent, f + 0e0 AS f, d, n, y + 0 AS y, e + 0 AS e, s + 0 AS s, HEX(bits) AS bits, HEX(raw) AS raw,
      HEX(old) AS old, HEX(wide) AS wide, HEX(doc) AS doc, HEX(place) AS place, CAST(UNIX_TIMESTAMP(at) AS CHAR) AS at,
-     CAST(day AS CHAR) AS day, span, hidden, twice, note FROM ${table} ORDER BY id`;
+     CAST(day AS CHAR) AS day, span, hidden, twice, note, UNIX_TIMESTAMP(DEFAULT(since)) AS since FROM ${table} ORDER BY id`;

@@ -15,6 +15,7 @@ describe('utf8mb4 without a collation', () => {
     "CREATE TABLE t (a int COMMENT 'CHARSET utf8mb4') DEFAULT CHARSET=utf8mb4 COLLATE=utf8mb4_bin",
     'CREATE FUNCTION f(a VARCHAR(9) CHARSET utf8mb4§) RETURNS text CHARSET utf8mb4§ RETURN CAST(a AS CHAR CHARSET utf8mb4)',
     'CREATE PROCEDURE p() SET CHARACTER SET utf8mb4',
+    'CREATE PROCEDURE p() CREATE TABLE t (a text CHARSET utf8mb4 NOT NULL COLLATE utf8mb4_bin) ENGINE=InnoDB DEFAULT CHARSET=utf8mb4§',
     'SET NAMES utf8mb4§',
     'SET character_set_client = utf8mb4',
   ])('keeps the old default at each § of %s', async (marked) => {
@@ -23,6 +24,12 @@ describe('utf8mb4 without a collation', () => {
       marked.replaceAll('§', ' COLLATE utf8mb4_general_ci'),
     ]);
     expect((await planned(from('8.0.36', sql))).statements).toEqual([sql]);
+  });
+
+  it("is not judged by PHP's version in a French dump of phpMyAdmin", async () => {
+    const head =
+      '-- phpMyAdmin SQL Dump\n-- Hôte : 127.0.0.1\n-- Version du serveur :  10.4.17-MariaDB\n-- Version de PHP : 8.0.2\n';
+    expect((await planned(`${head}SET NAMES utf8mb4;`)).planner.origin.server).toBe('mariadb');
   });
 
   it('gets a warning if the server is unknown, if a value is converted to it, or if a table names no character set', async () => {
