@@ -30,6 +30,7 @@ import { placeholderFor } from '../tasks/binlog-numbers.ts';
 import { OVERDUE_SQL } from '../tasks/event-states.ts';
 import { readBinlogFile, readBinlogIndex } from './datadir/binlog-files.ts';
 import { cut, finishCut, readRemoved } from './datadir/binlog-truncator.ts';
+import { checkedVersion } from './datadir/checked-version.ts';
 import { initialiseDatadir } from './datadir/datadir.ts';
 import { exists, isMissing, makePrivateDirectory, removeDurably, writeDurably } from './datadir/durable-file.ts';
 import { lastCommitNote } from './datadir/last-commit-note.ts';
@@ -123,13 +124,7 @@ export class LocalMysqld implements MysqldServer {
       read: async () => (await readFile(paths.unlogged, 'utf8').catch(() => '')).trim(),
       write: (found) => writeDurably(paths.unlogged, `${found}\n`),
     };
-    const checked = `${options.mysqlInstall.version}\n`;
-    const isCurrent = async (): Promise<boolean> =>
-      (await readFile(paths.checkedVersion, 'utf8').catch(() => '')) === checked;
-    this.checkedVersion = {
-      isCurrent,
-      save: async () => ((await isCurrent()) ? undefined : writeDurably(paths.checkedVersion, checked)),
-    };
+    this.checkedVersion = checkedVersion(paths, options.mysqlInstall.version);
     const { cutPlan, autoCnf, cutDir, cutRemoved } = paths;
     const cutting = { paths: { plan: cutPlan, autoCnf, cutDir, removed: cutRemoved }, log };
     this.binlog = {

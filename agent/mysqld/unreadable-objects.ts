@@ -2,6 +2,7 @@
 import { reasonOf } from '../../base/errors.ts';
 import type { Query } from './accounts.ts';
 import { sqlErrno } from './mysqld-admin.ts';
+import { sqlText } from './sql-text.ts';
 
 const OBJECTS_SQL = `SELECT * FROM (
     SELECT IF(TABLE_TYPE = 'VIEW', 'view', 'table') AS kind, TABLE_SCHEMA AS s, TABLE_NAME AS n FROM information_schema.TABLES
@@ -10,8 +11,8 @@ const OBJECTS_SQL = `SELECT * FROM (
     UNION ALL SELECT 'event', EVENT_SCHEMA, EVENT_NAME FROM information_schema.EVENTS
   ) AS objects WHERE s NOT IN ('mysql', 'sys', 'performance_schema', 'information_schema')`;
 
-/** The object has been dropped since it was listed, or somebody is using it. */
-const NOT_A_FAULT: ReadonlySet<number> = new Set([1049, 1146, 1205, 1213, 1305, 1317, 1360, 1539, 1684]);
+const DROPPED: ReadonlySet<number> = new Set([1049, 1146, 1305, 1360, 1539]);
+const BUSY: ReadonlySet<number> = new Set([1205, 1213, 1317, 1461, 1684]);
 
 /** `name` is such as "table shop.orders". `sql` opens the object. */
 export type StoredObject = Readonly<{ name: string; sql: string }>;
@@ -21,26 +22,37 @@ export async function listObjects(query: Query): Promise<readonly StoredObject[]
   const quoted = (name: unknown): string => `\`${String(name).replaceAll('`', '``')}\``;
   return (await query(OBJECTS_SQL)).map(({ kind, s, n }) => {
     const id = `${quoted(s)}.${quoted(n)}`;
-    const sql = kind === 'table' || kind === 'view' ? `SELECT * FROM ${id} LIMIT 0` : `SHOW CREATE ${kind} ${id}`;
+    // Even with LIMIT 0, a SELECT may run the query of a view.
+    const sql =
+      kind === 'table' || kind === 'view'
+        ? `PREPARE phxsql_object FROM ${sqlText(`SELECT * FROM ${id}`)}`
+        : `SHOW CREATE ${kind} ${id}`;
     return { name: `${kind} ${s}.${n}`, sql };
   });
 }
 
-/** It reads no row. An error that is not MySQL's answer is thrown. */
-export async function unreadableAmong(objects: readonly StoredObject[], query: Query): Promise<readonly Unreadable[]> {
+/** Returns null if the object is readable or gone. It reads no row. An error that is not MySQL's answer is thrown. */
+export async function tryToOpen(object: StoredObject, query: Query): Promise<Unreadable | 'busy' | null> {
+  try {
+    await query(object.sql);
+    return null;
+  } catch (error) {
+    const errno = sqlErrno(error);
+    if (errno === null) throw error;
+    if (BUSY.has(errno)) return 'busy';
+    return DROPPED.has(errno) ? null : { ...object, errno, reason: `error ${errno}: ${reasonOf(error)}` };
+  }
+}
+
+/** This is for a private server, on which nobody else holds a lock. */
+export async function findUnreadable(query: Query): Promise<readonly Unreadable[]> {
   const found: Unreadable[] = [];
-  for (const object of objects) {
-    await query(object.sql).catch((error: unknown) => {
-      const errno = sqlErrno(error);
-      if (errno === null) throw error;
-      if (!NOT_A_FAULT.has(errno)) found.push({ ...object, errno, reason: `error ${errno}: ${reasonOf(error)}` });
-    });
+  for (const object of await listObjects(query)) {
+    const result = await tryToOpen(object, query);
+    if (result !== null && result !== 'busy') found.push(result);
   }
   return found;
 }
-
-export const findUnreadable = async (query: Query): Promise<readonly Unreadable[]> =>
-  unreadableAmong(await listObjects(query), query);
 
 /**
  * A view whose table or definer has been dropped is common, and fails in the same way on any MySQL. Only a comparison

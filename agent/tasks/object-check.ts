@@ -5,13 +5,13 @@ import {
   isOfTheVersion,
   listObjects,
   type StoredObject,
+  tryToOpen,
   type Unreadable,
-  unreadableAmong,
 } from '../mysqld/unreadable-objects.ts';
 
-const STATEMENT_MS_MAX = 30_000;
-/** Other tasks get their turn after this many objects. */
-const OBJECTS_AT_ONCE = 200;
+const STATEMENT_MS_MAX = 10_000;
+/** The other tasks get their turn after this time. */
+const STEP_MS = 200;
 const AGAIN_MS = 5_000;
 /** A report names this many. */
 const NAMED_MAX = 20;
@@ -21,8 +21,8 @@ export class ObjectCheck {
   /** The mysqld process that the other fields are about. */
   #pid: number | null = null;
   /** It is null until the objects have been listed. */
-  #waiting: readonly StoredObject[] | null = null;
-  #found: readonly Unreadable[] = [];
+  #waiting: StoredObject[] | null = null;
+  readonly #found = new Map<string, Unreadable>();
   #isDone = false;
   #due = Number.NEGATIVE_INFINITY;
 
@@ -37,7 +37,10 @@ export class ObjectCheck {
 
   /** Each entry names an object and MySQL's error. They stay while mysqld restarts. */
   get unreadable(): readonly string[] {
-    return this.#found.slice(0, NAMED_MAX).map(({ name, reason }) => `${name} (${reason})`);
+    return [...this.#found.keys()]
+      .sort()
+      .slice(0, NAMED_MAX)
+      .map((name) => `${name} (${this.#found.get(name)?.reason})`);
   }
 
   /** Returns the work that is due now, or null. */
@@ -49,32 +52,45 @@ export class ObjectCheck {
   }
 
   async #step(): Promise<void> {
-    const { admin, clock, log, server } = this.#context;
-    this.#due = clock.now() + AGAIN_MS; // This stands if the step fails.
+    const { admin, clock, server } = this.#context;
     const connection = admin.ownConnection?.();
     if (connection === undefined) return;
     const query: Query = async (sql) => (await connection.run([sql], STATEMENT_MS_MAX))[0] ?? [];
+    let hasMore = false;
     try {
       if (this.#waiting === null && (await server.checkedVersion?.isCurrent())) this.#waiting = [];
       await query('SET SESSION lock_wait_timeout = 1');
-      const all = this.#waiting ?? (await listObjects(query));
-      const some = all.length === 0 ? this.#found.slice(0, OBJECTS_AT_ONCE) : all.slice(0, OBJECTS_AT_ONCE);
-      const failed = (await unreadableAmong(some, query)).filter(isOfTheVersion);
-      const others = this.#found.filter(({ name }) => !some.some((object) => object.name === name));
-      if (this.#found.length === 0 && failed.length > 0) {
-        log.event('mysqld', 'this MySQL cannot read some objects', {
-          first: failed[0]?.name,
-          reason: failed[0]?.reason,
-        });
-      }
-      this.#found = [...others, ...failed];
-      this.#waiting = all.slice(OBJECTS_AT_ONCE);
+      this.#waiting ??= [...(await listObjects(query))];
+      // When all have been opened, those that failed are tried again, because somebody may have mended them.
+      const queue = this.#waiting.length > 0 ? this.#waiting : [...this.#found.values()];
+      hasMore = await this.#openSome(queue, query);
     } finally {
       connection.destroy();
+      this.#due = clock.now() + (hasMore ? 0 : AGAIN_MS);
     }
-    if (this.#waiting.length > 0) this.#due = clock.now();
-    if (this.#waiting.length > 0 || this.#found.length > 0) return;
+    if (this.#waiting.length > 0 || this.#found.size > 0) return;
     await server.checkedVersion?.save();
     this.#isDone = true;
+  }
+
+  /** Takes objects off the end of `queue`. Returns true if it could have gone on at once. */
+  async #openSome(queue: StoredObject[], query: Query): Promise<boolean> {
+    const { clock, log } = this.#context;
+    const end = clock.now() + STEP_MS;
+    for (let object = queue.at(-1); object !== undefined; object = queue.at(-1)) {
+      if (clock.now() >= end) return queue === this.#waiting;
+      const result = await tryToOpen(object, query);
+      queue.pop();
+      if (result === 'busy') {
+        queue.unshift(object);
+        return false;
+      }
+      const isKnown = this.#found.delete(object.name);
+      if (result === null || !isOfTheVersion(result)) continue;
+      if (!isKnown && this.#found.size === 0)
+        log.event('mysqld', 'this MySQL cannot read an object', { object: object.name, reason: result.reason });
+      this.#found.set(object.name, result);
+    }
+    return false;
   }
 }

@@ -30,16 +30,19 @@ export function restartRefusal(node: number, replies: ReadonlyMap<NodeId, Reply>
   return `without node ${node} only ${up} of ${voters.length} voters are left, which is no majority${rest}`;
 }
 
+/** Returns '' if the node does not answer, or has no MySQL. */
+export function mysqlVersionOf(node: number, replies: ReadonlyMap<NodeId, Reply>): string {
+  const reply = replies.get(node as NodeId);
+  return reply === undefined || 'error' in reply ? '' : (reply.status.view.agent?.mysqlVersion ?? '');
+}
+
 /**
  * Returns the node's MySQL series if every other voter has a newer one, else ''. A node with a newer MySQL cannot
  * become master while this one runs (binlogsvr/election/mysql-series.ts), so the last node of an upgrade cannot switch
  * over.
  */
 export function lastOlderSeries(node: number, replies: ReadonlyMap<NodeId, Reply>): string {
-  const seriesOfNode = (id: number): string => {
-    const reply = replies.get(id as NodeId);
-    return reply === undefined || 'error' in reply ? '' : seriesOf(reply.status.view.agent?.mysqlVersion ?? '');
-  };
+  const seriesOfNode = (id: number): string => seriesOf(mysqlVersionOf(id, replies));
   const own = seriesOfNode(node);
   const others = membersIn(replies)
     .filter((member) => member.kind === 'voter' && member.node !== node)
@@ -64,8 +67,7 @@ export function agreementRefusal(node: number, checksum: string, replies: Readon
 
 /** A restart may upgrade the node's MySQL. Returns why it should not follow those that have a newer one, or null. */
 export function upgradeRefusal(node: number, replies: ReadonlyMap<NodeId, Reply>): string | null {
-  const reply = replies.get(node as NodeId);
-  const own = reply === undefined || 'error' in reply ? '' : (reply.status.view.agent?.mysqlVersion ?? '');
+  const own = mysqlVersionOf(node, replies);
   return own === ''
     ? null
     : upgradeObjection(replies, (version) => version.localeCompare(own, 'en', { numeric: true }) > 0);

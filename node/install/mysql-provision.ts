@@ -82,6 +82,17 @@ async function searchMysqld(options: FindMysqldOptions): Promise<MysqlInstall> {
     }
   }
   const cacheDir = options.cacheDir ?? defaultCacheDir(options.env);
+  const { previous } = options;
+  if (
+    previous?.source === 'cache' &&
+    previous.root !== null &&
+    (await stat(previous.root).then(Boolean, () => false))
+  ) {
+    const newest = await findCached(cacheDir, debianArch().debian, options.progress);
+    return newest !== null && seriesOf(newest.version) === seriesOf(previous.version)
+      ? newest
+      : probeFolder(previous.root, 'cache');
+  }
   if (options.download === false) {
     const cached = await findCached(cacheDir, debianArch().debian, options.progress);
     if (cached === null) throw new PhxError('MYSQL_UNSUITABLE', 'this machine has no mysqld');

@@ -24,6 +24,7 @@ import { type StartedNode, startNode } from '../../local/node-start.ts';
 import {
   agreementRefusal,
   isServing,
+  mysqlVersionOf,
   nextToRestart,
   notBack,
   restartRefusal,
@@ -193,7 +194,7 @@ async function restart(
   const failure = await stopAndStart();
   if (failure === null) {
     const broken = (await collector.collect(ASK_MS_MAX)).unreadable?.find((each) => each.node === node);
-    if (broken === undefined || flags.force) return;
+    if (broken === undefined || flags.force || broken.mysqlVersion === mysqlVersionOf(node, looked.replies)) return;
     throw new PhxError('MYSQL_UNSUITABLE', `Node ${node} is back, but ${unreadableText(broken)}`, {
       hint: UNREADABLE_REMEDY,
     });

@@ -105,7 +105,12 @@ describe('findMysqld', () => {
     await expect(findMysqld({ ...options, previous })).rejects.toThrow(
       /last opened with .* 8.0.36, but only Debian's 9.7.4/,
     );
-    expect((await findMysqld(options)).version).toBe('9.7.4');
+    const unpacked = await findMysqld(options);
+    expect(unpacked.version).toBe('9.7.4');
+    fake(cached.replace('9.7.4', '26.7.0'), 'mysqld  Ver 26.7.0 for Linux');
+    expect((await findMysqld({ ...options, previous: unpacked })).version).toBe('9.7.4');
+    rmSync(join(dir, cached), { recursive: true });
+    expect((await findMysqld({ ...options, previous: unpacked })).version).toBe('26.7.0');
   });
 
   test('PHXSQL_MYSQLD is used or refused, never passed over', async () => {
