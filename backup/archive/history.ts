@@ -51,15 +51,20 @@ export async function requireHistoryOfArchive(
   if (archived !== null) await requireCommit(archive, log, archived.gtid, archived.commitUs);
 }
 
-/** `isCurrent` says that the log holds all that the cluster has committed. @throws PhxError DIR_FOREIGN */
+/**
+ * Compares a backup's commits that lie beyond the archive, which decides for all others. `isCurrent` says that the log
+ * holds all that the cluster has committed. @throws PhxError DIR_FOREIGN
+ */
 export async function requireHistoryOfBackup(
   archive: Archive,
+  head: Pick<Head, 'gtidSet'>,
   commits: Commits,
   log: Log,
   isCurrent: boolean,
 ): Promise<void> {
   const logged = GtidSet.parse(log.view.gtidSet);
   for (const [gtid, commitUs] of Object.entries(commits)) {
+    if (GtidSet.parse(head.gtidSet).contains(gtid)) continue;
     if (isCurrent || logged.contains(gtid)) await requireCommit(archive, log, parseGtid(gtid), commitUs);
   }
 }

@@ -48,6 +48,12 @@ export class OneHistory {
     this.#refuse(`The backup and ${file.name}`, transaction, hint);
   }
 
+  /** Looks at the last transaction of a file that the restore does not need, unless that file is damaged. */
+  async seeEndOf(file: ArchiveFile, signal?: AbortSignal): Promise<void> {
+    const last = await transactionAt(this.#archive, file, file.to, signal).catch(unlessDamaged);
+    if (last !== null) this.see(file, last);
+  }
+
   /** A damaged file that the restore does not need is ignored. @throws PhxError DIVERGED */
   async compareOverlaps(signal?: AbortSignal): Promise<void> {
     for (const { file, other, transaction } of this.#overlaps) {

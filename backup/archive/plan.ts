@@ -150,8 +150,9 @@ class Planner<Backup extends BackupFacts> {
     const commits = this.#backup.history?.commits;
     const history = new OneHistory(this.#archive, all, commits ?? {});
     // The backup's last transaction shows whether the archive continues it, and may be the end of the file before.
-    const endsBefore = commits !== undefined && files[start - 1]?.to === this.#held.count();
-    await this.#read(files.slice(Math.max(0, endsBefore ? start - 1 : start)), history, signal);
+    const before = files[start - 1];
+    if (commits !== undefined && before?.to === this.#held.count()) await history.seeEndOf(before, signal);
+    await this.#read(files.slice(Math.max(0, start)), history, signal);
     await history.compareOverlaps(signal);
     if (this.#stopped && !this.#held.isSubsetOf(this.#reached)) return null;
     if (!this.#stopped && holdsStop) return null;

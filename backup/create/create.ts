@@ -63,8 +63,9 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
   const isCurrent = await client.barrier(ASK_MS).then(Boolean, () => false);
   const before = await look();
   const log = logOf({ ...dumpPort, view: before }, signal);
-  await requireHistoryOfArchive({ target, key }, await claimTarget({ target, key }, before), log, signal);
-  await requireHistoryOfBackup({ target, key }, newest?.history?.commits ?? {}, log, isCurrent);
+  const head = await claimTarget({ target, key }, before);
+  await requireHistoryOfArchive({ target, key }, head, log, signal);
+  await requireHistoryOfBackup({ target, key }, head, newest?.history?.commits ?? {}, log, isCurrent);
   const datadir = join(await makeScratchFolder(config, options.scratchDir), 'data');
   try {
     say?.(`Copying the data of node ${donor.node}${donor.master ? ', the master, because no replica can serve' : ''}.`);
@@ -83,8 +84,10 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
     const view = await look();
     if (mayHavePreparedXa(held, view)) {
       say?.('Archiving the log, because the copy lacks XA transactions that were prepared and not yet committed.');
-      await archiveLog({ target, key }, { ...dumpPort, view }, { signal });
     }
+    // An archive that ended before the backup could still be continued by another history.
+    if (head.lastFile !== '' || mayHavePreparedXa(held, view))
+      await archiveLog({ target, key }, { ...dumpPort, view }, { signal });
     const facts = {
       id: newBackupId(startedMs),
       cluster: config.cluster,

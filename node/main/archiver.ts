@@ -6,7 +6,7 @@ import { archiveLog, logOf } from '../../backup/archive/archive-log.ts';
 import { Archiver } from '../../backup/archive/archiver.ts';
 import type { Archive } from '../../backup/archive/files.ts';
 import { claimTarget } from '../../backup/archive/head.ts';
-import { requireHistoryOfArchive } from '../../backup/archive/history.ts';
+import { requireHistoryOfArchive, requireHistoryOfBackup } from '../../backup/archive/history.ts';
 import { ScheduledBackups } from '../../backup/archive/scheduled-backups.ts';
 import { listBackups } from '../../backup/catalog.ts';
 import { scheduledRetention } from '../../backup/retention.ts';
@@ -86,8 +86,13 @@ async function startWork(live: LiveConfig, settings: BackupConfig, log: Logger):
       return { view, held: holds.some(({ name }) => name === HOLD_NAME) };
     },
     head: async (view, signal) => claimTarget(await archive(), view, signal),
-    compare: async (view, head, signal) =>
-      requireHistoryOfArchive(await archive(), head, logOf({ ...dumpPort, view }, signal), signal),
+    compare: async (view, head, signal) => {
+      const log = logOf({ ...dumpPort, view }, signal);
+      await requireHistoryOfArchive(await archive(), head, log, signal);
+      // Once the archive has begun, it reaches as far as every backup.
+      const newest = head.lastFile === '' ? (await listBackups(target, signal)).complete.at(-1) : undefined;
+      await requireHistoryOfBackup(await archive(), head, newest?.history?.commits ?? {}, log, false);
+    },
     archive: async (view, options) => archiveLog(await archive(), { ...dumpPort, view }, options),
     hold: async (view, gtidSet) => {
       await writeFile(holdMarkerOf(live.now), '');

@@ -17,8 +17,8 @@ export type ArchiveFlags = Where & Readonly<{ to?: string; keyFile?: string; jso
 export async function bringUpToDate(archive: Archive, where: Where): Promise<Archived> {
   const newest = (await listBackups(archive.target)).complete.at(-1);
   const node = await nodeWithTheLog(where);
-  await claimTarget(archive, node.view);
-  await requireHistoryOfBackup(archive, newest?.history?.commits ?? {}, logOf(node), node.isCurrent);
+  const head = await claimTarget(archive, node.view);
+  await requireHistoryOfBackup(archive, head, newest?.history?.commits ?? {}, logOf(node), node.isCurrent);
   return await archiveLog(archive, node);
 }
 

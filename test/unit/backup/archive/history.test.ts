@@ -89,9 +89,15 @@ describe('a cluster that has forked', () => {
   it('is refused by a backup that reaches further than the archive', async () => {
     const archive = await archiveOf(logOf(2));
     const commits = (await backupOf(logOf(6))).history?.commits ?? {};
-    await expect(requireHistoryOfBackup(archive, commits, logOf(8, 2), false)).rejects.toThrow('another transaction');
-    await expect(requireHistoryOfBackup(archive, commits, logOf(4, 2), true)).rejects.toThrow('is not in this cluster');
-    await expect(requireHistoryOfBackup(archive, commits, logOf(4), false)).resolves.toBeUndefined();
+    await expect(
+      requireHistoryOfBackup(archive, { gtidSet: `${upTo(2)}` }, commits, logOf(8, 2), false),
+    ).rejects.toThrow('another transaction');
+    await expect(
+      requireHistoryOfBackup(archive, { gtidSet: `${upTo(2)}` }, commits, logOf(4, 2), true),
+    ).rejects.toThrow('is not in this cluster');
+    await expect(
+      requireHistoryOfBackup(archive, { gtidSet: `${upTo(2)}` }, commits, logOf(4), false),
+    ).resolves.toBeUndefined();
   });
 });
 
@@ -102,10 +108,11 @@ describe('a node of the same history', () => {
     expect((await store(archive, logOf(8, 8, `${upTo(6)}`))).transactions).toBe(2);
   });
 
-  it('goes on archiving after the newest file was damaged', async () => {
+  it('goes on archiving after the newest file was damaged, and a backup from then restores', async () => {
     const archive = await archiveOf(logOf(4));
     writeFileSync(join(archive.dir, (await listFiles(archive))[0]?.name ?? ''), 'damaged');
     expect((await store(archive, logOf(6))).transactions).toBe(2);
+    expect((await planReplay(archive, [await backupOf(logOf(4))], { kind: 'end' })).transactions).toBe(2);
   });
 });
 
