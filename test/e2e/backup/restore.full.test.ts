@@ -147,6 +147,7 @@ describe.runIf(FULL)('backup and restore', () => {
       { note: 'across' },
       { note: 'before' },
     ]);
+    expect(await cluster.cli(['scheduler', 'resume'])).toContain('runs');
     const events = 'SELECT EVENT_NAME AS name, STATUS AS status FROM information_schema.EVENTS ORDER BY 1';
     await expect
       .poll(() => cluster.adminQuery(1, events), { timeout: 30_000 })

@@ -109,7 +109,6 @@ describe.runIf(FULL && noOtherMysql() === '')('MySQL from one long-term release 
   test('The check names the table, the account and the setting that will not work on 9.7.', async () => {
     await cluster.cli(['config', 'set', 'mysqld.innodb_undo_tablespaces=2']);
     const said = await cluster.refused(...check(newest));
-    console.log(said);
     expect(said).toMatch(/error: The table shop.hashed cannot be opened/);
     expect(said).toMatch(/error: MySQL \S+ lacks the plugin mysql_native_password, so old@% could not log in/);
     expect(said).toMatch(/error: mysqld.innodb_undo_tablespaces: /);
