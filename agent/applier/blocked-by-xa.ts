@@ -40,8 +40,7 @@ const BLOCKED_MAINTENANCE_SQL = `SELECT t.PROCESSLIST_ID AS id, CONCAT(l.OBJECT_
   FROM performance_schema.replication_applier_status_by_worker w
   STRAIGHT_JOIN performance_schema.metadata_locks l ON l.OWNER_THREAD_ID = w.THREAD_ID
   STRAIGHT_JOIN performance_schema.threads t ON t.THREAD_ID = w.THREAD_ID
- WHERE ${WAITS_LONG} AND l.LOCK_STATUS = 'PENDING' AND l.LOCK_TYPE = 'SHARED_NO_READ_WRITE'
-   AND EXISTS (SELECT 1 FROM information_schema.INNODB_TRX WHERE trx_mysql_thread_id = 0) LIMIT 1`;
+ WHERE ${WAITS_LONG} AND l.LOCK_STATUS = 'PENDING' AND l.LOCK_TYPE = 'SHARED_NO_READ_WRITE' LIMIT 1`;
 
 /**
  * Cancels an OPTIMIZE or a REPAIR that waits for the table of a prepared transaction, and returns a line for the log.
@@ -53,7 +52,8 @@ const BLOCKED_MAINTENANCE_SQL = `SELECT t.PROCESSLIST_ID AS id, CONCAT(l.OBJECT_
  */
 export async function cancelBlockedMaintenance(query: Query): Promise<string | null> {
   const [row] = await query(BLOCKED_MAINTENANCE_SQL);
-  if (row === undefined) return null;
+  // INNODB_TRX would show them too, but reading it fails while any statement holds a character that utf8mb3 lacks.
+  if (row === undefined || (await query('XA RECOVER')).length === 0) return null;
   await query(`KILL QUERY ${Number(row['id'])}`);
   return `an OPTIMIZE or REPAIR of ${row['name']} was left out, because a prepared XA transaction holds the table`;
 }

@@ -216,11 +216,11 @@ export class Housekeeping {
 
   async #lookAtApplier(): Promise<void> {
     const { admin, clock, log } = this.#context;
-    const statements = [PROGRESS_SQL, RUNNING_DDL_SQL, ...BLOCKERS_SQL];
-    const [progress = [], ddl = [], ...blockers] = await admin.runInBackground(statements, APPLIER_MS_MAX);
+    const [ddl = [], ...blockers] = await admin.runInBackground([RUNNING_DDL_SQL, ...BLOCKERS_SQL], APPLIER_MS_MAX);
     this.#ddl = runningDdlIn(ddl);
-    this.#applying = applyingIn(progress);
     const query = async (sql: string) => (await admin.runInBackground([sql], APPLIER_MS_MAX))[0] ?? [];
+    // This fails while any statement holds a character that utf8mb3 lacks, which must not spare the blockers.
+    this.#applying = applyingIn(await query(PROGRESS_SQL).catch(() => []));
     const leftOut = this.#ddl === null ? null : await cancelBlockedMaintenance(query);
     if (leftOut !== null) log.event('applier', leftOut);
     if (!this.#guarded) return;
