@@ -28,6 +28,10 @@ export function fail(error: unknown): never {
   }
   if (isCommanderError(error)) process.exit(error.exitCode === 0 ? 0 : EXIT_USAGE); // it printed the error itself
   if (isBrokenPipe(error)) process.exit(EXIT_ERROR); // the reader of our output is gone
+  if (isOfTheHost(error)) {
+    say(`phxsql: ${reasonOf(error)}`);
+    process.exit(EXIT_ERROR);
+  }
   const what = error instanceof InvariantError ? 'a broken assumption, please report it' : 'an unexpected error';
   if (!isVerbose()) {
     say(`phxsql: ${what}: ${reasonOf(error)}\nhint: run the command with --verbose to see the stack trace`);
@@ -44,6 +48,15 @@ function isCommanderError(error: unknown): error is { exitCode: number } {
   return (
     error instanceof Error && 'code' in error && String(error.code).startsWith('commander.') && 'exitCode' in error
   );
+}
+
+const HOST_ERRORS: ReadonlySet<unknown> = new Set(
+  'EACCES EPERM EROFS ENOSPC EDQUOT EIO ENOTDIR EISDIR ELOOP ENAMETOOLONG EMFILE ENFILE ENOMEM'.split(' '),
+);
+
+/** A path that cannot be written or a full disk is no bug, wherever it is met. */
+function isOfTheHost(error: unknown): boolean {
+  return error instanceof Error && 'syscall' in error && 'code' in error && HOST_ERRORS.has(error.code);
 }
 
 function isBrokenPipe(error: unknown): boolean {

@@ -75,7 +75,9 @@ export async function cloneData(options: CloneOptions): Promise<Pick<Manifest, '
     if (signal?.aborted || (error instanceof PhxError && error.code === 'DISK_TOO_SMALL')) throw error;
     // The cause is left out, because it holds the statement and so the password.
     throw new PhxError('MYSQL_DOWN', `Cannot copy the data of node ${options.donor.node}: ${reasonOf(error)}`, {
-      hint: 'A restart, a change of role or another CLONE of that node ends a backup. Check `phxsql status`, and try again.',
+      hint: reasonOf(error).includes('Too many connections')
+        ? 'Clients have used up max_connections. Raise it with `phxsql config set max_connections=N`, and try again.'
+        : 'A restart, a change of role or another CLONE of that node ends a backup. Check `phxsql status`, and try again.',
     });
   } finally {
     if (before !== undefined) {

@@ -1,4 +1,6 @@
 /** Decides what a restore will read, and refuses what cannot work. It writes nothing. */
+import { existsSync } from 'node:fs';
+import { isAbsolute } from 'node:path';
 import { PhxError } from '../../base/errors.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { planReplay, type ReplayPlan } from '../archive/plan.ts';
@@ -57,6 +59,7 @@ function withSkipped(replay: ReplayPlan<Manifest>, skip: GtidSet): ReplayPlan<Ma
   return { ...replay, skipped: GtidSet.parse(skipped).union(skip).toString() };
 }
 
+const NAME_THE_TARGET = 'Name the directory or S3 prefix that was given to `phxsql backup create --to`.';
 const OTHER_BACKUP = 'Choose another backup with --backup ID. `phxsql backup list` shows them.';
 
 export function withOtherBackupHint(error: unknown): unknown {
@@ -68,12 +71,15 @@ export function withOtherBackupHint(error: unknown): unknown {
 function candidates(entries: readonly BackupEntry[], { target, backupId }: RestoreRequest): readonly BackupEntry[] {
   const found = entries.filter(({ id, state }) => (backupId === undefined ? state !== 'unfinished' : id === backupId));
   if (found.length > 0) return found;
+  if (isAbsolute(target.url) && !existsSync(target.url)) {
+    throw new PhxError('CONFIG_INVALID', `The directory ${target.url} does not exist.`, { hint: NAME_THE_TARGET });
+  }
   if (backupId !== undefined) {
     throw new PhxError('CONFIG_INVALID', `There is no backup ${backupId} in ${target.url}.`, { hint: OTHER_BACKUP });
   }
   const unfinished = entries.map(({ problem }) => ` ${problem}`).join('');
   throw new PhxError('CONFIG_INVALID', `There is no complete backup in ${target.url}.${unfinished}`, {
-    hint: 'Name the directory or S3 prefix that was given to `phxsql backup create --to`.',
+    hint: NAME_THE_TARGET,
   });
 }
 

@@ -1,7 +1,7 @@
 /** A target in a directory, which may be on a network file system. Only its owner can read what is written there. */
 import { randomBytes } from 'node:crypto';
-import { createReadStream } from 'node:fs';
-import { mkdir, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
+import { createReadStream, existsSync } from 'node:fs';
+import { mkdir, mkdtemp, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isMissing, syncDirectory } from '../../agent/host/datadir/durable-file.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
@@ -10,6 +10,20 @@ import { type Bytes, byName, chunksOf, MissingObjectError, type StoredObject, ty
 const READ_BYTES = 1024 * 1024;
 /** A file has this suffix until it is complete. */
 const UNFINISHED = '.unfinished';
+
+/** Tries a write in the directory, or in its nearest parent that exists, and leaves nothing behind. @throws PhxError */
+export async function requireWritable(path: string): Promise<void> {
+  let folder = path;
+  while (!existsSync(folder) && folder !== dirname(folder)) folder = dirname(folder);
+  try {
+    await rmdir(await mkdtemp(join(folder, '.phxsql-')));
+  } catch (error) {
+    const why = /^E[A-Z]+: ([^,]+)/.exec(reasonOf(error))?.[1] ?? reasonOf(error);
+    throw new PhxError('CONFIG_INVALID', `Backups cannot be written to ${path}: ${why} (in ${folder}).`, {
+      hint: "Name a directory that the nodes' user can write to, and run the command as that user.",
+    });
+  }
+}
 
 export class DirectoryTarget implements Target {
   readonly url: string;

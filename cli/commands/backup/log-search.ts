@@ -76,7 +76,8 @@ async function* search(flags: SearchFlags, criteria: Criteria): AsyncGenerator<F
 }
 
 function lineOf({ committedAt, gtid, statement, schema, changes }: Found): string {
-  const text = statement.length > STATEMENT_CHARS_MAX ? `${statement.slice(0, STATEMENT_CHARS_MAX)}…` : statement;
+  const flat = statement.replace(/\s*[\t\n\r]\s*/g, ' ');
+  const text = flat.length > STATEMENT_CHARS_MAX ? `${flat.slice(0, STATEMENT_CHARS_MAX)}…` : flat;
   const said = [...(text === '' ? [] : [schema === '' ? text : `in ${schema}: ${text}`]), ...changes.map(changeText)];
   const what = said.join('; ') || 'a compressed transaction that is too large to inspect';
   return oneLine(`${exactTime(Date.parse(committedAt))}  ${gtid}  ${what}`);

@@ -129,7 +129,7 @@ it.each([0, 1, 2, 3])('is no backup if the target fails from write %i on', async
     'is gone',
   );
   expect(await states(target)).toEqual(failing === 0 ? [] : ['unfinished']);
-  await expect(restored(target)).rejects.toThrow('There is no complete backup');
+  await expect(restored(target)).rejects.toThrow(failing === 0 ? 'does not exist' : 'There is no complete backup');
 });
 
 it('prunes its own abandoned files, and not those of other programs', async () => {
