@@ -98,6 +98,8 @@ const HARMLESS: ReadonlySet<string> = new Set([
   ...ROOT_DYNAMIC_PRIVILEGES,
   'USAGE',
   'GRANT OPTION',
+  // The upgrade to MySQL 9.7 grants it by itself. It needs a component that only the Enterprise Edition has.
+  'MANAGE_DATA_MASKING_POLICY',
 ]);
 const HARMLESS_WRITES: ReadonlySet<string> = new Set(
   TIME_ZONE_TABLES.flatMap((table) => ['INSERT', 'DROP'].map((privilege) => `${privilege} mysql.\`${table}\``)),
