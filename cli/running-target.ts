@@ -6,6 +6,7 @@ import type { NodeId } from '../base/brands.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import type { NodePids } from '../base/ipc.ts';
 import { systemClock } from '../base/system/system-clock.ts';
+import { starve } from '../chaos/run/starver.ts';
 import {
   type ChaosTarget,
   type ClusterView,
@@ -47,6 +48,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   #last: ClusterStatus | null = null;
   /** The processes that are stopped by SIGSTOP, by node and kind. Several faults may have stopped the same process. */
   readonly #stopped = new Map<string, readonly ProcessId[]>();
+  readonly #starving: (() => Promise<void>)[] = [];
 
   constructor(
     name: string,
@@ -67,6 +69,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
         if (!(await this.#signal(node, 'node', 'SIGSTOP'))) throw new NotNow(`node ${node} does not run here now`);
       },
       thaw: async (node) => void (await this.#signal(node, 'node', 'SIGCONT')),
+      starve: (nodes) => this.#starve(nodes),
     };
     const members: Means = {
       addMember: () => this.#addMember(),
@@ -122,6 +125,7 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
   }
 
   async heal(): Promise<void> {
+    await Promise.all(this.#starving.splice(0).map((end) => end()));
     for (const what of [...this.#stopped.keys()]) this.#continue(what);
   }
 
@@ -163,6 +167,19 @@ export class RunningTarget implements ChaosTarget, AsyncDisposable {
     }
     for (const pid of victims) send(pid, signal);
     return victims.length > 0;
+  }
+
+  async #starve(ids: readonly number[]): Promise<() => Promise<void>> {
+    const { nodes } = await this.#collector.collect(STATUS_MS);
+    const local = nodes.filter(({ id }) => ids.includes(id) && this.#source.nodeDirs.has(id as NodeId));
+    const victims = local.flatMap(({ pids }) => allPids(pids).map(identify)).filter((each) => each !== null);
+    if (victims.length === 0) throw new NotNow('none of the nodes runs here now');
+    const end = starve((signal) => {
+      const stopped = new Set([...this.#stopped.values()].flat().map(({ pid }) => pid));
+      for (const each of victims) if (!stopped.has(each.pid) && isAlive(each)) send(each.pid, signal);
+    });
+    this.#starving.push(end);
+    return end;
   }
 
   #continue(what: string): void {

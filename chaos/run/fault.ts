@@ -46,6 +46,8 @@ export const FAULT_KINDS: readonly FaultKind[] = [
     process('stop', each, each === 'supervisor' ? [3_000, 30_000] : HOLD),
   ),
   kind('pause-node', ['freeze', 'thaw'], HOLD, 2),
+  kind('starve-node', ['starve'], [8_000, 20_000]),
+  kind('starve-all', ['starve'], [8_000, 20_000]),
   kind('partition-node', ['cut'], [5_000, 20_000], 2),
   kind('partition-bridge', ['cut'], [5_000, 20_000]),
   kind('partition-one-way', ['cut'], [5_000, 20_000], 2),
@@ -68,11 +70,12 @@ export const FAULT_GROUPS: Readonly<Record<string, (name: string) => boolean>> =
   kill: (name) => name.startsWith('kill-'),
   term: (name) => name.startsWith('term-'),
   stop: (name) => name.startsWith('stop-') || name === 'pause-node',
+  starve: (name) => name.startsWith('starve-'),
   partition: (name) => name.startsWith('partition-'),
   clock: (name) => name.startsWith('clock-'),
   disk: (name) => name.startsWith('disk-'),
   // These faults also apply to a cluster of plain mysqlds, so one seed gives the same schedule for both targets.
-  common: (name) => name !== 'members' && !/-(binlogsvr|agent|proxy|monitor|supervisor|store)$/.test(name),
+  common: (name) => name !== 'members' && !/^starve-|-(binlogsvr|agent|proxy|monitor|supervisor|store)$/.test(name),
 };
 
 export const possible = (kinds: readonly FaultKind[], means: Means): readonly FaultKind[] =>

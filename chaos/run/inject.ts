@@ -57,6 +57,11 @@ export class Injector {
         );
         return { detail: `node ${node}`, end };
       }
+      case 'starve': {
+        const nodes = rest === 'all' ? view.nodes.map(({ id }) => id) : [node];
+        const end = (await means.starve?.(nodes)) ?? nothing;
+        return { detail: rest === 'all' ? 'all nodes' : `node ${node}`, end };
+      }
       case 'partition':
         return await this.#partition(planned, rest, node, view, random);
       case 'slow': {

@@ -38,6 +38,8 @@ export type Means = Readonly<{
   /** Freezes a whole node at once, as a hypervisor does. */
   freeze?: (node: number) => Promise<void>;
   thaw?: (node: number) => Promise<void>;
+  /** Gives the nodes a fiftieth of their processor time, until the returned function is called. */
+  starve?: (nodes: readonly number[]) => Promise<() => Promise<void>>;
   /** Cuts exactly these links, and restores all others. */
   cut?: (cuts: readonly Cut[]) => Promise<void>;
   /** Delays all traffic between `node` and the other nodes. 0 removes the delay. */

@@ -154,6 +154,7 @@ describe('a fault', () => {
       signal: note('signal', true),
       freeze: note('freeze', undefined),
       thaw: note('thaw', undefined),
+      starve: note('starve', note('feed', undefined)),
       cut: note('cut', undefined),
       slow: note('slow', undefined),
       clock: note('clock', undefined),
