@@ -11,14 +11,15 @@ import { ApplierStop } from './applier/applier-stop.ts';
 import { ReplicaRepair } from './applier/replica-repair.ts';
 import { hasNewSkips } from './applier/skips.ts';
 
-import type { Agent, AgentContext, AgentOptions, Exposure } from './context.ts';
+import { type Agent, type AgentContext, type AgentOptions, type Exposure, isPaused } from './context.ts';
 import { type Action, decide, type Observation } from './decide.ts';
 import { DiskProbe } from './disk-probe.ts';
 import { MysqldUnsafeError, NeedsRepairError, type Remedy, RetryLaterError } from './errors.ts';
-import { healthOf } from './health.ts';
+import { healthOf, type Patience } from './health.ts';
 import { LoopTimer, retryMs } from './loop-timer.ts';
 import { describeExit, type MysqldExit } from './mysqld/mysqld-host.ts';
 import { MysqldWatch } from './mysqld/mysqld-watch.ts';
+import { SignsOfLife } from './mysqld/signs-of-life.ts';
 import { watchMode } from './mysqld/watch-mode.ts';
 
 import type { Recloner } from './recovery/reclone.ts';
@@ -26,6 +27,7 @@ import { EndedAtStart, openForReads, recover, settle, takeOffline } from './reco
 import { ReportedGtids } from './recovery/reported-gtids.ts';
 import { RepairOrders } from './repair-orders.ts';
 import { composeReport, sameExposure } from './report.ts';
+import { BackOff } from './roles/back-off.ts';
 import { campaignDelayMs, campaignTurn } from './roles/campaign-turn.ts';
 import { closeReaders, demote } from './roles/demotion.ts';
 import { LeaseKeeper } from './roles/lease-keeper.ts';
@@ -34,6 +36,7 @@ import { move } from './roles/roles.ts';
 import { stopMysqld } from './roles/shutdown.ts';
 import { switchOver } from './roles/switchover.ts';
 import { TakeOver } from './roles/take-over.ts';
+import { Slowdown } from './slowdown.ts';
 import { StallWatch } from './stalls/stall-watch.ts';
 import { SourceFollower } from './standby/follower.ts';
 import { storeSetOf } from './store-set.ts';
@@ -100,6 +103,10 @@ class AgentRunner implements Agent {
   readonly #disk: DiskProbe;
   readonly #stalls: StallWatch | null;
   readonly #suspend: SuspendDetector;
+  readonly #slowdown: Slowdown | null;
+  readonly #life: SignsOfLife;
+  readonly #backOff: BackOff;
+  readonly #overdue: ConditionTimer;
   readonly #rest: LoopTimer;
   readonly #takeOver = new TakeOver();
   readonly #incarnation: number;
@@ -145,6 +152,12 @@ class AgentRunner implements Agent {
     this.#rest = new LoopTimer(clock);
     this.#emptyLog = new ConditionTimer(clock);
     this.#wanted = new ConditionTimer(clock);
+    this.#overdue = new ConditionTimer(clock);
+    this.#slowdown = options.waitedMs === undefined ? null : new Slowdown(clock, options.waitedMs);
+    this.#life = new SignsOfLife(clock, server.processes.workDone);
+    this.#backOff = new BackOff(clock);
+    // A deposed master is closed or killed within the usual time, however slow its host is.
+    admin.allowFor?.(() => (this.#role === 'demoting' ? 1 : (this.#slowdown?.factor ?? 1)));
     const watch = new MysqldWatch({ admin, clock, log, changed: () => this.#onProbe() });
     const views = new ViewKeeper({
       client,
@@ -183,7 +196,7 @@ class AgentRunner implements Agent {
       clock,
       log,
       lease,
-      health: () => healthOf(watch, this.#disk, views.view),
+      health: () => healthOf(watch, this.#disk, views.view, this.#patience),
       lost: (epoch, reason) => this.#onLost(epoch, reason),
     });
     this.#orders = options.reprovision === undefined ? null : new RepairOrders(this.#context, options.reprovision);
@@ -253,6 +266,7 @@ class AgentRunner implements Agent {
       settings: settings?.report ?? null,
       applying: this.#tasks.housekeeping.applying,
       following: this.#follower.report,
+      activity: this.#tasks.housekeeping.activity,
       ddl: this.#tasks.housekeeping.ddl,
       applierError: this.#applierStop.error,
       repairs: this.#repair.request,
@@ -260,9 +274,14 @@ class AgentRunner implements Agent {
       unreadable: this.#tasks.housekeeping.objects.unreadable,
       checksObjects: this.#tasks.housekeeping.objects.isRunning,
       stopping: this.#stopping,
+      slow: (this.#slowdown?.factor ?? 1) > 1 || this.#keeper.unhealthy?.isSlow === true,
       dataBytes: this.#tasks.housekeeping.dataBytes,
       readersWait: this.#tasks.batchedApply.readersWait,
     });
+  }
+
+  get #patience(): Patience {
+    return { slowdown: this.#slowdown?.factor ?? 1, backOff: this.#backOff.factor, idleMs: this.#life.idleMs };
   }
 
   #shownReason(): string {
@@ -308,6 +327,7 @@ class AgentRunner implements Agent {
     this.#keeper.drop();
     this.#disk.stop();
     this.#stalls?.stop();
+    this.#slowdown?.stop();
     this.#stopExits();
     this.#context.watch.close();
     this.#context.views.close();
@@ -345,7 +365,11 @@ class AgentRunner implements Agent {
     const now = clock.now();
     const mysqld = watch.facts(view === null ? null : storeSetOf(this.#options, view), views.asOf, view?.xa);
     watch.tune(watchMode(this.#role, view, this.#masterEpoch, views.calm));
+    this.#life.look(watch.pid, watch.silentMs);
     return {
+      ...this.#patience,
+      overdueMs: this.#overdue.look(view?.takeoverDue === true),
+      paused: isPaused(this.#context),
       self: this.#options.self.id,
       logReplicaUpdates: this.#options.logReplicaUpdates === true,
       role: this.#role,
@@ -594,6 +618,7 @@ class AgentRunner implements Agent {
     const held = this.#masterEpoch;
     const stillOurs = view === null || (view.open && view.epoch === held && view.master === this.#options.self.id);
     if (view !== null) this.#context.timeline.saw(view);
+    if (view !== null) this.#backOff.saw(view);
     if (held > 0 && !stillOurs && view !== null && view.epoch >= held) this.#action.abort();
     if (!turn) return;
     if (view?.baseline && !view.open && this.#role === 'replica') this.#context.timeline.closed();

@@ -58,6 +58,10 @@ export type AgentOptions = Readonly<{
   logReplicaUpdates?: boolean;
   /** If absent, a node that needs new data reports that and waits. */
   reprovision?: RecloneOptions;
+  /** Returns how long this process has waited for a processor. If absent, no limit allows for an overloaded host. */
+  waitedMs?: () => number;
+  /** The number of processors. If absent, the master does not report what its mysqld is doing. */
+  cores?: number;
   /** If absent, the master does not watch for stalled commits. */
   stalls?: StallOptions;
   /** What the node has made of its settings. It goes into every report. */
@@ -101,6 +105,9 @@ export type TaskContext = Pick<
 
 /** True while the node is a master or a replica. */
 export const isServing = ({ role }: Pick<AgentContext, 'role'>): boolean => role() === 'master' || role() === 'replica';
+
+/** True while an operator has paused automatic failover. */
+export const isPaused = ({ views }: Pick<AgentContext, 'views'>): boolean => Boolean(views.lastView?.pause);
 
 /** Returns the epoch in which this node is master and accepts writes, or 0. */
 export function openEpoch({ role, views, options, watch }: TaskContext): number {

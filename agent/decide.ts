@@ -3,7 +3,8 @@ import { ruleHolds } from '../base/rules.ts';
 import type { LeaseTimes } from '../base/topology.ts';
 import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type { AgentRole, RepairOrder, View } from '../proto/binlogsvr-types.ts';
-import type { Remedy } from './errors.ts';
+import { NEW_DATA_WANTED, type Remedy } from './errors.ts';
+import type { Patience } from './health.ts';
 import type { Channel, Probe } from './mysqld/mysqld-admin.ts';
 import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
 import type { RecloneFacts, RecloneKind } from './recovery/reclone-plan.ts';
@@ -17,8 +18,12 @@ import { SOURCE_CHANNEL } from './standby/source-channel.ts';
  * 'wait' carries a reason, which the status shows.
  */
 
-/** A mysqld that is silent for this long is killed. A replica has no lease that would expire first. */
+/** A mysqld that neither answers nor runs for this long is killed. A replica has no lease that would expire first. */
 export const SILENT_MS_MAX = 10_000;
+/** A mysqld that runs but does not answer is killed after this long, because a hung one can use a processor too. */
+export const SLOW_MS_MAX = 600_000;
+/** A node waits at most this much longer than the lease before it takes over from a slow master. */
+export const OVERDUE_MS_MAX = 60_000;
 /** If logins hang and commits wait for this long while sync is away, it is the ACL lock of docs/SCHEDULES.md 13. */
 export const LOGIN_BLOCKED_MS_MAX = 1_000;
 /** While there is no master, readers are killed once the appliers have waited this long for a lock. */
@@ -54,7 +59,7 @@ export type Observation = Readonly<{
   /** The last switchover order that was carried out or undone. */
   lastSwitchoverId: number;
   /** Why the lease keeper is not renewing the lease, and since when; null while it is. */
-  unhealthy: Readonly<{ reason: string; sinceMs: number }> | null;
+  unhealthy: Readonly<{ reason: string; sinceMs: number; isSlow?: boolean }> | null;
   /** Set when the log has accepted none of the lease keeper's renewals for a whole lease. */
   unanswered?: Readonly<{ reason: string; sinceMs: number }> | null;
   /** The machine was suspended since the last observation, so any lease from before is over. */
@@ -91,7 +96,12 @@ export type Observation = Readonly<{
   /** This node's place among the configured ones, from 0. */
   index: number;
   lease: LeaseTimes;
-}>;
+  /** How long another node's lease has been over. */
+  overdueMs?: number;
+  /** An operator has paused automatic failover, by the last view. */
+  paused?: boolean;
+}> &
+  Patience;
 
 export type Action =
   /** Nothing to do but wait; mysqld stays as it is. */
@@ -152,7 +162,7 @@ export function decide(o: Observation): Action {
     case 'recovering':
       if (o.mysqld.state === 'none') return kill('mysqld does not run');
       if (o.mysqld.condemned) return kill('mysqld has to be killed');
-      return decideSettle(o.mysqld);
+      return decideSettle(o, o.mysqld);
     case 'replica':
       return decideReaders(o, decideReplica(o));
     case 'promoting':
@@ -177,6 +187,13 @@ const NO_DIFFERENCE: XaVerdict = { difference: null, sure: false };
 
 const ownsOpenEpoch = (o: Observation): boolean => o.view?.open === true && o.view.master === o.self;
 
+const slowed = ({ slowdown = 1 }: Observation, ms: number): number => ms * slowdown;
+
+/** A silent mysqld is dead if it has not been seen running for `limitMs` either. While paused, an operator decides. */
+function isDead(o: Observation, { silentMs }: Running, limitMs: number): boolean {
+  return !o.paused && (Math.min(silentMs, o.idleMs ?? silentMs) > slowed(o, limitMs) || silentMs > SLOW_MS_MAX);
+}
+
 /** A new agent adopts a mysqld that outlived the last one without a restart, if its state is right. */
 function decideAdoption(o: Observation): Action {
   const { mysqld, view } = o;
@@ -187,11 +204,11 @@ function decideAdoption(o: Observation): Action {
     if (mysqld.openedFor > 0 && over) {
       return kill(`the adopted mysqld was opened for epoch ${mysqld.openedFor}, the log is at ${describe(view)}`, true);
     }
-    if (mysqld.silentMs > SILENT_MS_MAX)
+    if (isDead(o, mysqld, SILENT_MS_MAX))
       return kill(`the adopted mysqld has not answered for ${seconds(mysqld.silentMs)}`);
     return wait('waiting for an answer from the mysqld that outlived the last agent');
   }
-  if (mysqld.probe.superReadOnly) return decideSettle(mysqld);
+  if (mysqld.probe.superReadOnly) return decideSettle(o, mysqld);
   if (view === null)
     return wait(
       'adopted a mysqld that is open for writes; waiting for binlogsvr to confirm that this node is the master',
@@ -205,9 +222,9 @@ function decideAdoption(o: Observation): Action {
 }
 
 /** Decides whether a recovered or adopted mysqld may become a replica. */
-function decideSettle(mysqld: Running): Action {
+function decideSettle(o: Observation, mysqld: Running): Action {
   if (mysqld.probe === null) {
-    if (mysqld.silentMs > SILENT_MS_MAX) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
+    if (isDead(o, mysqld, SILENT_MS_MAX)) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
     return wait('mysqld does not answer yet');
   }
   if (!mysqld.probe.superReadOnly) return kill('mysqld accepts writes although this node is not the master');
@@ -259,14 +276,16 @@ function decideReplica(o: Observation): Action {
   const unlogged = unloggedAsMaster(mysqld.probe, view);
   if (view.open) {
     if (!view.takeoverDue) return decideFollower(o, mysqld.probe, view, obstacle === null ? unlogged : null);
-    if (obstacle !== null) return wait(`the lease of node ${view.master} is over; ${obstacle}`);
+    const reluctance = obstacle ?? pausedFor(o, view) ?? patienceWithMaster(o, view);
+    if (reluctance !== null) return wait(`the lease of node ${view.master} is over; ${reluctance}`);
     return { do: 'fence', epoch: view.epoch, reason: `the lease of node ${view.master} is over` };
   }
-  if (obstacle !== null) return wait(`no master; ${obstacle}`);
+  const reluctance = obstacle ?? pausedFor(o, view);
+  if (reluctance !== null) return wait(`no master; ${reluctance}`);
   if (mysqld.relation !== 'equal') {
     const stalledMs = mysqld.stalledMs ?? 0;
     const lock = mysqld.channel?.blocked ?? '';
-    if (stalledMs <= (lock === '' ? STALLED_MS_MAX : BLOCKED_MS_MAX)) {
+    if (stalledMs <= slowed(o, lock === '' ? STALLED_MS_MAX : BLOCKED_MS_MAX)) {
       return wait('no master; applying the rest of the log before standing for election');
     }
     const why = lock === '' ? '' : ` (${lock})`;
@@ -277,6 +296,24 @@ function decideReplica(o: Observation): Action {
   }
   if (unlogged !== null) return restartToLog(o, unlogged, XA_TURN_MS, 'before it stands for election');
   return { do: 'stand', epoch: view.epoch, gtidExecuted: mysqld.probe.gtidExecuted };
+}
+
+function pausedFor(o: Observation, { master }: View): string | null {
+  return o.paused && master !== o.self ? `automatic failover is paused, so only node ${master} can be elected` : null;
+}
+
+/**
+ * A failover helps only if this node is in better shape than the master. So an overloaded node gives the master as much
+ * more time as it would need itself. If the master says that it is overloaded, recent failovers add to that, because
+ * the load would follow it here.
+ */
+function patienceWithMaster(o: Observation, view: View): string | null {
+  const { slowdown = 1, backOff = 1, overdueMs = 0 } = o;
+  const times = slowdown * (view.masterIsSlow ? backOff : 1);
+  if (overdueMs >= Math.min(OVERDUE_MS_MAX, o.lease.takeoverMs * (times - 1))) return null;
+  return slowdown > 1
+    ? 'this host is overloaded, so the master gets more time'
+    : 'the master is overloaded and the last failover did not help, so it gets more time';
 }
 
 /** Another node is master and holds its lease. `unlogged` is set if this node must restart before it can take over. */
@@ -311,7 +348,7 @@ function restartToLog(o: Observation, why: string, turnMs: number, when: string)
 export function troubleOfReplica(o: Observation): Action | null {
   const { mysqld } = o;
   if (mysqld.state === 'none' || mysqld.condemned) return kill('mysqld ended');
-  if (mysqld.silentMs > SILENT_MS_MAX) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
+  if (isDead(o, mysqld, SILENT_MS_MAX)) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
   const probe = mysqld.probe;
   if (probe === null) return null;
   // The appliers, STOP REPLICA and KILL all hang behind such a statement, which has not committed (docs/SCHEDULES.md
@@ -387,7 +424,7 @@ function decideBaseline(o: Observation, probe: Probe, view: View): Action {
 export function electable(o: Observation, mysqld: Running, view: View): string | null {
   if (!view.voting) return view.votingReason === '' ? 'this store does not vote' : view.votingReason;
   if (!view.quorum) return 'waiting for a majority of nodes';
-  if (mysqld.silentMs > PROBE_AGE_MS_MAX) return `mysqld has not answered for ${seconds(mysqld.silentMs)}`;
+  if (mysqld.silentMs > slowed(o, PROBE_AGE_MS_MAX)) return `mysqld has not answered for ${seconds(mysqld.silentMs)}`;
   if (mysqld.waitingMs > 0) return 'commits wait on the local mysqld';
   if (o.suspended) return 'the machine was suspended a moment ago';
   if (mysqld.xa?.difference && ruleHolds('xa-prepared-as-logged')) return mysqld.xa.difference.words;
@@ -419,13 +456,13 @@ function decideMaster(o: Observation): Action {
   if (inbound?.foreign && !isSource) return kill(`a replication channel '${inbound.foreign}' that is not ours`);
   if (inbound && (inbound.receiver !== 'OFF' || inbound.applier))
     return kill('a replication channel is running on the master');
-  if (mysqld.silentMs > o.lease.leaseMs) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
-  if (o.unhealthy !== null && o.unhealthy.sinceMs > o.lease.leaseMs) return kill(o.unhealthy.reason, true);
-  if (
-    mysqld.loginBlockedMs > LOGIN_BLOCKED_MS_MAX &&
-    mysqld.waitingMs > LOGIN_BLOCKED_MS_MAX &&
-    !syncAttached(view, epoch)
-  ) {
+  if (isDead(o, mysqld, o.lease.leaseMs)) return kill(`mysqld has not answered for ${seconds(mysqld.silentMs)}`);
+  // A slow master only stops renewing its lease. It is killed if another node is then fit enough to take over.
+  if (o.unhealthy !== null && !o.unhealthy.isSlow && !o.paused && o.unhealthy.sinceMs > slowed(o, o.lease.leaseMs)) {
+    return kill(o.unhealthy.reason, true);
+  }
+  const blockedMs = Math.min(mysqld.loginBlockedMs, mysqld.waitingMs);
+  if (blockedMs > slowed(o, LOGIN_BLOCKED_MS_MAX) && !syncAttached(view, epoch)) {
     return kill('logins are blocked while commits wait and sync is disconnected', true);
   }
   if (o.suspended) return { do: 'demote', epoch, release: true, reason: 'the machine was suspended' };
@@ -457,11 +494,14 @@ function decideFailed(o: Observation): Action {
 }
 
 /** The node's own data is of no use to the cluster. */
-function replaceData({ reprovision }: Observation, kind: RecloneKind, reason: string): Action {
+function replaceData({ reprovision, paused }: Observation, kind: RecloneKind, reason: string): Action {
   if (reprovision === undefined) return wait(`${reason}; it has to be cloned from another node`);
   const { mode, underWay, retryInMs, said } = reprovision;
   if (mode === 'off' && !underWay)
     return wait(`${reason}; it has to be cloned from another node, and recovery.reprovision is off`);
+  if (paused && !underWay && reason !== NEW_DATA_WANTED) {
+    return wait(`${reason}; it has to be cloned from another node, and automatic failover is paused`);
+  }
   if (retryInMs > 0) return wait(`${said}; again in ${Math.ceil(retryInMs / 1000)} s`);
   return { do: 'reprovision', kind, reason };
 }

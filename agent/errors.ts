@@ -26,3 +26,5 @@ export class NeedsRepairError extends Error {
     this.cure = cure;
   }
 }
+
+export const NEW_DATA_WANTED = 'an operator asked for new data (node restart --new-data)';

@@ -26,28 +26,49 @@ export type Health = Readonly<{
   waiting: boolean;
   stuckMs: number;
   quorum: boolean;
+}> &
+  Patience;
+
+/** What makes the limits longer. Without these fields they are as stated. */
+export type Patience = Readonly<{
+  /** How much slower than usual the host is (slowdown.ts). */
+  slowdown?: number;
+  /** The factor for recent failovers (roles/back-off.ts). It applies only to what is slow but working. */
+  backOff?: number;
+  /** The time since a silent mysqld was last seen using a processor (mysqld/signs-of-life.ts). */
+  idleMs?: number;
 }>;
+
+/** `isSlow` is true if what is late is evidently still working, so that killing mysqld would not help. */
+export type Objection = Readonly<{ reason: string; isSlow: boolean }>;
 
 /**
  * Returns why the lease must not be renewed now, or null. A master that runs but does not commit must lose its lease.
  * One without a majority must keep it, because no other node could do better.
  */
-export function objection(health: Health): string | null {
-  if (health.silentMs > HEALTH_AGE_MS_MAX)
-    return `mysqld has not answered a read for ${Math.round(health.silentMs)} ms`;
-  const busy = health.diskError === '' && health.diskWritesMs <= HEALTH_AGE_MS_MAX;
-  if (health.diskMs > (busy ? DISK_BUSY_MS_MAX : HEALTH_AGE_MS_MAX)) {
-    const why = health.diskError === '' ? '' : ` (${health.diskError})`;
-    return `no write to the data directory has succeeded for ${Math.round(health.diskMs)} ms${why}`;
+export function objection(health: Health): Objection | null {
+  const { slowdown = 1, backOff = 1, idleMs = Number.POSITIVE_INFINITY } = health;
+  const ageMax = HEALTH_AGE_MS_MAX * slowdown;
+  const works = idleMs <= ageMax;
+  if (health.silentMs > ageMax * (works ? backOff : 1)) {
+    return { reason: `mysqld has not answered a read for ${Math.round(health.silentMs)} ms`, isSlow: works };
   }
-  if (health.waiting && health.quorum && health.stuckMs > PROGRESS_MS_MAX) {
-    return `commits have been waiting for ${Math.round(health.stuckMs)} ms without any progress`;
+  const busy = health.diskError === '' && health.diskWritesMs <= ageMax;
+  if (health.diskMs > (busy ? DISK_BUSY_MS_MAX * slowdown * backOff : ageMax)) {
+    const why = health.diskError === '' ? '' : ` (${health.diskError})`;
+    const reason = `no write to the data directory has succeeded for ${Math.round(health.diskMs)} ms${why}`;
+    return { reason, isSlow: busy };
+  }
+  if (health.waiting && health.quorum && health.stuckMs > PROGRESS_MS_MAX * slowdown) {
+    const reason = `commits have been waiting for ${Math.round(health.stuckMs)} ms without any progress`;
+    return { reason, isSlow: false };
   }
   return null;
 }
 
-export function healthOf(watch: MysqldWatch, disk: DiskProbe, view: View | null): Health {
+export function healthOf(watch: MysqldWatch, disk: DiskProbe, view: View | null, patience: Patience): Health {
   return {
+    ...patience,
     silentMs: watch.silentMs,
     diskMs: disk.okAgeMs,
     diskError: disk.error,

@@ -15,6 +15,7 @@ export const EVENT_KINDS = [
   'member', // the replicated log changed the members
   'process', // a process died, or was killed because it did not answer
   'node', // a node started, was asked to stop, or reloaded its configuration
+  'command', // somebody ran a command that changes the cluster
   'hook',
   'verify',
   'check', // the background check found that nodes differ, or that they are equal again

@@ -7,6 +7,7 @@ import type { AgentReport, CheckReport, RepairOrder } from '../proto/binlogsvr-t
 import type { ReplicatedLog } from './replicated-log.ts';
 import { judgeCheck, loggedCheck } from './state/check-rule.ts';
 import { LOG_VERSION_OF, logVersionObjection } from './state/log-version.ts';
+import { pauseAt } from './state/pause.ts';
 
 /** An order that the agent has not taken up by then is dropped, so that it cannot surprise anybody later. */
 const ORDER_MS = 10_000;
@@ -84,6 +85,7 @@ export class CheckKeeper {
     if (reclone?.orderId === this.#order?.order.id) this.#order = null;
     if (!servingReads || this.order !== null || clock.now() < this.#automaticDue || !repairsItself()) return;
     const { state, self } = replicatedLog;
+    if (pauseAt(state, clock.wall()) !== null) return;
     const check = loggedCheck(state);
     // The findings may be about a master that is gone, or about data that a clone has replaced since.
     const isCurrent = check.epoch === state.epoch && (!reclone?.cloneId || reclone.cloneId === check.clones[self.node]);

@@ -41,11 +41,16 @@ import type { ReplicatedLogOptions } from './replicated-log.ts';
 import { ReplicatedLog } from './replicated-log.ts';
 import { logEvent } from './state/log-events.ts';
 import { memberStatus } from './state/membership.ts';
+import { pauseAt } from './state/pause.ts';
 import type { ReplicatedState } from './state/state-types.ts';
 import { type StoreName, sameStore } from './state/store-name.ts';
 
 /** A replica that lags more than this serves its readers best by catching up, which is fastest with batches. */
 const READERS_LAG_MS_MAX = 700;
+
+const CATCH_UP_MS = 60_000;
+/** The lease's renewals alone add this many values in ten seconds. */
+const OLD_INSTANCES = 20;
 
 type Metered = ReplicatedLogOptions & Readonly<{ meters: LogMeters }>;
 
@@ -172,7 +177,7 @@ export class NodeServices {
       this.#tracker.applied(applied, state, clock.now());
       meters.applied(applied);
       const event = logEvent(applied, state);
-      if (event !== null) log.event(event.kind, event.what, event.facts);
+      if (event !== null && !this.#isOld(applied.instance)) log.event(event.kind, event.what, event.facts);
       this.#candidates.applied(applied);
       // The agent records when the first write of an epoch happened.
       if (state.lastTransactionIndex === state.appliedIndex && state.epoch !== writtenEpoch) {
@@ -227,6 +232,8 @@ export class NodeServices {
           replicatedLog.peers().some((peer) => peer.connected && sameStore(peer, { node, storeId })),
       }),
       repair: this.check.order,
+      masterIsSlow: this.#candidates.masterIsSlow,
+      pause: pauseAt(replicatedLog.state, this.#clock.wall()),
       nowMs: this.#clock.now(),
     });
   }
@@ -356,7 +363,7 @@ export class NodeServices {
     this.#preparedXa.look();
     this.check.reported(report);
     this.#estimateCatchUp(report);
-    this.#candidates.reported();
+    this.#candidates.reported(report.slow);
     this.feed.touch();
     return this.view();
   }
@@ -439,6 +446,13 @@ export class NodeServices {
     this.feed.close();
     this.#succession.close();
     await this.replicatedLog.close();
+  }
+
+  /** A node that has just started or has lost its store replays what others have long recorded with the right time. */
+  #isOld(instance: number): boolean {
+    const { mayVote } = this.replicatedLog;
+    if (mayVote && this.#clock.now() - this.#startedAt > CATCH_UP_MS) return false;
+    return this.replicatedLog.peers().some(({ chosenIndex }) => chosenIndex - instance > OLD_INSTANCES);
   }
 
   get #isMaster(): boolean {

@@ -29,7 +29,7 @@ function headline({ kind, what, facts }: MergedEntry): string {
 
 /** These facts are in the headline already, or are internal. */
 const HIDDEN: ReadonlySet<string> = new Set(
-  'instance instances epoch ballot from to about configVersion side ms alarm aspect groups'.split(' '),
+  'instance instances epoch ballot from to about configVersion side ms alarm aspect groups commandId'.split(' '),
 );
 /** These facts are messages. Others are data, such as a statement, and are shown as they are. */
 const WORDED: ReadonlySet<string> = new Set(['reason', 'end', 'because', 'cause']);

@@ -15,6 +15,7 @@ import {
   addSwitchoverCommand,
   addUpgradeCommand,
 } from './commands/node/program-operate.ts';
+import { addPauseCommands } from './commands/node/program-pause.ts';
 import { addRepairCommand } from './commands/node/program-repair.ts';
 import { addSqlCommand } from './commands/node/program-sql.ts';
 import { addObserveCommands } from './commands/observe/program-observe.ts';
@@ -26,6 +27,7 @@ import { addSecretCommands } from './commands/security/program-secret.ts';
 import { addShardsCommands } from './commands/shards/program-shards.ts';
 import { addStandbyCommands } from './commands/standby/program-standby.ts';
 import { setVerbose } from './output.ts';
+import { addTimeouts, noteIfChanging } from './program-common.ts';
 import { addCompletionCommand } from './program-completion.ts';
 import { DEFAULT_DIR, integer, portOffset } from './program-flags.ts';
 
@@ -73,10 +75,11 @@ A command without --config and --dir uses the configuration file that PHXSQL_CON
 Colours are used only on a terminal. NO_COLOR turns them off.
 `,
     );
-  program.hook('preAction', (_, command) => {
+  program.hook('preAction', async (_, command) => {
     takeConfigFromEnvironment(command);
     const { verbose, json } = command.optsWithGlobals<{ verbose?: true; json?: true }>();
     setVerbose(verbose === true || json === true);
+    await noteIfChanging(command);
   });
   addClusterCommands(program);
   addNodeCommand(program);
@@ -85,6 +88,7 @@ Colours are used only on a terminal. NO_COLOR turns them off.
   addImportCommand(program);
   addObserveCommands(program);
   addSwitchoverCommand(program);
+  addPauseCommands(program);
   addMemberCommands(program);
   addForceCommand(program);
   addSkipCommand(program);
@@ -101,6 +105,7 @@ Colours are used only on a terminal. NO_COLOR turns them off.
   addShardsCommands(program);
   addCompletionCommand(program);
   addChaosCommand(program);
+  addTimeouts(program);
   return program;
 }
 
@@ -200,8 +205,9 @@ function addStatusCommand(parent: Command, name: string): void {
     .addHelpText(
       'after',
       `
-Without --timeout it answers within 2 s, whatever is down. A node that takes longer counts as down, so give a longer
-timeout on a very busy machine. Exit status: 0 if the cluster accepts writes, 1 if it does not.
+Without --timeout it answers within 2 s, whatever is down. On a very busy machine it may say that it could not
+reach the nodes in time, so give a longer timeout there. Exit status: 0 if the cluster accepts writes, 1 if it does not
+or if that is not known.
 
 Examples:
   phxsql ${name}

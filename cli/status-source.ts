@@ -1,15 +1,20 @@
 import type { NodeId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
-import { nodeList, shellWord } from '../base/text/wording.ts';
+import { nodeList, sentence, shellWord } from '../base/text/wording.ts';
 import { readNodeConfig } from '../node/config/config.ts';
+import type { Reply } from '../node/status/reply.ts';
 import type { StatusSource } from '../node/status/status-collector.ts';
+import { whyUnknown } from '../node/status/unasked.ts';
 import { absoluteDir, existingCluster, statusSourceOf } from './local/cluster-dir.ts';
 import { DEFAULT_DIR } from './program-flags.ts';
 
 // This file finds the cluster that a command is about, and the nodes to ask.
 
 /** The flags that say which cluster a command is about. */
-export type Where = Readonly<{ dir: string; config?: string }>;
+export type Where = Readonly<{ dir: string; config?: string; timeout?: number }>;
+
+/** How long a command without a timeout waits for nodes that are slow to answer. */
+const PATIENCE_SECONDS = 15;
 
 /** Returns those flags again, with a leading space, for the commands that a message suggests. */
 export function whereFlag({ dir, config }: Where): string {
@@ -19,6 +24,10 @@ export function whereFlag({ dir, config }: Where): string {
 
 /** Returns the nodes to ask: those of a cluster on this machine, or those that a configuration lists. */
 export function sourceOf(flags: Where): StatusSource {
+  return { ...nodesToAsk(flags), patienceMs: (flags.timeout ?? PATIENCE_SECONDS) * 1000 };
+}
+
+function nodesToAsk(flags: Where): StatusSource {
   if (flags.config === undefined) {
     const dir = absoluteDir(flags.dir);
     return statusSourceOf(dir, existingCluster(dir));
@@ -26,6 +35,12 @@ export function sourceOf(flags: Where): StatusSource {
   const config = readNodeConfig(flags.config);
   const nodeDirs = new Map<NodeId, string>([[config.node, config.dataDir]]);
   return { cluster: config.cluster, nodes: config.nodes, security: config.adminSecurity, nodeDirs, self: config.node };
+}
+
+/** @throws PhxError UNAVAILABLE if the replies show only this command's own trouble, and nothing about the cluster */
+export function requireKnown(replies: ReadonlyMap<number, Reply>): void {
+  const trouble = whyUnknown(replies);
+  if (trouble !== null) throw new PhxError('UNAVAILABLE', sentence(trouble.what), { hint: trouble.next });
 }
 
 /** @throws PhxError CONFIG_INVALID if the cluster has no such node */

@@ -95,8 +95,8 @@ function mastershipText({ cluster, master, mastership }: ClusterStatus): readonl
   return [`Node ${master} has been the master of cluster ${cluster} since ${since} (${mastership.why}).`];
 }
 
-function failoverText({ master, flow }: ClusterStatus): readonly string[] {
-  if (master === null || flow === null || flow.candidate === null) return [];
+function failoverText({ master, flow, pause }: ClusterStatus): readonly string[] {
+  if (pause !== undefined || master === null || flow === null || flow.candidate === null) return [];
   const { candidate, candidateLagMs, predictedFailoverMs } = flow;
   const when = predictedFailoverMs === null ? '' : ` in about ${durationText(predictedFailoverMs)}`;
   const lag = candidateLagMs === null || candidateLagMs === 0 ? '' : ` (it lags ${durationText(candidateLagMs)})`;

@@ -8,6 +8,7 @@ import type { Security } from '../base/topology.ts';
 import type {
   AgentReport,
   BinlogsvrClient,
+  CommandNote,
   HoldLogRequest,
   HoldReply,
   HoldRequest,
@@ -19,6 +20,7 @@ import type {
   NodeStatus,
   NodeToolClient,
   Outcome,
+  PauseRequest,
   SnapshotHoldRequest,
   SwitchoverOutcome,
   TailReply,
@@ -144,6 +146,14 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   holdLog(request: HoldLogRequest, timeoutMs: number): Promise<MemberOutcome> {
     return this.#call(this.#admin, 'holdLog', request, timeoutMs);
+  }
+
+  setPause(request: PauseRequest, timeoutMs: number): Promise<MemberOutcome> {
+    return this.#call(this.#admin, 'setPause', request, timeoutMs);
+  }
+
+  async noteCommand(note: CommandNote, timeoutMs: number): Promise<void> {
+    await this.#call(this.#admin, 'noteCommand', note, timeoutMs);
   }
 
   async disconnectConsumer(user: string, timeoutMs: number): Promise<number> {

@@ -103,10 +103,12 @@ export type AgentReport = Message<
   | 'unreadable'
   | 'checksObjects'
   | 'stopping'
+  | 'slow'
   | 'dataBytes',
   {
     role: AgentRole;
     turns?: readonly TurnAccount[];
+    activity?: readonly ActivityNote[];
     applying?: Applying | null;
     following?: Following | null;
     settings?: SettingsReport | null;
@@ -117,6 +119,7 @@ export type AgentReport = Message<
   }
 >;
 
+export type ActivityNote = Message<Wire.ActivityNote>;
 export type TableRepair = Message<Wire.TableRepair>;
 export type RepairOrder = Message<Wire.RepairOrder>;
 export type RecloneReport = Message<Wire.RecloneReport>;
@@ -145,7 +148,7 @@ export type Applying = Message<Wire.Applying>;
 
 export type View = Message<
   Wire.View,
-  'configVersion' | 'purged' | 'disabledEvents' | 'skipped' | 'logVersion' | 'source' | 'differing',
+  'configVersion' | 'purged' | 'disabledEvents' | 'skipped' | 'logVersion' | 'source' | 'differing' | 'masterIsSlow',
   {
     membership?: MembershipView | null;
     members?: readonly MemberStatus[];
@@ -153,8 +156,13 @@ export type View = Message<
     sync: SyncStatus | null;
     xa?: XaView | null;
     repair?: RepairOrder | null;
+    pause?: Pause | null;
   }
 >;
+
+export type Pause = Message<Wire.Pause>;
+export type PauseRequest = Message<Wire.PauseRequest>;
+export type CommandNote = Message<Wire.CommandNote>;
 
 export type LeaseReply = Message<Wire.LeaseReply>;
 
@@ -242,6 +250,7 @@ export interface NodeToolClient {
   disconnectConsumer(user: string, timeoutMs: number): Promise<number>;
   /** Returns the instance at which the node's MySQL is held. @throws PhxError BUSY, CANCELLED, UNAVAILABLE */
   holdForSnapshot(request: SnapshotHoldRequest, timeoutMs: number): Promise<number>;
+  noteCommand(note: CommandNote, timeoutMs: number): Promise<void>;
   /** Writes a result of phxsql verify to the node's journal. */
   noteVerify(text: string, facts: Readonly<Record<string, unknown>>, timeoutMs: number): Promise<void>;
   /** Makes this node stop counting the permanently lost stores. Returns the reason for a refusal, or '' on success. */
@@ -286,6 +295,8 @@ export interface MembershipClient {
   changeSettings(change: SettingsChange, timeoutMs: number): Promise<MemberOutcome>;
   /** @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The call can be repeated. */
   holdLog(request: HoldLogRequest, timeoutMs: number): Promise<MemberOutcome>;
+  /** @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The call can be repeated. */
+  setPause(request: PauseRequest, timeoutMs: number): Promise<MemberOutcome>;
   /**
    * If the request is not accepted, nothing was changed.
    * @throws PhxError TIMEOUT or UNAVAILABLE if the outcome is unknown. The status then shows what happened.

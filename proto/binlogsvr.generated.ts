@@ -1,5 +1,10 @@
 // `npm run proto` generates this file from binlogsvr.proto. Do not edit it.
 
+export interface ActivityNote {
+  'text': (string);
+  'remedy': (string);
+}
+
 export interface AgentReport {
   /**
    * stopped|recovering|replica|promoting|master|demoting|failed
@@ -110,6 +115,14 @@ export interface AgentReport {
    * True once the node has been told to stop.
    */
   'stopping': (boolean);
+  /**
+   * True while the host is overloaded, or mysqld or its disk works too slowly for a renewal of the lease.
+   */
+  'slow': (boolean);
+  /**
+   * What the master's mysqld is doing.
+   */
+  'activity': (ActivityNote)[];
 }
 
 export interface Answer {
@@ -201,6 +214,13 @@ export interface ClusterSetting {
 export interface ClusterSettings {
   'version': (number);
   'values': (ClusterSetting)[];
+}
+
+export interface CommandNote {
+  'command': (string);
+  'user': (string);
+  'host': (string);
+  'id': (string);
 }
 
 export interface CompareReply {
@@ -623,6 +643,18 @@ export interface Outcome {
   'appendSeq': (number);
 }
 
+export interface Pause {
+  'since': (number);
+  'until': (number);
+  'by': (string);
+}
+
+export interface PauseRequest {
+  'on': (boolean);
+  'ms': (number);
+  'by': (string);
+}
+
 export interface Peer {
   'node': (number);
   'connected': (boolean);
@@ -994,6 +1026,14 @@ export interface View {
    * The repair that this node's agent is to begin.
    */
   'repair': (RepairOrder | null);
+  /**
+   * True if the master has lately said that it is slow.
+   */
+  'masterIsSlow': (boolean);
+  /**
+   * Absent unless an operator has paused automatic failover.
+   */
+  'pause': (Pause | null);
 }
 
 export interface Xa {

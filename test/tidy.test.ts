@@ -152,7 +152,11 @@ const noFixme: Rule = (file) =>
   new RegExp(`\\b(FIX${''}ME|XX${''}X)\\b`).test(file.text) ? ['says that it is not finished'] : [];
 
 /** That nothing happens can only be waited for. */
-const MAY_PAUSE: readonly string[] = ['test/e2e/failures/disaster.test.ts'];
+const MAY_PAUSE: readonly string[] = [
+  'test/e2e/commands/pause.full.test.ts',
+  'test/e2e/failures/disaster.test.ts',
+  'test/e2e/failures/overload.full.test.ts',
+];
 
 /** A wait names a condition (test/support/ has the means); a time alone is too short on one machine, too long on the next. */
 const noSleepInTests: Rule = (file) => {

@@ -44,6 +44,7 @@ import { findMysqlds, kill, lockHolders, runsWith } from './mysqld-process.ts';
 import { LocalStartup } from './mysqld-startup.ts';
 import { type NodePaths, nodePaths } from './node-paths.ts';
 import { readOpenedMark, removeOpenedMark, writeOpenedMark } from './opened-mark.ts';
+import { workDone } from './processor-time.ts';
 import { prepareSocketPath } from './socket-path.ts';
 import { SqlMysqldAdmin } from './sql-admin.ts';
 import { localStandby } from './standby/local-standby.ts';
@@ -111,6 +112,7 @@ export class LocalMysqld implements MysqldServer {
       current: () => host.current(),
       onExit: (listener) => host.onExit(listener),
       signal: (pid, signal) => host.signal(pid, signal),
+      workDone,
       isOurs: (pid) => runsWith(pid, paths.myCnf),
       find: () => findMysqlds(paths.myCnf),
       kill,

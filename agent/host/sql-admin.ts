@@ -19,6 +19,7 @@ import {
   sqlErrno,
   type Waiter,
 } from '../mysqld/mysqld-admin.ts';
+import { stretched } from '../slowdown.ts';
 import { BUSY_WRITERS_SQL, type BusyWriter, busyWritersIn } from '../stalls/busy-writers.ts';
 import { SOURCE_CHANNEL } from '../standby/source-channel.ts';
 import { AdminConnection, isAtConnectionLimit, type MysqlLogin } from './admin-connection.ts';
@@ -108,8 +109,10 @@ export class SqlMysqldAdmin implements MysqldAdmin {
   #complaints = '';
   /** The last probe found prepared XA transactions on a replica. */
   #hasPrepared = false;
+  #slowdown = (): number => 1;
 
-  constructor(login: MysqlLogin, clock: Clock, log: Logger) {
+  constructor(login: MysqlLogin, plainClock: Clock, log: Logger) {
+    const clock = stretched(plainClock, () => this.#slowdown());
     this.#login = login;
     this.#clock = clock;
     this.#log = log;
@@ -118,6 +121,10 @@ export class SqlMysqldAdmin implements MysqldAdmin {
     this.#channel = new AdminConnection(login, clock);
     this.#work = new AdminConnection(login, clock);
     this.#aside = new AdminConnection(login, clock);
+  }
+
+  allowFor(slowdown: () => number): void {
+    this.#slowdown = slowdown;
   }
 
   async connect(): Promise<void> {
@@ -156,7 +163,7 @@ export class SqlMysqldAdmin implements MysqldAdmin {
       rows = await lane.run([VARIABLES_SQL, STATUS_SQL], PROBE_MS_MAX);
       pinned = (error as Error).message;
     }
-    const leftMs = Math.max(1, askedAt + PROBE_MS_MAX - this.#clock.now());
+    const leftMs = Math.max(1, PROBE_MS_MAX - (this.#clock.now() - askedAt) / this.#slowdown());
     const [xa] = flag('super_read_only') ? await lane.run([XA_SQL], leftMs) : [];
     this.#hasPrepared = (xa?.length ?? 0) > 0;
     const status = new Map((rows[1] ?? []).map((row) => [String(row['name']), String(row['value'])]));

@@ -75,6 +75,8 @@ export type Row = Readonly<Record<string, unknown>>;
 export interface MysqldAdmin {
   /** Opens every connection; rejects while mysqld does not take logins yet. */
   connect(): Promise<void>;
+  /** From now on every deadline is multiplied by `slowdown`. */
+  allowFor?(slowdown: () => number): void;
   /** Drops all connections after mysqld has ended. */
   reset(): void;
   probe(): Promise<Probe>;

@@ -6,7 +6,7 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
-import type { AgentContext } from '../context.ts';
+import { type AgentContext, isPaused } from '../context.ts';
 import { NeedsRepairError, RetryLaterError } from '../errors.ts';
 import { chooseDonor, type Donor, type DonorChoice } from './clone-donor.ts';
 import type { CloneHost, RecloneOptions } from './clone-host.ts';
@@ -27,6 +27,7 @@ import { type EndedAtStart, startMysqld, takeDown } from './recovery.ts';
 import { ReplayOrClone } from './replay-or-clone.ts';
 import { concernsRunFiles, refusesSetting, signatureOf } from './start-failure.ts';
 
+const PAUSED = 'it has to be cloned, and automatic failover is paused';
 const BARRIER_MS_MAX = 3_000;
 /** The pause after a refusal that changed nothing. */
 const REFUSED_MS = 2_000;
@@ -253,6 +254,7 @@ export class Recloner {
    */
   async replaceCrashing(context: AgentContext, reason: string, blockedAt: string): Promise<string> {
     if (this.#policy.mode === 'off') return `${reason}; it has to be cloned, and recovery.reprovision is off`;
+    if (isPaused(context)) return `${reason}; ${PAUSED}`;
     if (this.#journal !== null) return reason;
     this.#blockedAt = blockedAt;
     return await this.#begin(context, 'diverged', reason).then(() => '', reasonOf);
@@ -267,6 +269,7 @@ export class Recloner {
     if (server.tryEmpty === undefined) return '';
     const reason = `mysqld does not start with this data directory, ${this.#starts} times in a row`;
     if (this.#policy.mode === 'off') return `${reason}: it has to be cloned, and recovery.reprovision is off`;
+    if (isPaused(context)) return `${reason}: ${PAUSED}`;
     context.say(`${ended}; testing whether it starts with an empty data directory`);
     try {
       await server.tryEmpty();

@@ -5,7 +5,7 @@ import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { TailReply, TailTransaction, View } from '../../proto/binlogsvr-types.ts';
 import { followSkips } from '../applier/skips.ts';
 import type { AgentContext } from '../context.ts';
-import { MysqldUnsafeError, NeedsRepairError, RetryLaterError } from '../errors.ts';
+import { MysqldUnsafeError, NEW_DATA_WANTED, NeedsRepairError, RetryLaterError } from '../errors.ts';
 import { APPLIER_SETTINGS } from '../mysqld/applier-settings.ts';
 import { unlessTableIsMissing } from '../mysqld/mysqld-admin.ts';
 import { describeExit, isCrash, type MysqldExit, type MysqldProcess } from '../mysqld/mysqld-host.ts';
@@ -257,7 +257,7 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
   if (probe === null) throw new RetryLaterError('mysqld does not answer');
   if (probe.semiSync.waiting > 0) throw new MysqldUnsafeError('commits wait for an ack');
   if (await context.server.unwanted?.()) {
-    throw new NeedsRepairError('an operator asked for new data (node restart --new-data)', 'reprovision');
+    throw new NeedsRepairError(NEW_DATA_WANTED, 'reprovision');
   }
   let view = await views.refresh().catch((error: unknown) => {
     throw new RetryLaterError(`comparing mysqld's transactions with the log: ${reasonOf(error)}`);

@@ -5,7 +5,7 @@ import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
 import type { BinlogsvrClient } from '../../proto/binlogsvr-types.ts';
-import { type Health, objection } from '../health.ts';
+import { type Health, type Objection, objection } from '../health.ts';
 
 export type LeaseKeeperOptions = Readonly<{
   client: Pick<BinlogsvrClient, 'renew'>;
@@ -24,7 +24,7 @@ export class LeaseKeeper {
   #generation = 0;
   #asking = false;
   #unhealthySince: MonoMs | null = null;
-  #reason = '';
+  #objection: Objection = { reason: '', isSlow: false };
   /** When the log last accepted a renewal or the election. `#failure` is why it last refused one. */
   #renewedAt: MonoMs;
   #failure = '';
@@ -39,9 +39,9 @@ export class LeaseKeeper {
     return this.#epoch;
   }
 
-  get unhealthy(): Readonly<{ reason: string; sinceMs: number }> | null {
+  get unhealthy(): (Objection & Readonly<{ sinceMs: number }>) | null {
     if (this.#unhealthySince === null) return null;
-    return { reason: this.#reason, sinceMs: this.#options.clock.now() - this.#unhealthySince };
+    return { ...this.#objection, sinceMs: this.#options.clock.now() - this.#unhealthySince };
   }
 
   /** Since when, and why, renewals have been failing; null while they succeed. */
@@ -72,11 +72,11 @@ export class LeaseKeeper {
     if (generation !== this.#generation) return;
     const { clock, lease, log } = this.#options;
     clock.after(lease.renewMs, () => this.#tick(generation));
-    const reason = objection(this.#options.health());
-    if (reason !== null) {
-      if (this.#unhealthySince === null) log.warn('lease not renewed', { epoch: this.#epoch, reason });
+    const found = objection(this.#options.health());
+    if (found !== null) {
+      if (this.#unhealthySince === null) log.warn('lease not renewed', { epoch: this.#epoch, reason: found.reason });
       this.#unhealthySince ??= clock.now();
-      this.#reason = reason;
+      this.#objection = found;
       return;
     }
     if (this.#unhealthySince !== null) log.info('lease renewed again', { epoch: this.#epoch });

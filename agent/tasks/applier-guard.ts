@@ -61,6 +61,7 @@ export function blockersIn(results: readonly (readonly Row[])[]): readonly Block
 export class ApplierGuard {
   readonly #killAfterMs: number;
   #since = new Map<number, number>();
+  #killed = new Set<number>();
 
   constructor(killAfterMs: number) {
     this.#killAfterMs = killAfterMs;
@@ -69,6 +70,14 @@ export class ApplierGuard {
   /** `blockers` are the current ones. MySQL never reuses a connection id. */
   look(blockers: readonly Blocker[], now: number): readonly Blocker[] {
     this.#since = new Map(blockers.map(({ id }) => [id, this.#since.get(id) ?? now]));
-    return blockers.filter(({ id }) => now - (this.#since.get(id) ?? now) >= this.#killAfterMs);
+    this.#killed = new Set(blockers.map(({ id }) => id).filter((id) => this.#killed.has(id)));
+    return blockers.filter(
+      ({ id }) => !this.#killed.has(id) && now - (this.#since.get(id) ?? now) >= this.#killAfterMs,
+    );
+  }
+
+  /** A killed session keeps its locks until it has rolled back, which can take minutes. It is not killed again. */
+  killed({ id }: Blocker): void {
+    this.#killed.add(id);
   }
 }

@@ -1,11 +1,12 @@
 // Runs the agent's background work that no guarantee depends on.
 
 import { ruleHolds } from '../../base/rules.ts';
-import type { Applying, RunningDdl } from '../../proto/binlogsvr-types.ts';
+import type { ActivityNote, Applying, RunningDdl } from '../../proto/binlogsvr-types.ts';
 import { cancelBlockedMaintenance } from '../applier/blocked-by-xa.ts';
 import { endSessions, isServing, openEpoch, type TaskContext } from '../context.ts';
 import { passwordStatements } from '../mysqld/accounts.ts';
 import { AccountGuard } from './account-guard.ts';
+import { ACTIVITY_SQL, Activity } from './activity.ts';
 import { ApplierGuard, BLOCKERS_SQL, blockersIn } from './applier-guard.ts';
 import { applyingIn, PROGRESS_SQL } from './applier-progress.ts';
 import { CONNECTIONS_SQL, Connections } from './connections.ts';
@@ -21,6 +22,11 @@ const BEHIND_MS_MIN = 300;
 const APPLIER_EVERY_MS = 400;
 const APPLIER_MS_MAX = 2_000;
 const MASTER_DDL_EVERY_MS = 2_000;
+const ACTIVITY_EVERY_MS = 5_000;
+const ACTIVITY_MS_MAX = 2_000;
+const ACTIVITY_SELDOM_MS = 60_000;
+/** With thousands of sessions the queries take long. They get at most this share of the time. */
+const ACTIVITY_SHARE_MAX = 0.01;
 /** The interval for checking all tables. After a slow check the next one comes much later. */
 const TABLES_EVERY_MS = 30_000;
 const TABLES_MS_MAX = 5_000;
@@ -47,6 +53,9 @@ export class Housekeeping {
   #applying: Applying | null = null;
   #ddl: RunningDdl | null = null;
   #masterDdlDue: number;
+  readonly #activity: Activity | null;
+  #activityDue = 0;
+  #notes: readonly ActivityNote[] = [];
   /** The mysqld process that has been told to show the progress of its statements. */
   #showsStages: number | null = null;
   #tablesDue: number;
@@ -77,6 +86,7 @@ export class Housekeeping {
   constructor(context: TaskContext) {
     this.#context = context;
     this.#guard = new ApplierGuard(context.options.killBlockersAfterMs ?? 0);
+    this.#activity = context.options.cores === undefined ? null : new Activity(context.options.cores);
     this.#tablesDue = context.clock.now();
     this.#noteDue = this.#tablesDue;
     this.#events = new EventKeeper(context);
@@ -110,6 +120,10 @@ export class Housekeeping {
     return this.#dataBytes;
   }
 
+  get activity(): readonly ActivityNote[] {
+    return this.#context.role() === 'master' ? this.#notes : [];
+  }
+
   get ddl(): RunningDdl | null {
     return this.#behind || this.#context.role() === 'master' ? this.#ddl : null;
   }
@@ -136,6 +150,7 @@ export class Housekeeping {
     if (now >= this.#noteDue && this.#mayForgetGtids) return () => this.#note();
     if (now >= this.#certificateDue) return () => this.#lookAtCertificate();
     if (epoch !== 0 && now >= this.#masterDdlDue) return () => this.#lookAtMasterDdl();
+    if (epoch !== 0 && this.#activity !== null && now >= this.#activityDue) return () => this.#lookAtActivity();
     return this.#accounts.due() ?? this.objects.due();
   }
 
@@ -225,7 +240,10 @@ export class Housekeeping {
     if (leftOut !== null) log.event('applier', leftOut);
     if (!this.#guarded) return;
     const inTheWay = this.#guard.look(await this.#snapshots.without(this.#context, blockersIn(blockers)), clock.now());
-    await endSessions(this.#context, inTheWay, 'killing a session that blocks the replication applier');
+    for (const blocker of inTheWay) {
+      await endSessions(this.#context, [blocker], 'killing a session that blocks the replication applier');
+      this.#guard.killed(blocker);
+    }
   }
 
   async #lookAtMasterDdl(): Promise<void> {
@@ -233,6 +251,18 @@ export class Housekeeping {
     this.#masterDdlDue = clock.now() + MASTER_DDL_EVERY_MS;
     const [rows = []] = await admin.runInBackground([RUNNING_DDL_SQL], APPLIER_MS_MAX);
     this.#ddl = runningDdlIn(rows);
+  }
+
+  async #lookAtActivity(): Promise<void> {
+    const { admin, clock } = this.#context;
+    const began = clock.now();
+    this.#activityDue = began + ACTIVITY_SELDOM_MS; // This stands if the queries fail.
+    const results = await admin.runInBackground(ACTIVITY_SQL, ACTIVITY_MS_MAX).catch((error: unknown) => {
+      this.#notes = [];
+      throw error;
+    });
+    this.#notes = this.#activity?.look(results, clock.now()) ?? [];
+    this.#activityDue = clock.now() + Math.max(ACTIVITY_EVERY_MS, (clock.now() - began) / ACTIVITY_SHARE_MAX);
   }
 
   async #showStages(): Promise<void> {

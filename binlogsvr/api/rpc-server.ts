@@ -17,12 +17,14 @@ import type { Security } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
+  CommandNote,
   HoldLogRequest,
   HoldReply,
   HoldRequest,
   LeaseReply,
   LogsRequest,
   MemberChange,
+  PauseRequest,
   SnapshotHoldRequest,
   TailTransaction,
   View,
@@ -108,6 +110,8 @@ export type NodeTools = Readonly<{
   endHold: (id: number) => boolean;
   holdForSnapshot?: (request: SnapshotHoldRequest) => Promise<number>;
   noteVerify: (text: string, facts: Readonly<Record<string, unknown>>) => void;
+  /** `address` is where the call came from. The note itself is the caller's own word. */
+  noteCommand?: (note: CommandNote, address: string) => void;
 }>;
 
 /**
@@ -245,6 +249,12 @@ export function registerRpc(
     changeSettings: unary('administrators', (change: SettingsChange, ms) =>
       replicatedLog.membership.changeSettings(change, ms),
     ),
+    setPause: unary('administrators', (request: PauseRequest, ms) => replicatedLog.membership.setPause(request, ms)),
+    noteCommand: (call: Unary<CommandNote>, done: sendUnaryData<unknown>): void =>
+      unary('administrators', (note: CommandNote) => {
+        toolsOf(tools).noteCommand?.(note, call.getPeer().replace(/:\d+$/, ''));
+        return {};
+      })(call, done),
     holdLog: unary('members', (request: HoldLogRequest, ms) => replicatedLog.retention.holds.change(request, ms)),
     disconnectConsumer: unary('administrators', ({ user }: { user: string }) => ({
       dumps: replicatedLog.retention.consumers.disconnect(user),

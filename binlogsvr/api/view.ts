@@ -5,6 +5,7 @@ import type {
   AgentReport,
   MemberStatus,
   MembershipView,
+  Pause,
   RepairOrder,
   SyncStatus,
   View,
@@ -37,6 +38,8 @@ export type ViewFacts = Readonly<{
   purged?: GtidSet;
   membership?: MembershipView;
   repair?: RepairOrder | null;
+  masterIsSlow?: boolean;
+  pause?: Pause | null;
   nowMs: number;
 }>;
 
@@ -76,6 +79,8 @@ export function buildView(facts: ViewFacts): View {
     logVersion: state.logVersion,
     differing: differingNodes(state),
     repair: facts.repair ?? null,
+    masterIsSlow: facts.masterIsSlow ?? false,
+    pause: facts.pause ?? null,
   };
 }
 
@@ -99,6 +104,7 @@ export function differsUrgently(a: View, b: View): boolean {
     a.quorum !== b.quorum ||
     a.needsClone !== b.needsClone ||
     a.repair?.id !== b.repair?.id ||
+    a.pause?.since !== b.pause?.since ||
     a.configVersion !== b.configVersion ||
     differ(a.membership ?? null, b.membership ?? null, 'standInMs') ||
     (a.membership?.standInMs ?? 0) > 0 !== (b.membership?.standInMs ?? 0) > 0 ||

@@ -12,6 +12,8 @@ import { ExcusedLag } from './excused-lag.ts';
 
 /** Older progress reports are ignored. One comes with every report of an agent (200 ms). */
 export const PROGRESS_MS_MAX = 2_000;
+/** A master that has not said for this long that it is slow is either well again or gone. */
+const SLOW_MS_MAX = 10_000;
 /** After a large transaction is applied here, another node's agent needs this long to measure its progress in it. */
 const LOOK_MS = 1_000;
 
@@ -69,10 +71,17 @@ export class Candidates {
   }
 
   /** The agent of this node reported. */
-  reported(): void {
+  reported(slow = false): void {
     const { self, send, state, own } = this.#p;
-    const { master } = state();
+    const { master, members } = state();
     if (master !== 0 && master !== self) send(master as NodeId, { kind: 'progress', ...own() });
+    if (master !== self || !slow) return;
+    for (const { node } of members) if (node !== self) send(node, { kind: 'progress', ...own(), slow });
+  }
+
+  get masterIsSlow(): boolean {
+    const heard = this.#words.get(this.#p.state().master as NodeId);
+    return heard?.word.slow === true && this.#p.clock.now() - heard.at < SLOW_MS_MAX;
   }
 
   heard(from: NodeId, word: Progress): void {

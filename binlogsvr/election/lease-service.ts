@@ -7,6 +7,7 @@ import type { Outcome } from '../../proto/binlogsvr-types.ts';
 import type { ReplicatedLog } from '../replicated-log.ts';
 import { LOG_VERSION, LOG_VERSION_OF, logVersionObjection } from '../state/log-version.ts';
 import { isElectable, memberAt, unelectable } from '../state/membership.ts';
+import { pauseAt } from '../state/pause.ts';
 import type { Applied } from '../state/state-types.ts';
 import type { LogValue } from '../state/values.ts';
 import { seriesObjection } from './mysql-series.ts';
@@ -62,6 +63,7 @@ export class LeaseService {
         if (newer !== null) throw new PhxError('MEMBER_REFUSED', newer);
         if (epoch !== basedOnEpoch) throw new PhxError('WRONG_EPOCH', `epoch is ${epoch}, not ${basedOnEpoch}`);
         if (open) throw new PhxError('WRONG_EPOCH', `epoch ${epoch} of node ${master} is open: fence it first`);
+        this.#assertNotPaused();
       };
       check();
       await replicatedLog.lead(left());
@@ -106,7 +108,7 @@ export class LeaseService {
         else if (replicatedLog.takeoverInMs > 0) {
           const left = Math.ceil(replicatedLog.takeoverInMs);
           throw new PhxError('LEASE_RUNS', `the lease of node ${state.master} runs for up to ${left} ms`);
-        }
+        } else this.#assertNotPaused();
       };
       check();
       if (!replicatedLog.state.open) return null;
@@ -181,6 +183,14 @@ export class LeaseService {
       await replicatedLog.lead(left());
       return { kind: 'changeSource', from, to };
     });
+  }
+
+  /** The agent knows of a pause too, but a node that was away learns of it only when it catches up to lead. */
+  #assertNotPaused(): void {
+    const { state } = this.#replicatedLog;
+    if (state.master !== this.#self && pauseAt(state, this.#clock.wall()) !== null) {
+      throw new PhxError('MEMBER_REFUSED', 'automatic failover is paused');
+    }
   }
 
   #assertMaster(epoch: number): void {

@@ -3,7 +3,7 @@
 import { instanceId, type NodeId } from '../../base/brands.ts';
 import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
-import type { MemberOutcome } from '../../proto/binlogsvr-types.ts';
+import type { MemberOutcome, PauseRequest } from '../../proto/binlogsvr-types.ts';
 import { FallbackCampaign, type FallbackCampaignPort } from '../election/fallback-campaign.ts';
 import { seriesToFinalize } from '../election/mysql-series.ts';
 import { chooseSuccessor } from '../election/successor.ts';
@@ -24,6 +24,7 @@ const ASK_MS = 50;
 /** How often the leader checks for nodes that want to join. */
 const ADMIT_EVERY_MS = 500;
 const ADMIT_MS = 2000;
+const PAUSE_MS_MAX = 366 * 86_400_000;
 
 export type MembershipPort = VoterChangePort &
   FallbackCampaignPort &
@@ -154,6 +155,17 @@ export class Membership {
     return this.#runExclusive('changing the settings', timeoutMs, (deadline) =>
       this.#port.submit({ ...change, kind: 'changeSettings' }, deadline),
     );
+  }
+
+  setPause({ on, ms, by }: PauseRequest, timeoutMs: number): Promise<MemberOutcome> {
+    return this.#runExclusive(on ? 'pausing' : 'resuming', timeoutMs, (deadline) => {
+      const { clock, state, submit } = this.#port;
+      if (!(ms >= 0 && ms <= PAUSE_MS_MAX)) throw refused('a timed pause may last a year at most');
+      if (on && state().master === 0) throw refused('the first master has not been elected yet');
+      const since = on ? Math.floor(clock.wall()) : 0;
+      const until = on && ms > 0 ? since + Math.ceil(ms) : 0;
+      return submit({ kind: 'setPause', version: state().pause.version, since, until, by: by.slice(0, 200) }, deadline);
+    });
   }
 
   /**

@@ -108,8 +108,8 @@ export function toWire(message: PeerMessage): WireMessage {
       return { successorSays: { epoch, executed, lagMs, refusal } };
     }
     case 'progress': {
-      const { executed, catchUpMs, refusal, readersWait = false, heldUp = false } = message;
-      return { progress: { executed, catchUpMs: catchUpMs ?? -1, refusal, readersWait, heldUp } };
+      const { executed, catchUpMs, refusal, readersWait = false, heldUp = false, slow = false } = message;
+      return { progress: { executed, catchUpMs: catchUpMs ?? -1, refusal, readersWait, heldUp, slow } };
     }
     case 'recall':
       return { recall: { instance: message.instance } };
@@ -180,6 +180,7 @@ type WireBody = {
   refusal: string;
   readersWait: boolean;
   heldUp: boolean;
+  slow: boolean;
   id: number;
   highestAccepted: number;
 };
@@ -267,7 +268,7 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
       return { kind, epoch, executed: instanceIn(body.executed), lagMs, refusal };
     }
     case 'progress': {
-      const { refusal, readersWait, heldUp } = body;
+      const { refusal, readersWait, heldUp, slow } = body;
       const catchUpMs = body.catchUpMs < 0 ? null : body.catchUpMs;
       return {
         kind,
@@ -276,6 +277,7 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
         refusal,
         ...(readersWait ? { readersWait } : {}),
         ...(heldUp ? { heldUp } : {}),
+        ...(slow ? { slow } : {}),
       };
     }
     case 'recall':

@@ -60,6 +60,10 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
     }
     case 'changeSource':
       return member(value.to === '' ? 'the standby cluster was promoted' : "the standby's source was updated", 0);
+    case 'setPause': {
+      const end = value.until === 0 ? '' : ` until ${new Date(value.until).toISOString()}`;
+      return member(`automatic failover was ${value.since === 0 ? 'resumed' : `paused${end}`} by ${value.by}`, 0);
+    }
     case 'noop':
     case 'setHolds':
     case 'setCheck':

@@ -33,6 +33,7 @@ export const LOG_VERSION_OF = {
   setHolds: 2,
   changeSource: 2,
   setCheck: 3,
+  setPause: 3,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
 /** The newest log version that this build knows. */

@@ -13,6 +13,7 @@ import { afterDefinition, afterDefinitionBeforeVersion3 } from './disabled-event
 import { LOG_VERSION, LOG_VERSION_OF } from './log-version.ts';
 import { judgeMembership, unelectable } from './membership.ts';
 import { NamedHoldsJson, NO_NAMED_HOLDS } from './named-holds.ts';
+import { NO_PAUSE } from './pause.ts';
 import { judgeSettings } from './settings-rule.ts';
 import { judgeSkip } from './skip.ts';
 import { judgeSource, judgeSourceGtid } from './source-rule.ts';
@@ -70,6 +71,7 @@ export function initialState(): ReplicatedState {
     holds: NO_NAMED_HOLDS,
     source: '',
     check: { version: 0, json: '' },
+    pause: NO_PAUSE,
   };
 }
 
@@ -130,6 +132,12 @@ function judge(state: ReplicatedState, instance: InstanceId, value: LogValue): V
         : refuse('NOT_SUCCESSOR', `the holds are at version ${state.holds.version}, not ${value.version}`);
     case 'setCheck':
       return judgeCheck(state, value);
+    case 'setPause': {
+      const { version, since, until, by } = value;
+      return version === state.pause.version
+        ? { change: { pause: { version: version + 1, since, until, by } } }
+        : refuse('NOT_SUCCESSOR', 'somebody else has paused or resumed automatic failover at the same time');
+    }
     case 'changeSource':
       return judgeSource(state, value);
     case 'finalizeUpgrade':
@@ -408,6 +416,7 @@ const StateJson = z.object({
     .default({ version: 0, values: [] }),
   holds: NamedHoldsJson.default({ version: 0, list: [] }),
   check: z.object({ version: count, json: z.string() }).default({ version: 0, json: '' }),
+  pause: z.object({ version: count, since: count, until: count, by: z.string() }).default(NO_PAUSE),
 });
 
 /** A fixed order of keys makes equal states give equal bytes. */
@@ -452,6 +461,8 @@ function toSave(
       return state.holds.version === 0 ? undefined : state.holds;
     case 'check':
       return state.check.version === 0 ? undefined : state.check;
+    case 'pause':
+      return state.pause.version === 0 ? undefined : state.pause;
     case 'xa':
       return xaToSave(state.xa, state.lastTransactionIndex);
     default:

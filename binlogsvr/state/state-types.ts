@@ -6,6 +6,7 @@ import type { XaStep } from '../../mysql/binlog/xa.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import type { DisabledEvents } from './disabled-events.ts';
 import type { NamedHolds } from './named-holds.ts';
+import type { PauseValue } from './pause.ts';
 import type { UnresolvedXa } from './unresolved-xa.ts';
 import type { CheckValue, LogValue, Member } from './values.ts';
 
@@ -64,6 +65,7 @@ export type ReplicatedState = Readonly<{
   source: string;
   /** What the background check has found, and how far it has come (check-rule.ts). */
   check: CheckValue;
+  pause: PauseValue;
 }>;
 
 export type Refusal = Readonly<{ code: ErrorCode; reason: string }>;

@@ -7,6 +7,7 @@ import { type XaStep, XID_CHARS_MAX } from '../../mysql/binlog/xa.ts';
 import { loadMessages } from '../../proto/messages.ts';
 import { memberFromPlain, memberToPlain, type PlainMember, RULES, ruleFromPlain } from './member-codec.ts';
 import { holdsFromPlain, type PlainHold } from './named-holds.ts';
+import type { PauseValue } from './pause.ts';
 import type { AppendItem, CheckValue, LogValue } from './values.ts';
 
 const ValueMessage = loadMessages('log-value.proto').lookupType('phxsql.log.Value');
@@ -46,6 +47,7 @@ type ValuePlain = Readonly<{
   changeSettings?: SettingsChange | null;
   setHolds?: Readonly<{ version: number; list: readonly PlainHold[] }> | null;
   setCheck?: CheckValue | null;
+  setPause?: PauseValue | null;
   changeSource?: Readonly<{ from: string; to: string }> | null;
   finalizeUpgrade?: Readonly<{ mysqlSeries: string }> | null;
 }>;
@@ -143,6 +145,8 @@ function toPlain(value: LogValue): ValuePlain {
       return { setHolds: value };
     case 'setCheck':
       return { setCheck: value };
+    case 'setPause':
+      return { setPause: value };
     case 'changeSource':
       return { changeSource: value };
     case 'finalizeUpgrade':
@@ -222,6 +226,10 @@ function fromPlain(plain: ValuePlain, length: number): LogValue {
     return { kind: 'setHolds', version: count(plain.setHolds.version), list };
   }
   if (plain.setCheck) return { kind: 'setCheck', version: count(plain.setCheck.version), json: plain.setCheck.json };
+  if (plain.setPause) {
+    const { version, since, until, by } = plain.setPause;
+    return { kind: 'setPause', version: count(version), since: count(since), until: count(until), by };
+  }
   if (plain.changeSource) return { kind: 'changeSource', from: plain.changeSource.from, to: plain.changeSource.to };
   if (plain.noop) return { kind: 'noop' };
   if (plain.skip) return { kind: 'skip', epoch: epochOf(count(plain.skip.epoch)), gtids: plain.skip.gtids };

@@ -4,6 +4,7 @@ import type { NodePorts } from '../../base/topology.ts';
 import type { StreamItem } from '../../mysql/binlog/transaction-stream.ts';
 import type { ElectionRule, MemberKind } from '../../proto/binlogsvr-types.ts';
 import type { NamedHolds } from './named-holds.ts';
+import type { PauseValue } from './pause.ts';
 
 /**
  * The values of the replicated log. Every value is conditional, so a duplicate changes nothing (docs/SCHEDULES.md 8). A
@@ -48,6 +49,8 @@ export type LogValue =
   | Readonly<{ kind: 'changeSource'; from: string; to: string }>
   /** Replaces the state of the background check, if that is still at `version` (check-rule.ts). */
   | (Readonly<{ kind: 'setCheck' }> & CheckValue)
+  /** Pauses or resumes automatic failover, if the pause is still at `version` (pause.ts). */
+  | (Readonly<{ kind: 'setPause' }> & PauseValue)
   | MembershipValue;
 
 /** `json` is a CheckState (base/check-state.ts), or '' before the check has reported anything. */

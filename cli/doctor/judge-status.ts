@@ -5,7 +5,7 @@ import { checkText } from '../../node/status/check-status.ts';
 import type { Reply } from '../../node/status/reply.ts';
 import type { ClusterStatus } from '../../node/status/status.ts';
 import { problemsOf } from '../../node/status/verdict.ts';
-import { type Finding, ok } from './finding.ts';
+import { type Finding, ok, warning } from './finding.ts';
 
 /** Turns every problem that `phxsql status` shows into a finding. Both commands get them from problemsOf. */
 export function judgeStatus(
@@ -28,6 +28,9 @@ export function judgeStatus(
     ...problems,
     ...(status.master === null ? [] : [ok('master', status.master, 'is the master and accepts writes')]),
     ...status.nodes.filter(({ serving }) => serving).map(({ id }) => ok('service', id, 'is in service')),
+    ...(status.activity ?? []).map(({ text, remedy }) =>
+      remedy === '' ? ok('activity', 0, text) : warning('activity', 0, `on the master, ${text}`, remedy),
+    ),
     ...(status.backup === undefined ? [] : [ok('backup', 0, backupText(status.backup))]),
     ...(status.check === undefined ? [] : [ok('last pass', 0, checkText(status.check))]),
   ];

@@ -35,6 +35,14 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot apply {{ $labels.gtid }} on table {{ $labels.table }}: MySQL error {{ $labels.errno }}"
           description: "This node cannot take over until it is past that transaction. phxsql status shows MySQL's message and what to do."
+      - alert: PhxsqlFailoverPaused
+        expr: max by (cluster) (phxsql_failover_paused) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "automatic failover is paused in cluster {{ $labels.cluster }}"
+          description: "If the master fails, no other node takes over. phxsql status shows who paused it, and phxsql resume ends the pause."
       - alert: PhxsqlNotVoting
         expr: phxsql_paxos_voting == 0 unless phxsql_paxos_learner == 1
         for: 5m

@@ -160,6 +160,20 @@ tests:
             exp_annotations:
               summary: "the store of a has no vote"
               description: "The node receives the log but does not count towards a majority. Run phxsql status to see why."
+  - name: somebody has paused automatic failover
+    interval: 15s
+    input_series:
+      - series: 'phxsql_failover_paused{cluster="c", instance="a"}'
+        values: "1x40"
+    alert_rule_test:
+      - {eval_time: 4m, alertname: PhxsqlFailoverPaused}
+      - eval_time: 6m
+        alertname: PhxsqlFailoverPaused
+        exp_alerts:
+          - exp_labels: {cluster: c, severity: warning}
+            exp_annotations:
+              summary: "automatic failover is paused in cluster c"
+              description: "If the master fails, no other node takes over. phxsql status shows who paused it, and phxsql resume ends the pause."
   - name: failovers and restarts
     interval: 1m
     input_series:

@@ -31,7 +31,8 @@ const byTime = (a: JournalEntry, b: JournalEntry): number => a.at - b.at || a.no
 
 /** Entries can only be about the same event if this is equal. */
 function storyOf(entry: JournalEntry): string {
-  const { instance, state, epoch } = entry.facts;
+  const { instance, state, epoch, commandId } = entry.facts;
+  if (typeof commandId === 'string') return commandId;
   // Releases may word an election differently, so its text is no part of its identity.
   if (typeof instance === 'number') return `${instance}/${entry.kind === 'election' ? entry.kind : entry.what}`;
   return entry.kind === 'writes' ? `${state}/${epoch}` : keyOf(entry);

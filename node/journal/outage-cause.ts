@@ -24,6 +24,9 @@ export function causeOfOutage(
   const master = `the master, node ${last.node},`;
   const ofMaster = recent.filter(({ node }) => node === last.node);
   if (ofMaster.some(({ kind, facts }) => kind === 'node' && 'signal' in facts)) return cause(`${master} was stopped`);
+  // A node that cannot even ask itself in time is overloaded, and knows nothing about the others.
+  if (status.unknown !== undefined && status.voters.reachable === 0)
+    return cause('this host is overloaded, or its binlogsvr does not answer', true);
   const { reachable, total } = status.voters;
   if (reachable * 2 <= total) {
     return {

@@ -1,8 +1,10 @@
 /** The entry point of the agent's process. */
+import { availableParallelism } from 'node:os';
 import { startAgent } from '../../agent/agent.ts';
 import { readAdopted } from '../../agent/host/datadir/adopted-file.ts';
 import { LocalCloneHost } from '../../agent/host/datadir/local-clone.ts';
 import { IpcMysqldHost, parentChannel } from '../../agent/host/ipc-host.ts';
+import { waitedForProcessorMs } from '../../agent/host/processor-time.ts';
 import { mayRunUnsynced } from '../../agent/recovery/unsynced-master.ts';
 import { noDurations } from '../../agent/timeline.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
@@ -68,6 +70,8 @@ export async function runAgent(): Promise<void> {
     batchApply: config.replication.batchApply,
     logReplicaUpdates: config.replication.logReplicaUpdates,
     syncMaster: config.replication.syncMaster || !mayRunUnsynced(mysqlInstall.version),
+    cores: availableParallelism(),
+    waitedMs: waitedForProcessorMs,
     clock,
     random: systemRandom,
     log,

@@ -112,6 +112,8 @@ export async function runBinlogsvr(): Promise<void> {
       endHold: (id) => holds?.end(id) ?? false,
       holdForSnapshot: (request) => source.hold(request),
       noteVerify: (text, facts) => log.event('verify', text, facts),
+      noteCommand: ({ command, user, host, id }, address) =>
+        log.event('command', `${user} on ${host} ran phxsql ${command}`, { address, commandId: id }),
       forceQuorum: (lost) => {
         writeLostVoters(dataDir, lost);
         log.event('member', 'voters were declared lost: this process restarts without them', { lost });

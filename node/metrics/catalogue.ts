@@ -48,6 +48,8 @@ export const METRICS = {
   phxsql_is_master: gauge('1 while this node is master and serves writes'),
   phxsql_is_replica: gauge('1 while this node serves reads as a healthy replica'),
   phxsql_has_master: gauge('1 while this node knows a master that serves writes'),
+  phxsql_failover_paused: gauge('1 while an operator has paused automatic failover'),
+  phxsql_overloaded: gauge('1 while the host is so busy that the agent extends its time limits'),
   phxsql_standby_following: gauge('1 while the master of a standby cluster follows its source, and 0 while it cannot'),
   phxsql_standby_lag_seconds: gauge("Age of the source's transaction that the master of a standby cluster is applying"),
   phxsql_applier_error: gauge(

@@ -19,6 +19,8 @@ export function binlogsvrSamples(
   const isLearner = (view.members ?? []).some(({ node, kind }) => node === view.node && kind === 'learner');
   return [
     { name: 'phxsql_epoch', value: view.epoch },
+    { name: 'phxsql_failover_paused', value: flag(Boolean(view.pause)) },
+    { name: 'phxsql_overloaded', value: flag(view.agent?.slow === true) },
     { name: 'phxsql_paxos_leader', value: flag(view.leader) },
     { name: 'phxsql_paxos_voting', value: flag(view.voting) },
     { name: 'phxsql_paxos_learner', value: flag(isLearner) },

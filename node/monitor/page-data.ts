@@ -2,8 +2,10 @@
 import { dirname } from 'node:path';
 import { sentence, shellWord } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { ActivityNote } from '../../proto/binlogsvr-types.ts';
 import type { NodeConfig } from '../config/config.ts';
 import type { MergedEntry } from '../journal/merge.ts';
+import { backupText } from '../status/backup-status.ts';
 import { checkText } from '../status/check-status.ts';
 import { readerTable } from '../status/consumer-status.ts';
 import { callFailureOf, plainWords } from '../status/plain-words.ts';
@@ -20,6 +22,10 @@ export type PageData = Readonly<{
   masterReason: string;
   /** When the nodes were last compared and with what result, or ''. */
   check: string;
+  /** The age of the newest backup and the state of the archive, or ''. */
+  backup: string;
+  /** What the master's mysqld is doing. */
+  activity: readonly ActivityNote[];
   nodeViews: Readonly<Record<string, NodeView>>;
   /** For each node, how many transactions of the log its MySQL has yet to execute. */
   gaps: Readonly<Record<string, number>>;
@@ -41,6 +47,8 @@ export function pageDataOf(status: ClusterStatus, commandFlags: string): PageDat
     problems: problems.map(({ level, next, ...problem }) => ({ level, next, text: plainWords(problemText(problem)) })),
     masterReason: status.mastership?.why ?? '',
     check: status.check === undefined ? '' : checkText(status.check),
+    backup: status.backup === undefined ? '' : backupText(status.backup),
+    activity: (status.activity ?? []).map(({ text, remedy }) => ({ text: sentence(text), remedy })),
     nodeViews: Object.fromEntries(status.nodes.map((node) => [node.id, nodeViewOf(node, status, problems)])),
     gaps: gapsOf(status),
     readers: readerTable(status),

@@ -11,9 +11,12 @@ export type Answered<T> = Readonly<{ node: NodeId } & ({ value: T } | { error: s
 /** Holds one client per member, for commands that ask several nodes for more than their status. */
 export class NodeClients implements AsyncDisposable {
   readonly nodes: readonly NodeAddress[];
+  /** The time to give a call: the one that was asked for, or more if the nodes have proved to be slow. */
+  readonly timeoutMs: number;
   readonly #clients: ReadonlyMap<NodeId, Client>;
 
-  private constructor(nodes: readonly NodeAddress[], clients: ReadonlyMap<NodeId, Client>) {
+  private constructor(nodes: readonly NodeAddress[], clients: ReadonlyMap<NodeId, Client>, timeoutMs: number) {
+    this.timeoutMs = timeoutMs;
     this.nodes = nodes;
     this.#clients = clients;
   }
@@ -27,7 +30,7 @@ export class NodeClients implements AsyncDisposable {
       node.id,
       createBinlogsvrClient(rpcAddress(node), source.security),
     ]);
-    return new NodeClients(nodes, new Map(clients));
+    return new NodeClients(nodes, new Map(clients), Math.max(timeoutMs, 2 * collector.neededMs));
   }
 
   get(node: number): Client | undefined {

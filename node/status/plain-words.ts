@@ -18,7 +18,11 @@ const CALL_FAILURES: readonly (readonly [RegExp, CallFailure, string])[] = [
   [/No connection established.*certificate has expired/, 'tls', 'a TLS certificate has expired'],
   [/No connection established.*(certificate|SSL|TLS)/i, 'tls', 'the TLS handshake failed'],
   [/Deadline exceeded|ETIMEDOUT|^status: no answer within/, 'timeout', 'no answer in time'],
-  [/Connection dropped|ECONNRESET|EPIPE|RST_STREAM|Call cancelled/, 'dropped', 'the connection was closed'],
+  [
+    /Connection dropped|ECONNRESET|EPIPE|RST_STREAM|Stream refused|Call cancelled/,
+    'dropped',
+    'the connection was closed',
+  ],
   [/No connection established/, 'dropped', 'the connection failed'],
   [/does not implement the method/, 'older', 'it runs an older release of PhxSQL'],
 ];

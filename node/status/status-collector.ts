@@ -1,4 +1,4 @@
-import { withDeadline } from '../../base/async.ts';
+import { delay, withDeadline } from '../../base/async.ts';
 import type { NodeId } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { NodePids } from '../../base/ipc.ts';
@@ -9,13 +9,16 @@ import { nodesOf, sameAddress } from '../../proto/member-nodes.ts';
 import { readLivePids } from '../process/pids-file.ts';
 import type { Reply } from './reply.ts';
 import { type ClusterNodes, type ClusterStatus, membersIn, mergeStatus } from './status.ts';
+import { isLate, whyUnknown } from './unasked.ts';
 
 // This file polls the nodes of a cluster for their status.
 
-/** A node that has not answered by then counts as down. */
 export const STATUS_TIMEOUT_MS = 1000;
 /** Members that are learned from the first replies get at least this long to answer. */
 const ROUND_MS_MIN = 200;
+const AGAIN_MS = 200;
+/** The time for a repeated poll doubles up to this. */
+const POLL_MS_MAX = 20_000;
 
 export type StatusSource = ClusterNodes &
   Readonly<{
@@ -24,6 +27,8 @@ export type StatusSource = ClusterNodes &
     nodeDirs: ReadonlyMap<NodeId, string>;
     /** The node whose configuration is used. It is shown even if it is no longer a member. */
     self?: NodeId;
+    /** How long a poll may be repeated while late nodes leave its result unknown. Absent: it is not repeated. */
+    patienceMs?: number;
   }>;
 
 type Client = ReturnType<typeof createBinlogsvrClient>;
@@ -40,6 +45,7 @@ export class StatusCollector {
   readonly #clock: Clock;
   readonly #asked = new Map<NodeId, Asked>();
   #nodes: readonly NodeAddress[];
+  #neededMs = 0;
 
   constructor(source: StatusSource, clock: Clock) {
     this.#source = source;
@@ -64,6 +70,26 @@ export class StatusCollector {
 
   /** Returns the members and their replies. If no node answers, the configured nodes stand in for the members. */
   async ask(timeoutMs = STATUS_TIMEOUT_MS): Promise<Collected> {
+    const end = this.#clock.now() + (this.#source.patienceMs ?? 0);
+    let ms = Math.max(timeoutMs, this.#neededMs);
+    for (let isRepeated = false; ; isRepeated = true) {
+      const collected = await this.#poll(ms);
+      const { replies } = collected;
+      const leftMs = end - this.#clock.now();
+      const someAreLate = [...replies.values()].some(isLate);
+      if (isRepeated && !someAreLate) this.#neededMs = ms;
+      if (!someAreLate || whyUnknown(replies) === null || leftMs < timeoutMs) return collected;
+      await delay(this.#clock, AGAIN_MS);
+      ms = Math.min(leftMs, Math.max(timeoutMs, Math.min(2 * ms, POLL_MS_MAX)));
+    }
+  }
+
+  /** The time within which all nodes answered after a poll had to be repeated; 0 if none had to. */
+  get neededMs(): number {
+    return this.#neededMs;
+  }
+
+  async #poll(timeoutMs: number): Promise<Collected> {
     const end = this.#clock.now() + timeoutMs;
     const replies = new Map<NodeId, Reply>();
     await this.#round(this.#nodes, timeoutMs, replies);

@@ -2,6 +2,7 @@ import type { NodeId } from '../../base/brands.ts';
 import type { NodePids } from '../../base/ipc.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import type {
+  ActivityNote,
   CertificateStatus,
   MemberKind,
   MemberStatus,
@@ -15,8 +16,10 @@ import { type BackupStatus, backupStatusOf } from './backup-status.ts';
 import { type CheckStatus, checkStatusOf } from './check-status.ts';
 import { type Readers, readersOf } from './consumer-status.ts';
 import { type Mastership, mastershipOf } from './last-failover.ts';
+import { type PauseStatus, pauseStatusOf } from './pause-status.ts';
 import type { Reply } from './reply.ts';
 import { type StandbyStatus, standbyStatusOf } from './standby-status.ts';
+import { type Trouble, whyUnknown } from './unasked.ts';
 import { type UnreadableObjects, unreadableIn } from './upgrade-status.ts';
 
 /**
@@ -32,6 +35,12 @@ export type ClusterStatus = Readonly<{
   master: number | null;
   /** Why there is no master that accepts writes. Null if there is one. */
   writesStopped: string | null;
+  /** Present if the nodes could not be asked, so that writes may work although `master` is null. */
+  unknown?: Trouble;
+  /** Absent unless an operator has paused automatic failover. */
+  pause?: PauseStatus;
+  /** What the master's mysqld is doing, as of a few seconds ago. Absent if it does not say. */
+  activity?: readonly ActivityNote[];
   /** Voters include witnesses. Writes need more than half of them. */
   voters: Readonly<{ total: number; reachable: number }>;
   /** Since when it has been master, and why. Null without a master, or if no node remembers. */
@@ -147,11 +156,17 @@ export function mergeStatus(
   const unreadable = unreadableIn(replies);
   const ofCheck = [newest?.master, newest?.node].map((id) => replies.get(id as NodeId));
   const check = checkStatusOf(ofCheck.find((reply) => reply !== undefined && 'status' in reply)?.status);
+  const unknown = master !== null && 'id' in master ? null : whyUnknown(replies);
+  const activity = views.get(newest?.master as NodeId)?.agent?.activity ?? [];
+  const pause = pauseStatusOf(newest?.pause);
   return {
     cluster: cluster.cluster,
     epoch: newest?.epoch ?? 0,
     master: master !== null && 'id' in master ? master.id : null,
-    writesStopped: whyWritesStopped(voters, newest, views, master),
+    writesStopped: unknown?.what ?? whyWritesStopped(voters, newest, views, master),
+    ...(unknown === null ? {} : { unknown }),
+    ...(pause === null ? {} : { pause }),
+    ...(activity.length === 0 ? {} : { activity }),
     voters,
     mastership: newest !== null && master !== null && 'id' in master ? mastershipOf(newest.epoch, replies) : null,
     lease: { holder: holder?.node ?? null, remainingMs: Math.floor(holder?.leaseRemainingMs ?? 0) },

@@ -2,6 +2,7 @@ import { addressText, countOf, durationText, nodeList, sentence } from '../../ba
 import { isLoopback } from '../../base/topology.ts';
 import { alarmOf, checkWarnings } from './check-status.ts';
 import { holdWarnings } from './consumer-status.ts';
+import { pauseText } from './pause-status.ts';
 import { callFailureOf, plainWords } from './plain-words.ts';
 import type { ClusterStatus, NodeNote, NodeState } from './status.ts';
 import { UNREADABLE_REMEDY, unreadableText } from './upgrade-status.ts';
@@ -74,6 +75,7 @@ export function problemsOf(status: ClusterStatus, where = ''): readonly Problem[
     ...status.nodes.flatMap((node) => outOfService(node, status, where)),
     ...status.nodes.flatMap((node) => node.notes.flatMap((note) => noteProblems(node, note, where))),
     ...status.nodes.flatMap((node) => [...lagProblems(node), ...logProblems(node)]),
+    ...pauseProblems(status, where),
     ...failoverProblems(status, where),
     ...checkProblems(status, where),
     ...upgradeProblems(status, where),
@@ -87,11 +89,18 @@ const hasMajority = ({ voters }: ClusterStatus): boolean => voters.reachable * 2
 
 function writeProblems(status: ClusterStatus, where: string): readonly Problem[] {
   if (status.writesStopped === null) return [];
+  if (status.unknown !== undefined) {
+    const what = `it is not known whether writes work, because ${status.unknown.what}`;
+    return [{ level: 'error', check: 'master', node: 0, what, next: status.unknown.next }];
+  }
   const what = `writes are stopped: ${status.writesStopped}`;
   return [{ level: 'error', check: 'master', node: 0, what, next: howToResumeWrites(status, where) }];
 }
 
 function howToResumeWrites(status: ClusterStatus, where: string): string {
+  if (hasMajority(status) && status.pause !== undefined) {
+    return `Automatic failover is paused. Bring the last master back, or run \`phxsql resume${where}\`.`;
+  }
   if (hasMajority(status)) {
     return `A failover takes a few seconds. If writes do not resume, run \`phxsql events${where}\` to see why.`;
   }
@@ -185,6 +194,12 @@ function logProblems({ id, log }: NodeState): readonly Problem[] {
     ...(heldBy === '' ? [] : [problem(held, 'It is purged as soon as nothing needs it any more.')]),
     ...(leftBehind.length === 0 ? [] : [problem(purged, 'A node that is so far behind is cloned when it returns.')]),
   ];
+}
+
+function pauseProblems({ pause }: ClusterStatus, where: string): readonly Problem[] {
+  if (pause === undefined) return [];
+  const next = `Run \`phxsql resume${where}\` to end the pause.`;
+  return [{ level: 'warning', check: 'pause', node: 0, what: `automatic failover is ${pauseText(pause)}`, next }];
 }
 
 function failoverProblems({ master, flow, voters }: ClusterStatus, where: string): readonly Problem[] {

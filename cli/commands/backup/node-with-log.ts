@@ -18,8 +18,8 @@ export async function nodeWithTheLog(where: Where): Promise<LogOfNode & Readonly
   await using clients = await NodeClients.open(source, systemClock, ASK_MS);
   const answers = await clients.each(async (client, { host, dump }) => {
     // Without a majority there is no barrier, but what the node has is still worth archiving.
-    const isCurrent = await client.barrier(ASK_MS).then(Boolean, () => false);
-    const { view } = await client.status(ASK_MS);
+    const isCurrent = await client.barrier(clients.timeoutMs).then(Boolean, () => false);
+    const { view } = await client.status(clients.timeoutMs);
     return { host, port: dump, security: source.security, view, isCurrent };
   });
   const size = (gtids = ''): number => GtidSet.parse(gtids).count();

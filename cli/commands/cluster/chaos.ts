@@ -43,7 +43,8 @@ export async function chaos(flags: ChaosOptions): Promise<void> {
   // The terminal is gone, and SIGHUP follows.
   for (const stream of [process.stdout, process.stderr]) stream.on('error', () => {});
   const password = readRootPassword(passwordFile, sourceOf(flags).nodeDirs.values());
-  await using target = new RunningTarget('running cluster', sourceOf(flags), { user: 'root', password }, dir);
+  const source = { ...sourceOf(flags), patienceMs: 0 };
+  await using target = new RunningTarget('running cluster', source, { user: 'root', password }, dir);
   await target.view();
   const summary = await runChaos({
     target,

@@ -1,5 +1,9 @@
 /** `phxsql config set`, `unset` and `list`: the settings that the replicated log holds for all nodes. */
+
+import { dirname } from 'node:path';
 import { checkUserSettings } from '../../../agent/mysqld/my-cnf.ts';
+import { requireWritable } from '../../../backup/target/directory-target.ts';
+import { parseTargetUrl } from '../../../backup/target/target-url.ts';
 import { delay } from '../../../base/async.ts';
 import {
   afterChange,
@@ -23,7 +27,7 @@ import { StatusCollector, type StatusSource } from '../../../node/status/status-
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import type { NodeStatus } from '../../../proto/binlogsvr-types.ts';
 import { print, printJson, say } from '../../output.ts';
-import { sourceOf } from '../../status-source.ts';
+import { requireKnown, sourceOf } from '../../status-source.ts';
 import { columns } from '../../status-text.ts';
 import { type ConfigOptions, filesOf } from './config.ts';
 import { parseAssignments, plainName, storedName } from './setting-names.ts';
@@ -62,6 +66,7 @@ class SettingsClient {
       return { address, status: reply !== undefined && 'status' in reply ? reply.status : null };
     });
     if (members.every(({ status }) => status === null)) {
+      requireKnown(replies);
       throw new PhxError(
         'UNAVAILABLE',
         'No node answers. The cluster-wide settings are stored in the running cluster.',
@@ -172,6 +177,9 @@ async function validate(
   const configs = filesOf(flags).map((file) => readNodeConfig(file));
   for (const { file } of configs) nodeConfigOf(withOwnSettings(readSettingsFile(file).settings, values), file);
   const config = configs.find(({ join }) => join?.kind !== 'witness');
+  const target = set.find(({ name }) => name === 'backup.target')?.value ?? '';
+  const location = target === '' || config === undefined ? null : parseTargetUrl(target, dirname(config.file));
+  if (location?.kind === 'directory') await requireWritable(location.path);
   if (!set.some(isMysqldSetting)) return;
   if (config === undefined) {
     throw new PhxError('CONFIG_INVALID', 'A witness has no MySQL to validate the settings with.', {

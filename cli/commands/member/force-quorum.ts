@@ -37,7 +37,8 @@ const POLL_MS = 300;
  * survivors have recorded them, `phxsql member remove` does the rest.
  */
 export async function forceQuorum(survivors: readonly number[], flags: ForceOptions): Promise<void> {
-  const source = sourceOf(flags);
+  // The lost hosts are expected to be silent.
+  const source = { ...sourceOf(flags), patienceMs: 0 };
   const deadline = systemClock.now() + flags.timeout * 1000;
   await using access = new RemoteMembers(source, systemClock);
   const seen = await access.look();

@@ -22,7 +22,7 @@ import { beginNode, dropNode, lockMembers, requireManager } from '../../member/o
 import { type Goal, type MemberAccess, type ReachOptions, reach } from '../../member/reach.ts';
 import { memberIn, type Seen } from '../../member/seen.ts';
 import { print, printJson, say } from '../../output.ts';
-import { sourceOf, whereFlag } from '../../status-source.ts';
+import { requireKnown, sourceOf, whereFlag } from '../../status-source.ts';
 
 /** The `phxsql member`, `learner` and `maintenance` commands. */
 
@@ -41,6 +41,7 @@ export async function memberListed(flags: MemberOptions): Promise<void> {
   const access = new RemoteMembers(sourceOf(flags), systemClock);
   const seen = await access.look();
   if (seen.members.length === 0) {
+    requireKnown(seen.replies);
     const why = [...seen.replies.values()].map((reply) =>
       'error' in reply ? reply.error : 'the cluster has not been bootstrapped yet',
     );

@@ -16,7 +16,7 @@ const SKIP_MS = 15_000;
 export async function skipTransaction(text: string, flags: SkipOptions): Promise<void> {
   const gtids = GtidSet.parse(text);
   await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
-  const answers = await clients.each((client) => client.status(ASK_MS));
+  const answers = await clients.each((client) => client.status(clients.timeoutMs));
   const views = answers.flatMap((answer) => ('value' in answer ? [answer.value.view] : []));
   const { what, nodes } = blockerIn(gtids, views);
   say(what);

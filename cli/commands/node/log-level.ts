@@ -14,7 +14,7 @@ export async function setLogLevel(level: LogLevel, flags: LogLevelOptions): Prom
   if (flags.node !== undefined) requireNode(clients.nodes, flags.node);
   const answers = await clients.each(async (client, node) => {
     if (flags.node !== undefined && node.id !== flags.node) return false;
-    await client.logLevel(level, flags.process ?? '', ASK_MS);
+    await client.logLevel(level, flags.process ?? '', clients.timeoutMs);
     return true;
   });
   const whose = flags.process ?? 'all processes';

@@ -105,7 +105,8 @@ export function choosePort(status: ClusterStatus, flags: SqlOptions, self: numbe
   const up = status.nodes.filter(usable);
   const node = named ?? up.find(({ id }) => id === self) ?? up.find(({ id }) => id === status.master) ?? up[0];
   // During a failover the port holds a connection until there is a master. Without a majority none will come.
-  const hopeless = !flags.readOnly && status.voters.reachable * 2 <= status.voters.total;
+  const hopeless =
+    !flags.readOnly && status.unknown === undefined && status.voters.reachable * 2 <= status.voters.total;
   if (node === undefined || hopeless) {
     const { text, next } = verdictOf(status, where);
     throw new PhxError('NO_MASTER', text, { hint: next });

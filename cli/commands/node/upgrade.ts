@@ -5,7 +5,7 @@ import { StatusCollector } from '../../../node/status/status-collector.ts';
 import { upgradeObjection } from '../../../node/status/upgrade-status.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
 import { print, printJson, worded } from '../../output.ts';
-import { sourceOf } from '../../status-source.ts';
+import { requireKnown, sourceOf } from '../../status-source.ts';
 
 export type FinalizeOptions = Readonly<{ force?: true; json?: true; dir: string; config?: string }>;
 
@@ -18,6 +18,7 @@ export async function finalizeUpgrade(flags: FinalizeOptions): Promise<void> {
   const { master, nodes } = status;
   const rpc = nodes.find(({ id }) => id === master)?.rpc;
   if (rpc === undefined) {
+    requireKnown(replies);
     throw new PhxError('NO_MASTER', 'Cannot finalize the upgrade, because there is no master.', {
       hint: 'Run `phxsql status` to see why.',
     });

@@ -31,7 +31,9 @@ export async function doctor(flags: DoctorOptions): Promise<void> {
   const answers = await Promise.all(
     clients.nodes.map(async (node): Promise<Answer> => {
       const askedAt = systemClock.wall();
-      const reply: Reply = await (clients.get(node.id)?.status(ASK_MS) ?? Promise.reject(new Error('not known'))).then(
+      const reply: Reply = await (
+        clients.get(node.id)?.status(clients.timeoutMs) ?? Promise.reject(new Error('not known'))
+      ).then(
         (status) => ({ status }),
         (error: unknown) => ({ error: error instanceof Error ? error.message : String(error) }),
       );

@@ -78,7 +78,7 @@ async function collect(
   clients: NodeClients,
   since: number,
 ): Promise<Readonly<{ entries: readonly MergedEntry[]; silent: readonly { node: number; reason: string }[] }>> {
-  const answers = await clients.each((client) => client.events(since, MAX, ASK_MS));
+  const answers = await clients.each((client) => client.events(since, MAX, clients.timeoutMs));
   const silent: { node: number; reason: string }[] = [];
   const journals = answers.map(async (answer): Promise<readonly JournalEntry[]> => {
     if ('value' in answer) return answer.value.map(decodeEntry).filter((entry) => entry !== null);

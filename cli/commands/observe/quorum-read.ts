@@ -40,7 +40,7 @@ export async function showMaster(flags: QuorumOptions): Promise<void> {
   const master = view.open && view.master !== 0 ? view.master : null;
   const lease = await clients
     .get(view.master)
-    ?.lease(ASK_MS)
+    ?.lease(clients.timeoutMs)
     .catch(() => null);
   const serves = lease?.epoch === view.epoch && lease.remainingMs > 0;
   const answer = {
@@ -69,7 +69,7 @@ export async function showGtid(flags: QuorumOptions): Promise<void> {
   await using clients = await NodeClients.open(sourceOf(flags), systemClock, ASK_MS);
   const view = await agreed(clients);
   const log = GtidSet.parse(view.gtidSet);
-  const statuses = await clients.each((client) => client.status(ASK_MS));
+  const statuses = await clients.each((client) => client.status(clients.timeoutMs));
   const nodes = statuses.map((answer) => ({
     node: answer.node as number,
     ...('value' in answer ? gapOf(log, answer.value) : { executed: null, lacks: null, transactions: null }),

@@ -1,7 +1,7 @@
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { lastFailover, lastFailoverText } from '../../../node/status/last-failover.ts';
-import type { Reply } from '../../../node/status/reply.ts';
 import { STATUS_TIMEOUT_MS, StatusCollector } from '../../../node/status/status-collector.ts';
+import { isLate } from '../../../node/status/unasked.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
 import { paintFor, print, printJson, worded } from '../../output.ts';
 import { sourceOf, whereFlag } from '../../status-source.ts';
@@ -25,12 +25,12 @@ const BUSY_MS_MAX = 5000;
 
 /** `phxsql status`: exits with 0 if there is a master, and with 1 if there is none. */
 export async function showStatus(flags: StatusOptions): Promise<void> {
-  const collector = new StatusCollector(sourceOf(flags), systemClock);
+  const collector = new StatusCollector({ ...sourceOf(flags), patienceMs: 0 }, systemClock);
   const timeoutMs = flags.timeout === undefined ? askingMs() : flags.timeout * 1000;
   if (flags.lastFailover) return await showLastFailover(collector, timeoutMs, flags.json === true);
   const { status, replies } = await collector.look(timeoutMs);
   // If no node answered in time, this machine is probably too busy, which says nothing about the nodes.
-  const busy = flags.timeout === undefined && [...replies.values()].every((reply) => isLate(reply));
+  const busy = flags.timeout === undefined && [...replies.values()].every(isLate);
   const shown = busy ? await collector.collect(BUSY_MS_MAX) : status;
   const where = whereFlag(flags);
   if (flags.json) await printJson({ ...shown, verdict: verdictOf(shown, where) });
@@ -38,8 +38,6 @@ export async function showStatus(flags: StatusOptions): Promise<void> {
   // Connections to nodes that are down would keep the process alive for a while.
   process.exit(shown.master === null ? 1 : 0);
 }
-
-const isLate = (reply: Reply): boolean => 'error' in reply && /deadline|no answer within/i.test(reply.error);
 
 function askingMs(): number {
   return Math.max(ASKING_MS_MIN, Math.min(STATUS_TIMEOUT_MS, ASKING_ENDS_MS - performance.now()));

@@ -7,6 +7,7 @@ import { PhxError, reasonOf } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import type { View } from '../../../proto/binlogsvr-types.ts';
+import { requireKnown } from '../../status-source.ts';
 
 const STATUS_MS = 5_000;
 const STATEMENT_MS_MAX = 30_000;
@@ -25,6 +26,7 @@ export async function openMasterSession(source: StatusSource, action: string): P
     .flatMap((reply) => ('status' in reply ? [reply.status.view] : []))
     .find(({ open, master, node, agent }) => open && master === node && agent?.servingWrites === true);
   if (view === undefined) {
+    requireKnown(replies);
     throw new PhxError('NO_MASTER', `${action}: the cluster has no master`, { hint: 'phxsql status says why' });
   }
   if (!source.nodeDirs.has(nodeId(view.node))) {

@@ -73,10 +73,10 @@ export class StandbyClient implements AsyncDisposable {
   async #views(): Promise<readonly View[]> {
     const known = await this.#clients
       .get(this.#master)
-      ?.status(ASK_MS)
+      ?.status(this.#clients.timeoutMs)
       .catch(() => undefined);
     if (known !== undefined && isServing(known.view)) return [known.view];
-    const answers = await this.#clients.each((client) => client.status(ASK_MS));
+    const answers = await this.#clients.each((client) => client.status(this.#clients.timeoutMs));
     return answers.flatMap((answer) => ('value' in answer ? [answer.value.view] : []));
   }
 

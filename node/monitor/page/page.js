@@ -91,17 +91,20 @@ function drawProblems({ problems, verdict }) {
 
 function drawFacts() {
   if (latest === null) return;
-  const { status, masterReason, check, receivedAt } = latest;
-  const { voters, mastership, flow, lease } = status;
-  const leaseMs = Math.max(0, lease.remainingMs - (performance.now() - receivedAt));
+  const { status, masterReason, check, backup, receivedAt } = latest;
+  const { voters, mastership, flow, lease, pause } = status;
+  const leaseMs = lease.remainingMs - (performance.now() - receivedAt);
+  // The master has probably renewed it since the last answer, so the end of the countdown does not mean that it is over.
+  const leaseText = leaseMs < 100 ? 'waiting for news' : `${(leaseMs / 1000).toFixed(1)} s left`;
   const facts = [
     ['Voters reachable', `${voters.reachable} of ${voters.total}`],
     ['Master since', mastership && `${dateAndClock(Date.parse(mastership.since))} (${masterReason})`],
-    ['A failover would take', flow?.predictedFailoverMs && duration(flow.predictedFailoverMs)],
-    ["Master's lease", lease.holder && `${(leaseMs / 1000).toFixed(1)} s left`],
+    ['A failover would take', !pause && flow?.predictedFailoverMs && duration(flow.predictedFailoverMs)],
+    ["Master's lease", lease.holder && leaseText],
   ];
   update($('facts'), ...definitions(facts));
   update($('check'), ...withCode(check));
+  update($('backup'), backup ?? '');
 }
 
 function nodeCard(node, { self, gaps, nodeViews }) {
@@ -148,6 +151,13 @@ function drawTopology(data) {
   $('topology').className = master === null ? '' : 'has-master';
   update($('master'), ...cards(({ id }) => id === master));
   update($('others'), ...cards(({ id }) => id !== master));
+}
+
+function drawActivity({ activity = [] }) {
+  $('doing').hidden = activity.length === 0;
+  const item = ({ text, remedy }) =>
+    remedy === '' ? element('li', {}, text) : element('li', {}, element('b', {}, text), ' ', remedy);
+  update($('activity'), ...activity.map(item));
 }
 
 function drawReaders({ readers }) {
@@ -210,6 +220,7 @@ async function refreshStatus() {
   drawProblems(latest);
   drawFacts();
   drawTopology(latest);
+  drawActivity(latest);
   drawReaders(latest);
   drawSwitchoverTargets(latest);
 }

@@ -47,6 +47,10 @@ export const FIRST_CLUSTER: readonly Step[] = [
     npx phxsql doctor
     npx phxsql switchover
     phxsql status --last-failover
+    phxsql pause --for 2h
+    phxsql pause
+    phxsql resume
+    phxsql events --kind command
     phxsql maintenance on 3
     phxsql maintenance off 3
     npx phxsql node restart --all

@@ -56,6 +56,19 @@ describe('phxsql', () => {
     expect(help.stdout).not.toMatch(/^ +internal/m);
   });
 
+  it('reports a directory that cannot be made as an error, and not as a bug', () => {
+    const { status, stderr } = phxsql('cluster', 'start', '--dir', join(BIN, 'cluster'));
+    expect(stderr).not.toContain('unexpected');
+    expect(status).toBe(1);
+  });
+
+  it('takes --timeout with every command', () => {
+    const leaves = (command: Command): readonly Command[] =>
+      command.commands.length === 0 ? [command] : command.commands.flatMap(leaves);
+    const without = leaves(buildProgram()).filter(({ options }) => !options.some(({ long }) => long === '--timeout'));
+    expect(without.map((command) => command.name())).toEqual([]);
+  });
+
   it('keeps compiled code where nobody else can put any', () => {
     const from = (home: string) =>
       spawnSync(process.execPath, [BIN, '--version'], { env: { HOME: home }, timeout: 30_000 });

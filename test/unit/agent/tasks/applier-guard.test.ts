@@ -77,3 +77,12 @@ describe('tables without a primary key', () => {
     expect(slowTablesIn([{ name: 'd.t', version: '9.7.4-2' }])).not.toContain('wrong row');
   });
 });
+
+test('A session that is rolling back after a KILL is not killed again.', () => {
+  const guard = new ApplierGuard(1000);
+  const blocker = { id: 7, user: 'app', host: 'h', statement: '', object: 'rows' };
+  guard.look([blocker], 0);
+  expect(guard.look([blocker], 1000)).toEqual([blocker]);
+  guard.killed(blocker);
+  expect(guard.look([blocker], 2000)).toEqual([]);
+});

@@ -59,6 +59,8 @@ const values: readonly LogValue[] = [
   { kind: 'changeSettings', version: 7, set: [{ name: 'mysqld.sql_mode', value: '' }], unset: ['log.keep_gib'] },
   { kind: 'setCheck', version: 0, json: '' },
   { kind: 'setCheck', version: big, json: '{"off":"ü"}' },
+  { kind: 'setPause', version: 0, since: 0, until: 0, by: '' },
+  { kind: 'setPause', version: 2, since: big, until: big, by: 'ü@db1' },
   { kind: 'setHolds', version: 0, list: [] },
   { kind: 'setHolds', version: 3, list: [{ name: 'cdc:a', from: instanceId(5), next: instanceId(9) }] },
 ];

@@ -10,6 +10,10 @@ import { master, merge, up } from '../../../support/fakes/status-replies.ts';
 const REFUSED =
   'status at 127.0.0.1:17010: No connection established. Last error: Error: connect ECONNREFUSED 127.0.0.1:17010. Resolution note: ';
 const STOPPED: Reply = { error: REFUSED };
+const LATE: Reply = { error: 'status at 127.0.0.1:17010: Deadline exceeded after 1.001s' };
+const WRONG_SECRET: Reply = { error: 'status at 127.0.0.1:17010: the caller does not hold the secret of this cluster' };
+const TRY_AGAIN =
+  'This host or theirs may be overloaded, or a firewall may be in the way. Try again with a longer --timeout.';
 const NOT_RENEWED =
   'master of epoch 4; no renewal accepted for 9.0 s: propose: instance 2172 not applied in time, outcome unknown';
 
@@ -56,6 +60,27 @@ describe('the verdict', () => {
       'critical',
       'Writes are stopped: the master, node 1, is unreachable, and no node has taken over yet.',
       'A failover takes a few seconds. If writes do not resume, run `phxsql events` to see why.',
+    ],
+    [
+      'nodes that are late',
+      [LATE, LATE, STOPPED],
+      'critical',
+      'It is not known whether writes work, because the nodes could not be reached in time.',
+      TRY_AGAIN,
+    ],
+    [
+      'a late master that another node still hears',
+      [LATE, LATE, up(3)],
+      'critical',
+      'It is not known whether writes work, because the master, node 1, could not be asked (no answer in time).',
+      TRY_AGAIN,
+    ],
+    [
+      'a wrong secret',
+      [WRONG_SECRET, WRONG_SECRET, WRONG_SECRET],
+      'critical',
+      'It is not known whether writes work, because the nodes do not accept this cluster secret.',
+      'Check that secret_file is the one that the nodes use.',
     ],
     [
       'a stopped cluster',

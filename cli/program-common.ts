@@ -1,0 +1,39 @@
+/** What all commands have in common: the flag --timeout, and the note in the journal if they change the cluster. */
+import type { Command } from 'commander';
+import { atLeastOne } from './program-flags.ts';
+import type { Where } from './status-source.ts';
+
+const CHANGING: ReadonlySet<string> = new Set([
+  ...['cluster stop', 'node restart', 'node stop', 'node start', 'switchover', 'pause', 'resume', 'repair', 'chaos'],
+  ...['member add', 'member remove', 'member replace', 'member set', 'learner add', 'learner remove'],
+  ...['maintenance on', 'maintenance off', 'force-quorum', 'skip-transaction', 'upgrade finalize', 'promote', 'follow'],
+  ...['config apply', 'config set', 'config unset', 'log level', 'ca rotate', 'secret rotate'],
+  ...['account admin set', 'account admin restore', 'account wildcards enable', 'account replica set'],
+  ...['account cdc add', 'account cdc remove', 'account cdc hold', 'account cdc release'],
+  ...['import', 'scheduler resume', 'backup prune'],
+]);
+
+/** Gives --timeout to every command that has none with a meaning of its own. */
+export function addTimeouts(command: Command): void {
+  for (const each of command.commands) {
+    if (each.commands.length > 0) addTimeouts(each);
+    else if (!each.options.some(({ long }) => long === '--timeout')) {
+      each.option(
+        '--timeout <seconds>',
+        'how long to wait for nodes that are slow to answer (default: 15)',
+        atLeastOne,
+      );
+    }
+  }
+}
+
+const nameOf = (command: Command): string =>
+  command.parent?.parent ? `${nameOf(command.parent)} ${command.name()}` : command.name();
+
+export async function noteIfChanging(command: Command): Promise<void> {
+  const name = nameOf(command);
+  const flags = command.opts<Where & Readonly<{ dryRun?: true; into?: string }>>();
+  // Without --into, a restore makes a new cluster.
+  if (flags.dryRun || !(CHANGING.has(name) || (name === 'restore' && flags.into !== undefined))) return;
+  await (await import('./command-note.ts')).noteCommand(name, command.args, flags);
+}

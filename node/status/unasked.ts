@@ -1,0 +1,59 @@
+/** Tells nodes that are down from nodes that could not be asked, which says nothing about the cluster. */
+import { type CallFailure, callFailureOf } from './plain-words.ts';
+import type { Reply } from './reply.ts';
+
+/** `what` is a clause, and `next` says what to do about it. */
+export type Trouble = Readonly<{ what: string; next: string }>;
+
+/** These failures may be the caller's own. A refused connection is not among them, because it shows that a node is down. */
+const TROUBLES: Readonly<Partial<Record<CallFailure, Trouble>>> = {
+  secret: {
+    what: 'the nodes do not accept this cluster secret',
+    next: 'Check that secret_file is the one that the nodes use.',
+  },
+  tls: {
+    what: 'the TLS handshake with the nodes failed',
+    next: 'Check [tls] on this host, and the certificates with `phxsql ca show`.',
+  },
+  name: { what: "the nodes' host names do not resolve here", next: 'Check DNS, and the host names in [[nodes]].' },
+  route: { what: 'there is no route from here to the nodes', next: 'Check the network of this host.' },
+  timeout: {
+    what: 'the nodes could not be reached in time',
+    next: 'This host or theirs may be overloaded, or a firewall may be in the way. Try again with a longer --timeout.',
+  },
+  dropped: {
+    what: 'the connections to the nodes ended before they answered',
+    next: 'This host or theirs may be overloaded, or the nodes may be restarting. Try again with a longer --timeout.',
+  },
+};
+
+/** A connection is also dropped if its handshake or a keepalive is late. */
+const LATE: ReadonlySet<CallFailure> = new Set(['timeout', 'dropped']);
+
+export const isLate = (reply: Reply | undefined): boolean =>
+  reply !== undefined && 'error' in reply && LATE.has(callFailureOf(reply.error).kind);
+
+/** Returns the caller's trouble if that explains why most of these calls failed, and null otherwise. */
+export function troubleIn(errors: readonly string[]): Trouble | null {
+  const kinds = errors.map((error) => callFailureOf(error).kind).filter((kind) => kind in TROUBLES);
+  if (kinds.length * 2 <= errors.length) return null;
+  const [, trouble] = Object.entries(TROUBLES).find(([kind]) => kinds.includes(kind as CallFailure)) ?? [];
+  return trouble ?? null;
+}
+
+/**
+ * Returns why the replies do not show whether writes work, or null if they do. That is so if no node could be asked, or
+ * if the master could not be asked although another node sees it renew its lease.
+ */
+export function whyUnknown(replies: ReadonlyMap<number, Reply>): Trouble | null {
+  const all = [...replies.values()];
+  const views = all.flatMap((reply) => ('status' in reply ? [reply.status.view] : []));
+  if (views.length === 0) return troubleIn(all.flatMap((reply) => ('error' in reply ? [reply.error] : [])));
+  const epoch = Math.max(...views.map((view) => view.epoch));
+  const witness = views.find((view) => view.epoch === epoch && view.open && view.quorum && !view.takeoverDue);
+  const reply = witness === undefined ? undefined : replies.get(witness.master);
+  if (witness === undefined || reply === undefined || !('error' in reply)) return null;
+  const trouble = troubleIn([reply.error]);
+  const what = `the master, node ${witness.master}, could not be asked (${callFailureOf(reply.error).words})`;
+  return trouble === null ? null : { what, next: trouble.next };
+}
