@@ -147,7 +147,7 @@ describe.runIf(FULL)('backup and restore', () => {
       { note: 'across' },
       { note: 'before' },
     ]);
-    expect(await cluster.cli(['scheduler', 'resume'])).toContain('runs');
+    expect(JSON.parse(await cluster.cli(['scheduler', 'resume', '--json'])).resumed).toEqual(['shop.runs']);
     const events = 'SELECT EVENT_NAME AS name, STATUS AS status FROM information_schema.EVENTS ORDER BY 1';
     await expect
       .poll(() => cluster.adminQuery(1, events), { timeout: 30_000 })
@@ -177,6 +177,8 @@ describe.runIf(FULL)('backup and restore', () => {
       expect([code, existsSync(dir)], stderr).toEqual([1, false]);
       return stderr;
     };
+    expect(await refused()).toContain(`The directory ${copy} does not exist.`);
+    mkdirSync(copy);
     expect(await refused()).toContain(`There is no complete backup in ${copy}.`);
     cpSync(target, copy, { recursive: true });
     expect(await refused()).toContain('is encrypted, and no key was given');
