@@ -39,7 +39,7 @@ export type ClusterStatus = Readonly<{
   unknown?: Trouble;
   /** Absent unless an operator has paused automatic failover. */
   pause?: PauseStatus;
-  /** What the master's mysqld is doing, as of a few seconds ago. Absent if it does not say. */
+  /** What the master's mysqld is doing, as of a few seconds ago. Empty if it does not say. */
   activity?: readonly ActivityNote[];
   /** Voters include witnesses. Writes need more than half of them. */
   voters: Readonly<{ total: number; reachable: number }>;
@@ -166,7 +166,7 @@ export function mergeStatus(
     writesStopped: unknown?.what ?? whyWritesStopped(voters, newest, views, master),
     ...(unknown === null ? {} : { unknown }),
     ...(pause === null ? {} : { pause }),
-    ...(activity.length === 0 ? {} : { activity }),
+    activity,
     voters,
     mastership: newest !== null && master !== null && 'id' in master ? mastershipOf(newest.epoch, replies) : null,
     lease: { holder: holder?.node ?? null, remainingMs: Math.floor(holder?.leaseRemainingMs ?? 0) },

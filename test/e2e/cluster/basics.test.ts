@@ -30,7 +30,7 @@ describe('a running cluster', () => {
     await cluster.converged();
     const status = await cluster.statusByCommand();
     expect(Object.keys(status).sort()).toEqual(
-      'check chosenIndex cluster consumers epoch flow gtid holds lease master mastership nodes verdict voters warnings writesStopped'.split(
+      'activity check chosenIndex cluster consumers epoch flow gtid holds lease master mastership nodes verdict voters warnings writesStopped'.split(
         ' ',
       ),
     );

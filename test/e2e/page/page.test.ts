@@ -277,6 +277,20 @@ describe.skipIf(CHROMIUM === null)(`the status page${CHROMIUM === null ? ' (no c
     await page.close();
   });
 
+  test("It shows a pause, and what the master's mysqld is doing.", async () => {
+    const activity = [
+      { text: '2 threads are running on 4 cores', remedy: '' },
+      { text: '3 sessions have waited for row locks', remedy: 'Let session 7 commit, or kill it.' },
+    ];
+    status = { ...HEALTHY, activity, pause: { since: '2026-01-31T14:00:00.000Z', until: null, by: 'dba@db1' } };
+    const { page, faults } = await open();
+    expect(await page.locator('#problems').innerText()).toContain('Automatic failover is paused (by dba@db1 at');
+    expect(await page.locator('#activity li').count()).toBe(2);
+    expect(await page.locator('#activity b').innerText()).toBe('3 sessions have waited for row locks.');
+    expect(faults).toEqual([]);
+    await page.close();
+  });
+
   test('everything has a name for a screen reader', async () => {
     const { page } = await open();
     const unnamed = await page.evaluate(`[...document.querySelectorAll('canvas, input, select, button, section')]

@@ -26,6 +26,7 @@ describe('status', () => {
       'epoch',
       'master',
       'writesStopped',
+      'activity',
       'voters',
       'mastership',
       'lease',
