@@ -48,11 +48,15 @@ async function commandLine(pid: number): Promise<readonly string[]> {
   return text.split('\0');
 }
 
+/** Returns the fields of proc_pid_stat(5) that follow the name, which may hold blanks, or null if `pid` is gone. */
+export async function statFields(pid: number): Promise<readonly string[] | null> {
+  const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => null);
+  return text?.slice(text.lastIndexOf(')') + 2).split(' ') ?? null;
+}
+
 /** Returns when `pid` started, in clock ticks since boot, or null if it is gone. With the pid this is unique. */
 export async function startTicks(pid: number): Promise<number | null> {
-  const text = await readFile(`/proc/${pid}/stat`, 'utf8').catch(() => '');
-  // The name in parentheses may hold blanks; the start time is the 20th field after it.
-  const field = text.slice(text.lastIndexOf(')') + 2).split(' ')[19];
+  const field = (await statFields(pid))?.[19];
   return field === undefined ? null : Number(field);
 }
 

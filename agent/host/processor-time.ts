@@ -1,7 +1,7 @@
 // Reads from /proc how much processor time a process has used, and how long it has waited for it.
 
 import { readFileSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { statFields } from './mysqld-process.ts';
 
 /** Returns how long this process has waited for a processor since it started, or 0 if the kernel does not count that. */
 export function waitedForProcessorMs(): number {
@@ -14,9 +14,8 @@ export function waitedForProcessorMs(): number {
 
 /** Returns a counter that grows while the process runs or has its pages read back from disk, or null if it is gone. */
 export async function workDone(pid: number): Promise<number | null> {
-  const text = await readFile(`/proc/${pid}/stat`, 'latin1').catch(() => null);
-  if (text === null) return null;
-  // The name in parentheses may hold blanks. The fields are majflt, utime and stime of proc_pid_stat(5).
-  const fields = text.slice(text.lastIndexOf(')') + 2).split(' ');
+  const fields = await statFields(pid);
+  if (fields === null) return null;
+  // These are majflt, utime and stime.
   return Number(fields[9]) + Number(fields[11]) + Number(fields[12]);
 }
