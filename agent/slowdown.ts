@@ -8,7 +8,7 @@ const WINDOW_MS = 5_000;
 const LOST = { begins: 2 / 3, ends: 1 / 4 } as const;
 /** The share swings widely during an overload, so it has to stay low for this long. */
 const CALM_MS = 10_000;
-/** The share understates an overload, because a sleeping process does not wait. So every overload gets this factor. */
+/** The agent sleeps most of the time, so its lost time does not show how bad an overload is. The factor is fixed. */
 const OVERLOAD_FACTOR = 20;
 /** After a pause of at least this length, nothing is judged until mysqld and the disk have had time to answer. */
 const PAUSE_MS_MIN = 1_000;

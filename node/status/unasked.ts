@@ -34,7 +34,7 @@ export const isLate = (reply: Reply | undefined): boolean =>
   reply !== undefined && 'error' in reply && LATE.has(callFailureOf(reply.error).kind);
 
 /** Returns the caller's trouble if that explains why most of these calls failed, and null otherwise. */
-export function troubleIn(errors: readonly string[]): Trouble | null {
+function troubleIn(errors: readonly string[]): Trouble | null {
   const kinds = errors.map((error) => callFailureOf(error).kind).filter((kind) => kind in TROUBLES);
   if (kinds.length * 2 <= errors.length) return null;
   const [, trouble] = Object.entries(TROUBLES).find(([kind]) => kinds.includes(kind as CallFailure)) ?? [];
@@ -50,10 +50,10 @@ export function whyUnknown(replies: ReadonlyMap<number, Reply>): Trouble | null 
   const views = all.flatMap((reply) => ('status' in reply ? [reply.status.view] : []));
   if (views.length === 0) return troubleIn(all.flatMap((reply) => ('error' in reply ? [reply.error] : [])));
   const epoch = Math.max(...views.map((view) => view.epoch));
-  const witness = views.find((view) => view.epoch === epoch && view.open && view.quorum && !view.takeoverDue);
-  const reply = witness === undefined ? undefined : replies.get(witness.master);
-  if (witness === undefined || reply === undefined || !('error' in reply)) return null;
+  const seesLease = views.find((view) => view.epoch === epoch && view.open && view.quorum && !view.takeoverDue);
+  const reply = seesLease === undefined ? undefined : replies.get(seesLease.master);
+  if (seesLease === undefined || reply === undefined || !('error' in reply)) return null;
   const trouble = troubleIn([reply.error]);
-  const what = `the master, node ${witness.master}, could not be asked (${callFailureOf(reply.error).words})`;
+  const what = `the master, node ${seesLease.master}, could not be asked (${callFailureOf(reply.error).words})`;
   return trouble === null ? null : { what, next: trouble.next };
 }

@@ -4,6 +4,7 @@ import { PhxError } from '../../../base/errors.ts';
 import { systemClock } from '../../../base/system/system-clock.ts';
 import { rpcAddress } from '../../../base/topology.ts';
 import { pauseStatusOf, pauseText } from '../../../node/status/pause-status.ts';
+import { callFailureOf } from '../../../node/status/plain-words.ts';
 import { StatusCollector, type StatusSource } from '../../../node/status/status-collector.ts';
 import { verdictOf } from '../../../node/status/verdict.ts';
 import { createBinlogsvrClient } from '../../../proto/binlogsvr-client.ts';
@@ -42,14 +43,14 @@ async function store(source: StatusSource, request: PauseRequest, flags: PauseOp
     const view = able.find(({ leader }) => leader) ?? able[0];
     const target = status.nodes.find(({ id }) => id === view?.node);
     let why = verdictOf(status, whereFlag(flags)).text;
-    // Nothing is stored then, because that would keep an upgraded cluster from going back to the older release.
+    // Resuming a cluster that is not paused stores nothing, because that value would raise the log to version 3.
     if (!request.on && view?.leader && !view.pause) return null;
     if (target !== undefined) {
       const address = rpcAddress({ host: target.rpc.host, rpc: target.rpc.port });
       await using client = createBinlogsvrClient(address, source.security, target.id);
       const outcome = await client.setPause(request, CALL_MS).catch((error: unknown) => {
         if (!(error instanceof PhxError) || !error.retryable) throw error;
-        const isOlder = error.message.includes('does not implement');
+        const isOlder = callFailureOf(error.message).kind === 'older';
         mayBeStored ||= !isOlder;
         if (isOlder) return { accepted: false, code: 'MEMBER_REFUSED', reason: `upgrade node ${target.id} first` };
         return { accepted: false, code: error.code, reason: error.message };
