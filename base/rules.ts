@@ -102,14 +102,10 @@ export const RULES = {
   'hidden-lock-ends-with-its-master': 'a session for which a trigger or view may hold a lock ends with its master',
   // KILL.
   'connection-ids-are-distinct': 'no two servers give clients the same connection id',
-  'open-ids-are-not-given-again':
-    'after the members have changed, no client gets the id of a session that is still open on another server',
   // Batched apply.
   'batches-need-every-member': "no batch is sent before the log says that every member's build supports them",
   'batch-waits-for-its-dependencies':
     'a batch runs only after every batch that holds a transaction on which one of its members depends',
-  'merged-insert-passes-no-dependency':
-    'within a batch, an insert moves ahead only of transactions that it does not depend on',
   'full-text-is-not-batched': 'a transaction that can change a FULLTEXT index commits alone on a replica',
   'batch-members-are-not-sent-again':
     'a client of the dump port does not get the rows of transactions that it holds as members of a batch',
@@ -121,10 +117,10 @@ export const RULES = {
   'batch-error-is-retried-unbatched':
     'an applier error counts against the data of a node only if it happened in a stream without batches',
   // Agent and MySQL.
-  'stand-needs-all-executed': 'a node campaigns only when its MySQL has executed the whole log',
+  'campaign-needs-all-executed': 'a node campaigns only when its MySQL has executed the whole log',
   'promote-needs-all-executed':
     'an elected node opens for writes only when its MySQL has executed exactly what the log holds',
-  'stand-logs-xa':
+  'campaign-logs-xa':
     'while XA transactions are prepared, a node campaigns or takes over only if its mysqld will log their outcome',
   'promote-logs-xa': 'an elected node opens for writes only if it will log the outcome of prepared XA transactions',
   'xa-prepared-as-logged':
@@ -139,9 +135,9 @@ export const RULES = {
     'a mysqld that logs what it replicates starts with a server_uuid that the log has never seen',
   'logging-replica-rotates-before-marker':
     'a mysqld that logs what it replicates begins a new binlog file before it is marked as an unsynced master',
-  'only-who-stood-promotes':
+  'only-a-candidate-promotes':
     'a node releases an epoch that its current mysqld did not campaign for, or whose election was chosen late',
-  'founder-is-empty':
+  'bootstrap-node-is-empty':
     'a node bootstraps the log only if its MySQL is empty or holds exactly the data that it was adopted with',
   'extra-behind-barrier': 'a transaction in MySQL counts as missing from the log only after a read barrier',
   'never-the-last-copy': "a node's data is replaced only while another node is known to have all of it",
@@ -159,15 +155,16 @@ export const RULES = {
   'no-way-back-from-a-transfer':
     'a master whose switchover may have succeeded does not reopen its mysqld, whatever reply it got',
   'release-after-reap': 'a lease is released only after mysqld is dead and reaped',
-  'cut-waits-for-the-lock': 'no binlog is truncated while any process holds the lock of the data directory',
-  'cut-behind-fence':
+  'truncation-waits-for-the-lock': 'no binlog is truncated while any process holds the lock of the data directory',
+  'truncation-behind-fence':
     "a binlog is truncated only after a read barrier, and only when all of this node's epochs are closed",
-  'cut-by-the-settled-log':
+  'truncation-by-the-settled-log':
     'a binlog is truncated only against a log that is applied up to the barrier and the closing of the epoch',
   'numbers-are-never-reused':
     'a server whose binlog lost transactions to a truncation gets a new server_uuid, so its GTIDs are not reused',
   'number-is-not-content': 'a transaction counts as being in the log only if its checksum matches as well as its GTID',
-  'cut-is-rolled-back': 'a server that has executed a transaction which was truncated from its binlog does not serve',
+  'truncation-is-rolled-back':
+    'a server that has executed a transaction which was truncated from its binlog does not serve',
   'unsynced-master-is-marked': 'a master stops syncing its commits only after a marker on its disk says so',
   'marker-outlasts-unsynced-writes':
     'the marker of a running mysqld is removed only after its binlog and its redo log are on disk',
@@ -183,8 +180,8 @@ export const RULES = {
   'service-accounts-are-repaired': "the master repairs the cluster's accounts after a write to the grant tables",
   'bad-settings-roll-back':
     'a mysqld that does not start with new settings is started with its last good ones before its data is doubted',
-  'cut-no-less': 'a binlog truncation removes every transaction that is not in the log',
-  'cut-no-more': 'a binlog truncation removes no transaction that is in the log',
+  'truncation-no-less': 'a binlog truncation removes every transaction that is not in the log',
+  'truncation-no-more': 'a binlog truncation removes no transaction that is in the log',
   // Backups.
   'backup-holds-only-the-log': 'a copy that holds a transaction which the log lacks does not become a backup',
   'backup-lists-all-it-holds':

@@ -1,6 +1,6 @@
-import { type ErrorCode, PhxError } from '../base/errors.ts';
-
 // This file reads the fields of MySQL packets and binlog events, with bounds checks.
+
+import { type ErrorCode, PhxError } from '../base/errors.ts';
 
 /** Returns a Buffer that shares its memory with `bytes`. */
 export function asBuffer(bytes: Uint8Array): Buffer {

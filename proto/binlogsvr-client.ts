@@ -27,7 +27,7 @@ import type {
   TailTransaction,
   View,
 } from './binlogsvr-types.ts';
-import { clientClasses } from './client-classes.ts';
+import { serviceClass } from './loader.ts';
 import { type Answered, type AskCall, type Asked, RequestStream } from './request-stream.ts';
 import { authMetadata, channelCredentials, clientOptions } from './rpc-channel.ts';
 import { fromServiceError } from './rpc-errors.ts';
@@ -72,7 +72,7 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
 
   constructor(address: string, security: Security, node: number | null) {
     this.address = address;
-    const { Binlogsvr, Admin } = clientClasses();
+    const [Binlogsvr, Admin] = [serviceClass('Binlogsvr'), serviceClass('Admin')];
     const credentials = channelCredentials(security, node);
     const options = clientOptions(address);
     const binlogsvr = new Binlogsvr(address, credentials, options);
@@ -96,7 +96,8 @@ class GrpcBinlogsvrClient implements BinlogsvrClient, MembershipClient, NodeTool
     return this.#call(this.#binlogsvr, 'keepSource', { from, to }, timeoutMs);
   }
 
-  stand(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome> {
+  campaign(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome> {
+    // The method keeps its released name on the wire.
     return this.#call(this.#binlogsvr, 'stand', { gtidExecuted, basedOnEpoch }, timeoutMs);
   }
 

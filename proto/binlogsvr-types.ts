@@ -39,7 +39,8 @@ export type MemberChange =
   /** `by` replaces `node`. */
   | Readonly<{ change: 'replace'; node: number; by: number }>
   | Readonly<{ change: 'setElection'; node: number; election: ElectionRule }>
-  | Readonly<{ change: 'setMaintenance'; node: number; on: boolean }>;
+  | Readonly<{ change: 'setMaintenance'; node: number; on: boolean }>
+  | Readonly<{ change: 'setWantedVoters'; voters: number }>;
 
 export type MemberStatus = Readonly<{
   node: number;
@@ -70,7 +71,7 @@ export type SwitchoverOutcome = Message<Wire.SwitchoverOutcome>;
 
 export type SyncStatus = Message<
   Wire.SyncStatus,
-  'ackedMs' | 'delayMs',
+  'ackedMs' | 'delayMs' | 'largeEventSteps',
   {
     state: 'detached' | 'connecting' | 'attached';
   }
@@ -109,7 +110,6 @@ export type AgentReport = Message<
     role: AgentRole;
     turns?: readonly TurnAccount[];
     activity?: readonly ActivityNote[];
-    applying?: Applying | null;
     following?: Following | null;
     settings?: SettingsReport | null;
     ddl?: RunningDdl | null;
@@ -144,7 +144,6 @@ export type XaView = Message<
 export type PreparedXaStatus = Message<Wire.PreparedXaStatus>;
 
 /** A replica's progress in a large transaction. */
-export type Applying = Message<Wire.Applying>;
 
 export type View = Message<
   Wire.View,
@@ -188,7 +187,7 @@ export type FlowStatus = Message<Wire.Flow>;
 
 export type NodeStatus = Message<
   Wire.NodeStatus,
-  'configVersion' | 'badValues' | 'wallMs' | 'configChecksum' | 'preparedXaMore' | 'backupJson',
+  'configVersion' | 'badValues' | 'wallMs' | 'configChecksum' | 'preparedXaMore' | 'backupJson' | 'wantedVoters',
   {
     view: View;
     members?: readonly MemberStatus[];
@@ -309,7 +308,7 @@ export interface BinlogsvrClient extends AsyncDisposable {
   readonly address: string;
   baseline(gtidSet: string, timeoutMs: number, source?: string): Promise<Outcome>;
   /** Campaigns to become master. It is refused with NOT_EXECUTED unless `gtidExecuted` is exactly the store's set. */
-  stand(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome>;
+  campaign(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome>;
   renew(epoch: number, timeoutMs: number): Promise<Outcome>;
   /**
    * Ends an epoch. The lease holder sets `release` to end its lease at once. Without `release`, the call is refused

@@ -70,10 +70,6 @@ export interface AgentReport {
    */
   'warnings': (string)[];
   /**
-   * A lagging replica's progress. It is absent if the replica is not lagging or is not in a large transaction.
-   */
-  'applying': (Applying | null);
-  /**
    * True if sessions on this replica have recently waited for GTIDs.
    */
   'readersWait': (boolean);
@@ -152,18 +148,6 @@ export interface ApplierError {
    * The agent has given up retrying.
    */
   'permanent': (boolean);
-}
-
-export interface Applying {
-  'gtid': (string);
-  /**
-   * The number of rows changed so far.
-   */
-  'rows': (number);
-  /**
-   * The time since the transaction started.
-   */
-  'ms': (number);
 }
 
 export interface BarrierRequest {
@@ -470,7 +454,7 @@ export interface MemberOutcome {
 
 export interface MemberRequest {
   /**
-   * add|remove|replace|setElection|setMaintenance
+   * add|remove|replace|setElection|setMaintenance|setWantedVoters
    */
   'change': (string);
   'node': (number);
@@ -490,6 +474,10 @@ export interface MemberRequest {
    * For setMaintenance.
    */
   'on': (boolean);
+  /**
+   * For setWantedVoters.
+   */
+  'voters': (number);
 }
 
 export interface MemberStatus {
@@ -615,6 +603,10 @@ export interface NodeStatus {
    * This is absent if the node's release has no background check.
    */
   'check': (CheckReport | null);
+  /**
+   * How many voters the operator wants, or 0. Only the Helm chart sets it.
+   */
+  'wantedVoters': (number);
 }
 
 export interface NoteVerifyReply {
@@ -866,6 +858,10 @@ export interface SyncStatus {
    * The total time that the acknowledged transactions waited for their acks. Older builds omit this.
    */
   'ackedMs': (number);
+  /**
+   * It grows while an event of many MiB arrives, of which nothing can be appended yet. Older builds omit this.
+   */
+  'largeEventSteps': (number);
 }
 
 export interface TableRepair {
@@ -1015,7 +1011,7 @@ export interface View {
    */
   'logVersion': (number);
   /**
-   * What a standby cluster follows (agent/standby/source.ts), or '' in an ordinary cluster.
+   * What a standby cluster follows (mysqld/standby-source.ts), or '' in an ordinary cluster.
    */
   'source': (string);
   /**

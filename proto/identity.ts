@@ -1,3 +1,5 @@
+// Reads from a certificate which node or administrator it belongs to.
+
 import type { PeerCertificate } from 'node:tls';
 
 /**

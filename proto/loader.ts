@@ -1,34 +1,53 @@
-// Loads the services that binlogsvr serves.
+/**
+ * Makes the gRPC services of the .proto files, for clients and servers alike. @grpc/proto-loader does the same, but it
+ * also builds a descriptor of every message, which costs each process 0.1 s at its start.
+ */
 
-import { makeClientConstructor, type ServiceClientConstructor } from '@grpc/grpc-js';
-import { loadSync, type ServiceDefinition } from '@grpc/proto-loader';
+import { type MethodDefinition, makeClientConstructor, type ServiceClientConstructor } from '@grpc/grpc-js';
 import type protobuf from 'protobufjs';
-import { AS_OBJECTS, loadMessages, pathOfProto } from './messages.ts';
+import { AS_OBJECTS, loadMessages } from './messages.ts';
 
-const loaded = new Map<string, ReturnType<typeof loadServices>>();
+const PACKAGE_OF = { Peer: 'paxos', Binlogsvr: 'binlogsvr', Admin: 'binlogsvr' } as const;
 
-/** Returns the client class of `phxsql.<package>.<service>`. Its `service` is the definition for a server. */
-export function serviceClass(
-  file: 'paxos.proto' | 'binlogsvr.proto',
-  service: 'Peer' | 'Binlogsvr' | 'Admin',
-): ServiceClientConstructor {
-  let services = loaded.get(file);
-  if (services === undefined) {
-    services = loadServices(file);
-    loaded.set(file, services);
-  }
-  return services[service] as ServiceClientConstructor;
+type ServiceName = keyof typeof PACKAGE_OF;
+type Codec = Readonly<{ encode: (message: object) => Buffer; decode: (bytes: Buffer) => object }>;
+
+const classes = new Map<ServiceName, ServiceClientConstructor>();
+
+/** Returns the client class of a service. Its `service` is the definition for a server. */
+export function serviceClass(name: ServiceName): ServiceClientConstructor {
+  const made = classes.get(name) ?? makeClass(name);
+  classes.set(name, made);
+  return made;
 }
 
-/** Returns the client class of each service in the file, by the name of the service. */
-function loadServices(file: 'paxos.proto' | 'binlogsvr.proto'): Readonly<Record<string, ServiceClientConstructor>> {
-  const clients: Record<string, ServiceClientConstructor> = {};
-  for (const [fullName, definition] of Object.entries(loadSync(pathOfProto(file), AS_OBJECTS))) {
-    if ('format' in definition) continue; // This is a message, not a service.
-    const name = fullName.slice(fullName.lastIndexOf('.') + 1);
-    clients[name] = makeClientConstructor(file === 'paxos.proto' ? withFastFrames(definition) : definition, name);
-  }
-  return clients;
+function makeClass(name: ServiceName): ServiceClientConstructor {
+  const fullName = `phxsql.${PACKAGE_OF[name]}.${name}`;
+  const service = loadMessages(`${PACKAGE_OF[name]}.proto`).lookupService(fullName);
+  const codecOf = name === 'Peer' ? frameCodec : objectCodec;
+  const definitionOf = (method: protobuf.Method): MethodDefinition<object, object> => {
+    const request = codecOf(service.lookupType(method.requestType));
+    const response = codecOf(service.lookupType(method.responseType));
+    return {
+      path: `/${fullName}/${method.name}`,
+      originalName: method.name.replace(/^./, (first) => first.toLowerCase()),
+      requestStream: method.requestStream === true,
+      responseStream: method.responseStream === true,
+      requestSerialize: request.encode,
+      requestDeserialize: request.decode,
+      responseSerialize: response.encode,
+      responseDeserialize: response.decode,
+    };
+  };
+  const methods = service.methodsArray.map((method) => [method.name, definitionOf(method)]);
+  return makeClientConstructor(Object.fromEntries(methods), name);
+}
+
+function objectCodec(type: protobuf.Type): Codec {
+  return {
+    encode: (message) => type.encode(type.fromObject(message)).finish() as Buffer,
+    decode: (bytes) => type.toObject(type.decode(bytes), AS_OBJECTS),
+  };
 }
 
 /** These messages can be read as they are decoded. The others rely on the conversion for fields that are absent. */
@@ -37,22 +56,16 @@ const APPEND_MESSAGES: ReadonlySet<string | undefined> = new Set(['accept', 'acc
 type DecodedFrame = protobuf.Message & Readonly<{ hello: object | null; messages: readonly { body?: string }[] }>;
 
 /**
- * Peers exchange frames for every append, so frames skip the loader's conversion from and to plain objects where they
- * can. A frame has no enums and no 64-bit integers, which would need it.
+ * Peers exchange frames for every append, so frames skip the conversion from and to plain objects where they can. A
+ * frame has no enums and no 64-bit integers, which would need it.
  */
-function withFastFrames(peerService: ServiceDefinition): ServiceDefinition {
-  const type = loadMessages('paxos.proto').lookupType('phxsql.paxos.Frame');
-  const encode = (frame: object): Buffer => type.encode(frame).finish() as Buffer;
-  const decode = (bytes: Buffer): object => {
-    const frame = type.decode(bytes) as DecodedFrame;
-    const isOfAppends = frame.hello === null && frame.messages.every(({ body }) => APPEND_MESSAGES.has(body));
-    return isOfAppends ? frame : type.toObject(frame, AS_OBJECTS);
+function frameCodec(type: protobuf.Type): Codec {
+  return {
+    encode: (frame) => type.encode(frame).finish() as Buffer,
+    decode: (bytes) => {
+      const frame = type.decode(bytes) as DecodedFrame;
+      const isOfAppends = frame.hello === null && frame.messages.every(({ body }) => APPEND_MESSAGES.has(body));
+      return isOfAppends ? frame : type.toObject(frame, AS_OBJECTS);
+    },
   };
-  const codec = {
-    requestSerialize: encode,
-    requestDeserialize: decode,
-    responseSerialize: encode,
-    responseDeserialize: decode,
-  };
-  return Object.fromEntries(Object.entries(peerService).map(([name, method]) => [name, { ...method, ...codec }]));
 }

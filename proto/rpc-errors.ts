@@ -46,3 +46,8 @@ export function fromServiceError(error: unknown, what: string): PhxError {
 }
 
 export const UNAUTHENTICATED = new PhxError('PEER_REFUSED', 'the caller does not hold the secret of this cluster');
+
+/** True if the call failed because the server is of an older release, which lacks the method. */
+export function isUnimplemented({ cause }: PhxError): boolean {
+  return (cause as Partial<ServiceError> | undefined)?.code === status.UNIMPLEMENTED;
+}

@@ -1,3 +1,5 @@
+// This file scans a binlog file for its complete transactions, and finds an incomplete or damaged tail.
+
 import { crc32 } from 'node:zlib';
 import { PhxError } from '../../base/errors.ts';
 import { asBuffer } from '../byte-reader.ts';
@@ -18,8 +20,6 @@ import {
   parsePreviousGtids,
   parseRotate,
 } from './binlog-event.ts';
-
-// This file scans a binlog file for its complete transactions, and finds an incomplete or damaged tail.
 
 /** The cluster's max_binlog_size. mysqld rotates the binlog after the group commit that reaches this size. */
 export const BINLOG_FILE_BYTES_MAX = 128 * 1024 * 1024;

@@ -172,7 +172,8 @@ class StatementReader {
 /*
  * The rest of this file is how a log before version 3 reads a statement. It knows neither the character set nor the
  * sql_mode, and misreads some statements. It must not change, because all builds have to reach the same state from the
- * same log (L2 in docs/SAFETY.md).
+ * same log (L2 in docs/SAFETY.md). So it keeps a tokenizer of its own: mysql/sql/tokenizer.ts reads such statements
+ * correctly.
  */
 
 const TOKENS_MAX = 10_000;

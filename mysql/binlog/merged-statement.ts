@@ -1,6 +1,5 @@
 // Merges the statements of consecutive row transactions, so that a replica applies them with less work.
 
-import { ruleHolds } from '../../base/rules.ts';
 import { EVENT_CRC_BYTES, EVENT_HEADER_BYTES, EVENT_TYPE, sealEvent } from './binlog-event.ts';
 import { type RowTransaction, typeOfEvent } from './row-transaction.ts';
 import {
@@ -23,10 +22,10 @@ const SYSTEM_SCHEMA = '\x05mysql\0';
  *
  * A replica opens, checks, locks and closes the tables for each statement, and hands each event from thread to thread.
  * For a small statement that costs as much as its rows do. So consecutive statements become one, which has each table
- * map once. A master logs such statements itself when it runs triggers or REPLACE. The inserts into one table also
- * share an event:
+ * map once. A master logs such statements itself when it runs triggers or REPLACE. Consecutive inserts into one
+ * table also share an event. All rows keep their order:
  *
- *      map a, insert a │ map b, insert b │ map a, insert a │ map b, update b
+ *      map a, insert a │ map a, insert a │ map b, insert b │ map b, update b
  *      map a, map b, insert a a, insert b, update b
  *
  * A statement stays as it is if its rows lack columns or a table map, if it carries its SQL text, if its events have
@@ -37,10 +36,10 @@ export function mergeStatements(members: readonly RowTransaction[]): Buffer[] {
   let merged = new MergedStatement();
   for (const member of members) {
     for (const statement of statementsOf(member)) {
-      if (merged.add(statement, member)) continue;
+      if (merged.add(statement)) continue;
       merged.appendTo(out);
       merged = new MergedStatement();
-      if (!merged.add(statement, member)) for (const event of statement) out.push(event);
+      if (!merged.add(statement)) for (const event of statement) out.push(event);
     }
   }
   merged.appendTo(out);
@@ -59,20 +58,13 @@ function statementsOf({ events }: RowTransaction): Buffer[][] {
   return statements;
 }
 
-type Table = {
-  readonly map: Buffer;
-  readonly name: string;
-  /** The index of the table's newest change. */
-  newest: number;
-};
+type Table = Readonly<{ map: Buffer; name: string }>;
 
 /** One rows event of the merged statement. */
 type Change = {
   /** The original events whose rows it holds. Their rows all begin at `rowsAt`. */
   readonly events: Buffer[];
   readonly rowsAt: number;
-  /** The sequence_number of its first transaction. Later changes hold no earlier transaction. */
-  readonly sequence: number;
 };
 
 class MergedStatement {
@@ -80,14 +72,9 @@ class MergedStatement {
   readonly #changes: Change[] = [];
   /** The flags of all its events. A replica reads most flags only from the first event of a statement. */
   #flags: number | null = null;
-  /** The transaction that was added last, and the index of its newest change. */
-  #member: RowTransaction | null = null;
-  #memberAt = 0;
-  /** The index of the newest update or delete. */
-  #cascadeAt = 0;
 
   /** Adds the events of one statement. If they do not fit in, it adds nothing and returns false. */
-  add(statement: readonly Buffer[], member: RowTransaction): boolean {
+  add(statement: readonly Buffer[]): boolean {
     const last = statement.at(-1) as Buffer;
     if (!endsStatement(last)) return false;
     const flags = this.#flags ?? rowsFlagsOf(last);
@@ -102,7 +89,7 @@ class MergedStatement {
     }
     this.#flags = flags;
     for (const table of newTables) this.#tables.set(tableIdOf(table.map), table);
-    for (const event of rows) this.#addRows(event, member);
+    for (const event of rows) this.#addRows(event);
     return true;
   }
 
@@ -132,36 +119,16 @@ class MergedStatement {
       if (name.startsWith(SYSTEM_SCHEMA)) return null;
       const others = [...this.#tables.values(), ...added];
       if (others.length === STATEMENT_TABLES_MAX || others.some((table) => table.name === name)) return null;
-      added.push({ map, name, newest: -1 });
+      added.push({ map, name });
     }
     return added;
   }
 
-  #addRows(event: Buffer, member: RowTransaction): void {
-    if (member !== this.#member) this.#memberAt = 0;
-    this.#member = member;
-    const table = this.#tables.get(tableIdOf(event)) as Table;
+  #addRows(event: Buffer): void {
     const rowsAt = fullRowsAt(event) as number;
-    const newest = this.#changes[table.newest];
-    if (newest !== undefined && takesRowsOf(newest, event, rowsAt) && this.#mayMoveTo(table.newest, member)) {
-      newest.events.push(event);
-    } else {
-      table.newest = this.#changes.push({ events: [event], rowsAt, sequence: member.clock.sequence }) - 1;
-    }
-    this.#memberAt = table.newest;
-    if (typeOfEvent(event) !== EVENT_TYPE.WRITE_ROWS) this.#cascadeAt = table.newest;
-  }
-
-  /**
-   * Rows that join their table's newest change keep their order within that table, but pass the later changes of other
-   * tables. A foreign key could notice that. So they pass only transactions that MySQL's parallel applier may run at the
-   * same time as theirs, and never their own. They pass no update or delete either: if a parent has no primary key,
-   * MySQL logs no dependency on it, and its cascade would then reach a row that came later.
-   */
-  #mayMoveTo(index: number, { clock }: RowTransaction): boolean {
-    const passed = this.#changes[index + 1];
-    if (passed === undefined || !ruleHolds('merged-insert-passes-no-dependency')) return true;
-    return index >= Math.max(this.#memberAt, this.#cascadeAt) && clock.lastCommitted < passed.sequence;
+    const last = this.#changes.at(-1);
+    if (last !== undefined && takesRowsOf(last, event, rowsAt)) last.events.push(event);
+    else this.#changes.push({ events: [event], rowsAt });
   }
 }
 
@@ -175,6 +142,7 @@ function takesRowsOf(change: Change, event: Buffer, rowsAt: number): boolean {
   return (
     typeOfEvent(first) === EVENT_TYPE.WRITE_ROWS &&
     typeOfEvent(event) === EVENT_TYPE.WRITE_ROWS &&
+    tableIdOf(first) === tableIdOf(event) &&
     change.rowsAt === rowsAt &&
     sameBytes(first, event, ROWS_FLAGS_AT + 2, rowsAt)
   );

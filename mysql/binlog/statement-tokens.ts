@@ -1,4 +1,5 @@
 /** Splits a logged statement into tokens as MySQL did, with the character set and the sql_mode of its session. */
+import { Tokenizer, wordEnd } from '../sql/tokenizer.ts';
 import type { QueryWithStatus } from './query-status.ts';
 
 /** A `name` was quoted as an identifier. The name of a variable or of a host, which follows the sign @, is `text`. */
@@ -45,46 +46,41 @@ function textOf({ statement, clientCollation }: QueryWithStatus): string {
   }
 }
 
-/** MySQL logs a version comment that it did not execute as a plain comment. */
-const SEPARATOR = /[ \t-\r]+|#[^\n]*|--(?![!-~\u0080-\uffff])[^\n]*|\/\*(?!!)[\s\S]*?(?:\*\/|$)/y;
-const VERSION_COMMENT = /\/\*!(?:\d{6}(?=\s)|\d{5})?/y;
-const WORD = /\d+\.\d*|[\w$\u0080-\uffff]+/y;
-const AFTER_AT_SIGN = /[\w$.\u0080-\uffff]+/y;
+const [AT, DOT, ZERO = 0, NINE = 0] = Buffer.from('@.09');
+const isDigit = (byte = 0): boolean => byte >= ZERO && byte <= NINE;
 
-/** It reads no further than the caller does, and takes linear time whatever the statement holds. */
+/**
+ * It reads no further than the caller does. The text of a version comment counts, because MySQL logs one that it did
+ * not execute as a plain comment.
+ */
 export function* tokensOfQuery(query: QueryWithStatus): Generator<Token> {
-  const sql = textOf(query);
-  const nameQuotes = (query.sqlMode & ANSI_QUOTES) === 0n ? '`' : '`"';
-  const hasEscapes = (query.sqlMode & NO_BACKSLASH_ESCAPES) === 0n;
-  let at = 0;
-  let inVersionComment = false;
-  const take = (pattern: RegExp): string | undefined => {
-    pattern.lastIndex = at;
-    const found = pattern.exec(sql)?.[0];
-    at += found?.length ?? 0;
-    return found;
+  const sql = Buffer.from(textOf(query));
+  const mode = {
+    charset: 'utf8mb4',
+    ansiQuotes: (query.sqlMode & ANSI_QUOTES) !== 0n,
+    backslashEscapes: (query.sqlMode & NO_BACKSLASH_ESCAPES) === 0n,
   };
-  const takeQuoted = (quote: string, escapes: boolean): string => {
-    const start = at + 1;
-    for (at = start; at < sql.length && (sql[at] !== quote || sql[at + 1] === quote); ) {
-      at += sql[at] === quote || (escapes && sql[at] === '\\') ? 2 : 1;
-    }
-    at += 1;
-    return sql.slice(start, at - 1).replaceAll(quote + quote, quote);
-  };
-  while (at < sql.length) {
-    const next = sql.charAt(at);
-    if (take(SEPARATOR) !== undefined) continue;
-    if (take(VERSION_COMMENT) !== undefined) inVersionComment = true;
-    else if (inVersionComment && take(/\*\//y) !== undefined) inVersionComment = false;
-    else if (nameQuotes.includes(next)) yield { kind: 'name', text: takeQuoted(next, false) };
-    else if (next === "'" || next === '"') yield { kind: 'text', text: takeQuoted(next, hasEscapes) };
-    else {
-      const word = take(WORD);
-      if (word === undefined) at += 1;
-      yield word === undefined ? { kind: 'sign', text: next } : { kind: 'word', text: word };
-      const variable = next === '@' ? take(AFTER_AT_SIGN) : undefined;
-      if (variable !== undefined) yield { kind: 'text', text: variable };
+  const tokenizer = new Tokenizer(sql, mode);
+  while (tokenizer.next()) {
+    const { kind, from, to, closed } = tokenizer;
+    if (kind === 'version start') {
+      // The blank behind a version of six digits may be one that is not in ASCII.
+      if (to - from === '/*!12345'.length && /^\d\s/.test(sql.toString('utf8', to, to + 4))) tokenizer.to += 1;
+    } else if (kind === 'name' || kind === 'string') {
+      const quote = sql.toString('utf8', from, from + 1);
+      const text = sql.toString('utf8', from + 1, closed ? to - 1 : to).replaceAll(quote + quote, quote);
+      yield { kind: kind === 'name' ? kind : 'text', text };
+    } else if (kind === 'word' || kind === 'sign') {
+      // A number ends with the digits of its fraction, even if letters follow.
+      if (sql[to] === DOT && sql.subarray(from, to).every((byte) => isDigit(byte))) {
+        do tokenizer.to += 1;
+        while (isDigit(sql[tokenizer.to]));
+      }
+      yield { kind, text: sql.toString('utf8', from, tokenizer.to) };
+      if (sql[from] !== AT) continue;
+      tokenizer.to = wordEnd(sql, to, mode);
+      while (sql[tokenizer.to] === DOT) tokenizer.to = wordEnd(sql, tokenizer.to + 1, mode);
+      if (tokenizer.to > to) yield { kind: 'text', text: sql.toString('utf8', to, tokenizer.to) };
     }
   }
 }

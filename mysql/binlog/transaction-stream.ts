@@ -1,3 +1,5 @@
+// This file groups the events of a binlog dump into transactions, and splits large transactions into chunks.
+
 import { crc32 } from 'node:zlib';
 import { PhxError } from '../../base/errors.ts';
 import { formatGtid } from '../gtid/gtid.ts';
@@ -12,8 +14,6 @@ import {
   parseRotate,
 } from './binlog-event.ts';
 import { type XaStep, xaStepOf } from './xa.ts';
-
-// This file groups the events of a binlog dump into transactions, and splits large transactions into chunks.
 
 export const DEFAULT_CHUNK_BYTES = 1024 * 1024;
 

@@ -1,3 +1,5 @@
+// This file recognises the binlog events that prepare, commit or roll back an XA transaction.
+
 import { constants, zstdDecompressSync } from 'node:zlib';
 import { PhxError } from '../../base/errors.ts';
 import { asBuffer } from '../byte-reader.ts';
@@ -9,8 +11,6 @@ import {
   parseTransactionPayload,
   parseXaPrepare,
 } from './binlog-event.ts';
-
-// This file recognises the binlog events that prepare, commit or roll back an XA transaction.
 
 /**
  * The effect of one binlog transaction on an XA transaction. A one-phase commit leaves nothing prepared.

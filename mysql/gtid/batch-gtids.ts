@@ -22,6 +22,7 @@ import { GtidSet } from './gtid-set.ts';
  * wrote do not look like blocks.
  */
 export const BLOCK_TRANSACTIONS = 17;
+/** This is part of the shape by which every dump server recognises the hole of a batch, so all builds must agree on it. */
 export const BATCH_TRANSACTIONS_MAX = 8 * BLOCK_TRANSACTIONS;
 
 export const beginsBlock = (gno: number): boolean => gno % BLOCK_TRANSACTIONS === 1;

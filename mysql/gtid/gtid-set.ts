@@ -1,3 +1,5 @@
+// This file implements GTID sets: their text form, their binary encoding and the set operations.
+
 import { PhxError } from '../../base/errors.ts';
 import { ByteReader } from '../byte-reader.ts';
 import { u64le } from '../lenenc.ts';
@@ -16,8 +18,6 @@ import {
 } from './gtid.ts';
 import type { Intervals } from './intervals.ts';
 import * as intervals from './intervals.ts';
-
-// This file implements GTID sets: their text form, their binary encoding and the set operations.
 
 /** The first and the eighth byte of the encoding that can carry tags (MySQL 8.3 and later) have this value. */
 const FORMAT_TAGGED = 1;

@@ -1,6 +1,6 @@
-import { PhxError } from '../../base/errors.ts';
-
 // This file parses and formats single GTIDs and their UUIDs.
+
+import { PhxError } from '../../base/errors.ts';
 
 /**
  * The identifier of one transaction: `uuid:gno` or `uuid:tag:gno`. The UUID and the tag are in lower case, and `tag` is

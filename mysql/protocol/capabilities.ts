@@ -1,3 +1,5 @@
+// Names the capability and status flags of the client protocol.
+
 /** Capability flags of the handshake, named as in the manual without their CLIENT_ prefix. */
 export const CAPABILITY = {
   LONG_PASSWORD: 0x1,

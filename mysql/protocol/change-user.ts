@@ -1,3 +1,5 @@
+// Reads COM_CHANGE_USER.
+
 import { ByteReader } from '../byte-reader.ts';
 import { CAPABILITY, hasCapability } from './capabilities.ts';
 import { COMMAND } from './command.ts';

@@ -1,7 +1,7 @@
+/** Encodes and parses the commands of MySQL's client protocol, mainly those that a replica sends. */
+
 import { ByteReader } from '../byte-reader.ts';
 import { u16le, u32le, u64le } from '../lenenc.ts';
-
-/** Encodes and parses the commands of MySQL's client protocol, mainly those that a replica sends. */
 
 /** First byte of a command packet. */
 export const COMMAND = {

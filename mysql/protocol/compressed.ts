@@ -1,9 +1,9 @@
+/** Implements MySQL's compressed protocol with zlib and zstd. */
+
 import { deflateSync, inflateSync, constants as zlib, zstdCompressSync, zstdDecompressSync } from 'node:zlib';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ByteQueue } from '../byte-queue.ts';
 import { CAPABILITY, hasCapability } from './capabilities.ts';
-
-/** Implements MySQL's compressed protocol with zlib and zstd. */
 
 /** The compression of a connection. `level` is the zstd level that the client asked for. */
 export type Compression = Readonly<{ algorithm: 'zlib' } | { algorithm: 'zstd'; level: number }>;

@@ -1,7 +1,7 @@
+/** Splits a byte stream into MySQL packets, and frames payloads as packets. */
+
 import { PhxError } from '../../base/errors.ts';
 import { asBuffer } from '../byte-reader.ts';
-
-/** Splits a byte stream into MySQL packets, and frames payloads as packets. */
 
 /** A packet of exactly this payload length is continued by the next one. */
 export const PACKET_PAYLOAD_MAX = 0xffffff;

@@ -1,3 +1,5 @@
+// This file reads the result of a query that one of PhxSQL's own clients has sent.
+
 import { PhxError } from '../../base/errors.ts';
 import {
   type ErrPacket,
@@ -12,8 +14,6 @@ import {
   parseResultStart,
   parseTextRow,
 } from './result.ts';
-
-// This file reads the result of a query that one of PhxSQL's own clients has sent.
 
 export type QueryResult =
   | Readonly<{ kind: 'ok'; ok: OkPacket }>

@@ -1,9 +1,9 @@
+/** Encodes and parses OK, ERR and EOF packets and text result sets. */
+
 import { ByteReader } from '../byte-reader.ts';
 import { encodeLenenc, encodeLenencBytes, u16le, u32le } from '../lenenc.ts';
 import { CHARSET_UTF8MB4, SERVER_STATUS } from './capabilities.ts';
 import { encodePackets } from './packet.ts';
-
-/** Encodes and parses OK, ERR and EOF packets and text result sets. */
 
 export type OkPacket = Readonly<{
   affectedRows: number;

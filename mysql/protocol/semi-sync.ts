@@ -1,8 +1,8 @@
+/** Reads the semi-sync header of binlog dump packets, and encodes acks. */
+
 import { PhxError } from '../../base/errors.ts';
 import { EVENT_HEADER_BYTES } from '../binlog/binlog-event.ts';
 import { asBuffer, ByteReader } from '../byte-reader.ts';
-
-/** Reads the semi-sync header of binlog dump packets, and encodes acks. */
 
 const MAGIC = 0xef;
 const ACK_WANTED = 0x1;

@@ -1,8 +1,8 @@
+/** Parses and encodes OK packets with session state tracking, and has the statements that switch it on. */
+
 import { ByteReader } from '../byte-reader.ts';
 import { encodeLenenc, encodeLenencBytes } from '../lenenc.ts';
 import { SERVER_STATUS } from './capabilities.ts';
-
-/** Parses and encodes OK packets with session state tracking, and has the statements that switch it on. */
 
 /** One change of the session in an OK packet (WL#4797, WL#6128, WL#6885). `raw` holds the entry's bytes. */
 export type SessionChange = Readonly<{ raw: Buffer }> &

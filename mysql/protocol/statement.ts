@@ -1,8 +1,8 @@
+/** Parses and rewrites the commands of prepared statements and query attributes (WL#12542), as far as a proxy must. */
+
 import { ByteReader } from '../byte-reader.ts';
 import { u32le } from '../lenenc.ts';
 import { COMMAND } from './command.ts';
-
-/** Parses and rewrites the commands of prepared statements and query attributes (WL#12542), as far as a proxy must. */
 
 /** A flag of COM_STMT_EXECUTE: a parameter count follows, even if all parameters are query attributes. */
 const PARAMETER_COUNT_AVAILABLE = 0x08;

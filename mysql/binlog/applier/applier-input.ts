@@ -5,14 +5,12 @@ import { EVENT_TYPE, parseGtidEvent } from '../binlog-event.ts';
 import { unpackTransaction } from '../compressed-transaction.ts';
 import { ddlIn, hasBackslashEscapes, withDdl } from '../ddl-event.ts';
 import { clockOf, editGtidEvent, typeOfEvent } from '../row-transaction.ts';
-import { endsStatement, tableIdOf } from '../rows-event.ts';
+import { endsStatement, isRowsEvent, ROWS_FLAG, rowsFlagsOf, tableIdOf, withRowsFlag } from '../rows-event.ts';
 import { withEscapedRequirements } from './account-statement.ts';
 import { LoggedCascades } from './logged-cascades.ts';
-import { isMaintenance } from './maintenance-statement.ts';
 import { withoutChains } from './row-chains.ts';
 import { REPAIR_BYTES_MAX, RowRepair } from './row-repair.ts';
 import type { TableRepair } from './stale-rows.ts';
-import { StatementFlags } from './statement-flags.ts';
 
 /**
  * The events for every MySQL replica of the dump port, for a restore and for a standby that is stuck pass through this.
@@ -110,3 +108,36 @@ export class ApplierInput {
 }
 
 const bytesOf = (events: readonly Buffer[]): number => events.reduce((sum, { length }) => sum + length, 0);
+
+/** A version comment is not among these, because MySQL executes its text. */
+const COMMENT = /^\s*(?:\/\*(?!!).*?\*\/|(?:#|--\s)[^\n]*)/s;
+const MAINTENANCE = /^\s*(?:ALTER\s+TABLE\s+(?:`[^`]*`|[^\s`])+\s+)?(?:OPTIMIZE|REPAIR)\s/i;
+
+/** Whether this is an OPTIMIZE or a REPAIR, of tables or of partitions. They change neither rows nor definitions. */
+export function isMaintenance(sql: string): boolean {
+  let rest = sql;
+  while (COMMENT.test(rest)) rest = rest.replace(COMMENT, '');
+  return MAINTENANCE.test(rest);
+}
+
+const CHECKS = ROWS_FLAG.CASCADES_ARE_LOGGED | ROWS_FLAG.NO_FOREIGN_KEY_CHECKS | ROWS_FLAG.NO_UNIQUE_CHECKS;
+
+/**
+ * An applier reads these flags from the first rows event of a statement, and ignores them in the others. They change
+ * when a trigger or a function sets foreign_key_checks, and where logged-cascades.ts turns the checks on.
+ */
+class StatementFlags {
+  /** The statement's newest rows event. It is held back, because the next one decides whether it ends the statement. */
+  #held: Buffer | null = null;
+
+  /** Takes the next event and the table maps of its statement, and adds what is ready to `out`. */
+  push(event: Buffer, maps: ReadonlyMap<unknown, Buffer>, out: Buffer[]): void {
+    const held = this.#held;
+    const isRows = isRowsEvent(event);
+    if (held !== null && isRows && ((rowsFlagsOf(event) ^ rowsFlagsOf(held)) & CHECKS) !== 0) {
+      out.push(withRowsFlag(held, ROWS_FLAG.ENDS_STATEMENT, true), ...maps.values());
+    } else if (held !== null) out.push(held);
+    this.#held = isRows && !endsStatement(event) ? event : null;
+    if (this.#held === null) out.push(event);
+  }
+}
