@@ -5,29 +5,26 @@ import type { MonoMs } from '../base/brands.ts';
 import { adviceOf, PhxError, reasonOf } from '../base/errors.ts';
 import { InvariantError, unreachable } from '../base/invariant.ts';
 import type { Clock, Logger } from '../base/ports.ts';
+import { describeExit, type MysqldExit } from '../mysqld/mysqld-host.ts';
 import type { AgentReport, AgentRole } from '../proto/binlogsvr-types.ts';
 import { ApplierCrashes } from './applier/applier-crashes.ts';
 import { ApplierStop } from './applier/applier-stop.ts';
 import { ReplicaRepair } from './applier/replica-repair.ts';
-import { hasNewSkips } from './applier/skips.ts';
-
-import { type Agent, type AgentContext, type AgentOptions, type Exposure, isPaused } from './context.ts';
 import { type Action, decide, type Observation } from './decide.ts';
-import { DiskProbe } from './disk-probe.ts';
-import { MysqldUnsafeError, NeedsRepairError, type Remedy, RetryLaterError } from './errors.ts';
-import { healthOf, type Patience } from './health.ts';
+import { BackOff } from './health/back-off.ts';
+import { DiskProbe } from './health/disk-probe.ts';
+import { healthOf, type Patience } from './health/health.ts';
+import { SignsOfLife } from './health/signs-of-life.ts';
+import { Slowdown } from './health/slowdown.ts';
+import { SuspendDetector } from './health/suspend-detector.ts';
 import { LoopTimer, retryMs } from './loop-timer.ts';
-import { describeExit, type MysqldExit } from './mysqld/mysqld-host.ts';
 import { MysqldWatch } from './mysqld/mysqld-watch.ts';
-import { SignsOfLife } from './mysqld/signs-of-life.ts';
-import { watchMode } from './mysqld/watch-mode.ts';
-
 import type { Recloner } from './recovery/reclone.ts';
 import { EndedAtStart, openForReads, recover, settle, takeOffline } from './recovery/recovery.ts';
 import { ReportedGtids } from './recovery/reported-gtids.ts';
+import { hasNewSkips } from './recovery/skips.ts';
 import { RepairOrders } from './repair-orders.ts';
 import { composeReport, sameExposure } from './report.ts';
-import { BackOff } from './roles/back-off.ts';
 import { campaignDelayMs, campaignTurn } from './roles/campaign-turn.ts';
 import { closeReaders, demote } from './roles/demotion.ts';
 import { LeaseKeeper } from './roles/lease-keeper.ts';
@@ -35,15 +32,22 @@ import { GivenUp, openForWrites, promote } from './roles/promotion.ts';
 import { move } from './roles/roles.ts';
 import { stopMysqld } from './roles/shutdown.ts';
 import { switchOver } from './roles/switchover.ts';
-import { TakeOver } from './roles/take-over.ts';
-import { Slowdown } from './slowdown.ts';
+import {
+  type Agent,
+  type AgentContext,
+  type AgentOptions,
+  type Exposure,
+  isPaused,
+  storeSetOf,
+} from './shared/context.ts';
+import { MysqldUnsafeError, NeedsRepairError, type Remedy, RetryLaterError } from './shared/errors.ts';
+import { Timeline } from './shared/timeline.ts';
+import { ViewKeeper } from './shared/view-keeper.ts';
 import { StallWatch } from './stalls/stall-watch.ts';
 import { SourceFollower } from './standby/follower.ts';
-import { storeSetOf } from './store-set.ts';
-import { SuspendDetector } from './suspend-detector.ts';
+import { TakeOver } from './take-over.ts';
 import { TaskRunner } from './tasks/task-runner.ts';
-import { Timeline } from './timeline.ts';
-import { ViewKeeper } from './view-keeper.ts';
+import { watchMode } from './watch-mode.ts';
 
 /** Measures how long a condition has been true. The caller checks it periodically. */
 class ConditionTimer {
@@ -55,7 +59,7 @@ class ConditionTimer {
   }
 
   /** Returns milliseconds, or 0 if the condition is false. */
-  look(isSo: boolean): number {
+  update(isSo: boolean): number {
     const now = this.#clock.now();
     this.#since = isSo ? (this.#since ?? now) : null;
     return this.#since === null ? 0 : now - this.#since;
@@ -84,7 +88,7 @@ const STOP_ACTION_MS_MAX = 15_000;
  * Starts the agent, which manages the node's mysqld.
  *
  *      views (subscription, reports) ─┐                                  ┌─► recovery, settle   (recovery.ts)
- *      probes (mysqld-watch) ─────────┼─► observe ─► decide ─► perform ──┼─► stand, fence, release, baseline (RPC)
+ *      probes (mysqld-watch) ─────────┼─► observe ─► decide ─► perform ──┼─► campaign, fence, release, baseline
  *      exits (mysqld-server) ─────────┘      ▲     (pure)    one at a    ├─► promotion, demotion
  *                                            └─────────────── time ──────┘
  *      beside it: the lease keeper renews while this node is master, the view keeper reports
@@ -124,11 +128,11 @@ class AgentRunner implements Agent {
   #failure = '';
   /** Why mysqld did not start last time. The status keeps showing it during the next attempt. */
   #startFailure = '';
-  #cure: Remedy = 'person';
+  #remedy: Remedy = 'person';
   #masterEpoch = 0;
   /** Until then a proxy may take this node for the master. */
   #trustedUntil: number;
-  #stoodUpon = -1;
+  #campaignedIn = -1;
   /** The last switchover order, and the reason if it was undone. */
   #lastSwitchover = { id: 0, undone: '' };
   #attachedAt: MonoMs;
@@ -189,7 +193,8 @@ class AgentRunner implements Agent {
       clock,
       () => server.diskWrites?.() ?? Promise.resolve(null),
     );
-    this.#stalls = options.stalls === undefined ? null : new StallWatch(this.#context, this.#disk, options.stalls);
+    const [slowdown, { stalls }] = [this.#slowdown, options];
+    this.#stalls = stalls && slowdown ? new StallWatch(this.#context, this.#disk, slowdown, stalls) : null;
     this.#suspend = new SuspendDetector(clock);
     this.#keeper = new LeaseKeeper({
       client,
@@ -199,7 +204,7 @@ class AgentRunner implements Agent {
       health: () => healthOf(watch, this.#disk, views.view, this.#patience),
       lost: (epoch, reason) => this.#onLost(epoch, reason),
     });
-    this.#orders = options.reprovision === undefined ? null : new RepairOrders(this.#context, options.reprovision);
+    this.#orders = options.reclone === undefined ? null : new RepairOrders(this.#context, options.reclone);
     this.#recloner = this.#orders?.recloner ?? null;
     this.#incarnation = clock.wall();
     this.#index = campaignTurn(options, null);
@@ -264,18 +269,13 @@ class AgentRunner implements Agent {
         ...(settings?.warnings ?? []),
       ],
       settings: settings?.report ?? null,
-      applying: this.#tasks.housekeeping.applying,
       following: this.#follower.report,
-      activity: this.#tasks.housekeeping.activity,
-      ddl: this.#tasks.housekeeping.ddl,
+      ...this.#tasks.housekeeping.findings,
       applierError: this.#applierStop.error,
       repairs: this.#repair.request,
       skipped: this.#context.server.skipped?.gtids ?? '',
-      unreadable: this.#tasks.housekeeping.objects.unreadable,
-      checksObjects: this.#tasks.housekeeping.objects.isRunning,
       stopping: this.#stopping,
       slow: (this.#slowdown?.factor ?? 1) > 1 || this.#keeper.unhealthy?.isSlow === true,
-      dataBytes: this.#tasks.housekeeping.dataBytes,
       readersWait: this.#tasks.batchedApply.readersWait,
     });
   }
@@ -336,7 +336,7 @@ class AgentRunner implements Agent {
   async #run(): Promise<void> {
     while (!this.#stopping) {
       const observation = this.#observe();
-      this.#lookAtTakeOver(observation);
+      this.#answerTakeOver(observation);
       const action = decide(observation);
       if (action.do === 'wait') {
         this.#say(action.reason);
@@ -365,34 +365,34 @@ class AgentRunner implements Agent {
     const now = clock.now();
     const mysqld = watch.facts(view === null ? null : storeSetOf(this.#options, view), views.asOf, view?.xa);
     watch.tune(watchMode(this.#role, view, this.#masterEpoch, views.calm));
-    this.#life.look(watch.pid, watch.silentMs);
+    this.#life.update(watch.pid, watch.silentMs);
     return {
       ...this.#patience,
-      overdueMs: this.#overdue.look(view?.takeoverDue === true),
+      overdueMs: this.#overdue.update(view?.takeoverDue === true),
       paused: isPaused(this.#context),
       self: this.#options.self.id,
       logReplicaUpdates: this.#options.logReplicaUpdates === true,
       role: this.#role,
       view,
       mysqld,
-      stoodUpon: this.#stoodUpon,
+      campaignedIn: this.#campaignedIn,
       masterEpoch: this.#masterEpoch,
       lastSwitchoverId: this.#lastSwitchover.id,
       unhealthy: this.#keeper.unhealthy,
       unanswered: this.#keeper.unanswered,
-      suspended: this.#suspend.look(),
+      suspended: this.#suspend.update(),
       failure: this.#failure,
-      cure: this.#cure,
+      remedy: this.#remedy,
       blockedAt: this.#applierStop.blockedAt,
       mayRepairRows: this.#repair.mayHelp(watch.channel),
       newSkips: hasNewSkips(this.#context),
       followerIsDue: this.#follower.isDue,
       repair: this.#orders?.newOrder(view) ?? null,
-      ...(this.#recloner === null ? {} : { reprovision: this.#recloner.facts(now) }),
+      ...(this.#recloner === null ? {} : { reclone: this.#recloner.facts(now) }),
       trustedMs: Math.max(0, this.#trustedUntil - now),
       attachedMs: now - this.#attachedAt,
-      emptyLogMs: this.#emptyLog.look(view !== null && !view.baseline && this.#role === 'replica'),
-      wantedMs: this.#wanted.look(view?.baseline === true && (!view.open || (view.membership?.takesOver ?? 0) !== 0)),
+      emptyLogMs: this.#emptyLog.update(view !== null && !view.baseline && this.#role === 'replica'),
+      wantedMs: this.#wanted.update(view?.baseline === true && (!view.open || (view.membership?.takesOver ?? 0) !== 0)),
       turn: campaignTurn(this.#options, view),
       bootstrapSet: this.#options.bootstrapSet ?? '',
       index: this.#index,
@@ -430,32 +430,28 @@ class AgentRunner implements Agent {
         this.#leave();
         return this.#become('stopped', action.reason);
       case 'baseline':
-        return heed(
-          log,
-          'found the cluster',
-          await client.baseline(action.gtidSet, RPC_MS_MAX, this.#options.bootstrapSource),
-        );
+        return heed(log, 'bootstrap', await client.baseline(action.gtidSet, RPC_MS_MAX, this.#options.bootstrapSource));
       case 'fence':
         context.timeline.next.mark('expired');
         log.info('fencing', { epoch: action.epoch, reason: action.reason });
         return heed(log, 'fence', await client.fence(action.epoch, false, RPC_MS_MAX));
       case 'release':
-        this.#stoodUpon = -1; // Whatever the outcome, binlogsvr no longer claims a lease for that epoch.
+        this.#campaignedIn = -1; // Whatever the outcome, binlogsvr no longer claims a lease for that epoch.
         log.info('releasing', { epoch: action.epoch, reason: action.reason });
         return heed(log, 'release', await client.fence(action.epoch, true, RPC_MS_MAX));
-      case 'stand':
-        return await this.#stand(action.epoch);
+      case 'campaign':
+        return await this.#campaign(action.epoch);
       case 'promote':
         this.#enter(action.epoch);
         context.timeline.next.mark('elected');
-        this.#become('promoting', `elected for epoch ${action.epoch}`);
+        this.#become('promoting', 'elected master');
         return await promote(context, action.epoch, action.gtidSet, this.#action.signal);
       case 'resume':
         this.#enter(action.epoch);
         log.info('continuing as master', { epoch: action.epoch, mysqld: context.watch.pid });
         if (context.watch.probe?.offlineMode === true)
           this.#say('finishing the promotion that the previous agent began');
-        this.#become('master', `master of epoch ${action.epoch}`);
+        this.#become('master', 'master');
         await this.#expose({ attachEpoch: action.epoch });
         return await openForWrites(context, action.epoch, this.#action.signal);
       case 'followSource':
@@ -473,7 +469,7 @@ class AgentRunner implements Agent {
       case 'takeOrder':
         this.#leave();
         return await this.#orders?.carryOut(action.order);
-      case 'reprovision':
+      case 'reclone':
         this.#leave();
         this.#startFailure = '';
         return await this.#recloner?.run(
@@ -487,7 +483,7 @@ class AgentRunner implements Agent {
         return;
       case 'fail':
         this.#applierStop.setPermanent(true);
-        throw new NeedsRepairError(action.reason, action.cure);
+        throw new NeedsRepairError(action.reason, action.remedy);
       default:
         return unreachable(action);
     }
@@ -506,18 +502,18 @@ class AgentRunner implements Agent {
   }
 
   /** Answers a master that wants to switch over to this node. Agreeing counts as a campaign. */
-  #lookAtTakeOver(observation: Observation): void {
-    if (!this.#takeOver.look(observation)) return;
-    if (this.#takeOver.epoch !== 0) this.#stoodUpon = this.#takeOver.epoch;
+  #answerTakeOver(observation: Observation): void {
+    if (!this.#takeOver.update(observation)) return;
+    if (this.#takeOver.epoch !== 0) this.#campaignedIn = this.#takeOver.epoch;
     this.#context.timeline.agreed(this.#takeOver.epoch !== 0, observation.view?.master === this.#options.self.id);
     void this.#context.views.push();
   }
 
   #onProbe(): void {
     const { probe, channel } = this.#context.watch;
-    if (probe !== null) this.#applierStop.look(probe, channel);
+    if (probe !== null) this.#applierStop.update(probe, channel);
     if (probe !== null) this.#crashes.sawExecuted(probe.gtidExecuted);
-    if (!this.#stopping) this.#tasks.look();
+    if (!this.#stopping) this.#tasks.update();
     if (!this.#stopping) this.#recloner?.watchReplay(this.#context);
     this.#rest.wake();
     // During a switchover the master waits for this node's progress, so each probe is reported at once. binlogsvr
@@ -526,19 +522,19 @@ class AgentRunner implements Agent {
     if ((views.view?.membership?.takesOver ?? 0) !== 0) void views.push().then(() => this.#rest.wake());
   }
 
-  async #stand(epoch: number): Promise<void> {
+  async #campaign(epoch: number): Promise<void> {
     const { clock, log, timeline, watch } = this.#context;
     timeline.closed();
     const waitMs = campaignDelayMs(this.#options, this.#context.views.view);
     await delay(clock, waitMs, this.#action.signal).catch(() => {});
     const now = decide(this.#observe());
-    if (now.do !== 'stand' || now.epoch !== epoch || this.#stopping) return; // Another node was faster.
-    this.#stoodUpon = epoch;
+    if (now.do !== 'campaign' || now.epoch !== epoch || this.#stopping) return; // Another node was faster.
+    this.#campaignedIn = epoch;
     timeline.next.mark('caught up');
-    log.info('standing for election as master', { basedOnEpoch: epoch, mysqld: watch.pid });
-    const outcome = await this.#options.client.stand(now.gtidExecuted, epoch, RPC_MS_MAX);
-    if (!outcome.accepted) this.#stoodUpon = -1;
-    heed(log, 'stand', outcome);
+    log.info('campaigning to become master', { basedOnEpoch: epoch, mysqld: watch.pid });
+    const outcome = await this.#options.client.campaign(now.gtidExecuted, epoch, RPC_MS_MAX);
+    if (!outcome.accepted) this.#campaignedIn = -1;
+    heed(log, 'campaign', outcome);
     await this.#context.views.push();
   }
 
@@ -555,7 +551,7 @@ class AgentRunner implements Agent {
     this.#keeper.drop();
     this.#disk.stop();
     this.#masterEpoch = 0;
-    this.#stoodUpon = -1;
+    this.#campaignedIn = -1;
   }
 
   async #onFailure(action: Action, error: unknown): Promise<void> {
@@ -570,17 +566,18 @@ class AgentRunner implements Agent {
     }
     if (error instanceof GivenUp) {
       this.#leave();
-      this.#become('recovering', `gave up its epoch: ${reason}`);
+      this.#become('recovering', `stepped down as master: ${reason}`);
       await this.#expose({ servingWrites: false, attachEpoch: 0 });
     } else if (error instanceof NeedsRepairError) {
       this.#failure = reason;
-      this.#cure = error.cure;
+      this.#remedy = error.remedy;
       this.#leave();
       this.#become('failed', reason);
       void this.#expose({ servingWrites: false, attachEpoch: 0 });
       if (watch.pid !== null) await takeOffline(this.#context);
     } else if (action.do === 'settle' && error instanceof PhxError && error.code === 'TIMEOUT') {
-      watch.condemn();
+      // This mysqld takes no writes, so during a pause it may stay as slow as it is.
+      if (!isPaused(this.#context)) watch.condemn();
     }
     this.#say(reason);
     await this.#rest.pause(retryMs(this.#failures, action.do === 'recover'));
@@ -641,7 +638,7 @@ class AgentRunner implements Agent {
     this.#crashes.ended(exit);
     watch.end();
     this.#keeper.drop();
-    this.#stoodUpon = -1;
+    this.#campaignedIn = -1;
     this.#action.abort();
     this.#rest.wake(true);
   }

@@ -1,22 +1,23 @@
-import { unreachable } from '../base/invariant.ts';
-import { ruleHolds } from '../base/rules.ts';
-import type { LeaseTimes } from '../base/topology.ts';
-import { GtidSet } from '../mysql/gtid/gtid-set.ts';
-import type { AgentRole, RepairOrder, View } from '../proto/binlogsvr-types.ts';
-import { NEW_DATA_WANTED, type Remedy } from './errors.ts';
-import type { Patience } from './health.ts';
-import type { Channel, Probe } from './mysqld/mysqld-admin.ts';
-import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
-import type { RecloneFacts, RecloneKind } from './recovery/reclone-plan.ts';
-import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict } from './roles/xa.ts';
-import { unloggedAsMaster } from './standby/candidate.ts';
-import { SOURCE_CHANNEL } from './standby/source-channel.ts';
-
 /**
  * Decides the agent's next action. `decide(observation)` is a pure function of binlogsvr's view of the log, the probes
  * and exits of the local mysqld, and the role (roles.ts). agent.ts performs the action and asks again. The action
  * 'wait' carries a reason, which the status shows.
  */
+
+import { unreachable } from '../base/invariant.ts';
+import { ruleHolds } from '../base/rules.ts';
+import type { LeaseTimes } from '../base/topology.ts';
+import { GtidSet } from '../mysql/gtid/gtid-set.ts';
+import type { RecloneFacts, RecloneKind } from '../mysqld/clone/reclone-plan.ts';
+import type { Channel, Probe } from '../mysqld/mysqld-admin.ts';
+import type { AgentRole, RepairOrder, View } from '../proto/binlogsvr-types.ts';
+import type { Patience } from './health/health.ts';
+import { type MysqldFacts, relate } from './mysqld/mysqld-watch.ts';
+import { SOURCE_CHANNEL } from './mysqld/source-channel.ts';
+import { XA_ASKED_TURN_MS, XA_TURN_MS, type XaVerdict } from './mysqld/xa.ts';
+import { NEW_DATA_WANTED, type Remedy } from './shared/errors.ts';
+import { syncAttached } from './shared/view-keeper.ts';
+import { unloggedAsMaster } from './standby/candidate.ts';
 
 /** A mysqld that neither answers nor runs for this long is killed. A replica has no lease that would expire first. */
 export const SILENT_MS_MAX = 10_000;
@@ -43,7 +44,7 @@ export const PROBE_AGE_MS_MAX = 1_000;
 
 export type Observation = Readonly<{
   self: number;
-  /** The node is configured to log what it replicates at all times (roles/logging-replica.ts). */
+  /** The node is configured to log what it replicates at all times (recovery/logging-replica.ts). */
   logReplicaUpdates?: boolean;
   role: AgentRole;
   /** What binlogsvr last said; null while it does not answer. */
@@ -51,9 +52,9 @@ export type Observation = Readonly<{
   mysqld: MysqldFacts;
   /**
    * The epoch on which this agent last campaigned, or from which it agreed to take over, with the current
-   * mysqld. It would win `stoodUpon + 1`. -1 means none.
+   * mysqld. It would win `campaignedIn + 1`. -1 means none.
    */
-  stoodUpon: number;
+  campaignedIn: number;
   /** The epoch mysqld is open in (role master) or being opened for. */
   masterEpoch: number;
   /** The last switchover order that was carried out or undone. */
@@ -64,21 +65,21 @@ export type Observation = Readonly<{
   unanswered?: Readonly<{ reason: string; sinceMs: number }> | null;
   /** The machine was suspended since the last observation, so any lease from before is over. */
   suspended: boolean;
-  /** Why the role is 'failed'. `cure` says what can end that. */
+  /** Why the role is 'failed'. `remedy` says what can end that. */
   failure: string;
-  cure?: Remedy;
+  remedy?: Remedy;
   /** The GTID at which the applier has stopped for good; '' or absent: there is none. */
   blockedAt?: string;
   /** The applier's error may be one that applier/replica-repair.ts can get past. */
   mayRepairRows?: boolean;
-  /** An operator has skipped a transaction, and this node has not followed that yet (applier/skips.ts). */
+  /** An operator has skipped a transaction, and this node has not followed that yet (recovery/skips.ts). */
   newSkips?: boolean;
   /** The master of a standby cluster has to look after its source (standby/follower.ts). */
   followerIsDue?: boolean;
   /** An order to replace this replica's data, which has not been taken up yet (repair-orders.ts). */
   repair?: RepairOrder | null;
   /** Absent: this agent does not replace its node's data. */
-  reprovision?: RecloneFacts;
+  reclone?: RecloneFacts;
   /**
    * How much longer a proxy with old news may take this node for the master. That lasts for one takeover time after the
    * node left the role, or after this agent started, because it does not know the role of the agent before it.
@@ -91,7 +92,7 @@ export type Observation = Readonly<{
   wantedMs?: number;
   /** How many nodes campaign before this one (campaign-turn.ts); absent: none. */
   turn?: number;
-  /** What a cluster founded by this node begins with: '', or what an adopted server had executed. */
+  /** What a cluster bootstrapped by this node begins with: '', or what an adopted server had executed. */
   bootstrapSet: string;
   /** This node's place among the configured ones, from 0. */
   index: number;
@@ -119,7 +120,7 @@ export type Action =
   | Readonly<{ do: 'closeReaders'; reason: string }>
   | Readonly<{ do: 'baseline'; gtidSet: string }>
   | Readonly<{ do: 'fence'; epoch: number; reason: string }>
-  | Readonly<{ do: 'stand'; epoch: number; gtidExecuted: string }>
+  | Readonly<{ do: 'campaign'; epoch: number; gtidExecuted: string }>
   | Readonly<{ do: 'promote'; epoch: number; gtidSet: string }>
   /** Stop mysqld for good, because this node was removed from the cluster. */
   | Readonly<{ do: 'retire'; reason: string }>
@@ -135,11 +136,11 @@ export type Action =
   | Readonly<{ do: 'switchOver'; id: number; epoch: number; to: number }>
   /** Have the dump server repair the transaction at which the applier has stopped, and attach the applier again. */
   | Readonly<{ do: 'repairRows'; reason: string }>
-  | Readonly<{ do: 'fail'; reason: string; cure: Remedy }>
+  | Readonly<{ do: 'fail'; reason: string; remedy: Remedy }>
   /** Begin to replace the data of a replica that still works. */
   | Readonly<{ do: 'takeOrder'; order: RepairOrder }>
   /** Clone the data from another node, or continue a clone. */
-  | Readonly<{ do: 'reprovision'; kind: RecloneKind; reason: string }>;
+  | Readonly<{ do: 'reclone'; kind: RecloneKind; reason: string }>;
 
 const wait = (reason: string): Action => ({ do: 'wait', reason });
 const kill = (reason: string, suspects = false): Action => ({ do: 'recover', reason, suspects });
@@ -155,7 +156,7 @@ export function decide(o: Observation): Action {
     return ended ? wait(REMOVED) : { do: 'retire', reason: REMOVED };
   }
   // The data directory holds neither the old data nor a complete copy.
-  if (o.reprovision?.underWay) return replaceData(o, 'behind', 'a re-clone is in progress');
+  if (o.reclone?.underWay) return replaceData(o, 'behind', 'a re-clone is in progress');
   switch (o.role) {
     case 'stopped':
       return decideAdoption(o);
@@ -202,7 +203,7 @@ function decideAdoption(o: Observation): Action {
     // Commits that the log will never accept can block all logins (docs/SCHEDULES.md 13), so waiting is useless.
     const over = view !== null && (view.epoch > mysqld.openedFor || (view.epoch === mysqld.openedFor && !view.open));
     if (mysqld.openedFor > 0 && over) {
-      return kill(`the adopted mysqld was opened for epoch ${mysqld.openedFor}, the log is at ${describe(view)}`, true);
+      return kill(`the adopted mysqld was the master in a term that has ended; ${whoIsMaster(view)}`, true);
     }
     if (isDead(o, mysqld, SILENT_MS_MAX))
       return kill(`the adopted mysqld has not answered for ${seconds(mysqld.silentMs)}`);
@@ -215,10 +216,7 @@ function decideAdoption(o: Observation): Action {
     );
   if (mysqld.probe.pinned !== '') return kill(`the adopted mysqld has changed settings: ${mysqld.probe.pinned}`);
   if (ownsOpenEpoch(o) && mysqld.openedFor === view.epoch && !o.suspended) return { do: 'resume', epoch: view.epoch };
-  return kill(
-    `the adopted mysqld is open for writes of epoch ${mysqld.openedFor}, the log is at ${describe(view)}`,
-    true,
-  );
+  return kill(`the adopted mysqld is open for writes but may not go on as master; ${whoIsMaster(view)}`, true);
 }
 
 /** Decides whether a recovered or adopted mysqld may become a replica. */
@@ -233,7 +231,7 @@ function decideSettle(o: Observation, mysqld: Running): Action {
   const { difference, sure } = mysqld.xa ?? NO_DIFFERENCE;
   if (difference !== null && ruleHolds('xa-prepared-as-logged')) {
     if (!sure) return wait(`checking again: ${difference.words}`);
-    return { do: 'fail', reason: difference.words, cure: 'reprovision' };
+    return { do: 'fail', reason: difference.words, remedy: 'reclone' };
   }
   return { do: 'settle', reason: "comparing mysqld's transactions with the log" };
 }
@@ -260,11 +258,11 @@ function decideReplica(o: Observation): Action {
   // election was chosen late. It releases that epoch at once, because no node may campaign until the lease is over
   // (docs/SCHEDULES.md 29).
   if (ownsOpenEpoch(o)) {
-    if (o.stoodUpon !== view.epoch - 1 && ruleHolds('only-who-stood-promotes')) {
+    if (o.campaignedIn !== view.epoch - 1 && ruleHolds('only-a-candidate-promotes')) {
       return {
         do: 'release',
         epoch: view.epoch,
-        reason: `this mysqld was not a candidate in the election for epoch ${view.epoch}`,
+        reason: 'this mysqld was not a candidate in the election that its node won',
       };
     }
     if (o.suspended) return { do: 'release', epoch: view.epoch, reason: 'the machine was suspended' };
@@ -286,7 +284,7 @@ function decideReplica(o: Observation): Action {
     const stalledMs = mysqld.stalledMs ?? 0;
     const lock = mysqld.channel?.blocked ?? '';
     if (stalledMs <= slowed(o, lock === '' ? STALLED_MS_MAX : BLOCKED_MS_MAX)) {
-      return wait('no master; applying the rest of the log before standing for election');
+      return wait('no master; applying the rest of the log before campaigning');
     }
     const why = lock === '' ? '' : ` (${lock})`;
     return {
@@ -294,8 +292,8 @@ function decideReplica(o: Observation): Action {
       reason: `there is no master, and mysqld has executed nothing for ${seconds(stalledMs)}${why}`,
     };
   }
-  if (unlogged !== null) return restartToLog(o, unlogged, XA_TURN_MS, 'before it stands for election');
-  return { do: 'stand', epoch: view.epoch, gtidExecuted: mysqld.probe.gtidExecuted };
+  if (unlogged !== null) return restartToLog(o, unlogged, XA_TURN_MS, 'before it campaigns');
+  return { do: 'campaign', epoch: view.epoch, gtidExecuted: mysqld.probe.gtidExecuted };
 }
 
 function pausedFor(o: Observation, { master }: View): string | null {
@@ -324,12 +322,11 @@ function decideFollower(o: Observation, probe: Probe, view: View, unlogged: stri
     return kill(`node ${view.master} is master: mysqld no longer needs to log what it replicates`);
   }
   if (!asked && o.repair) return { do: 'takeOrder', order: o.repair };
-  const { cloneIsFaster = '', retryInMs } = o.reprovision ?? {};
-  if (!asked && cloneIsFaster !== '' && retryInMs === 0)
-    return { do: 'reprovision', kind: 'empty', reason: cloneIsFaster };
+  const { cloneIsFaster = '', retryInMs } = o.reclone ?? {};
+  if (!asked && cloneIsFaster !== '' && retryInMs === 0) return { do: 'reclone', kind: 'empty', reason: cloneIsFaster };
   const partly = view.xa?.complete === false && (probe.prepared?.length ?? 0) > 0;
   const note = partly ? '; the log does not know all XA transactions that are prepared: compared in part only' : '';
-  return wait(`follows node ${view.master}, master of epoch ${view.epoch}${note}`);
+  return wait(`follows node ${view.master}, the master${note}`);
 }
 
 /**
@@ -365,7 +362,7 @@ export function troubleOfReplica(o: Observation): Action | null {
   if (o.newSkips) return { do: 'settle', reason: SKIPPED };
   if (o.mayRepairRows && o.view !== null) return { do: 'repairRows', reason: mysqld.channel?.error ?? '' };
   const diverged = divergence(mysqld) ?? ofXa?.words ?? null;
-  if (diverged !== null) return { do: 'fail', reason: diverged, cure: 'reprovision' };
+  if (diverged !== null) return { do: 'fail', reason: diverged, remedy: 'reclone' };
   if (mysqld.relation === 'extra' && mysqld.judged) {
     // The local store may just be behind, as after damage. So settle asks a majority before it judges.
     return { do: 'settle', reason: `mysqld has executed transactions that this node has not stored: ${mysqld.extra}` };
@@ -409,7 +406,7 @@ function divergence({ lost, channel, refusals = 0 }: Running): string | null {
 function decideBaseline(o: Observation, probe: Probe, view: View): Action {
   if (!view.voting) return wait(`the log is empty; ${view.votingReason}`);
   const wanted = o.bootstrapSet;
-  if (relate(probe.gtidExecuted, wanted).relation !== 'equal' && ruleHolds('founder-is-empty')) {
+  if (relate(probe.gtidExecuted, wanted).relation !== 'equal' && ruleHolds('bootstrap-node-is-empty')) {
     if (wanted === '') {
       return wait('the log is empty but this mysqld holds transactions: only an empty one can start a new cluster');
     }
@@ -428,10 +425,10 @@ export function electable(o: Observation, mysqld: Running, view: View): string |
   if (mysqld.waitingMs > 0) return 'commits wait on the local mysqld';
   if (o.suspended) return 'the machine was suspended a moment ago';
   if (mysqld.xa?.difference && ruleHolds('xa-prepared-as-logged')) return mysqld.xa.difference.words;
-  const seat = view.membership;
-  if (seat && seat.standRefusal !== '') return seat.standRefusal;
-  if (seat && seat.standInMs > 0)
-    return `waiting another ${seconds(seat.standInMs)} for a preferred node to become master`;
+  const membership = view.membership;
+  if (membership && membership.standRefusal !== '') return membership.standRefusal;
+  if (membership && membership.standInMs > 0)
+    return `waiting another ${seconds(membership.standInMs)} for a preferred node to become master`;
   return null;
 }
 
@@ -441,7 +438,7 @@ function decideMaster(o: Observation): Action {
   // A shutdown blocks writes for seconds, or forever if a commit never gets its ack (docs/SCHEDULES.md 9.6).
   if (mysqld.shuttingDown) return kill("the master's mysqld is being shut down");
   if (view !== null && !(ownsOpenEpoch(o) && view.epoch === epoch)) {
-    return { do: 'demote', epoch, release: false, reason: `epoch ${epoch} is over: ${describe(view)}` };
+    return { do: 'demote', epoch, release: false, reason: `its term as master is over: ${whoIsMaster(view)}` };
   }
   const probe = mysqld.probe;
   if (probe !== null && probe.pinned !== '') return kill(`pinned settings were changed: ${probe.pinned}`, true);
@@ -449,7 +446,7 @@ function decideMaster(o: Observation): Action {
     return kill(`mysqld has executed transactions that are not in the log: ${mysqld.extra}`);
   }
   const diverged = divergence(mysqld);
-  if (diverged !== null) return { do: 'fail', reason: diverged, cure: 'reprovision' };
+  if (diverged !== null) return { do: 'fail', reason: diverged, remedy: 'reclone' };
   // What a master replicates reaches neither its binlog nor the log (docs/SCHEDULES.md 9.17).
   const inbound = mysqld.channel;
   const isSource = mysqld.standby === true && inbound?.foreign === SOURCE_CHANNEL;
@@ -470,15 +467,14 @@ function decideMaster(o: Observation): Action {
   if (probe?.superReadOnly) return { do: 'demote', epoch, release: true, reason: 'super_read_only was switched on' };
   if (to !== 0 && id !== o.lastSwitchoverId && o.unhealthy === null) return { do: 'switchOver', id, epoch, to };
   if (o.followerIsDue && o.unhealthy === null) return { do: 'followSource' };
-  if (o.unhealthy !== null)
-    return wait(`master of epoch ${epoch}; the lease is not being renewed, because ${o.unhealthy.reason}`);
-  if (view === null) return wait(`master of epoch ${epoch}; binlogsvr does not answer`);
+  if (o.unhealthy !== null) return wait(`master; the lease is not being renewed, because ${o.unhealthy.reason}`);
+  if (view === null) return wait('master; binlogsvr does not answer');
   // Without a majority no node could do better, and with one another node takes over. The log will show which.
   if (o.unanswered) {
     const { reason, sinceMs } = o.unanswered;
-    return wait(`master of epoch ${epoch}; no renewal accepted for ${seconds(sinceMs)}: ${reason}`);
+    return wait(`master; no renewal accepted for ${seconds(sinceMs)}: ${reason}`);
   }
-  return wait(`master of epoch ${epoch}`);
+  return wait('master');
 }
 
 function decideFailed(o: Observation): Action {
@@ -490,29 +486,25 @@ function decideFailed(o: Observation): Action {
     const answers = o.mysqld.state === 'running' && !o.mysqld.condemned && o.mysqld.silentMs <= SILENT_MS_MAX;
     return answers ? { do: 'settle', reason: SKIPPED } : kill(SKIPPED);
   }
-  return o.cure === 'reprovision' ? replaceData(o, 'diverged', o.failure) : wait(o.failure);
+  return o.remedy === 'reclone' ? replaceData(o, 'diverged', o.failure) : wait(o.failure);
 }
 
 /** The node's own data is of no use to the cluster. */
-function replaceData({ reprovision, paused }: Observation, kind: RecloneKind, reason: string): Action {
-  if (reprovision === undefined) return wait(`${reason}; it has to be cloned from another node`);
-  const { mode, underWay, retryInMs, said } = reprovision;
+function replaceData({ reclone, paused }: Observation, kind: RecloneKind, reason: string): Action {
+  if (reclone === undefined) return wait(`${reason}; it has to be cloned from another node`);
+  const { mode, underWay, retryInMs, said } = reclone;
   if (mode === 'off' && !underWay)
     return wait(`${reason}; it has to be cloned from another node, and recovery.reprovision is off`);
   if (paused && !underWay && reason !== NEW_DATA_WANTED) {
     return wait(`${reason}; it has to be cloned from another node, and automatic failover is paused`);
   }
   if (retryInMs > 0) return wait(`${said}; again in ${Math.ceil(retryInMs / 1000)} s`);
-  return { do: 'reprovision', kind, reason };
+  return { do: 'reclone', kind, reason };
 }
 
-export function syncAttached(view: View | null, epoch: number): boolean {
-  return view?.sync?.state === 'attached' && view.sync.epoch === epoch;
-}
-
-function describe(view: View): string {
-  if (view.master === 0) return 'no master yet';
-  return `epoch ${view.epoch} of node ${view.master}, ${view.open ? 'open' : 'closed'}`;
+function whoIsMaster({ master, open }: View): string {
+  if (master === 0) return 'there is no master yet';
+  return `node ${master} is ${open ? '' : 'no longer '}the master`;
 }
 
 const seconds = (ms: number): string => `${(ms / 1000).toFixed(1)} s`;

@@ -1,12 +1,12 @@
 // Lets a re-clone take known differences between the nodes into account, and carries out orders for a repair.
 
 import { PhxError, reasonOf } from '../base/errors.ts';
+import { chooseDonor, type PolledNode } from '../mysqld/clone/clone-donor.ts';
+import type { CloneHost, RecloneOptions } from '../mysqld/clone/clone-host.ts';
+import type { RecloneJournal, RecloneKind } from '../mysqld/clone/reclone-plan.ts';
 import type { RecloneReport, RepairOrder, View } from '../proto/binlogsvr-types.ts';
-import type { AgentContext } from './context.ts';
-import { chooseDonor, type NodeLook } from './recovery/clone-donor.ts';
-import type { CloneHost, RecloneOptions } from './recovery/clone-host.ts';
 import { Recloner } from './recovery/reclone.ts';
-import type { RecloneJournal, RecloneKind } from './recovery/reclone-plan.ts';
+import type { AgentContext } from './shared/context.ts';
 
 /**
  * A repair is a re-clone of a replica that still works. An order allows one attempt to begin it. If that is refused,
@@ -33,7 +33,7 @@ export class RepairOrders {
       measure: () => host.measure(),
       setAside: (folder, reason) => host.setAside(folder, reason),
       erase: () => host.erase(),
-      look: async () => (await host.look()).map((look) => this.#ranked(look)),
+      poll: async () => (await host.poll()).map((peer) => this.#ranked(peer)),
       clone: (source) => host.clone(source),
       progress: () => host.progress(),
       hangUp: () => host.hangUp(),
@@ -95,7 +95,7 @@ export class RepairOrders {
       throw refused('it would erase the data that was set aside earlier, so remove mysql.set-aside-* first');
     }
     const { donor, refusal } = chooseDonor({
-      looks: (await host.look()).filter(({ node }) => this.#isWanted(node, from)),
+      polled: (await host.poll()).filter(({ node }) => this.#isWanted(node, from)),
       mysqlVersion: host.mysqlVersion,
       purged: this.#context.views.view?.purged ?? '',
       holdsData: true,
@@ -108,11 +108,11 @@ export class RepairOrders {
    * A node in maintenance is the donor of last resort. So is every node but the one that the operator chose, or, without
    * such a choice, a node that differs from the master.
    */
-  #ranked(look: NodeLook): NodeLook {
+  #ranked(peer: PolledNode): PolledNode {
     const from = this.#order?.from ?? 0;
-    if (look.answer === null) return look;
-    const isLast = !this.#isWanted(look.node, from) || (from === 0 && look.answer.maintenance === true);
-    return { ...look, answer: { ...look.answer, maintenance: isLast } };
+    if (peer.answer === null) return peer;
+    const isLast = !this.#isWanted(peer.node, from) || (from === 0 && peer.answer.maintenance === true);
+    return { ...peer, answer: { ...peer.answer, maintenance: isLast } };
   }
 
   #isWanted(node: number, from: number): boolean {

@@ -1,7 +1,7 @@
 // Builds the report that the agent sends to its binlogsvr.
 
 import type { AgentReport } from '../proto/binlogsvr-types.ts';
-import type { AgentContext, Exposure } from './context.ts';
+import type { AgentContext, Exposure } from './shared/context.ts';
 
 /** The parts of the report that only agent.ts knows. */
 export type OwnFacts = Omit<AgentReport, SeenByAll> &

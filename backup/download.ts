@@ -1,9 +1,9 @@
 /** Reads a backup from a target into a data directory. */
 import { mkdir, open, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { syncDirectory } from '../agent/host/datadir/durable-file.ts';
 import { PhxError, reasonOf } from '../base/errors.ts';
 import { inParallel } from '../base/parallel.ts';
+import { syncDirectory } from '../base/system/durable-file.ts';
 import { type Contents, contentsSchema, folderOf, type Manifest } from './manifest.ts';
 import { PIECES_AT_ONCE, type Span, spansOfPieces } from './pieces.ts';
 import type { Watched } from './progress.ts';

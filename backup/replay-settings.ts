@@ -3,7 +3,7 @@
  * values, so that a restore builds the same tables and indexes as the cluster did.
  */
 import * as z from 'zod';
-import type { Row } from '../agent/mysqld/mysqld-admin.ts';
+import type { Row } from '../mysqld/mysqld-admin.ts';
 
 /** These decide which words go into a FULLTEXT index. */
 const FULL_TEXT = [

@@ -1,10 +1,10 @@
 /** Starts a private mysqld on the copy that a backup or a restore works on. */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { initialiseArgs } from '../agent/host/datadir/datadir.ts';
-import { OfflineServer } from '../agent/host/offline-server.ts';
 import type { MysqlInstall } from '../base/mysql-install.ts';
 import { systemClock } from '../base/system/system-clock.ts';
+import { initialiseArgs } from '../mysqld/host/datadir.ts';
+import { OfflineServer } from '../mysqld/host/offline-server.ts';
 import type { Manifest } from './manifest.ts';
 
 export type DataCopy = Readonly<{ install: MysqlInstall; datadir: string; settings: Manifest['settings'] }>;

@@ -13,6 +13,7 @@ import { type Packed, packedSuffix, putPacked } from './target/packed.ts';
 import type { Target } from './target/target.ts';
 import type { Throttle } from './target/throttle.ts';
 
+/** The data is sent in pieces of this size, so memory does not grow with it and a failed request repeats little. */
 const PIECE_BYTES = 16 * 1024 * 1024;
 const READ_BYTES = 1024 * 1024;
 

@@ -62,7 +62,7 @@ export function appendStoreOf(log: AppendLog): AppendStore {
   let ownEpoch = 0;
   const check = (epoch: number): void => {
     const { state } = log;
-    if (state.epoch !== epoch || !state.open) throw new PhxError('WRONG_EPOCH', `settle: epoch ${epoch} is over`);
+    if (state.epoch !== epoch || !state.open) throw new PhxError('WRONG_EPOCH', 'this node is no longer the master');
   };
   return {
     async settle(epoch): Promise<StoreState> {

@@ -4,6 +4,7 @@
 const APPEND_COST_MS = 2.5;
 /** The remembered time is at least this, because multiplying 0 by FORGETTING would never raise it. */
 const SHORTEST_MS_MIN = 1;
+/** This many appends cover a round trip of about 80 ms. On a slower network, commits collect and leave together. */
 export const WINDOW_MAX = 32;
 /** The remembered time grows by this factor with each append, so that it follows a network that has become slower. */
 const FORGETTING = 1.02;

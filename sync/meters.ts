@@ -1,3 +1,5 @@
+// Counts how long commits wait for sync, for the metrics.
+
 import { AMOUNTS, Histogram, SECONDS } from '../base/histogram.ts';
 import type { Batch, DumpReader } from './dump-reader.ts';
 

@@ -2,8 +2,8 @@
 
 import { createConnection, type Socket } from 'node:net';
 import { PhxError } from '../base/errors.ts';
-import { AUTH_PLUGIN, FAST_AUTH_OK, FULL_AUTH, scrambleCachingSha2, scrambleNative } from '../mysql/protocol/auth.ts';
 import { CAPABILITY } from '../mysql/protocol/capabilities.ts';
+import { logIn } from '../mysql/protocol/client-login.ts';
 import {
   BINLOG_DUMP_HEARTBEAT_V2,
   BINLOG_DUMP_NON_BLOCK,
@@ -11,13 +11,14 @@ import {
   encodeBinlogDumpGtid,
   encodeQuery,
 } from '../mysql/protocol/command.ts';
-import { encodeHandshakeResponse, parseAuthSwitch, parseHandshake } from '../mysql/protocol/handshake.ts';
+import { parseHandshake } from '../mysql/protocol/handshake.ts';
 import { encodePacket, PacketReader } from '../mysql/protocol/packet.ts';
 import { isErr, isOk, parseErr } from '../mysql/protocol/result.ts';
 import { type QueryResult, ResultReader } from '../mysql/protocol/result-reader.ts';
 import type { ConnectSource, DumpRequest, SourceConnection } from './source-connection.ts';
 
 const MAX_PACKET_BYTES = 0x4000_0000;
+const LARGE_PACKET_STEP_BYTES = 4 * 1024 * 1024;
 const CLIENT_CAPABILITIES =
   CAPABILITY.LONG_PASSWORD |
   CAPABILITY.LONG_FLAG |
@@ -42,8 +43,8 @@ export class MysqldSource implements SourceConnection {
   readonly #waiters: Waiter[] = [];
   /** Packets that arrived before anything waited for them. mysqld sends "fast auth ok" and OK in one segment. */
   readonly #inbox: Buffer[] = [];
-  #lastSequence = -1;
   #onPacket: ((payload: Buffer) => void) | null = null;
+  #onLargePacketStep: (() => void) | undefined;
   #closed: Error | null = null;
   readonly #closeListeners: ((error: Error) => void)[] = [];
 
@@ -101,8 +102,9 @@ export class MysqldSource implements SourceConnection {
     if (!isOk(reply)) throw new PhxError('MYSQL_PROTOCOL', 'mysqld does not answer a ping with OK');
   }
 
-  startDump({ onPacket, stopsAtEnd, ...from }: DumpRequest): void {
+  startDump({ onPacket, onLargePacketStep, stopsAtEnd, ...from }: DumpRequest): void {
     this.#onPacket = onPacket;
+    this.#onLargePacketStep = onLargePacketStep;
     const flags = BINLOG_DUMP_HEARTBEAT_V2 | (stopsAtEnd ? BINLOG_DUMP_NON_BLOCK : 0);
     this.#write(encodeBinlogDumpGtid({ ...from, flags, position: 4 }), 0);
   }
@@ -130,36 +132,18 @@ export class MysqldSource implements SourceConnection {
   async #logIn(user: string, password: string): Promise<void> {
     const first = await this.#next();
     if (isErr(first)) throw refused(first);
-    const greeting = parseHandshake(first);
-    const respond = (plugin: string, nonce: Uint8Array): Uint8Array =>
-      plugin === AUTH_PLUGIN.NATIVE ? scrambleNative(password, nonce) : scrambleCachingSha2(password, nonce);
-    this.#write(
-      encodeHandshakeResponse({
-        user,
-        authResponse: respond(greeting.authPlugin, greeting.scramble),
-        plugin: greeting.authPlugin,
+    const result = await logIn(
+      { send: (payload, sequence) => this.#write(payload, sequence), next: () => this.#next() },
+      {
+        greeting: parseHandshake(first),
+        credentials: { user, password: Buffer.from(password) },
         capabilities: CLIENT_CAPABILITIES,
         charset: 45,
-        maxPacket: MAX_PACKET_BYTES,
-      }),
-      this.#lastSequence + 1,
+        secure: true,
+      },
     );
-    for (;;) {
-      const reply = await this.#next();
-      if (isErr(reply)) throw refused(reply);
-      if (isOk(reply)) return;
-      if (reply[0] === 0xfe) {
-        const change = parseAuthSwitch(reply);
-        this.#write(respond(change.plugin, change.scramble), this.#lastSequence + 1);
-      } else if (reply[0] === 0x01 && reply[1] === FULL_AUTH) {
-        this.#write(Buffer.concat([Buffer.from(password), Buffer.from([0])]), this.#lastSequence + 1);
-      } else if (!(reply[0] === 0x01 && reply[1] === FAST_AUTH_OK)) {
-        throw new PhxError(
-          'MYSQL_PROTOCOL',
-          `log in to mysqld: unexpected packet ${reply.subarray(0, 8).toString('hex')}`,
-        );
-      }
-    }
+    if (result.kind === 'refused') throw refused(result.err);
+    if (result.kind === 'unable') throw new PhxError('MYSQL_PROTOCOL', `log in to mysqld: ${result.why}`);
   }
 
   #next(): Promise<Buffer> {
@@ -177,9 +161,10 @@ export class MysqldSource implements SourceConnection {
 
   #receive(chunk: Buffer): void {
     try {
+      const steps = stepsIn(this.#reader.pendingBytes);
       this.#reader.push(chunk);
+      if (stepsIn(this.#reader.pendingBytes) > steps) this.#onLargePacketStep?.();
       for (let packet = this.#reader.next(); packet !== null; packet = this.#reader.next()) {
-        this.#lastSequence = packet.sequence;
         this.#deliver(packet.payload);
         if (this.#closed !== null) return;
       }
@@ -202,6 +187,8 @@ export class MysqldSource implements SourceConnection {
     for (const listener of this.#closeListeners.splice(0)) listener(error);
   }
 }
+
+const stepsIn = (bytes: number): number => Math.floor(bytes / LARGE_PACKET_STEP_BYTES);
 
 function refused(payload: Buffer): PhxError {
   const { errno, message } = parseErr(payload);

@@ -22,6 +22,8 @@ export type DumpRequest = Readonly<{
   stopsAtEnd?: true;
   /** Receives every later packet, in order. */
   onPacket: (payload: Buffer) => void;
+  /** Called for every few MiB of a packet that has not arrived whole yet. */
+  onLargePacketStep?: () => void;
 }>;
 
 /**

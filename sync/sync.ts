@@ -1,25 +1,17 @@
-// Sync reads the master's binlog, appends it to the replicated log, and sends the acks that commits wait for.
+// Keeps a dump stream (sync-stream.ts) attached to the master's mysqld, and reports its status.
 
 import { delay, unlessAborted } from '../base/async.ts';
-import { PhxError, reasonOf } from '../base/errors.ts';
+import { reasonOf } from '../base/errors.ts';
 import type { Clock, Logger } from '../base/ports.ts';
-import { encodeAck } from '../mysql/protocol/semi-sync.ts';
 import type { SyncStatus } from '../proto/binlogsvr-types.ts';
-import { AckPacer, type FlowOptions } from './ack-pacer.ts';
+import type { FlowOptions } from './ack-pacer.ts';
 import type { AppendStore, StoreState } from './append-store.ts';
-import { AppendWindow } from './append-window.ts';
-import type { Batch, BinlogPosition } from './dump-reader.ts';
-import { DumpReader, PENDING_BYTES_MAX } from './dump-reader.ts';
+import type { Batch } from './dump-reader.ts';
 import { SyncMeters } from './meters.ts';
-import { type ConnectSource, replicaVariables, type SourceConnection } from './source-connection.ts';
+import type { ConnectSource, SourceConnection } from './source-connection.ts';
 import { SpareConnection } from './spare-connection.ts';
-import { leaveStandingAcks } from './standing-acks.ts';
+import { type StreamEvents, SyncStream } from './sync-stream.ts';
 
-/**
- * The heartbeat period requested from mysqld. It limits how long a client waits if its ack was lost with an old
- * connection.
- */
-const HEARTBEAT_MS = 250;
 const RETRY_MS = 50;
 /**
  * mysqld counts a dropped stream as a replica until its next heartbeat fails and its ack receiver wakes up. It must
@@ -52,16 +44,10 @@ export type SyncTarget = Readonly<{ epoch: number; socketPath: string }>;
  * Sync is `detached` without a target, `connecting` once it has one, and `attached` when the dump has started. If
  * connecting, the stream or an append fails, it waits 50 ms and connects again.
  *
- * Sync appends what has arrived at once, while its window has room (append-window.ts). Each append names the number of
- * appends before it, so the log refuses all that follow a lost one.
- *
  * A stream is never repaired. After any error sync drops it, asks the store for its state (`settle`), and starts a new
  * stream exactly there, in the binlog file that the log is in. That file must therefore be known. So the first stream
  * of an epoch counts as attached, and mysqld is opened for writes, only once its file is in the log. Before that file
  * is appended, sync leaves its standing acks in mysqld (standing-acks.ts).
- *
- * An ack is sent only on the stream that its transaction came from. mysqld's ack receiver may not notice a new stream
- * until a poll that it began on the old one has ended, which takes up to 1 s (semisync_source_ack_receiver).
  */
 export class Sync {
   readonly #options: SyncOptions;
@@ -122,7 +108,8 @@ export class Sync {
         const state = await unlessAborted(signal, 'sync detached', this.#options.store.settle(target.epoch));
         this.#report({ state: 'connecting', reason: 'connecting to mysqld' });
         const connection = await this.#spare.take(signal);
-        await this.#ship(connection, target, state, signal).finally(() => {
+        await this.#runStream(connection, target, state, signal).finally(() => {
+          this.meters.reader = null;
           nextStreamAt = lastDroppedAt + DROPPED_STREAM_MS;
           lastDroppedAt = clock.now();
         });
@@ -138,143 +125,52 @@ export class Sync {
   }
 
   /** Runs one stream from the dump command to its end. The promise always rejects. */
-  #ship(connection: SourceConnection, target: SyncTarget, state: StoreState, signal: AbortSignal): Promise<never> {
-    const { clock, connect } = this.#options;
+  #runStream(connection: SourceConnection, target: SyncTarget, state: StoreState, signal: AbortSignal): Promise<never> {
+    const { connect, serverId, replicaUuid, store, flow, clock, log } = this.#options;
     const { epoch, socketPath } = target;
-    const now = (): number => clock.now();
-    const file = state.file?.epoch === epoch ? state.file.name : '';
-    const reader = new DumpReader(file, now, () => clock.wall());
-    this.meters.reader = reader;
-    /** The number of appends that the log has accepted once those in flight are applied. */
-    let { appendSeq } = state;
-    let paused = false;
-    const { promise, reject } = Promise.withResolvers<never>();
-    const fail = (error: unknown): void => {
-      // Destroying the connection calls this again, with a reason that says less.
-      reject(error);
-      connection.destroy();
+    const events: StreamEvents = {
+      attached: (appendSeq) => {
+        this.#report({ state: 'attached', reason: '' });
+        log.info('sync attached', { epoch, appendSeq });
+      },
+      applied: (batch, now) => this.#countAppend(batch, now),
+      repeatedAck: () => this.#report({ repeatedAcks: this.#status.repeatedAcks + 1 }),
+      largeEventStep: () => this.#report({ largeEventSteps: (this.#status.largeEventSteps ?? 0) + 1 }),
+      delayChanged: (delayMs) => this.#reportDelay(delayMs),
     };
-    const onAbort = (): void => fail(new PhxError('CANCELLED', 'sync detached'));
-    signal.addEventListener('abort', onAbort, { once: true });
-    connection.onClose(fail);
-    // The target may have changed since the spare connection was taken.
-    if (signal.aborted) onAbort();
-
-    const gtidSet = state.gtidSet.encode();
-    const firstFile = Promise.withResolvers<string>();
     const logIn = (stop: AbortSignal): Promise<SourceConnection> => connect(socketPath, stop);
-    let standingAcks =
-      file === ''
-        ? leaveStandingAcks({ logIn, stream: connection, firstFile: firstFile.promise, gtidSet, clock })
-        : null;
-    standingAcks?.catch(fail);
-
-    const send = (position: BinlogPosition): void => {
-      if (connection.alive) connection.sendAck(encodeAck(position.file, position.position));
-    };
-    const pacer = this.#pacer(send);
-    const ack = (position: BinlogPosition | null): void => {
-      if (position === null) return;
-      if (pacer === null) send(position);
-      else pacer.ack(position);
-    };
-    const attached = (): void => {
-      this.#report({ state: 'attached', reason: '' });
-      this.#options.log.info('sync attached', { epoch, appendSeq });
-    };
-    const window = new AppendWindow();
-    const append = async (batch: Batch, follows: number): Promise<void> => {
-      if (standingAcks !== null) {
-        firstFile.resolve(reader.file);
-        await standingAcks;
-        standingAcks = null;
-        if (!connection.alive) return;
-      }
-      const began = now();
-      const result = await this.#options.store.append(epoch, follows, batch.items);
-      if (!connection.alive) return;
-      if (!result.accepted) throw new PhxError(result.code ?? 'UNAVAILABLE', `append refused: ${result.reason}`);
-      if (this.#status.state !== 'attached') attached();
-      ack(reader.applied(batch));
-      const ended = now();
-      window.measured(ended - began);
-      this.meters.appended(batch, ended);
-      this.#countAppend(batch.transactions);
-      if (paused && reader.pendingBytes < PENDING_BYTES_MAX / 2) {
-        paused = false;
-        connection.resume();
-      }
-      void pump();
-    };
-    let isPumping = false;
-    const pump = async (): Promise<void> => {
-      if (isPumping) return;
-      isPumping = true;
-      // Yielding here lets all packets of one socket read go into a single append.
-      await null;
-      isPumping = false;
-      while (connection.alive && reader.canTake(window.size)) append(reader.take(), appendSeq++).catch(fail);
-    };
-
-    const begin = async (): Promise<void> => {
-      await connection.query(
-        `SET ${replicaVariables('1')}, ` +
-          `@source_heartbeat_period=${HEARTBEAT_MS * 1e6}, @master_heartbeat_period=${HEARTBEAT_MS * 1e6}, ` +
-          `@replica_uuid='${this.#options.replicaUuid}', @slave_uuid='${this.#options.replicaUuid}'`,
-      );
-      connection.startDump({
-        serverId: this.#options.serverId,
-        file,
-        gtidSet,
-        onPacket: (payload) => {
-          const { pendingBytes } = reader;
-          const repeat = reader.packet(payload);
-          if (repeat !== null) {
-            ack(repeat);
-            this.#report({ repeatedAcks: this.#status.repeatedAcks + 1 });
-          }
-          if (!paused && reader.pendingBytes > PENDING_BYTES_MAX) {
-            paused = true;
-            connection.pause();
-          }
-          if (reader.pendingBytes !== pendingBytes) void pump();
-        },
-      });
-      if (file !== '') attached();
-    };
-    begin().catch(fail);
-    return promise.finally(() => {
-      signal.removeEventListener('abort', onAbort);
-      pacer?.close();
-      if (this.meters.reader === reader) this.meters.reader = null;
-    });
-  }
-
-  #pacer(send: (position: BinlogPosition) => void): AckPacer | null {
-    const { flow, clock, log } = this.#options;
-    if (flow === undefined) return null;
-    return new AckPacer({
+    const stream = new SyncStream({
+      connection,
+      logIn,
+      serverId,
+      replicaUuid,
+      epoch,
+      state,
+      store,
       flow,
       clock,
-      send,
-      changed: (delayMs) => {
-        const before = this.#status.delayMs ?? 0;
-        if (before === 0 || delayMs === 0) {
-          log.info(delayMs === 0 ? 'acks are no longer delayed' : 'acks are delayed: no candidate keeps up', {
-            delayMs,
-            candidateLagMs: flow.candidateLagMs(),
-          });
-        }
-        this.#report({ delayMs });
-      },
+      events,
     });
+    this.meters.reader = stream.reader;
+    return stream.run(signal);
   }
 
-  /** Counts an append that was applied. */
-  #countAppend(transactions: number): void {
+  #reportDelay(delayMs: number): void {
+    const { flow, log } = this.#options;
+    if ((this.#status.delayMs ?? 0) === 0 || delayMs === 0) {
+      log.info(delayMs === 0 ? 'acks are no longer delayed' : 'acks are delayed: no candidate keeps up', {
+        delayMs,
+        candidateLagMs: flow?.candidateLagMs(),
+      });
+    }
+    this.#report({ delayMs });
+  }
+
+  #countAppend(batch: Batch, now: number): void {
+    this.meters.appended(batch, now);
     const status = { ...this.#status };
     status.appends += 1;
-    status.ackedTransactions += transactions;
+    status.ackedTransactions += batch.transactions;
     status.ackedMs = this.meters.seconds.sum * 1000;
     this.#status = status;
     this.#options.onStatus(status);

@@ -3,7 +3,7 @@
  * MySQL's applier causes that. There is no applier error to act on, and only a copy from another node gets past it.
  */
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { isCrash, type MysqldExit } from '../mysqld/mysqld-host.ts';
+import { isCrash, type MysqldExit } from '../../mysqld/mysqld-host.ts';
 
 const CRASHES_MAX = 3;
 

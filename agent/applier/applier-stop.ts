@@ -1,8 +1,10 @@
+// Remembers the error at which the applier has stopped, for the status and the journal.
+
 import type { Logger } from '../../base/ports.ts';
 import { describeApplierError } from '../../base/text/applier-text.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { Channel, Probe } from '../../mysqld/mysqld-admin.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
-import type { Channel, Probe } from '../mysqld/mysqld-admin.ts';
 
 /**
  * Remembers the error that the applier has stopped at, until mysqld is past it. Every retry clears the error in
@@ -20,7 +22,7 @@ export class ApplierStop {
     return this.#error;
   }
 
-  look(probe: Pick<Probe, 'gtidExecuted'>, channel: Channel | null): void {
+  update(probe: Pick<Probe, 'gtidExecuted'>, channel: Channel | null): void {
     const found = channel?.applier === false ? channel.applierError : undefined;
     // An error in a batch does not name the transaction that failed. The retry without batches will.
     if (found !== undefined && channel?.batched !== true && !isExecuted(found, probe)) this.#stoppedAt(found);

@@ -1,10 +1,10 @@
 // Gets a replica past a transaction whose rows its applier rejects, by having the dump server repair it.
 
+import { isRepairable, RepairSearch } from '../../mysqld/applier/repair-search.ts';
+import type { Channel } from '../../mysqld/mysqld-admin.ts';
 import type { AgentReport } from '../../proto/binlogsvr-types.ts';
-import type { AgentContext } from '../context.ts';
-import type { Channel } from '../mysqld/mysqld-admin.ts';
 import { asUnsafe } from '../recovery/recovery.ts';
-import { isRepairable, RepairSearch } from './repair-search.ts';
+import type { AgentContext } from '../shared/context.ts';
 
 /** A server with very many tables takes its time to list their keys. */
 const KEYS_MS_MAX = 60_000;

@@ -1,3 +1,5 @@
+// Reads from the kernel how much a disk has written, which tells a busy disk from one that hangs.
+
 import { readFile, stat } from 'node:fs/promises';
 
 /**

@@ -9,7 +9,7 @@ import {
   type MysqldExit,
   type MysqldHost,
   type MysqldProcess,
-} from '../mysqld/mysqld-host.ts';
+} from '../../mysqld/mysqld-host.ts';
 
 /** mysqld is started within this time or the request counts as lost. */
 const START_MS_MAX = 10_000;

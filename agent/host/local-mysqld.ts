@@ -9,13 +9,27 @@ import type { MysqlInstall } from '../../base/mysql-install.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { mysqldServerId } from '../../base/server-ids.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
+import {
+  exists,
+  isMissing,
+  makePrivateDirectory,
+  readIfThere,
+  removeDurably,
+  writeDurably,
+} from '../../base/system/durable-file.ts';
 import { dyingWithUs, runCommand } from '../../base/system/run-command.ts';
 import { decodeText, parsePassword } from '../../base/text/secret-text.ts';
 import type { NodeAddress, Security } from '../../base/topology.ts';
-import { renderMyCnf, type UserSettings } from '../mysqld/my-cnf.ts';
-import { type Row, sqlErrno } from '../mysqld/mysqld-admin.ts';
-import { mysqldCommand, mysqldEnv } from '../mysqld/mysqld-command.ts';
-import type { MysqldHost, MysqldProcess } from '../mysqld/mysqld-host.ts';
+import { freeAdminAddress } from '../../mysqld/host/admin-port.ts';
+import { readBinlogFile, readBinlogIndex } from '../../mysqld/host/binlog-files.ts';
+import { initialiseDatadir } from '../../mysqld/host/datadir.ts';
+import { correctPageSizeComplaint, mysqldComplaint } from '../../mysqld/host/mysqld-complaint.ts';
+import { findMysqlds, kill, lockHolders, runsWith } from '../../mysqld/host/mysqld-process.ts';
+import { type NodePaths, nodePaths } from '../../mysqld/host/node-paths.ts';
+import { prepareSocketPath } from '../../mysqld/host/socket-path.ts';
+import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
+import { mysqldCommand, mysqldEnv } from '../../mysqld/mysqld-command.ts';
+import type { MysqldHost, MysqldProcess } from '../../mysqld/mysqld-host.ts';
 import type {
   LastCommitNote,
   LocalBinlog,
@@ -23,29 +37,21 @@ import type {
   MysqldServer,
   StandbyHost,
   StartOptions,
-} from '../mysqld/mysqld-server.ts';
+} from '../../mysqld/mysqld-server.ts';
+import { OVERDUE_SQL } from '../../mysqld/objects/event-states.ts';
+import { NO_SERVER_SETTINGS, type ServerSettings } from '../../mysqld/objects/server-objects.ts';
+import { renderMyCnf, type UserSettings } from '../../mysqld/settings/my-cnf.ts';
+import { placeholderFor } from '../mysqld/binlog-numbers.ts';
 import { ignoredSettings } from '../mysqld/persisted-settings.ts';
-import { NO_SERVER_SETTINGS, type ServerSettings } from '../mysqld/server-objects.ts';
-import { placeholderFor } from '../tasks/binlog-numbers.ts';
-import { OVERDUE_SQL } from '../tasks/event-states.ts';
-import { readBinlogFile, readBinlogIndex } from './datadir/binlog-files.ts';
-import { cut, finishCut, readRemoved } from './datadir/binlog-truncator.ts';
-import { checkedVersion } from './datadir/checked-version.ts';
-import { initialiseDatadir } from './datadir/datadir.ts';
-import { exists, isMissing, makePrivateDirectory, removeDurably, writeDurably } from './datadir/durable-file.ts';
-import { lastCommitNote } from './datadir/last-commit-note.ts';
-import { requireKnownRedoFormat } from './datadir/redo-log.ts';
-import { claimServerUuid, writeServerUuid } from './datadir/server-uuid.ts';
+import { finishTruncation, readRemoved, truncate } from './datadir/binlog-truncator.ts';
+import { lastSavedCommit, requireKnownRedoFormat } from './datadir/redo-log.ts';
+import { claimServerUuid, readServerUuid, writeServerUuid } from './datadir/server-uuid.ts';
 import { SkippedFile } from './datadir/skipped-file.ts';
 import { deleteDiscarded, discardBinlog, markUnsynced, syncNewestBinlog } from './datadir/unsynced-binlog.ts';
 import { sectorsWritten } from './disk-writes.ts';
-import { correctPageSizeComplaint, mysqldComplaint } from './mysqld-complaint.ts';
-import { findMysqlds, kill, lockHolders, runsWith } from './mysqld-process.ts';
 import { LocalStartup } from './mysqld-startup.ts';
-import { type NodePaths, nodePaths } from './node-paths.ts';
 import { readOpenedMark, removeOpenedMark, writeOpenedMark } from './opened-mark.ts';
 import { workDone } from './processor-time.ts';
-import { prepareSocketPath } from './socket-path.ts';
 import { SqlMysqldAdmin } from './sql-admin.ts';
 import { localStandby } from './standby/local-standby.ts';
 
@@ -127,17 +133,17 @@ export class LocalMysqld implements MysqldServer {
       write: (found) => writeDurably(paths.unlogged, `${found}\n`),
     };
     this.checkedVersion = checkedVersion(paths, options.mysqlInstall.version);
-    const { cutPlan, autoCnf, cutDir, cutRemoved } = paths;
-    const cutting = { paths: { plan: cutPlan, autoCnf, cutDir, removed: cutRemoved }, log };
+    const { truncationPlan, autoCnf, truncatedDir, truncatedGtids } = paths;
+    const truncation = { paths: { plan: truncationPlan, autoCnf, truncatedDir, removed: truncatedGtids }, log };
     this.binlog = {
-      cutDir: paths.cutDir,
+      truncatedDir: paths.truncatedDir,
       index: () => readBinlogIndex(paths.binlogIndex),
       read: readBinlogFile,
       freshUuid: () => randomUUID(),
-      cut: (plan) => cut(plan, cutting),
-      finishCut: () => finishCut(cutting),
-      removed: () => readRemoved(cutRemoved),
-      forgetRemoved: () => removeDurably(cutRemoved),
+      truncate: (plan) => truncate(plan, truncation),
+      finishTruncation: () => finishTruncation(truncation),
+      removed: () => readRemoved(truncatedGtids),
+      forgetRemoved: () => removeDurably(truncatedGtids),
       isUnsynced: () => exists(paths.unsynced),
       markUnsynced: async () => {
         await requireKnownRedoFormat(paths.datadir);
@@ -199,6 +205,13 @@ export class LocalMysqld implements MysqldServer {
       log.warn('cannot delete the discarded binlog files', { reason: reasonOf(error) });
     });
     await requireFreeDisk(paths.datadir, START_BYTES_MIN, 'mysqld to start');
+    const bindAddress = listen === 'localhost' ? '127.0.0.1' : listen;
+    const admin = await freeAdminAddress({ host: self.host, port: self.mysql }, bindAddress).catch((error: unknown) => {
+      log.warn('mysqld starts without its administrative port, so clients can keep clones and verify out', {
+        reason: reasonOf(error),
+      });
+      return null;
+    });
     const myCnf = renderMyCnf({
       version: mysqlInstall.version,
       datadir: paths.datadir,
@@ -207,7 +220,8 @@ export class LocalMysqld implements MysqldServer {
       errorLog: paths.errorLog,
       tmpDir: paths.tmpDir,
       port: self.mysql,
-      bindAddress: listen === 'localhost' ? '127.0.0.1' : listen,
+      bindAddress,
+      admin,
       serverId: mysqldServerId(self.id),
       tls: security.tls?.mysql ? { ca: security.tls.mysqlCa, certificate: security.tls.mysql } : null,
       reportHost: self.host,
@@ -349,4 +363,38 @@ async function holdsSomething(path: string): Promise<boolean> {
     if (isMissing(error)) return false;
     throw error;
   }
+}
+
+/** The file that names the version of MySQL which has last opened all objects of a node's data. */
+function checkedVersion(paths: NodePaths, version: string): NonNullable<MysqldServer['checkedVersion']> {
+  const text = `${version}\n`;
+  return {
+    isCurrent: async () => {
+      const noted = await readIfThere(paths.checkedVersion);
+      if (noted !== null) return noted === text;
+      // From 8.4 on, MySQL lists the versions that have opened the data. Data that was never upgraded needs no check.
+      const history = await readIfThere(join(paths.datadir, 'mysql_upgrade_history'));
+      return history === null || /"initialize"\s*:\s*true[^{]*$/.test(history);
+    },
+    save: async () => {
+      if ((await readIfThere(paths.checkedVersion)) !== text) await writeDurably(paths.checkedVersion, text);
+    },
+  };
+}
+
+/** The file operations behind agent/recovery/unlisted-commits.ts. */
+function lastCommitNote({ datadir, autoCnf, lastCommit, lostGtids }: NodePaths): LastCommitNote {
+  const read = async (path: string): Promise<string> => ((await readIfThere(path)) ?? '').trim();
+  return {
+    note: async () => {
+      const uuid = await readServerUuid(autoCnf);
+      // A repeated recovery may have a new server_uuid. It finds nothing, and the first note stays.
+      const number = uuid === undefined ? 0 : await lastSavedCommit(datadir, uuid);
+      if (number !== 0) await writeDurably(lastCommit, `${uuid}:${number}\n`);
+    },
+    noted: () => read(lastCommit),
+    forget: () => removeDurably(lastCommit),
+    warn: (text) => writeDurably(lostGtids, `${text}, and then remove ${lostGtids}.\n`),
+    warning: () => read(lostGtids),
+  };
 }

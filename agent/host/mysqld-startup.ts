@@ -5,19 +5,24 @@
 import { join } from 'node:path';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';
+import { writeDurably } from '../../base/system/durable-file.ts';
 import type { Security } from '../../base/topology.ts';
-import { RetryLaterError } from '../errors.ts';
-import { masterSettings } from '../mysqld/applier-settings.ts';
+import { WILDCARD_MARKER } from '../../mysqld/accounts/partial-revokes.ts';
+import { type MysqldAdmin, sqlErrno } from '../../mysqld/mysqld-admin.ts';
+import type { MysqldStartup } from '../../mysqld/mysqld-server.ts';
+import {
+  SERVER_OBJECTS_SQL,
+  type ServerSettings,
+  setupStatements,
+  setupWarnings,
+} from '../../mysqld/objects/server-objects.ts';
+import { masterSettings } from '../../mysqld/settings/applier-settings.ts';
+import type { UserSettings } from '../../mysqld/settings/my-cnf.ts';
 import { GRANT_ROWS_SQL, GrantTableCheck, rescueScript, SERVICE_ACCOUNTS } from '../mysqld/grant-tables.ts';
-import type { UserSettings } from '../mysqld/my-cnf.ts';
-import { type MysqldAdmin, sqlErrno } from '../mysqld/mysqld-admin.ts';
-import type { MysqldStartup } from '../mysqld/mysqld-server.ts';
-import { WILDCARD_MARKER } from '../mysqld/partial-revokes.ts';
-import { SERVER_OBJECTS_SQL, type ServerSettings, setupStatements, setupWarnings } from '../mysqld/server-objects.ts';
-import { writeDurably } from './datadir/durable-file.ts';
+import { RetryLaterError } from '../shared/errors.ts';
 
 const STATEMENT_MS_MAX = 30_000;
-const LOOK_MS_MAX = 2_000;
+const POLL_MS_MAX = 2_000;
 /** The login errors for a wrong password, an unknown plugin, an expired password and a locked account. */
 const ACCOUNT_ERRORS: ReadonlySet<number | null> = new Set([1045, 1524, 1862, 3118]);
 
@@ -88,7 +93,7 @@ export class LocalStartup implements MysqldStartup {
 
   async warnings(): Promise<readonly string[]> {
     const { admin, settings, version } = this.#options;
-    return setupWarnings(settings, version, await admin.runInBackground(SERVER_OBJECTS_SQL, LOOK_MS_MAX));
+    return setupWarnings(settings, version, await admin.runInBackground(SERVER_OBJECTS_SQL, POLL_MS_MAX));
   }
 
   /** The agent can log in, but sync or information_schema may still lack an account. */

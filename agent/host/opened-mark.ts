@@ -1,6 +1,8 @@
+// Keeps the file that tells the next agent in which epoch the running mysqld was opened for writes.
+
 import { rename, rm, writeFile } from 'node:fs/promises';
-import { readIfThere } from './datadir/durable-file.ts';
-import { startTicks } from './mysqld-process.ts';
+import { readIfThere } from '../../base/system/durable-file.ts';
+import { startTicks } from '../../mysqld/host/mysqld-process.ts';
 
 /**
  * Records in which epoch this process (pid and start time) was opened for writes. The next agent reads that to tell

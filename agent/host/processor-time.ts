@@ -1,7 +1,7 @@
 // Reads from /proc how much processor time a process has used, and how long it has waited for it.
 
 import { readFileSync } from 'node:fs';
-import { statFields } from './mysqld-process.ts';
+import { statFields } from '../../mysqld/host/mysqld-process.ts';
 
 /** Returns how long this process has waited for a processor since it started, or 0 if the kernel does not count that. */
 export function waitedForProcessorMs(): number {

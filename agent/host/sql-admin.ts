@@ -1,15 +1,16 @@
 // Runs the agent's probes and statements on the local mysqld.
 
+import { existsSync, watch } from 'node:fs';
+import { basename, dirname } from 'node:path';
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { delay } from '../../base/async.ts';
-import { PhxError } from '../../base/errors.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { describeApplierError } from '../../base/text/applier-text.ts';
 import { xidOfRow } from '../../mysql/binlog/xa.ts';
-import type { ApplierError } from '../../proto/binlogsvr-types.ts';
-import { kindOfApplierError, parseApplierError } from '../applier/applier-errors.ts';
-import { BLOCKED_BY_XA_SQL, blockedByXaIn } from '../applier/blocked-by-xa.ts';
-import { PINNED_PROBE_SQL, pinnedDeviations, SEMI_SYNC } from '../mysqld/mysql-settings.ts';
+import { kindOfApplierError, parseApplierError } from '../../mysqld/applier/applier-errors.ts';
+import { BLOCKED_BY_XA_SQL, blockedByXaIn } from '../../mysqld/applier/blocked-by-xa.ts';
+import { AdminConnection, isAtConnectionLimit, type MysqlLogin } from '../../mysqld/host/admin-connection.ts';
 import {
   type Channel,
   type MysqldAdmin,
@@ -18,12 +19,12 @@ import {
   type SemiSync,
   sqlErrno,
   type Waiter,
-} from '../mysqld/mysqld-admin.ts';
-import { stretched } from '../slowdown.ts';
-import { BUSY_WRITERS_SQL, type BusyWriter, busyWritersIn } from '../stalls/busy-writers.ts';
-import { SOURCE_CHANNEL } from '../standby/source-channel.ts';
-import { AdminConnection, isAtConnectionLimit, type MysqlLogin } from './admin-connection.ts';
-import { onSocketRemoved } from './socket-removal.ts';
+} from '../../mysqld/mysqld-admin.ts';
+import { PINNED_PROBE_SQL, pinnedDeviations, SEMI_SYNC } from '../../mysqld/settings/mysql-settings.ts';
+import { BUSY_WRITERS_SQL, type BusyWriter, busyWritersIn } from '../../mysqld/stalls/busy-writers.ts';
+import type { ApplierError } from '../../proto/binlogsvr-types.ts';
+import { stretched } from '../health/slowdown.ts';
+import { SOURCE_CHANNEL } from '../mysqld/source-channel.ts';
 
 /** A probe answers within a few ms; one that takes this long counts as no answer. */
 const PROBE_MS_MAX = 800;
@@ -62,7 +63,7 @@ const STATUS_SQL = `SELECT VARIABLE_NAME AS name, VARIABLE_VALUE AS value FROM p
   .map((name) => `'${name}'`)
   .join(', ')})`;
 
-/** standby/source-channel.ts reads the errors of that channel. They say nothing about this node's data. */
+/** mysqld/source-channel.ts reads the errors of that channel. They say nothing about this node's data. */
 const HAS_FAILED = `LAST_ERROR_NUMBER <> 0 AND CHANNEL_NAME <> '${SOURCE_CHANNEL}'`;
 
 const CHANNEL_SQL = [
@@ -360,3 +361,23 @@ function plainSet(value: unknown): string {
 }
 
 const words = (value: unknown): string => (value === null || value === undefined ? '' : String(value));
+
+/**
+ * Calls `listener` when the socket is removed, and returns a function that stops watching. The watch can fail, for
+ * example at the host's limit of inotify instances. That is only logged, because the next probe finds a shutdown too.
+ */
+function onSocketRemoved(socket: string, log: Pick<Logger, 'info'>, listener: () => void): () => void {
+  const failed = (error: unknown): void =>
+    log.info("mysqld's socket cannot be watched, so a shutdown is noticed a little later", { reason: reasonOf(error) });
+  try {
+    // The folder is watched because open connections keep the socket's inode alive.
+    const watcher = watch(dirname(socket), { persistent: false }, (_event, name) => {
+      if (name === basename(socket) && !existsSync(socket)) listener();
+    });
+    watcher.on('error', failed);
+    return () => watcher.close();
+  } catch (error) {
+    failed(error);
+    return () => {};
+  }
+}

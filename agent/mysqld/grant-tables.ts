@@ -7,10 +7,10 @@
  */
 import { internalPassword, otherPasswords } from '../../base/accounts.ts';
 import type { Security } from '../../base/topology.ts';
-import type { Row } from './mysqld-admin.ts';
-import { WILDCARD_MARKER } from './partial-revokes.ts';
-import { hashMatches } from './password-hash.ts';
+import { WILDCARD_MARKER } from '../../mysqld/accounts/partial-revokes.ts';
+import { hashMatches, hashMatchesInSteps } from '../../mysqld/accounts/password-hash.ts';
 import {
+  ADMIN_PORT_PRIVILEGE,
   AGENT_ACCOUNT,
   accountName,
   CLUSTER_ACCOUNTS,
@@ -18,8 +18,9 @@ import {
   MYSQL_ACCOUNTS,
   PRIVILEGE_COLUMNS,
   type ServiceAccount,
-} from './service-accounts.ts';
-import { sqlText } from './sql-text.ts';
+} from '../../mysqld/accounts/service-accounts.ts';
+import type { Row } from '../../mysqld/mysqld-admin.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 
 /** mysqld does not start without these tables of schema mysql. */
 export const GRANT_TABLES: readonly string[] = [
@@ -59,6 +60,21 @@ export class GrantTableCheck {
     this.#security = security;
   }
 
+  /**
+   * Judges the hashes that damaged() would otherwise judge at once. That takes a fifth of a second of processor time,
+   * which on a busy host kept a new master from renewing its lease.
+   */
+  async judgeHashes([users = []]: readonly (readonly Row[])[], pause: () => Promise<void>): Promise<void> {
+    for (const { user, host, login } of SERVICE_ACCOUNTS) {
+      const row = users.find((each) => each['User'] === user && each['Host'] === host);
+      const hash = String(row?.['authentication_string']);
+      if (login === null || row === undefined || this.#hashes.get(login)?.hash === hash) continue;
+      let fits = false;
+      for (const password of this.#passwordsOf(login)) fits ||= await hashMatchesInSteps(hash, password, pause);
+      this.#hashes.set(login, { hash, fits });
+    }
+  }
+
   /** Returns those of `accounts` that are missing or unusable, given the answers to GRANT_ROWS_SQL. */
   damaged(
     [users = [], dynamic = [], schemas = [], tables = []]: readonly (readonly Row[])[],
@@ -70,7 +86,10 @@ export class GrantTableCheck {
           (row) => (row['User'] ?? row['USER']) === account.user && (row['Host'] ?? row['HOST']) === account.host,
         );
       const [user] = own(users);
-      const needed = account === AGENT_ACCOUNT ? [...account.dynamic, REPAIR_DONE] : account.dynamic;
+      const needed =
+        account === AGENT_ACCOUNT
+          ? [...account.dynamic, REPAIR_DONE]
+          : account.dynamic.filter((privilege) => privilege !== ADMIN_PORT_PRIVILEGE);
       return !(
         user !== undefined &&
         this.#canLogIn(account, user) &&
@@ -87,15 +106,16 @@ export class GrantTableCheck {
   }
 
   /** While the cluster's secret is being replaced, the password of either secret will do. */
+  #passwordsOf(login: NonNullable<ServiceAccount['login']>): readonly string[] {
+    return [internalPassword(this.#security.clusterSecret, login), ...otherPasswords(this.#security, login)];
+  }
+
   #canLogIn({ login }: ServiceAccount, user: Row): boolean {
     if (login === null) return true;
     if (user['account_locked'] !== 'N' || user['password_expired'] !== 'N' || user['ssl_type'] !== '') return false;
     const hash = String(user['authentication_string']);
     if (this.#hashes.get(login)?.hash !== hash) {
-      const passwords = [
-        internalPassword(this.#security.clusterSecret, login),
-        ...otherPasswords(this.#security, login),
-      ];
+      const passwords = this.#passwordsOf(login);
       this.#hashes.set(login, { hash, fits: passwords.some((password) => hashMatches(hash, password)) });
     }
     return user['plugin'] === 'caching_sha2_password' && this.#hashes.get(login)?.fits === true;

@@ -6,9 +6,9 @@ import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { type Channel, type MysqldAdmin, type Probe, sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import type { XaView } from '../../proto/binlogsvr-types.ts';
-import { XaJudge, type XaVerdict, xaDifference } from '../roles/xa.ts';
-import { type Channel, type MysqldAdmin, type Probe, sqlErrno } from './mysqld-admin.ts';
+import { XaJudge, type XaVerdict, xaDifference } from './xa.ts';
 
 /** How mysqld's executed GTIDs compare with those in the local store. */
 export type Relation = 'equal' | 'behind' | 'extra' | 'unknown';
@@ -52,6 +52,7 @@ export type MysqldFacts =
       standby?: boolean;
     }>;
 
+/** The holes that batches leave in gtid_executed are filled after each probe, so this limits how long they last. */
 const PROBE_EVERY_MS = 200;
 /** The interval while nobody writes. A renewal needs an answer that is at most a second old (health.ts). */
 const PROBE_CALM_MS = 400;
@@ -165,12 +166,12 @@ export class MysqldWatch {
     };
     this.#quiet = false;
     this.#unsubscribe?.();
-    this.#unsubscribe = this.#admin.onStopsListening?.(() => this.#lookForShutdown());
+    this.#unsubscribe = this.#admin.onStopsListening?.(() => this.#pollForShutdown());
     this.#schedule(0);
   }
 
   /** Only mysqld's own answer counts as a shutdown, because anybody could have removed its socket. */
-  #lookForShutdown(): void {
+  #pollForShutdown(): void {
     this.#hurriedUntil = this.#clock.now() + SHUTDOWN_SUSPECTED_MS;
     this.#schedule(0);
   }
@@ -272,11 +273,11 @@ export class MysqldWatch {
     return this.#clock.now() - (this.#mode.pings ? this.#watched.lastHeard : this.#watched.lastAnswer);
   }
 
-  /** How long commits have been waiting while nothing was acked or, by `appendSeq`, appended. */
-  stuckMs(appendSeq: number): number {
+  /** How long commits have waited without an ack or a change of `syncSteps`, which counts appends and parts of events. */
+  stuckMs(syncSteps: number): number {
     const watched = this.#watched;
     if (watched === null || watched.probe === null) return 0;
-    const progress = `${watched.probe.semiSync.acked} ${appendSeq}`;
+    const progress = `${watched.probe.semiSync.acked} ${syncSteps}`;
     if (progress !== watched.progress || watched.probe.semiSync.waiting === 0) {
       watched.progress = progress;
       watched.progressAt = this.#clock.now();
@@ -293,7 +294,7 @@ export class MysqldWatch {
     const { relation, extra } =
       probe === null || storeSet === null ? UNKNOWN : this.#relate(probe.gtidExecuted, storeSet);
     const judged = probe !== null && storeSetAsOf >= probe.answeredAt;
-    if (judged && relation !== 'extra' && probe.superReadOnly) watched.xa.look(xaDifference(probe, xa), now);
+    if (judged && relation !== 'extra' && probe.superReadOnly) watched.xa.update(xaDifference(probe, xa), now);
     return {
       state: 'running',
       pid: watched.pid,

@@ -1,3 +1,5 @@
+// Finds the settings that somebody has stored with SET PERSIST, which mysqld is told to ignore.
+
 /**
  * A warning that names the settings in the text of mysqld-auto.cnf, or '' if it has none. mysqld never loads that file
  * (docs/SCHEDULES.md 9.15), which the author of a SET PERSIST should know. Its JSON has one map of settings in version

@@ -3,8 +3,8 @@
 import { BATCH_USER, INTERNAL_ACCOUNTS, internalPassword } from '../../base/accounts.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import type { Security } from '../../base/topology.ts';
-import type { Channel } from './mysqld-admin.ts';
-import { sqlText } from './sql-text.ts';
+import type { Channel } from '../../mysqld/mysqld-admin.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 
 /**
  * Without GTID_ONLY an applier writes its position to a table with each transaction, which nothing here reads. It

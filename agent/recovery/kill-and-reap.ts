@@ -4,7 +4,7 @@ import { delay } from '../../base/async.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import type { MysqldProcesses } from '../mysqld/mysqld-server.ts';
+import type { MysqldProcesses } from '../../mysqld/mysqld-server.ts';
 
 /** A process that has been sent SIGKILL ends in milliseconds, unless it hangs on a disk. */
 const KILL_MS_MAX = 10_000;
@@ -44,7 +44,7 @@ export async function killAndReap(options: KillOptions): Promise<void> {
     if (child !== null) alive.add(child);
     for (const pid of alive) killOnce(pid, pid !== child);
     const holders = alive.size === 0 ? await processes.lockHolders() : [];
-    if (alive.size === 0 && (holders.length === 0 || !ruleHolds('cut-waits-for-the-lock'))) return;
+    if (alive.size === 0 && (holders.length === 0 || !ruleHolds('truncation-waits-for-the-lock'))) return;
     const who = [...alive, ...holders].join(', ');
     // A mysqld that the previous agent killed looks the same.
     const others = holders.filter((pid) => !killed.has(pid)).join(', ');

@@ -4,13 +4,13 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { AgentContext } from '../context.ts';
-import { MysqldUnsafeError, RetryLaterError } from '../errors.ts';
-import type { Probe } from '../mysqld/mysqld-admin.ts';
-import { sqlText } from '../mysqld/sql-text.ts';
+import type { Probe } from '../../mysqld/mysqld-admin.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
+import type { AgentContext } from '../shared/context.ts';
+import { MysqldUnsafeError, RetryLaterError } from '../shared/errors.ts';
 
 /** This reads the log, which takes minutes for 16 GiB of XA transactions. */
-const LOOK_MS_MAX = 600_000;
+const POLL_MS_MAX = 600_000;
 const CLOSE_MS_MAX = 30_000;
 
 /**
@@ -27,7 +27,7 @@ export async function closePrefixHoles(context: AgentContext, probe: Probe): Pro
   const noted = await purgedAndNoted(context, executed);
   let holes: string;
   try {
-    const rest = await options.client.prefixHoles(executed.union(noted).toString(), LOOK_MS_MAX);
+    const rest = await options.client.prefixHoles(executed.union(noted).toString(), POLL_MS_MAX);
     holes = noted.union(GtidSet.parse(rest)).toString();
   } catch (error) {
     // The node will be found to lack purged transactions, and cloned.
@@ -61,7 +61,7 @@ export function addToExecuted(holes: string, probe: Probe): string {
 
 /**
  * The log cannot always tell whether mysqld has executed what was purged. On an unsynced master, and while XA is in
- * use, the agent keeps a note of what mysqld has on disk (housekeeping.ts). Returns the purged GTIDs that mysqld does
+ * use, the agent keeps a note of what mysqld has on disk (tasks/executed-note.ts). Returns the purged GTIDs that mysqld does
  * not list, if that note covers all of them.
  */
 async function purgedAndNoted({ views, server }: AgentContext, executed: GtidSet): Promise<GtidSet> {

@@ -5,12 +5,8 @@ import type { MonoMs } from '../../base/brands.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { View } from '../../proto/binlogsvr-types.ts';
-import { type AgentContext, isPaused } from '../context.ts';
-import { NeedsRepairError, RetryLaterError } from '../errors.ts';
-import { chooseDonor, type Donor, type DonorChoice } from './clone-donor.ts';
-import type { CloneHost, RecloneOptions } from './clone-host.ts';
-import { killAndReap } from './kill-and-reap.ts';
+import { chooseDonor, type Donor, type DonorChoice } from '../../mysqld/clone/clone-donor.ts';
+import type { CloneHost, RecloneOptions } from '../../mysqld/clone/clone-host.ts';
 import {
   type CloneProgress,
   describeProgress,
@@ -22,7 +18,11 @@ import {
   type RecloneKind,
   type ReclonePolicy,
   stallMs,
-} from './reclone-plan.ts';
+} from '../../mysqld/clone/reclone-plan.ts';
+import type { View } from '../../proto/binlogsvr-types.ts';
+import { type AgentContext, isPaused } from '../shared/context.ts';
+import { NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
+import { killAndReap } from './kill-and-reap.ts';
 import { type EndedAtStart, startMysqld, takeDown } from './recovery.ts';
 import { ReplayOrClone } from './replay-or-clone.ts';
 import { concernsRunFiles, refusesSetting, signatureOf } from './start-failure.ts';
@@ -33,7 +33,7 @@ const BARRIER_MS_MAX = 3_000;
 const REFUSED_MS = 2_000;
 /** How long to wait for another node's clone. A terabyte takes three hours. */
 const TURN_MS_MAX = 6 * 3_600_000;
-const LOOK_MS = 1_000;
+const SLOW_POLL_MS = 1_000;
 const POLL_MS = 250;
 /** A donor that is silent for this long is given up. */
 const DONOR_SILENT_MS_MAX = 5_000;
@@ -84,7 +84,7 @@ export class Recloner {
   #afterErrors: readonly Readonly<{ signature: string; at: number }>[] = [];
   /** Not null while a node that began without data replays the log. */
   #replay: ReplayOrClone | null = null;
-  #replayLookDue = 0;
+  #replayPollDue = 0;
   #hasReplayed = false;
   #cloneIsFaster = '';
 
@@ -174,14 +174,14 @@ export class Recloner {
     if (journal?.step !== 'settle') return;
     const executed = GtidSet.parse(context.watch.probe?.gtidExecuted ?? '');
     // At its start mysqld rolled back the donor's prepared XA transactions and their GTIDs. The log sends them again
-    // (agent/roles/xa.ts).
+    // (agent/mysqld/xa.ts).
     const prepared = GtidSet.of(...(context.views.view?.xa?.prepared ?? []).map(({ gtid }) => gtid));
     if (!GtidSet.parse(journal.base).subtract(prepared).isSubsetOf(executed)) {
       const fault =
         this.#copyFailure === ''
           ? 'lacks transactions that the donor had executed'
           : `was rolled back, because ${this.#copyFailure}`;
-      throw new NeedsRepairError(`the copy from node ${journal.donor} ${fault}`, 'reprovision');
+      throw new NeedsRepairError(`the copy from node ${journal.donor} ${fault}`, 'reclone');
     }
     await this.#host.removeJournal();
     this.#journal = null;
@@ -202,21 +202,21 @@ export class Recloner {
       this.#cloneIsFaster = '';
     }
     const replay = this.#replay;
-    if (replay === null || role() !== 'replica' || clock.now() < this.#replayLookDue) return;
-    this.#replayLookDue = Number.POSITIVE_INFINITY;
+    if (replay === null || role() !== 'replica' || clock.now() < this.#replayPollDue) return;
+    this.#replayPollDue = Number.POSITIVE_INFINITY;
     this.#host
-      .look()
-      .then((looks) => {
+      .poll()
+      .then((polled) => {
         if (watch.probe === null || replay !== this.#replay) return;
-        const verdict = replay.judge(clock.now(), watch.probe.gtidExecuted, looks);
+        const verdict = replay.judge(clock.now(), watch.probe.gtidExecuted, polled);
         if (verdict === 'done') this.#replay = null;
-        const question = { looks, mysqlVersion: this.mysqlVersion, holdsData: true, failures: this.#failures };
+        const question = { polled, mysqlVersion: this.mysqlVersion, holdsData: true, failures: this.#failures };
         const { donor } = chooseDonor({ ...question, purged: views.view?.purged ?? '' });
         this.#cloneIsFaster = typeof verdict === 'string' || donor === null ? '' : verdict.clone;
       })
       .catch((error: unknown) => log.debug('cannot compare replaying with cloning', { reason: reasonOf(error) }))
       .finally(() => {
-        this.#replayLookDue = clock.now() + LOOK_MS;
+        this.#replayPollDue = clock.now() + SLOW_POLL_MS;
       });
   }
 
@@ -350,7 +350,7 @@ export class Recloner {
     }
     context.say(`moving the old data aside: ${journal.aside}`);
     await this.#host.setAside(journal.aside, journal.reason);
-    await this.#host.erase(); // This removes the cut plan of the old data.
+    await this.#host.erase(); // This removes the truncation plan of the old data.
     await this.#write({ ...journal, step: 'clone' });
   }
 
@@ -424,7 +424,7 @@ export class Recloner {
       await delay(clock, POLL_MS);
       if (context.stopping()) throw new RetryLaterError('the node is being stopped');
       if (outcome() !== null) break;
-      const seen = await withDeadline(clock, LOOK_MS, 'clone progress', this.#host.progress()).catch(() => null);
+      const seen = await withDeadline(clock, SLOW_POLL_MS, 'clone progress', this.#host.progress()).catch(() => null);
       const now = clock.now();
       if (seen !== null && progressKey(seen) !== progressKey(progress)) {
         if (progress.doneBytes === 0) copyingSince = movedAt;
@@ -438,7 +438,7 @@ export class Recloner {
           `the clone made no progress for ${Math.round((now - movedAt) / 1000)} s (${progress.stage || 'not begun'})`,
         );
       }
-      const lost = await donorCheck.look(now);
+      const lost = await donorCheck.poll(now);
       if (lost !== '' && outcome() === null) throw new PhxError('UNAVAILABLE', lost);
     }
     const ended = outcome();
@@ -468,9 +468,9 @@ export class Recloner {
     } catch (error) {
       return { donor: null, refusal: `no majority answers (${reasonOf(error)})`, soleWith: 0 };
     }
-    const looks = await this.#host.look();
+    const polled = await this.#host.poll();
     return chooseDonor({
-      looks,
+      polled,
       mysqlVersion: this.#host.mysqlVersion,
       purged: view.purged ?? '',
       holdsData,
@@ -520,22 +520,22 @@ class CopyFailed extends Error {
 class DonorCheck {
   readonly #host: CloneHost;
   readonly #donor: Donor;
-  #lookedAt: number;
+  #polledAt: number;
   #heardAt: number;
 
   constructor(host: CloneHost, donor: Donor, now: number) {
     this.#host = host;
     this.#donor = donor;
-    this.#lookedAt = now;
+    this.#polledAt = now;
     this.#heardAt = now;
   }
 
   /** Returns why the copy cannot complete, or ''. */
-  async look(now: number): Promise<string> {
-    if (now - this.#lookedAt < LOOK_MS) return '';
-    this.#lookedAt = now;
-    const look = (await this.#host.look()).find(({ node }) => node === this.#donor.node);
-    const agent = look?.answer?.agent ?? null;
+  async poll(now: number): Promise<string> {
+    if (now - this.#polledAt < SLOW_POLL_MS) return '';
+    this.#polledAt = now;
+    const peer = (await this.#host.poll()).find(({ node }) => node === this.#donor.node);
+    const agent = peer?.answer?.agent ?? null;
     if (agent === null) {
       return now - this.#heardAt > DONOR_SILENT_MS_MAX ? 'its donor is gone' : '';
     }

@@ -1,23 +1,25 @@
+// Brings mysqld from any state to that of a replica whose data agrees with the log.
+
 import { delay, withDeadline } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { planTruncation, type Tail } from '../../mysqld/datadir/binlog-truncation.ts';
+import { unlessTableIsMissing } from '../../mysqld/mysqld-admin.ts';
+import { describeExit, isCrash, type MysqldExit, type MysqldProcess } from '../../mysqld/mysqld-host.ts';
+import { APPLIER_SETTINGS } from '../../mysqld/settings/applier-settings.ts';
 import type { TailReply, TailTransaction, View } from '../../proto/binlogsvr-types.ts';
-import { followSkips } from '../applier/skips.ts';
-import type { AgentContext } from '../context.ts';
-import { MysqldUnsafeError, NEW_DATA_WANTED, NeedsRepairError, RetryLaterError } from '../errors.ts';
-import { APPLIER_SETTINGS } from '../mysqld/applier-settings.ts';
-import { unlessTableIsMissing } from '../mysqld/mysqld-admin.ts';
-import { describeExit, isCrash, type MysqldExit, type MysqldProcess } from '../mysqld/mysqld-host.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { attachStatements } from '../mysqld/replica-channel.ts';
-import { startOptions } from '../roles/logging-replica.ts';
-import { xaDifference } from '../roles/xa.ts';
-import { withOrigins } from '../standby/source-tail.ts';
-import { storeSetOf } from '../store-set.ts';
-import { planCut, type Tail } from './binlog-truncation.ts';
+import { xaDifference } from '../mysqld/xa.ts';
+import type { AgentContext } from '../shared/context.ts';
+import { storeSetOf } from '../shared/context.ts';
+import { MysqldUnsafeError, NEW_DATA_WANTED, NeedsRepairError, RetryLaterError } from '../shared/errors.ts';
 import { killAndReap } from './kill-and-reap.ts';
+import { startOptions } from './logging-replica.ts';
 import { closePrefixHoles } from './prefix-holes.ts';
+import { followSkips } from './skips.ts';
+import { withOrigins } from './source-tail.ts';
 import { findTail } from './tail-scan.ts';
 import { checkLastCommit, noteLastCommit } from './unlisted-commits.ts';
 import { discardUnsyncedBinlog, resumeSyncing } from './unsynced-master.ts';
@@ -72,7 +74,7 @@ export async function recover(
   await server.ensureDatadir(() => context.say('initializing a new data directory'));
   await noteLastCommit(context);
   // The comparison comes first: it notes what mysqld must not have committed, and only the binlog can tell that.
-  await cutTail(context);
+  await truncateTail(context);
   await server.standby?.forgetFromLog();
   await discardUnsyncedBinlog(context);
   const mysqld = await startMysqld(context, logsReplicated);
@@ -113,14 +115,14 @@ async function releaseOwnEpoch(context: AgentContext): Promise<void> {
   const view = views.view;
   if (view === null) return;
   if (!view.open || view.master !== options.self.id) {
-    timeline.former.finish(view.open ? view.epoch : view.epoch + 1, 'other nodes had already ended its epoch');
+    timeline.former.finish(view.open ? view.epoch : view.epoch + 1, 'other nodes had already ended its term as master');
     return;
   }
   timeline.former.mark('reaped');
   try {
     const outcome = await options.client.fence(view.epoch, true, FENCE_MS_MAX);
     timeline.former.mark('released');
-    timeline.former.finish(view.epoch + 1, `released epoch ${view.epoch}`);
+    timeline.former.finish(view.epoch + 1, 'stepped down as master');
     log.info('released the epoch of a dead mysqld', {
       epoch: view.epoch,
       accepted: outcome.accepted,
@@ -131,17 +133,17 @@ async function releaseOwnEpoch(context: AgentContext): Promise<void> {
   }
 }
 
-async function cutTail(context: AgentContext): Promise<void> {
+async function truncateTail(context: AgentContext): Promise<void> {
   const { options, clock } = context;
   const { binlog } = context.server;
-  await binlog.finishCut();
+  await binlog.finishTruncation();
   context.say('comparing the local binlog with the log');
   const fromLog = (await context.server.standby?.fromLog()) ?? null;
   let settledAt = 0;
   const store = {
     compareTail: async (transactions: Iterable<TailTransaction>): Promise<TailReply> => {
       const reply = await options.client.compareTail(withOrigins(transactions, fromLog), COMPARE_MS_MAX);
-      if (reply.appliedIndex < settledAt && ruleHolds('cut-by-the-settled-log')) {
+      if (reply.appliedIndex < settledAt && ruleHolds('truncation-by-the-settled-log')) {
         throw new RetryLaterError(
           `binlogsvr is at ${reply.appliedIndex} again and was at ${settledAt}: it was restarted`,
         );
@@ -154,7 +156,7 @@ async function cutTail(context: AgentContext): Promise<void> {
       return await findTail(await binlog.index(), binlog, store);
     } catch (error) {
       if (error instanceof PhxError && (error.code === 'BINLOG_ENCRYPTED' || error.code === 'BINLOG_CORRUPT')) {
-        throw new NeedsRepairError(`cannot judge the local binlog: ${error.message}`, 'reprovision');
+        throw new NeedsRepairError(`cannot judge the local binlog: ${error.message}`, 'reclone');
       }
       if (error instanceof PhxError && error.retryable)
         throw new RetryLaterError(`comparing the local binlog with the log: ${error.message}`);
@@ -162,7 +164,7 @@ async function cutTail(context: AgentContext): Promise<void> {
     }
   };
   let tail = await find();
-  if (!tail.held && tail.transactions > 0 && ruleHolds('cut-behind-fence')) {
+  if (!tail.held && tail.transactions > 0 && ruleHolds('truncation-behind-fence')) {
     // The local store may just be behind. After a barrier, and with our epoch closed, the log will never accept a
     // transaction that it does not have yet.
     settledAt = await settleLog(context, tail);
@@ -170,11 +172,11 @@ async function cutTail(context: AgentContext): Promise<void> {
   }
   if (tail.held) return;
   context.say(`truncating the local binlog: ${tail.reason}`);
-  const plan = planCut(await binlog.index(), tail, binlog, {
+  const plan = planTruncation(await binlog.index(), tail, binlog, {
     serverUuid: binlog.freshUuid(),
     wallMs: clock.wall(),
   });
-  await binlog.cut(plan);
+  await binlog.truncate(plan);
 }
 
 /** Returns an applied index at which a store knows everything chosen so far and this node's epoch is closed. */
@@ -191,7 +193,7 @@ async function settleLog(context: AgentContext, tail: Extract<Tail, { held: fals
     const outcome = await options.client.fence(view.epoch, true, FENCE_MS_MAX);
     // If the epoch was closed in another way, the next barrier shows that.
     if (outcome.accepted) return Math.max(view.appliedIndex, outcome.instance);
-    throw new RetryLaterError(`${what}; closing epoch ${view.epoch}: ${outcome.reason}`);
+    throw new RetryLaterError(`${what}; stepping down as master: ${outcome.reason}`);
   } catch (error) {
     if (error instanceof PhxError) throw new RetryLaterError(`${what}; waiting for a majority: ${error.message}`);
     throw error;
@@ -236,7 +238,7 @@ async function untilItAnswers(context: AgentContext, { pid }: MysqldProcess, exi
       admin.reset();
       server.startup?.loginFailed(error, isStandby(context));
       if (error instanceof PhxError && error.code === 'MYSQL_AUTH') {
-        throw new NeedsRepairError(`${error.message}: is this the data directory of another cluster?`, 'reprovision');
+        throw new NeedsRepairError(`${error.message}: is this the data directory of another cluster?`, 'reclone');
       }
     }
     const waitedMs = clock.now() - began;
@@ -257,7 +259,7 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
   if (probe === null) throw new RetryLaterError('mysqld does not answer');
   if (probe.semiSync.waiting > 0) throw new MysqldUnsafeError('commits wait for an ack');
   if (await context.server.unwanted?.()) {
-    throw new NeedsRepairError(NEW_DATA_WANTED, 'reprovision');
+    throw new NeedsRepairError(NEW_DATA_WANTED, 'reclone');
   }
   let view = await views.refresh().catch((error: unknown) => {
     throw new RetryLaterError(`comparing mysqld's transactions with the log: ${reasonOf(error)}`);
@@ -278,7 +280,7 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
     ({ relation, extra } = relate(probe.gtidExecuted, storeSetOf(options, view)));
   }
   if (relation === 'extra') {
-    throw new NeedsRepairError(`mysqld has executed transactions that are not in the log: ${extra}`, 'reprovision');
+    throw new NeedsRepairError(`mysqld has executed transactions that are not in the log: ${extra}`, 'reclone');
   }
   const ofXa = xaDifference(probe, view.xa);
   if (ofXa !== null && ruleHolds('xa-prepared-as-logged')) throw new RetryLaterError(`checking again: ${ofXa.words}`);
@@ -295,17 +297,17 @@ export async function settle(context: AgentContext, reason: string): Promise<voi
 }
 
 /**
- * mysqld rolls back what was cut from its binlog, unless it had already committed it because semi-sync was off. If the
+ * mysqld rolls back what was truncated from its binlog, unless it had already committed it because semi-sync was off. If the
  * log has given that GTID to another transaction, comparing sets cannot show the difference, so it is checked here.
  */
 async function checkRolledBack({ server }: AgentContext, gtidExecuted: string): Promise<void> {
   const removed = await server.binlog.removed();
   if (removed.count() === 0) return;
   const kept = removed.intersect(GtidSet.parse(gtidExecuted));
-  if (kept.count() > 0 && ruleHolds('cut-is-rolled-back')) {
+  if (kept.count() > 0 && ruleHolds('truncation-is-rolled-back')) {
     throw new NeedsRepairError(
-      `mysqld has executed ${kept} with different content than in the log, and still has it after it was cut from the binlog`,
-      'reprovision',
+      `mysqld has executed ${kept} with different content than in the log, and still has it after it was truncated from the binlog`,
+      'reclone',
     );
   }
   await server.binlog.forgetRemoved();

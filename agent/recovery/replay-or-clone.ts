@@ -3,7 +3,7 @@
  * with this workload on this machine. If the rest would take much longer than a copy, the node clones instead.
  */
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { NodeLook } from './clone-donor.ts';
+import type { PolledNode } from '../../mysqld/clone/clone-donor.ts';
 
 /** A clone costs a fresh data directory and two starts of mysqld, however little it copies. */
 const CLONE_FIXED_MS = 15_000;
@@ -25,8 +25,8 @@ export class ReplayOrClone {
   }
 
   /** Returns 'done' once the node has replayed the log, 'replay' while it should go on, or the reason to clone. */
-  judge(now: number, executed: string, looks: readonly NodeLook[]): 'done' | 'replay' | Readonly<{ clone: string }> {
-    const master = looks.find(({ answer }) => answer?.agent?.role === 'master')?.answer;
+  judge(now: number, executed: string, polled: readonly PolledNode[]): 'done' | 'replay' | Readonly<{ clone: string }> {
+    const master = polled.find(({ answer }) => answer?.agent?.role === 'master')?.answer;
     if (!master) return 'replay';
     const log = this.#start?.log ?? GtidSet.parse(master.logSet);
     const left = log.subtract(GtidSet.parse(executed)).count();

@@ -5,10 +5,10 @@ import { PhxError } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { BinlogFileScanner, type ScannedTransaction } from '../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { BinlogIndex } from '../../mysqld/datadir/binlog-index.ts';
+import type { Tail } from '../../mysqld/datadir/binlog-truncation.ts';
+import type { LocalBinlog } from '../../mysqld/mysqld-server.ts';
 import type { TailTransaction } from '../../proto/binlogsvr-types.ts';
-import type { LocalBinlog } from '../mysqld/mysqld-server.ts';
-import type { BinlogIndex } from './binlog-index.ts';
-import type { Tail } from './binlog-truncation.ts';
 
 /** The number of transactions compared in one call. It limits the memory that a long binlog file needs. */
 const COMPARE_BATCH = 4096;
@@ -28,38 +28,38 @@ export async function findTail(
   binlog: Pick<LocalBinlog, 'read'>,
   store: TailComparer,
 ): Promise<Tail> {
-  let cut = null as Extract<Tail, { held: false }> | null;
+  let tail = null as Extract<Tail, { held: false }> | null;
   let compared = 0;
   for (let line = index.lines.length - 1; line >= 0; line -= 1) {
     const scan = await scanFile(index.lines[line]!, (name) => binlog.read(index, name), store);
     compared += scan.count;
-    if (scan.cutAt === null && scan.unreadable) {
+    if (scan.truncateAt === null && scan.unreadable) {
       // mysqld died while it created this file, and would not start with it.
-      cut = {
+      tail = {
         held: false,
         line,
         offset: 0,
-        transactions: cut?.transactions ?? 0,
-        firstGtid: cut?.firstGtid ?? '',
-        gtids: cut?.gtids ?? GtidSet.EMPTY,
+        transactions: tail?.transactions ?? 0,
+        firstGtid: tail?.firstGtid ?? '',
+        gtids: tail?.gtids ?? GtidSet.EMPTY,
         reason: scan.reason,
       };
       continue;
     }
-    if (scan.cutAt !== null) {
-      cut = {
+    if (scan.truncateAt !== null) {
+      tail = {
         held: false,
         line,
-        offset: scan.cutAt,
-        transactions: scan.lost + (cut?.transactions ?? 0),
-        firstGtid: scan.firstLost === '' ? (cut?.firstGtid ?? '') : scan.firstLost,
-        gtids: scan.gtidsLost.union(cut?.gtids ?? GtidSet.EMPTY),
+        offset: scan.truncateAt,
+        transactions: scan.lost + (tail?.transactions ?? 0),
+        firstGtid: scan.firstLost === '' ? (tail?.firstGtid ?? '') : scan.firstLost,
+        gtids: scan.gtidsLost.union(tail?.gtids ?? GtidSet.EMPTY),
         reason: scan.reason,
       };
     }
     if (scan.held > 0) break;
   }
-  return cut ?? { held: true, transactions: compared };
+  return tail ?? { held: true, transactions: compared };
 }
 
 type FileScan = {
@@ -70,7 +70,7 @@ type FileScan = {
   firstLost: string;
   gtidsLost: GtidSet;
   /** Offset of the first transaction not held, or of damage; null = keep the whole file. */
-  cutAt: number | null;
+  truncateAt: number | null;
   /** The file does not even have a format description event. */
   unreadable: boolean;
   reason: string;
@@ -78,8 +78,8 @@ type FileScan = {
 
 /** Keeps exactly the transactions that the store holds. */
 function keptOf(matching: number): number {
-  if (!ruleHolds('cut-no-less')) return matching + 1;
-  if (!ruleHolds('cut-no-more')) return Math.max(0, matching - 1);
+  if (!ruleHolds('truncation-no-less')) return matching + 1;
+  if (!ruleHolds('truncation-no-more')) return Math.max(0, matching - 1);
   return matching;
 }
 
@@ -94,7 +94,7 @@ async function scanFile(
     lost: 0,
     firstLost: '',
     gtidsLost: GtidSet.EMPTY,
-    cutAt: null,
+    truncateAt: null,
     unreadable: false,
     reason: '',
   };
@@ -106,15 +106,16 @@ async function scanFile(
     scan.count += transactions.length;
     let matching = 0;
     let reason = '';
-    if (scan.cutAt === null && transactions.length > 0) ({ matching, reason } = await store.compareTail(transactions));
+    if (scan.truncateAt === null && transactions.length > 0)
+      ({ matching, reason } = await store.compareTail(transactions));
     scan.held += matching;
     const kept = keptOf(matching);
     const first = transactions[kept];
     if (matching === transactions.length || first === undefined) return;
     scan.lost += transactions.length - kept;
     scan.gtidsLost = scan.gtidsLost.union(GtidSet.of(...transactions.slice(kept).map(({ gtid }) => gtid)));
-    if (scan.cutAt !== null) return;
-    scan.cutAt = first.startOffset;
+    if (scan.truncateAt !== null) return;
+    scan.truncateAt = first.startOffset;
     scan.firstLost = first.gtid;
     scan.reason = `${first.gtid} is not in the store${reason === '' ? '' : ` (${reason})`}`;
   };
@@ -134,10 +135,10 @@ async function scanFile(
   scan.unreadable = scanner.formatDescription === null;
   if (scan.unreadable) scan.reason = `${basename(line)} has no format description`;
   const damage = scanner.corrupt;
-  if (damage !== null && !scan.unreadable && scan.cutAt === null) {
+  if (damage !== null && !scan.unreadable && scan.truncateAt === null) {
     // This is damage from an OS crash. What follows it was never acknowledged, and mysqld might stop at it. A
     // transaction that is merely incomplete is not damage, and mysqld rolls it back by itself.
-    scan.cutAt = scanner.truncatedAt ?? damage.offset;
+    scan.truncateAt = scanner.truncatedAt ?? damage.offset;
     scan.reason = `${basename(line)} is damaged at ${damage.offset}: ${damage.reason}`;
   }
   return scan;

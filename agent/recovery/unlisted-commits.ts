@@ -4,10 +4,10 @@ import { reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
 import { parseGtid } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
-import type { AgentContext } from '../context.ts';
-import { MysqldUnsafeError, NeedsRepairError } from '../errors.ts';
-import type { Probe } from '../mysqld/mysqld-admin.ts';
+import type { AgentContext } from '../shared/context.ts';
+import { MysqldUnsafeError, NeedsRepairError } from '../shared/errors.ts';
 import { addToExecuted } from './prefix-holes.ts';
 
 /*
@@ -44,7 +44,7 @@ export async function checkLastCommit(context: AgentContext, probe: Probe, view:
     const what = `mysqld crashed while it rotated its binlog or shut down, and lost the GTIDs of its last commits, up to ${gtid}`;
     const withMysql = (view.members ?? []).filter(({ kind }) => kind !== 'witness');
     const isAlone = withMysql.length === 1 && withMysql[0]?.node === options.self.id;
-    if (!isAlone) throw new NeedsRepairError(what, 'reprovision');
+    if (!isAlone) throw new NeedsRepairError(what, 'reclone');
     const warning =
       `${what}. There is no other node to clone from. The redo log shows these transactions as committed, so they ` +
       'were not applied again. Check the rows that were written just before the crash';

@@ -1,11 +1,3 @@
-import { withDeadline } from '../../base/async.ts';
-import { reasonOf } from '../../base/errors.ts';
-import { atLeast, parseMysqlVersion } from '../../base/mysql-install.ts';
-import { ruleHolds } from '../../base/rules.ts';
-import type { AgentContext } from '../context.ts';
-import { MysqldUnsafeError } from '../errors.ts';
-import { FLUSH_EACH_COMMIT, FRESH_FILE } from '../mysqld/replica-channel.ts';
-
 /*
  * By default a master syncs neither its binlog nor its redo log at a commit, because the replicated log has every
  * acknowledged transaction. After a power cut the two files can then disagree, and mysqld would count everything in its
@@ -20,6 +12,14 @@ import { FLUSH_EACH_COMMIT, FRESH_FILE } from '../mysqld/replica-channel.ts';
  *
  * Discarding the binlog is safe for any mysqld, so a marker that stays too long does no harm.
  */
+
+import { withDeadline } from '../../base/async.ts';
+import { reasonOf } from '../../base/errors.ts';
+import { atLeast, parseMysqlVersion } from '../../base/mysql-install.ts';
+import { ruleHolds } from '../../base/rules.ts';
+import { FLUSH_EACH_COMMIT, FRESH_FILE } from '../mysqld/replica-channel.ts';
+import type { AgentContext } from '../shared/context.ts';
+import { MysqldUnsafeError } from '../shared/errors.ts';
 
 const STATEMENT_MS_MAX = 5_000;
 const MARK_MS_MAX = 2_000;

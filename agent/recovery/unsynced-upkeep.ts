@@ -1,4 +1,6 @@
-import { openEpoch, type TaskContext } from '../context.ts';
+// Syncs an unsynced master's binlog in the background.
+
+import { openEpoch, type TaskContext } from '../shared/context.ts';
 
 const SYNC_EVERY_MS = 1_000;
 

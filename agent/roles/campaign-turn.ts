@@ -4,7 +4,7 @@ import type { Random } from '../../base/ports.ts';
 import type { NodeAddress } from '../../base/topology.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 
-/** Candidates campaign in their configured order, each this long after the one before. */
+/** Candidates campaign in their configured order, each this long after the one before, so they seldom collide. */
 export const CAMPAIGN_TURN_MS = 50;
 /** Jitter keeps two candidates that see different masters from colliding again and again. */
 const CAMPAIGN_JITTER_MS = 10;

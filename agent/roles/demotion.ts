@@ -1,15 +1,17 @@
+// Turns the master into a replica.
+
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import type { AgentContext } from '../context.ts';
-import { MysqldUnsafeError } from '../errors.ts';
-import type { Probe } from '../mysqld/mysqld-admin.ts';
+import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { FRESH_FILE } from '../mysqld/replica-channel.ts';
+import { STOP_FOLLOWING } from '../mysqld/source-channel.ts';
 import { asUnsafe, attach } from '../recovery/recovery.ts';
 import { resumeSyncing } from '../recovery/unsynced-master.ts';
-import { STOP_FOLLOWING } from '../standby/source-channel.ts';
+import type { AgentContext } from '../shared/context.ts';
+import { MysqldUnsafeError } from '../shared/errors.ts';
 
 const SESSIONS_MS_MAX = 1_000;
 const READ_ONLY_MS_MAX = 1_500;

@@ -5,7 +5,7 @@ import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';
 import type { LeaseTimes } from '../../base/topology.ts';
 import type { BinlogsvrClient } from '../../proto/binlogsvr-types.ts';
-import { type Health, type Objection, objection } from '../health.ts';
+import { type Health, type Objection, objection } from '../health/health.ts';
 
 export type LeaseKeeperOptions = Readonly<{
   client: Pick<BinlogsvrClient, 'renew'>;

@@ -1,20 +1,22 @@
+// Turns an elected replica into the master, and opens it for writes.
+
 import { delay, unlessAborted } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import type { AgentContext } from '../context.ts';
-import { syncAttached } from '../decide.ts';
-import { MysqldUnsafeError } from '../errors.ts';
-import { makeAccounts, missingAccounts } from '../mysqld/accounts.ts';
-import type { Probe } from '../mysqld/mysqld-admin.ts';
+import { makeAccounts, missingAccounts } from '../../mysqld/accounts/accounts.ts';
+import type { Probe } from '../../mysqld/mysqld-admin.ts';
+import { overdueStates, setEventStates } from '../../mysqld/objects/event-states.ts';
+import { closeBatchHoles } from '../applier/batched-apply.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
 import { DETACH_STATEMENTS, FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
+import { xaDifference, xaUnlogged } from '../mysqld/xa.ts';
+import { beginPromotionStatements } from '../recovery/logging-replica.ts';
 import { asUnsafe } from '../recovery/recovery.ts';
 import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
-import { closeBatchHoles } from '../tasks/batched-apply.ts';
-import { overdueStates, setEventStates } from '../tasks/event-states.ts';
+import type { AgentContext } from '../shared/context.ts';
+import { MysqldUnsafeError } from '../shared/errors.ts';
+import { syncAttached } from '../shared/view-keeper.ts';
 import { probeOf } from './demotion.ts';
-import { beginPromotionStatements } from './logging-replica.ts';
-import { xaDifference, xaUnlogged } from './xa.ts';
 
 const STATEMENT_MS_MAX = 5_000;
 /** sync attaches in tens of milliseconds, but may have to wait for binlogsvr to restart. */
@@ -62,7 +64,7 @@ export async function promote(
   signal: AbortSignal,
 ): Promise<void> {
   const { admin, watch, views, timeline, log } = context;
-  context.become('promoting', `elected for epoch ${epoch}; stops replication`);
+  context.become('promoting', 'elected master; stops replication');
   if (watch.probe?.logsReplicated === true) {
     await admin.work(beginPromotionStatements(), STATEMENT_MS_MAX).catch(asUnsafe('switch semi-sync on'));
   }
@@ -87,7 +89,7 @@ export async function promote(
       views.view === null ? null : (xaUnlogged(probe, views.view) ?? xaDifference(probe, views.view.xa)?.words ?? null);
     if (xa !== null && ruleHolds('promote-logs-xa')) throw new GivenUp(xa);
     if (probe.semiSync.waiting > 0) throw new MysqldUnsafeError('commits wait on a mysqld that is not open yet');
-    context.say(`elected for epoch ${epoch}; waits for sync to attach`);
+    context.say('elected master; waits for sync to attach');
     await waitForSync(context, epoch, signal);
     timeline.next.mark('synced');
   } catch (error) {
@@ -124,20 +126,20 @@ export async function openForWrites(context: AgentContext, epoch: number, signal
   const pid = watch.pid;
   const view = views.view;
   if (pid === null || view === null || !view.open || view.epoch !== epoch || view.master !== options.self.id) {
-    throw new GivenUp(`epoch ${epoch} ended before mysqld was opened`);
+    throw new GivenUp('its term as master ended before mysqld was opened');
   }
   await server.markOpened(pid, epoch);
   watch.opened(epoch);
   watch.setStandby((view.source ?? '') !== '');
-  context.say(`making mysqld writable for epoch ${epoch}`);
+  context.say('making mysqld writable');
   try {
     // Creating accounts waits for acks, which never come once the epoch is over.
-    await unlessAborted(signal, 'the epoch ended, or mysqld did', open(context));
+    await unlessAborted(signal, 'its term as master ended, or mysqld did', open(context));
   } catch (error) {
     throw new MysqldUnsafeError(`open mysqld for writes: ${reasonOf(error)}`, error);
   }
-  if (signal.aborted) throw new MysqldUnsafeError(`epoch ${epoch} ended while mysqld was being opened`);
-  context.become('master', `master of epoch ${epoch}`);
+  if (signal.aborted) throw new MysqldUnsafeError('its term as master ended while mysqld was being opened');
+  context.become('master', 'master');
   const told = context.expose({ servingWrites: true, attachEpoch: epoch });
   await watch.probeNow();
   await told;
@@ -177,7 +179,7 @@ async function waitForSync(context: AgentContext, epoch: number, signal: AbortSi
     const { semiSync } = await probeOf(context);
     if (semiSync.on && semiSync.clients === 1) return;
     seen = `semi-sync is ${semiSync.on ? 'on' : 'off'} with ${semiSync.clients} clients`;
-    context.say(`elected for epoch ${epoch}; ${seen}`);
+    context.say(`elected master; ${seen}`);
     await delay(clock, ATTACH_POLL_MS);
     stopIf(signal);
   }
@@ -185,14 +187,14 @@ async function waitForSync(context: AgentContext, epoch: number, signal: AbortSi
 }
 
 function stopIf(signal: AbortSignal): void {
-  if (signal.aborted) throw new GivenUp('the epoch ended, or mysqld did');
+  if (signal.aborted) throw new GivenUp('its term as master ended, or mysqld did');
 }
 
 /** Releases an epoch that this node cannot serve, because no other node may campaign while it is open. */
 async function giveUp(context: AgentContext, epoch: number, reason: string): Promise<void> {
   const { options, log } = context;
   void context.expose({ attachEpoch: 0 });
-  log.event('election', 'giving up the epoch that this node was elected for', { epoch, reason });
+  log.event('election', 'giving up the role of master that this node was elected for', { epoch, reason });
   try {
     await options.client.fence(epoch, true, RELEASE_MS_MAX);
   } catch (error) {

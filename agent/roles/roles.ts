@@ -1,3 +1,5 @@
+// Lists the roles of the local mysqld, and the changes between them that are allowed.
+
 import { invariant } from '../../base/invariant.ts';
 import type { AgentRole } from '../../proto/binlogsvr-types.ts';
 

@@ -1,9 +1,11 @@
+// Stops mysqld when the node stops.
+
 import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
-import type { AgentContext } from '../context.ts';
 import { killAndReap } from '../recovery/kill-and-reap.ts';
 import { asUnsafe } from '../recovery/recovery.ts';
 import { resumeSyncing } from '../recovery/unsynced-master.ts';
+import type { AgentContext } from '../shared/context.ts';
 import { killSessions, quiesce, releaseEpoch } from './demotion.ts';
 
 const DRAIN_MS_MAX = 3_000;

@@ -3,10 +3,10 @@
 import { delay } from '../../base/async.ts';
 import { reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import type { AgentContext } from '../context.ts';
-import { MysqldUnsafeError } from '../errors.ts';
-import type { Probe } from '../mysqld/mysqld-admin.ts';
+import type { Probe } from '../../mysqld/mysqld-admin.ts';
 import { relate } from '../mysqld/mysqld-watch.ts';
+import type { AgentContext } from '../shared/context.ts';
+import { MysqldUnsafeError } from '../shared/errors.ts';
 import { follow, probeOf, quiesce, releaseEpoch, within } from './demotion.ts';
 import { openStatements } from './promotion.ts';
 
@@ -72,7 +72,7 @@ export async function switchOver(context: AgentContext, order: SwitchoverOrder):
     if (!ruleHolds('no-way-back-from-a-transfer')) return await undo(context, order, reason);
     await releaseEpoch(context, epoch);
     timeline.former.mark('released');
-    end = `gave the epoch back: ${reason}`;
+    end = `stepped down as master: ${reason}`;
   }
   timeline.former.finish(epoch + 1, end);
   await follow(context);
@@ -113,7 +113,7 @@ async function undo(context: AgentContext, { epoch, to, id }: SwitchoverOrder, r
     throw new MysqldUnsafeError(`open mysqld again: ${reasonOf(error)}`, error);
   }
   await watch.probeNow();
-  context.become('master', `master of epoch ${epoch}`);
+  context.become('master', 'master');
   await context.expose({ servingWrites: true });
   timeline.former.mark('undone');
   timeline.former.finish(epoch, `undone: ${reason}`);

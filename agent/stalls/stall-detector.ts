@@ -1,6 +1,8 @@
-import { HEALTH_AGE_MS_MAX } from '../health.ts';
-import type { BusyWriter } from './busy-writers.ts';
-import type { Stall, StallKind } from './stall-news.ts';
+// Decides whether the master's commits are stalled, and why.
+
+import type { BusyWriter } from '../../mysqld/stalls/busy-writers.ts';
+import type { Stall, StallKind } from '../../mysqld/stalls/stall-news.ts';
+import { HEALTH_AGE_MS_MAX } from '../health/health.ts';
 
 /** A commit must be seen waiting for this long, while no other completes, before that counts as a stall. */
 export const STALL_MS = 500;
@@ -56,7 +58,7 @@ export class StallDetector {
   }
 
   /** Returns the same object for as long as a stall lasts. Its `since` is by the monotonic clock. */
-  look(facts: StallFacts): Stall | null {
+  update(facts: StallFacts): Stall | null {
     this.#noteProgress(facts);
     const { probe, writers, now } = facts;
     const waits = probe.waiting > 0 && probe.askedAt >= this.#progressAt - STALL_MS;

@@ -1,13 +1,13 @@
-import type { TaskContext } from '../context.ts';
-import type { DiskProbe } from '../disk-probe.ts';
-import type { Probe } from '../mysqld/mysqld-admin.ts';
-import { STALL_MS, StallDetector, type StallFacts } from './stall-detector.ts';
-import type { Stall, StallOptions } from './stall-news.ts';
+// Feeds the stall detector while this node is master, and reports what it finds.
 
-const LOOK_MS = 100;
-/** A look that comes this late shows that the agent itself did not run. */
-const LATE_MS = 300;
-const PAUSE_MS = 1_000;
+import type { Probe } from '../../mysqld/mysqld-admin.ts';
+import type { Stall, StallOptions } from '../../mysqld/stalls/stall-news.ts';
+import type { DiskProbe } from '../health/disk-probe.ts';
+import { type Absence, PAUSE_MS_MIN, type Slowdown } from '../health/slowdown.ts';
+import type { TaskContext } from '../shared/context.ts';
+import { STALL_MS, StallDetector, type StallFacts } from './stall-detector.ts';
+
+const POLL_MS = 100;
 /** mysqld is asked for its sessions only when no transaction has completed for this long. */
 const QUIET_MS = 200;
 /** The intervals of that question, while some session writes and while none does. */
@@ -17,11 +17,12 @@ const WRITERS_MS = { busy: 150, idle: 400 } as const;
 type Term = {
   readonly epoch: number;
   readonly detector: StallDetector;
-  awakeSince: number;
-  lookedAt: number;
+  readonly startedAt: number;
+  /** The newest absence of the agent that has been dealt with. */
+  absence: Absence | null;
   writers: StallFacts['writers'];
   askedAt: number;
-  /** These two are undefined until the first look, whose result replaces what the previous agent reported. */
+  /** These two are undefined until the first poll, whose result replaces what the previous agent reported. */
   told?: Stall | null;
   throttled?: boolean;
 };
@@ -33,13 +34,15 @@ type Term = {
 export class StallWatch {
   readonly #context: TaskContext;
   readonly #disk: DiskProbe;
+  readonly #slowdown: Slowdown;
   readonly #busyWriters: StallOptions['busyWriters'];
   readonly #tell: StallOptions['tell'];
   #cancel: () => void = () => {};
 
-  constructor(context: TaskContext, disk: DiskProbe, { busyWriters, tell }: StallOptions) {
+  constructor(context: TaskContext, disk: DiskProbe, slowdown: Slowdown, { busyWriters, tell }: StallOptions) {
     this.#context = context;
     this.#disk = disk;
+    this.#slowdown = slowdown;
     this.#busyWriters = busyWriters;
     this.#tell = tell;
   }
@@ -47,8 +50,8 @@ export class StallWatch {
   start(epoch: number): void {
     this.stop();
     const now = this.#context.clock.now();
-    const times = { awakeSince: now, lookedAt: now, askedAt: now };
-    this.#look({ epoch, detector: new StallDetector(), ...times, writers: null });
+    const times = { startedAt: now, absence: this.#slowdown.lastAbsence, askedAt: now };
+    this.#poll({ epoch, detector: new StallDetector(), ...times, writers: null });
   }
 
   /** Reports nothing: a stall that is still going on ends when some master accepts writes. */
@@ -56,17 +59,19 @@ export class StallWatch {
     this.#cancel();
   }
 
-  #look(term: Term): void {
+  #poll(term: Term): void {
     const { clock, watch } = this.#context;
-    this.#cancel = clock.after(LOOK_MS, () => this.#look(term));
+    this.#cancel = clock.after(POLL_MS, () => this.#poll(term));
+    const absence = this.#slowdown.lastAbsence;
     const [now, at, { epoch }] = [clock.now(), clock.wall(), term];
-    const gapMs = now - term.lookedAt;
-    term.lookedAt = now;
-    if (gapMs > LATE_MS) term.awakeSince = now;
-    if (gapMs > PAUSE_MS) this.#tell({ kind: 'pause', epoch, at, since: at - gapMs });
+    if (absence !== term.absence && absence !== null && absence.ms > PAUSE_MS_MIN) {
+      const ended = at - (now - absence.endedAt);
+      this.#tell({ kind: 'pause', epoch, at: ended, since: ended - absence.ms });
+    }
+    term.absence = absence;
     if (watch.probe === null) return;
     const facts = this.#facts(term, watch.probe, now);
-    const stall = term.detector.look(facts);
+    const stall = term.detector.update(facts);
     if (stall !== term.told) {
       term.told = stall;
       this.#tell({ kind: 'stall', epoch, at, stall: stall && { ...stall, since: at - (now - stall.since) } });
@@ -80,12 +85,16 @@ export class StallWatch {
     if (now - term.detector.progressAt >= QUIET_MS && now - term.askedAt >= everyMs) void this.#askForWriters(term);
   }
 
-  #facts({ awakeSince, writers, epoch }: Term, { askedAt, answeredAt, semiSync }: Probe, now: number): StallFacts {
+  #facts(
+    { startedAt, absence, writers, epoch }: Term,
+    { askedAt, answeredAt, semiSync }: Probe,
+    now: number,
+  ): StallFacts {
     const { watch, views } = this.#context;
     const sync = views.lastView?.sync;
     return {
       now,
-      awakeMs: now - awakeSince,
+      awakeMs: now - Math.max(startedAt, absence?.endedAt ?? startedAt),
       mysqldSilentMs: watch.silentMs,
       binlogsvrSilentMs: views.silentMs,
       probe: { askedAt, answeredAt, acked: semiSync.acked, waiting: semiSync.waiting },

@@ -5,31 +5,37 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { InvariantError, invariant } from '../../base/invariant.ts';
 import { addressText } from '../../base/text/wording.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { Query } from '../../mysqld/accounts/accounts.ts';
+import { cancelBlockedMaintenance } from '../../mysqld/applier/blocked-by-xa.ts';
+import type { StandbyHost } from '../../mysqld/mysqld-server.ts';
+import {
+  EVENTS_SQL,
+  overdueStates,
+  type RunStatements,
+  setEventStates,
+  statesToLog,
+} from '../../mysqld/objects/event-states.ts';
+import { encodeSource, type Source, sourceIn, sourceName } from '../../mysqld/standby-source.ts';
 import type { Following, Outcome } from '../../proto/binlogsvr-types.ts';
-import { cancelBlockedMaintenance } from '../applier/blocked-by-xa.ts';
-import type { AgentContext } from '../context.ts';
-import { MysqldUnsafeError } from '../errors.ts';
-import type { Query } from '../mysqld/accounts.ts';
-import type { StandbyHost } from '../mysqld/mysqld-server.ts';
 import { FORGET_CHANNEL, FRESH_FILE } from '../mysqld/replica-channel.ts';
-import { asUnsafe } from '../recovery/recovery.ts';
-import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
-import { probeOf } from '../roles/demotion.ts';
-import { openStatements } from '../roles/promotion.ts';
-import { EVENTS_SQL, overdueStates, type RunStatements, setEventStates, statesToLog } from '../tasks/event-states.ts';
-import { encodeSource, type Source, sourceIn, sourceName } from './source.ts';
 import {
   connectStatements,
   SOURCE_CHANNEL_SQL,
   type SourceChannel,
   STOP_FOLLOWING,
   sourceChannelIn,
-} from './source-channel.ts';
+} from '../mysqld/source-channel.ts';
+import { asUnsafe } from '../recovery/recovery.ts';
+import { markUnsynced, stopSyncing } from '../recovery/unsynced-master.ts';
+import { probeOf } from '../roles/demotion.ts';
+import { openStatements } from '../roles/promotion.ts';
+import type { AgentContext } from '../shared/context.ts';
+import { MysqldUnsafeError } from '../shared/errors.ts';
 import { SourceRepair } from './source-repair.ts';
 import { StandbyAccounts } from './standby-accounts.ts';
 
-const LOOK_EVERY_MS = 500;
-const LOOK_MS_MAX = 2_000;
+const POLL_EVERY_MS = 500;
+const POLL_MS_MAX = 2_000;
 const STATEMENT_MS_MAX = 5_000;
 /** Stopping a receiver that is connecting to a silent host takes up to replica_net_timeout. */
 const STOP_MS_MAX = 15_000;
@@ -49,7 +55,7 @@ export class SourceFollower {
   readonly #context: AgentContext;
   readonly #accounts: StandbyAccounts;
   readonly #repair: SourceRepair;
-  #lookDue = Number.NEGATIVE_INFINITY;
+  #pollDue = Number.NEGATIVE_INFINITY;
   /** The source as the log had it at the last step. A change is acted on at once. */
   #seen = '';
   /** The source that the channel was last pointed at. */
@@ -74,7 +80,7 @@ export class SourceFollower {
   get isDue(): boolean {
     const { clock, views, watch } = this.#context;
     const { view } = views;
-    return watch.standby && view !== null && (clock.now() >= this.#lookDue || (view.source ?? '') !== this.#seen);
+    return watch.standby && view !== null && (clock.now() >= this.#pollDue || (view.source ?? '') !== this.#seen);
   }
 
   /** Returns null unless this node is the master of a standby, and so refuses writes. */
@@ -118,7 +124,7 @@ export class SourceFollower {
       else if (watch.standby) this.#setError(reasonOf(error));
       else log.warn('this master keeps syncing each commit', { reason: reasonOf(error) });
     }
-    this.#lookDue = clock.now() + LOOK_EVERY_MS;
+    this.#pollDue = clock.now() + POLL_EVERY_MS;
   }
 
   #stateOf(source: Source | null): Following['state'] {
@@ -132,12 +138,12 @@ export class SourceFollower {
 
   async #follow(source: Source, signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#context;
-    const channel = sourceChannelIn(await this.#run(SOURCE_CHANNEL_SQL, LOOK_MS_MAX, signal));
+    const channel = sourceChannelIn(await this.#run(SOURCE_CHANNEL_SQL, POLL_MS_MAX, signal));
     const before = this.#channel;
     this.#channel = channel;
     const query: Query = async (sql) => (await this.#run([sql], STOP_MS_MAX, signal))[0] ?? [];
     // The statement may come from the source or from a repaired file.
-    const leftOut = channel?.applier && channel.lagMs >= LOOK_EVERY_MS ? await cancelBlockedMaintenance(query) : null;
+    const leftOut = channel?.applier && channel.lagMs >= POLL_EVERY_MS ? await cancelBlockedMaintenance(query) : null;
     if (leftOut !== null) log.event('applier', leftOut);
     if (channel?.appliesFile) {
       if (!(await this.#repair.end(channel, query))) return;
@@ -251,7 +257,7 @@ export class SourceFollower {
   }
 
   #run(statements: readonly string[], ms: number, signal: AbortSignal): ReturnType<AgentContext['admin']['work']> {
-    return unlessAborted(signal, 'the epoch ended, or mysqld did', this.#context.admin.work(statements, ms));
+    return unlessAborted(signal, 'its term as master ended, or mysqld did', this.#context.admin.work(statements, ms));
   }
 
   #setError(error: string): void {

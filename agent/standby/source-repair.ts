@@ -9,12 +9,17 @@ import type { Logger } from '../../base/ports.ts';
 import { ApplierInput } from '../../mysql/binlog/applier/applier-input.ts';
 import type { TableRepair } from '../../mysql/binlog/applier/stale-rows.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import type { Query } from '../../mysqld/accounts/accounts.ts';
+import { RepairSearch } from '../../mysqld/applier/repair-search.ts';
+import type { StandbyHost } from '../../mysqld/mysqld-server.ts';
+import type { Source } from '../../mysqld/standby-source.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
-import { RepairSearch } from '../applier/repair-search.ts';
-import type { Query } from '../mysqld/accounts.ts';
-import type { StandbyHost } from '../mysqld/mysqld-server.ts';
-import type { Source } from './source.ts';
-import { applyFileStatements, REMOVE_SOURCE_CHANNEL, type SourceChannel, STOP_FOLLOWING } from './source-channel.ts';
+import {
+  applyFileStatements,
+  REMOVE_SOURCE_CHANNEL,
+  type SourceChannel,
+  STOP_FOLLOWING,
+} from '../mysqld/source-channel.ts';
 
 const ER_PARSE_ERROR = 1064;
 

@@ -8,12 +8,12 @@
 import { internalPassword, otherPasswords } from '../../base/accounts.ts';
 import type { Logger } from '../../base/ports.ts';
 import type { Security } from '../../base/topology.ts';
-import { passwordStatements, type Query } from '../mysqld/accounts.ts';
-import type { Row } from '../mysqld/mysqld-admin.ts';
-import { hashMatches } from '../mysqld/password-hash.ts';
-import { CLUSTER_ACCOUNTS } from '../mysqld/service-accounts.ts';
-import { sqlText } from '../mysqld/sql-text.ts';
-import { findCurbs } from '../recovery/adoption.ts';
+import { passwordStatements, type Query } from '../../mysqld/accounts/accounts.ts';
+import { hashMatches } from '../../mysqld/accounts/password-hash.ts';
+import { CLUSTER_ACCOUNTS } from '../../mysqld/accounts/service-accounts.ts';
+import { findRevocations } from '../../mysqld/datadir/adoption.ts';
+import type { Row } from '../../mysqld/mysqld-admin.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 
 const HASHES_SQL = `SELECT /*+ SET_VAR(lock_wait_timeout = 1) */ User AS user, Host AS host,
     CAST(authentication_string AS CHAR) AS hash
@@ -44,7 +44,7 @@ export class StandbyAccounts {
   }
 
   async revokePrivileges(query: Query): Promise<void> {
-    for (const { grantee, taken, statements } of await findCurbs(query)) {
+    for (const { grantee, taken, statements } of await findRevocations(query)) {
       for (const statement of statements) await query(statement);
       this.#log.event('recovery', 'revoked privileges that the source had granted, which could bypass the log', {
         grantee,

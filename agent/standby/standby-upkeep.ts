@@ -1,7 +1,7 @@
 // Checks the accounts of a standby cluster periodically.
 
-import { openEpoch, type TaskContext } from '../context.ts';
-import type { Query } from '../mysqld/accounts.ts';
+import type { Query } from '../../mysqld/accounts/accounts.ts';
+import { openEpoch, type TaskContext } from '../shared/context.ts';
 import { StandbyAccounts } from './standby-accounts.ts';
 
 const STATEMENT_MS_MAX = 5_000;

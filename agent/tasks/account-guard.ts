@@ -4,7 +4,10 @@
  */
 import { reasonOf } from '../../base/errors.ts';
 import { ruleHolds } from '../../base/rules.ts';
-import { openEpoch, type TaskContext } from '../context.ts';
+import { GRANT_MODE_SQL, grantModeIn, SET_PARTIAL_REVOKES } from '../../mysqld/accounts/partial-revokes.ts';
+import type { ServiceAccount } from '../../mysqld/accounts/service-accounts.ts';
+import { findRevocations } from '../../mysqld/datadir/adoption.ts';
+import { type Row, sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import {
   FINISH_REPAIR,
   GRANT_ROWS_SQL,
@@ -13,12 +16,10 @@ import {
   repairStatements,
   SERVICE_ACCOUNTS,
 } from '../mysqld/grant-tables.ts';
-import { type Row, sqlErrno } from '../mysqld/mysqld-admin.ts';
-import { GRANT_MODE_SQL, grantModeIn, SET_PARTIAL_REVOKES } from '../mysqld/partial-revokes.ts';
-import type { ServiceAccount } from '../mysqld/service-accounts.ts';
-import { findCurbs } from '../recovery/adoption.ts';
+import { openEpoch, type TaskContext } from '../shared/context.ts';
 
 const STATEMENT_MS_MAX = 5_000;
+/** Damaged grant tables can lock the cluster's own accounts out, so the master looks at them this often. */
 const ACCOUNTS_EVERY_MS = 1_000;
 /** How often the mode is looked at while the operator may switch it, and afterwards. */
 const MODE_EVERY_MS = 2_000;
@@ -61,13 +62,13 @@ export class AccountGuard {
   /** The work that is due now, or null. */
   due(): (() => Promise<void>) | null {
     const { clock, watch } = this.#context;
-    if (clock.now() >= this.#modeDue || this.#modeOf !== watch.pid) return () => this.#lookAtMode();
+    if (clock.now() >= this.#modeDue || this.#modeOf !== watch.pid) return () => this.#pollMode();
     const safetyChecks = this.#markedPid === watch.pid && openEpoch(this.#context) !== 0;
     if (!safetyChecks || !ruleHolds('service-accounts-are-repaired')) return null;
-    return clock.now() >= this.#accountsDue ? () => this.#lookAtAccounts() : null;
+    return clock.now() >= this.#accountsDue ? () => this.#pollAccounts() : null;
   }
 
-  async #lookAtMode(): Promise<void> {
+  async #pollMode(): Promise<void> {
     const { admin, clock, log, watch } = this.#context;
     const { pid } = watch;
     this.#modeOf = pid;
@@ -96,7 +97,7 @@ export class AccountGuard {
   }
 
   /** Damage has to show twice, because a restore drops each table just before it creates it again. */
-  async #lookAtAccounts(): Promise<void> {
+  async #pollAccounts(): Promise<void> {
     const { clock, log } = this.#context;
     this.#accountsDue = clock.now() + ACCOUNTS_EVERY_MS;
     const damaged = await this.#damaged();
@@ -122,7 +123,10 @@ export class AccountGuard {
   /** Null if a grant table is missing. */
   async #damaged(): Promise<readonly ServiceAccount[] | null> {
     try {
-      return this.#check.damaged(await this.#context.admin.runInBackground(GRANT_ROWS_SQL, STATEMENT_MS_MAX));
+      const { admin, clock } = this.#context;
+      const rows = await admin.runInBackground(GRANT_ROWS_SQL, STATEMENT_MS_MAX);
+      await this.#check.judgeHashes(rows, () => new Promise((resolve) => clock.soon(resolve)));
+      return this.#check.damaged(rows);
     } catch (error) {
       if (sqlErrno(error) === ER_NO_SUCH_TABLE) return null;
       throw error;
@@ -144,12 +148,12 @@ export class AccountGuard {
       await admin.runInBackground(['START TRANSACTION', ...rows, 'COMMIT'], STATEMENT_MS_MAX);
       await this.#query('FLUSH PRIVILEGES');
       await this.#query(SET_PARTIAL_REVOKES);
-      const curbs = await findCurbs((sql) => this.#query(sql));
-      for (const statement of curbs.flatMap(({ statements }) => statements)) await this.#query(statement);
+      const revocations = await findRevocations((sql) => this.#query(sql));
+      for (const statement of revocations.flatMap(({ statements }) => statements)) await this.#query(statement);
       await this.#query(FINISH_REPAIR);
       log.event('recovery', "repaired the cluster's accounts after a write to the grant tables", {
         accounts: damaged.map(({ user }) => user),
-        revoked: curbs.map(({ grantee, taken }) => `${grantee}: ${taken.join(', ')}`),
+        revoked: revocations.map(({ grantee, taken }) => `${grantee}: ${taken.join(', ')}`),
       });
     } finally {
       const reset = 'SET SESSION lock_wait_timeout = DEFAULT, innodb_lock_wait_timeout = DEFAULT';

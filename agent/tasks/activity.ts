@@ -2,10 +2,12 @@
 
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
 import { countOf, durationText } from '../../base/text/wording.ts';
+import type { Row } from '../../mysqld/mysqld-admin.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 import type { ActivityNote } from '../../proto/binlogsvr-types.ts';
-import type { Row } from '../mysqld/mysqld-admin.ts';
-import { sqlText } from '../mysqld/sql-text.ts';
+import { openEpoch, type TaskContext } from '../shared/context.ts';
 import { excludes } from './lock-conflicts.ts';
+import { Interval, type Task, type Work } from './task.ts';
 
 /** A lock wait of this length, a transaction of this age, or this share of misses is reported as a likely cause. */
 const LOCK_WAIT_S = 5;
@@ -54,7 +56,7 @@ export class Activity {
     this.#cores = cores;
   }
 
-  look(results: readonly (readonly Row[])[], now: number): readonly ActivityNote[] {
+  update(results: readonly (readonly Row[])[], now: number): readonly ActivityNote[] {
     const [status = [], [oldest] = [], [ofRows] = [], ofMetadata = []] = results;
     const value = (name: string): number => Number(status.find((row) => row['name'] === name)?.['value'] ?? 0);
     const ofTable = ofMetadata.find((row) => excludes(String(row['type']), String(row['wanted']), String(row['held'])));
@@ -96,4 +98,44 @@ function transactionNote(row: Row): ActivityNote {
   const text = `the oldest transaction has been open for ${lengthOf(row)}, in ${sessionOf(row)}`;
   const remedy = 'End it, because InnoDB cannot purge old row versions while it is open.';
   return { text, remedy: Number(row['seconds']) >= TRANSACTION_S ? remedy : '' };
+}
+
+const EVERY_MS = 5_000;
+const STATEMENT_MS_MAX = 2_000;
+const AFTER_FAILURE_MS = 60_000;
+/** With thousands of sessions the queries take long. They get at most this share of the time. */
+const SHARE_MAX = 0.01;
+
+/** Polls the master's activity for the status. */
+export class ActivityWatch implements Task {
+  readonly #context: TaskContext;
+  readonly #interval: Interval;
+  readonly #activity: Activity | null;
+  #notes: readonly ActivityNote[] = [];
+
+  constructor(context: TaskContext) {
+    this.#context = context;
+    this.#interval = new Interval(context.clock, AFTER_FAILURE_MS);
+    this.#activity = context.options.cores === undefined ? null : new Activity(context.options.cores);
+  }
+
+  get notes(): readonly ActivityNote[] {
+    return this.#context.role() === 'master' ? this.#notes : [];
+  }
+
+  due(): Work | null {
+    const activity = this.#activity;
+    return activity === null || openEpoch(this.#context) === 0 ? null : this.#interval.due(() => this.#poll(activity));
+  }
+
+  async #poll(activity: Activity): Promise<void> {
+    const { admin, clock } = this.#context;
+    const began = clock.now();
+    const results = await admin.runInBackground(ACTIVITY_SQL, STATEMENT_MS_MAX).catch((error: unknown) => {
+      this.#notes = [];
+      throw error;
+    });
+    this.#notes = activity.update(results, clock.now());
+    this.#interval.nextIn(Math.max(EVERY_MS, (clock.now() - began) / SHARE_MAX));
+  }
 }

@@ -1,8 +1,8 @@
 // Finds the client sessions that block a replica's applier, and decides when to kill them.
 
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
-import type { Row } from '../mysqld/mysqld-admin.ts';
-import { sqlText } from '../mysqld/sql-text.ts';
+import type { Row } from '../../mysqld/mysqld-admin.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 import { excludes } from './lock-conflicts.ts';
 
 /** The number of rows to read. An applier has few threads, but a table may have many readers. */
@@ -68,7 +68,7 @@ export class ApplierGuard {
   }
 
   /** `blockers` are the current ones. MySQL never reuses a connection id. */
-  look(blockers: readonly Blocker[], now: number): readonly Blocker[] {
+  update(blockers: readonly Blocker[], now: number): readonly Blocker[] {
     this.#since = new Map(blockers.map(({ id }) => [id, this.#since.get(id) ?? now]));
     this.#killed = new Set(blockers.map(({ id }) => id).filter((id) => this.#killed.has(id)));
     return blockers.filter(

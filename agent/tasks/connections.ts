@@ -1,6 +1,11 @@
 // Warns when mysqld refuses clients because max_connections is used up.
 
-import type { Row } from '../mysqld/mysqld-admin.ts';
+import type { Row } from '../../mysqld/mysqld-admin.ts';
+import type { TaskContext } from '../shared/context.ts';
+import { Interval, type Task, type Work } from './task.ts';
+
+const EVERY_MS = 10_000;
+const STATEMENT_MS_MAX = 2_000;
 
 /** How many clients mysqld may have and has, and how many it has refused (error 1040) since it started. */
 export const CONNECTIONS_SQL = `SELECT @@GLOBAL.max_connections AS most,
@@ -13,12 +18,34 @@ export class Connections {
   #refused: number | null = null;
 
   /** Returns the warning, or '' if no client was refused since the last check. */
-  look(rows: readonly Row[]): string {
+  update(rows: readonly Row[]): string {
     const refused = Number(rows[0]?.['refused'] ?? 0);
     const since = refused - (this.#refused ?? refused);
     this.#refused = refused;
     if (since <= 0) return '';
     const { most, open } = rows[0] as Row;
     return `mysqld refused ${since} connections: clients have ${open} of ${most} (max_connections); close what is idle, or raise it under [mysqld]`;
+  }
+}
+
+export class ConnectionWatch implements Task {
+  warnings: readonly string[] = [];
+  readonly #context: TaskContext;
+  readonly #interval: Interval;
+  readonly #connections = new Connections();
+
+  constructor(context: TaskContext) {
+    this.#context = context;
+    this.#interval = new Interval(context.clock, EVERY_MS);
+  }
+
+  due(): Work | null {
+    return this.#interval.due(async () => {
+      const { admin, log } = this.#context;
+      const [rows = []] = await admin.runInBackground([CONNECTIONS_SQL], STATEMENT_MS_MAX);
+      const refused = this.#connections.update(rows);
+      if (refused !== '' && this.warnings.length === 0) log.warn('clients are refused', { reason: refused });
+      this.warnings = refused === '' ? [] : [refused];
+    });
   }
 }

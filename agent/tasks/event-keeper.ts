@@ -7,9 +7,8 @@
  */
 import { countOf } from '../../base/text/wording.ts';
 import { DISABLED_EVENTS_MAX } from '../../mysql/binlog/event-statement.ts';
-import { openEpoch, type TaskContext } from '../context.ts';
-import type { Query } from '../mysqld/accounts.ts';
-import type { Row } from '../mysqld/mysqld-admin.ts';
+import type { Query } from '../../mysqld/accounts/accounts.ts';
+import type { Row } from '../../mysqld/mysqld-admin.ts';
 import {
   EVENTS_SQL,
   type EventState,
@@ -17,8 +16,9 @@ import {
   setEventStates,
   statesToLog,
   statesToRestore,
-} from './event-states.ts';
-import { eventName, pausedEvents, RESUME_COMMAND } from './paused-events.ts';
+} from '../../mysqld/objects/event-states.ts';
+import { eventName, pausedEvents, RESUME_COMMAND } from '../../mysqld/objects/paused-events.ts';
+import { openEpoch, type TaskContext } from '../shared/context.ts';
 
 /** Each ALTER EVENT waits for its acknowledgement. */
 const STATEMENT_MS_MAX = 5_000;
@@ -80,10 +80,10 @@ export class EventKeeper {
     this.#compareDue = clock.now() + COMPARE_EVERY_MS;
     this.#corrected = new Set();
     if (events > 0) log.info('restored the states of events', { epoch, events });
-    await this.#lookForPaused();
+    await this.#pollForPaused();
   }
 
-  async #lookForPaused(): Promise<void> {
+  async #pollForPaused(): Promise<void> {
     const { admin, views } = this.#context;
     const query: Query = async (sql) => (await admin.runInBackground([sql], STATEMENT_MS_MAX))[0] ?? [];
     // Most clusters have no disabled event.
@@ -101,7 +101,7 @@ export class EventKeeper {
       return found.filter((event) => !this.#corrected.has(keyOf(event)));
     }, epoch);
     this.#corrected = new Set(found.map(keyOf));
-    await this.#lookForPaused();
+    await this.#pollForPaused();
   }
 
   /**

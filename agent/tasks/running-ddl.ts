@@ -1,9 +1,14 @@
 /** Finds the DDL statement that a mysqld has been running for a while, and how far it is. */
+
+import type { Row } from '../../mysqld/mysqld-admin.ts';
 import type { RunningDdl } from '../../proto/binlogsvr-types.ts';
-import type { Row } from '../mysqld/mysqld-admin.ts';
+import { openEpoch, type TaskContext } from '../shared/context.ts';
+import { Interval, type Task, type Work } from './task.ts';
 
 /** A shorter statement is over before anybody could act on it. */
 const DDL_MS_MIN = 300;
+const MASTER_EVERY_MS = 2_000;
+const STATEMENT_MS_MAX = 2_000;
 
 /**
  * MySQL counts the work of an ALTER TABLE by default, but shows it only if this consumer was on when the stage began.
@@ -43,4 +48,46 @@ export function runningDdlIn([row]: readonly Row[]): RunningDdl | null {
     percent: estimated > 0 ? Math.min(100, Math.floor((100 * Number(row['done'])) / estimated)) : -1,
     ms: Number(row['ms']),
   };
+}
+
+/** Tells each mysqld process once to show the progress of its statements. */
+export class StageConsumer implements Task {
+  readonly #context: TaskContext;
+  #toldPid: number | null = null;
+
+  constructor(context: TaskContext) {
+    this.#context = context;
+  }
+
+  due(): Work | null {
+    const { admin, watch } = this.#context;
+    if (this.#toldPid === watch.pid) return null;
+    this.#toldPid = watch.pid;
+    return async () => void (await admin.runInBackground([SHOW_STAGES_SQL], STATEMENT_MS_MAX));
+  }
+}
+
+/** Polls the master for a long DDL statement. A replica's is found by applier-watch.ts. */
+export class MasterDdlWatch implements Task {
+  readonly #context: TaskContext;
+  readonly #interval: Interval;
+  #ddl: RunningDdl | null = null;
+
+  constructor(context: TaskContext) {
+    this.#context = context;
+    this.#interval = new Interval(context.clock, MASTER_EVERY_MS);
+  }
+
+  get ddl(): RunningDdl | null {
+    return this.#context.role() === 'master' ? this.#ddl : null;
+  }
+
+  due(): Work | null {
+    if (this.#context.role() !== 'master') this.#ddl = null;
+    if (openEpoch(this.#context) === 0) return null;
+    return this.#interval.due(async () => {
+      const [rows = []] = await this.#context.admin.runInBackground([RUNNING_DDL_SQL], STATEMENT_MS_MAX);
+      this.#ddl = runningDdlIn(rows);
+    });
+  }
 }

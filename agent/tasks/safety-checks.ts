@@ -1,9 +1,9 @@
 // These background checks keep a running mysqld from acknowledging a commit that could be lost.
 
 import { INTERNAL_ACCOUNTS } from '../../base/accounts.ts';
-import { endSessions, isServing, openEpoch, type TaskContext } from '../context.ts';
+import { namesRunOut } from '../mysqld/binlog-numbers.ts';
 import { FLUSH_EACH_COMMIT } from '../mysqld/replica-channel.ts';
-import { namesRunOut } from './binlog-numbers.ts';
+import { endSessions, isServing, openEpoch, type TaskContext } from '../shared/context.ts';
 
 const FLUSH_MS_MAX = 5_000;
 const REPLICAS_EVERY_MS = 10_000;
@@ -44,7 +44,7 @@ export class SafetyChecks {
     const suspected = (probe?.semiSync.clients ?? 0) > 1;
     if (now - this.#replicasAt >= (suspected ? REPLICAS_SUSPECTED_MS : REPLICAS_EVERY_MS))
       return () => this.#endReplicas();
-    if (now >= this.#binlogDue) return () => this.#lookAtBinlog();
+    if (now >= this.#binlogDue) return () => this.#pollBinlog();
     return null;
   }
 
@@ -71,7 +71,7 @@ export class SafetyChecks {
   }
 
   /** Once the file names get longer, commits would no longer wait for an acknowledgement. */
-  async #lookAtBinlog(): Promise<void> {
+  async #pollBinlog(): Promise<void> {
     const { clock, log, server, watch } = this.#context;
     this.#binlogDue = clock.now() + BINLOG_EVERY_MS;
     const newest = (await server.binlog.index()).lines.at(-1) ?? '';

@@ -1,8 +1,10 @@
+// Runs the agent's background tasks in their order of importance.
+
 import { reasonOf } from '../../base/errors.ts';
-import type { TaskContext } from '../context.ts';
+import { BatchedApply } from '../applier/batched-apply.ts';
 import { UnsyncedUpkeep } from '../recovery/unsynced-upkeep.ts';
+import type { TaskContext } from '../shared/context.ts';
 import { StandbyUpkeep } from '../standby/standby-upkeep.ts';
-import { BatchedApply } from './batched-apply.ts';
 import { Housekeeping } from './housekeeping.ts';
 import { SafetyChecks } from './safety-checks.ts';
 
@@ -33,7 +35,7 @@ export class TaskRunner {
   }
 
   /** Called after each answered probe. */
-  look(): void {
+  update(): void {
     if (this.#busy) return;
     const batchWork = this.batchedApply.due();
     if (batchWork === null) {

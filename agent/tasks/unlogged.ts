@@ -1,10 +1,16 @@
 /**
  * Notices writes that were made with sql_log_bin off. They exist on one node only, and no GTID shows them.
  *
- * MySQL does not count such writes. They are inferred from two facts about the time between two looks: some session
+ * MySQL does not count such writes. They are inferred from two facts about the time between two polls: some session
  * had the variable off, and an account that is allowed to turn it off changed data.
  */
-import type { Row } from '../mysqld/mysqld-admin.ts';
+
+import type { Row } from '../../mysqld/mysqld-admin.ts';
+import type { TaskContext } from '../shared/context.ts';
+import { Interval, type Task, type Work } from './task.ts';
+
+const EVERY_MS = 10_000;
+const STATEMENT_MS_MAX = 2_000;
 
 /** The digest of a statement that assigns sql_log_bin. It does not match one that reads it or sets it to ON. */
 const ASSIGNMENT = '(^SET|,) (SESSION |LOCAL |@@ ?((SESSION|LOCAL) [.] )?)?`sql_log_bin` :?= (?!ON|TRUE|DEFAULT)';
@@ -40,13 +46,45 @@ const AT_START: Counters = { pid: null, writes: 0, assignments: 0, sessions: 0 }
 export class UnloggedWrites {
   #last = AT_START;
 
-  /** Takes the answer of mysqld `pid` to UNLOGGED_SQL. Returns the warning for the time since the last look, or ''. */
-  look(rows: readonly Row[], pid: number | null): string {
+  /** Takes the answer of mysqld `pid` to UNLOGGED_SQL. Returns the warning for the time since the last poll, or ''. */
+  update(rows: readonly Row[], pid: number | null): string {
     const count = (name: string): number => Number(rows[0]?.[name] ?? 0);
     const before = this.#last.pid === pid ? this.#last : AT_START;
     const now = { pid, writes: count('writes'), assignments: count('assignments'), sessions: count('sessions') };
     this.#last = now;
     const wasOff = now.assignments > before.assignments || now.sessions > 0 || before.sessions > 0;
     return wasOff && now.writes > before.writes ? WARNING : '';
+  }
+}
+
+/** Polls mysqld for such writes. A finding is kept in a file, because a restarted mysqld has forgotten it. */
+export class UnloggedWatch implements Task {
+  warnings: readonly string[] = [];
+  readonly #context: TaskContext;
+  readonly #interval: Interval;
+  readonly #writes = new UnloggedWrites();
+  #lastFound = '';
+
+  constructor(context: TaskContext) {
+    this.#context = context;
+    this.#interval = new Interval(context.clock, EVERY_MS);
+  }
+
+  due(): Work | null {
+    return this.#interval.due(() => this.#poll());
+  }
+
+  async #poll(): Promise<void> {
+    const { admin, log, server, watch } = this.#context;
+    const [rows = []] = await admin.runInBackground([UNLOGGED_SQL], STATEMENT_MS_MAX);
+    const found = this.#writes.update(rows, watch.pid);
+    if (found !== '' && found !== this.#lastFound) {
+      log.event('recovery', 'writes may have gone around the log', { found });
+      await server.unlogged?.write(found);
+    }
+    this.#lastFound = found;
+    const kept = (await server.unlogged?.read()) ?? found;
+    const remedy = server.unlogged === undefined ? '' : `; if they are equal, remove ${server.unlogged.file}`;
+    this.warnings = kept === '' ? [] : [`${kept}${remedy}`];
   }
 }

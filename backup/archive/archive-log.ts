@@ -2,15 +2,25 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { PhxError } from '../../base/errors.ts';
+import {
+  checkEventCrc,
+  EVENT_CRC_BYTES,
+  encodePreviousGtids,
+  eventCrc,
+  formatDescriptionForDump,
+  parseEventHeader,
+} from '../../mysql/binlog/binlog-event.ts';
+import { BINLOG_MAGIC } from '../../mysql/binlog/binlog-file.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
 import { putPacked } from '../target/packed.ts';
 import type { Bytes } from '../target/target.ts';
-import { BinlogWriter } from './binlog-writer.ts';
 import { type DumpPort, dumpEvents } from './dump-client.ts';
 import { type Archive, fileName } from './files.ts';
 import { claimTarget, type Head, type LogFacts, storesOf, writeHead } from './head.ts';
 import { type Log, requireHistoryOfArchive } from './history.ts';
 import { type Part, TransactionGrouper } from './transactions.ts';
+
+const LOG_POS_AT = 13;
 
 /** A file is held in memory until its name is known. A larger transaction is streamed into a file of its own. */
 const FILE_BYTES = 16 * 1024 * 1024;
@@ -182,5 +192,37 @@ class OpenFile {
     this.#chunks.push(this.#writer.events(this.#events));
     this.#events = [];
     this.#eventBytes = 0;
+  }
+}
+
+/** Gives each event its position in the new file, so that the positions that mysqlbinlog prints can be used. */
+class BinlogWriter {
+  #offset = BINLOG_MAGIC.length;
+
+  get bytes(): number {
+    return this.#offset;
+  }
+
+  /** Returns the start of the file. `previous` is the log's GTID set before the file's first transaction. */
+  start(masterDescription: Buffer, previous: GtidSet): Buffer {
+    const description = formatDescriptionForDump(masterDescription, { midFile: true });
+    const { serverId, timestamp } = parseEventHeader(description);
+    const events = [description, encodePreviousGtids({ gtidSet: previous, serverId, timestamp })];
+    return Buffer.concat([BINLOG_MAGIC, this.events(events)]);
+  }
+
+  /** @throws PhxError BINLOG_CORRUPT if an event is damaged, because its new checksum would hide that */
+  events(events: readonly Buffer[]): Buffer {
+    const out = Buffer.concat(events);
+    let at = 0;
+    for (const { length } of events) {
+      const event = out.subarray(at, at + length);
+      checkEventCrc(event);
+      at += length;
+      this.#offset += length;
+      event.writeUInt32LE(this.#offset % 2 ** 32, LOG_POS_AT);
+      event.writeUInt32LE(eventCrc(event), length - EVENT_CRC_BYTES);
+    }
+    return out;
   }
 }

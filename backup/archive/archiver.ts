@@ -94,7 +94,7 @@ export class Archiver {
     };
     const tickMs = Math.min(TICK_MS_MAX, maxLagMs / 20);
     await Promise.all([
-      repeat(tickMs, () => this.#look().then(() => {})),
+      repeat(tickMs, () => this.#poll().then(() => {})),
       repeat(tickMs / 2, () => this.#work(signal)),
       repeat(Math.min(HOLD_EVERY_MS, maxLagMs), () => this.#hold()),
     ]);
@@ -102,11 +102,11 @@ export class Archiver {
 
   /** Archives what is left, for a node that stops. */
   async finish(signal: AbortSignal): Promise<void> {
-    const view = await this.#look();
+    const view = await this.#poll();
     if (this.#waiting.length > 0) await this.#archive(view, signal);
   }
 
-  async #look(): Promise<View> {
+  async #poll(): Promise<View> {
     const { view, held } = await this.#port.status();
     this.#view = view;
     this.#held = held;
@@ -142,7 +142,7 @@ export class Archiver {
       // If another node is working through a backlog, a second one would only repeat its work.
       const othersWork = before !== null && this.#archived > before && rankOf(view) > 0;
       if (isLate && othersWork) this.#pausedUntil = clock.now() + patienceMs;
-      else if (isLate || isOutdated(head, view)) await this.#archive(await this.#look(), signal);
+      else if (isLate || isOutdated(head, view)) await this.#archive(await this.#poll(), signal);
       this.#report('');
     } catch (error) {
       if (signal.aborted) return;

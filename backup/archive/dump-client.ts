@@ -9,12 +9,12 @@ import { PhxError, reasonOf } from '../../base/errors.ts';
 import { addressText } from '../../base/text/wording.ts';
 import type { Security, TlsFiles } from '../../base/topology.ts';
 import type { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { AUTH_PLUGIN, scrambleCachingSha2 } from '../../mysql/protocol/auth.ts';
 import { CAPABILITY } from '../../mysql/protocol/capabilities.ts';
+import { logIn } from '../../mysql/protocol/client-login.ts';
 import { BINLOG_DUMP_NON_BLOCK, encodeBinlogDumpGtid, encodeQuery } from '../../mysql/protocol/command.ts';
-import { encodeHandshakeResponse, parseHandshake, sslRequestOf } from '../../mysql/protocol/handshake.ts';
+import { parseHandshake } from '../../mysql/protocol/handshake.ts';
 import { encodePacket, PacketReader } from '../../mysql/protocol/packet.ts';
-import { isEof, isErr, isOk, parseErr } from '../../mysql/protocol/result.ts';
+import { isEof, isErr, parseErr } from '../../mysql/protocol/result.ts';
 import { namesCount } from '../../proto/tls-files.ts';
 
 export type DumpPort = Readonly<{ host: string; port: number; security: Security }>;
@@ -68,25 +68,27 @@ class DumpConnection {
 
   async logIn(): Promise<void> {
     const { security } = this.#port;
-    const { scramble } = parseHandshake(await this.next());
+    const greeting = parseHandshake(await this.next());
     // The dump port offers TLS only with [tls] mysql. A connection within one machine needs none.
     const isLocal = this.#socket.localAddress === this.#socket.remoteAddress;
     const tls = isLocal || security.tls?.mysql == null ? null : security.tls;
-    const response = encodeHandshakeResponse({
-      user: INTERNAL_ACCOUNTS.replica,
-      authResponse: scrambleCachingSha2(internalPassword(security.clusterSecret, 'replica'), scramble),
-      plugin: AUTH_PLUGIN.CACHING_SHA2,
-      capabilities: tls === null ? CAPABILITIES : CAPABILITIES | CAPABILITY.SSL,
-      charset: UTF8MB4,
-      maxPacket: 2 ** 30,
-    });
-    if (tls !== null) {
-      this.send(sslRequestOf(response), 1);
-      this.#startTls(tls);
-    }
-    this.send(response, tls === null ? 1 : 2);
-    // "Fast authentication succeeded" comes before the OK packet.
-    if (!isOk(await this.next())) await this.next();
+    const password = Buffer.from(internalPassword(security.clusterSecret, 'replica'));
+    const result = await logIn(
+      {
+        send: (payload, sequence) => this.send(payload, sequence),
+        next: () => this.next(),
+        startTls: tls === null ? undefined : () => this.#startTls(tls),
+      },
+      {
+        greeting,
+        credentials: { user: INTERNAL_ACCOUNTS.replica, password },
+        capabilities: CAPABILITIES,
+        charset: UTF8MB4,
+        secure: tls !== null,
+      },
+    );
+    // `next` has thrown if the port refused the login.
+    if (result.kind === 'unable') throw new Error(result.why);
   }
 
   /** As between nodes, any certificate from the cluster's own authority is accepted, whatever host it names. */

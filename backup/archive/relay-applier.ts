@@ -1,16 +1,16 @@
 // Has a private mysqld apply relay log files with its parallel replication applier.
 
-import { rename, writeFile } from 'node:fs/promises';
+import { rename, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { parseApplierError } from '../../agent/applier/applier-errors.ts';
-import { cancelBlockedMaintenance } from '../../agent/applier/blocked-by-xa.ts';
-import type { OfflineServer } from '../../agent/host/offline-server.ts';
-import { APPLIER_SETTINGS } from '../../agent/mysqld/applier-settings.ts';
-import { sqlText } from '../../agent/mysqld/sql-text.ts';
 import { PhxError } from '../../base/errors.ts';
 import { batchHoles } from '../../mysql/gtid/batch-gtids.ts';
 import { formatGtid } from '../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { parseApplierError } from '../../mysqld/applier/applier-errors.ts';
+import { cancelBlockedMaintenance } from '../../mysqld/applier/blocked-by-xa.ts';
+import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import { APPLIER_SETTINGS } from '../../mysqld/settings/applier-settings.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import type { RelayFile } from './relay-files.ts';
 
@@ -72,6 +72,7 @@ export class RelayApplier {
   async apply(file: RelayFile, signal?: AbortSignal): Promise<ApplierError | null> {
     const name = `${RELAY_NAME}.000001`;
     await this.#server.query('RESET REPLICA ALL');
+    const { size } = await stat(file.path);
     await rename(file.path, join(this.#datadir, name));
     await writeFile(join(this.#datadir, `${RELAY_NAME}.index`), `./${name}\n`);
     // MySQL wants a host for every channel. Nothing connects to it, because the receiver is never started.
@@ -79,6 +80,9 @@ export class RelayApplier {
     for (const statement of [...APPLIER_SETTINGS, `CHANGE REPLICATION SOURCE TO ${channel}`]) {
       await this.#server.query(statement);
     }
+    // mysqld cuts off whatever it takes for damage, and its applier would then wait for ever for the rest.
+    if ((await stat(join(this.#datadir, name))).size < size)
+      throw new PhxError('DIVERGED', `mysqld has truncated the relay log file with ${file.gtids}.`);
     await this.#server.query('START REPLICA SQL_THREAD');
     const error = await this.#wait(file, signal);
     await this.#server.query('STOP REPLICA');

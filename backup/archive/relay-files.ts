@@ -49,6 +49,14 @@ export class RelayWriter {
     return this.#bytes;
   }
 
+  /**
+   * Returns false for a transaction of another binlog file, which needs a new relay log file. Two masters can use the
+   * same XID, and from 8.4 on mysqld silently truncates a relay log file at the second use.
+   */
+  takes({ sequence }: Transaction): boolean {
+    return sequence > this.#last.sequence;
+  }
+
   /** Returns false if the caller must wait for `write` before it adds more. */
   add({ transaction, first, events }: Part): boolean {
     if (first) {

@@ -4,19 +4,6 @@
  */
 import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { RepairSearch } from '../../agent/applier/repair-search.ts';
-import { OfflineServer } from '../../agent/host/offline-server.ts';
-import type { Row } from '../../agent/mysqld/mysqld-admin.ts';
-import {
-  EVENTS_SQL,
-  type EventState,
-  eventStatements,
-  RESET_SESSION,
-  showEvent,
-  statesToPause,
-  statesToRestore,
-} from '../../agent/tasks/event-states.ts';
-import { eventName, rememberStatements } from '../../agent/tasks/paused-events.ts';
 import { PhxError } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { silentLogger } from '../../base/ports.ts';
@@ -27,6 +14,19 @@ import { ApplierInput } from '../../mysql/binlog/applier/applier-input.ts';
 import type { TableRepair } from '../../mysql/binlog/applier/stale-rows.ts';
 import { xidOfRow } from '../../mysql/binlog/xa.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
+import { RepairSearch } from '../../mysqld/applier/repair-search.ts';
+import { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import type { Row } from '../../mysqld/mysqld-admin.ts';
+import {
+  EVENTS_SQL,
+  type EventState,
+  eventStatements,
+  RESET_SESSION,
+  showEvent,
+  statesToPause,
+  statesToRestore,
+} from '../../mysqld/objects/event-states.ts';
+import { eventName, rememberStatements } from '../../mysqld/objects/paused-events.ts';
 import type { ApplierError } from '../../proto/binlogsvr-types.ts';
 import type { ReplayPlan } from './plan.ts';
 import { readFiles } from './read-files.ts';
@@ -202,6 +202,11 @@ class Replay {
       for (const part of parts) {
         const { transaction } = part;
         if (executed.contains(transaction.gtid)) continue;
+        if (writer !== null && part.first && !writer.takes(transaction)) {
+          yield await writer.finish();
+          writer = null;
+          written += 1;
+        }
         writer ??= new RelayWriter(join(datadir, `${RELAY_NAME}-next-${written % 2}`), transaction, {
           batches: retry === null || written > 0,
           skipped,

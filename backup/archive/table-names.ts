@@ -1,18 +1,14 @@
 // Decides whether a statement or a row change concerns the table that somebody searches for.
 
 import { PhxError } from '../../base/errors.ts';
+import { tokensOf } from '../../mysql/sql/tokenizer.ts';
 
 /** In a name that is searched for, `*` stands for any schema or any table. */
 export type TableName = Readonly<{ schema: string; table: string }>;
 
-const NAME = '`(?:[^`]|``)+`|"(?:[^"]|"")+"|[\\w$\\u0080-\\uffff]+';
 const SEARCHED = /^(?:(`(?:[^`]|``)+`|[^.`]+)\.)?(`(?:[^`]|``)+`|[^.`]+)$/;
-/** Strings and comments are matched too, so that the words inside them are not taken for names. */
-const NAMES = new RegExp(`'(?:[^'\\\\]|\\\\.)*'?|/\\*(?!!)[^]*?(?:\\*/|$)|(${NAME})(?:\\s*\\.\\s*(${NAME}))?`, 'gs');
-const DROP_SCHEMA = new RegExp(
-  `\\bDROP\\s+(?:DATABASE|SCHEMA)\\s+(?:(?:/\\*!\\d*\\s*)?IF\\s+EXISTS\\s*(?:\\*/\\s*)?)?(${NAME})`,
-  'i',
-);
+/** The session's sql_mode is not known here, so text in double quotes counts as a name. */
+const MODE = { charset: 'utf8mb4', backslashEscapes: true, ansiQuotes: true };
 
 const unquoted = (name: string): string =>
   /^[`"]/.test(name) ? name.slice(1, -1).replaceAll(name.charAt(0).repeat(2), name.charAt(0)) : name;
@@ -36,11 +32,25 @@ export const sameTable = (name: TableName, wanted: TableName): boolean =>
  * is not parsed, so a column with the table's name counts too: a search should show too much rather than too little.
  */
 export function statementConcerns(statement: string, schema: string, wanted: TableName): boolean {
-  const dropped = DROP_SCHEMA.exec(statement)?.[1];
-  if (dropped !== undefined && fits(unquoted(dropped), wanted.schema)) return true;
-  return statement.matchAll(NAMES).some(([, first, second]) => {
-    if (first === undefined) return false;
-    if (second === undefined) return sameTable({ schema, table: unquoted(first) }, wanted);
-    return sameTable({ schema: unquoted(first), table: unquoted(second) }, wanted);
-  });
+  const sql = Buffer.from(statement);
+  const tokens = [...tokensOf(sql, MODE)];
+  const keyAt = (i: number): string => tokens[i]?.key ?? '';
+  const nameAt = (i: number): string | null => {
+    const token = tokens[i];
+    return token?.kind === 'word' || token?.kind === 'name'
+      ? unquoted(sql.toString('utf8', token.from, token.to))
+      : null;
+  };
+  for (let i = 0; i < tokens.length; i += 1) {
+    if (keyAt(i) === 'DROP' && ['DATABASE', 'SCHEMA'].includes(keyAt(i + 1))) {
+      const dropped = nameAt(keyAt(i + 2) === 'IF' ? i + 4 : i + 2);
+      if (dropped !== null && fits(dropped, wanted.schema)) return true;
+    }
+    const first = nameAt(i);
+    if (first === null) continue;
+    const second = keyAt(i + 1) === '.' ? nameAt(i + 2) : null;
+    if (sameTable(second === null ? { schema, table: first } : { schema: first, table: second }, wanted)) return true;
+    if (second !== null) i += 2;
+  }
+  return false;
 }

@@ -1,22 +1,26 @@
 /** Has a node's running mysqld CLONE its own or a replica's data into a scratch directory. */
+
 import { readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
-import { AdminConnection } from '../../agent/host/admin-connection.ts';
-import { cloneAddress } from '../../agent/host/clone-address.ts';
-import { progressOf } from '../../agent/host/datadir/local-clone.ts';
-import { nodePaths } from '../../agent/host/node-paths.ts';
-import type { Row } from '../../agent/mysqld/mysqld-admin.ts';
-import { sqlText } from '../../agent/mysqld/sql-text.ts';
-import type { Donor } from '../../agent/recovery/clone-donor.ts';
 import { INTERNAL_ACCOUNTS, internalPassword, otherPasswords } from '../../base/accounts.ts';
 import { delay } from '../../base/async.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { freeDiskBytes } from '../../base/system/disk-space.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
-import type { NodeConfig } from '../../node/config/config.ts';
+import type { NodeAddress, Security } from '../../base/topology.ts';
+import type { Donor } from '../../mysqld/clone/clone-donor.ts';
+import { AdminConnection } from '../../mysqld/host/admin-connection.ts';
+import { donorAddress } from '../../mysqld/host/admin-port.ts';
+import { cloneAddress } from '../../mysqld/host/clone-address.ts';
+import { progressOf } from '../../mysqld/host/local-clone.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import type { Row } from '../../mysqld/mysqld-admin.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 import type { Manifest } from '../manifest.ts';
 import { sizeText, type Watched } from '../progress.ts';
 import { REPLAY_COLUMNS, type ReplaySettings, replaySettingsIn } from '../replay-settings.ts';
+import { connectBoth } from './room.ts';
 
 const STATEMENT_MS_MAX = 30_000;
 /** In effect there is no limit. A clone that hangs is noticed by its lack of progress. */
@@ -35,33 +39,46 @@ const PROGRESS_SQL = `SELECT STAGE AS stage, STATE AS state, ESTIMATE AS estimat
 const COPIES_SQL = `SELECT PROCESSLIST_ID AS id FROM performance_schema.threads
   WHERE PROCESSLIST_USER = '${INTERNAL_ACCOUNTS.agent}' AND PROCESSLIST_INFO LIKE 'CLONE %DATA DIRECTORY%'`;
 
+/** The running node on this machine whose mysqld makes the copy, and the node whose data it copies. */
+export type BackupSource = Readonly<{
+  cluster: string;
+  self: NodeAddress;
+  /** The address at which the node's own components answer. */
+  local: string;
+  dataDir: string;
+  security: Security;
+  install: MysqlInstall;
+  donor: Donor;
+}>;
+
 export type CloneOptions = Watched &
-  Readonly<{ config: NodeConfig; donor: Donor; datadir: string; maxMiBPerS?: number | undefined }>;
+  Readonly<{ source: BackupSource; datadir: string; maxMiBPerS?: number | undefined }>;
 
 /**
  * Returns the settings that are needed to open the copy. The caller holds the node's backup lock, so a copy that is
  * still running or lies at `datadir` was left by a command that was killed, and is removed.
  */
 export async function cloneData(options: CloneOptions): Promise<Pick<Manifest, 'settings'> & ReplaySettings> {
-  const { config, datadir, maxMiBPerS = 0, signal } = options;
+  const { source, datadir, maxMiBPerS = 0, signal } = options;
   const login = {
-    socket: nodePaths(config.dataDir).socket,
+    socket: nodePaths(source.dataDir).socket,
     user: INTERNAL_ACCOUNTS.agent,
-    password: internalPassword(config.security.clusterSecret, 'agent'),
-    others: otherPasswords(config.security, 'agent'),
+    password: internalPassword(source.security.clusterSecret, 'agent'),
+    others: otherPasswords(source.security, 'agent'),
   };
   const work = new AdminConnection(login, systemClock);
   const watch = new AdminConnection(login, systemClock);
   const ask: Ask = async (sql) => (await watch.run([sql], STATEMENT_MS_MAX))[0] ?? [];
   let before: Row | undefined;
+  let giveRoomBack = async (): Promise<void> => {};
   try {
+    giveRoomBack = await connectBoth(watch, work);
     await endCopies(ask);
     await rm(datadir, { recursive: true, force: true });
-    const dataBytes = await tablespaceBytes(nodePaths(config.dataDir).datadir);
+    const dataBytes = await tablespaceBytes(nodePaths(source.dataDir).datadir);
     await requireRoom(datadir, dataBytes);
     [before] = await ask(SETTINGS_SQL);
     await ask(`SET GLOBAL clone_max_data_bandwidth = ${Math.ceil(maxMiBPerS)}`);
-    await work.connect(STATEMENT_MS_MAX);
     signal?.throwIfAborted();
     await follow(runClone(work, options), ask, dataBytes, options);
     const settings = {
@@ -74,7 +91,7 @@ export async function cloneData(options: CloneOptions): Promise<Pick<Manifest, '
     await endCopies(ask).catch(() => {});
     if (signal?.aborted || (error instanceof PhxError && error.code === 'DISK_TOO_SMALL')) throw error;
     // The cause is left out, because it holds the statement and so the password.
-    throw new PhxError('MYSQL_DOWN', `Cannot copy the data of node ${options.donor.node}: ${reasonOf(error)}`, {
+    throw new PhxError('MYSQL_DOWN', `Cannot copy the data of node ${source.donor.node}: ${reasonOf(error)}`, {
       hint: reasonOf(error).includes('Too many connections')
         ? 'Clients have used up max_connections. Raise it with `phxsql config set max_connections=N`, and try again.'
         : 'A restart, a change of role or another CLONE of that node ends a backup. Check `phxsql status`, and try again.',
@@ -83,6 +100,7 @@ export async function cloneData(options: CloneOptions): Promise<Pick<Manifest, '
     if (before !== undefined) {
       await ask(`SET GLOBAL clone_max_data_bandwidth = ${Number(before['bandwidth'])}`).catch(() => {});
     }
+    await giveRoomBack().catch(() => {});
     work.destroy();
     watch.destroy();
   }
@@ -90,30 +108,32 @@ export async function cloneData(options: CloneOptions): Promise<Pick<Manifest, '
 
 type Ask = (sql: string) => Promise<readonly Row[]>;
 
-async function runClone(work: AdminConnection, { config, donor, datadir }: CloneOptions): Promise<void> {
+async function runClone(work: AdminConnection, { source, datadir }: CloneOptions): Promise<void> {
+  const { donor } = source;
   const into = `DATA DIRECTORY = ${sqlText(datadir)}`;
-  if (donor.node === config.node) {
+  if (donor.node === source.self.id) {
     await work.run([`CLONE LOCAL ${into}`], CLONE_MS_MAX);
     return;
   }
-  await using address = await cloneAddress(donor);
-  const { tls, clusterSecret } = config.security;
+  const { tls, clusterSecret } = source.security;
+  const login = { user: INTERNAL_ACCOUNTS.clone, password: internalPassword(clusterSecret, 'clone') };
+  await using address = await cloneAddress(await donorAddress(donor, tls, login));
   const settings = [
     `SET GLOBAL clone_valid_donor_list = ${sqlText(`${address.host}:${address.port}`)}`,
     ...(tls === null || tls.mysql === null ? [] : [`SET GLOBAL clone_ssl_ca = ${sqlText(tls.mysqlCa)}`]),
   ];
   await work.run(settings, STATEMENT_MS_MAX);
   const from = `${sqlText(INTERNAL_ACCOUNTS.clone)}@${sqlText(address.host)}:${address.port}`;
-  const password = sqlText(internalPassword(clusterSecret, 'clone'));
+  const password = sqlText(login.password);
   const require = tls === null ? 'REQUIRE NO SSL' : 'REQUIRE SSL';
   await work.run([`CLONE INSTANCE FROM ${from} IDENTIFIED BY ${password} ${into} ${require}`], CLONE_MS_MAX);
 }
 
 /** Reports the progress until `clone` ends. Throws if it has to be ended. */
 async function follow(clone: Promise<void>, ask: Ask, dataBytes: number, options: CloneOptions): Promise<void> {
-  const { donor, datadir, signal, onProgress } = options;
+  const { source, datadir, signal, onProgress } = options;
   const ended = clone.then(() => true);
-  const stage = `copying node ${donor.node}`;
+  const stage = `copying node ${source.donor.node}`;
   let last = { doneBytes: 0, at: systemClock.now() };
   onProgress?.({ stage, doneBytes: 0, totalBytes: dataBytes });
   while (!(await Promise.race([ended, delay(systemClock, POLL_MS, signal)]))) {

@@ -1,14 +1,14 @@
 /** Takes a backup of a running cluster, on one of its nodes. */
-import { chown, mkdir, rm, stat } from 'node:fs/promises';
+
+import { chown, mkdir, readdir, rm, stat } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { ruleHolds } from '../../base/rules.ts';
 import { FileLock } from '../../base/system/file-lock.ts';
 import { systemClock } from '../../base/system/system-clock.ts';
 import { rpcAddress } from '../../base/topology.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import type { NodeConfig } from '../../node/config/config.ts';
-import { readMysqlInstall } from '../../node/node-dir.ts';
-import { type Collected, StatusCollector } from '../../node/status/status-collector.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 import { createBinlogsvrClient } from '../../proto/binlogsvr-client.ts';
 import type { View } from '../../proto/binlogsvr-types.ts';
 import { archiveLog, logOf } from '../archive/archive-log.ts';
@@ -17,21 +17,20 @@ import { lastCommits, requireHistoryOfArchive, requireHistoryOfBackup } from '..
 import { listBackups } from '../catalog.ts';
 import { type Manifest, newBackupId } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
+import { type DataCopy, gtidExecutedOf, removeScratchLogs, startScratchServer } from '../scratch-server.ts';
 import type { BackupKey } from '../target/encryption.ts';
 import type { Target } from '../target/target.ts';
 import { Throttle } from '../target/throttle.ts';
 import { uploadBackup } from '../upload.ts';
+import type { BackupSource } from './clone.ts';
 import { cloneData } from './clone.ts';
-import { chooseBackupDonor, looksOf } from './donor.ts';
-import { settleCopy } from './settle.ts';
 
 const ASK_MS = 10_000;
 const HOLES_MS_MAX = 600_000;
 
 export type CreateOptions = Watched &
   Readonly<{
-    /** A running node on this machine. */
-    config: NodeConfig;
+    source: BackupSource;
     target: Target;
     key: BackupKey | null;
     /** The directory for the temporary copy. The node's mysqld must be able to write there. Default: its data_dir. */
@@ -47,41 +46,40 @@ export type CreateOptions = Watched &
  *   3. The copy is packed into the target, with the manifest last, and removed.
  */
 export async function createBackup(options: CreateOptions): Promise<Manifest> {
-  const { config, target, key, maxMiBPerS = 0, signal, say } = options;
+  const { source, target, key, maxMiBPerS = 0, signal, say } = options;
   const startedMs = systemClock.wall();
-  const donor = chooseBackupDonor(looksOf(await askNodes(config)), config.node);
-  const install = readMysqlInstall(config);
+  const { donor, install } = source;
   await using client = createBinlogsvrClient(
-    rpcAddress({ ...config.self, host: config.local }),
-    config.security,
-    config.node,
+    rpcAddress({ ...source.self, host: source.local }),
+    source.security,
+    source.self.id,
   );
-  const look = async (): Promise<View> => (await client.status(ASK_MS)).view;
-  await using _lock = await lockBackups(config);
-  const dumpPort = { host: config.local, port: config.self.dump, security: config.security };
+  const readView = async (): Promise<View> => (await client.status(ASK_MS)).view;
+  await using _lock = await lockBackups(source);
+  const dumpPort = { host: source.local, port: source.self.dump, security: source.security };
   const newest = (await listBackups(target, signal)).complete.at(-1);
   const isCurrent = await client.barrier(ASK_MS).then(Boolean, () => false);
-  const before = await look();
+  const before = await readView();
   const log = logOf({ ...dumpPort, view: before }, signal);
   const head = await claimTarget({ target, key }, before);
   await requireHistoryOfArchive({ target, key }, head, log, signal);
   await requireHistoryOfBackup({ target, key }, head, newest?.history?.commits ?? {}, log, isCurrent);
-  const datadir = join(await makeScratchFolder(config, options.scratchDir), 'data');
+  const datadir = join(await makeScratchFolder(source, options.scratchDir), 'data');
   try {
     say?.(`Copying the data of node ${donor.node}${donor.master ? ', the master, because no replica can serve' : ''}.`);
-    const { settings, ...replaySettings } = await cloneData({ ...options, donor, datadir });
-    const { disabledEvents = [], gtidSet: disabledEventsAt } = await look();
+    const { settings, ...replaySettings } = await cloneData({ ...options, datadir });
+    const { disabledEvents = [], gtidSet: disabledEventsAt } = await readView();
     say?.('Reading the log position from the copy.');
     const held = await settleCopy(
       { install, datadir, settings },
       {
         // Without a majority there is no barrier, and what this node has applied will do.
-        committed: async () => GtidSet.parse((await client.barrier(ASK_MS).catch(look)).gtidSet),
+        committed: async () => GtidSet.parse((await client.barrier(ASK_MS).catch(readView)).gtidSet),
         holes: async (executed) => GtidSet.parse(await client.prefixHoles(executed.toString(), HOLES_MS_MAX)),
       },
     );
     signal?.throwIfAborted();
-    const view = await look();
+    const view = await readView();
     if (mayHavePreparedXa(held, view)) {
       say?.('Archiving the log, because the copy lacks XA transactions that were prepared and not yet committed.');
     }
@@ -90,7 +88,7 @@ export async function createBackup(options: CreateOptions): Promise<Manifest> {
       await archiveLog({ target, key }, { ...dumpPort, view }, { signal });
     const facts = {
       id: newBackupId(startedMs),
-      cluster: config.cluster,
+      cluster: source.cluster,
       node: donor.node,
       mysqlVersion: install.version,
       startedAt: new Date(startedMs).toISOString(),
@@ -114,26 +112,20 @@ function mayHavePreparedXa(held: GtidSet, { xa }: View): boolean {
   return xa != null && (xa.prepared.length > 0 || (xa.last !== '' && !held.contains(xa.last)));
 }
 
-async function askNodes({ cluster, nodes, security, node }: NodeConfig): Promise<Collected> {
-  const collector = new StatusCollector({ cluster, nodes, security, nodeDirs: new Map(), self: node }, systemClock);
-  try {
-    return await collector.ask(ASK_MS);
-  } finally {
-    await collector.close();
-  }
-}
-
 /** A folder is locked and not a file, so that root leaves nothing behind that the node's user cannot open. */
-async function lockBackups(config: NodeConfig): Promise<FileLock> {
-  const lock = await FileLock.tryAcquire(await makeScratchFolder(config, undefined));
+async function lockBackups(source: BackupSource): Promise<FileLock> {
+  const lock = await FileLock.tryAcquire(await makeScratchFolder(source, undefined));
   if (lock !== null) return lock;
-  throw new PhxError('DIR_IN_USE', `Another backup is running on node ${config.node}.`, {
+  throw new PhxError('DIR_IN_USE', `Another backup is running on node ${source.self.id}.`, {
     hint: 'Wait until it is done.',
   });
 }
 
 /** The folder belongs to the node's user, because the node's mysqld writes the copy. */
-async function makeScratchFolder({ dataDir, cluster, self }: NodeConfig, within: string | undefined): Promise<string> {
+async function makeScratchFolder(
+  { dataDir, cluster, self }: BackupSource,
+  within: string | undefined,
+): Promise<string> {
   const folder =
     within === undefined ? join(dataDir, 'backup-copy') : resolve(within, `phxsql-backup-${cluster}-${self.rpc}`);
   try {
@@ -146,4 +138,43 @@ async function makeScratchFolder({ dataDir, cluster, self }: NodeConfig, within:
   } catch (cause) {
     throw new PhxError('STORE_IO', `Cannot create the scratch directory ${folder}: ${reasonOf(cause)}`, { cause });
   }
+}
+
+/** The node's own log. */
+export type LogReader = Readonly<{
+  /** Returns the GTIDs of everything that the cluster has committed so far. */
+  committed: () => Promise<GtidSet>;
+  /** Returns what a mysqld with this gtid_executed holds without listing it (binlogsvr/api/prefix-holes.ts). */
+  holes: (executed: GtidSet) => Promise<GtidSet>;
+}>;
+
+/** Returns exactly the transactions that a copy with this gtid_executed holds. @throws PhxError DIVERGED */
+export async function positionOf(executed: GtidSet, log: LogReader): Promise<GtidSet> {
+  const errant = executed.subtract(await log.committed());
+  if (!errant.isEmpty && ruleHolds('backup-holds-only-the-log')) {
+    throw new PhxError('DIVERGED', `The copy holds ${errant}, which the cluster's log does not have.`, {
+      hint: 'That node is about to be repaired. Check `phxsql status`, and try again.',
+    });
+  }
+  return ruleHolds('backup-lists-all-it-holds') ? executed.union(await log.holes(executed)) : executed;
+}
+
+/** Opening the copy applies its redo log, which also proves that MySQL can open it. */
+async function settleCopy(copy: DataCopy, log: LogReader): Promise<GtidSet> {
+  await using server = await startScratchServer(copy, 'unlogged');
+  const executed = GtidSet.parse(await gtidExecutedOf(server));
+  const held = await positionOf(executed, log);
+  const holes = held.subtract(executed);
+  if (!holes.isEmpty) await server.query(`SET GLOBAL gtid_purged = ${sqlText(`+${holes}`)}`);
+  await server.query('RESET REPLICA ALL');
+  await server.stop();
+  await removeScratchLogs(copy.datadir);
+  // MySQL makes these anew. Without auto.cnf, every restored server gets a UUID of its own.
+  const spare = (await readdir(join(copy.datadir, '#innodb_redo')).catch(() => []))
+    .filter((name) => name.endsWith('_tmp'))
+    .map((name) => join('#innodb_redo', name));
+  for (const name of ['auto.cnf', '#clone', ...spare]) {
+    await rm(join(copy.datadir, name), { recursive: true, force: true });
+  }
+  return held;
 }

@@ -2,11 +2,12 @@
  * Decides whether a mysqld can do a restore. It must not be older than the backup or than any master whose transactions
  * it replays. If the cluster was upgraded after the backup, the newer mysqld upgrades the copy, as it did on a replica.
  */
-import { versionFault } from '../../agent/recovery/adoption.ts';
+
 import { PhxError } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { compareSeries, seriesOf } from '../../binlogsvr/election/mysql-series.ts';
 import { formatGtid } from '../../mysql/gtid/gtid.ts';
+import { versionFault } from '../../mysqld/datadir/adoption.ts';
 import type { ReplayPlan, Stretch } from '../archive/plan.ts';
 import type { Manifest } from '../manifest.ts';
 

@@ -1,11 +1,12 @@
 /** Builds a data directory from a backup and the archive. */
-import { initialiseArgs } from '../../agent/host/datadir/datadir.ts';
-import type { OfflineServer } from '../../agent/host/offline-server.ts';
-import type { Query } from '../../agent/mysqld/accounts.ts';
-import { installComponents, NO_SERVER_SETTINGS } from '../../agent/mysqld/server-objects.ts';
-import { findUnreadable, isOfTheVersion } from '../../agent/mysqld/unreadable-objects.ts';
+
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { requireFreeDisk } from '../../base/system/disk-space.ts';
+import type { Query } from '../../mysqld/accounts/accounts.ts';
+import { initialiseArgs } from '../../mysqld/host/datadir.ts';
+import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import { installComponents, NO_SERVER_SETTINGS } from '../../mysqld/objects/server-objects.ts';
+import { findUnreadable, isOfTheVersion } from '../../mysqld/objects/unreadable-objects.ts';
 import { type Replayed, replayArchive } from '../archive/replay.ts';
 import { downloadBackup } from '../download.ts';
 import { sizeText, type Watched } from '../progress.ts';

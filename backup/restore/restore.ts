@@ -1,17 +1,15 @@
 /** Makes restored data the first node of a new cluster, which begins like one that has adopted a server. */
 import { readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { type Adopted, type AdoptedFile, adoptedFileOf } from '../../agent/host/datadir/adopted-file.ts';
-import { exists, syncDirectory, writeDurably } from '../../agent/host/datadir/durable-file.ts';
-import { nodePaths } from '../../agent/host/node-paths.ts';
-import { passwordStatements } from '../../agent/mysqld/accounts.ts';
-import type { UserSettings } from '../../agent/mysqld/my-cnf.ts';
-import { hashUnder } from '../../agent/mysqld/service-accounts.ts';
-import { sqlText } from '../../agent/mysqld/sql-text.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
+import { exists, syncDirectory, writeDurably } from '../../base/system/durable-file.ts';
 import { GtidSet } from '../../mysql/gtid/gtid-set.ts';
-import { FIXED_NAMES, fixedSettingsOf } from '../../node/config/mysqld/fixed-settings.ts';
+import { passwordStatements } from '../../mysqld/accounts/accounts.ts';
+import { hashUnder } from '../../mysqld/accounts/service-accounts.ts';
+import { type Adopted, type AdoptedFile, adoptedFileOf } from '../../mysqld/host/adopted-file.ts';
+import { nodePaths } from '../../mysqld/host/node-paths.ts';
+import { sqlText } from '../../mysqld/sql-text.ts';
 import type { Replayed } from '../archive/replay.ts';
 import type { Manifest } from '../manifest.ts';
 import type { Watched } from '../progress.ts';
@@ -38,14 +36,6 @@ export async function requireEmptyNode(nodeDir: string): Promise<void> {
       hint: 'A restore never overwrites data. Choose an empty directory, or move this one away first.',
     });
   }
-}
-
-/** Returns those of the backup's fixed settings that differ from what `settings` gives a node. */
-export function settingsNeeded(manifest: Manifest, settings: UserSettings): Readonly<Record<string, string>> {
-  const [needed, given] = [fixedSettingsOf(manifest.settings), fixedSettingsOf(settings)];
-  return Object.fromEntries(
-    FIXED_NAMES.flatMap((name) => (needed[name] === given[name] ? [] : [[name, needed[name]]])),
-  );
 }
 
 /** The data is built beside its final place and moved there at the end. After a failure nothing of it is left. */

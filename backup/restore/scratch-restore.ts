@@ -1,9 +1,9 @@
 /** Restores into a scratch directory, for work that only reads the result. */
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
-import type { OfflineServer } from '../../agent/host/offline-server.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
+import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
 import type { Replayed } from '../archive/replay.ts';
 import type { Watched } from '../progress.ts';
 import { startScratchServer } from '../scratch-server.ts';

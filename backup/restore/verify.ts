@@ -1,9 +1,10 @@
 /** Proves a backup by restoring it into a scratch directory and checking every table. */
-import type { OfflineServer } from '../../agent/host/offline-server.ts';
-import { sqlErrno } from '../../agent/mysqld/mysqld-admin.ts';
+
 import { reasonOf } from '../../base/errors.ts';
 import type { MysqlInstall } from '../../base/mysql-install.ts';
 import { countOf } from '../../base/text/wording.ts';
+import type { OfflineServer } from '../../mysqld/host/offline-server.ts';
+import { sqlErrno } from '../../mysqld/mysqld-admin.ts';
 import type { Replayed } from '../archive/replay.ts';
 import type { Watched } from '../progress.ts';
 import type { RestorePlan } from './plan.ts';

@@ -3,8 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { createReadStream, existsSync } from 'node:fs';
 import { mkdir, mkdtemp, open, readdir, rename, rm, rmdir, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { isMissing, syncDirectory } from '../../agent/host/datadir/durable-file.ts';
 import { PhxError, reasonOf } from '../../base/errors.ts';
+import { isMissing, syncDirectory } from '../../base/system/durable-file.ts';
 import { type Bytes, byName, chunksOf, MissingObjectError, type StoredObject, type Target } from './target.ts';
 
 const READ_BYTES = 1024 * 1024;

@@ -1,13 +1,8 @@
-// Truncates the binlog files as agent/recovery/binlog-truncation.ts has planned.
+// Truncates the binlog files as mysqld/datadir/binlog-truncation.ts has planned.
 
 import { open, readdir, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Logger } from '../../../base/ports.ts';
-import { EVENT_FLAG_IN_USE } from '../../../mysql/binlog/binlog-event.ts';
-import { isUuid } from '../../../mysql/gtid/gtid.ts';
-import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import { type BinlogIndex, binlogPath } from '../../recovery/binlog-index.ts';
-import type { CutPlan } from '../../recovery/binlog-truncation.ts';
 import {
   exists,
   isMissing,
@@ -17,52 +12,61 @@ import {
   removeDurably,
   syncDirectory,
   writeDurably,
-} from './durable-file.ts';
+} from '../../../base/system/durable-file.ts';
+import { EVENT_FLAG_IN_USE } from '../../../mysql/binlog/binlog-event.ts';
+import { isUuid } from '../../../mysql/gtid/gtid.ts';
+import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
+import { type BinlogIndex, binlogPath } from '../../../mysqld/datadir/binlog-index.ts';
+import type { TruncationPlan } from '../../../mysqld/datadir/binlog-truncation.ts';
 import { writeServerUuid } from './server-uuid.ts';
 
-/** At most this much of a cut tail is kept for the operator, and only for the last few cuts. */
+/** At most this much of a truncated tail is kept for the operator, and only for the last few truncations. */
 export const ASIDE_BYTES_MAX = 64 * 1024 * 1024;
 export const ASIDE_FILES_MAX = 8;
 const COPY_BYTES = 1 << 20;
 /** The offset of the first event's flags: 4 bytes of magic, then 17 bytes into the event's header. */
 const FLAGS_OFFSET = 4 + 17;
 
-export type CutPaths = Readonly<{ plan: string; autoCnf: string; cutDir: string; removed: string }>;
+export type TruncationPaths = Readonly<{ plan: string; autoCnf: string; truncatedDir: string; removed: string }>;
 
 /** Named so that tests can stop after each of them. */
-export const CUT_STEPS = ['plan', 'aside', 'uuid', 'note', 'index', 'truncate', 'delete', 'done'] as const;
-export type CutStep = (typeof CUT_STEPS)[number];
+export const TRUNCATION_STEPS = ['plan', 'aside', 'uuid', 'note', 'index', 'truncate', 'delete', 'done'] as const;
+export type TruncationStep = (typeof TRUNCATION_STEPS)[number];
 
-export type CutOptions = Readonly<{ paths: CutPaths; log: Logger; afterStep?: (step: CutStep) => void }>;
+export type TruncationOptions = Readonly<{
+  paths: TruncationPaths;
+  log: Logger;
+  afterStep?: (step: TruncationStep) => void;
+}>;
 
 /** Writes the plan to disk and carries it out. mysqld must be dead and reaped. */
-export async function cut(plan: CutPlan, options: CutOptions): Promise<void> {
+export async function truncate(plan: TruncationPlan, options: TruncationOptions): Promise<void> {
   await writeDurably(options.paths.plan, `${JSON.stringify(plan, null, 2)}\n`);
   options.afterStep?.('plan');
   await perform(plan, options);
 }
 
 /**
- * Finishes an interrupted cut, and returns true if there was one. A cut never removes the file that it shortens. So if
+ * Finishes an interrupted truncation, and returns true if there was one. A truncation never removes the file that it shortens. So if
  * that file is missing, the plan belongs to a data directory that has since been replaced, and is dropped.
  */
-export async function finishCut(options: CutOptions): Promise<boolean> {
+export async function finishTruncation(options: TruncationOptions): Promise<boolean> {
   const { paths, log } = options;
   const text = await readIfThere(paths.plan);
   if (text === null) return false;
   const plan = parsePlan(text, paths.plan);
   const last = plan.keep.at(-1);
   if (last !== undefined && !(await exists(binlogPath({ path: plan.index, lines: plan.keep }, last)))) {
-    log.warn('dropped an unfinished binlog cut that belongs to another data directory', { file: last });
+    log.warn('dropped an unfinished binlog truncation that belongs to another data directory', { file: last });
     await removeDurably(paths.plan);
     return false;
   }
-  log.warn('finishing an interrupted binlog cut', { plan: paths.plan });
+  log.warn('finishing an interrupted binlog truncation', { plan: paths.plan });
   await perform(plan, options);
   return true;
 }
 
-async function perform(plan: CutPlan, { paths, log, afterStep }: CutOptions): Promise<void> {
+async function perform(plan: TruncationPlan, { paths, log, afterStep }: TruncationOptions): Promise<void> {
   const index: BinlogIndex = { path: plan.index, lines: plan.keep };
   const last = plan.keep.at(-1);
   const lastPath = last === undefined ? null : binlogPath(index, last);
@@ -84,7 +88,7 @@ async function perform(plan: CutPlan, { paths, log, afterStep }: CutOptions): Pr
   await rm(`${plan.index}_crash_safe`, { force: true });
   afterStep?.('index');
 
-  if (lastPath !== null) await truncate(lastPath, plan.length);
+  if (lastPath !== null) await shorten(lastPath, plan.length);
   afterStep?.('truncate');
 
   for (const line of plan.drop) await rm(binlogPath(index, line), { force: true });
@@ -92,7 +96,7 @@ async function perform(plan: CutPlan, { paths, log, afterStep }: CutOptions): Pr
   afterStep?.('delete');
 
   await removeDurably(paths.plan);
-  log.event('recovery', 'cut the binlog', {
+  log.event('recovery', 'truncated the binlog', {
     file: last ?? null,
     length: plan.length,
     dropped: plan.drop,
@@ -106,14 +110,14 @@ async function perform(plan: CutPlan, { paths, log, afterStep }: CutOptions): Pr
 }
 
 /**
- * Returns the GTIDs that were cut and that mysqld is not yet known to have rolled back. The file is in the data
+ * Returns the GTIDs that were truncated and that mysqld is not yet known to have rolled back. The file is in the data
  * directory, so that it disappears when that data is replaced.
  */
 export async function readRemoved(path: string): Promise<GtidSet> {
   return GtidSet.parse(((await readIfThere(path)) ?? '').trim());
 }
 
-async function truncate(path: string, length: number | null): Promise<void> {
+async function shorten(path: string, length: number | null): Promise<void> {
   const file = await open(path, 'r+');
   try {
     if (length !== null && (await file.stat()).size > length) await file.truncate(length);
@@ -128,8 +132,8 @@ async function truncate(path: string, length: number | null): Promise<void> {
   }
 }
 
-/** Saves up to ASIDE_BYTES_MAX of the bytes that are cut. It does nothing if they are already saved, or gone. */
-async function keepAside(plan: CutPlan, index: BinlogIndex, aside: string): Promise<void> {
+/** Saves up to ASIDE_BYTES_MAX of the bytes that are truncated. It does nothing if they are already saved, or gone. */
+async function keepAside(plan: TruncationPlan, index: BinlogIndex, aside: string): Promise<void> {
   if (await exists(aside)) return;
   await makePrivateDirectory(dirname(aside));
   const last = plan.keep.at(-1);
@@ -168,11 +172,11 @@ async function keepAside(plan: CutPlan, index: BinlogIndex, aside: string): Prom
   await syncDirectory(dirname(aside));
 }
 
-function parsePlan(text: string, path: string): CutPlan {
+function parsePlan(text: string, path: string): TruncationPlan {
   const strings = (list: unknown): boolean => Array.isArray(list) && list.every((item) => typeof item === 'string');
-  return parseDurable<CutPlan>(text, {
+  return parseDurable<TruncationPlan>(text, {
     path,
-    what: 'cut plan',
+    what: 'truncation plan',
     remedy: 'check the binlog by hand before you remove this file',
     sound: (plan) =>
       plan?.version === 1 &&

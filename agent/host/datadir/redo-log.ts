@@ -3,9 +3,9 @@
 import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PhxError } from '../../../base/errors.ts';
+import { isMissing } from '../../../base/system/durable-file.ts';
 import { ByteReader } from '../../../mysql/byte-reader.ts';
 import { GNO_MAX, uuidToBytes } from '../../../mysql/gtid/gtid.ts';
-import { isMissing } from './durable-file.ts';
 
 /*
  * We do not parse the log's records. We search it for two of them:

@@ -1,5 +1,7 @@
+// Reads and replaces the server_uuid in auto.cnf.
+
 import { ruleHolds } from '../../../base/rules.ts';
-import { readIfThere, writeDurably } from './durable-file.ts';
+import { readIfThere, writeDurably } from '../../../base/system/durable-file.ts';
 
 const OWNER = /^# This server_uuid belongs to node (\d+)\.$/m;
 const UUID = /^\s*server[-_]uuid\s*=\s*([0-9a-f-]{36})\s*$/im;

@@ -1,8 +1,10 @@
-import { readFile } from 'node:fs/promises';
-import type { SkippedNote } from '../../mysqld/mysqld-server.ts';
-import { isMissing, writeDurably } from './durable-file.ts';
+// Keeps the list of skipped transactions in the data directory.
 
-/** The list of skipped transactions in a data directory (applier/skips.ts): one line with a GTID set. */
+import { readFile } from 'node:fs/promises';
+import { isMissing, writeDurably } from '../../../base/system/durable-file.ts';
+import type { SkippedNote } from '../../../mysqld/mysqld-server.ts';
+
+/** The list of skipped transactions in a data directory (recovery/skips.ts): one line with a GTID set. */
 export class SkippedFile implements SkippedNote {
   readonly #path: string;
   #gtids = '';

@@ -1,12 +1,12 @@
+/** The file operations behind agent/recovery/unsynced-master.ts. */
+
 import { open, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { binlogPath } from '../../recovery/binlog-index.ts';
-import type { NodePaths } from '../node-paths.ts';
-import { readBinlogIndex } from './binlog-files.ts';
-import { isMissing, removeDurably, syncDirectory, writeDurably } from './durable-file.ts';
+import { isMissing, removeDurably, syncDirectory, writeDurably } from '../../../base/system/durable-file.ts';
+import { binlogPath } from '../../../mysqld/datadir/binlog-index.ts';
+import { readBinlogIndex } from '../../../mysqld/host/binlog-files.ts';
+import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
 import { writeServerUuid } from './server-uuid.ts';
-
-/** The file operations behind agent/recovery/unsynced-master.ts. */
 
 export type UnsyncedPaths = Pick<NodePaths, 'datadir' | 'binlogIndex' | 'autoCnf' | 'unsynced'>;
 

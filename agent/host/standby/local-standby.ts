@@ -1,11 +1,12 @@
 /** What the master of a standby cluster needs from this machine: the source's password, a note on disk, and its relay log. */
+
+import { exists, readIfThere, removeDurably, writeDurably } from '../../../base/system/durable-file.ts';
 import type { Security } from '../../../base/topology.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { StandbyHost } from '../../mysqld/mysqld-server.ts';
-import { exists, readIfThere, removeDurably, writeDurably } from '../datadir/durable-file.ts';
-import type { NodePaths } from '../node-paths.ts';
+import type { NodePaths } from '../../../mysqld/host/node-paths.ts';
+import { sealPassword, unsealPassword } from '../../../mysqld/host/sealed-password.ts';
+import type { StandbyHost } from '../../../mysqld/mysqld-server.ts';
 import { copyRelayLog } from './relay-log-copy.ts';
-import { sealPassword, unsealPassword } from './sealed-password.ts';
 
 export function localStandby({ fromLog: noteFile, datadir }: NodePaths, security: Security): StandbyHost {
   return {

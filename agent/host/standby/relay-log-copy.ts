@@ -16,8 +16,8 @@ import { BINLOG_MAGIC } from '../../../mysql/binlog/binlog-file.ts';
 import { EventSplitter } from '../../../mysql/binlog/event-splitter.ts';
 import { formatGtid } from '../../../mysql/gtid/gtid.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
-import type { RelayLogCopy } from '../../mysqld/mysqld-server.ts';
-import { SOURCE_CHANNEL } from '../../standby/source-channel.ts';
+import type { RelayLogCopy } from '../../../mysqld/mysqld-server.ts';
+import { SOURCE_CHANNEL } from '../../mysqld/source-channel.ts';
 
 const RELAY_NAME = `relay-${SOURCE_CHANNEL}`;
 /** The copy ends with the transaction that reaches this size. The source sends the rest again. */

@@ -1,0 +1,87 @@
+// Checks that the data disk still takes synced writes.
+
+import type { MonoMs } from '../../base/brands.ts';
+import { reasonOf } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+
+/** The health check needs an answer within a second (health.ts), which leaves the disk 600 ms. */
+const EVERY_MS = 400;
+
+/**
+ * Writes and syncs a new block in the data directory, off the event loop. A stalled or full disk shows here before any
+ * query notices. Only one write runs at a time, so a stalled disk blocks only one thread of the pool.
+ */
+export class DiskProbe {
+  readonly #write: () => Promise<void>;
+  readonly #written: () => Promise<number | null>;
+  readonly #clock: Clock;
+  #running = false;
+  #okAt: MonoMs;
+  #error = '';
+  /** The disk's write counter at the last check, and when it last grew. */
+  #seen: number | null = null;
+  #grewAt = Number.NEGATIVE_INFINITY;
+  #cancel: () => void = () => {};
+
+  /** `written` returns a counter that grows with every write to the disk, or null if there is none. */
+  constructor(write: () => Promise<void>, clock: Clock, written: () => Promise<number | null> = async () => null) {
+    this.#write = write;
+    this.#written = written;
+    this.#clock = clock;
+    this.#okAt = clock.now();
+  }
+
+  /** Starts a write, unless one is under way. */
+  begin(): void {
+    if (this.#running) return;
+    this.#running = true;
+    this.#write().then(
+      () => {
+        this.#okAt = this.#clock.now();
+        this.#error = '';
+        this.#running = false;
+      },
+      (error: unknown) => {
+        this.#error = reasonOf(error);
+        this.#running = false;
+      },
+    );
+  }
+
+  /** Starts probing periodically. The age of the last answer starts at zero for each new term as master. */
+  restart(): void {
+    this.#okAt = this.#clock.now();
+    this.#repeat();
+  }
+
+  stop(): void {
+    this.#cancel();
+  }
+
+  #repeat(): void {
+    this.#cancel();
+    this.begin();
+    void this.#poll();
+    this.#cancel = this.#clock.after(EVERY_MS, () => this.#repeat());
+  }
+
+  async #poll(): Promise<void> {
+    const now = await this.#written().catch(() => null);
+    if (now !== null && this.#seen !== null && now > this.#seen) this.#grewAt = this.#clock.now();
+    this.#seen = now;
+  }
+
+  /** The time since the disk was last seen writing anything; Infinity if it never was. */
+  get writesAgeMs(): number {
+    return this.#clock.now() - this.#grewAt;
+  }
+
+  get okAgeMs(): number {
+    return this.#clock.now() - this.#okAt;
+  }
+
+  /** The error of the last attempt; '' if it succeeded. */
+  get error(): string {
+    return this.#error;
+  }
+}

@@ -1,0 +1,99 @@
+// Finds out what holds up a lagging replica's applier, and kills the sessions that block it.
+
+import { CDC_ROLE } from '../../base/accounts.ts';
+import { hasOtherCandidate } from '../../base/other-candidate.ts';
+import { ruleHolds } from '../../base/rules.ts';
+import { cancelBlockedMaintenance } from '../../mysqld/applier/blocked-by-xa.ts';
+import type { RunningDdl } from '../../proto/binlogsvr-types.ts';
+import { endSessions, type TaskContext } from '../shared/context.ts';
+import { ApplierGuard, BLOCKERS_SQL, type Blocker, blockersIn } from './applier-guard.ts';
+import { RUNNING_DDL_SQL, runningDdlIn } from './running-ddl.ts';
+import { Interval, type Task, type Work } from './task.ts';
+
+const READERS_SQL = `SELECT TO_USER AS user FROM mysql.role_edges WHERE FROM_USER = '${CDC_ROLE}' AND FROM_HOST = '%'`;
+const READERS_MS_MAX = 1000;
+/** After a switchover, the former master needs a moment to become a replica. A snapshot is spared meanwhile. */
+export const GRACE_MS = 10_000;
+
+/** An applier that lags less is not checked. */
+const BEHIND_MS_MIN = 300;
+const EVERY_MS = 400;
+const STATEMENT_MS_MAX = 2_000;
+
+export class ApplierWatch implements Task {
+  readonly #context: TaskContext;
+  readonly #interval: Interval;
+  readonly #guard: ApplierGuard;
+  readonly #snapshots = new SnapshotReaders();
+  #ddl: RunningDdl | null = null;
+
+  constructor(context: TaskContext) {
+    this.#context = context;
+    this.#interval = new Interval(context.clock, EVERY_MS);
+    this.#guard = new ApplierGuard(context.options.killBlockersAfterMs ?? 0);
+  }
+
+  /** The long DDL statement that the applier is running. */
+  get ddl(): RunningDdl | null {
+    return this.#isBehind ? this.#ddl : null;
+  }
+
+  due(): Work | null {
+    if (this.#isBehind) return this.#interval.due(() => this.#poll());
+    this.#ddl = null;
+    return null;
+  }
+
+  get #isBehind(): boolean {
+    const { role, views } = this.#context;
+    return role() === 'replica' && (views.view?.lagMs ?? 0) >= BEHIND_MS_MIN;
+  }
+
+  /** The applier of a learner, or of a node that is never elected, may be blocked, because no failover waits for it. */
+  get #isGuarded(): boolean {
+    const { options, views } = this.#context;
+    const membership = views.view?.membership;
+    return (options.killBlockersAfterMs ?? 0) > 0 && membership?.kind === 'voter' && membership.election !== 'never';
+  }
+
+  async #poll(): Promise<void> {
+    const { admin, clock, log } = this.#context;
+    const [ddl = [], ...blockers] = await admin.runInBackground([RUNNING_DDL_SQL, ...BLOCKERS_SQL], STATEMENT_MS_MAX);
+    this.#ddl = runningDdlIn(ddl);
+    const query = async (sql: string) => (await admin.runInBackground([sql], STATEMENT_MS_MAX))[0] ?? [];
+    const leftOut = this.#ddl === null ? null : await cancelBlockedMaintenance(query);
+    if (leftOut !== null) log.event('applier', leftOut);
+    if (!this.#isGuarded) return;
+    const inTheWay = this.#guard.update(
+      await this.#snapshots.without(this.#context, blockersIn(blockers)),
+      clock.now(),
+    );
+    for (const blocker of inTheWay) {
+      await endSessions(this.#context, [blocker], 'killing a session that blocks the replication applier');
+      this.#guard.killed(blocker);
+    }
+  }
+}
+
+/** A snapshot can take hours, and would have to start again. */
+export class SnapshotReaders {
+  #otherCandidateAt = Number.NEGATIVE_INFINITY;
+
+  /** Returns the blockers that may be killed. */
+  async without(
+    { options, views, admin, clock }: TaskContext,
+    blockers: readonly Blocker[],
+  ): Promise<readonly Blocker[]> {
+    if (blockers.length === 0 || options.healthyReplicas === undefined) return blockers;
+    const electable = (views.view?.members ?? [])
+      .filter(({ kind, election, maintenance }) => kind === 'voter' && election !== 'never' && !maintenance)
+      .map(({ node }) => node);
+    if (hasOtherCandidate(options.self.id, options.healthyReplicas(), electable)) this.#otherCandidateAt = clock.now();
+    else if (views.view?.open !== true || clock.now() - this.#otherCandidateAt > GRACE_MS) {
+      if (ruleHolds('snapshot-yields-to-the-last-candidate')) return blockers;
+    }
+    const [rows = []] = await admin.runInBackground([READERS_SQL], READERS_MS_MAX).catch(() => []);
+    const readers = new Set(rows.map((row) => String(row['user'])));
+    return blockers.filter(({ user }) => !readers.has(user));
+  }
+}

@@ -1,0 +1,24 @@
+// Reads the warnings about how mysqld was set up and started, for the status.
+
+import type { TaskContext } from '../shared/context.ts';
+import { Interval, type Task, type Work } from './task.ts';
+
+const EVERY_MS = 10_000;
+
+export class SetupWarnings implements Task {
+  warnings: readonly string[] = [];
+  readonly #server: TaskContext['server'];
+  readonly #interval: Interval;
+
+  constructor({ server, clock }: TaskContext) {
+    this.#server = server;
+    this.#interval = new Interval(clock, EVERY_MS);
+  }
+
+  due(): Work | null {
+    return this.#interval.due(async () => {
+      const { startup, lastCommit } = this.#server;
+      this.warnings = [...((await startup?.warnings()) ?? []), (await lastCommit?.warning()) ?? ''];
+    });
+  }
+}

@@ -1,0 +1,35 @@
+// What a background task of the agent is, and the schedule that most of them have.
+
+import type { Clock } from '../../base/ports.ts';
+
+export type Work = () => Promise<void>;
+
+export type Task = Readonly<{
+  /** Returns the work that is due now, or null. The caller starts the work that it gets. */
+  due(): Work | null;
+  /** What the status should warn about. Empty texts are left out. */
+  warnings?: readonly string[];
+}>;
+
+/** Says when periodic work is due. The first time it is due at once, and the interval counts from each start. */
+export class Interval {
+  readonly #clock: Clock;
+  readonly #ms: number;
+  #dueAt = Number.NEGATIVE_INFINITY;
+
+  constructor(clock: Clock, ms: number) {
+    this.#clock = clock;
+    this.#ms = ms;
+  }
+
+  /** Returns `work` if it is due, and then begins the next interval. */
+  due(work: Work): Work | null {
+    if (this.#clock.now() < this.#dueAt) return null;
+    this.nextIn(this.#ms);
+    return work;
+  }
+
+  nextIn(ms: number): void {
+    this.#dueAt = this.#clock.now() + ms;
+  }
+}

@@ -1,0 +1,18 @@
+// Decides what the agent checks on mysqld in each role, and how often.
+
+import type { AgentRole, View } from '../proto/binlogsvr-types.ts';
+import type { WatchMode } from './mysqld/mysqld-watch.ts';
+import { syncAttached } from './shared/view-keeper.ts';
+
+export function watchMode(role: AgentRole, view: View | null, masterEpoch: number, calm: boolean): WatchMode {
+  return {
+    calm,
+    channel: role === 'replica' || role === 'recovering' || role === 'master',
+    pings: role === 'master',
+    logins: role === 'master' && !syncAttached(view, masterEpoch),
+    hurried:
+      role === 'promoting' ||
+      (role === 'replica' && view !== null && view.baseline && !view.open) ||
+      (view?.membership?.takesOver ?? 0) !== 0,
+  };
+}

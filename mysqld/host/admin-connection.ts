@@ -1,0 +1,167 @@
+// One of the agent's SQL connections to the local mysqld.
+
+import type { Connection } from 'mysql2/promise';
+import { withDeadline } from '../../base/async.ts';
+import { PhxError, reasonOf } from '../../base/errors.ts';
+import type { Clock } from '../../base/ports.ts';
+import { connectToMysql } from '../../base/system/mysql-connection.ts';
+import { type Row, sqlErrno } from '../mysqld-admin.ts';
+import { AGENT_SQL_MODE } from '../sql-text.ts';
+
+/** A login over the local socket takes about 2 ms. */
+const CONNECT_MS_MAX = 2_000;
+
+/** `others` are tried if the password is refused, which happens while the cluster's secret is being replaced. */
+export type MysqlLogin = Readonly<{ socket: string; user: string; password: string; others?: readonly string[] }>;
+
+/**
+ * One connection to the local mysqld, for one statement at a time. It is opened on demand and then kept, because nobody
+ * can log in while an ACL statement waits for its ack (docs/SCHEDULES.md 13). After a missed deadline the connection
+ * stays busy until the statement ends, or until `destroy`.
+ */
+export class AdminConnection {
+  readonly #login: MysqlLogin;
+  readonly #clock: Clock;
+  #connection: Connection | null = null;
+  #opening: Promise<Connection> | null = null;
+  #busy = false;
+  #generation = 0;
+
+  constructor(login: MysqlLogin, clock: Clock) {
+    this.#login = login;
+    this.#clock = clock;
+  }
+
+  get busy(): boolean {
+    return this.#busy;
+  }
+
+  get open(): boolean {
+    return this.#connection !== null;
+  }
+
+  /** Rejects with MYSQL_DOWN (cannot be reached), MYSQL_AUTH, or TIMEOUT. */
+  async connect(deadlineMs = CONNECT_MS_MAX): Promise<void> {
+    await withDeadline(this.#clock, deadlineMs, 'log in to mysqld', this.#open());
+  }
+
+  /**
+   * Runs `statements` in one round trip and returns the rows of each. It rejects with the server's own error (see
+   * `sqlErrno`), with MYSQL_DOWN if the connection breaks, and with TIMEOUT if there is no answer.
+   */
+  async run(statements: readonly string[], deadlineMs: number): Promise<readonly (readonly Row[])[]> {
+    if (this.#busy) throw new PhxError('BUSY', 'ask mysqld: the previous statement has not finished');
+    this.#busy = true;
+    const generation = this.#generation;
+    const work = this.#query(statements).finally(() => {
+      if (generation === this.#generation) this.#busy = false;
+    });
+    return await withDeadline(this.#clock, deadlineMs, `mysqld: ${excerpt(statements)}`, work);
+  }
+
+  /** Drops the connection. A running statement continues in the server. */
+  destroy(): void {
+    this.#generation += 1;
+    this.#busy = false;
+    this.#connection?.destroy();
+    this.#connection = null;
+    this.#opening = null;
+  }
+
+  async #query(statements: readonly string[]): Promise<readonly (readonly Row[])[]> {
+    const connection = await this.#open();
+    try {
+      const [result] = await connection.query(statements.join(';\n'));
+      const results = (statements.length === 1 ? [result] : result) as unknown[];
+      return results.map((each) => (Array.isArray(each) ? (each as Row[]) : []));
+    } catch (error) {
+      if (sqlErrno(error) !== null) throw error;
+      if (connection === this.#connection) this.destroy();
+      throw new PhxError('MYSQL_DOWN', `ask mysqld: ${reasonOf(error)}`, { cause: error });
+    }
+  }
+
+  #open(): Promise<Connection> {
+    if (this.#connection !== null) return Promise.resolve(this.#connection);
+    const generation = this.#generation;
+    this.#opening ??= this.#logIn().then(
+      (connection) => {
+        if (generation !== this.#generation) {
+          connection.destroy();
+          throw new PhxError('CANCELLED', 'log in to mysqld: given up');
+        }
+        connection.on('error', () => {
+          if (this.#connection === connection) this.destroy();
+        });
+        this.#connection = connection;
+        this.#opening = null;
+        return connection;
+      },
+      (error: unknown) => {
+        if (generation === this.#generation) this.#opening = null;
+        throw error;
+      },
+    );
+    return this.#opening;
+  }
+
+  async #logIn(): Promise<Connection> {
+    const { password, others = [] } = this.#login;
+    try {
+      return await this.#logInWith(password);
+    } catch (error) {
+      if (!(error instanceof PhxError) || error.code !== 'MYSQL_AUTH') throw error;
+      for (const other of others) {
+        const connection = await this.#logInWith(other).catch(() => null);
+        if (connection !== null) return connection;
+      }
+      throw error;
+    }
+  }
+
+  async #logInWith(password: string): Promise<Connection> {
+    const { socket, user } = this.#login;
+    let connection: Connection | undefined;
+    try {
+      connection = await connectToMysql({
+        socketPath: socket,
+        user,
+        password,
+        multipleStatements: true,
+        supportBigNumbers: true,
+        bigNumberStrings: true,
+        dateStrings: true,
+        connectTimeout: CONNECT_MS_MAX,
+      });
+      await connection.query({ sql: SESSION_SETTINGS, timeout: CONNECT_MS_MAX });
+      return connection;
+    } catch (error) {
+      connection?.destroy();
+      const denied = sqlErrno(error) === 1045;
+      throw new PhxError(denied ? 'MYSQL_AUTH' : 'MYSQL_DOWN', `log in to mysqld as ${user}: ${reasonOf(error)}`, {
+        cause: error,
+      });
+    }
+  }
+}
+
+/**
+ * The agent's sessions must not inherit the application's defaults. Without autocommit, a read would open a transaction
+ * in which super_read_only cannot be changed, and NO_BACKSLASH_ESCAPES would change the meaning of our literals.
+ */
+const SESSION_SETTINGS = `SET SESSION autocommit = 1, sql_mode = '${AGENT_SQL_MODE}'`;
+
+const ER_CON_COUNT_ERROR = 1040;
+
+/** True if mysqld has no connection left, not even the one that it reserves for administrators. */
+export function isAtConnectionLimit(error: unknown): boolean {
+  return error instanceof PhxError && sqlErrno(error.cause) === ER_CON_COUNT_ERROR;
+}
+
+/** Returns only the verb, because statements may hold passwords. */
+function excerpt(statements: readonly string[]): string {
+  return statements
+    .map((text) => text.trim().split(/\s+/).slice(0, 3).join(' '))
+    .slice(0, 3)
+    .join('; ');
+}

@@ -1,0 +1,15 @@
+import { readFileSync } from 'node:fs';
+import { connect } from 'node:net';
+import type { ConnectionOptions } from 'mysql2/promise';
+import type { TlsFiles } from '../../base/topology.ts';
+import { namesCount } from '../../proto/tls-files.ts';
+
+/** Returns the mysql2 options with which the certificate of `host` is checked before any password is sent. */
+export function mysqlTls(tls: TlsFiles, host: string, port: number): Pick<ConnectionOptions, 'ssl' | 'stream'> {
+  const ca = readFileSync(tls.mysqlCa);
+  // As between nodes, any certificate from the cluster's own authority is accepted, whatever host it names.
+  if (!namesCount(tls)) return { ssl: { ca, verifyIdentity: false } };
+  // mysql2 passes no host to Node's TLS, which then checks the socket's `_host`. Node sets that only for a name, not
+  // for an IP address.
+  return { ssl: { ca, verifyIdentity: true }, stream: () => Object.assign(connect(port, host), { _host: host }) };
+}

@@ -1,0 +1,88 @@
+import { join } from 'node:path';
+import { socketPathFor } from './socket-path.ts';
+
+/** What the agent keeps in a node's directory. */
+export type NodePaths = Readonly<{
+  datadir: string;
+  runDir: string;
+  logDir: string;
+  /** Temporary files of mysqld: large sorts and index builds. */
+  tmpDir: string;
+  /** Binlog tails that were truncated, kept for the operator. */
+  truncatedDir: string;
+  myCnf: string;
+  socket: string;
+  pidFile: string;
+  errorLog: string;
+  /** stdout and stderr of mysqld, for what it says before it opens its own log. */
+  outputLog: string;
+  binlogIndex: string;
+  autoCnf: string;
+  ibdata: string;
+  truncationPlan: string;
+  /**
+   * GTIDs that were truncated and that mysqld must not have executed. The file is in the data directory that it describes.
+   */
+  truncatedGtids: string;
+  /**
+   * The marker of a master that does not sync its commits. It is in the datadir, so a snapshot of the data includes it.
+   */
+  unsynced: string;
+  /** GTIDs that were durable in this data some time ago, including XA PREPAREs that mysqld forgets. */
+  noted: string;
+  /** A GTID from the redo log of a crashed master, which mysqld must list when it is back. */
+  lastCommit: string;
+  /** The warning of a node that lost GTIDs in a crash and had no other node to clone from. */
+  lostGtids: string;
+  /** The skipped transactions whose changes this data does not contain. */
+  skipped: string;
+  /** Records that something was written to this data without going through the log. */
+  unlogged: string;
+  /** The version of MySQL that has last opened all objects of this data. */
+  checkedVersion: string;
+  /** What mysqld had executed when it began to follow a standby's source. */
+  fromLog: string;
+  /** Exists if an operator has asked for this data to be replaced by a clone. */
+  unwanted: string;
+  /** The journal of a re-clone. */
+  reprovision: string;
+  /** Which process was opened for writes in which epoch. */
+  openedMark: string;
+  /** The disk probe's file. It is in the data directory, because that is the disk to check. */
+  diskProbe: string;
+}>;
+
+export function nodePaths(dataDir: string): NodePaths {
+  const datadir = join(dataDir, 'mysql');
+  const runDir = join(dataDir, 'run');
+  const logDir = join(dataDir, 'log');
+  return {
+    datadir,
+    runDir,
+    logDir,
+    tmpDir: join(dataDir, 'tmp'),
+    truncatedDir: join(dataDir, 'cut'),
+    myCnf: join(runDir, 'my.cnf'),
+    socket: socketPathFor(runDir),
+    pidFile: join(runDir, 'mysqld.pid'),
+    errorLog: join(logDir, 'mysqld.log'),
+    outputLog: join(logDir, 'mysqld.out.log'),
+    binlogIndex: join(datadir, 'binlog.index'),
+    autoCnf: join(datadir, 'auto.cnf'),
+    ibdata: join(datadir, 'ibdata1'),
+    truncationPlan: join(runDir, 'cut-plan.json'),
+    truncatedGtids: join(datadir, 'phxsql_cut_gtids'),
+    unsynced: join(datadir, 'phxsql_unsynced'),
+    unlogged: join(datadir, 'phxsql_unlogged'),
+    checkedVersion: join(datadir, 'phxsql_checked_version'),
+    fromLog: join(datadir, 'phxsql_gtids_from_log'),
+    unwanted: join(datadir, 'phxsql_unwanted'),
+    noted: join(datadir, 'phxsql_noted_gtids'),
+    lastCommit: join(datadir, 'phxsql_last_commit'),
+    lostGtids: join(datadir, 'phxsql_lost_gtids'),
+    skipped: join(datadir, 'phxsql_skipped_gtids'),
+    reprovision: join(runDir, 'reprovision.json'),
+    openedMark: join(runDir, 'opened.json'),
+    diskProbe: join(datadir, 'phxsql_probe'),
+  };
+}
