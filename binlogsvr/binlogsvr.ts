@@ -7,17 +7,13 @@ import { PhxError } from '../base/errors.ts';
 import type { Clock, Logger, Random } from '../base/ports.ts';
 import { freeDiskBytes, requireFreeDisk } from '../base/system/disk-space.ts';
 import type { LeaseTimes, NodeAddress, Security } from '../base/topology.ts';
-import type { AgentReport, NodeStatus, SyncStatus, View } from '../proto/binlogsvr-types.ts';
+import type { NodeStatus, View } from '../proto/binlogsvr-types.ts';
 import { SERVER_OPTIONS } from '../proto/rpc-channel.ts';
 import { certificateStatus } from '../proto/tls-files.ts';
 import { openWhenPossible } from './api/closed-store.ts';
 import { RpcPort } from './api/rpc-port.ts';
 import { type NodeTools, registerRpc } from './api/rpc-server.ts';
-import type { Waiting } from './dump/feed.ts';
-import type { RepairedTables } from './dump/repaired-tables.ts';
-import type { RowTotals } from './dump/row-totals.ts';
 import type { PurgePolicy } from './log/purge-policy.ts';
-import type { LogMeters } from './meters.ts';
 import { NodeServices } from './node-services.ts';
 import { Peers } from './peers/peers.ts';
 import type { ReplicatedLog } from './replicated-log.ts';
@@ -77,21 +73,8 @@ export type BinlogsvrOptions = Readonly<{
 
 export type Binlogsvr = Readonly<{
   replicatedLog: ReplicatedLog;
-  agentReport: () => AgentReport | null;
-  setSyncStatus: (status: SyncStatus) => void;
-  /** Takes a NodePids (base/ipc.ts) as JSON. */
-  setPids: (json: string) => void;
-  /** Sets the archiver's report for the status. */
-  setBackup: (json: string) => void;
-  onReport: (listener: (report: AgentReport) => void) => () => void;
+  services: NodeServices;
   view: () => View;
-  /** Returns the lag of the least-lagged node that could take over from this master, or null if there is none. */
-  candidateLagMs: () => number | null;
-  /** The dump server uses this and the next two members. */
-  rowTotals: RowTotals;
-  repairedTables: RepairedTables;
-  waiting: () => Waiting;
-  meters: LogMeters;
   status: () => NodeStatus;
   close: () => Promise<void>;
 }>;
@@ -159,18 +142,9 @@ export async function startBinlogsvr(options: BinlogsvrOptions): Promise<Binlogs
   }
   log.info('binlogsvr listens', { node: self.id, rpc: self.rpc, appliedIndex: replicatedLog.state.appliedIndex });
   return {
-    replicatedLog: replicatedLog,
-    agentReport: () => services.agentReport,
-    setSyncStatus: (status) => services.setSyncStatus(status),
-    setPids: (json) => services.setPids(json),
-    setBackup: (json) => services.setBackup(json),
-    onReport: (listener) => services.onReport(listener),
+    replicatedLog,
+    services,
     view: () => services.view(),
-    candidateLagMs: () => services.candidateLagMs,
-    rowTotals: services.rowTotals,
-    repairedTables: services.repairedTables,
-    waiting: () => services.waiting,
-    meters: services.meters,
     status: () => services.status(),
     close: () => {
       closing ??= close();

@@ -49,7 +49,7 @@ export class CheckKeeper {
     const { replicatedLog } = this.#port;
     const { state, self, membership } = replicatedLog;
     if (!state.open || state.epoch !== epoch || state.master !== self.node) {
-      throw new PhxError('WRONG_EPOCH', `store the state of the check: this node is not the master of epoch ${epoch}`);
+      throw new PhxError('WRONG_EPOCH', 'store the state of the check: this node is no longer the master');
     }
     const value = { kind: 'setCheck', version: state.check.version, json } as const;
     const verdict = judgeCheck(state, value);

@@ -1,3 +1,5 @@
+// Lets callers wait for a condition of the replicated log.
+
 import type { MonoMs } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
 

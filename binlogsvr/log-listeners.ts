@@ -1,3 +1,5 @@
+// Passes the events of the replicated log on to the services around it.
+
 import type { NodeId } from '../base/brands.ts';
 import type { Progress, SuccessorAsk, SuccessorSays } from './peers/peer-transport.ts';
 import type { Applied, ReplicatedState } from './state/state-types.ts';

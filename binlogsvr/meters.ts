@@ -1,3 +1,5 @@
+// Counts what the replicated log does, for the metrics.
+
 import { Histogram, SECONDS } from '../base/histogram.ts';
 import type { Applied } from './state/state-types.ts';
 

@@ -3,7 +3,6 @@
 import { nodeId } from '../base/brands.ts';
 import { PhxError } from '../base/errors.ts';
 import type { Clock } from '../base/ports.ts';
-import { GtidSet } from '../mysql/gtid/gtid-set.ts';
 import type {
   AgentReport,
   CertificateStatus,
@@ -16,25 +15,20 @@ import type {
   SyncStatus,
   View,
 } from '../proto/binlogsvr-types.ts';
-import { ExecutedTracker } from './api/executed-tracker.ts';
-import { needsClone, sureToHave } from './api/needs-clone.ts';
+import { MysqldProgress } from './api/mysqld-progress.ts';
 import { PreparedXaWatch } from './api/prepared-xa.ts';
 import { buildView } from './api/view.ts';
 import { ViewFeed } from './api/view-feed.ts';
 import { CheckKeeper } from './check-keeper.ts';
 import type { Waiting } from './dump/feed.ts';
 import { RepairedTables } from './dump/repaired-tables.ts';
-import { RowTotals } from './dump/row-totals.ts';
 import { Candidacy } from './election/candidacy.ts';
-import { Candidates, candidacy } from './election/candidates.ts';
-import { CatchUpEstimator } from './election/catch-up-estimator.ts';
+import { Candidates, candidacy, flowStatus } from './election/candidates.ts';
 import { isApplierHeldUp } from './election/excused-lag.ts';
-import { flowStatus } from './election/flow-status.ts';
 import { LeaseService } from './election/lease-service.ts';
 import { seriesObjection, withUnreadableObjects } from './election/mysql-series.ts';
 import { Succession } from './election/succession.ts';
 import { Switchover } from './election/switchover.ts';
-import { CloneHold } from './log/clone-hold.ts';
 import { forceRefusal } from './members/force-quorum.ts';
 import { LogMeters } from './meters.ts';
 import type { ReplicatedLogOptions } from './replicated-log.ts';
@@ -74,8 +68,6 @@ export class NodeServices {
   readonly lease: LeaseService;
   readonly feed: ViewFeed;
   readonly check: CheckKeeper;
-  /** The dump server counts here the rows that it sends to mysqld. */
-  readonly rowTotals = new RowTotals();
   readonly repairedTables = new RepairedTables();
   readonly meters: LogMeters;
   readonly #node: ReplicatedLogOptions['self'];
@@ -84,19 +76,14 @@ export class NodeServices {
   readonly #clock: Clock;
   readonly #process: ProcessFacts;
   readonly #startedAt: number;
-  readonly #tracker: ExecutedTracker;
+  readonly #progress: MysqldProgress;
   readonly #candidacy: Candidacy;
   readonly #succession: Succession;
   readonly #switchover: Switchover;
-  readonly #cloneHold: CloneHold;
   readonly #candidates: Candidates;
-  readonly #catchUp = new CatchUpEstimator();
   readonly #preparedXa: PreparedXaWatch;
-  #catchUpMs: number | null = null;
   readonly #reportListeners = new Set<(report: AgentReport) => void>();
   #report: Readonly<{ report: AgentReport; atMs: number }> | null = null;
-  #executed = GtidSet.EMPTY;
-  #placing = false;
   #sync: SyncStatus | null = null;
   #turns: NonNullable<AgentReport['turns']> = [];
   #pidsJson = '';
@@ -113,7 +100,7 @@ export class NodeServices {
     this.#process = process;
     this.#startedAt = startedAt;
     this.lease = new LeaseService(replicatedLog, self, clock, () => this.#candidacy.wantedMs);
-    this.#tracker = new ExecutedTracker(replicatedLog.state, clock.now());
+    this.#progress = new MysqldProgress(replicatedLog, clock, log);
     this.#candidacy = new Candidacy(clock);
     const state = (): ReplicatedState => replicatedLog.state;
     const agent = (): AgentReport | null => (this.view().agentAlive ? this.agentReport : null);
@@ -123,8 +110,8 @@ export class NodeServices {
       state,
       send: (to, message) => transport.send(to, message),
       agent,
-      executed: () => this.#tracker.executedIndex,
-      lagMs: () => this.#lagMs(),
+      executed: () => this.#progress.executedIndex,
+      lagMs: () => this.#progress.lagMs,
       changed: () => this.feed.touch(),
     });
     this.#switchover = new Switchover({
@@ -154,15 +141,13 @@ export class NodeServices {
     replicatedLog.membership.switchover = this.#switchover.leave.bind(this.#switchover);
     replicatedLog.events.onSuccession((from, message) => this.#succession.heard(from, message));
     this.#preparedXa = new PreparedXaWatch(replicatedLog, clock, log);
-    this.#cloneHold = new CloneHold(replicatedLog.retention.purger, log);
     this.#candidates = new Candidates({
       self,
       clock,
       state,
       send: (to, message) => transport.send(to, message),
       own: () => ({
-        executed: this.#tracker.executedIndex,
-        catchUpMs: this.#catchUpMs,
+        executed: this.#progress.executedIndex,
         refusal: candidacy(this.view()),
         readersWait: this.waiting === 'readers',
         heldUp: isApplierHeldUp(this.agentReport),
@@ -174,7 +159,6 @@ export class NodeServices {
     this.feed = new ViewFeed(clock, () => this.view());
     let writtenEpoch = 0;
     replicatedLog.onApplied((applied, state) => {
-      this.#tracker.applied(applied, state, clock.now());
       meters.applied(applied);
       const event = logEvent(applied, state);
       if (event !== null && !this.#isOld(applied.instance)) log.event(event.kind, event.what, event.facts);
@@ -185,7 +169,6 @@ export class NodeServices {
         this.feed.sendSoon();
       }
     });
-    replicatedLog.events.onInstalled((state) => this.#tracker.installed(state, clock.now()));
     replicatedLog.events.onChange(() => {
       this.feed.touch();
       this.#succession.poke();
@@ -212,8 +195,8 @@ export class NodeServices {
       leaseRemainingMs: replicatedLog.leaseRemainingMs,
       report: this.#report,
       sync: this.#sync,
-      lagMs: this.#lagMs(),
-      needsClone: needsClone(this.#report?.report ?? null, this.#executed, replicatedLog.purged),
+      lagMs: this.#progress.lagMs,
+      needsClone: this.#progress.needsClone,
       purged: replicatedLog.purged,
       membership: this.#candidacy.view({
         self: this.#node,
@@ -272,6 +255,7 @@ export class NodeServices {
   /** @throws PhxError MEMBER_REFUSED for an unknown kind of change; TIMEOUT or UNAVAILABLE if the outcome is unknown */
   changeMember(change: MemberChange, timeoutMs: number): Promise<MemberOutcome> {
     const { membership } = this.replicatedLog;
+    if (change.change === 'setWantedVoters') return membership.setWantedVoters(change.voters, timeoutMs);
     const node = nodeId(change.node);
     switch (change.change) {
       case 'add':
@@ -296,10 +280,11 @@ export class NodeServices {
   status(): NodeStatus {
     return {
       view: this.view(),
-      executedIndex: this.#isCloning ? 0 : this.#tracker.executedIndex,
-      lagMs: this.#lagMs(),
+      executedIndex: this.#progress.isCloning ? 0 : this.#progress.executedIndex,
+      lagMs: this.#progress.lagMs,
       members: this.replicatedLog.state.members.map(memberStatus),
       configVersion: this.replicatedLog.state.configVersion,
+      wantedVoters: this.replicatedLog.state.wantedVoters,
       settings: this.replicatedLog.state.settings,
       turns: this.#turns,
       peers: this.replicatedLog.peers(),
@@ -330,7 +315,9 @@ export class NodeServices {
   /** Tells the dump server who waits for this node's mysqld. */
   get waiting(): Waiting {
     if (!this.replicatedLog.state.open || this.#succession.takesOver !== 0) return 'election';
-    return this.#report?.report.readersWait === true && this.#lagMs() < READERS_LAG_MS_MAX ? 'readers' : 'nobody';
+    return this.#report?.report.readersWait === true && this.#progress.lagMs < READERS_LAG_MS_MAX
+      ? 'readers'
+      : 'nobody';
   }
 
   leaseReply(): LeaseReply {
@@ -348,72 +335,21 @@ export class NodeServices {
 
   /** Takes the agent's report of the node's state. @throws PhxError GTID_INVALID */
   report({ turns, ...report }: AgentReport): View {
-    // The GTID set is parsed first, so that an unreadable report is rejected and does not look like an idle replica.
-    const executed = this.#executedIn(report);
+    // This comes first, so that an unreadable report is rejected and does not look like an idle replica.
+    this.#progress.reported(report);
     this.#report = { report, atMs: this.#clock.now() };
     this.#turns = turns ?? [];
     this.repairedTables.reported(report);
     // A node that is stopping need not be able to follow the next master, so newer nodes do not wait for it.
     const mysql = report.stopping ? '' : (this.#runs?.mysql ?? '');
     this.replicatedLog.describeMysql({ mysql, unreadable: (report.unreadable ?? []).length > 0 });
-    this.#trackExecuted(report, executed);
-    this.#retainNeededLog(report);
     for (const listener of this.#reportListeners) listener(report);
     this.#succession.reported();
-    this.#preparedXa.look();
+    this.#preparedXa.poll();
     this.check.reported(report);
-    this.#estimateCatchUp(report);
     this.#candidates.reported(report.slow);
     this.feed.touch();
     return this.view();
-  }
-
-  /** Returns the report's executed GTID set, which is parsed again only when it has changed. */
-  #executedIn({ gtidExecuted }: AgentReport): GtidSet {
-    return gtidExecuted === this.#report?.report.gtidExecuted ? this.#executed : GtidSet.parse(gtidExecuted);
-  }
-
-  /** Updates the log position up to which mysqld has executed. */
-  #trackExecuted(report: AgentReport, executed: GtidSet): void {
-    const sure = sureToHave(report, executed);
-    if (sure !== null) this.#tracker.executed(sure, this.#clock.now());
-    this.#executed = executed;
-    if (sure !== null && !this.#tracker.isPlaced) void this.#place(sure);
-  }
-
-  /**
-   * Prevents the purge of log entries that this node's mysqld, or the clone that will replace its data, still needs.
-   */
-  #retainNeededLog({ cloneBase }: AgentReport): void {
-    const lasting = this.#tracker.lastingIndex;
-    // An unknown position is not reported. One that is too low would make this node seem to need purged entries, so
-    // that it would have to be left behind.
-    if (lasting !== null) this.replicatedLog.retention.purger.executed(lasting);
-    this.#cloneHold.report(cloneBase ?? '', this.#tracker.executedIndex, this.replicatedLog.state.appliedIndex);
-  }
-
-  /** Estimates how long mysqld needs to execute the rest of the log. */
-  #estimateCatchUp({ applying = null }: AgentReport): void {
-    const total = applying === null ? null : this.rowTotals.of(applying.gtid);
-    const large = this.#candidates.hasLargeBeyond(this.#tracker.executedIndex);
-    this.#catchUpMs = this.#catchUp.look(applying, total, this.#lagMs(), large);
-  }
-
-  /**
-   * Finds out after a restart how much of the existing log mysqld has executed. If that cannot be determined yet, the
-   * next report tries again.
-   */
-  async #place(executed: GtidSet): Promise<void> {
-    if (this.#placing) return;
-    this.#placing = true;
-    try {
-      this.#tracker.place((await this.replicatedLog.sampleFor(executed)).state);
-    } catch (error) {
-      if (!(error instanceof PhxError)) throw error;
-      if (error.code === 'PURGED') this.#tracker.place(null);
-    } finally {
-      this.#placing = false;
-    }
   }
 
   get agentReport(): AgentReport | null {
@@ -458,14 +394,5 @@ export class NodeServices {
   get #isMaster(): boolean {
     const { open, master } = this.replicatedLog.state;
     return open && master === this.#node;
-  }
-
-  get #isCloning(): boolean {
-    return (this.#report?.report.cloneBase ?? '') !== '';
-  }
-
-  /** A master has no lag, because it executes each transaction before the log has it. */
-  #lagMs(): number {
-    return this.#report?.report.role === 'master' ? 0 : this.#tracker.lagMs(this.#clock.now());
   }
 }

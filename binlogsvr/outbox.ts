@@ -1,3 +1,5 @@
+// Sends the messages of the Paxos core to the peers.
+
 import type { CommitNotices } from './commit-notices.ts';
 import type { Leases } from './election/leases.ts';
 import type { Voting } from './members/voting.ts';

@@ -118,7 +118,7 @@ export class Proposals {
       proposal.resolve(applied);
     } else
       proposal.reject(
-        new PhxError('NOT_LEADER', `propose: instance ${applied.instance} was decided for another value`),
+        new PhxError('NOT_LEADER', `propose: log entry ${applied.instance} was decided for another value`),
       );
   }
 
@@ -128,7 +128,7 @@ export class Proposals {
       if (instance > upTo) continue;
       this.#placed.delete(instance);
       proposal.reject(
-        new PhxError('UNAVAILABLE', `propose: instance ${instance} is covered by a snapshot, outcome unknown`),
+        new PhxError('UNAVAILABLE', `propose: log entry ${instance} is covered by a snapshot, outcome unknown`),
       );
     }
   }
@@ -144,7 +144,7 @@ export class Proposals {
     for (const [instance, proposal] of this.#placed) {
       if (proposal.deadline > now) continue;
       this.#placed.delete(instance);
-      proposal.reject(new PhxError('TIMEOUT', `propose: instance ${instance} not applied in time, outcome unknown`));
+      proposal.reject(new PhxError('TIMEOUT', 'a majority did not confirm it in time, so the outcome is unknown'));
     }
   }
 

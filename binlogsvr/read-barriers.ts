@@ -100,7 +100,7 @@ export class ReadBarriers {
     // Perhaps only a minority accepted the instance and its proposer is gone. A new proposer will settle it.
     this.#port.lead(deadline - clock.now()).catch(() => {}); // If this node cannot lead, another one may.
     if (!(await conditions.wait(reached, deadline))) {
-      throw new PhxError('TIMEOUT', `barrier: instance ${target} not applied within ${timeoutMs} ms`);
+      throw new PhxError('TIMEOUT', `a majority did not answer within ${timeoutMs} ms`);
     }
   }
 

@@ -1,7 +1,9 @@
+// The intervals of the replicated log's background work.
+
 import { PURGE_MARGIN } from './store/store-port.ts';
 
 /**
- * The intervals of the replicated log's background work. Production uses the defaults. Only the simulator, whose runs
+ * Production uses the defaults. Only the simulator, whose runs
  * are short, uses other values.
  */
 export type UpkeepPace = Readonly<{

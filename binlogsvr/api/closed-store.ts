@@ -84,7 +84,7 @@ class ClosedServer {
   }
 
   #refuse(service: 'Binlogsvr' | 'Admin', security: Security): void {
-    const definition = serviceClass('binlogsvr.proto', service).service;
+    const definition = serviceClass(service).service;
     const refuse = (call: Call, done?: sendUnaryData<unknown>): void => {
       const why = new PhxError(this.code, `its store is closed: ${this.reason}`);
       const refusal = toServiceError(objectionTo(call, security, 'members') ?? why);

@@ -50,7 +50,7 @@ export async function prefixHoles(source: LogSource, mysqldSet: GtidSet): Promis
     const from = instanceId(state.appliedIndex + 1);
     const entries = await source.readLog(from, READ_BYTES);
     if (entries[0]?.instance !== from) {
-      throw new PhxError('UNAVAILABLE', `look for holes in gtid_executed: the log cannot be read at instance ${from}`);
+      throw new PhxError('UNAVAILABLE', `look for holes in gtid_executed: the log cannot be read at log entry ${from}`);
     }
     for (const { instance, value } of entries) {
       const step = apply(state, instance, value);

@@ -23,7 +23,7 @@ export class PreparedXaWatch {
   readonly #clock: Clock;
   readonly #log: Logger;
   #preparedAt = new Map<string, number>();
-  #looking = false;
+  #polling = false;
 
   constructor(source: LogSource, clock: Clock, log: Logger) {
     this.#source = source;
@@ -32,16 +32,16 @@ export class PreparedXaWatch {
   }
 
   /** Reads the prepare times that are not known yet. The owner calls this periodically. */
-  look(): void {
+  poll(): void {
     const oldest = this.#oldest();
-    if (this.#looking || oldest.every(({ gtid }) => this.#preparedAt.has(gtid))) return;
-    this.#looking = true;
+    if (this.#polling || oldest.every(({ gtid }) => this.#preparedAt.has(gtid))) return;
+    this.#polling = true;
     this.#read(oldest)
       .catch((error: unknown) =>
         this.#log.debug('cannot read when an XA transaction was prepared', { reason: reasonOf(error) }),
       )
       .finally(() => {
-        this.#looking = false;
+        this.#polling = false;
       });
   }
 

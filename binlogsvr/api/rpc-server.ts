@@ -150,7 +150,7 @@ export function registerRpc(
       if (objection === null) serve(call);
       else call.emit('error', toServiceError(objection));
     };
-  const { service } = serviceClass('binlogsvr.proto', 'Binlogsvr');
+  const { service } = serviceClass('Binlogsvr');
   const subscribe = service['Subscribe'] as MethodDefinition<unknown, View>;
   const views = { ...subscribe, responseSerialize: cacheLast(subscribe.responseSerialize) };
   server.addService({ ...service, Subscribe: views } as ServiceDefinition, {
@@ -159,7 +159,7 @@ export function registerRpc(
     ),
     keepSource: unary('own node', ({ from, to }: { from: string; to: string }, ms) => lease.changeSource(from, to, ms)),
     stand: unary('own node', ({ gtidExecuted, basedOnEpoch }: { gtidExecuted: string; basedOnEpoch: number }, ms) =>
-      lease.stand(gtidExecuted, basedOnEpoch, ms),
+      lease.campaign(gtidExecuted, basedOnEpoch, ms),
     ),
     renew: unary('own node', ({ epoch }: { epoch: number }, ms) => lease.renew(epoch, ms)),
     fence: unary('own node', ({ epoch, release }: { epoch: number; release: boolean }, ms) =>
@@ -210,7 +210,7 @@ export function registerRpc(
     },
     subscribe: streaming('members', (call: ServerWritableStream<object, View>) => serveViews(call, services.feed)),
   });
-  server.addService(serviceClass('binlogsvr.proto', 'Admin').service, {
+  server.addService(serviceClass('Admin').service, {
     status: unary('members', () => services.status()),
     events: unary('members', async ({ since, max }: { since: number; max: number }) => ({
       lines: await toolsOf(tools).events(since, max),

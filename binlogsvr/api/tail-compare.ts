@@ -24,7 +24,7 @@ export type LocalTransaction = Readonly<{ gtid: string; crc: number; replicated?
  * Three kinds of transactions match by their GTID alone:
  * - those that the starting sample already contains;
  * - those that were purged, since a binlog that has not been rotated for long goes back further than the log;
- * - those that a replica received from the log and wrote to its own binlog (agent/roles/xa.ts). Their bytes differ
+ * - those that a replica received from the log and wrote to its own binlog (agent/mysqld/xa.ts). Their bytes differ
  *   there, but their content came from the log.
  */
 export class TailComparison {
@@ -82,7 +82,7 @@ export class TailComparison {
       const from: InstanceId = instanceId(walk.appliedIndex + 1);
       const entries = await this.#source.readLog(from, READ_BYTES);
       if (entries[0]?.instance !== from) {
-        throw new PhxError('UNAVAILABLE', `compare binlog tail: the log cannot be read at instance ${from}`);
+        throw new PhxError('UNAVAILABLE', `compare binlog tail: the log cannot be read at log entry ${from}`);
       }
       let state = walk;
       for (const { instance, value } of entries) {

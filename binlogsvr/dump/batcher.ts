@@ -12,10 +12,9 @@ import {
 } from '../../mysql/binlog/row-transaction.ts';
 import { BATCH_TRANSACTIONS_MAX, BLOCK_TRANSACTIONS, beginsBlock } from '../../mysql/gtid/batch-gtids.ts';
 import { DenseClock } from './dense-clock.ts';
-import { COUNTED_BYTES_MIN } from './row-totals.ts';
 
-/** A larger transaction gains little from a batch, and the progress of its rows is tracked under its own GTID. */
-const MEMBER_BYTES_MAX = COUNTED_BYTES_MIN - 1;
+/** A larger transaction gains little from a batch. */
+const MEMBER_BYTES_MAX = 32 * 1024 - 1;
 /** A batch of this size takes no further block. One block can be larger: up to 17 members of MEMBER_BYTES_MAX. */
 export const BATCH_BYTES_MAX = 256 * 1024;
 

@@ -42,7 +42,6 @@ import { EventWriter } from './event-writer.ts';
 import { DumpFeed, type OnChange, type Waiting } from './feed.ts';
 import type { AskApplier } from './full-text-tables.ts';
 import type { RepairedTables } from './repaired-tables.ts';
-import type { RowTotals } from './row-totals.ts';
 
 export type DumpServerOptions = Readonly<{
   host: string;
@@ -70,19 +69,23 @@ export type DumpServerOptions = Readonly<{
   ownSource?: LogSource;
   /** Waits until this node has applied everything that any node has. */
   barrier?: (timeoutMs: number) => Promise<void>;
-  /** Returns who is waiting for the node's own mysqld. Without it, that mysqld is sent no batches. */
-  waiting?: () => Waiting;
-  /** Tells the feed of that mysqld when an election may have begun. */
-  onChange?: OnChange;
+  /** Without it, the node's own mysqld is sent no batches, and no rows are repaired for it. */
+  applier?: OwnApplier;
   /** Lists the clients other than the node's own mysqld. */
   consumers?: Pick<Consumers, 'attach'>;
-  /** Counts the rows that are sent. */
-  totals?: RowTotals;
-  repaired?: RepairedTables;
-  /** Queries the node's own mysqld. Without it, no table is taken to have a FULLTEXT index. */
-  askApplier?: AskApplier;
   clock: Clock;
   log: Logger;
+}>;
+
+/** What the dump server needs in order to fit the stream to the applier of the node's own mysqld. */
+export type OwnApplier = Readonly<{
+  /** Returns who is waiting for that mysqld. */
+  waiting: () => Waiting;
+  /** Tells its feed when an election may have begun. */
+  onChange: OnChange;
+  /** Queries it for the tables that have a FULLTEXT index. */
+  askApplier: AskApplier;
+  repaired: RepairedTables;
 }>;
 
 /** The passwords in `others` are accepted too, for example while the cluster secret is being rotated. */
@@ -446,7 +449,7 @@ export class DumpSession {
       await flush();
     };
     try {
-      const { source, ownSource = source, totals, repaired, waiting, onChange, clock, log } = this.#options;
+      const { source, ownSource = source, applier, clock, log } = this.#options;
       // The agent has checked the GTIDs of the node's own mysqld.
       const start = own ? asked : await this.#shared.log.checkedStart(asked);
       const stream = await DumpFeed.open(own ? ownSource : source, start, {
@@ -454,11 +457,8 @@ export class DumpSession {
         serverId: ownId,
         // mysqlbinlog asks for NONE.
         crc: checksum.toUpperCase() === 'CRC32',
-        ...(totals === undefined || !own ? {} : { totals }),
-        ...(own && this.#user === BATCH_USER && waiting !== undefined
-          ? { batches: { waiting, onChange, askApplier: this.#options.askApplier } }
-          : {}),
-        ...(own && repaired !== undefined ? { repaired } : {}),
+        ...(own && applier !== undefined ? { repaired: applier.repaired } : {}),
+        ...(own && applier !== undefined && this.#user === BATCH_USER ? { batches: applier } : {}),
         outsideReplica: !own && this.#replicaUuid !== '',
         // Tools that imitate a replica set only @slave_uuid.
         followsByGtid: asked.kind === 'gtid' && this.#variables.has('replica_uuid'),

@@ -15,7 +15,6 @@ import type { Judged, LogSource } from '../log/log-source.ts';
 import { apply } from '../state/state-machine.ts';
 import type { ReplicatedState } from '../state/state-types.ts';
 import type { AppendItem, AppendValue, LogValue } from '../state/values.ts';
-import { COUNTED_BYTES_MIN, type RowTotals } from './row-totals.ts';
 
 /** The most log bytes that one dump holds at a time. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
@@ -38,8 +37,6 @@ export type DumpStreamOptions = Readonly<{
    * whatever the client asked for.
    */
   crc: boolean;
-  /** Counts the rows of the large transactions that are sent, for tracking the local mysqld's progress. */
-  totals?: RowTotals;
   /** The most log bytes that are read and worked through at once. */
   readBytes?: number;
 }>;
@@ -212,7 +209,6 @@ export class DumpStream {
       if (item.kind !== 'part') continue;
       runs.push(Buffer.from(item.events.buffer, item.events.byteOffset, item.events.length));
       bytes += item.events.length;
-      this.#countRows(item);
     }
     const last = runs.at(-1);
     if (last !== undefined && items.length > 0) {
@@ -261,7 +257,6 @@ export class DumpStream {
   async *#chunked(epoch: Epoch, from: InstanceId, last: AppendItem & { kind: 'part' }): AsyncGenerator<Buffer[]> {
     const to = this.#state.appliedIndex;
     const splitter = new EventSplitter();
-    const counter = this.#options.totals?.counter(last.gtid);
     let begun = false;
     // Refused appends (duplicates, closed epochs) may lie in between. Each accepted append follows the previous one.
     let follows: number | null = null;
@@ -279,8 +274,6 @@ export class DumpStream {
           begun ||= item.first;
           if (!begun) continue;
           const events = splitter.push(item.events);
-          counter?.push(events);
-          if (item.last) counter?.done();
           const wanted = events.length > 0 ? this.#transaction(item.gtid, events) : [];
           if (wanted.length > 0) yield wanted;
           if (item.last) return;
@@ -290,14 +283,7 @@ export class DumpStream {
   }
 
   #whole(part: AppendItem & { kind: 'part' }): Buffer[] {
-    this.#countRows(part);
     return this.#transaction(part.gtid, new EventSplitter().push(part.events));
-  }
-
-  #countRows({ gtid, events }: AppendItem & { kind: 'part' }): void {
-    const counter = events.length < COUNTED_BYTES_MIN ? undefined : this.#options.totals?.counter(gtid);
-    counter?.push(new EventSplitter().push(events));
-    counter?.done();
   }
 
   #transaction(gtid: string, events: Buffer[]): Buffer[] {

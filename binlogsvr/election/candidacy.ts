@@ -1,3 +1,5 @@
+// Builds the part of the view that tells the agent whether and when it may campaign.
+
 import type { NodeId } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
 import type { MembershipView } from '../../proto/binlogsvr-types.ts';
@@ -62,18 +64,18 @@ export class Candidacy {
     const why = facts.unreadable?.includes(self)
       ? 'its MySQL cannot read some objects'
       : "its data differs from the last master's";
-    const seat = memberAt(state, self);
+    const membership = memberAt(state, self);
     const order = this.#switchover;
     const mine = order !== null && order.id !== 0 && state.open && state.master === self && state.epoch === order.epoch;
     return {
-      kind: facts.removed ? 'removed' : seat === undefined ? 'none' : kindOf(seat),
-      election: seat === undefined ? 'neutral' : electionOf(seat),
+      kind: facts.removed ? 'removed' : membership === undefined ? 'none' : kindOf(membership),
+      election: membership === undefined ? 'neutral' : electionOf(membership),
       standRefusal: this.#refusal(facts, now) || (yields ? `${why}, so node ${equal} goes first` : ''),
       standInMs: this.#othersPreferred(facts) ? PREFER_MS - (now - (this.#wantedSince ?? now)) : 0,
       handOverTo: mine ? order.to : 0,
       handOverId: mine ? order.id : 0,
       takesOver: facts.takesOver ?? 0,
-      maintenance: seat?.maintenance === true,
+      maintenance: membership?.maintenance === true,
     };
   }
 
@@ -90,10 +92,10 @@ export class Candidacy {
   }
 
   #refusal({ self, state, seriesObjection }: CandidacyFacts, now: number): string {
-    const seat = memberAt(state, self);
-    if (state.baseline !== null && seat === undefined) return 'this node is not a member of the cluster';
-    if (seat !== undefined && !isElectable(seat)) {
-      return `this node is ${unelectable(seat)}`;
+    const membership = memberAt(state, self);
+    if (state.baseline !== null && membership === undefined) return 'this node is not a member of the cluster';
+    if (membership !== undefined && !isElectable(membership)) {
+      return `this node is ${unelectable(membership)}`;
     }
     if (seriesObjection) return seriesObjection;
     const leaving = this.#switchover;
@@ -108,8 +110,8 @@ export class Candidacy {
 
   /** A switchover to this node is no election, so it need not wait. */
   #othersPreferred(facts: CandidacyFacts): boolean {
-    const seat = memberAt(facts.state, facts.self);
-    if (seat === undefined || electionOf(seat) === 'prefer' || facts.takesOver) return false;
+    const membership = memberAt(facts.state, facts.self);
+    if (membership === undefined || electionOf(membership) === 'prefer' || facts.takesOver) return false;
     const preferred = rivals(facts).some((each) => electionOf(each) === 'prefer');
     return preferred && (this.#wantedSince === null || this.#clock.now() - this.#wantedSince < PREFER_MS);
   }

@@ -1,8 +1,8 @@
 // Tracks on the master how far each possible successor lags.
 
-import type { InstanceId, MonoMs, NodeId } from '../../base/brands.ts';
+import type { MonoMs, NodeId } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
-import type { View } from '../../proto/binlogsvr-types.ts';
+import type { FlowStatus, View } from '../../proto/binlogsvr-types.ts';
 import type { Progress } from '../peers/peer-transport.ts';
 import { differingNodes } from '../state/check-rule.ts';
 import { isElectable } from '../state/membership.ts';
@@ -14,8 +14,13 @@ import { ExcusedLag } from './excused-lag.ts';
 export const PROGRESS_MS_MAX = 2_000;
 /** A master that has not said for this long that it is slow is either well again or gone. */
 const SLOW_MS_MAX = 10_000;
-/** After a large transaction is applied here, another node's agent needs this long to measure its progress in it. */
-const LOOK_MS = 1_000;
+/** A lagging node that has finished no transaction for this long is in one whose end cannot be predicted. */
+const LONG_TRANSACTION_MS = 1_000;
+/**
+ * The time from the end of the takeover, with everything executed, until clients write again: the fence, the election,
+ * attaching sync and opening mysqld. It allows for a busy machine.
+ */
+export const PROMOTION_MS = 1_500;
 
 export type CandidatesPort = Readonly<{
   self: NodeId;
@@ -26,8 +31,22 @@ export type CandidatesPort = Readonly<{
   own: () => Omit<Progress, 'kind'>;
 }>;
 
-/** The node that could take over soonest, its lag, and the time it needs to catch up (null if not known yet). */
-export type Candidate = Readonly<{ node: NodeId; lagMs: number; catchUpMs: number | null }>;
+/** The node that could take over soonest. A large transaction may take much longer than the lag suggests. */
+export type Candidate = Readonly<{ node: NodeId; lagMs: number; hasLargeTransaction: boolean }>;
+
+/** A node's last report. `movedAt` is when it first reported that position. */
+type Heard = Readonly<{ progress: Progress; at: MonoMs; movedAt: MonoMs }>;
+
+/**
+ * Predicts the worst case for the status, in which a whole node dies and its lease has to expire. The candidate is
+ * taken to need as long as its lag to catch up. A time that is unknown is -1.
+ */
+export function flowStatus(candidate: Candidate | null, delayMs: number, takeoverMs: number): FlowStatus {
+  if (candidate === null) return { delayMs, candidate: 0, candidateLagMs: -1, predictedFailoverMs: -1 };
+  const { node, lagMs, hasLargeTransaction } = candidate;
+  const predictedFailoverMs = hasLargeTransaction ? -1 : takeoverMs + PROMOTION_MS + lagMs;
+  return { delayMs, candidate: node, candidateLagMs: lagMs, predictedFailoverMs };
+}
 
 /** Returns why the node could not be elected if the master died now, or '' if it only has to catch up. */
 export function candidacy(view: View): string {
@@ -48,9 +67,9 @@ export class Candidates {
   readonly #p: CandidatesPort;
   readonly #times = new AppendTimes();
   readonly #excused = new ExcusedLag();
-  /** The last transaction that came in chunks. */
-  #large: Readonly<{ instance: InstanceId; at: MonoMs }> | null = null;
-  readonly #words = new Map<NodeId, Readonly<{ word: Progress; at: MonoMs }>>();
+  /** The instance in which the last transaction ended that came in chunks. */
+  #lastLarge = 0;
+  readonly #heard = new Map<NodeId, Heard>();
 
   constructor(port: CandidatesPort) {
     this.#p = port;
@@ -58,16 +77,10 @@ export class Candidates {
 
   applied({ instance, value, transactions }: Applied): void {
     if (transactions.length === 0) return;
-    const at = this.#p.clock.now();
-    this.#times.applied(instance, at);
+    this.#times.applied(instance, this.#p.clock.now());
     if (value.kind === 'append' && value.items.some((item) => item.kind === 'part' && !item.first)) {
-      this.#large = { instance, at };
+      this.#lastLarge = instance;
     }
-  }
-
-  /** True if a large transaction lies after the index `executed`. */
-  hasLargeBeyond(executed: InstanceId): boolean {
-    return this.#large !== null && this.#large.instance > executed;
   }
 
   /** The agent of this node reported. */
@@ -80,14 +93,21 @@ export class Candidates {
   }
 
   get masterIsSlow(): boolean {
-    const heard = this.#words.get(this.#p.state().master as NodeId);
-    return heard?.word.slow === true && this.#p.clock.now() - heard.at < SLOW_MS_MAX;
+    const heard = this.#heard.get(this.#p.state().master as NodeId);
+    return heard?.progress.slow === true && this.#p.clock.now() - heard.at < SLOW_MS_MAX;
   }
 
-  heard(from: NodeId, word: Progress): void {
+  heard(from: NodeId, progress: Progress): void {
     const at = this.#p.clock.now();
-    this.#words.set(from, { word, at });
-    this.#excused.reported(from, this.#times.lagMs(word.executed, at), word.heldUp === true || word.refusal !== '', at);
+    const before = this.#heard.get(from);
+    const movedAt = before?.progress.executed === progress.executed ? before.movedAt : at;
+    this.#heard.set(from, { progress, at, movedAt });
+    this.#excused.reported(
+      from,
+      this.#times.lagMs(progress.executed, at),
+      progress.heldUp === true || progress.refusal !== '',
+      at,
+    );
   }
 
   /** The least-lagged candidate's lag, without the part that is no reason to delay commits. */
@@ -107,15 +127,13 @@ export class Candidates {
     const now = clock.now();
     const all: Candidate[] = [];
     for (const member of members) {
-      const heard = this.#words.get(member.node);
+      const heard = this.#heard.get(member.node);
       if (member.node === self || !isElectable(member) || heard === undefined) continue;
-      const { word, at } = heard;
-      if (now - at > PROGRESS_MS_MAX || word.refusal !== '') continue;
-      const lagMs = this.#times.lagMs(word.executed, at);
-      // An estimate from before the node could have seen a large transaction does not include it.
-      const knows = !this.hasLargeBeyond(word.executed) || at - (this.#large?.at ?? at) > LOOK_MS;
-      const catchUpMs = knows ? word.catchUpMs : null;
-      all.push({ node: member.node, lagMs, catchUpMs });
+      const { progress, at, movedAt } = heard;
+      if (now - at > PROGRESS_MS_MAX || progress.refusal !== '') continue;
+      const lagMs = this.#times.lagMs(progress.executed, at);
+      const isStuck = Math.min(lagMs, at - movedAt) >= LONG_TRANSACTION_MS;
+      all.push({ node: member.node, lagMs, hasLargeTransaction: isStuck || this.#lastLarge > progress.executed });
     }
     const differing = differingNodes(state());
     const rank = ({ node }: Candidate): number => Number(differing.includes(node));

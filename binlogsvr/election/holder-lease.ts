@@ -40,7 +40,7 @@ export class HolderLease {
    */
   proposing(value: LogValue, times: Times): void {
     if (value.kind === 'renew' && value.epoch <= this.#endedEpoch) {
-      throw new PhxError('WRONG_EPOCH', `renew: this node gave epoch ${value.epoch} up; it can only be released`);
+      throw new PhxError('WRONG_EPOCH', 'renew: this node is stepping down as master');
     }
     const key = keyOf(value, this.#self);
     if (key === null) return;

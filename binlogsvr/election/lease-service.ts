@@ -1,3 +1,5 @@
+// Turns the agent's requests to campaign, renew, fence and transfer into proposals.
+
 import { epochOf, type InstanceId, instanceId, type NodeId, nodeId } from '../../base/brands.ts';
 import { type ErrorCode, PhxError } from '../../base/errors.ts';
 import type { Clock } from '../../base/ports.ts';
@@ -47,29 +49,29 @@ export class LeaseService {
     });
   }
 
-  stand(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome> {
+  campaign(gtidExecuted: string, basedOnEpoch: number, timeoutMs: number): Promise<Outcome> {
     return this.#decide(timeoutMs, async (left) => {
       const executed = GtidSet.parse(gtidExecuted);
       const replicatedLog = this.#replicatedLog;
       const check = (): void => {
         const { baseline, epoch, open, master } = replicatedLog.state;
         if (baseline === null) throw new PhxError('NOT_EXECUTED', 'the log has no baseline yet');
-        const seat = memberAt(replicatedLog.state, this.#self);
-        if (seat !== undefined && !isElectable(seat)) {
-          throw new PhxError('MEMBER_REFUSED', `this node is ${unelectable(seat)}`);
+        const membership = memberAt(replicatedLog.state, this.#self);
+        if (membership !== undefined && !isElectable(membership)) {
+          throw new PhxError('MEMBER_REFUSED', `this node is ${unelectable(membership)}`);
         }
         const { connected } = replicatedLog.membership;
         const newer = seriesObjection(replicatedLog.hello().runs, replicatedLog.state, connected, this.#wantedMs());
         if (newer !== null) throw new PhxError('MEMBER_REFUSED', newer);
-        if (epoch !== basedOnEpoch) throw new PhxError('WRONG_EPOCH', `epoch is ${epoch}, not ${basedOnEpoch}`);
-        if (open) throw new PhxError('WRONG_EPOCH', `epoch ${epoch} of node ${master} is open: fence it first`);
+        if (epoch !== basedOnEpoch) throw new PhxError('WRONG_EPOCH', 'another master has been elected since');
+        if (open) throw new PhxError('WRONG_EPOCH', `node ${master} is still the master`);
         this.#assertNotPaused();
       };
       check();
       await replicatedLog.lead(left());
       check();
       const { gtidSet, appliedIndex: executedUpTo } = replicatedLog.state;
-      if (!executed.equals(gtidSet) && ruleHolds('stand-needs-all-executed')) {
+      if (!executed.equals(gtidSet) && ruleHolds('campaign-needs-all-executed')) {
         throw new PhxError('NOT_EXECUTED', `executed ${executed}, the log holds ${gtidSet}`);
       }
       const { incarnation } = replicatedLog;
@@ -102,7 +104,7 @@ export class LeaseService {
       const replicatedLog = this.#replicatedLog;
       const check = (): void => {
         const { state } = replicatedLog;
-        if (state.epoch !== epoch) throw new PhxError('WRONG_EPOCH', `epoch is ${state.epoch}, not ${epoch}`);
+        if (state.epoch !== epoch) throw new PhxError('WRONG_EPOCH', 'another master has been elected since');
         if (!state.open) return;
         if (release) this.#assertMaster(epoch);
         else if (replicatedLog.takeoverInMs > 0) {
@@ -136,8 +138,8 @@ export class LeaseService {
     const outcome = await this.#decide(timeoutMs, async (left) => {
       const check = (): void => {
         this.#assertMaster(epoch);
-        const seat = memberAt(replicatedLog.state, to);
-        if (seat === undefined || !isElectable(seat) || to === this.#self) {
+        const membership = memberAt(replicatedLog.state, to);
+        if (membership === undefined || !isElectable(membership) || to === this.#self) {
           throw new PhxError(
             'MEMBER_REFUSED',
             `node ${to} cannot take over: it is not another member that may be elected`,
@@ -196,8 +198,7 @@ export class LeaseService {
   #assertMaster(epoch: number): void {
     const { state } = this.#replicatedLog;
     if (state.epoch !== epoch || state.master !== this.#self || !state.open) {
-      const what = state.open ? `epoch ${state.epoch} of node ${state.master}` : `no epoch (${state.epoch} is closed)`;
-      throw new PhxError('WRONG_EPOCH', `epoch ${epoch} is not this node's: open is ${what}`);
+      throw new PhxError('WRONG_EPOCH', 'this node is no longer the master');
     }
   }
 

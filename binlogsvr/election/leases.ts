@@ -1,3 +1,5 @@
+// Keeps the time of the lease, both for its holder and for the other nodes.
+
 import { epochOf, type NodeId } from '../../base/brands.ts';
 import type { Clock } from '../../base/ports.ts';
 import { ruleHolds } from '../../base/rules.ts';

@@ -1,9 +1,3 @@
-import { ruleHolds } from '../../base/rules.ts';
-import type { PeerHello, Software } from '../peers/peer-transport.ts';
-import { votersOf } from '../state/membership.ts';
-import type { ReplicatedState } from '../state/state-types.ts';
-import { hasStore, sameStore } from '../state/store-name.ts';
-
 /**
  * MySQL replicates only from an older series to a newer one. So during a rolling upgrade, a node with a newer series
  * than a live voter cannot become master. The exception is a cluster that has had no master for a while, because the
@@ -12,6 +6,12 @@ import { hasStore, sameStore } from '../state/store-name.ts';
  *
  *   8.4 8.4 8.4 ─► 9.7 8.4 8.4: 1 is not elected ─► 9.7 9.7 (8.4 stopped): either is ─► 9.7 9.7 9.7 ─► finalize: 9.7 for ever
  */
+
+import { ruleHolds } from '../../base/rules.ts';
+import type { PeerHello, Software } from '../peers/peer-transport.ts';
+import { votersOf } from '../state/membership.ts';
+import type { ReplicatedState } from '../state/state-types.ts';
+import { hasStore, sameStore } from '../state/store-name.ts';
 
 /** Nodes with an older series have priority for this long after a master is first needed. */
 export const OLDER_FIRST_MS = 10_000;

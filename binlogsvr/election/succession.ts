@@ -110,7 +110,7 @@ export class Succession {
       return word !== null && word.refusal === '' && word.executed >= state().lastTransactionIndex;
     };
     await this.until([to], epoch, () => !ours() || ready(), clock.now() + timeoutMs);
-    if (!ours()) throw new PhxError('WRONG_EPOCH', `transfer: epoch ${epoch} is not this node's any more`);
+    if (!ours()) throw new PhxError('WRONG_EPOCH', 'transfer: this node is no longer the master');
     const word = this.wordOf(to, epoch);
     if (word !== null && ready()) return word.executed;
     throw new PhxError(
@@ -136,8 +136,8 @@ export class Succession {
   }
 
   #refusal(epoch: number): string {
-    const { state, agent } = this.#p;
-    if (this.takesOver !== epoch) return `it is at epoch ${state().epoch}, not ${epoch}`;
+    const { agent } = this.#p;
+    if (this.takesOver !== epoch) return 'it does not take this node for the master';
     const report = agent();
     if (report === null) return 'its agent does not report';
     if (report.takesOver === epoch) return '';

@@ -62,7 +62,7 @@ export class Switchover {
       const { open, master, epoch } = state();
       if (!open || master !== self) {
         const who = open ? `node ${master} is the master` : 'there is no master';
-        throw new PhxError('NOT_LEADER', `${who} of epoch ${epoch}: send the request to that node`);
+        throw new PhxError('NOT_LEADER', `${who}: send the request to that node`);
       }
       await this.#alone(to === 0 ? 'a switchover' : `a switchover to node ${to}`, async () => {
         const readyBy = clock.now() + timeoutMs * READY_SHARE;
@@ -103,9 +103,9 @@ export class Switchover {
   #named(to: number): NodeId {
     const { state, self } = this.#p;
     if (to === self) throw refused(`node ${to} is the master already`);
-    const seat = memberAt(state(), to);
-    if (seat === undefined) throw refused(`node ${to} is not a member of the cluster`);
-    if (!isElectable(seat)) throw refused(`node ${to} is ${unelectable(seat)}`);
+    const membership = memberAt(state(), to);
+    if (membership === undefined) throw refused(`node ${to} is not a member of the cluster`);
+    if (!isElectable(membership)) throw refused(`node ${to} is ${unelectable(membership)}`);
     return nodeId(to);
   }
 
@@ -175,12 +175,10 @@ export class Switchover {
     if (state().epoch === epoch)
       throw new PhxError(
         'TIMEOUT',
-        `the switchover to node ${to} failed: epoch ${epoch} was given back, and no new master has been elected yet`,
+        `the switchover to node ${to} failed: the master stepped down, and no new master has been elected yet`,
       );
     if (master !== to)
-      throw refused(
-        `the transfer failed and epoch ${epoch} was given back: node ${master} ${open ? 'is' : 'was'} elected`,
-      );
+      throw refused(`the transfer failed and the master stepped down: node ${master} ${open ? 'is' : 'was'} elected`);
   }
 
   #freshId(): number {

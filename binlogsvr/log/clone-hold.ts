@@ -1,3 +1,5 @@
+// Keeps the log that this node needs after a re-clone.
+
 import { type InstanceId, instanceId } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Logger } from '../../base/ports.ts';

@@ -54,7 +54,7 @@ export class HoldKeeper {
   readonly #port: HoldKeeperPort;
   readonly #heard = new Map<NodeId, Readonly<{ at: MonoMs; holds: readonly NamedHold[] }>>();
   #status: readonly LogHoldStatus[] = [];
-  #lookedAt: number = Number.NEGATIVE_INFINITY;
+  #polledAt: number = Number.NEGATIVE_INFINITY;
   #movedAt: number;
   #measuring: Promise<void> | null = null;
   #moving = false;
@@ -111,8 +111,8 @@ export class HoldKeeper {
 
   tick(now: MonoMs): void {
     const { pace, consumers, state, leading, log } = this.#port;
-    if (now - this.#lookedAt < pace.needsMs) return;
-    this.#lookedAt = now;
+    if (now - this.#polledAt < pace.needsMs) return;
+    this.#polledAt = now;
     consumers.note(now);
     const hasHolds = state().holds.list.length > 0;
     if (!hasHolds) this.#status = [];

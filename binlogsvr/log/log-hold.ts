@@ -48,7 +48,7 @@ export class LogHold implements LogSource {
     const { clock, onChange } = this.#options;
     const before = this.#hold;
     if (before !== null && before.id !== replaces) throw new PhxError('BUSY', 'hold the log: another hold is active');
-    if (!this.#isCurrent(where.epoch)) throw new PhxError('WRONG_EPOCH', `hold the log: epoch ${where.epoch} is over`);
+    if (!this.#isCurrent(where.epoch)) throw new PhxError('WRONG_EPOCH', 'hold the log: the master has changed');
     // Entries after that position may already have been sent to MySQL.
     if ((before ?? this.state).appendSeq > where.appendSeq)
       throw new PhxError('BUSY', 'hold the log: it has already advanced past that position');

@@ -116,7 +116,7 @@ export class SnapshotReceiver {
       if (crc32(bytes) !== crc) throw new Error('its checksum is wrong');
       const snapshot = decodeBase(bytes);
       if (snapshot.base.appliedIndex === index) return snapshot;
-      throw new Error(`it ends at instance ${snapshot.base.appliedIndex}`);
+      throw new Error(`it ends at log entry ${snapshot.base.appliedIndex}`);
     } catch (error) {
       this.#p.log.error('snapshot dropped', { index, bytes: bytes.length, reason: reasonOf(error) });
       return null;

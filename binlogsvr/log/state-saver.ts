@@ -1,3 +1,5 @@
+// Saves the applied state now and then, so that a restart need not apply the whole log.
+
 import { type InstanceId, instanceId, type MonoMs } from '../../base/brands.ts';
 import { reasonOf } from '../../base/errors.ts';
 import type { Clock, Logger } from '../../base/ports.ts';

@@ -31,7 +31,7 @@ type Accepted = Readonly<{ node: NodeId; ballot: Ballot; value: ValueBytes }>;
  * Any one of three proofs is enough:
  *
  *   chosen     A peer knows the value to be chosen.
- *   ballot     A peer accepted it at the ballot of this node's record. A ballot has one value per instance.
+ *   ballot     A peer accepted it in the voting round of this node's record. A ballot has one value per instance.
  *   majority   A majority of the acceptors that decided the instance reported what they accepted, and this value has
  *              the highest ballot among them. That majority shares an acceptor with the one that chose the value,
  *              and every proposal at or above the choosing ballot has that value.
@@ -51,7 +51,7 @@ export function proveValue({ self, voters, own, heard }: ProofFacts): Proof {
     return {
       value: same.value,
       by: 'ballot',
-      because: `node ${same.node} accepted it at the ballot of this node's record`,
+      because: `node ${same.node} accepted it in the voting round of this node's record`,
     };
   }
   if (!ruleHolds('bad-value-needs-majority')) {
@@ -77,7 +77,7 @@ function byMajority(self: Member, voters: readonly Member[], own: Remains | null
     return {
       value: highest.value,
       by: 'majority',
-      because: `it has the highest ballot a majority accepted (nodes ${nodes})`,
+      because: `it is from the latest voting round among a majority (nodes ${nodes})`,
     };
   }
   const open = voters.filter(({ node }) => node !== self.node && !answered.has(node)).map(({ node }) => node);
@@ -97,4 +97,5 @@ function highestOf(accepted: readonly Accepted[]): Accepted | null {
   return highest;
 }
 
-const atBallot = (own: Remains | null): string => (own === null ? '' : `, or accepted it at ballot ${own.ballot}`);
+const atBallot = (own: Remains | null): string =>
+  own === null ? '' : `, or accepted it in voting round ${own.ballot}`;

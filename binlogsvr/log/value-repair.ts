@@ -112,7 +112,7 @@ export class ValueRepair {
 
   #want(instance: InstanceId): PendingRepair {
     if (this.#wanted.size >= REPAIRS_MAX)
-      throw corrupt(`instance ${instance} is bad; ${REPAIRS_MAX} others are already being repaired`);
+      throw corrupt(`log entry ${instance} is bad; ${REPAIRS_MAX} others are already being repaired`);
     this.#p.log.warn('a value in the store is damaged, asking the peers for it', { instance });
     const wanted = new PendingRepair(instance);
     this.#wanted.set(instance, wanted);
@@ -196,7 +196,7 @@ export class ValueRepair {
 }
 
 const describe = (instance: InstanceId, waitsFor: string): string =>
-  `the stored value of instance ${instance} is bad and waits for ${waitsFor}`;
+  `the stored value of log entry ${instance} is bad and waits for ${waitsFor}`;
 
 function corrupt(reason: string): PhxError {
   return new PhxError('STORE_CORRUPT', `read log: ${reason}`, {

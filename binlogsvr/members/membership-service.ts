@@ -151,6 +151,12 @@ export class Membership {
     });
   }
 
+  setWantedVoters(voters: number, timeoutMs: number): Promise<MemberOutcome> {
+    return this.#runExclusive('storing the wanted size', timeoutMs, (deadline) =>
+      this.#port.submit({ kind: 'setWantedVoters', voters, configVersion: this.#port.state().configVersion }, deadline),
+    );
+  }
+
   changeSettings(change: SettingsChange, timeoutMs: number): Promise<MemberOutcome> {
     return this.#runExclusive('changing the settings', timeoutMs, (deadline) =>
       this.#port.submit({ ...change, kind: 'changeSettings' }, deadline),

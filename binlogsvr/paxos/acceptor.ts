@@ -1,3 +1,5 @@
+// The acceptor of Paxos, which promises and votes.
+
 import { type Ballot, type InstanceId, NO_BALLOT, type NodeId } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';

@@ -1,4 +1,6 @@
-/** The limits on what the Paxos core may hold or send. Its retry intervals follow below. */
+// The limits and retry intervals of the Paxos core.
+
+/** What the core may hold or send. */
 export type PaxosBounds = Readonly<{
   /**
    * The most proposals, and the most bytes, that a leader may have in flight in the data lane. On a slow disk the input

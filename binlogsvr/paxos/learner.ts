@@ -1,3 +1,5 @@
+// The learner of Paxos, which finds out what was chosen and fetches what it lacks.
+
 import { type Ballot, type InstanceId, NO_BALLOT, NO_INSTANCE, type NodeId } from '../../base/brands.ts';
 import { invariant } from '../../base/invariant.ts';
 import type { Random } from '../../base/ports.ts';

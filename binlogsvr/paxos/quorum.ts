@@ -1,3 +1,5 @@
+// Says whether some nodes are a majority of the voters.
+
 import type { NodeId } from '../../base/brands.ts';
 import { ruleHolds } from '../../base/rules.ts';
 

@@ -57,7 +57,7 @@ export class RecordReader {
  */
 export class FrameSocket extends EventEmitter implements FrameCall {
   readonly #socket: Duplex;
-  readonly #codec = serviceClass('paxos.proto', 'Peer').service['Exchange'] as MethodDefinition<WireFrame, WireFrame>;
+  readonly #codec = serviceClass('Peer').service['Exchange'] as MethodDefinition<WireFrame, WireFrame>;
   readonly #reader = new RecordReader();
   #silentTicks = 0;
   #hasSent = false;

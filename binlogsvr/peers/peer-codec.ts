@@ -5,37 +5,22 @@ import { type Ballot, type InstanceId, instanceId, NO_BALLOT, nodeId } from '../
 import { PhxError } from '../../base/errors.ts';
 import { unreachable } from '../../base/invariant.ts';
 import { ruleHolds } from '../../base/rules.ts';
+import type { Outgoing } from '../../proto/messages.ts';
+import type * as Wire from '../../proto/paxos.generated.ts';
 import { CHOSEN_BALLOT, type Entry, type Holding } from '../paxos/types.ts';
 import { addressFromPlain, type PlainAddress } from '../state/member-codec.ts';
-import { holdsFromPlain, type PlainHold } from '../state/named-holds.ts';
-import type { LeaseAge, PeerHello, PeerMessage, Recalled } from './peer-transport.ts';
+import { holdsFromPlain } from '../state/named-holds.ts';
+import type { LeaseAge, PeerHello, PeerMessage, Recalled, Software } from './peer-transport.ts';
 
-/** The Wire types are the messages of proto/paxos.proto as proto/loader.ts decodes them. */
-export type WireEntry = { instance: number; ballot: number; value: Uint8Array };
-export type WireMessage = { body?: string } & Record<string, unknown>;
-export type WireHello = {
-  cluster: string;
-  checksum: Uint8Array;
-  node: number;
-  storeId: string;
-  durableSeq: number;
-  chosenUpTo: number;
-  empty: boolean;
-  protocol: string;
-  refused: string;
-  confirmed: number;
+export type WireMessage = Outgoing<Wire.Message>;
+/** A sender may leave out the fields that are listed here. */
+type Optional = Readonly<{
   confirmedLife?: number;
-  removed?: boolean;
-  founders: { node: number; storeId: string }[];
-  founded?: boolean;
-  members?: { node: number; storeId: string }[];
-  incarnation: number;
-  lives?: { incarnation: number; firstSeq: number }[];
   leaseAge?: LeaseAge | null;
-  runs?: { build: string; mysql: string; unreadable?: boolean } | null;
+  runs?: Software | null;
   joins?: PlainAddress | null;
-  logVersion?: number;
-};
+}>;
+export type WireHello = Omit<Wire.Hello, keyof Optional> & Optional;
 export type WireFrame = { hello?: WireHello | null; messages?: WireMessage[] };
 
 const NACK_REASONS = ['ballot', 'lease', 'not-voter'] as const;
@@ -108,8 +93,8 @@ export function toWire(message: PeerMessage): WireMessage {
       return { successorSays: { epoch, executed, lagMs, refusal } };
     }
     case 'progress': {
-      const { executed, catchUpMs, refusal, readersWait = false, heldUp = false, slow = false } = message;
-      return { progress: { executed, catchUpMs: catchUpMs ?? -1, refusal, readersWait, heldUp, slow } };
+      const { executed, refusal, readersWait = false, heldUp = false, slow = false } = message;
+      return { progress: { executed, refusal, readersWait, heldUp, slow } };
     }
     case 'recall':
       return { recall: { instance: message.instance } };
@@ -132,11 +117,11 @@ export function toWire(message: PeerMessage): WireMessage {
 
 type PromiseFields = Omit<Extract<PeerMessage, { kind: 'promise' }>, 'kind'>;
 
-function promiseOut({ ballot, chosenUpTo, accepted, durableSeq, leaseAge }: PromiseFields): object {
+function promiseOut({ ballot, chosenUpTo, accepted, durableSeq, leaseAge }: PromiseFields): Outgoing<Wire.Promise> {
   return { ballot, chosenUpTo, accepted, crc: entriesCrc(accepted), durableSeq, ...(leaseAge && { leaseAge }) };
 }
 
-function promiseIn(body: WireBody): PromiseFields {
+function promiseIn(body: Wire.Promise): PromiseFields {
   return {
     ballot: ballotIn(body.ballot),
     chosenUpTo: instanceIn(body.chosenUpTo),
@@ -146,53 +131,17 @@ function promiseIn(body: WireBody): PromiseFields {
   };
 }
 
-type WireBody = {
-  ballot: number;
-  from: number;
-  takesParts: boolean;
-  promise: WireBody | null;
-  more: boolean;
-  chosenUpTo: number;
-  accepted: WireEntry[];
-  entries: WireEntry[];
-  instances: number[];
-  promised: number;
-  reason: string;
-  durableSeq: number;
-  firstRetained: number;
-  leaseAge: LeaseAge | null;
-  instance: number;
-  entry: WireEntry | null;
-  index: number;
-  crc: number;
-  total: number;
-  offset: number;
-  pieceCrc: number;
-  data: Uint8Array;
-  executed: number;
-  none: boolean;
-  incarnation: number;
-  serial: number;
-  holds?: PlainHold[];
-  epoch: number;
-  lagMs: number;
-  catchUpMs: number;
-  refusal: string;
-  readersWait: boolean;
-  heldUp: boolean;
-  slow: boolean;
-  id: number;
-  highestAccepted: number;
-};
+type Kind = NonNullable<Wire.Message['body']>;
+/** `body` names the one field of a decoded message that is set. */
+type Received = { [K in Kind]: Readonly<{ kind: K; body: NonNullable<Wire.Message[K]> }> }[Kind];
 
 /**
  * Decodes a message. Returns null for a kind that this version does not know.
  * @throws PhxError PEER_REFUSED if the message is invalid
  */
 export function fromWire(wire: WireMessage): PeerMessage | null {
-  const kind = wire.body;
-  if (kind === undefined) return null;
-  const body = wire[kind] as WireBody;
+  if (wire.body === undefined) return null;
+  const { kind, body } = { kind: wire.body, body: wire[wire.body] } as Received;
   switch (kind) {
     case 'prepare':
       return {
@@ -269,11 +218,9 @@ export function fromWire(wire: WireMessage): PeerMessage | null {
     }
     case 'progress': {
       const { refusal, readersWait, heldUp, slow } = body;
-      const catchUpMs = body.catchUpMs < 0 ? null : body.catchUpMs;
       return {
         kind,
         executed: instanceIn(body.executed),
-        catchUpMs,
         refusal,
         ...(readersWait ? { readersWait } : {}),
         ...(heldUp ? { heldUp } : {}),
@@ -333,7 +280,7 @@ export function helloFromWire(wire: WireHello): PeerHello {
  * Decodes entries and verifies their checksum. Accepting a damaged value could make two values chosen for one instance.
  * On an error the stream is dropped and everything is sent again.
  */
-function entriesIn(wire: readonly WireEntry[], crc: number): Entry[] {
+function entriesIn(wire: readonly Wire.Entry[], crc: number): Entry[] {
   const entries = wire.map((e) => ({ instance: instanceIn(e.instance), ballot: ballotIn(e.ballot), value: e.value }));
   // If a value is missing, protobufjs may return an empty array instead of bytes.
   const isWhole = entries.every(({ value }) => value instanceof Uint8Array);

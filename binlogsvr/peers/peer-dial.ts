@@ -98,15 +98,15 @@ export async function acceptPeer(tcp: Socket, security: Security): Promise<Incom
 /** Reads exactly `count` bytes, and leaves the rest in the socket. @throws Error if the socket closes first */
 export function readBytes(socket: Socket, count: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    const look = (): void => {
+    const recheck = (): void => {
       const bytes = socket.read(count) as Buffer | null;
       if (bytes === null && !socket.destroyed) return;
-      socket.off('readable', look).off('close', look);
+      socket.off('readable', recheck).off('close', recheck);
       if (bytes?.length === count) resolve(bytes);
       else reject(new Error('the connection was closed'));
     };
-    socket.on('readable', look).on('close', look);
-    look();
+    socket.on('readable', recheck).on('close', recheck);
+    recheck();
   });
 }
 
@@ -141,7 +141,7 @@ function secureAsServer(tcp: Socket, tls: TlsFiles): Promise<TLSSocket> {
 }
 
 function dialGrpc(address: Endpoint, node: NodeId, security: Security): Link {
-  const Exchange = serviceClass('paxos.proto', 'Peer');
+  const Exchange = serviceClass('Peer');
   const credentials = channelCredentials(security, node);
   const client = new Exchange(rpcAddress(address), credentials, CHANNEL_OPTIONS) as unknown as ExchangeClient;
   const call = client.exchange(authMetadata(security));

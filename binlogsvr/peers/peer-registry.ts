@@ -1,3 +1,5 @@
+// Remembers what each connected peer has said about itself.
+
 import type { NodeId } from '../../base/brands.ts';
 import type { PeerHello } from './peer-transport.ts';
 

@@ -59,13 +59,11 @@ export type SuccessorSays = Readonly<{
 
 /**
  * Sent to the master with every report of the sender's agent (candidates.ts). `executed` is the log position that its
- * MySQL has executed. `catchUpMs` estimates how long the rest will take, and is null if unknown. `refusal` is the
- * reason why the sender cannot be elected now, or '' if it can.
+ * MySQL has executed. `refusal` is the reason why the sender cannot be elected now, or '' if it can.
  */
 export type Progress = Readonly<{
   kind: 'progress';
   executed: InstanceId;
-  catchUpMs: number | null;
   refusal: string;
   /**
    * True if sessions on the sender's MySQL wait for GTIDs. The leader then holds no message back (commit-notices.ts).

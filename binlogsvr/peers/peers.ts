@@ -119,7 +119,7 @@ export class Peers implements PeerTransport {
   }
 
   register(server: Server): void {
-    server.addService(serviceClass('paxos.proto', 'Peer').service, {
+    server.addService(serviceClass('Peer').service, {
       exchange: (call: ServerCall) => this.#onGrpcCall(call),
     });
   }

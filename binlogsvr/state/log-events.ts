@@ -21,12 +21,12 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
     case 'baseline':
       return member(`node ${value.node} created the cluster`, value.node);
     case 'elect':
-      return election(`node ${value.node} was elected for epoch ${state.epoch}`, state.epoch);
+      return election(`node ${value.node} was elected master`, state.epoch);
     case 'transfer':
-      return election(`epoch ${value.epoch} was handed over to node ${value.to}: epoch ${state.epoch}`, state.epoch);
+      return election(`node ${value.to} became master by switchover`, state.epoch);
     case 'fence': {
-      const by = value.release ? 'given back by its master' : `closed by node ${value.by}: its lease was over`;
-      return election(`epoch ${value.epoch} of node ${state.master} was ${by}`, value.epoch);
+      const removed = `node ${value.by} removed node ${state.master} as master: its lease was over`;
+      return election(value.release ? `node ${state.master} stepped down as master` : removed, value.epoch);
     }
     case 'addMember':
       return member(`node ${value.member.node} joined as a ${kindOf(value.member)}`, value.member.node);
@@ -64,6 +64,8 @@ export function logEvent({ instance, value, accepted }: Applied, state: Replicat
       const end = value.until === 0 ? '' : ` until ${new Date(value.until).toISOString()}`;
       return member(`automatic failover was ${value.since === 0 ? 'resumed' : `paused${end}`} by ${value.by}`, 0);
     }
+    case 'setWantedVoters':
+      return member(`the wanted number of voters is now ${value.voters}`, 0);
     case 'noop':
     case 'setHolds':
     case 'setCheck':

@@ -34,6 +34,7 @@ export const LOG_VERSION_OF = {
   changeSource: 2,
   setCheck: 3,
   setPause: 3,
+  setWantedVoters: 3,
 } as const satisfies Readonly<Record<LogValue['kind'], number>>;
 
 /** The newest log version that this build knows. */

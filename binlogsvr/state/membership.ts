@@ -165,8 +165,7 @@ function judgeAdd(
 function judgeRemove(state: ReplicatedState, node: NodeId): Verdict {
   const member = memberAt(state, node);
   if (member === undefined) return refused(`node ${node} is not a member`);
-  if (isMaster(state, node))
-    return refused(`node ${node} is the master of epoch ${state.epoch}: run a switchover first`);
+  if (isMaster(state, node)) return refused(`node ${node} is the master: run a switchover first`);
   const rest = state.members.filter((each) => each !== member);
   return electableLeft(rest) ?? change(state, rest, [member]);
 }
@@ -181,8 +180,7 @@ function judgeReplace(state: ReplicatedState, node: NodeId, member: Member): Ver
   }
   const known = memberAt(state, member.node);
   if (member.node !== node) {
-    if (isMaster(state, node))
-      return refused(`node ${node} is the master of epoch ${state.epoch}: run a switchover first`);
+    if (isMaster(state, node)) return refused(`node ${node} is the master: run a switchover first`);
     if (known !== undefined && votes(known)) return refused(`node ${member.node} is already a ${kindOf(known)}`);
     if (known !== undefined && known.storeId !== member.storeId) {
       return refused(`learner ${member.node} has store ${known.storeId}, not ${member.storeId}`);
@@ -209,8 +207,7 @@ function judgeMaintenance(state: ReplicatedState, node: NodeId, on: boolean): Ve
   const member = memberAt(state, node);
   if (member === undefined) return refused(`node ${node} is not a member`);
   if ((member.maintenance === true) === on) return refused(`node ${node} is ${on ? 'already' : 'not'} in maintenance`);
-  if (on && isMaster(state, node))
-    return refused(`node ${node} is the master of epoch ${state.epoch}: run a switchover first`);
+  if (on && isMaster(state, node)) return refused(`node ${node} is the master: run a switchover first`);
   const { maintenance: _, ...rest } = member;
   const members = swap(state.members, member, on ? { ...rest, maintenance: true } : rest);
   return electableLeft(members) ?? change(state, members, []);

@@ -27,6 +27,7 @@ import {
 } from './state-types.ts';
 import { afterXaStep, inXaFile, NO_XA, UnresolvedXaJson, xaFromSaved, xaToSave } from './unresolved-xa.ts';
 import type { AppendItem, AppendValue, LogValue, Member } from './values.ts';
+import { judgeWantedVoters } from './wanted-voters.ts';
 
 /**
  * Applies log values to the replicated state, with the same result on every node. Fencing is done here and not by a
@@ -72,6 +73,7 @@ export function initialState(): ReplicatedState {
     source: '',
     check: { version: 0, json: '' },
     pause: NO_PAUSE,
+    wantedVoters: 0,
   };
 }
 
@@ -138,6 +140,8 @@ function judge(state: ReplicatedState, instance: InstanceId, value: LogValue): V
         ? { change: { pause: { version: version + 1, since, until, by } } }
         : refuse('NOT_SUCCESSOR', 'somebody else has paused or resumed automatic failover at the same time');
     }
+    case 'setWantedVoters':
+      return judgeWantedVoters(state, value);
     case 'changeSource':
       return judgeSource(state, value);
     case 'finalizeUpgrade':
@@ -274,9 +278,7 @@ function judgeElect(state: ReplicatedState, value: Extract<LogValue, { kind: 'el
   if (state.baseline === null) return refuse('NOT_SUCCESSOR', 'the log has no baseline yet');
   const current = value.basedOnEpoch === state.epoch;
   if ((!current || state.open) && ruleHolds('elect-needs-closed-epoch')) {
-    return current
-      ? refuse('WRONG_EPOCH', `epoch ${state.epoch} is still open`)
-      : wrongEpoch(state, value.basedOnEpoch);
+    return current ? refuse('WRONG_EPOCH', `node ${state.master} is still the master`) : wrongEpoch();
   }
   return judgeSuccessor(state, value.node, value.executedUpTo, value.incarnation ?? 0);
 }
@@ -311,7 +313,7 @@ function judgeRenew(state: ReplicatedState, value: Extract<LogValue, { kind: 're
   const wrong = requireEpoch(state, value.epoch);
   if (wrong !== null) return wrong;
   if (value.renewal !== state.renewal + 1) {
-    return refuse('NOT_SUCCESSOR', `renewal ${value.renewal} of epoch ${state.epoch} after renewal ${state.renewal}`);
+    return refuse('NOT_SUCCESSOR', `renewal ${value.renewal} of the lease came after renewal ${state.renewal}`);
   }
   return { change: { renewal: value.renewal, leaseIncarnation: value.incarnation ?? 0 } };
 }
@@ -320,13 +322,10 @@ function judgeFence(state: ReplicatedState, value: Extract<LogValue, { kind: 'fe
   const wrong = requireEpoch(state, value.epoch);
   if (wrong !== null && ruleHolds('fence-names-epoch')) return wrong;
   if (value.release && value.by !== state.master) {
-    return refuse('WRONG_EPOCH', `node ${value.by} cannot release the epoch of node ${state.master}`);
+    return refuse('WRONG_EPOCH', `node ${value.by} cannot step down as master for node ${state.master}`);
   }
   if (!value.release && value.basedOnRenewal !== state.renewal) {
-    return refuse(
-      'LEASE_RUNS',
-      `epoch ${state.epoch} was renewed: renewal ${state.renewal}, not ${value.basedOnRenewal}`,
-    );
+    return refuse('LEASE_RUNS', `the lease was renewed: renewal ${state.renewal}, not ${value.basedOnRenewal}`);
   }
   return { change: { open: false, chunk: null } };
 }
@@ -340,13 +339,13 @@ function judgeFinalize(state: ReplicatedState, mysqlSeries: string): Verdict {
 }
 
 function requireEpoch(state: ReplicatedState, epoch: Epoch): Refusal | null {
-  if (epoch !== state.epoch) return wrongEpoch(state, epoch);
+  if (epoch !== state.epoch) return wrongEpoch();
   if (state.open || !ruleHolds('closed-epoch-takes-nothing')) return null;
-  return refuse('WRONG_EPOCH', `epoch ${epoch} is closed`);
+  return refuse('WRONG_EPOCH', `node ${state.master} is no longer the master`);
 }
 
-function wrongEpoch(state: ReplicatedState, epoch: Epoch): Refusal {
-  return refuse('WRONG_EPOCH', `epoch ${epoch} is not the current one, ${state.epoch}`);
+function wrongEpoch(): Refusal {
+  return refuse('WRONG_EPOCH', 'another master has been elected since');
 }
 
 /** Every node refuses a malformed GTID in the same way. It must not stop any of them. */
@@ -417,6 +416,7 @@ const StateJson = z.object({
   holds: NamedHoldsJson.default({ version: 0, list: [] }),
   check: z.object({ version: count, json: z.string() }).default({ version: 0, json: '' }),
   pause: z.object({ version: count, since: count, until: count, by: z.string() }).default(NO_PAUSE),
+  wantedVoters: count.default(0),
 });
 
 /** A fixed order of keys makes equal states give equal bytes. */
@@ -463,6 +463,8 @@ function toSave(
       return state.check.version === 0 ? undefined : state.check;
     case 'pause':
       return state.pause.version === 0 ? undefined : state.pause;
+    case 'wantedVoters':
+      return state.wantedVoters === 0 ? undefined : state.wantedVoters;
     case 'xa':
       return xaToSave(state.xa, state.lastTransactionIndex);
     default:

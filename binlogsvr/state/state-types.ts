@@ -66,6 +66,8 @@ export type ReplicatedState = Readonly<{
   /** What the background check has found, and how far it has come (check-rule.ts). */
   check: CheckValue;
   pause: PauseValue;
+  /** How many voters the operator wants, or 0 if nobody has said so (wanted-voters.ts). */
+  wantedVoters: number;
 }>;
 
 export type Refusal = Readonly<{ code: ErrorCode; reason: string }>;

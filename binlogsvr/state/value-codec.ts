@@ -1,14 +1,13 @@
 /** Encodes and decodes log values (proto/log-value.proto). */
 import { epochOf, instanceId, nodeId } from '../../base/brands.ts';
-import type { SettingsChange } from '../../base/cluster-settings.ts';
 import { PhxError } from '../../base/errors.ts';
 import { unreachable } from '../../base/invariant.ts';
 import { type XaStep, XID_CHARS_MAX } from '../../mysql/binlog/xa.ts';
-import { loadMessages } from '../../proto/messages.ts';
-import { memberFromPlain, memberToPlain, type PlainMember, RULES, ruleFromPlain } from './member-codec.ts';
-import { holdsFromPlain, type PlainHold } from './named-holds.ts';
-import type { PauseValue } from './pause.ts';
-import type { AppendItem, CheckValue, LogValue } from './values.ts';
+import type * as Wire from '../../proto/log-value.generated.ts';
+import { loadMessages, type Outgoing } from '../../proto/messages.ts';
+import { memberFromPlain, memberToPlain, RULES, ruleFromPlain } from './member-codec.ts';
+import { holdsFromPlain } from './named-holds.ts';
+import type { AppendItem, LogValue } from './values.ts';
 
 const ValueMessage = loadMessages('log-value.proto').lookupType('phxsql.log.Value');
 
@@ -20,55 +19,8 @@ const VOTER_TAGS: ReadonlySet<number | undefined> = new Set([8, 9, 11, 12].map(t
 /** The values that affect members: those above, baseline, add_learner, set_election and set_maintenance. */
 const MEMBER_TAGS: ReadonlySet<number | undefined> = new Set([2, 8, 9, 10, 11, 12, 13, 15].map(tagOf));
 
-/** A value as protobufjs decodes it. Absent messages are null or undefined, and absent scalars have their defaults. */
-type ValuePlain = Readonly<{
-  noop?: object | null;
-  allowBatches?: object | null;
-  skip?: Readonly<{ epoch: number; gtids: string }> | null;
-  baseline?: Readonly<{
-    node: number;
-    gtidSet: string;
-    members: readonly PlainMember[];
-    logVersion?: number;
-    source?: string;
-  }> | null;
-  append?: Readonly<{ epoch: number; follows: number; items: readonly ItemPlain[] }> | null;
-  elect?: Readonly<{ node: number; basedOnEpoch: number; executedUpTo: number; incarnation?: number }> | null;
-  renew?: Readonly<{ epoch: number; renewal: number; incarnation?: number }> | null;
-  fence?: Readonly<{ epoch: number; basedOnRenewal: number; by: number; release: boolean }> | null;
-  transfer?: Readonly<{ epoch: number; to: number; executedUpTo: number }> | null;
-  replaceStore?: Readonly<{ node: number; oldStoreId: string; newStoreId: string; configVersion: number }> | null;
-  addMember?: Readonly<{ member?: PlainMember | null; configVersion: number }> | null;
-  addLearner?: Readonly<{ member?: PlainMember | null; configVersion: number }> | null;
-  removeMember?: Readonly<{ node: number; configVersion: number }> | null;
-  replaceMember?: Readonly<{ node: number; member?: PlainMember | null; configVersion: number }> | null;
-  setElection?: Readonly<{ node: number; election: number; configVersion: number }> | null;
-  setMaintenance?: Readonly<{ node: number; on: boolean; configVersion: number }> | null;
-  changeSettings?: SettingsChange | null;
-  setHolds?: Readonly<{ version: number; list: readonly PlainHold[] }> | null;
-  setCheck?: CheckValue | null;
-  setPause?: PauseValue | null;
-  changeSource?: Readonly<{ from: string; to: string }> | null;
-  finalizeUpgrade?: Readonly<{ mysqlSeries: string }> | null;
-}>;
-
-type PartPlain = Readonly<{
-  gtid: string;
-  first: boolean;
-  last: boolean;
-  crc: number;
-  events: Uint8Array;
-  xa?: number;
-  xid?: string;
-}>;
-
 /** Part.xa in log-value.proto, from 1. */
 const XA_STEPS: readonly XaStep['kind'][] = ['prepare', 'commit', 'rollback', 'unclear'];
-
-type ItemPlain = Readonly<{
-  file?: Readonly<{ name: string; formatDescription: Uint8Array; tellsXa?: boolean }> | null;
-  part?: PartPlain | null;
-}>;
 
 /** The value as it is in the log, on disk and on the wire (proto/log-value.proto). */
 export function encodeValue(value: LogValue): Uint8Array {
@@ -77,9 +29,9 @@ export function encodeValue(value: LogValue): Uint8Array {
 
 /** Bytes of events are views into `bytes`, not copies. Throws STORE_CORRUPT on what encodeValue cannot have written. */
 export function decodeValue(bytes: Uint8Array): LogValue {
-  let plain: ValuePlain;
+  let plain: Wire.Value;
   try {
-    plain = ValueMessage.decode(bytes) as unknown as ValuePlain;
+    plain = ValueMessage.decode(bytes) as unknown as Wire.Value;
   } catch (error) {
     throw new PhxError('STORE_CORRUPT', `decode log value: ${bytes.length} bytes are not a value`, { cause: error });
   }
@@ -101,7 +53,7 @@ export function isAppend(bytes: Uint8Array): boolean {
   return bytes[0] === APPEND_TAG;
 }
 
-function toPlain(value: LogValue): ValuePlain {
+function toPlain(value: LogValue): Outgoing<Wire.Value> {
   switch (value.kind) {
     case 'noop':
       return { noop: {} };
@@ -147,6 +99,8 @@ function toPlain(value: LogValue): ValuePlain {
       return { setCheck: value };
     case 'setPause':
       return { setPause: value };
+    case 'setWantedVoters':
+      return { setWantedVoters: value };
     case 'changeSource':
       return { changeSource: value };
     case 'finalizeUpgrade':
@@ -156,14 +110,14 @@ function toPlain(value: LogValue): ValuePlain {
   }
 }
 
-function itemToPlain(item: AppendItem): ItemPlain {
+function itemToPlain(item: AppendItem): Outgoing<Wire.Item> {
   if (item.kind === 'file') return { file: item };
   const { gtid, first, last, crc, events, xa } = item;
   const part = { gtid, first, last, crc, events };
   return { part: xa === undefined ? part : { ...part, xa: XA_STEPS.indexOf(xa.kind) + 1, xid: xa.xid } };
 }
 
-function fromPlain(plain: ValuePlain, length: number): LogValue {
+function fromPlain(plain: Wire.Value, length: number): LogValue {
   if (plain.append) {
     const { epoch, follows, items } = plain.append;
     return { kind: 'append', epoch: epochOf(count(epoch)), follows: count(follows), items: items.map(itemFromPlain) };
@@ -226,6 +180,10 @@ function fromPlain(plain: ValuePlain, length: number): LogValue {
     return { kind: 'setHolds', version: count(plain.setHolds.version), list };
   }
   if (plain.setCheck) return { kind: 'setCheck', version: count(plain.setCheck.version), json: plain.setCheck.json };
+  if (plain.setWantedVoters) {
+    const { voters, configVersion } = plain.setWantedVoters;
+    return { kind: 'setWantedVoters', voters, configVersion: count(configVersion) };
+  }
   if (plain.setPause) {
     const { version, since, until, by } = plain.setPause;
     return { kind: 'setPause', version: count(version), since: count(since), until: count(until), by };
@@ -238,7 +196,7 @@ function fromPlain(plain: ValuePlain, length: number): LogValue {
   return membershipFromPlain(plain, length);
 }
 
-function membershipFromPlain(plain: ValuePlain, length: number): LogValue {
+function membershipFromPlain(plain: Wire.Value, length: number): LogValue {
   for (const kind of ['addMember', 'addLearner'] as const) {
     const add = plain[kind];
     if (add) return { kind, member: memberFromPlain(add.member), configVersion: count(add.configVersion) };
@@ -249,8 +207,8 @@ function membershipFromPlain(plain: ValuePlain, length: number): LogValue {
   }
   if (plain.replaceMember) {
     const { node, member, configVersion } = plain.replaceMember;
-    const seat = { node: nodeId(node), configVersion: count(configVersion) };
-    return { kind: 'replaceMember', ...seat, member: memberFromPlain(member) };
+    const change = { node: nodeId(node), configVersion: count(configVersion) };
+    return { kind: 'replaceMember', ...change, member: memberFromPlain(member) };
   }
   if (plain.setElection) {
     const { node, election, configVersion } = plain.setElection;
@@ -270,7 +228,7 @@ function membershipFromPlain(plain: ValuePlain, length: number): LogValue {
   });
 }
 
-function itemFromPlain(item: ItemPlain): AppendItem {
+function itemFromPlain(item: Wire.Item): AppendItem {
   if (item.part) {
     const { gtid, first, last, crc, events } = item.part;
     const part = { kind: 'part', gtid, first, last, crc, events: plainBytes(events) } as const;
@@ -283,7 +241,7 @@ function itemFromPlain(item: ItemPlain): AppendItem {
   throw new PhxError('STORE_CORRUPT', 'decode log value: an append item is neither a file nor a part');
 }
 
-function xaFromPlain({ xa = 0, xid = '' }: PartPlain): XaStep {
+function xaFromPlain({ xa = 0, xid = '' }: Wire.Part): XaStep {
   const kind = XA_STEPS[xa - 1];
   if (kind === undefined) throw new PhxError('STORE_CORRUPT', `decode log value: ${xa} is no XA step`);
   // Older builds accepted such an XID (mysql/binlog/xa.ts), and their logs must stay readable.

@@ -51,6 +51,8 @@ export type LogValue =
   | (Readonly<{ kind: 'setCheck' }> & CheckValue)
   /** Pauses or resumes automatic failover, if the pause is still at `version` (pause.ts). */
   | (Readonly<{ kind: 'setPause' }> & PauseValue)
+  /** Records how many voters the operator wants (wanted-voters.ts). */
+  | Readonly<{ kind: 'setWantedVoters'; voters: number; configVersion: number }>
   | MembershipValue;
 
 /** `json` is a CheckState (base/check-state.ts), or '' before the check has reported anything. */

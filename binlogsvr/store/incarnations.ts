@@ -1,3 +1,5 @@
+// Records which process wrote which records of the store, so that peers can notice a store that was rolled back.
+
 import type { LogStore } from './store-port.ts';
 
 /**

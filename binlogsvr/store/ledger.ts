@@ -10,7 +10,7 @@ import { firstRetained, type PurgePoint, type SavedState } from './store-port.ts
 
 /**
  * A checkpoint is due when this many instances can be sealed, or when this many bytes or other records follow the last
- * one.
+ * one. Opening a store replays everything after the checkpoint, so these limit the time and the memory that it takes.
  */
 export const CHECKPOINT_INSTANCES = 1024;
 export const CHECKPOINT_BYTES = 32 * 1024 * 1024;

@@ -43,7 +43,7 @@ export class LogReader {
     if (entries.length > 0) return entries;
     // A purge may have deleted the file or the index block meanwhile.
     this.#assertRetained(from);
-    throw new PhxError('STORE_CORRUPT', `read instance ${from}: its record is missing or damaged`, {
+    throw new PhxError('STORE_CORRUPT', `read log entry ${from}: its record is missing or damaged`, {
       hint: 'it is fetched again from a peer; check the disk',
     });
   }
@@ -112,7 +112,7 @@ export class LogReader {
 
   #assertRetained(from: InstanceId): void {
     const first = this.#ledger.firstRetained;
-    if (from < first) throw new PhxError('PURGED', `read instance ${from}: purged, the log begins at ${first}`);
+    if (from < first) throw new PhxError('PURGED', `read log entry ${from}: purged, the log begins at ${first}`);
   }
 }
 

@@ -66,7 +66,7 @@ export class GroupReplay {
 
 function describeDamaged({ kind, seq, instance, slot }: ParsedRecord): string {
   if (seq === 0) return `the record at byte ${slot.offset} of segment ${slot.segment} is damaged`;
-  return `acceptor record ${seq}${kind === KIND.entry ? ` (instance ${instance})` : ''} is damaged`;
+  return `acceptor record ${seq}${kind === KIND.entry ? ` (log entry ${instance})` : ''} is damaged`;
 }
 
 /**
@@ -97,7 +97,7 @@ export async function replay(
     amnesia ??= groups.damaged ?? `${hint.position} bytes of records were durable, ${ledger.end.position} are left`;
   }
   const missing = saved === null ? null : ledger.takeApplied(saved);
-  if (missing !== null) amnesia ??= `instance ${missing} was applied and is missing`;
+  if (missing !== null) amnesia ??= `log entry ${missing} was applied and is missing`;
 
   const tail: Entry[] = [];
   const wanted = [...ledger.live]
@@ -109,7 +109,7 @@ export async function replay(
   );
   wanted.forEach(([instance], i) => {
     const record = records[i];
-    if (!record) amnesia ??= `the acceptor record of instance ${instance} is damaged`;
+    if (!record) amnesia ??= `the acceptor record of log entry ${instance} is damaged`;
     else if (instance > ledger.appliedIndex) tail.push({ instance, ballot: record.ballot, value: record.payload });
   });
   return { ledger, tail, amnesia, lastGroupOffset: groups.lastGroupOffset };

@@ -19,13 +19,13 @@ export type BatchOp =
 export type DatabaseFault = 'corrupt' | 'locked' | 'io';
 
 /**
- * These two sizes limit memory use. LevelDB maps its open tables into memory, so whatever it has read of a table counts
- * as process memory until the table is closed. It keeps at least 64 tables open, plus ten other files. Until it is
- * compacted, a table is as large as the write buffer that it came from. Writing and reading 400 MiB leaves 174 MiB
- * mapped with these sizes, and 379 MiB with a buffer of 8 MiB.
+ * These sizes limit memory use. LevelDB maps its open tables into memory, so whatever it has read of a table counts as
+ * process memory until the table is closed. It keeps at least 64 tables open, plus ten other files.
  */
 const OPEN_FILES_MAX = 74;
 const TABLE_BYTES = 2 * 1024 * 1024;
+/** Every version of the saved state stays in this buffer until it is full. A large one makes memory rise and fall. */
+const WRITE_BUFFER_BYTES = 512 * 1024;
 
 /**
  * Opens a database without compression. Binlog values are mostly small and recent, and a flipped "compressed" flag
@@ -36,7 +36,7 @@ export async function openDatabase(path: string, createIfMissing: boolean): Prom
   await db.open({
     createIfMissing,
     compression: false,
-    writeBufferSize: TABLE_BYTES,
+    writeBufferSize: WRITE_BUFFER_BYTES,
     maxFileSize: TABLE_BYTES,
     blockSize: 16 * 1024,
     maxOpenFiles: OPEN_FILES_MAX,

@@ -1,7 +1,3 @@
-import { readdir, readFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { crc32c } from '@node-rs/crc32';
-
 /**
  * Verifies LevelDB's table files without LevelDB. LevelDB trusts what it reads from a table (paranoid checks are not
  * enabled here), and some damage makes it abort the process. Such a store would crash every process that opens it. So
@@ -13,6 +9,10 @@ import { crc32c } from '@node-rs/crc32';
  * LevelDB's doc/table_format.md describes the format. The crc is a CRC-32C over the bytes and the type, rotated and
  * offset ("masked").
  */
+
+import { readdir, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { crc32c } from '@node-rs/crc32';
 
 const FOOTER_BYTES = 48;
 const TRAILER_BYTES = 5;

@@ -1,7 +1,6 @@
 // Answers SHOW BINARY LOG STATUS, SHOW BINARY LOGS and SHOW BINLOG EVENTS from the log.
 
 import {
-  EVENT_HEADER_BYTES,
   EVENT_TYPE,
   isGtidEvent,
   parseEventHeader,
@@ -11,7 +10,7 @@ import {
   parseRotate,
   parseXid,
 } from '../../../mysql/binlog/binlog-event.ts';
-import { ByteReader } from '../../../mysql/byte-reader.ts';
+import { endsStatement, tableIdOf, tableNameOf } from '../../../mysql/binlog/rows-event.ts';
 import { GtidSet } from '../../../mysql/gtid/gtid-set.ts';
 import {
   type BinlogStatement,
@@ -113,25 +112,16 @@ function infoOf(event: Buffer, type: number): string {
     }
     case EVENT_TYPE.XID:
       return `COMMIT /* xid=${parseXid(event)} */`;
-    case EVENT_TYPE.TABLE_MAP:
-      return `table_id: ${event.readUIntLE(EVENT_HEADER_BYTES, 6)} (${tableOf(event)})`;
+    case EVENT_TYPE.TABLE_MAP: {
+      const { schema, table } = tableNameOf(event);
+      return `table_id: ${tableIdOf(event)} (${schema}.${table})`;
+    }
     case EVENT_TYPE.WRITE_ROWS:
     case EVENT_TYPE.UPDATE_ROWS:
     case EVENT_TYPE.DELETE_ROWS:
-    case EVENT_TYPE.PARTIAL_UPDATE_ROWS: {
-      const endsStatement = (event.readUInt16LE(EVENT_HEADER_BYTES + 6) & 1) === 1;
-      return `table_id: ${event.readUIntLE(EVENT_HEADER_BYTES, 6)}${endsStatement ? ' flags: STMT_END_F' : ''}`;
-    }
+    case EVENT_TYPE.PARTIAL_UPDATE_ROWS:
+      return `table_id: ${tableIdOf(event)}${endsStatement(event) ? ' flags: STMT_END_F' : ''}`;
     default:
       return '';
   }
-}
-
-/** table id u48 | flags u16 | length u8 | database | 00 | length u8 | table */
-function tableOf(event: Buffer): string {
-  const reader = new ByteReader(event, 'table map');
-  reader.skip(EVENT_HEADER_BYTES + 8);
-  const database = reader.text(reader.u8());
-  reader.skip(1);
-  return `${database}.${reader.text(reader.u8())}`;
 }

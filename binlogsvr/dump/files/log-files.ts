@@ -53,10 +53,10 @@ export class LogFiles {
   /** The state after an applied instance. @throws PhxError PURGED */
   async stateAt(instance: number): Promise<ReplicatedState> {
     let state = await this.sampleUpTo(instance);
-    if (state.appliedIndex > instance) throw new PhxError('PURGED', `read log: instance ${instance} was purged`);
+    if (state.appliedIndex > instance) throw new PhxError('PURGED', `read log: log entry ${instance} was purged`);
     while (state.appliedIndex < instance) {
       const entries = await this.#source.readLog(instanceId(state.appliedIndex + 1), READ_BYTES_MAX);
-      if (entries.length === 0) throw new PhxError('UNAVAILABLE', `read log: instance ${instance} is not applied`);
+      if (entries.length === 0) throw new PhxError('UNAVAILABLE', `read log: log entry ${instance} is not applied`);
       for (const entry of entries)
         if (entry.instance <= instance) ({ state } = apply(state, entry.instance, entry.value));
     }
@@ -158,7 +158,7 @@ export class LogFiles {
   async #appendAt(instance: InstanceId): Promise<AppendValue> {
     const [entry] = await this.#source.readLog(instance, 1);
     if (entry?.value.kind === 'append') return entry.value;
-    throw new PhxError('UNAVAILABLE', `read log: instance ${instance} cannot be read now`);
+    throw new PhxError('UNAVAILABLE', `read log: log entry ${instance} cannot be read now`);
   }
 }
 

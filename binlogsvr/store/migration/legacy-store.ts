@@ -69,7 +69,7 @@ export async function verifyLegacy(
   const appliedIndex = summary.applied?.appliedIndex ?? 0;
   if (saved === null || saved.appliedIndex < appliedIndex) return summary;
   for (let i = Math.max(summary.sealed, appliedIndex) + 1; i <= saved.appliedIndex; i += 1) {
-    if (!summary.live.has(instanceId(i))) return { amnesia: `instance ${i} was applied and is missing` };
+    if (!summary.live.has(instanceId(i))) return { amnesia: `log entry ${i} was applied and is missing` };
   }
   return { ...summary, applied: saved };
 }
@@ -188,7 +188,7 @@ async function scanAfter(db: Database, checkpoint: LegacyCheckpoint): Promise<Le
     if (at?.recordClass === RECORD_CLASS.entry && at.position > sealed) {
       if (at.seq === 0) continue;
       const entry = decodeEntry(key, value);
-      if (entry === null) return `acceptor record ${at.seq} (instance ${at.position}) is damaged`;
+      if (entry === null) return `acceptor record ${at.seq} (log entry ${at.position}) is damaged`;
       seqs.push(at.seq);
       if (at.position >= firstRetained(base)) live.set(at.position, entry.slot);
       if (entry.ballot !== CHOSEN_BALLOT && entry.ballot > promised) promised = entry.ballot;

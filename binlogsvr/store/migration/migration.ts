@@ -53,7 +53,7 @@ export async function migrate(options: StoreOptions, old: Acceptor, state: State
     log.event('store', what, { instances, bytes });
     const progress = async (copied: number): Promise<void> => {
       const percent = Math.floor((100 * copied) / Math.max(1, instances));
-      await options.onMigration?.(`${what}: ${percent} % (${copied} of ${instances} instances)`);
+      await options.onMigration?.(`${what}: ${percent} % (${copied} of ${instances} log entries)`);
     };
     await progress(0);
     await buildAcceptor(options, identity, (index, folder, marker) =>
